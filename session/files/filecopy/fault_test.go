@@ -117,7 +117,7 @@ func TestFailedCloseKeepsTheTarget(t *testing.T) {
 	p, err := createPartial(dir, "dst")
 	check(t, err)
 	check(t, dir.WriteFile("dst", []byte("old"), 0o644), p.file.Close()) // closing again fails
-	err = p.publish("dst")
+	err = p.publishAs("dst")
 	if got, _ := dir.ReadFile("dst"); err == nil || string(got) != "old" {
 		t.Errorf("the target has %q after %v", got, err)
 	}

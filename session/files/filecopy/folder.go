@@ -49,25 +49,28 @@ func (f namedFolder) Chtimes(name string, accessed, modified time.Time) error {
 	return os.Chtimes(f.Name()+name, accessed, modified)
 }
 
-// pathOf names an entry for people.
-func pathOf(dir folder, name string) string { return filepath.Join(dir.Name(), name) }
+// displayPath returns an entry's path for messages.
+func displayPath(dir folder, name string) string { return filepath.Join(dir.Name(), name) }
 
-// within names an entry for the kernel: a .. after a link stays.
-func within(dir folder, name string) string { return cmp.Or(dir.Name(), ".") + "/" + name }
+// systemPath returns an entry's path for system calls. It is not cleaned, so that a .. after a link
+// keeps its meaning.
+func systemPath(dir folder, name string) string { return cmp.Or(dir.Name(), ".") + "/" + name }
 
-// validName accepts a single path element, as Unix has it. Windows refuses more, but
-// as an entry that fails: see spellings.
+// validName reports whether name is a single path element by the rules of Unix. The stricter rules
+// of Windows fail only the entry, and not the whole copy: see seenNames.
 func validName(name string) bool {
-	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "\x00/")
+	isDotName := name == "." || name == ".."
+	return name != "" && !isDotName && !strings.ContainsAny(name, "\x00/")
 }
 
-// openFolder opens the folder that Lstat saw. An os.Root follows links that stay
-// inside it, so the result is compared.
+// openFolder opens a folder for which Lstat returned seen. An os.Root follows links that stay
+// inside it, so openFolder checks that no link has replaced the folder since.
 func openFolder(dir folder, name string, seen fs.FileInfo) (*os.Root, error) {
 	root, err := dir.OpenRoot(name)
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := root.Lstat(".")
 	if err == nil && !stillThere(dir, name, seen, info) {
 		err = errChanged
@@ -82,13 +85,14 @@ func openFolder(dir folder, name string, seen fs.FileInfo) (*os.Root, error) {
 // openRegular is openFolder for a regular file.
 func openRegular(dir folder, name string, flag int, seen fs.FileInfo) (*os.File, fs.FileInfo, error) {
 	var f *os.File
-	err := patiently(func() (err error) {
+	err := retryWhileInUse(func() (err error) {
 		f, err = dir.OpenFile(name, flag|noBlock, 0)
 		return err
 	})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	info, err := f.Stat()
 	if err == nil && (!info.Mode().IsRegular() || !stillThere(dir, name, seen, info)) {
 		err = errChanged
@@ -100,11 +104,13 @@ func openRegular(dir folder, name string, flag int, seen fs.FileInfo) (*os.File,
 	return f, info, nil
 }
 
-// stillThere accepts an entry that was replaced since it was seen, unless by a link.
+// stillThere reports whether the opened file is the entry that was seen, or is the entry that has
+// the name now. A file that was opened through a new link is neither.
 func stillThere(dir folder, name string, seen, opened fs.FileInfo) bool {
 	return os.SameFile(seen, opened) || isNamed(dir, name, opened)
 }
 
+// isNamed reports whether name is the opened file itself, and not a link to it.
 func isNamed(dir folder, name string, opened fs.FileInfo) bool {
 	now, err := dir.Lstat(name)
 	return err == nil && os.SameFile(now, opened)
@@ -117,6 +123,7 @@ func eachName(dir folder, visit func(name string) bool) error {
 		return err
 	}
 	defer f.Close()
+
 	for {
 		names, err := f.Readdirnames(256)
 		for _, name := range names {

@@ -11,14 +11,15 @@ import (
 	"time"
 )
 
-// A frame is a type byte, a 32-bit big-endian length, and fields. Numbers are
-// varints; strings have their length in front. Readers ignore additional fields.
+// frameType is the first byte of a frame of the copy protocol. It is followed by a 32-bit big-endian
+// length, and by the fields listed below. Numbers are varints, and strings are prefixed with their
+// length. Readers ignore additional fields.
 type frameType byte
 
 const (
 	// From Copy to either end.
 	frameSource frameType = iota + 1 // path or pattern
-	frameJob                         // see order.write
+	frameJob                         // see endpointJob.writeFrames
 
 	// From the sender: the tree. Offered files join a queue at both ends.
 	frameBegin // top-level entries, files, bytes
@@ -36,15 +37,16 @@ const (
 
 	// From the receiver.
 	frameReady  // placement, lineage
-	frameAnswer // holding, length, digest
+	frameAnswer // targetState, length, digest
 	frameCancel // number of the file that cannot be written
-	frameStatus // see Status.write
+	frameStatus // see Status.writeFrame
 
 	// From either.
-	frameFailure // see Failure.write
+	frameFailure // see Failure.writeFrame
 	frameDone
 
-	// From a receiver that was asked for it, and then from Copy to the next one.
+	// A top-level name that is now in use: from a receiver that was asked to report such names, and
+	// then from Copy to the next receiver.
 	frameTaken // name
 )
 
@@ -67,11 +69,11 @@ const (
 // ErrProtocol means that the other end sent something that it must not.
 var ErrProtocol = errors.New("the other side violated the copy protocol")
 
-func violation(format string, args ...any) error {
+func protocolError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrProtocol, fmt.Sprintf(format, args...))
 }
 
-// attributes are what is kept of an entry besides its contents.
+// attributes are the metadata of an entry that a copy preserves.
 type attributes struct {
 	mode     fs.FileMode
 	modified time.Time
@@ -97,31 +99,31 @@ func (w *frameWriter) begin(t frameType) *frameWriter {
 	return w
 }
 
-func (w *frameWriter) number(n int64) *frameWriter {
+func (w *frameWriter) putNumber(n int64) *frameWriter {
 	w.buf = binary.AppendVarint(w.buf, n)
 	return w
 }
 
-func (w *frameWriter) flag(set bool) *frameWriter {
+func (w *frameWriter) putFlag(set bool) *frameWriter {
 	if set {
-		return w.number(1)
+		return w.putNumber(1)
 	}
-	return w.number(0)
+	return w.putNumber(0)
 }
 
-func (w *frameWriter) text(s string) *frameWriter {
-	w.number(int64(len(s)))
+func (w *frameWriter) putText(s string) *frameWriter {
+	w.putNumber(int64(len(s)))
 	w.buf = append(w.buf, s...)
 	return w
 }
 
-func (w *frameWriter) raw(b []byte) *frameWriter {
+func (w *frameWriter) putBytes(b []byte) *frameWriter {
 	w.buf = append(w.buf, b...)
 	return w
 }
 
-func (w *frameWriter) attributes(a attributes) *frameWriter {
-	return w.number(int64(a.mode)).number(a.modified.Unix()).number(int64(a.modified.Nanosecond()))
+func (w *frameWriter) putAttributes(a attributes) *frameWriter {
+	return w.putNumber(int64(a.mode)).putNumber(a.modified.Unix()).putNumber(int64(a.modified.Nanosecond()))
 }
 
 func (w *frameWriter) end() {
@@ -131,16 +133,16 @@ func (w *frameWriter) end() {
 	}
 }
 
-// block is where the next data frame's contents go, so that a file can be read
+// blockBuffer returns the space for the next data frame's contents, so that a file can be read
 // straight into the buffer.
-func (w *frameWriter) block() []byte {
+func (w *frameWriter) blockBuffer() []byte {
 	w.buf = slices.Grow(w.buf, headerSize+maxFrame)
 	at := len(w.buf) + headerSize + 8
 	return w.buf[at : at+blockSize]
 }
 
-// data sends the first n bytes of block.
-func (w *frameWriter) data(offset int64, n int) {
+// sendBlock sends the first n bytes of blockBuffer as a data frame.
+func (w *frameWriter) sendBlock(offset int64, n int) {
 	w.begin(frameData)
 	w.buf = binary.BigEndian.AppendUint64(w.buf, uint64(offset))
 	w.buf = w.buf[:len(w.buf)+n]
@@ -161,7 +163,7 @@ type frameReader struct {
 	from *bufio.Reader
 	// replies, if set, is flushed before waiting for input.
 	replies *frameWriter
-	rest    []byte // of the current frame; valid until the next
+	rest    []byte // the unread fields of the current frame; valid until the next frame
 	err     error
 }
 
@@ -169,27 +171,30 @@ func newFrameReader(r io.Reader) *frameReader {
 	return &frameReader{from: bufio.NewReaderSize(r, 4*blockSize)}
 }
 
-func (r *frameReader) next() (frameType, error) {
-	header, err := r.read(headerSize)
+func (r *frameReader) nextFrame() (frameType, error) {
+	header, err := r.readInput(headerSize)
 	if err != nil {
 		return 0, err
 	}
+
 	t := frameType(header[0])
 	size := binary.BigEndian.Uint32(header[1:])
 	if size > maxFrame {
-		return 0, violation("a frame of %d bytes", size)
+		return 0, protocolError("a frame of %d bytes", size)
 	}
-	r.rest, err = r.read(int(size))
+
+	r.rest, err = r.readInput(int(size))
 	return t, err
 }
 
-func (r *frameReader) read(n int) ([]byte, error) {
+func (r *frameReader) readInput(n int) ([]byte, error) {
 	if r.err == nil && r.replies != nil && r.from.Buffered() < n {
 		r.err = r.replies.flush()
 	}
 	if r.err != nil {
 		return nil, r.err
 	}
+
 	b, err := r.from.Peek(n)
 	if err == nil {
 		_, err = r.from.Discard(n)
@@ -197,32 +202,35 @@ func (r *frameReader) read(n int) ([]byte, error) {
 	return b, err
 }
 
-func (r *frameReader) malformed() { r.rest, r.err = nil, violation("a malformed frame") }
+func (r *frameReader) markMalformed() {
+	r.rest = nil
+	r.err = protocolError("a malformed frame")
+}
 
-func (r *frameReader) number() int64 {
+func (r *frameReader) readNumber() int64 {
 	n, size := binary.Varint(r.rest)
 	if size <= 0 {
-		r.malformed()
+		r.markMalformed()
 		return 0
 	}
 	r.rest = r.rest[size:]
 	return n
 }
 
-// count is a number that cannot be negative.
-func (r *frameReader) count() int64 {
-	n := r.number()
+// readCount reads a number that must not be negative.
+func (r *frameReader) readCount() int64 {
+	n := r.readNumber()
 	if n < 0 {
-		r.malformed()
+		r.markMalformed()
 	}
 	return max(n, 0)
 }
 
-func (r *frameReader) flag() bool { return r.number() != 0 }
+func (r *frameReader) readFlag() bool { return r.readNumber() != 0 }
 
-func (r *frameReader) raw(n int) []byte {
+func (r *frameReader) readBytes(n int) []byte {
 	if n > len(r.rest) {
-		r.malformed()
+		r.markMalformed()
 		return make([]byte, n)
 	}
 	b := r.rest[:n]
@@ -230,26 +238,26 @@ func (r *frameReader) raw(n int) []byte {
 	return b
 }
 
-func (r *frameReader) text() string {
-	n := r.count()
+func (r *frameReader) readText() string {
+	n := r.readCount()
 	if n > maxPath {
-		r.malformed()
+		r.markMalformed()
 		return ""
 	}
-	return string(r.raw(int(n)))
+	return string(r.readBytes(int(n)))
 }
 
-// optionalText is a last field, which older versions do not send.
-func (r *frameReader) optionalText() string {
+// readOptionalText reads a trailing string, which older versions do not send.
+func (r *frameReader) readOptionalText() string {
 	if len(r.rest) == 0 {
 		return ""
 	}
-	return r.text()
+	return r.readText()
 }
 
-func (r *frameReader) attributes() attributes {
-	return attributes{fs.FileMode(r.count()) & keptModes, time.Unix(r.number(), r.count())}
+func (r *frameReader) readAttributes() attributes {
+	return attributes{fs.FileMode(r.readCount()) & keptModes, time.Unix(r.readNumber(), r.readCount())}
 }
 
-// clipped shortens text for people to what a frame can carry.
-func clipped(s string) string { return s[:min(len(s), maxPath)] }
+// truncateText shortens a message to the length that a frame can carry.
+func truncateText(s string) string { return s[:min(len(s), maxPath)] }

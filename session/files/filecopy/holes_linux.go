@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nextData skips the hole at offset, if there is one.
+// nextData returns the end of a sparse file's hole at offset, or offset if there is no hole.
 func nextData(f io.Seeker, offset int64) int64 {
 	next, err := f.Seek(offset, unix.SEEK_DATA)
 	switch {
@@ -18,8 +18,8 @@ func nextData(f io.Seeker, offset int64) int64 {
 		return offset
 	}
 
-	// The digest skips the same blocks, so a wrong answer would go unnoticed. A shared folder
-	// may pass on the answers of a Mac, whose SEEK_DATA jumps over data.
+	// Confirm the hole. The digest skips the same blocks, so a wrong result would go unnoticed, and a
+	// shared folder may pass on the results of a Mac, whose SEEK_DATA jumps over data.
 	if hole, err := f.Seek(offset, unix.SEEK_HOLE); err != nil || hole != offset {
 		return offset
 	}

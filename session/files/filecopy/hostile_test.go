@@ -147,10 +147,10 @@ func FuzzReceive(f *testing.F) {
 
 func FuzzReplies(f *testing.F) {
 	f.Add([]byte(script{}.with(func(w *frameWriter) {
-		w.begin(frameReady).number(1).end()
-		answer{holding: holdsPart, length: 3}.write(w)
-		Status{Files: 1}.write(w)
-		Failure{Path: "a"}.write(w)
+		w.begin(frameReady).putNumber(1).end()
+		answer{state: hasPart, length: 3}.writeFrame(w)
+		Status{Files: 1}.writeFrame(w)
+		Failure{Path: "a"}.writeFrame(w)
 	}).bare(frameDone)))
 	source := f.TempDir() + "/a"
 	create(f, source)
@@ -163,9 +163,9 @@ func FuzzReplies(f *testing.F) {
 }
 
 func FuzzOrder(f *testing.F) {
-	f.Add([]byte(script{}.with(func(w *frameWriter) { _ = order{Job: recursive("a", "b").Job}.write(w) })))
+	f.Add([]byte(script{}.with(func(w *frameWriter) { _ = endpointJob{Job: recursive("a", "b").Job}.writeFrames(w) })))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if o, err := readOrder(newFrameReader(bytes.NewReader(b))); err == nil {
+		if o, err := readEndpointJob(newFrameReader(bytes.NewReader(b))); err == nil {
 			check(t, o.Validate())
 		}
 	})

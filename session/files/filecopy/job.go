@@ -5,16 +5,16 @@ import "fmt"
 // maxSources bounds the total length of a job's sources, in bytes.
 const maxSources = 16 << 20
 
-// maxTaken bounds Names.
+// maxTaken limits the size of Names.
 const maxTaken = 100_000
 
-// Names are those of files and links in a target folder.
+// Names is a set of names of files and links in a target folder.
 type Names map[string]bool
 
-// Job says what to copy. Paths use slashes; relative ones start at the working
-// folder of their end.
+// Job says what to copy. Paths use slashes. A relative path starts at the working folder of the
+// sender or receiver that it belongs to.
 type Job struct {
-	// Sources are paths, or shell patterns where no such path exists.
+	// Sources are paths. A source that does not exist is treated as a shell pattern.
 	Sources []string
 	Target  string
 	// Recursive allows folders.
@@ -35,6 +35,7 @@ func (j Job) Validate() error {
 		longest = max(longest, len(s))
 		total = total + len(s) + headerSize
 	}
+
 	if longest > maxPath {
 		return fmt.Errorf("a path has %d bytes; the limit is %d", longest, maxPath)
 	}
@@ -44,8 +45,8 @@ func (j Job) Validate() error {
 	return nil
 }
 
-// placement is what the target path means. It is decided once for all attempts,
-// because the first may create a folder or a link of that name.
+// placement says how the target path is interpreted. It is decided once for all attempts, because
+// the first attempt may create a folder or a link of that name.
 type placement int64
 
 const (
@@ -54,94 +55,100 @@ const (
 	asTarget               // the only source gets the target's name
 )
 
-// order is one end's part of a job. Neither learns the other's folders.
-type order struct {
+// endpointJob is the sender's or the receiver's part of a job. Neither learns the other's folders.
+type endpointJob struct {
 	Job
 	receive   bool
 	placement placement
-	key       [keySize]byte
-	lineage   marks // of the target, for the sender
-	taken     Names // for the receiver, which then reports the names that it takes
+	key       [keySize]byte // for this attempt's digests
+	lineage   fileIDs       // for the sender: identifies the target folder and its ancestors
+	taken     Names         // for the receiver: names in use; if set, it reports the names that it adds
 }
 
-func (o order) write(w *frameWriter) error {
-	for _, s := range o.Sources {
-		w.begin(frameSource).text(s).end()
+func (job endpointJob) writeFrames(w *frameWriter) error {
+	for _, s := range job.Sources {
+		w.begin(frameSource).putText(s).end()
 	}
-	for name := range o.taken {
-		w.begin(frameTaken).text(name).end()
+	for name := range job.taken {
+		w.begin(frameTaken).putText(name).end()
 	}
-	w.begin(frameJob).flag(o.receive).text(o.Target).number(int64(o.placement)).raw(o.key[:]).
-		flag(o.Recursive).flag(o.Follow).flag(o.IntoFolder).flag(o.Count).text(string(o.lineage)).flag(o.taken != nil).end()
+
+	w.begin(frameJob).putFlag(job.receive).putText(job.Target).
+		putNumber(int64(job.placement)).putBytes(job.key[:]).
+		putFlag(job.Recursive).putFlag(job.Follow).putFlag(job.IntoFolder).putFlag(job.Count).
+		putText(string(job.lineage)).putFlag(job.taken != nil).end()
 	return w.flush()
 }
 
-func readOrder(r *frameReader) (o order, _ error) {
+func readEndpointJob(r *frameReader) (job endpointJob, _ error) {
 	taken := Names{}
 	for total := 0; total <= maxSources; {
-		t, err := r.next()
+		t, err := r.nextFrame()
 		if err != nil {
-			return o, err
+			return job, err
 		}
+
 		switch t {
 		case frameSource:
-			s := r.text()
-			o.Sources = append(o.Sources, s)
+			s := r.readText()
+			job.Sources = append(job.Sources, s)
 			total = total + len(s) + headerSize
 		case frameTaken:
-			taken[r.text()] = true
+			taken[r.readText()] = true
 			if len(taken) > maxTaken {
-				return o, violation("too many names")
+				return job, protocolError("too many names")
 			}
 		case frameJob:
-			o.receive = r.flag()
-			o.Target = r.text()
-			o.placement = placement(r.count())
-			o.key = [keySize]byte(r.raw(keySize))
-			o.Recursive = r.flag()
-			o.Follow = r.flag()
-			o.IntoFolder = r.flag()
-			o.Count = r.flag()
-			o.lineage = marks(r.optionalText())
-			if len(r.rest) > 0 && r.flag() {
-				o.taken = taken
+			job.receive = r.readFlag()
+			job.Target = r.readText()
+			job.placement = placement(r.readCount())
+			job.key = [keySize]byte(r.readBytes(keySize))
+			job.Recursive = r.readFlag()
+			job.Follow = r.readFlag()
+			job.IntoFolder = r.readFlag()
+			job.Count = r.readFlag()
+			job.lineage = fileIDs(r.readOptionalText())
+			if len(r.rest) > 0 && r.readFlag() {
+				job.taken = taken
 			}
-			return o, r.err
+			return job, r.err
 		default:
-			return o, violation("frame type %d before the job", t)
+			return job, protocolError("frame type %d before the job", t)
 		}
 	}
-	return o, violation("too many sources")
+	return job, protocolError("too many sources")
 }
 
-// holding is what the receiver has of an offered file.
-type holding int64
+// targetState says how much of an offered file the receiver already has.
+type targetState int64
 
 const (
-	holdsNothing holding = iota
-	holdsPart
-	holdsWhole // a file of the same size and modification time
-	refuses    // it has reported why
+	hasNothing targetState = iota
+	hasPart
+	hasWhole     // a file of the same size and modification time
+	offerRefused // the receiver cannot write the file, and has reported why
 )
 
+// answer is the receiver's reply to an offer. length and sum describe the data that it already has.
 type answer struct {
-	holding holding
-	length  int64
-	sum     sum
+	state  targetState
+	length int64
+	sum    checksum
 }
 
-func (a answer) write(w *frameWriter) {
-	w.begin(frameAnswer).number(int64(a.holding))
-	if a.holding == holdsPart || a.holding == holdsWhole {
-		w.number(a.length).raw(a.sum[:])
+func (a answer) writeFrame(w *frameWriter) {
+	w.begin(frameAnswer).putNumber(int64(a.state))
+	if a.state == hasPart || a.state == hasWhole {
+		w.putNumber(a.length).putBytes(a.sum[:])
 	}
 	w.end()
 }
 
 func readAnswer(r *frameReader) answer {
-	a := answer{holding: holding(r.count())}
-	if a.holding == holdsPart || a.holding == holdsWhole {
-		a.length, a.sum = r.count(), sum(r.raw(sumSize))
+	a := answer{state: targetState(r.readCount())}
+	if a.state == hasPart || a.state == hasWhole {
+		a.length = r.readCount()
+		a.sum = checksum(r.readBytes(sumSize))
 	}
 	return a
 }

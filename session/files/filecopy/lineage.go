@@ -8,73 +8,73 @@ import (
 	"slices"
 )
 
-// markSize is the length of one mark, in bytes.
-const markSize = 16
+// fileIDSize is the length of one file ID, in bytes.
+const fileIDSize = 16
 
-// marks stand for files, one after the other. Paths cannot tell whether a copy would
-// overwrite or enter its own source: the two ends may be one machine under two names,
-// users or links.
-type marks string
+// fileIDs is a concatenation of opaque IDs of files. They reveal whether a copy would overwrite its
+// own source or copy into it. Paths cannot, because the two ends may be one machine under two
+// names, users or links.
+type fileIDs string
 
-func (all marks) has(mark marks) bool {
-	for ; len(all) >= markSize; all = all[markSize:] {
-		if all[:markSize] == mark {
+func (ids fileIDs) containsID(id fileIDs) bool {
+	for ; len(ids) >= fileIDSize; ids = ids[fileIDSize:] {
+		if ids[:fileIDSize] == id {
 			return true
 		}
 	}
 	return false
 }
 
-// markKey makes marks that are equal at both ends only for the same file, and tell
-// nothing else. It is nil, and its marks are empty, on a system that cannot identify files.
-type markKey []byte
+// fileIDKey derives IDs that are equal at both ends only for the same file, and reveal nothing
+// else. On a system that cannot identify files the key is nil, and its IDs are empty.
+type fileIDKey []byte
 
-func (o order) markKey() markKey {
+func (job endpointJob) newIDKey() fileIDKey {
 	machine := thisMachine()
 	if machine == nil {
 		return nil
 	}
-	return slices.Concat(o.key[:], machine)
+	return slices.Concat(job.key[:], machine)
 }
 
-func (k markKey) mark(id []byte) marks {
+func (k fileIDKey) deriveID(id []byte) fileIDs {
 	if k == nil {
 		return ""
 	}
 	h := sha256.Sum256(slices.Concat([]byte(k), id))
-	return marks(h[:markSize])
+	return fileIDs(h[:fileIDSize])
 }
 
-func (k markKey) machine() marks { return k.mark(nil) }
+func (k fileIDKey) machineID() fileIDs { return k.deriveID(nil) }
 
-// file is empty for a nil info.
-func (k markKey) file(info fs.FileInfo) marks {
+// fileID returns the ID of a file, or an empty ID if info is nil.
+func (k fileIDKey) fileID(info fs.FileInfo) fileIDs {
 	if info == nil {
 		return ""
 	}
-	return k.mark(identify(info))
+	return k.deriveID(fileIdentity(info))
 }
 
-// lineage marks the machine, the target's folder and each above it. A source with one
-// of these marks would be copied into itself, until the disk is full.
-func (k markKey) lineage(dir folder) marks {
-	all := k.machine()
-	var below fs.FileInfo
+// lineageIDs returns the IDs of the machine, the target folder dir and all its ancestors. A source
+// with one of these IDs would be copied into itself until the disk is full.
+func (k fileIDKey) lineageIDs(dir folder) fileIDs {
+	all := k.machineID()
+	var child fs.FileInfo
 	for name := cmp.Or(dir.Name(), "."); len(all) < maxPath; name += "/.." {
 		info, err := os.Stat(name)
-		if err != nil || os.SameFile(info, below) {
+		if err != nil || os.SameFile(info, child) {
 			break
 		}
-		all += k.file(info)
-		below = info
+		all += k.fileID(info)
+		child = info
 	}
 	return all
 }
 
-// origin marks a source and what it links to, if the receiver is this machine.
-func (s *sender) origin(e entry) string {
+// originIDs returns the IDs of a source and of its link target, if the receiver is on this machine.
+func (s *sender) originIDs(e entry) string {
 	if !s.sameMachine {
 		return ""
 	}
-	return string(s.markKey.file(e.info) + s.markKey.file(linkedTo(e.dir, e.name, e.info)))
+	return string(s.idKey.fileID(e.info) + s.idKey.fileID(linkedTo(e.dir, e.name, e.info)))
 }

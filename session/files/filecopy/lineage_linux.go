@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// thisMachine names the running system among all. Clones of a running virtual machine
-// share their boot ID, hence the host name.
+// thisMachine returns a unique identity of the running system. It includes the host name, because
+// clones of a running virtual machine share their boot ID.
 func thisMachine() []byte {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -17,5 +17,7 @@ func thisMachine() []byte {
 	return append(boot, host+" "...)
 }
 
-// identify names a file among those of this machine.
-func identify(info fs.FileInfo) []byte { return fmt.Appendln(nil, statOf(info).Dev, statOf(info).Ino) }
+// fileIdentity returns the device and inode numbers, which identify a file on this machine.
+func fileIdentity(info fs.FileInfo) []byte {
+	return fmt.Appendln(nil, statOf(info).Dev, statOf(info).Ino)
+}

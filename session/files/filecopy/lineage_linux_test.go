@@ -19,9 +19,9 @@ func TestOlderEndRecognisesAFolderByItsMark(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := order{key: [keySize]byte{1, 2, 3}}
+	o := endpointJob{key: [keySize]byte{1, 2, 3}}
 	older := sha256.Sum256(slices.Concat(o.key[:], fmt.Appendln(boot, host, statOf(info).Dev, statOf(info).Ino)))
-	if got := o.markKey().file(info); got != marks(older[:markSize]) {
-		t.Errorf("the mark is %x, and that of older versions %x", got, older[:markSize])
+	if got := o.newIDKey().fileID(info); got != fileIDs(older[:fileIDSize]) {
+		t.Errorf("the mark is %x, and that of older versions %x", got, older[:fileIDSize])
 	}
 }

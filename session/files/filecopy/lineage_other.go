@@ -4,7 +4,7 @@ package filecopy
 
 import "io/fs"
 
-// Without Linux's boot ID, two ends cannot tell that they are one machine.
+// Without Linux's boot ID, the sender and the receiver cannot detect that they are on one machine.
 
-func thisMachine() []byte         { return nil }
-func identify(fs.FileInfo) []byte { return nil }
+func thisMachine() []byte             { return nil }
+func fileIdentity(fs.FileInfo) []byte { return nil }

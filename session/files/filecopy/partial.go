@@ -19,16 +19,16 @@ const (
 	partialSuffix = ".warren-part"
 	createNew     = os.O_WRONLY | os.O_CREATE | os.O_EXCL | noBlock
 	pageSize      = 4096
-	// lockPatience is how long the receiver of a killed copy gets to let go.
-	lockPatience = 3 * time.Second
+	// lockTimeout is how long to wait for the receiver of a killed copy to release its lock.
+	lockTimeout = 3 * time.Second
 )
 
 var errLocked = errors.New("another copy is writing the file")
 
-// partial is a file that is being written under a hidden name. The name follows
-// from the final one, so that a later attempt finds it, and a lock keeps concurrent
-// copies apart. Whoever finds the name taken uses a random one.
-type partial struct {
+// partialFile is a file that is being written under a hidden name. The name is derived from the
+// final name, so that a later attempt finds it, and a lock keeps concurrent copies apart. A copy
+// that finds the name in use falls back to a random name.
+type partialFile struct {
 	dir    folder
 	name   string
 	file   *os.File
@@ -36,14 +36,15 @@ type partial struct {
 	random bool
 }
 
-// hiddenName is short enough for any file system, and unique to key.
+// hiddenName returns a name that is unique to key, and short enough for any file system.
 func hiddenName(name, key string) string {
 	h := sha256.Sum256([]byte(key))
 	return "." + strings.ToValidUTF8(name[:min(len(name), 64)], "") + "." + hex.EncodeToString(h[:6]) + partialSuffix
 }
 
-func createPartial(dir folder, final string) (p *partial, err error) {
-	p = &partial{dir: dir, name: hiddenName(final, final)}
+// createPartial creates the partial file for the name final, and replaces a stale one.
+func createPartial(dir folder, final string) (p *partialFile, err error) {
+	p = &partialFile{dir: dir, name: hiddenName(final, final)}
 	p.file, err = dir.OpenFile(p.name, createNew, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		if stale, _ := openPartial(dir, final, os.O_RDONLY); stale != nil {
@@ -51,10 +52,12 @@ func createPartial(dir folder, final string) (p *partial, err error) {
 			p.file, err = dir.OpenFile(p.name, createNew, 0o600)
 		}
 	}
-	if err == nil && !p.claim() {
+
+	if err == nil && !p.lockNew() {
 		p.file.Close()
 		err = fs.ErrExist
 	}
+
 	if errors.Is(err, fs.ErrExist) {
 		p.name = hiddenName(final, rand.Text())
 		p.random = true
@@ -66,23 +69,24 @@ func createPartial(dir folder, final string) (p *partial, err error) {
 	return p, nil
 }
 
-// claim locks a new file, unless another copy took it for stale and removed it.
-func (p *partial) claim() bool {
+// lockNew locks a new file. It fails if another copy took the file for stale and removed it.
+func (p *partialFile) lockNew() bool {
 	if !disk.TryLock(p.file, disk.FarByte) {
 		return false
 	}
 	info, err := p.file.Stat()
-	return err == nil && hasOneName(info)
+	return err == nil && hasOneLink(info)
 }
 
-// openPartial locks what an earlier attempt left. In a shared folder that name may
-// be a trap, so it must be this user's file and have no other name.
-func openPartial(dir folder, final string, flag int) (*partial, error) {
+// openPartial opens and locks the partial file of an earlier attempt. In a shared folder another
+// user may have planted the name, so the file must be this user's and have no other hard link.
+func openPartial(dir folder, final string, flag int) (*partialFile, error) {
 	name := hiddenName(final, final)
 	info, err := dir.Lstat(name)
 	if err != nil || !info.Mode().IsRegular() {
 		return nil, fs.ErrNotExist
 	}
+
 	file, info, err := openRegular(dir, name, flag, info)
 	switch {
 	case err != nil:
@@ -100,17 +104,19 @@ func openPartial(dir folder, final string, flag int) (*partial, error) {
 		file.Close()
 		return nil, err
 	}
-	return &partial{dir: dir, name: name, file: file, size: info.Size()}, nil
+	return &partialFile{dir: dir, name: name, file: file, size: info.Size()}, nil
 }
 
-// resumePartial returns nil if there is nothing worth resuming.
-func resumePartial(ctx context.Context, dir folder, final string) *partial {
-	for deadline := time.Now().Add(lockPatience); ; {
+// resumePartial opens an earlier attempt's partial file, and waits up to lockTimeout for its lock.
+// It returns nil if there is nothing worth resuming.
+func resumePartial(ctx context.Context, dir folder, final string) *partialFile {
+	for deadline := time.Now().Add(lockTimeout); ; {
 		p, err := openPartial(dir, final, os.O_RDWR)
 		if p != nil && p.size < blockSize {
 			p.discard()
 			return nil
 		}
+
 		if !errors.Is(err, errLocked) || time.Now().After(deadline) {
 			return p
 		}
@@ -120,21 +126,21 @@ func resumePartial(ctx context.Context, dir folder, final string) *partial {
 	}
 }
 
-func (p *partial) write(offset int64, b []byte) error {
+func (p *partialFile) writeAt(offset int64, b []byte) error {
 	_, err := p.file.WriteAt(b, offset)
 	p.size = offset + int64(len(b))
 	return err
 }
 
 // writeSparse leaves a hole for every page of zeros.
-func (p *partial) writeSparse(offset int64, b []byte) error {
+func (p *partialFile) writeSparse(offset int64, b []byte) error {
 	for start := 0; start < len(b); {
 		end := start
 		for end < len(b) && !allZero(b[end:min(end+pageSize, len(b))]) {
 			end += pageSize
 		}
 		if end > start {
-			if err := p.write(offset+int64(start), b[start:min(end, len(b))]); err != nil {
+			if err := p.writeAt(offset+int64(start), b[start:min(end, len(b))]); err != nil {
 				return err
 			}
 		}
@@ -143,7 +149,7 @@ func (p *partial) writeSparse(offset int64, b []byte) error {
 	return nil
 }
 
-func (p *partial) resize(size int64) error {
+func (p *partialFile) setSize(size int64) error {
 	if p.size == size {
 		return nil
 	}
@@ -151,20 +157,20 @@ func (p *partial) resize(size int64) error {
 	return p.file.Truncate(size)
 }
 
-// publish gives the file its final name, while the lock is held.
-func (p *partial) publish(final string) error {
-	if err := flush(p.file); err != nil {
+// publishAs gives the file its final name, while the lock is held.
+func (p *partialFile) publishAs(final string) error {
+	if err := checkWriteErrors(p.file); err != nil {
 		return err
 	}
-	if err := p.rename(final); err != nil {
+	if err := p.renameTo(final); err != nil {
 		return err
 	}
-	p.file.Close() // flush has reported any write error
+	p.file.Close() // checkWriteErrors has reported any write error
 	return nil
 }
 
-// suspend keeps the file if another attempt can use it.
-func (p *partial) suspend() {
+// closeForResume closes the file, and keeps it only if another attempt can use it.
+func (p *partialFile) closeForResume() {
 	if p.random || p.size < blockSize {
 		p.discard()
 		return
@@ -172,7 +178,7 @@ func (p *partial) suspend() {
 	p.file.Close()
 }
 
-func (p *partial) discard() {
+func (p *partialFile) discard() {
 	_ = p.dir.Remove(p.name) // there is nothing else to try
 	p.file.Close()
 }

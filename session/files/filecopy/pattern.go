@@ -9,54 +9,57 @@ import (
 	"strings"
 )
 
-// contents is the top-level name of a source that has none of its own, such as
-// "dir/." or "/". Its entries go straight into the target.
-const contents = "."
+// contentsOnly is the top-level name of a source that has no name of its own, such as "dir/." or
+// "/". Its entries go straight into the target.
+const contentsOnly = "."
 
-// topName is the name that a source, or what a pattern matches, arrives under.
+// topName returns the name, or the pattern of names, that a source gets in the target folder.
 func topName(source string) string {
 	name := path.Base(source)
 	if name == ".." || name == "/" {
-		return contents
+		return contentsOnly
 	}
 	return name
 }
 
 func isPattern(s string) bool { return strings.ContainsAny(s, `*?[\`) }
 
-// matches follows the shell: only a pattern that starts with a dot matches a name
-// that does.
-func matches(pattern, name string) bool {
-	if name == contents || strings.HasPrefix(name, ".") && !strings.HasPrefix(pattern, ".") {
+// matchesPattern matches as the shell does: a name that starts with a dot matches only a pattern
+// that starts with a dot.
+func matchesPattern(pattern, name string) bool {
+	isHidden := strings.HasPrefix(name, ".") && !strings.HasPrefix(pattern, ".")
+	if name == contentsOnly || isHidden {
 		return false
 	}
 	ok, _ := path.Match(strings.ReplaceAll(pattern, "[!", "[^"), name) // a malformed pattern matches nothing
 	return ok
 }
 
-// expand lists the paths that a source stands for. In every element, a name that
-// exists wins over its reading as a pattern.
-func expand(source string) ([]string, error) {
-	_, literal := os.Lstat(source)
-	if literal == nil || !isPattern(source) {
-		return []string{source}, literal
+// expandPattern lists the paths that a source matches. A path element that exists literally is not
+// treated as a pattern.
+func expandPattern(source string) ([]string, error) {
+	_, literalErr := os.Lstat(source)
+	if literalErr == nil || !isPattern(source) {
+		return []string{source}, literalErr
 	}
+
 	trimmed := strings.TrimRight(source, "/")
 	dir, pattern := path.Split(trimmed)
 	slash := source[len(trimmed):]
 	dirs := []string{""}
 	if dir != "" {
 		var err error
-		if dirs, err = expand(dir); err != nil {
+		if dirs, err = expandPattern(dir); err != nil {
 			return nil, err
 		}
 	}
+
 	var found []string
-	why := literal
+	noMatchErr := literalErr
 	for _, dir := range dirs {
-		names, err := matching(dir, pattern)
+		names, err := matchingNames(dir, pattern)
 		if errors.Is(err, fs.ErrPermission) {
-			why = err
+			noMatchErr = err
 		}
 		for _, name := range names {
 			if slash == "" || isFolder(dir+name) {
@@ -64,21 +67,23 @@ func expand(source string) ([]string, error) {
 			}
 		}
 	}
+
 	if len(found) == 0 {
-		return nil, why
+		return nil, noMatchErr
 	}
 	return found, nil
 }
 
-// matching lists the names in dir, which is empty or ends with a slash.
-func matching(dir, pattern string) (names []string, _ error) {
+// matchingNames lists the names in dir that match pattern. dir is empty or ends with a slash.
+func matchingNames(dir, pattern string) (names []string, _ error) {
 	if _, err := os.Lstat(dir + pattern); err == nil {
 		return []string{pattern}, nil
 	} else if !isPattern(pattern) {
 		return nil, err
 	}
+
 	err := eachName(namedFolder(dir), func(name string) bool {
-		if matches(pattern, name) {
+		if matchesPattern(pattern, name) {
 			names = append(names, name)
 		}
 		return true
@@ -92,14 +97,14 @@ func isFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// requested are the top-level names that a receiver accepts.
-type requested struct {
+// requestedNames holds the top-level names and patterns that a receiver accepts.
+type requestedNames struct {
 	names    map[string]bool
 	patterns []string
 }
 
-func newRequested(names []string) requested {
-	r := requested{names: make(map[string]bool, len(names))}
+func newRequested(names []string) requestedNames {
+	r := requestedNames{names: make(map[string]bool, len(names))}
 	for _, name := range names {
 		r.names[name] = true
 		if isPattern(name) {
@@ -109,6 +114,6 @@ func newRequested(names []string) requested {
 	return r
 }
 
-func (r requested) has(name string) bool {
-	return r.names[name] || slices.ContainsFunc(r.patterns, func(p string) bool { return matches(p, name) })
+func (r requestedNames) allowsName(name string) bool {
+	return r.names[name] || slices.ContainsFunc(r.patterns, func(p string) bool { return matchesPattern(p, name) })
 }

@@ -10,80 +10,88 @@ import (
 
 const statusInterval = 100 * time.Millisecond
 
-// receiver writes what a sender offers. Its frame handlers return an error only to
-// end the attempt; trouble with one entry goes to fail.
+// receiver writes the files that a sender offers. Its frame handlers return an error only to end
+// the attempt. They pass the failure of a single entry to reportFailure.
 type receiver struct {
-	order
-	in        *frameReader
-	out       *frameWriter
-	empty     digest
-	target    target
-	requested requested
-	markKey   markKey
+	endpointJob
+	in          *frameReader
+	out         *frameWriter
+	emptyDigest digest
+	target      target
+	requested   requestedNames
+	idKey       fileIDKey
 
-	open           []*incomingFolder // from the target down to the current folder
-	queue          []queued
-	files, folders int    // in the queue
+	folderStack    []*incomingFolder // from the target down to the current folder
+	queue          []queueItem
+	files, folders int    // how many are in the queue
 	resumable      int    // partial files that the queue holds open
-	small          []byte // the current file, while it is shorter than a block
-	offered        int64
-	named          int  // top-level entries that were reported as taken
-	placed         bool // a top-level entry has arrived
+	smallFile      []byte // the current file, while it is shorter than a block
+	offered        int64  // the number of offers so far
+	claimed        int    // top-level names reported with frameTaken
+	placed         bool   // a top-level entry has arrived
 	finished       bool
 
-	status   Status
-	reported time.Time
+	status     Status
+	reportedAt time.Time
 }
 
-// queued is an offered file, or a folder to finish after the files before it.
-type queued struct {
+// queueItem is an offered file, or a folder to finish after the files before it.
+type queueItem struct {
 	file   *incomingFile
 	folder *incomingFolder
 }
 
-func receive(ctx context.Context, o order, in *frameReader, out *frameWriter) (Status, error) {
-	empty, err := newDigest(o.key)
+// runReceiver runs the receiving end of one attempt.
+func runReceiver(ctx context.Context, job endpointJob, in *frameReader, out *frameWriter) (Status, error) {
+	empty, err := newDigest(job.key)
 	if err != nil {
 		return Status{}, err
 	}
-	r := &receiver{order: o, in: in, out: out, empty: empty, requested: newRequested(o.Sources), markKey: o.markKey()}
-	if r.Target, err = targetPath(o.Target); err == nil {
-		r.placement = r.place()
+
+	r := &receiver{endpointJob: job, in: in, out: out, emptyDigest: empty, requested: newRequested(job.Sources), idKey: job.newIDKey()}
+	if r.Target, err = targetPath(job.Target); err == nil {
+		r.placement = r.choosePlacement()
 		r.target, err = r.openTarget()
 	}
 	if err != nil {
-		r.fail(o.Target, err)
+		r.reportFailure(job.Target, err)
 	} else if err = r.run(ctx); errors.Is(err, ErrProtocol) {
-		r.fail(o.Target, err)
+		r.reportFailure(job.Target, err)
 	} else if err != nil {
 		return r.status, err
 	}
-	r.status.write(out)
+
+	r.status.writeFrame(out)
 	out.begin(frameDone).end()
 	return r.status, out.flush()
 }
 
 func (r *receiver) run(ctx context.Context) error {
-	r.open = []*incomingFolder{{dir: r.target.dir}}
-	defer r.release()
+	r.folderStack = []*incomingFolder{{dir: r.target.dir}}
+	defer r.closeAll()
+
 	r.in.replies = r.out
-	r.out.begin(frameReady).number(int64(r.placement)).text(string(r.markKey.lineage(r.target.dir))).end()
+	lineage := r.idKey.lineageIDs(r.target.dir)
+	r.out.begin(frameReady).putNumber(int64(r.placement)).putText(string(lineage)).end()
+
 	for !r.finished {
-		t, err := r.in.next()
+		t, err := r.in.nextFrame()
 		if err == nil {
-			err = r.handle(ctx, t)
+			err = r.handleFrame(ctx, t)
 		}
 		if err != nil {
 			return err
 		}
+
 		for len(r.queue) > 0 && r.queue[0].folder != nil && !r.finished {
 			r.finishFolder(r.queue[0].folder)
 			r.queue = r.queue[1:]
 			r.folders--
 		}
-		if time.Since(r.reported) >= statusInterval {
-			r.reported = time.Now()
-			r.status.write(r.out)
+
+		if time.Since(r.reportedAt) >= statusInterval {
+			r.reportedAt = time.Now()
+			r.status.writeFrame(r.out)
 			if err := r.out.flush(); err != nil {
 				return err
 			}
@@ -92,138 +100,148 @@ func (r *receiver) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *receiver) handle(ctx context.Context, t frameType) error {
+func (r *receiver) handleFrame(ctx context.Context, t frameType) error {
 	switch t {
 	case frameBegin:
-		sources := r.in.count()
-		r.status.TotalFiles, r.status.TotalBytes = r.in.count(), r.in.count()
+		sources := r.in.readCount()
+		r.status.TotalFiles = r.in.readCount()
+		r.status.TotalBytes = r.in.readCount()
 		if sources > 1 && r.target.name != "" {
-			r.needFolder()
+			r.abortNotFolder()
 		}
 	case frameEnter, frameLink, frameOffer:
 		return r.handleEntry(ctx, t)
 	case frameLeave:
-		last := len(r.open) - 1
+		last := len(r.folderStack) - 1
 		if last == 0 || r.folders == folderWindow {
-			return violation("it left too many folders")
+			return protocolError("it left too many folders")
 		}
-		r.queue = append(r.queue, queued{folder: r.open[last]})
-		r.open = r.open[:last]
+		r.queue = append(r.queue, queueItem{folder: r.folderStack[last]})
+		r.folderStack = r.folderStack[:last]
 		r.folders++
 	case frameStart, frameData, frameCommit, frameKeep, frameDrop:
 		return r.handleContents(t)
 	case frameFailure:
 		f := readFailure(r.in)
 		f.AtTarget = false
-		f.write(r.out)
+		f.writeFrame(r.out)
 	case frameDone:
-		if len(r.queue) > 0 || len(r.open) > 1 {
-			return violation("it stopped halfway")
+		if len(r.queue) > 0 || len(r.folderStack) > 1 {
+			return protocolError("it stopped halfway")
 		}
 		r.finished = true
 	default:
-		return violation("frame type %d from the sender", t)
+		return protocolError("frame type %d from the sender", t)
 	}
 	return r.in.err
 }
 
+// handleEntry handles a frame that announces a folder, a link or a file.
 func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
-	name := r.in.text()
-	attrs := r.in.attributes()
+	name := r.in.readText()
+	attrs := r.in.readAttributes()
 	if r.in.err != nil {
 		return r.in.err
 	}
-	name, err := r.admit(name, t == frameEnter)
+
+	name, err := r.resolveName(name, t == frameEnter)
 	if err != nil || r.finished {
 		return err
 	}
-	parent := r.open[len(r.open)-1]
-	if parent.dir != nil && name != contents {
-		err := parent.names.admit(parent.dir, name)
+
+	parent := r.folderStack[len(r.folderStack)-1]
+	if parent.dir != nil && name != contentsOnly {
+		err := parent.names.checkAndAdd(parent.dir, name)
 		if err == nil && t != frameEnter {
-			err = r.take(name)
+			err = r.claimName(name)
 		}
 		if err != nil {
-			r.fail(filepath.Clean(parent.dir.Name())+string(filepath.Separator)+name, err)
-			parent = &incomingFolder{} // which refuses it silently
+			r.reportFailure(filepath.Clean(parent.dir.Name())+string(filepath.Separator)+name, err)
+			parent = &incomingFolder{} // a parent without dir refuses the entry silently
 		}
 	}
+
 	switch t {
 	case frameEnter:
-		r.enter(parent, name, attrs, marks(r.in.optionalText()))
+		r.enterFolder(parent, name, attrs, fileIDs(r.in.readOptionalText()))
 	case frameLink:
-		target := r.in.text()
-		origin := marks(r.in.optionalText())
+		target := r.in.readText()
+		origin := fileIDs(r.in.readOptionalText())
 		if r.in.err == nil {
-			r.link(parent, name, target, attrs, origin)
+			r.createLink(parent, name, target, attrs, origin)
 		}
 	default:
 		if r.files == fileWindow {
-			return violation("too many offers")
+			return protocolError("too many offers")
 		}
-		r.offer(ctx, parent, name, r.in.count(), attrs, marks(r.in.optionalText()))
+		r.handleOffer(ctx, parent, name, r.in.readCount(), attrs, fileIDs(r.in.readOptionalText()))
 	}
 	return r.in.err
 }
 
-// admit checks a name from the sender, and returns the name to write.
-func (r *receiver) admit(name string, isFolder bool) (string, error) {
-	top := len(r.open) == 1
+// resolveName checks a name from the sender, and returns the name to write.
+func (r *receiver) resolveName(name string, isFolder bool) (string, error) {
+	top := len(r.folderStack) == 1
+	isTopContents := top && isFolder && name == contentsOnly
+	folderRefused := isFolder && (!r.Recursive || len(r.folderStack) > maxDepth)
+	targetUsed := r.placed && r.target.name != "" // only one source can get the target's name
+
 	switch {
-	case !validName(name) && (!top || !isFolder || name != contents):
-		return "", violation("%.80q is not a valid file name here", name)
-	case isFolder && (!r.Recursive || len(r.open) > maxDepth),
-		top && (!r.requested.has(name) || r.placed && r.target.name != ""):
-		return "", violation("%.80q was not asked for", name)
+	case !validName(name) && !isTopContents:
+		return "", protocolError("%.80q is not a valid file name here", name)
+	case folderRefused, top && (!r.requested.allowsName(name) || targetUsed):
+		return "", protocolError("%.80q was not asked for", name)
 	case !top || r.target.name == "":
 		return name, nil
 	case !isFolder && strings.HasSuffix(r.Target, "/"):
-		r.needFolder()
+		r.abortNotFolder()
 	}
+
 	r.placed = true
 	return r.target.name, nil
 }
 
-// take keeps the sources of one command from overwriting each other, where they come
-// from several senders.
-func (r *receiver) take(name string) error {
+// claimName reserves a top-level name, so that the sources of one command do not overwrite each
+// other if they come from several senders.
+func (r *receiver) claimName(name string) error {
 	switch {
-	case r.taken == nil || len(r.open) > 1:
+	case r.taken == nil || len(r.folderStack) > 1:
 		return nil
 	case r.taken[name]:
 		return errTaken
-	case len(r.taken)+r.named >= maxTaken:
+	case len(r.taken)+r.claimed >= maxTaken:
 		return errTooMany
 	case len(name) <= maxName: // a longer one will fail
-		r.named++
-		r.out.begin(frameTaken).text(name).end()
+		r.claimed++
+		r.out.begin(frameTaken).putText(name).end()
 	}
 	return nil
 }
 
-func (r *receiver) needFolder() {
-	r.fail(r.Target, r.whyNoFolder())
+// abortNotFolder ends the attempt because the target would have to be a folder.
+func (r *receiver) abortNotFolder() {
+	r.reportFailure(r.Target, r.notFolderError())
 	r.finished = true
 }
 
-// fail reports an entry. A full disk ends the attempt.
-func (r *receiver) fail(path string, err error) {
+// reportFailure reports an entry that could not be written. A full disk ends the attempt.
+func (r *receiver) reportFailure(path string, err error) {
 	f := failureOf(path, err)
 	f.AtTarget = true
-	f.write(r.out)
+	f.writeFrame(r.out)
 	r.finished = r.finished || f.Cause == Full
 }
 
-// release closes what is still open, and leaves what can be resumed.
-func (r *receiver) release() {
+// closeAll closes the open files and folders, and keeps the partial files that can be resumed.
+func (r *receiver) closeAll() {
 	for _, q := range r.queue {
 		if q.folder != nil {
 			q.folder.close()
 		} else if q.file.partial != nil {
-			q.file.partial.suspend()
+			q.file.partial.closeForResume()
 		}
 	}
-	for _, f := range r.open {
+	for _, f := range r.folderStack {
 		f.close()
 	}
 }

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// fillable are the permissions that the owner needs to fill a folder.
-const fillable = 0o700
+// ownerAccess is the permissions that the owner needs to fill a folder.
+const ownerAccess = 0o700
 
-// incomingFolder is a folder that is being filled.
+// incomingFolder is a folder that the receiver is filling.
 type incomingFolder struct {
-	dir      folder       // nil if it failed: its entries are then refused silently
-	modified *time.Time   // nil for the target itself, which keeps its own
-	locked   *fs.FileMode // the mode to restore, if that does not let the owner fill it
-	created  bool         // so nothing in it needs looking for
-	marker   string
-	names    spellings
-	handle   *os.File // opened by createWhole
+	dir       folder       // nil if it failed: its entries are then refused silently
+	modified  *time.Time   // nil for the target itself, which keeps its own time
+	finalMode *fs.FileMode // the mode to restore, if it lacks ownerAccess
+	created   bool         // the folder is new, so it has no entries to look for
+	marker    string       // the file that marks the folder as an unfinished copy, if any
+	names     seenNames
+	handle    *os.File // opened by createWhole
 }
 
 func (f *incomingFolder) close() {
 	if f.dir != nil {
-		_ = f.relock() // the next attempt will try again
+		_ = f.restoreMode() // the next attempt will try again
 		f.dir.Close()
 	}
 	if f.handle != nil {
@@ -31,8 +31,8 @@ func (f *incomingFolder) close() {
 	}
 }
 
-// createWhole is the fast way to a small new file. If it fails, the usual way will
-// succeed or tell why.
+// createWhole is the fast path for a small new file, and reports whether it succeeded. If not, the
+// ordinary path will succeed or report the reason.
 func (f *incomingFolder) createWhole(name string, data []byte, attrs attributes) bool {
 	if f.handle == nil {
 		f.handle, _ = f.dir.OpenFile(".", os.O_RDONLY|noBlock, 0)
@@ -40,24 +40,27 @@ func (f *incomingFolder) createWhole(name string, data []byte, attrs attributes)
 	return f.handle != nil && attrs.mode == attrs.mode.Perm() && createWhole(f.handle, name, data, attrs)
 }
 
-func (r *receiver) enter(parent *incomingFolder, name string, attrs attributes, origin marks) {
+// enterFolder makes name the current folder. origin identifies the source if it is on this machine.
+func (r *receiver) enterFolder(parent *incomingFolder, name string, attrs attributes, origin fileIDs) {
 	f := &incomingFolder{}
-	r.open = append(r.open, f)
+	r.folderStack = append(r.folderStack, f)
 	if parent.dir == nil {
 		return
 	}
-	info, err := f.find(parent.dir, name, attrs)
+
+	info, err := f.findOrCreate(parent.dir, name, attrs)
 	if err == nil && r.isOrigin(info, origin) {
 		err = errIntoItself
 	}
 	if err == nil {
-		err = f.open(entry{parent.dir, name, info}, attrs)
+		err = f.openForWriting(entry{parent.dir, name, info}, attrs)
 	}
 	if err != nil {
-		r.fail(pathOf(parent.dir, name), err)
+		r.reportFailure(displayPath(parent.dir, name), err)
 		return
 	}
-	if parent == r.open[0] && r.target.name != "" {
+
+	if parent == r.folderStack[0] && r.target.name != "" {
 		f.marker = r.markerName()
 		if marker, err := f.dir.OpenFile(f.marker, createNew, 0o600); err == nil {
 			marker.Close()
@@ -65,16 +68,17 @@ func (r *receiver) enter(parent *incomingFolder, name string, attrs attributes, 
 	}
 }
 
-// find returns the folder of this name, which it creates if need be.
-func (f *incomingFolder) find(parent folder, name string, attrs attributes) (fs.FileInfo, error) {
+// findOrCreate returns the folder of this name, which it creates if need be.
+func (f *incomingFolder) findOrCreate(parent folder, name string, attrs attributes) (fs.FileInfo, error) {
 	info, err := parent.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = parent.Mkdir(name, attrs.mode.Perm()|fillable); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err = parent.Mkdir(name, attrs.mode.Perm()|ownerAccess); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, err
 		}
 		f.created = err == nil
 		info, err = parent.Lstat(name)
 	}
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -88,52 +92,56 @@ func (f *incomingFolder) find(parent folder, name string, attrs attributes) (fs.
 	return info, nil
 }
 
-// open gives a new folder the source's mode at once: to the next attempt it will be an
-// existing one, which keeps its mode.
-func (f *incomingFolder) open(e entry, attrs attributes) error {
+// openForWriting opens the folder, and makes it writable for its owner. A new folder gets the
+// source's mode at once, because the next attempt will see an existing folder and keep its mode.
+func (f *incomingFolder) openForWriting(e entry, attrs attributes) error {
 	root, err := openFolder(e.dir, e.name, e.info)
 	if err != nil {
 		return err
 	}
 	f.dir = root
-	if e.name == contents {
+	if e.name == contentsOnly {
 		return nil
 	}
 	f.modified = &attrs.modified
-	now := e.info.Mode() &^ fs.ModeType
-	mode := now
+
+	current := e.info.Mode() &^ fs.ModeType
+	mode := current
 	if f.created {
-		mode = attrs.mode | now&fs.ModeSetgid // a shared folder stays one
-	} else if note, err := root.Lstat(lockedName()); err == nil && note.Mode().IsRegular() && isOwn(note) {
-		mode = now&^fillable | note.Mode()&fillable
-		f.locked = &mode
+		mode = attrs.mode | current&fs.ModeSetgid // keep the setgid bit of a shared folder
+	} else if modeFile, err := root.Lstat(modeFileName()); err == nil && modeFile.Mode().IsRegular() && isOwn(modeFile) {
+		mode = current&^ownerAccess | modeFile.Mode()&ownerAccess
+		f.finalMode = &mode
 	}
-	if mode|fillable != now {
-		if err := setFolderMode(root, mode|fillable); err != nil {
+
+	if mode|ownerAccess != current {
+		if err := setFolderMode(root, mode|ownerAccess); err != nil {
 			return ifPossible(err)
 		}
 	}
-	if mode&fillable != fillable {
-		f.locked = &mode
-		if note, err := root.OpenFile(lockedName(), createNew, mode&fillable); err == nil {
-			note.Close()
+
+	if mode&ownerAccess != ownerAccess {
+		f.finalMode = &mode
+		if modeFile, err := root.OpenFile(modeFileName(), createNew, mode&ownerAccess); err == nil {
+			modeFile.Close()
 		}
 	}
 	return nil
 }
 
-// lockedName is an empty file in a folder that was made fillable for a copy. It has the
-// owner's former permissions, for the copy after one that was killed.
-func lockedName() string { return hiddenName("", "/mode") }
+// modeFileName names an empty file in a folder that was made writable for a copy. The file has the
+// owner's former permissions, so that the next copy can restore them if this one is killed.
+func modeFileName() string { return hiddenName("", "/mode") }
 
-// relock gives back the mode that open has widened.
-func (f *incomingFolder) relock() error {
-	mode := f.locked
+// restoreMode restores the mode that openForWriting has widened.
+func (f *incomingFolder) restoreMode() error {
+	mode := f.finalMode
 	if mode == nil {
 		return nil
 	}
-	f.locked = nil
-	_ = f.dir.Remove(lockedName()) // a concurrent copy may have been first
+
+	f.finalMode = nil
+	_ = f.dir.Remove(modeFileName()) // a concurrent copy may have been first
 	return ifPossible(setFolderMode(f.dir, *mode))
 }
 
@@ -151,21 +159,23 @@ func (r *receiver) finishFolder(f *incomingFolder) {
 	if f.modified == nil {
 		return
 	}
+
 	if f.marker != "" {
 		_ = f.dir.Remove(f.marker) // a concurrent copy may have been first
 	}
-	if f.locked != nil {
-		_ = f.dir.Remove(lockedName()) // before the time is set
+	if f.finalMode != nil {
+		_ = f.dir.Remove(modeFileName()) // before the time is set
 	}
-	if err := errors.Join(ifPossible(f.dir.Chtimes(".", time.Time{}, *f.modified)), f.relock()); err != nil {
-		r.fail(f.dir.Name(), err)
+
+	if err := errors.Join(ifPossible(f.dir.Chtimes(".", time.Time{}, *f.modified)), f.restoreMode()); err != nil {
+		r.reportFailure(f.dir.Name(), err)
 		return
 	}
 	r.status.Folders++
 }
 
-// ifPossible forgives attributes that cannot be set: on another user's entry, or on
-// a file system without them.
+// ifPossible drops the error for attributes that cannot be set: on another user's entry, or on a
+// file system without them.
 func ifPossible(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
 		return nil

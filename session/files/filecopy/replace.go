@@ -9,11 +9,13 @@ import (
 	"strings"
 )
 
-// replaceable returns what a file or link of this name would replace, if anything.
-func (f *incomingFolder) replaceable(name string) (fs.FileInfo, error) {
+// checkReplaceable returns the entry that a new file or link of this name would replace, or nil if
+// there is none. It fails if that entry must not be replaced.
+func (f *incomingFolder) checkReplaceable(name string) (fs.FileInfo, error) {
 	if f.created {
 		return nil, nil
 	}
+
 	old, err := f.dir.Lstat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -27,7 +29,7 @@ func (f *incomingFolder) replaceable(name string) (fs.FileInfo, error) {
 	case isSpecial(old):
 		return nil, errSpecialThere
 	case old.Mode().IsRegular() && !isOwn(old):
-		// Renaming asks only the folder. Another user's file has a say too.
+		// A rename needs permission on the folder only. Respect the file's own permissions too.
 		probe, _, err := openRegular(f.dir, name, os.O_WRONLY, old)
 		if errors.Is(err, fs.ErrPermission) {
 			return nil, err
@@ -40,9 +42,9 @@ func (f *incomingFolder) replaceable(name string) (fs.FileInfo, error) {
 
 func isLink(info fs.FileInfo) bool { return info.Mode().Type() == fs.ModeSymlink }
 
-// checkFileOver refuses to replace the source, a link to it, or a link that stands for
-// something other than a file.
-func (r *receiver) checkFileOver(old entry, origin marks) error {
+// checkFileOver checks that a file may replace old. It refuses to replace the source itself, a link
+// to the source, or a link to something other than a regular file.
+func (r *receiver) checkFileOver(old entry, origin fileIDs) error {
 	linked := linkedTo(old.dir, old.name, old.info)
 	switch {
 	case r.isOrigin(old.info, origin), r.isOrigin(linked, origin):
@@ -53,46 +55,50 @@ func (r *receiver) checkFileOver(old entry, origin marks) error {
 	return nil
 }
 
-// checkLinkOver refuses to replace the link itself, or what it points to: at the source,
-// or once it has arrived.
-func (r *receiver) checkLinkOver(old entry, target string, origin marks) error {
+// checkLinkOver checks that a link may replace old. It refuses to replace the source link itself, or
+// the file that the link points to, either at the source or from its new place.
+func (r *receiver) checkLinkOver(old entry, target string, origin fileIDs) error {
 	switch {
 	case r.isOrigin(old.info, origin) && isLink(old.info):
 		return errSameFile
 	case r.isOrigin(old.info, origin):
 		return errSelfLink
 	}
-	if now, _ := old.dir.Readlink(old.name); now != target && leadsTo(old, target) {
+
+	if oldTarget, _ := old.dir.Readlink(old.name); oldTarget != target && leadsTo(old, target) {
 		return errSelfLink
 	}
 	return nil
 }
 
-func (r *receiver) isOrigin(info fs.FileInfo, origin marks) bool {
-	return origin != "" && origin.has(r.markKey.file(info))
+// isOrigin reports whether info is the source or its link target, whose IDs the sender has sent.
+func (r *receiver) isOrigin(info fs.FileInfo, origin fileIDs) bool {
+	return origin != "" && origin.containsID(r.idKey.fileID(info))
 }
 
-// leadsTo reports whether a link with this target, in e's place, would name e. Another
-// name of the same file would outlast e, so it does not count.
+// leadsTo reports whether a link with this target, put in e's place, would point to itself. Another
+// hard link to the same file would outlast e, so it does not count.
 func leadsTo(e entry, target string) bool {
 	dir, name := filepath.Split(target)
 	if !strings.EqualFold(name, e.name) {
 		return false
 	}
 	if !filepath.IsAbs(target) {
-		dir = within(e.dir, dir)
+		dir = systemPath(e.dir, dir)
 	}
-	there, thereErr := os.Stat(dir + ".")
-	here, hereErr := e.dir.Lstat(".")
+
+	targetDir, targetDirErr := os.Stat(dir + ".")
+	entryDir, entryDirErr := e.dir.Lstat(".")
 	named, namedErr := os.Lstat(dir + name)
-	return errors.Join(thereErr, hereErr, namedErr) == nil && os.SameFile(there, here) && os.SameFile(named, e.info)
+	return errors.Join(targetDirErr, entryDirErr, namedErr) == nil && os.SameFile(targetDir, entryDir) && os.SameFile(named, e.info)
 }
 
-func (r *receiver) link(parent *incomingFolder, name, target string, attrs attributes, origin marks) {
+func (r *receiver) createLink(parent *incomingFolder, name, target string, attrs attributes, origin fileIDs) {
 	if parent.dir == nil {
 		return
 	}
-	old, err := parent.replaceable(name)
+
+	old, err := parent.checkReplaceable(name)
 	if err == nil {
 		target, err = linkTarget(target)
 	}
@@ -103,9 +109,10 @@ func (r *receiver) link(parent *incomingFolder, name, target string, attrs attri
 		err = replaceWithLink(parent.dir, name, target)
 	}
 	if err != nil {
-		r.fail(pathOf(parent.dir, name), err)
+		r.reportFailure(displayPath(parent.dir, name), err)
 		return
 	}
+
 	setLinkTime(parent.dir, name, attrs.modified)
 	r.status.Links++
 }
@@ -114,13 +121,15 @@ func replaceWithLink(dir folder, name, target string) error {
 	if err := dir.Symlink(target, name); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+
 	temporary := hiddenName(name, rand.Text())
 	if err := dir.Symlink(target, temporary); err != nil {
 		return err
 	}
+
 	err := dir.Rename(temporary, name)
 	if err != nil {
-		_ = dir.Remove(temporary) // err says more
+		_ = dir.Remove(temporary) // the rename's error matters more
 	}
 	return err
 }

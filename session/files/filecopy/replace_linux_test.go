@@ -91,7 +91,7 @@ func TestResumedFoldersGetTheSourcesModes(t *testing.T) {
 		_, err := upload.attempt(t, recursive("src", "dst"), func(b []byte) error {
 			err := cut(b)
 			if err != nil && killed { // keep what a receiver leaves that cannot clean up
-				check(t, os.Link("dst/locked/"+lockedName(), "left"))
+				check(t, os.Link("dst/locked/"+modeFileName(), "left"))
 			}
 			return err
 		})
@@ -99,7 +99,7 @@ func TestResumedFoldersGetTheSourcesModes(t *testing.T) {
 			t.Fatalf("the cut gave %v and left the mode %v", err, mode)
 		}
 		if killed {
-			check(t, os.Chmod("dst/locked", 0o755), os.Rename("left", "dst/locked/"+lockedName()))
+			check(t, os.Chmod("dst/locked", 0o755), os.Rename("left", "dst/locked/"+modeFileName()))
 		}
 		upload.copies(t, recursive("src", "dst"), nil)
 		sameTrees(t, "src", "dst")

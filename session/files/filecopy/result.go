@@ -18,28 +18,29 @@ type Result struct {
 	// NewFolder says that the copy of a folder got the target's name. The same job
 	// would now copy into it.
 	NewFolder bool
-	// Taken has the files and links at the top of the target, if Copy.Earlier is set.
+	// Taken lists the files and links copied to the top of the target, if Copy.Earlier is set.
 	Taken []string
 }
 
-func (r *Result) add(f Failure) {
+func (r *Result) addFailure(f Failure) {
 	list := &r.Failures
 	count := &r.Failed
 	if f.Cause == Warning {
 		list = &r.Warnings
 		count = &r.Warned
 	}
+
 	*count++
 	if len(*list) < maxListed {
 		*list = append(*list, f)
 	}
 }
 
-// Status is how far the receiver has come.
+// Status is the receiver's progress.
 type Status struct {
-	// Files, Folders and Links count what is complete.
+	// Files, Folders and Links count the completed entries.
 	Files, Folders, Links int64
-	// Bytes includes the file in progress. Reused of them were already there.
+	// Bytes includes the file in progress. Reused is the part of Bytes that the target already had.
 	Bytes, Reused int64
 	// TotalFiles and TotalBytes are zero without Job.Count.
 	TotalFiles, TotalBytes int64
@@ -47,28 +48,28 @@ type Status struct {
 
 // Plus adds two statuses.
 func (s Status) Plus(other Status) Status {
-	addends := other.fields()
-	for i, n := range s.fields() {
+	addends := other.counterFields()
+	for i, n := range s.counterFields() {
 		*n += *addends[i]
 	}
 	return s
 }
 
-func (s *Status) fields() []*int64 {
+func (s *Status) counterFields() []*int64 {
 	return []*int64{&s.Files, &s.Folders, &s.Links, &s.Bytes, &s.Reused, &s.TotalFiles, &s.TotalBytes}
 }
 
-func (s Status) write(w *frameWriter) {
+func (s Status) writeFrame(w *frameWriter) {
 	w.begin(frameStatus)
-	for _, n := range s.fields() {
-		w.number(*n)
+	for _, n := range s.counterFields() {
+		w.putNumber(*n)
 	}
 	w.end()
 }
 
 func readStatus(r *frameReader) (s Status) {
-	for _, n := range s.fields() {
-		*n = r.count()
+	for _, n := range s.counterFields() {
+		*n = r.readCount()
 	}
 	return s
 }
@@ -89,22 +90,23 @@ const (
 	Warning // the copy still counts as complete
 )
 
-// Failure is something that was not copied.
+// Failure describes an entry that was not copied, or a warning about it.
 type Failure struct {
 	Cause Cause
-	// AtTarget tells which end Path belongs to.
+	// AtTarget is true if Path is the receiver's, and false if it is the sender's.
 	AtTarget      bool
 	Path, Message string
-	// Hint says what to try, where Cause does not tell.
+	// Hint says what to try, if that does not follow from Cause.
 	Hint string
 }
 
-func (f Failure) write(w *frameWriter) {
-	w.begin(frameFailure).number(int64(f.Cause)).flag(f.AtTarget).text(clipped(f.Path)).text(clipped(f.Message)).text(clipped(f.Hint)).end()
+func (f Failure) writeFrame(w *frameWriter) {
+	w.begin(frameFailure).putNumber(int64(f.Cause)).putFlag(f.AtTarget).
+		putText(truncateText(f.Path)).putText(truncateText(f.Message)).putText(truncateText(f.Hint)).end()
 }
 
 func readFailure(r *frameReader) Failure {
-	return Failure{Cause(r.count()), r.flag(), r.text(), r.text(), r.optionalText()}
+	return Failure{Cause(r.readCount()), r.readFlag(), r.readText(), r.readText(), r.readOptionalText()}
 }
 
 // causeError is an error that does not come from the system.
@@ -115,13 +117,13 @@ type causeError struct {
 
 func (e causeError) Error() string { return e.text }
 
-// hinted is a causeError with advice of its own.
-type hinted struct {
+// hintedError is a causeError with advice of its own.
+type hintedError struct {
 	causeError
 	hint string
 }
 
-func (h hinted) Unwrap() error { return h.causeError }
+func (h hintedError) Unwrap() error { return h.causeError }
 
 var (
 	errNotRecursive = causeError{NotRecursive, "is a folder"}
@@ -141,23 +143,24 @@ var (
 	errGrew         = causeError{Warning, "grew during the copy; what was added was not copied"}
 	errLinkReplaced = causeError{Warning, "was a link, which the file replaces; what it pointed to is unchanged"}
 
-	errSameFile    = hinted{causeError{Invalid, "the source and the target are the same file"}, "another target"}
-	errSelfLink    = hinted{causeError{Invalid, "would be replaced by a link to itself"}, "another target, or --follow to copy what the link points to"}
-	errLinkThere   = hinted{causeError{InTheWay, "is a link, which a folder neither follows nor replaces"}, "to copy into the folder that it points to, write the source as FOLDER/. and name the link as the target; or remove the link"}
-	errLinkToOther = hinted{causeError{InTheWay, "is a link to a folder or a special file, which a file does not replace"}, "another target, or remove the link"}
-	errTaken       = hinted{causeError{Invalid, "was just copied from an earlier source of the same name"}, "a target folder for each source"}
-	errTooMany     = hinted{causeError{Invalid, "a copy from several machines or users takes at most 100,000 files at its top"}, "one warren cp for each"}
+	errSameFile    = hintedError{causeError{Invalid, "the source and the target are the same file"}, "another target"}
+	errSelfLink    = hintedError{causeError{Invalid, "would be replaced by a link to itself"}, "another target, or --follow to copy what the link points to"}
+	errLinkThere   = hintedError{causeError{InTheWay, "is a link, which a folder neither follows nor replaces"}, "to copy into the folder that it points to, write the source as FOLDER/. and name the link as the target; or remove the link"}
+	errLinkToOther = hintedError{causeError{InTheWay, "is a link to a folder or a special file, which a file does not replace"}, "another target, or remove the link"}
+	errTaken       = hintedError{causeError{Invalid, "was just copied from an earlier source of the same name"}, "a target folder for each source"}
+	errTooMany     = hintedError{causeError{Invalid, "a copy from several machines or users takes at most 100,000 files at its top"}, "one warren cp for each"}
 )
 
 func failureOf(path string, err error) Failure {
-	err = portable(err)
+	err = portableError(err)
 	f := Failure{Path: path, Message: err.Error()}
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		f.Message = errno.Error()
 	}
-	if h, ok := errors.AsType[hinted](err); ok {
+	if h, ok := errors.AsType[hintedError](err); ok {
 		f.Hint = h.hint
 	}
+
 	own, isOwn := errors.AsType[causeError](err)
 	switch {
 	case isOwn:

@@ -24,25 +24,29 @@ var worstAttributes = attributes{0o777 | fs.ModeSetuid | fs.ModeSetgid | fs.Mode
 func (s script) bare(t frameType) script { return s.with(func(w *frameWriter) { w.begin(t).end() }) }
 
 func (s script) enter(name string) script {
-	return s.with(func(w *frameWriter) { w.begin(frameEnter).text(name).attributes(worstAttributes).end() })
+	return s.with(func(w *frameWriter) { w.begin(frameEnter).putText(name).putAttributes(worstAttributes).end() })
 }
 
 func (s script) link(name, target string) script {
-	return s.with(func(w *frameWriter) { w.begin(frameLink).text(name).attributes(worstAttributes).text(target).end() })
+	return s.with(func(w *frameWriter) {
+		w.begin(frameLink).putText(name).putAttributes(worstAttributes).putText(target).end()
+	})
 }
 
 func (s script) offer(name string) script {
-	return s.with(func(w *frameWriter) { w.begin(frameOffer).text(name).attributes(worstAttributes).number(4).end() })
+	return s.with(func(w *frameWriter) {
+		w.begin(frameOffer).putText(name).putAttributes(worstAttributes).putNumber(4).end()
+	})
 }
 
 func (s script) contents() script {
 	d, _ := newDigest([keySize]byte{})
 	d.add(0, []byte("evil"))
-	sum := d.sum(4)
+	sum := d.finalSum(4)
 	return s.with(func(w *frameWriter) {
-		w.begin(frameStart).flag(false).flag(false).end()
-		w.begin(frameData).raw(make([]byte, 8)).raw([]byte("evil")).end()
-		w.begin(frameCommit).attributes(worstAttributes).number(4).raw(sum[:]).end()
+		w.begin(frameStart).putFlag(false).putFlag(false).end()
+		w.begin(frameData).putBytes(make([]byte, 8)).putBytes([]byte("evil")).end()
+		w.begin(frameCommit).putAttributes(worstAttributes).putNumber(4).putBytes(sum[:]).end()
 	})
 }
 
@@ -51,6 +55,6 @@ func (s script) file(name string) script { return s.offer(name).contents() }
 // play gives s to a receiver, and reports whether that called it a violation.
 func (s script) play(t *testing.T, job Job) (_ Status, refused bool) {
 	var replies bytes.Buffer
-	status, _ := receive(t.Context(), order{Job: job}, newFrameReader(bytes.NewReader(s)), &frameWriter{to: &replies})
+	status, _ := runReceiver(t.Context(), endpointJob{Job: job}, newFrameReader(bytes.NewReader(s)), &frameWriter{to: &replies})
 	return status, strings.Contains(replies.String(), ErrProtocol.Error())
 }

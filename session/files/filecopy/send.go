@@ -10,23 +10,24 @@ import (
 	"sync/atomic"
 )
 
-// sender walks the sources and offers what it finds.
+// sender walks the sources, offers each file to the receiver, and sends its contents once the
+// receiver has answered.
 type sender struct {
-	order
+	endpointJob
 	out         *frameWriter
-	empty       digest
-	markKey     markKey
-	sameMachine bool // as the receiver
+	emptyDigest digest
+	idKey       fileIDKey
+	sameMachine bool // the receiver is on this machine
 	answers     chan answer
 	cancelled   atomic.Int64 // the number of a file that the receiver has given up
-	taken       int64        // files that have left the queue
+	dequeued    int64        // files that have left the queue
 
 	queue          []entry // offered files, and folders to close after them
-	files, folders int     // in the queue
+	files, folders int     // how many are in the queue
 	status         Status
 }
 
-// entry is a name in a folder. Without info it stands for the folder's end.
+// entry is a name in a folder. In the queue, an entry without info marks the end of the folder.
 type entry struct {
 	dir  folder
 	name string
@@ -36,80 +37,87 @@ type entry struct {
 // source is a top-level entry.
 type source struct {
 	path string
-	as   string
+	name string // its name at the target
 }
 
-// send returns when in ends, with the reason. hangUp must unblock in and out.
-func send(ctx context.Context, o order, in *frameReader, out *frameWriter, hangUp func(error)) (Status, error) {
-	empty, err := newDigest(o.key)
+// runSender runs the sending end of one attempt. It returns when the input ends, with the reason.
+// hangUp must unblock in and out.
+func runSender(ctx context.Context, job endpointJob, in *frameReader, out *frameWriter, hangUp func(error)) (Status, error) {
+	empty, err := newDigest(job.key)
 	if err != nil {
 		return Status{}, err
 	}
-	s := &sender{order: o, out: out, empty: empty, answers: make(chan answer, fileWindow), markKey: o.markKey()}
-	s.sameMachine = o.lineage.has(s.markKey.machine())
+
+	s := &sender{endpointJob: job, out: out, emptyDigest: empty, answers: make(chan answer, fileWindow), idKey: job.newIDKey()}
+	s.sameMachine = job.lineage.containsID(s.idKey.machineID())
+
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	heard := make(chan struct{})
+	readerDone := make(chan struct{})
 	go func() { // waited for below
-		defer close(heard)
-		err := s.listen(in)
+		defer close(readerDone)
+		err := s.readAnswers(in)
 		stop(err)
 		hangUp(err)
 	}()
+
 	if err := s.sendAll(ctx); err != nil {
 		stop(err)
 		hangUp(err)
 	}
-	<-heard
+	<-readerDone
 	return s.status, context.Cause(ctx)
 }
 
-func (s *sender) listen(in *frameReader) error {
+func (s *sender) readAnswers(in *frameReader) error {
 	for {
-		t, err := in.next()
+		t, err := in.nextFrame()
 		switch {
 		case err != nil:
 			return err
 		case t == frameCancel:
-			s.cancelled.Store(in.count())
+			s.cancelled.Store(in.readCount())
 		case t == frameAnswer && len(s.answers) < cap(s.answers):
 			s.answers <- readAnswer(in)
 		default:
-			return violation("unexpected frame type %d from the receiver", t)
+			return protocolError("unexpected frame type %d from the receiver", t)
 		}
 	}
 }
 
-func (s *sender) active(ctx context.Context) bool { return ctx.Err() == nil && s.out.err == nil }
+func (s *sender) isActive(ctx context.Context) bool { return ctx.Err() == nil && s.out.err == nil }
 
-func (s *sender) fail(path string, err error) { failureOf(path, err).write(s.out) }
+func (s *sender) reportFailure(path string, err error) { failureOf(path, err).writeFrame(s.out) }
 
 func (s *sender) sendAll(ctx context.Context) error {
 	sources := s.findSources()
 	var total Status
 	for i := 0; s.Count && i < len(sources); i++ {
-		if e, err := s.locate(sources[i].path); err == nil {
-			measure(ctx, e, 0, &total)
+		if e, err := s.locateSource(sources[i].path); err == nil {
+			measureTree(ctx, e, 0, &total)
 		}
 	}
-	s.out.begin(frameBegin).number(int64(len(sources))).number(total.Files).number(total.Bytes).end()
+	s.out.begin(frameBegin).putNumber(int64(len(sources))).putNumber(total.Files).putNumber(total.Bytes).end()
+
 	sent := map[string]bool{}
 	for _, src := range sources {
-		e, err := s.locate(src.path)
-		if err == nil && sent[src.as] && !e.info.IsDir() {
+		e, err := s.locateSource(src.path)
+		if err == nil && sent[src.name] && !e.info.IsDir() {
 			err = errSameName
 		}
 		if err != nil {
-			s.fail(src.path, err)
+			s.reportFailure(src.path, err)
 			continue
 		}
-		if sent[src.as] || sent[contents] || src.as == contents {
-			s.drain(ctx) // folders merge, and answers must be about what is there by then
+
+		if sent[src.name] || sent[contentsOnly] || src.name == contentsOnly {
+			s.drainQueue(ctx) // folders merge, so later answers must reflect the files sent so far
 		}
-		sent[src.as] = true
-		s.walk(ctx, e, src.as, 0)
+		sent[src.name] = true
+		s.walkEntry(ctx, e, src.name, 0)
 	}
-	s.drain(ctx)
+
+	s.drainQueue(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -123,12 +131,13 @@ func (s *sender) findSources() (sources []source) {
 		var paths []string
 		local, err := sourcePath(pattern)
 		if err == nil {
-			paths, err = expand(local)
+			paths, err = expandPattern(local)
 		}
 		if err != nil {
-			s.fail(pattern, err)
+			s.reportFailure(pattern, err)
 			continue
 		}
+
 		for _, p := range paths {
 			if !seen[p] {
 				seen[p] = true
@@ -139,8 +148,8 @@ func (s *sender) findSources() (sources []source) {
 	return sources
 }
 
-// locate finds a top-level entry. A trailing slash follows a link, as everywhere.
-func (s *sender) locate(p string) (entry, error) {
+// locateSource finds a top-level entry. As usual, a trailing slash follows a link.
+func (s *sender) locateSource(p string) (entry, error) {
 	if s.Follow || strings.HasSuffix(p, "/") {
 		resolved, err := filepath.EvalSymlinks(p)
 		if err != nil {
@@ -148,24 +157,26 @@ func (s *sender) locate(p string) (entry, error) {
 		}
 		p = filepath.ToSlash(resolved)
 	}
+
 	info, err := os.Lstat(p)
 	switch {
 	case err != nil:
 	case info.IsDir() && !s.Recursive:
 		err = errNotRecursive
-	case info.IsDir() && s.lineage.has(s.markKey.file(info)):
+	case info.IsDir() && s.lineage.containsID(s.idKey.fileID(info)):
 		err = errIntoItself
 	case isSpecial(info):
 		err = errSpecial
 	}
+
 	dir, name := path.Split(p)
 	return entry{namedFolder(dir), name, info}, err
 }
 
 func isSpecial(info fs.FileInfo) bool { return info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
 
-// measure adds up a tree. What it cannot read, walk will report.
-func measure(ctx context.Context, e entry, depth int, total *Status) {
+// measureTree adds a tree's files and bytes to total. It ignores errors, which walkEntry reports.
+func measureTree(ctx context.Context, e entry, depth int, total *Status) {
 	if e.info.Mode().IsRegular() {
 		total.Files++
 		total.Bytes += e.info.Size()
@@ -173,42 +184,46 @@ func measure(ctx context.Context, e entry, depth int, total *Status) {
 	if !e.info.IsDir() || depth == maxDepth {
 		return
 	}
+
 	dir, err := openFolder(e.dir, e.name, e.info)
 	if err != nil {
 		return
 	}
 	defer dir.Close()
+
 	_ = eachName(dir, func(name string) bool {
 		if info, err := dir.Lstat(name); err == nil {
-			measure(ctx, entry{dir, name, info}, depth+1, total)
+			measureTree(ctx, entry{dir, name, info}, depth+1, total)
 		}
 		return ctx.Err() == nil
 	})
 }
 
-func (s *sender) walk(ctx context.Context, e entry, as string, depth int) {
+func (s *sender) walkEntry(ctx context.Context, e entry, targetName string, depth int) {
 	var err error
 	switch e.info.Mode().Type() {
-	case 0:
-		s.out.begin(frameOffer).text(as).attributes(attributesOf(e.info)).number(e.info.Size()).text(s.origin(e)).end()
+	case 0: // a regular file
+		s.out.begin(frameOffer).putText(targetName).putAttributes(attributesOf(e.info)).
+			putNumber(e.info.Size()).putText(s.originIDs(e)).end()
 		s.files++
 		s.enqueue(ctx, e)
 	case fs.ModeDir:
-		err = s.walkFolder(ctx, e, as, depth)
+		err = s.walkFolder(ctx, e, targetName, depth)
 	case fs.ModeSymlink:
 		var target string
 		if target, err = e.dir.Readlink(e.name); err == nil {
-			s.out.begin(frameLink).text(as).attributes(attributesOf(e.info)).text(filepath.ToSlash(target)).text(s.origin(e)).end()
+			s.out.begin(frameLink).putText(targetName).putAttributes(attributesOf(e.info)).
+				putText(filepath.ToSlash(target)).putText(s.originIDs(e)).end()
 		}
 	default:
 		err = errSkipped
 	}
 	if err != nil {
-		s.fail(pathOf(e.dir, e.name), err)
+		s.reportFailure(displayPath(e.dir, e.name), err)
 	}
 }
 
-func (s *sender) walkFolder(ctx context.Context, e entry, as string, depth int) error {
+func (s *sender) walkFolder(ctx context.Context, e entry, targetName string, depth int) error {
 	if depth == maxDepth {
 		return errTooDeep
 	}
@@ -216,16 +231,18 @@ func (s *sender) walkFolder(ctx context.Context, e entry, as string, depth int) 
 	if err != nil {
 		return err
 	}
-	s.out.begin(frameEnter).text(as).attributes(attributesOf(e.info)).text(s.origin(e)).end()
+
+	s.out.begin(frameEnter).putText(targetName).putAttributes(attributesOf(e.info)).putText(s.originIDs(e)).end()
 	err = eachName(dir, func(name string) bool {
 		if info, err := dir.Lstat(name); err != nil {
-			s.fail(pathOf(dir, name), err)
+			s.reportFailure(displayPath(dir, name), err)
 		} else {
-			s.walk(ctx, entry{dir, name, info}, name, depth+1)
+			s.walkEntry(ctx, entry{dir, name, info}, name, depth+1)
 		}
-		return s.active(ctx)
+		return s.isActive(ctx)
 	})
-	if s.active(ctx) {
+
+	if s.isActive(ctx) {
 		s.out.begin(frameLeave).end()
 	}
 	s.folders++
@@ -241,17 +258,19 @@ func (s *sender) enqueue(ctx context.Context, e entry) {
 		return
 	}
 	for s.files > fileWindow/2 || s.folders > folderWindow/2 {
-		s.dequeue(ctx)
+		s.sendNextQueued(ctx)
 	}
 }
 
-func (s *sender) drain(ctx context.Context) {
+func (s *sender) drainQueue(ctx context.Context) {
 	for len(s.queue) > 0 {
-		s.dequeue(ctx)
+		s.sendNextQueued(ctx)
 	}
 }
 
-func (s *sender) dequeue(ctx context.Context) {
+// sendNextQueued takes the head of the queue. It closes a folder, or waits for the answer to a file's
+// offer and sends the file.
+func (s *sender) sendNextQueued(ctx context.Context) {
 	e := s.queue[0]
 	s.queue = s.queue[1:]
 	if e.info == nil {
@@ -259,11 +278,16 @@ func (s *sender) dequeue(ctx context.Context) {
 		e.dir.Close()
 		return
 	}
+
 	s.files--
-	s.taken++
-	if !s.active(ctx) || len(s.answers) == 0 && s.out.flush() != nil {
+	s.dequeued++
+	if !s.isActive(ctx) {
 		return
 	}
+	if len(s.answers) == 0 && s.out.flush() != nil {
+		return
+	}
+
 	select {
 	case a := <-s.answers:
 		s.sendOrDrop(ctx, e, a)

@@ -24,54 +24,57 @@ func isSparse(info fs.FileInfo) bool { return statOf(info).Blocks*512 < info.Siz
 
 func isOwn(info fs.FileInfo) bool { return int(statOf(info).Uid) == os.Geteuid() }
 
-func hasOneName(info fs.FileInfo) bool { return statOf(info).Nlink == 1 }
+func hasOneLink(info fs.FileInfo) bool { return statOf(info).Nlink == 1 }
 
-func isPrivate(_ *os.File, info fs.FileInfo) bool { return isOwn(info) && hasOneName(info) }
+func isPrivate(_ *os.File, info fs.FileInfo) bool { return isOwn(info) && hasOneLink(info) }
 
-// Paths, names, modes and errors are what they seem, and no file is kept by another program.
+// These functions adapt to Windows. On Unix, paths, modes and errors need no conversion, and no
+// other program can block access to a file.
 
 func sourcePath(path string) (string, error)   { return path, nil }
 func targetPath(path string) (string, error)   { return path, nil }
 func linkTarget(target string) (string, error) { return target, nil }
 func modeOf(info fs.FileInfo) fs.FileMode      { return info.Mode() }
-func portable(err error) error                 { return err }
-func patiently(f func() error) error           { return f() }
+func portableError(err error) error            { return err }
+func retryWhileInUse(f func() error) error     { return f() }
 
-// linkedTo is what an entry points to. It is nil for a dead link, and for any other entry.
+// linkedTo returns the file that a link points to. It returns nil for a dangling link, and for an
+// entry that is not a link.
 func linkedTo(dir folder, name string, info fs.FileInfo) (linked fs.FileInfo) {
 	if isLink(info) {
-		linked, _ = os.Stat(within(dir, name))
+		linked, _ = os.Stat(systemPath(dir, name))
 	}
 	return linked
 }
 
-// inherit gives p the owner of the file it replaces, or else its group, if allowed.
-func (p *partial) inherit(_ string, old fs.FileInfo) {
+// inheritAccess gives p the owner of the file it replaces, or else its group, if allowed.
+func (p *partialFile) inheritAccess(_ string, old fs.FileInfo) {
 	if st := statOf(old); p.file.Chown(int(st.Uid), int(st.Gid)) != nil {
 		_ = p.file.Chown(-1, int(st.Gid))
 	}
 }
 
-func (p *partial) rename(final string) error { return p.dir.Rename(p.name, final) }
+func (p *partialFile) renameTo(final string) error { return p.dir.Rename(p.name, final) }
 
 func setTime(dir folder, name string, _ *os.File, modified time.Time) error {
 	return dir.Chtimes(name, time.Time{}, modified)
 }
 
-// setLinkTime dates a link itself, where the file system can.
+// setLinkTime sets the time of a link itself, if the file system supports that.
 func setLinkTime(dir folder, name string, modified time.Time) {
 	f, err := dir.OpenFile(".", os.O_RDONLY|noBlock, 0)
 	if err != nil {
 		return
 	}
 	defer f.Close()
+
 	t := unix.NsecToTimespec(modified.UnixNano())
 	_ = unix.UtimesNanoAt(int(f.Fd()), name, []unix.Timespec{t, t}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// flush reports the write errors that appear only on closing, as with NFS. It
+// checkWriteErrors reports the write errors that appear only on closing, as with NFS. It
 // closes a duplicate, so f keeps its lock.
-func flush(f *os.File) error {
+func checkWriteErrors(f *os.File) error {
 	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return err

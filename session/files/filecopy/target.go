@@ -9,42 +9,47 @@ import (
 	"strings"
 )
 
-// target is where top-level entries go.
+// target is where the receiver puts top-level entries.
 type target struct {
 	dir folder
-	// name replaces the source's own; it is empty for insideTarget.
+	// name replaces the source's own name. It is empty if the sources go inside the target.
 	name string
 }
 
-// markerName is the empty file that marks a folder as an unfinished copy of the
+// markerName names the empty file that marks a folder as an unfinished copy of the
 // source. Without it, running `cp -r a b` again would start over in b/a.
-func (o order) markerName() string {
-	return hiddenName("", strings.Join(o.Sources, "/")+"/"+path.Base(o.Target))
+func (job endpointJob) markerName() string {
+	return hiddenName("", strings.Join(job.Sources, "/")+"/"+path.Base(job.Target))
 }
 
-// place applies cp's rule: an existing folder receives the sources.
-func (o order) place() placement {
-	if o.placement != undecided {
-		return o.placement
+// choosePlacement applies cp's rule: the sources go inside an existing folder, and otherwise the
+// source gets the target's name. An unfinished copy of the source does not count as existing.
+func (job endpointJob) choosePlacement() placement {
+	if job.placement != undecided {
+		return job.placement
 	}
-	if !isFolder(o.Target) {
+	if !isFolder(job.Target) {
 		return asTarget
 	}
-	if info, err := os.Lstat(o.Target + "/" + o.markerName()); err == nil && isOwn(info) && o.Recursive && !o.IntoFolder {
+
+	info, err := os.Lstat(job.Target + "/" + job.markerName())
+	isUnfinishedCopy := err == nil && isOwn(info)
+	if isUnfinishedCopy && job.Recursive && !job.IntoFolder {
 		return asTarget
 	}
 	return insideTarget
 }
 
-func (o order) openTarget() (target, error) {
-	dir := o.Target + "/"
+func (job endpointJob) openTarget() (target, error) {
+	dir := job.Target + "/"
 	name := ""
-	if o.placement != insideTarget {
-		dir, name = path.Split(strings.TrimRight(o.Target, "/"))
-		if !validName(name) || o.IntoFolder {
-			return target{}, o.whyNoFolder()
+	if job.placement != insideTarget {
+		dir, name = path.Split(strings.TrimRight(job.Target, "/"))
+		if !validName(name) || job.IntoFolder {
+			return target{}, job.notFolderError()
 		}
 	}
+
 	root, err := os.OpenRoot(cmp.Or(dir, "."))
 	switch {
 	case errors.Is(err, fs.ErrPermission): // it may still be writable
@@ -55,9 +60,9 @@ func (o order) openTarget() (target, error) {
 	return target{root, name}, nil
 }
 
-// whyNoFolder explains a target that would have to be a folder.
-func (o order) whyNoFolder() error {
-	_, err := os.Stat(strings.TrimRight(o.Target, "/"))
+// notFolderError returns the error for a target that must be a folder, but is not.
+func (job endpointJob) notFolderError() error {
+	_, err := os.Stat(strings.TrimRight(job.Target, "/"))
 	switch {
 	case err == nil:
 		return errNotFolder

@@ -17,13 +17,16 @@ func createWhole(dir *os.File, name string, data []byte, attrs attributes) bool 
 		return false
 	}
 	defer unix.Close(fd)
+
 	if n, err := unix.Write(fd, data); err != nil || n < len(data) {
 		return false
 	}
+
 	times := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(attrs.modified.UnixNano())}
 	if unix.UtimesNanoAt(fd, "", times, unix.AT_EMPTY_PATH) != nil || unix.Fchmod(fd, uint32(attrs.mode.Perm())) != nil {
 		return false
 	}
+
 	// Older kernels allow the first form only to root.
 	return unix.Linkat(fd, "", at, name, unix.AT_EMPTY_PATH) == nil ||
 		unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(fd), at, name, unix.AT_SYMLINK_FOLLOW) == nil

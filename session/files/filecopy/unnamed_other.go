@@ -4,5 +4,5 @@ package filecopy
 
 import "os"
 
-// createWhole needs Linux's O_TMPFILE.
+// createWhole, the fast path for small files, always declines here: it needs Linux's O_TMPFILE.
 func createWhole(*os.File, string, []byte, attributes) bool { return false }

@@ -1,5 +1,0 @@
-package filecopy
-
-type spellings struct{}
-
-func (spellings) admit(folder, string) error { return nil }
