@@ -1,9 +1,8 @@
-// Package winfs is what copies and SFTP have to know of Windows' file systems: which
-// names they cannot hold, how paths are written, that another program may keep
-// a file to itself for a moment, and that a file may be a placeholder.
+// Package winfs handles the peculiarities of Windows file systems for copies and SFTP: invalid
+// names, the form of paths, files that another program briefly locks, and cloud placeholders.
 //
-// Promises: a name that CheckName accepts is one entry of a folder, and no stream,
-// device or other spelling of a name.
+// A name that CheckName accepts is a single entry of a folder. It is never a data stream, a device
+// or another spelling of a name.
 //
 // It does not decide who may read or write; Windows does.
 package winfs

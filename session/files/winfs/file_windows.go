@@ -11,41 +11,42 @@ import (
 	"warren/internal/retry"
 )
 
-// patience is how long a virus scanner or the search indexer gets to let go of a file.
-const patience = 3 * time.Second
+// inUseTimeout is how long to wait for a virus scanner or the search indexer to release a file.
+const inUseTimeout = 3 * time.Second
 
-// ErrInUse is a file that another program keeps to itself.
+// ErrInUse means that another program has locked the file.
 var ErrInUse = errors.New("is in use by another program; close that, or try again later")
 
-// InUse reports whether err is of a file that another program keeps to itself.
+// InUse reports whether err means that another program has locked the file.
 func InUse(err error) bool {
 	return errors.Is(err, windows.ERROR_SHARING_VIOLATION) || errors.Is(err, windows.ERROR_LOCK_VIOLATION) ||
 		errors.Is(err, windows.ERROR_USER_MAPPED_FILE)
 }
 
-// Patiently repeats f for a few seconds while its file is in use.
-func Patiently(f func() error) error { return retry.While(patience, f, InUse) }
+// Patiently retries f for a few seconds while it fails because its file is in use.
+func Patiently(f func() error) error { return retry.While(inUseTimeout, f, InUse) }
 
-// Replace is Patiently for a rename, which Windows answers with "access denied" while
-// the file that it would replace is open. mayDelete is MayDelete of that file,
-// which tells the two apart.
+// Replace retries a rename while the file that it replaces is in use. Windows reports that as
+// "access denied", like a lack of permission. mayDelete, which calls MayDelete on the replaced file,
+// tells the two apart.
 func Replace(rename, mayDelete func() error) error {
-	held := func(err error) bool {
+	isInUse := func(err error) bool {
 		if !errors.Is(err, windows.ERROR_ACCESS_DENIED) {
 			return InUse(err)
 		}
 		err = mayDelete()
 		return err == nil || InUse(err)
 	}
-	err := retry.While(patience, rename, held)
-	if held(err) {
+
+	err := retry.While(inUseTimeout, rename, isInUse)
+	if isInUse(err) {
 		return ErrInUse
 	}
 	return err
 }
 
-// Portable gives the error that other systems have for err, where they have one.
-// Windows' own texts are in the machine's language.
+// Portable returns the Unix equivalent of err, if there is one. Windows' own messages are in the
+// machine's language.
 func Portable(err error) error {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	switch errno {
@@ -71,13 +72,14 @@ func Portable(err error) error {
 	}
 }
 
-// Open opens an entry itself, not what it may link to, with the given rights, and keeps
-// nobody else from it.
+// Open opens an entry itself, rather than its link target, with the given access rights. It does
+// not lock other programs out.
 func Open(path string, access uint32) (*os.File, error) {
 	name, err := windows.UTF16PtrFromString(path)
 	if err != nil {
 		return nil, err
 	}
+
 	h, err := windows.CreateFile(name, access, shareAll, nil, windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT|windows.FILE_FLAG_BACKUP_SEMANTICS, 0)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
@@ -87,7 +89,7 @@ func Open(path string, access uint32) (*os.File, error) {
 
 const shareAll = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 
-// MayDelete gives what keeps path from being deleted, if anything.
+// MayDelete returns nil if path could be deleted, and otherwise the reason why not.
 func MayDelete(path string) error {
 	f, err := Open(path, windows.DELETE)
 	if err != nil {
@@ -96,8 +98,8 @@ func MayDelete(path string) error {
 	return f.Close()
 }
 
-// KeepAccess gives f the access list of the file that it is to replace, where the
-// user and the file system allow. It would otherwise get its folder's.
+// KeepAccess copies the access list of old to f, which is about to replace it, if the user's rights
+// and the file system allow. f would otherwise inherit its folder's list.
 func KeepAccess(f, old *os.File) {
 	descriptor, err := windows.GetSecurityInfo(windows.Handle(old.Fd()), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
@@ -107,32 +109,34 @@ func KeepAccess(f, old *os.File) {
 	if err != nil || list == nil {
 		return
 	}
-	what := windows.SECURITY_INFORMATION(windows.DACL_SECURITY_INFORMATION | windows.UNPROTECTED_DACL_SECURITY_INFORMATION)
+
+	flags := windows.SECURITY_INFORMATION(windows.DACL_SECURITY_INFORMATION | windows.UNPROTECTED_DACL_SECURITY_INFORMATION)
 	if control, _, _ := descriptor.Control(); control&windows.SE_DACL_PROTECTED != 0 {
-		what = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
+		flags = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
 	}
-	// By handle: somebody who may write to the folder could redirect a path.
+
+	// Reopen by handle, because somebody who may write to the folder could redirect a path.
 	reopened, _, _ := windows.NewLazySystemDLL("kernel32.dll").NewProc("ReOpenFile").Call(f.Fd(), windows.READ_CONTROL|windows.WRITE_DAC, shareAll, windows.FILE_FLAG_OPEN_REPARSE_POINT)
 	if h := windows.Handle(reopened); h != windows.InvalidHandle {
-		_ = windows.SetSecurityInfo(h, windows.SE_FILE_OBJECT, what, nil, nil, list, nil)
+		_ = windows.SetSecurityInfo(h, windows.SE_FILE_OBJECT, flags, nil, nil, list, nil)
 		_ = windows.CloseHandle(h)
 	}
 }
 
-// SetTimes dates an open file; a zero time stays as it is. Set by name, the time of
-// a file that is being written would be lost when that is closed.
+// SetTimes sets the times of an open file; a zero time leaves that time unchanged. A time that is
+// set by name while the file is being written would be lost when the file is closed.
 func SetTimes(f *os.File, accessed, modified time.Time) error {
-	at := func(t time.Time) *windows.Filetime {
+	toFiletime := func(t time.Time) *windows.Filetime {
 		if t.IsZero() {
 			return nil
 		}
 		return new(windows.NsecToFiletime(t.UnixNano()))
 	}
-	return windows.SetFileTime(windows.Handle(f.Fd()), nil, at(accessed), at(modified))
+	return windows.SetFileTime(windows.Handle(f.Fd()), nil, toFiletime(accessed), toFiletime(modified))
 }
 
-// Mode is an entry's mode for other systems. Package os makes everything writable for
-// all, and takes the mark of a customised folder for read-only.
+// Mode corrects an entry's mode for use on other systems. Package os reports everything as writable
+// for all, and mistakes the attribute of a customised folder for read-only.
 func Mode(mode os.FileMode) os.FileMode {
 	if mode.IsDir() {
 		mode |= 0o200

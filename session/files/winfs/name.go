@@ -6,14 +6,14 @@ import (
 	"unicode/utf8"
 )
 
-// NameError says why Windows cannot have a name. It has no colon or quote, at which
-// SFTP clients cut messages.
+// NameError says why a name is invalid on Windows. Its text has no colon or quote, because SFTP
+// clients cut messages there.
 type NameError string
 
 func (e NameError) Error() string { return string(e) }
 
-// CheckName gives a NameError for what Windows refuses as the name of a file, or takes
-// for something else ("Naming Files, Paths, and Namespaces").
+// CheckName returns a NameError for a file name that Windows refuses, or interprets as something
+// else. See Microsoft's "Naming Files, Paths, and Namespaces".
 func CheckName(name string) error {
 	switch {
 	case !utf8.ValidString(name):
@@ -28,7 +28,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// isDevice includes names with an extension, as Windows 10 does.
+// isDevice reports whether name is reserved for a device, even with an extension, as on Windows 10.
 func isDevice(name string) bool {
 	stem, _, _ := strings.Cut(strings.ToUpper(name), ".")
 	stem = strings.TrimRight(stem, " ")
@@ -40,11 +40,17 @@ func isDevice(name string) bool {
 
 // HasDrive reports whether a path with slashes is C: or begins with C:/.
 func HasDrive(path string) bool {
-	return len(path) >= 2 && path[1] == ':' && 'a' <= path[0]|0x20 && path[0]|0x20 <= 'z' && (len(path) == 2 || path[2] == '/')
+	if len(path) < 2 || path[1] != ':' {
+		return false
+	}
+
+	lower := path[0] | 0x20
+	isLetter := 'a' <= lower && lower <= 'z'
+	return isLetter && (len(path) == 2 || path[2] == '/')
 }
 
-// Path is what Windows calls a path with slashes. SFTP's /C:/x is C:/x, and C: is the
-// top of that drive. It refuses the namespaces of devices, //./ and //?/.
+// Path converts a path with slashes to the form that Windows understands. SFTP's /C:/x becomes C:/x,
+// and C: becomes the root of that drive. Path refuses the device namespaces //./ and //?/.
 func Path(path string) (string, error) {
 	if rest, rooted := strings.CutPrefix(path, "/"); rooted && HasDrive(rest) {
 		path = rest
@@ -52,6 +58,7 @@ func Path(path string) (string, error) {
 	if len(path) == 2 && HasDrive(path) {
 		path += "/"
 	}
+
 	if slices.ContainsFunc([]string{"//./", "//?/", "/??/"}, func(p string) bool { return strings.HasPrefix(path, p) }) {
 		return "", NameError("is the path of a device; begin with a drive letter")
 	}

@@ -2,5 +2,5 @@
 
 package winfs
 
-// DisguisePlaceholders has nothing to do on this system.
+// DisguisePlaceholders does nothing here. On Windows it makes cloud placeholders look like files.
 func DisguisePlaceholders() {}
