@@ -2,7 +2,7 @@ package sftpserver
 
 import "io/fs"
 
-// Which attributes are given.
+// The flags that say which attributes are present.
 const (
 	hasSize  = 1
 	hasOwner = 2
@@ -10,7 +10,7 @@ const (
 	hasTimes = 8
 )
 
-// The bits of a mode, as Unix has them.
+// The bits of a Unix file mode.
 const (
 	modeType    = 0o170000
 	modeFolder  = 0o040000
@@ -21,9 +21,9 @@ const (
 	modeSticky  = 0o1000
 )
 
-// attributes are what a client sets, or is told about a file.
+// attributes is SFTP's file metadata, which a client sets or receives.
 type attributes struct {
-	given              uint32
+	present            uint32
 	size               uint64
 	uid, gid           uint32
 	mode               uint32
@@ -31,13 +31,14 @@ type attributes struct {
 	links              uint64 // shown in listings only
 }
 
-func (a attributes) has(flag uint32) bool { return a.given&flag != 0 }
+func (a attributes) has(flag uint32) bool { return a.present&flag != 0 }
 
-// permissions never include setuid and setgid.
-func (a attributes) permissions(otherwise fs.FileMode) fs.FileMode {
+// permissionsOr returns the mode without setuid and setgid, or fallback if no mode is present.
+func (a attributes) permissionsOr(fallback fs.FileMode) fs.FileMode {
 	if !a.has(hasMode) {
-		return otherwise
+		return fallback
 	}
+
 	mode := fs.FileMode(a.mode).Perm()
 	if a.mode&modeSticky != 0 {
 		mode |= fs.ModeSticky
@@ -45,36 +46,36 @@ func (a attributes) permissions(otherwise fs.FileMode) fs.FileMode {
 	return mode
 }
 
-// attributes is always a request's last field, so vendors' additions need no reading.
-func (d *decoder) attributes() attributes {
-	a := attributes{given: d.uint32()}
+// readAttributes skips vendors' extensions, since attributes are always a request's last field.
+func (d *decoder) readAttributes() attributes {
+	a := attributes{present: d.readUint32()}
 	if a.has(hasSize) {
-		a.size = d.uint64()
+		a.size = d.readUint64()
 	}
 	if a.has(hasOwner) {
-		a.uid, a.gid = d.uint32(), d.uint32()
+		a.uid, a.gid = d.readUint32(), d.readUint32()
 	}
 	if a.has(hasMode) {
-		a.mode = d.uint32()
+		a.mode = d.readUint32()
 	}
 	if a.has(hasTimes) {
-		a.accessed, a.modified = d.uint32(), d.uint32()
+		a.accessed, a.modified = d.readUint32(), d.readUint32()
 	}
 	return a
 }
 
-func (e *encoder) attributes(a attributes) {
-	e.uint32(a.given)
+func (e *encoder) putAttributes(a attributes) {
+	e.putUint32(a.present)
 	if a.has(hasSize) {
-		e.uint64(a.size)
+		e.putUint64(a.size)
 	}
 	if a.has(hasOwner) {
-		e.uint32(a.uid, a.gid)
+		e.putUint32(a.uid, a.gid)
 	}
 	if a.has(hasMode) {
-		e.uint32(a.mode)
+		e.putUint32(a.mode)
 	}
 	if a.has(hasTimes) {
-		e.uint32(a.accessed, a.modified)
+		e.putUint32(a.accessed, a.modified)
 	}
 }

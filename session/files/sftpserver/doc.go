@@ -6,10 +6,9 @@
 // Up to 256 requests are read ahead, so a client that reads its replies late does not
 // block.
 //
-// Promises: requests take effect, and are answered, in the order sent. A handle
-// means the open file, and is not used again. A path reaches the kernel as it was
-// written. A malformed request changes nothing. The kernel checks every access, so
-// the caller must run as the user whose rights apply.
+// Requests take effect, and are answered, in the order sent. A handle refers to the open file, and
+// is never reused. A path reaches the kernel as it was written. A malformed request changes nothing.
+// The kernel checks every access, so the caller must run as the user whose rights apply.
 //
 // It answers as OpenSSH's sftp-server does, with these exceptions:
 //   - It opens regular files only, and never gives a file a setuid or setgid bit.
@@ -19,6 +18,6 @@
 //   - copy-data reports a source that is too short, and refuses two names of one file.
 //   - A failure's message has the system's reason.
 //
-// On Windows, paths are written as its own sshd has them: C:\Users is /C:/Users, and /
-// lists the drives. A junction appears as a link. A backslash separates nothing.
+// On Windows, paths have the same form as with its own sshd: C:\Users is /C:/Users, and / lists the
+// drives. A junction appears as a link. A backslash is not a separator.
 package sftpserver

@@ -14,37 +14,38 @@ import (
 	"warren/session/files/winfs"
 )
 
-// top is the folder that holds the drives.
-const top = "/"
+// driveRoot is the virtual folder that lists the drives. SFTP writes C:\Users as /C:/Users.
+const driveRoot = "/"
 
-// remote is SFTP's form of a path of Windows.
-func remote(local string) string {
+// toSFTPPath converts a Windows path to its SFTP form.
+func toSFTPPath(local string) string {
 	p := filepath.ToSlash(local)
 	if winfs.HasDrive(p) {
-		return path.Clean(top + p)
+		return path.Clean(driveRoot + p)
 	}
 	return p
 }
 
-// withoutBackslashes puts a character that no name may have in their place. A file
-// called ..\..\x in a folder that a Linux machine uploads would otherwise land elsewhere.
+// withoutBackslashes replaces backslashes with a character that no name may contain. A file called
+// ..\..\x in a folder that a Linux machine uploads would otherwise land elsewhere.
 func withoutBackslashes(p string) string { return strings.ReplaceAll(p, `\`, "|") }
 
-// absolute removes dots by the text alone, as Windows does.
-func (s *server) absolute(p string) string {
-	switch p = withoutBackslashes(p); {
+// absolutePath makes an SFTP path absolute. It removes . and .. lexically, as Windows does.
+func (s *server) absolutePath(p string) string {
+	p = withoutBackslashes(p)
+	switch {
 	case winfs.HasDrive(p):
-		p = top + p
+		p = driveRoot + p
 	case !path.IsAbs(p):
-		home, _ := filepath.Abs(s.home) // local refuses a path without a drive
-		p = remote(home) + "/" + p
+		home, _ := filepath.Abs(s.home) // toLocalPath refuses a path without a drive
+		p = toSFTPPath(home) + "/" + p
 	}
 	return filepath.ToSlash(filepath.Clean(p))
 }
 
-// local is Windows' form of a path of SFTP's. The top has none.
-func (s *server) local(written string) (string, error) {
-	p, err := winfs.Path(s.absolute(written))
+// toLocalPath converts an SFTP path to its Windows form. It fails for driveRoot, which has none.
+func (s *server) toLocalPath(sftpPath string) (string, error) {
+	p, err := winfs.Path(s.absolutePath(sftpPath))
 	if err != nil {
 		return "", err
 	}
@@ -52,12 +53,14 @@ func (s *server) local(written string) (string, error) {
 	if volume == "" {
 		return "", syscall.ENOENT
 	}
+
 	for name := range strings.FieldsFuncSeq(p[len(volume):], func(r rune) bool { return r == '/' }) {
 		if err := winfs.CheckName(name); err != nil {
 			return "", err
 		}
 	}
-	if strings.HasSuffix(written, "/") || strings.HasSuffix(written, "/.") { // only a folder is meant
+
+	if strings.HasSuffix(sftpPath, "/") || strings.HasSuffix(sftpPath, "/.") { // the path must be a folder
 		if info, err := os.Stat(p); err != nil {
 			p += "/"
 		} else if !info.IsDir() {
@@ -68,32 +71,35 @@ func (s *server) local(written string) (string, error) {
 }
 
 func (s *server) realPath(p string) (string, error) {
-	if s.absolute(p) == top {
-		return top, nil
+	if s.absolutePath(p) == driveRoot {
+		return driveRoot, nil
 	}
-	p, err := s.local(cmp.Or(p, "."))
+
+	p, err := s.toLocalPath(cmp.Or(p, "."))
 	if err == nil {
-		p, err = resolve(p)
+		p, err = resolvePath(p)
 	}
-	return remote(p), err
+	return toSFTPPath(p), err
 }
 
-// madeUp describes a folder that no file system has: the top, or a drive in it.
-func madeUp() attributes {
-	return attributes{given: hasSize | hasMode | hasTimes, mode: modeFolder | 0o555, links: 1}
+// virtualFolderAttributes describes driveRoot, or a drive in its listing.
+func virtualFolderAttributes() attributes {
+	return attributes{present: hasSize | hasMode | hasTimes, mode: modeFolder | 0o555, links: 1}
 }
 
-func (s *server) stat(p string, follow bool) (attributes, error) {
-	if s.absolute(p) == top {
-		return madeUp(), nil
+func (s *server) statPath(p string, follow bool) (attributes, error) {
+	if s.absolutePath(p) == driveRoot {
+		return virtualFolderAttributes(), nil
 	}
-	look := os.Lstat
+
+	stat := os.Lstat
 	if follow {
-		look = os.Stat
+		stat = os.Stat
 	}
+
 	var info fs.FileInfo
-	err := s.at(p, func(p string) (err error) {
-		info, err = look(p)
+	err := s.withLocalPath(p, func(p string) (err error) {
+		info, err = stat(p)
 		return err
 	})
 	if err != nil {
@@ -104,30 +110,32 @@ func (s *server) stat(p string, follow bool) (attributes, error) {
 
 func (s *server) openFolder(p string) (*folder, error) {
 	f := &folder{}
-	if s.absolute(p) != top {
-		return f, s.at(p, func(p string) (err error) {
+	if s.absolutePath(p) != driveRoot {
+		return f, s.withLocalPath(p, func(p string) (err error) {
 			f.file, err = os.OpenFile(p, os.O_RDONLY, 0)
 			return err
 		})
 	}
+
 	letters, err := windows.GetLogicalDrives()
 	for i := range rune(26) {
 		if letters&(1<<i) != 0 {
-			f.first = append(f.first, entry{string('A'+i) + ":", madeUp()})
+			f.first = append(f.first, entry{string('A'+i) + ":", virtualFolderAttributes()})
 		}
 	}
 	return f, err
 }
 
-func (f *file) space() (space, error) { return byPath(f.Name()).space() }
+func (f *file) statFS() (fsStats, error) { return byPath(f.Name()).statFS() }
 
-func (p byPath) space() (space, error) {
+func (p byPath) statFS() (fsStats, error) {
 	dir := string(p)
 	if info, err := p.Stat(); err == nil && !info.IsDir() {
 		dir = filepath.Dir(dir)
 	}
+
 	const block = 4096
 	var available, total, free uint64
 	err := windows.GetDiskFreeSpaceEx(windows.StringToUTF16Ptr(dir+`\`), &available, &total, &free)
-	return space{blockSize: block, fragmentSize: block, blocks: total / block, freeBlocks: free / block, availableBlocks: available / block, maxName: 255}, err
+	return fsStats{blockSize: block, fragmentSize: block, blocks: total / block, freeBlocks: free / block, availableBlocks: available / block, maxName: 255}, err
 }

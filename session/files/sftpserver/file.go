@@ -33,16 +33,18 @@ type file struct {
 	appending bool
 }
 
-func (s *server) open(r request, path string) error {
-	// Merely opening a device can have an effect, so look first.
+func (s *server) openFile(r request, path string) error {
+	// Merely opening a device can have an effect, so check the type first.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return errNotRegular
 	}
+
 	flags := systemFlags(r.flags)
-	opened, err := os.OpenFile(path, flags, r.attrs.permissions(0o666))
+	opened, err := os.OpenFile(path, flags, r.attrs.permissionsOr(0o666))
 	if err != nil {
 		return err
 	}
+
 	info, err := opened.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = errNotRegular
@@ -51,31 +53,33 @@ func (s *server) open(r request, path string) error {
 		opened.Close()
 		return err
 	}
+
 	s.totals.Files++
 	s.files[s.replyHandle(r)] = &file{opened, info, flags&os.O_APPEND != 0}
 	return nil
 }
 
-func systemFlags(asked uint32) int {
+func systemFlags(requested uint32) int {
 	flags := noBlock
-	switch asked & (openRead | openWrite) {
+	switch requested & (openRead | openWrite) {
 	case openRead | openWrite:
 		flags |= os.O_RDWR
 	case openWrite:
 		flags |= os.O_WRONLY
 	default:
-		asked &^= openAppend // with it, Windows would allow writing
+		requested &^= openAppend // with it, Windows would allow writing
 	}
+
 	for bit, flag := range map[uint32]int{openAppend: os.O_APPEND, openCreate: os.O_CREATE, openTruncate: os.O_TRUNC, openExclusive: os.O_EXCL} {
-		if asked&bit != 0 {
+		if requested&bit != 0 {
 			flags |= flag
 		}
 	}
 	return flags
 }
 
-// onFile performs a request that names an open file.
-func (s *server) onFile(r request) error {
+// handleFileRequest performs a request that names an open file.
+func (s *server) handleFileRequest(r request) error {
 	f := s.files[string(r.handle)]
 	switch {
 	case f == nil && r.op == opFsync: // OpenSSH has another status for this one
@@ -83,19 +87,20 @@ func (s *server) onFile(r request) error {
 	case f == nil:
 		return errHandle
 	}
+
 	switch r.op {
 	case opRead:
-		return s.read(r, f)
+		return s.readFile(r, f)
 	case opWrite:
-		return s.write(f, r.data, r.offset)
+		return s.writeFile(f, r.data, r.offset)
 	case opFstat:
-		a, err := fstat(f.File)
-		s.out.begin(replyAttrs, r.id).attributes(a)
+		a, err := statFile(f.File)
+		s.out.beginReply(replyAttrs, r.id).putAttributes(a)
 		return err
 	case opFsetstat:
-		return setstat(f, r.attrs)
+		return setAttributes(f, r.attrs)
 	case opFstatvfs:
-		return s.replySpace(r, f)
+		return s.replyFSStats(r, f)
 	case opFsync:
 		return f.Sync()
 	default:
@@ -103,12 +108,13 @@ func (s *server) onFile(r request) error {
 	}
 }
 
-// read fills the reply straight from the file.
-func (s *server) read(r request, f *file) error {
-	out := s.out.begin(replyData, r.id).uint32(0)
+// readFile fills the reply straight from the file.
+func (s *server) readFile(r request, f *file) error {
+	out := s.out.beginReply(replyData, r.id).putUint32(0)
 	length := int(min(r.length, maxData))
 	start := len(out.buf)
 	out.buf = slices.Grow(out.buf, length)
+
 	n, err := f.readAt(out.buf[start:start+length], r.offset)
 	out.buf = out.buf[:start+n]
 	out.setLength(start - 4)
@@ -116,7 +122,7 @@ func (s *server) read(r request, f *file) error {
 	return err
 }
 
-// readAt gives an error only if it has no data; the next read will meet it again.
+// readAt returns an error only if it read nothing. Otherwise the next read meets the error again.
 func (f *file) readAt(p []byte, offset uint64) (int, error) {
 	if offset > math.MaxInt64 {
 		return 0, syscall.EINVAL
@@ -128,7 +134,7 @@ func (f *file) readAt(p []byte, offset uint64) (int, error) {
 	return 0, err
 }
 
-func (s *server) write(f *file, p []byte, offset uint64) (err error) {
+func (s *server) writeFile(f *file, p []byte, offset uint64) (err error) {
 	var n int
 	switch {
 	case f.appending:
@@ -139,6 +145,7 @@ func (s *server) write(f *file, p []byte, offset uint64) (err error) {
 	default:
 		n, err = f.WriteAt(p, int64(offset))
 	}
+
 	s.totals.Bytes += int64(n)
 	return err
 }
@@ -146,24 +153,26 @@ func (s *server) write(f *file, p []byte, offset uint64) (err error) {
 // copyData follows draft-ietf-secsh-filexfer-extensions-00, section 7: a length of 0
 // means up to the end.
 func (s *server) copyData(r request, from *file) error {
-	into := s.files[string(r.into)]
+	into := s.files[string(r.targetHandle)]
 	if into == nil {
 		return errHandle
 	}
 	if os.SameFile(from.info, into.info) {
 		return errSameFile
 	}
+
 	buffer := make([]byte, maxPacket)
 	for done := uint64(0); r.length == 0 || done < r.length; {
 		if r.length > 0 {
 			buffer = buffer[:min(maxPacket, r.length-done)]
 		}
+
 		n, err := from.readAt(buffer, r.offset+done)
 		if errors.Is(err, io.EOF) && r.length == 0 {
 			break
 		}
 		if err == nil {
-			err = s.write(into, buffer[:n], r.intoAt+done)
+			err = s.writeFile(into, buffer[:n], r.targetOffset+done)
 		}
 		if err != nil {
 			return err
@@ -173,20 +182,20 @@ func (s *server) copyData(r request, from *file) error {
 	return nil
 }
 
-// space describes a file system, in the order of the reply to statvfs.
-type space struct {
+// fsStats describes a file system, in the order of the reply to statvfs.
+type fsStats struct {
 	blockSize, fragmentSize             uint64
 	blocks, freeBlocks, availableBlocks uint64
 	files, freeFiles, availableFiles    uint64
 	id, flags, maxName                  uint64
 }
 
-func (s *server) replySpace(r request, of interface{ space() (space, error) }) error {
-	v, err := of.space()
+func (s *server) replyFSStats(r request, target interface{ statFS() (fsStats, error) }) error {
+	v, err := target.statFS()
 	if err != nil {
 		return err
 	}
-	s.out.begin(replyExtended, r.id).uint64(v.blockSize, v.fragmentSize, v.blocks, v.freeBlocks, v.availableBlocks,
+	s.out.beginReply(replyExtended, r.id).putUint64(v.blockSize, v.fragmentSize, v.blocks, v.freeBlocks, v.availableBlocks,
 		v.files, v.freeFiles, v.availableFiles, v.id, v.flags, v.maxName)
 	return nil
 }

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// batch is how many entries are read for one reply. That keeps it within maxPacket.
-const batch = 100
+// entriesPerReply is how many entries are read for one reply. That keeps it within maxPacket.
+const entriesPerReply = 100
 
 // folder is an open folder.
 type folder struct {
 	file  *os.File // nil for the list of drives
-	first []entry  // what the first reply begins with
+	first []entry  // extra entries for the first reply: . and .., or the drives
 }
 
 type entry struct {
@@ -30,7 +30,7 @@ func (f *folder) close() error {
 	return f.file.Close()
 }
 
-func (s *server) opendir(r request) error {
+func (s *server) handleOpendir(r request) error {
 	f, err := s.openFolder(r.path)
 	if err == nil {
 		s.folders[s.replyHandle(r)] = f
@@ -38,11 +38,12 @@ func (s *server) opendir(r request) error {
 	return err
 }
 
-func (s *server) readdir(r request) error {
+func (s *server) handleReaddir(r request) error {
 	f := s.folders[string(r.handle)]
 	if f == nil {
 		return errHandle
 	}
+
 	entries := f.first
 	f.first = nil
 	if f.file != nil {
@@ -55,18 +56,19 @@ func (s *server) readdir(r request) error {
 	if len(entries) == 0 {
 		return io.EOF
 	}
-	s.out.begin(replyName, r.id).uint32(uint32(len(entries)))
+
+	s.out.beginReply(replyName, r.id).putUint32(uint32(len(entries)))
 	now := time.Now()
 	for _, e := range entries {
-		s.out.text(e.name, s.longName(e, now)).attributes(e.attributes)
+		s.out.putText(e.name, s.longName(e, now)).putAttributes(e.attributes)
 	}
 	return nil
 }
 
-// longName is the line of ls -l, which clients such as curl show or parse.
+// longName returns the entry's line as in ls -l, which clients such as curl show or parse.
 func (s *server) longName(e entry, now time.Time) string {
 	mode := []byte(fs.FileMode(e.mode).Perm().String())
-	mode[0] = "?pc?d?b?-?l?s???"[e.mode&modeType>>12]
+	mode[0] = "?pc?d?b?-?l?s???"[e.mode&modeType>>12] // the letter of the file type
 	for i, special := range []struct {
 		bit     uint32
 		letters string // with and without the right to execute
@@ -77,11 +79,14 @@ func (s *server) longName(e entry, now time.Time) string {
 			mode[at] = special.letters[1]
 		}
 	}
+
 	user := "?"
 	group := "?"
 	if e.has(hasOwner) {
-		user, group = cmp.Or(s.users.of(e.uid), fmt.Sprint(e.uid)), cmp.Or(s.groups.of(e.gid), fmt.Sprint(e.gid))
+		user = cmp.Or(s.users.nameOf(e.uid), fmt.Sprint(e.uid))
+		group = cmp.Or(s.groups.nameOf(e.gid), fmt.Sprint(e.gid))
 	}
+
 	const halfYear = 365 * 12 * time.Hour
 	modified := time.Unix(int64(e.modified), 0)
 	layout := "Jan _2  2006"

@@ -11,14 +11,14 @@ const maxNames = 4096
 
 var errTooManyIDs = errors.New("the request has too many IDs for one reply")
 
-// names caches the names of users or of groups.
-type names struct {
+// nameCache caches the names of users or of groups.
+type nameCache struct {
 	lookUp func(id string) string
 	known  map[uint32]string
 }
 
-func userNames() names {
-	return names{known: map[uint32]string{}, lookUp: func(id string) string {
+func userNames() nameCache {
+	return nameCache{known: map[uint32]string{}, lookUp: func(id string) string {
 		if u, err := user.LookupId(id); err == nil {
 			return u.Username
 		}
@@ -26,8 +26,8 @@ func userNames() names {
 	}}
 }
 
-func groupNames() names {
-	return names{known: map[uint32]string{}, lookUp: func(id string) string {
+func groupNames() nameCache {
+	return nameCache{known: map[uint32]string{}, lookUp: func(id string) string {
 		if g, err := user.LookupGroupId(id); err == nil {
 			return g.Name
 		}
@@ -35,33 +35,34 @@ func groupNames() names {
 	}}
 }
 
-// of is empty for an unknown ID.
-func (n names) of(id uint32) string {
-	name, ok := n.known[id]
+// nameOf returns the name for an ID, or "" if the ID is unknown.
+func (c nameCache) nameOf(id uint32) string {
+	name, ok := c.known[id]
 	if !ok {
-		if len(n.known) == maxNames {
-			clear(n.known)
+		if len(c.known) == maxNames {
+			clear(c.known)
 		}
-		name = n.lookUp(fmt.Sprint(id))
-		n.known[id] = name
+		name = c.lookUp(fmt.Sprint(id))
+		c.known[id] = name
 	}
 	return name
 }
 
-func (n names) list(ids []uint32) string {
+func (c nameCache) encodeNames(ids []uint32) string {
 	var list encoder
 	for _, id := range ids {
-		list.text(n.of(id))
+		list.putText(c.nameOf(id))
 	}
 	return string(list.buf)
 }
 
+// namesByID answers OpenSSH's extension users-groups-by-id.
 func (s *server) namesByID(r request) error {
-	users := s.users.list(r.uids)
-	groups := s.groups.list(r.gids)
+	users := s.users.encodeNames(r.uids)
+	groups := s.groups.encodeNames(r.gids)
 	if len(users)+len(groups) > maxData {
 		return errTooManyIDs
 	}
-	s.out.begin(replyExtended, r.id).text(users, groups)
+	s.out.beginReply(replyExtended, r.id).putText(users, groups)
 	return nil
 }

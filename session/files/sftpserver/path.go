@@ -17,15 +17,15 @@ const maxLinks = 40
 
 var errNoUser = errors.New("no such user")
 
-// lookUp performs a request whose answer is one path.
+// lookUp performs a request whose response is a single path.
 func (s *server) lookUp(r request) (found string, err error) {
 	switch r.op {
 	case opReadlink:
-		err = s.at(r.path, func(path string) (err error) {
+		err = s.withLocalPath(r.path, func(path string) (err error) {
 			found, err = os.Readlink(path)
 			return err
 		})
-		return remote(found), err
+		return toSFTPPath(found), err
 	case opHomeDirectory:
 		if r.user == "" {
 			return s.realPath(".")
@@ -33,16 +33,16 @@ func (s *server) lookUp(r request) (found string, err error) {
 		if found, err = account.HomeOf(r.user); err != nil {
 			return "", fmt.Errorf("there is no user %.64q", r.user)
 		}
-		return remote(found), nil
+		return toSFTPPath(found), nil
 	case opExpandPath:
-		return s.expand(r.path)
+		return s.expandPath(r.path)
 	default:
 		return s.realPath(r.path)
 	}
 }
 
-// expand is realPath for a path that may begin with ~ or ~user.
-func (s *server) expand(path string) (string, error) {
+// expandPath returns the canonical form of a path that may begin with ~ or ~user.
+func (s *server) expandPath(path string) (string, error) {
 	if rest, tilde := strings.CutPrefix(path, "~"); tilde {
 		user, inside, _ := strings.Cut(rest, "/")
 		home := "."
@@ -51,25 +51,28 @@ func (s *server) expand(path string) (string, error) {
 			if err != nil {
 				return "", errNoUser
 			}
-			home = remote(found)
+			home = toSFTPPath(found)
 		}
+
 		path = home
 		if inside != "" {
 			path += "/" + inside
 		}
 	}
-	// The answer has no final slash, so scp would create a file of that name.
+
+	// A path with a final slash must exist. The response has no such slash, so scp would otherwise
+	// create a file of that name.
 	if strings.HasSuffix(path, "/") {
-		if _, err := s.stat(path, true); err != nil {
+		if _, err := s.statPath(path, true); err != nil {
 			return "", err
 		}
 	}
 	return s.realPath(path)
 }
 
-// resolve removes links and dots from an absolute path of the system's. The last
-// element need not exist: scp -r resolves a folder before it creates it.
-func resolve(path string) (string, error) {
+// resolvePath removes links and dots from an absolute local path. The last element need not exist,
+// because scp -r resolves a folder before it creates it.
+func resolvePath(path string) (string, error) {
 	for range maxLinks {
 		_, err := os.Stat(path) // EvalSymlinks has no error number for a loop
 		if err == nil {
@@ -78,10 +81,12 @@ func resolve(path string) (string, error) {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
+
 		dir, name := filepath.Split(strings.TrimRight(path, string(filepath.Separator)))
 		if dir, err = filepath.EvalSymlinks(dir); err != nil {
 			return "", err
 		}
+
 		missing := filepath.Join(dir, name)
 		if path, err = os.Readlink(missing); err != nil {
 			return missing, nil

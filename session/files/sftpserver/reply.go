@@ -31,13 +31,13 @@ const (
 
 var errUnsupported = errors.New("the operation is not supported")
 
-// encoder collects replies.
+// encoder collects SFTP replies in their wire form.
 type encoder struct{ buf []byte }
 
-// begin starts a reply, and leaves room for its length.
-func (e *encoder) begin(kind byte, id uint32) *encoder {
+// beginReply starts a reply, and leaves room for its length.
+func (e *encoder) beginReply(kind byte, id uint32) *encoder {
 	e.buf = append(e.buf, 0, 0, 0, 0, kind)
-	return e.uint32(id)
+	return e.putUint32(id)
 }
 
 // setLength fills in the four bytes at start with the length of all that follows.
@@ -45,37 +45,39 @@ func (e *encoder) setLength(start int) {
 	binary.BigEndian.PutUint32(e.buf[start:], uint32(len(e.buf)-start-4))
 }
 
-func (e *encoder) uint32(all ...uint32) *encoder {
-	for _, n := range all {
+func (e *encoder) putUint32(values ...uint32) *encoder {
+	for _, n := range values {
 		e.buf = binary.BigEndian.AppendUint32(e.buf, n)
 	}
 	return e
 }
 
-func (e *encoder) uint64(all ...uint64) *encoder {
-	for _, n := range all {
+func (e *encoder) putUint64(values ...uint64) *encoder {
+	for _, n := range values {
 		e.buf = binary.BigEndian.AppendUint64(e.buf, n)
 	}
 	return e
 }
 
-func (e *encoder) text(all ...string) *encoder {
-	for _, s := range all {
+func (e *encoder) putText(values ...string) *encoder {
+	for _, s := range values {
 		e.buf = append(binary.BigEndian.AppendUint32(e.buf, uint32(len(s))), s...)
 	}
 	return e
 }
 
-// statusOf gives the code that OpenSSH has for err. Version 3 has none for a full
-// disk and much else, so the message tells.
+// statusOf returns the status code that OpenSSH uses for err. SFTP version 3 has no code for a full
+// disk and many other errors, so the message carries the reason.
 func statusOf(err error) (code uint32, message string) {
 	if err == nil {
 		return statusOK, "Success"
 	}
-	err = portable(err)
+
+	err = portableError(err)
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = errno // without the path, which the client knows
 	}
+
 	switch {
 	case errors.Is(err, io.EOF):
 		return statusEOF, "End of file"

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// operation is a request's packet type, or a number above those for an extension.
+// operation is an SFTP request's packet type. Extensions get numbers above all packet types.
 type operation int
 
 const (
 	opInit operation = iota + 1
-	_                // the reply to it
+	_                // the version reply
 	opOpen
 	opClose
 	opRead
@@ -53,7 +53,7 @@ type extension struct {
 	name, version string
 }
 
-func extensions() []extension {
+func supportedExtensions() []extension {
 	return []extension{
 		{opPosixRename, "posix-rename@openssh.com", "1"},
 		{opStatvfs, "statvfs@openssh.com", "2"},
@@ -76,63 +76,69 @@ type request struct {
 	op operation
 	id uint32
 
-	path, newPath  string // for a link, what it points to and its own name
-	user           string
-	handle, into   []byte
-	offset, intoAt uint64
-	length         uint64
-	data           []byte
-	flags          uint32
-	attrs          attributes
-	uids, gids     []uint32
+	path, newPath        string // for a link, what it points to and its own name
+	user                 string
+	handle, targetHandle []byte
+	offset, targetOffset uint64
+	length               uint64
+	data                 []byte
+	flags                uint32
+	attrs                attributes
+	uids, gids           []uint32
 }
 
-// decode reads a packet without its length. It ignores bytes after the last field,
-// and the fields of an operation that it does not know.
-func decode(packet []byte) (r request, _ error) {
+// decodeRequest decodes a packet without its length prefix. It ignores bytes after the last field,
+// and the fields of an unknown operation.
+func decodeRequest(packet []byte) (r request, _ error) {
 	d := decoder{rest: packet}
-	r.op, r.id = operation(d.fixed(1)[0]), d.uint32()
+	r.op = operation(d.readFixed(1)[0])
+	r.id = d.readUint32()
 	if r.op == opExtended {
-		name := d.text()
-		for _, e := range extensions() {
+		name := d.readText()
+		for _, e := range supportedExtensions() {
 			if e.name == name {
 				r.op = e.op
 			}
 		}
 	}
+
 	switch r.op {
 	case opLstat, opOpendir, opRemove, opRmdir, opRealpath, opStat, opReadlink, opStatvfs, opExpandPath:
-		r.path = d.text()
+		r.path = d.readText()
 	case opRename, opSymlink, opPosixRename, opHardlink:
-		r.path, r.newPath = d.text(), d.text()
+		r.path = d.readText()
+		r.newPath = d.readText()
 	case opSetstat, opMkdir, opLsetstat:
-		r.path, r.attrs = d.text(), d.attributes()
+		r.path = d.readText()
+		r.attrs = d.readAttributes()
 	case opOpen:
-		r.path = d.text()
-		r.flags = d.uint32()
-		r.attrs = d.attributes()
+		r.path = d.readText()
+		r.flags = d.readUint32()
+		r.attrs = d.readAttributes()
 	case opClose, opFstat, opReaddir, opFstatvfs, opFsync:
-		r.handle = d.bytes()
+		r.handle = d.readBytes()
 	case opFsetstat:
-		r.handle, r.attrs = d.bytes(), d.attributes()
+		r.handle = d.readBytes()
+		r.attrs = d.readAttributes()
 	case opRead:
-		r.handle = d.bytes()
-		r.offset = d.uint64()
-		r.length = uint64(d.uint32())
+		r.handle = d.readBytes()
+		r.offset = d.readUint64()
+		r.length = uint64(d.readUint32())
 	case opWrite:
-		r.handle = d.bytes()
-		r.offset = d.uint64()
-		r.data = d.bytes()
+		r.handle = d.readBytes()
+		r.offset = d.readUint64()
+		r.data = d.readBytes()
 	case opCopyData:
-		r.handle = d.bytes()
-		r.offset = d.uint64()
-		r.length = d.uint64()
-		r.into = d.bytes()
-		r.intoAt = d.uint64()
+		r.handle = d.readBytes()
+		r.offset = d.readUint64()
+		r.length = d.readUint64()
+		r.targetHandle = d.readBytes()
+		r.targetOffset = d.readUint64()
 	case opHomeDirectory:
-		r.user = d.text()
+		r.user = d.readText()
 	case opNamesByID:
-		r.uids, r.gids = d.numbers(), d.numbers()
+		r.uids = d.readUint32List()
+		r.gids = d.readUint32List()
 	default:
 	}
 	return r, d.err
@@ -144,7 +150,7 @@ type decoder struct {
 	err  error
 }
 
-func (d *decoder) fixed(n int) []byte {
+func (d *decoder) readFixed(n int) []byte {
 	if n > len(d.rest) {
 		d.rest = nil
 		d.err = errMalformed
@@ -155,31 +161,31 @@ func (d *decoder) fixed(n int) []byte {
 	return b
 }
 
-func (d *decoder) uint32() uint32 { return binary.BigEndian.Uint32(d.fixed(4)) }
-func (d *decoder) uint64() uint64 { return binary.BigEndian.Uint64(d.fixed(8)) }
+func (d *decoder) readUint32() uint32 { return binary.BigEndian.Uint32(d.readFixed(4)) }
+func (d *decoder) readUint64() uint64 { return binary.BigEndian.Uint64(d.readFixed(8)) }
 
-func (d *decoder) bytes() []byte {
-	n := d.uint32()
+func (d *decoder) readBytes() []byte {
+	n := d.readUint32()
 	if uint64(n) > uint64(len(d.rest)) {
 		d.rest = nil
 		d.err = errMalformed
 		return nil
 	}
-	return d.fixed(int(n))
+	return d.readFixed(int(n))
 }
 
-func (d *decoder) text() string {
-	s := string(d.bytes())
+func (d *decoder) readText() string {
+	s := string(d.readBytes())
 	if strings.Contains(s, "\x00") {
 		d.err = errMalformed
 	}
 	return s
 }
 
-func (d *decoder) numbers() (all []uint32) {
-	list := decoder{rest: d.bytes()}
+func (d *decoder) readUint32List() (all []uint32) {
+	list := decoder{rest: d.readBytes()}
 	for len(list.rest) > 0 {
-		all = append(all, list.uint32())
+		all = append(all, list.readUint32())
 	}
 	if list.err != nil {
 		d.err = list.err

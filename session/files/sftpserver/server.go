@@ -29,16 +29,17 @@ const (
 // Totals counts the files that were opened, and the bytes read and written.
 type Totals struct{ Files, Bytes int64 }
 
+// server is the state of one SFTP connection.
 type server struct {
 	home   string
 	out    encoder
 	totals Totals
 
-	handles uint64 // how many were given out
+	handles uint64 // how many handles have been issued
 	files   map[string]*file
 	folders map[string]*folder
 
-	users, groups names
+	users, groups nameCache
 }
 
 // Serve answers requests until conn ends, and closes it. Relative paths start at
@@ -47,6 +48,7 @@ func Serve(conn io.ReadWriteCloser, home string) (Totals, error) {
 	winfs.DisguisePlaceholders()
 	s := &server{home: home, files: map[string]*file{}, folders: map[string]*folder{}, users: userNames(), groups: groupNames()}
 	defer s.closeAll()
+
 	packets := make(chan *[]byte, readAhead)
 	buffers := &sync.Pool{New: func() any { return new([]byte) }}
 	var readErr error
@@ -54,10 +56,12 @@ func Serve(conn io.ReadWriteCloser, home string) (Totals, error) {
 		defer close(packets)
 		readErr = readPackets(conn, packets, buffers)
 	}()
+
 	err := s.answerAll(conn, packets, buffers)
 	conn.Close()
 	for range packets {
 	}
+
 	if err == nil && !errors.Is(readErr, io.EOF) && !errors.Is(readErr, io.ErrUnexpectedEOF) {
 		err = readErr
 	}
@@ -75,6 +79,7 @@ func readPackets(conn io.Reader, packets chan<- *[]byte, buffers *sync.Pool) err
 		if n < 5 || n > maxPacket {
 			return fmt.Errorf("an SFTP packet has %d bytes; it must have between 5 and %d", n, maxPacket)
 		}
+
 		p := buffers.Get().(*[]byte)
 		*p = slices.Grow((*p)[:0], int(n))[:n]
 		if _, err := io.ReadFull(in, *p); err != nil {
@@ -86,8 +91,9 @@ func readPackets(conn io.Reader, packets chan<- *[]byte, buffers *sync.Pool) err
 
 func (s *server) answerAll(conn io.Writer, packets <-chan *[]byte, buffers *sync.Pool) error {
 	for p := range packets {
-		s.answer(*p)
+		s.answerPacket(*p)
 		buffers.Put(p)
+
 		if len(packets) == 0 || len(s.out.buf) >= flushSize {
 			if _, err := conn.Write(s.out.buf); err != nil {
 				return err
@@ -98,72 +104,74 @@ func (s *server) answerAll(conn io.Writer, packets <-chan *[]byte, buffers *sync
 	return nil
 }
 
-// answer adds exactly one reply: a status, unless the request succeeds with another.
-func (s *server) answer(packet []byte) {
+// answerPacket adds exactly one reply. That is a status, unless the request succeeds and writes a
+// reply of its own.
+func (s *server) answerPacket(packet []byte) {
 	start := len(s.out.buf)
-	r, err := decode(packet)
+	r, err := decodeRequest(packet)
 	if err == nil {
-		err = s.perform(r)
+		err = s.handleRequest(r)
 	}
+
 	if err != nil || len(s.out.buf) == start {
 		s.out.buf = s.out.buf[:start]
 		code, message := statusOf(err)
-		s.out.begin(replyStatus, r.id).uint32(code).text(message, "")
+		s.out.beginReply(replyStatus, r.id).putUint32(code).putText(message, "")
 	}
 	s.out.setLength(start)
 }
 
-func (s *server) perform(r request) error {
+func (s *server) handleRequest(r request) error {
 	switch r.op {
 	case opInit:
-		s.out.begin(replyVersion, version)
-		for _, e := range extensions() {
-			s.out.text(e.name, e.version)
+		s.out.beginReply(replyVersion, version)
+		for _, e := range supportedExtensions() {
+			s.out.putText(e.name, e.version)
 		}
 		return nil
 	case opOpen:
-		return s.at(r.path, func(path string) error { return s.open(r, path) })
+		return s.withLocalPath(r.path, func(path string) error { return s.openFile(r, path) })
 	case opRead, opWrite, opFstat, opFsetstat, opFstatvfs, opFsync, opCopyData:
-		return s.onFile(r)
+		return s.handleFileRequest(r)
 	case opOpendir:
-		return s.opendir(r)
+		return s.handleOpendir(r)
 	case opReaddir:
-		return s.readdir(r)
+		return s.handleReaddir(r)
 	case opClose:
-		return s.close(string(r.handle))
+		return s.closeHandle(string(r.handle))
 	case opStat, opLstat:
-		a, err := s.stat(r.path, r.op == opStat)
-		s.out.begin(replyAttrs, r.id).attributes(a)
+		a, err := s.statPath(r.path, r.op == opStat)
+		s.out.beginReply(replyAttrs, r.id).putAttributes(a)
 		return err
 	case opSetstat:
-		return s.at(r.path, func(path string) error { return setstat(byPath(path), r.attrs) })
+		return s.withLocalPath(r.path, func(path string) error { return setAttributes(byPath(path), r.attrs) })
 	case opLsetstat:
 		if r.attrs.has(hasSize) {
 			return syscall.EINVAL
 		}
-		return s.at(r.path, func(path string) error { return lsetstat(path, r.attrs) })
+		return s.withLocalPath(r.path, func(path string) error { return setLinkAttributes(path, r.attrs) })
 	case opMkdir:
-		return s.at(r.path, func(path string) error { return os.Mkdir(path, r.attrs.permissions(0o777)) })
+		return s.withLocalPath(r.path, func(path string) error { return os.Mkdir(path, r.attrs.permissionsOr(0o777)) })
 	case opRmdir:
-		return s.at(r.path, syscall.Rmdir)
+		return s.withLocalPath(r.path, syscall.Rmdir)
 	case opRemove:
-		return s.at(r.path, unlink)
+		return s.withLocalPath(r.path, removeFile)
 	case opRename:
-		return s.between(r, renameToNew)
+		return s.withLocalPaths(r, renameToNew)
 	case opPosixRename:
-		return s.between(r, rename)
+		return s.withLocalPaths(r, renameOver)
 	case opHardlink:
-		return s.between(r, os.Link)
+		return s.withLocalPaths(r, os.Link)
 	case opSymlink:
-		return s.at(r.newPath, func(path string) error { return symlink(r.path, path) })
+		return s.withLocalPath(r.newPath, func(path string) error { return createSymlink(r.path, path) })
 	case opReadlink, opRealpath, opExpandPath, opHomeDirectory:
 		name, err := s.lookUp(r)
-		s.out.begin(replyName, r.id).uint32(1).text(name, name).attributes(attributes{})
+		s.out.beginReply(replyName, r.id).putUint32(1).putText(name, name).putAttributes(attributes{})
 		return err
 	case opStatvfs:
-		return s.at(r.path, func(path string) error { return s.replySpace(r, byPath(path)) })
+		return s.withLocalPath(r.path, func(path string) error { return s.replyFSStats(r, byPath(path)) })
 	case opLimits:
-		s.out.begin(replyExtended, r.id).uint64(maxPacket, maxData, maxData, 0) // only the system limits handles
+		s.out.beginReply(replyExtended, r.id).putUint64(maxPacket, maxData, maxData, 0) // only the system limits handles
 		return nil
 	case opNamesByID:
 		return s.namesByID(r)
@@ -172,33 +180,33 @@ func (s *server) perform(r request) error {
 	}
 }
 
-// between is at for the two paths of r.
-func (s *server) between(r request, do func(path, newPath string) error) error {
-	newPath, err := s.local(r.newPath)
+// withLocalPaths is withLocalPath for the two paths of r.
+func (s *server) withLocalPaths(r request, do func(path, newPath string) error) error {
+	newPath, err := s.toLocalPath(r.newPath)
 	if err != nil {
 		return err
 	}
-	return s.at(r.path, func(path string) error { return do(path, newPath) })
+	return s.withLocalPath(r.path, func(path string) error { return do(path, newPath) })
 }
 
-// at calls do with the system's form of a path.
-func (s *server) at(path string, do func(path string) error) error {
-	path, err := s.local(path)
+// withLocalPath calls do with the local form of an SFTP path, and retries while the file is in use.
+func (s *server) withLocalPath(path string, do func(path string) error) error {
+	path, err := s.toLocalPath(path)
 	if err != nil {
 		return err
 	}
-	return patiently(func() error { return do(path) })
+	return retryWhileInUse(func() error { return do(path) })
 }
 
-// replyHandle answers r with a handle that was never given out before.
+// replyHandle answers r with a new handle, and returns it.
 func (s *server) replyHandle(r request) string {
 	s.handles++
 	handle := string(binary.BigEndian.AppendUint64(nil, s.handles))
-	s.out.begin(replyHandle, r.id).text(handle)
+	s.out.beginReply(replyHandle, r.id).putText(handle)
 	return handle
 }
 
-func (s *server) close(handle string) error {
+func (s *server) closeHandle(handle string) error {
 	if f := s.files[handle]; f != nil {
 		delete(s.files, handle)
 		return f.Close()

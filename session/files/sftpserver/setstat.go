@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// settable is an open file or a path.
+// settable is an open file or a path whose attributes an SFTP client can set.
 type settable interface {
 	Stat() (fs.FileInfo, error)
 	Truncate(size int64) error
@@ -15,6 +15,7 @@ type settable interface {
 	Chtimes(accessed, modified time.Time) error
 }
 
+// byPath implements settable for a path.
 type byPath string
 
 func (p byPath) Stat() (fs.FileInfo, error)   { return os.Stat(string(p)) }
@@ -23,30 +24,31 @@ func (p byPath) Chmod(mode fs.FileMode) error { return os.Chmod(string(p), mode)
 func (p byPath) Chown(uid, gid int) error     { return os.Chown(string(p), uid, gid) }
 func (p byPath) Chtimes(a, m time.Time) error { return os.Chtimes(string(p), a, m) }
 
-// setstat sets what it can and returns the last error, as OpenSSH does.
-func setstat(target settable, a attributes) (last error) {
-	note := func(err error) {
+// setAttributes sets as many attributes as it can, and returns the last error, as OpenSSH does.
+func setAttributes(target settable, a attributes) (lastErr error) {
+	keepError := func(err error) {
 		if err != nil {
-			last = err
+			lastErr = err
 		}
 	}
+
 	if a.has(hasSize) {
-		note(target.Truncate(int64(a.size)))
+		keepError(target.Truncate(int64(a.size)))
 	}
 	if a.has(hasMode) {
-		mode := a.permissions(0)
+		mode := a.permissionsOr(0)
 		if a.mode&modeSetgid != 0 {
 			if info, err := target.Stat(); err == nil && info.IsDir() {
 				mode |= fs.ModeSetgid
 			}
 		}
-		note(target.Chmod(mode))
+		keepError(target.Chmod(mode))
 	}
 	if a.has(hasTimes) {
-		note(target.Chtimes(time.Unix(int64(a.accessed), 0), time.Unix(int64(a.modified), 0)))
+		keepError(target.Chtimes(time.Unix(int64(a.accessed), 0), time.Unix(int64(a.modified), 0)))
 	}
 	if a.has(hasOwner) {
-		note(target.Chown(int(a.uid), int(a.gid)))
+		keepError(target.Chown(int(a.uid), int(a.gid)))
 	}
-	return last
+	return lastErr
 }

@@ -14,25 +14,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The flags of a space.
+// The flags in the reply to statvfs.
 const (
-	spaceReadOnly = 1
-	spaceNoSetuid = 2
+	fsReadOnly = 1
+	fsNoSetuid = 2
 )
 
 const noBlock = syscall.O_NONBLOCK | syscall.O_NOCTTY
 
-// SFTP's paths and errors are this system's own, and no program keeps a file to itself.
+// These functions have more to do on Windows. On Unix, paths and errors need no conversion, and no
+// other program can block access to a file.
 
-func remote(local string) string        { return local }
-func portable(err error) error          { return err }
-func patiently(f func() error) error    { return f() }
-func unlink(path string) error          { return syscall.Unlink(path) }
-func symlink(target, path string) error { return syscall.Symlink(target, path) }
-func rename(from, to string) error      { return syscall.Rename(from, to) }
+func toSFTPPath(local string) string          { return local }
+func portableError(err error) error           { return err }
+func retryWhileInUse(f func() error) error    { return f() }
+func removeFile(path string) error            { return syscall.Unlink(path) }
+func createSymlink(target, path string) error { return syscall.Symlink(target, path) }
+func renameOver(from, to string) error        { return syscall.Rename(from, to) }
 
-// local does not clean the path: a final slash and a .. after a link have a meaning.
-func (s *server) local(path string) (string, error) {
+// toLocalPath puts the home folder before a relative path. It does not clean the path, because a
+// final slash and a .. after a link have a meaning.
+func (s *server) toLocalPath(path string) (string, error) {
 	if path == "" || path[0] == '/' {
 		return path, nil
 	}
@@ -40,48 +42,50 @@ func (s *server) local(path string) (string, error) {
 }
 
 func (s *server) realPath(path string) (string, error) {
-	path, err := s.local(cmp.Or(path, "."))
+	path, err := s.toLocalPath(cmp.Or(path, "."))
 	if err == nil && !strings.HasPrefix(path, "/") {
-		var here string
-		here, err = os.Getwd()
-		path = here + "/" + path
+		var workDir string
+		workDir, err = os.Getwd()
+		path = workDir + "/" + path
 	}
 	if err != nil {
 		return "", err
 	}
-	return resolve(path)
+	return resolvePath(path)
 }
 
-// renameToNew refuses a name that is taken. For a regular file that is one step,
-// since programs take locks this way.
+// renameToNew renames, unless the new name exists. For a regular file that is atomic, because
+// programs take locks this way.
 func renameToNew(from, to string) error {
 	info, err := os.Lstat(from)
 	if err != nil {
 		return err
 	}
-	look := os.Stat // as with OpenSSH, a folder or a link may replace a dead link
+
+	stat := os.Stat // as with OpenSSH, a folder or a link may replace a dead link
 	if info.Mode().IsRegular() {
 		if err := renameExclusive(from, to); err == nil || errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		look = os.Lstat // the file system may not know the call
+		stat = os.Lstat // the file system may not support an exclusive rename
 	}
-	if _, err := look(to); err == nil {
+
+	if _, err := stat(to); err == nil {
 		return syscall.EEXIST
 	}
-	return rename(from, to)
+	return renameOver(from, to)
 }
 
 func attributesOf(st *unix.Stat_t) attributes {
 	return attributes{
-		given: hasSize | hasOwner | hasMode | hasTimes, size: uint64(st.Size), uid: st.Uid, gid: st.Gid, mode: uint32(st.Mode),
+		present: hasSize | hasOwner | hasMode | hasTimes, size: uint64(st.Size), uid: st.Uid, gid: st.Gid, mode: uint32(st.Mode),
 		accessed: uint32(st.Atim.Sec), modified: uint32(st.Mtim.Sec), links: uint64(st.Nlink),
 	}
 }
 
-// uninterrupted repeats a call that a signal of Go's runtime has interrupted, as
+// retryOnEINTR repeats a call that a signal of Go's runtime has interrupted, as
 // happens on network file systems. Package os does the same for its own calls.
-func uninterrupted(call func() error) error {
+func retryOnEINTR(call func() error) error {
 	for {
 		if err := call(); !errors.Is(err, unix.EINTR) {
 			return err
@@ -91,35 +95,36 @@ func uninterrupted(call func() error) error {
 
 func statAt(dir int, path string, flags int) (attributes, error) {
 	var st unix.Stat_t
-	if err := uninterrupted(func() error { return unix.Fstatat(dir, path, &st, flags) }); err != nil {
+	if err := retryOnEINTR(func() error { return unix.Fstatat(dir, path, &st, flags) }); err != nil {
 		return attributes{}, err
 	}
 	return attributesOf(&st), nil
 }
 
-func (s *server) stat(path string, follow bool) (a attributes, err error) {
+func (s *server) statPath(path string, follow bool) (a attributes, err error) {
 	flags := unix.AT_SYMLINK_NOFOLLOW
 	if follow {
 		flags = 0
 	}
-	err = s.at(path, func(path string) (err error) {
+
+	err = s.withLocalPath(path, func(path string) (err error) {
 		a, err = statAt(unix.AT_FDCWD, path, flags)
 		return err
 	})
 	return a, err
 }
 
-func fstat(f *os.File) (attributes, error) {
+func statFile(f *os.File) (attributes, error) {
 	var st unix.Stat_t
-	err := uninterrupted(func() error { return unix.Fstat(int(f.Fd()), &st) })
+	err := retryOnEINTR(func() error { return unix.Fstat(int(f.Fd()), &st) })
 	return attributesOf(&st), err
 }
 
 func (s *server) openFolder(path string) (*folder, error) {
 	f := &folder{}
-	return f, s.at(path, func(path string) (err error) {
+	return f, s.withLocalPath(path, func(path string) (err error) {
 		if f.file, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0); err == nil {
-			f.first = examine(f.file, []string{".", ".."})
+			f.first = statEntries(f.file, []string{".", ".."})
 		}
 		return err
 	})
@@ -127,15 +132,15 @@ func (s *server) openFolder(path string) (*folder, error) {
 
 func readEntries(dir *os.File) ([]entry, error) {
 	for {
-		names, err := dir.Readdirnames(batch)
-		if entries := examine(dir, names); len(entries) > 0 || err != nil {
+		names, err := dir.Readdirnames(entriesPerReply)
+		if entries := statEntries(dir, names); len(entries) > 0 || err != nil {
 			return entries, err
 		}
 	}
 }
 
-// examine leaves out only what is gone.
-func examine(dir *os.File, names []string) (entries []entry) {
+// statEntries returns the named entries with their attributes. It omits only deleted entries.
+func statEntries(dir *os.File, names []string) (entries []entry) {
 	fd := int(dir.Fd())
 	for _, name := range names {
 		if a, err := statAt(fd, name, unix.AT_SYMLINK_NOFOLLOW); !errors.Is(err, fs.ErrNotExist) {
@@ -149,19 +154,21 @@ func (f *file) Chtimes(accessed, modified time.Time) error {
 	return syscall.Futimes(int(f.Fd()), []syscall.Timeval{syscall.NsecToTimeval(accessed.UnixNano()), syscall.NsecToTimeval(modified.UnixNano())})
 }
 
-func (f *file) space() (space, error) {
+func (f *file) statFS() (fsStats, error) {
 	var st unix.Statfs_t
-	err := uninterrupted(func() error { return unix.Fstatfs(int(f.Fd()), &st) })
-	return spaceOf(&st), err
+	err := retryOnEINTR(func() error { return unix.Fstatfs(int(f.Fd()), &st) })
+	return fsStatsOf(&st), err
 }
 
-func (p byPath) space() (space, error) {
+func (p byPath) statFS() (fsStats, error) {
 	var st unix.Statfs_t
-	err := uninterrupted(func() error { return unix.Statfs(string(p), &st) })
-	return spaceOf(&st), err
+	err := retryOnEINTR(func() error { return unix.Statfs(string(p), &st) })
+	return fsStatsOf(&st), err
 }
 
-func lsetstat(path string, a attributes) error { return setstat(notFollowed{byPath(path)}, a) }
+func setLinkAttributes(path string, a attributes) error {
+	return setAttributes(notFollowed{byPath(path)}, a)
+}
 
 // notFollowed is a path whose last element is changed itself, even if it is a link.
 type notFollowed struct{ byPath }
@@ -174,7 +181,7 @@ func (p notFollowed) Chtimes(accessed, modified time.Time) error {
 	return unix.UtimesNanoAt(unix.AT_FDCWD, string(p.byPath), times, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// Chmod looks first, because Linux before 6.6 has no call that does not follow.
+// Chmod checks for a link first, because chmod always follows links on Linux before 6.6.
 func (p notFollowed) Chmod(mode fs.FileMode) error {
 	if info, err := p.Stat(); err == nil && info.Mode().Type() == fs.ModeSymlink {
 		return unix.EOPNOTSUPP

@@ -16,11 +16,11 @@ import (
 
 const noBlock = 0
 
-func portable(err error) error       { return winfs.Portable(err) }
-func patiently(f func() error) error { return winfs.Patiently(f) }
+func portableError(err error) error        { return winfs.Portable(err) }
+func retryWhileInUse(f func() error) error { return winfs.Patiently(f) }
 
-// unlink takes a link to a folder for a file, as Unix does, and removes the link.
-func unlink(path string) error {
+// removeFile treats a link to a folder as a file, as Unix does, and removes the link.
+func removeFile(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func unlink(path string) error {
 	return os.Remove(path)
 }
 
-func symlink(target, path string) error {
+func createSymlink(target, path string) error {
 	target, err := winfs.Path(withoutBackslashes(target))
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func symlink(target, path string) error {
 	return os.Symlink(filepath.FromSlash(target), path)
 }
 
-// renameToNew refuses a name that is taken, unless by the file itself.
+// renameToNew renames, unless another file has the new name. A change of case is allowed.
 func renameToNew(from, to string) error {
 	if strings.EqualFold(from, to) {
 		return os.Rename(from, to)
@@ -47,29 +47,32 @@ func renameToNew(from, to string) error {
 	if _, err := os.Lstat(to); err == nil {
 		return syscall.EEXIST
 	}
-	return rename(from, to)
+	return renameOver(from, to)
 }
 
-// rename passes the access list of a file that it replaces on, as ReplaceFile does.
-// SFTP gives clients no way to.
-func rename(from, to string) error {
-	there, err := os.Lstat(to)
-	if err == nil && there.IsDir() {
-		if moved, err := os.Lstat(from); err != nil || !os.SameFile(moved, there) {
+// renameOver renames, and keeps the access list of a file that it replaces, as ReplaceFile does.
+// SFTP clients have no way to do that themselves.
+func renameOver(from, to string) error {
+	existing, err := os.Lstat(to)
+	if err == nil && existing.IsDir() {
+		if moved, err := os.Lstat(from); err != nil || !os.SameFile(moved, existing) {
 			return syscall.EISDIR
 		}
 	}
-	if err == nil && there.Mode()&0o200 == 0 && there.Mode().IsRegular() {
+	if err == nil && existing.Mode()&0o200 == 0 && existing.Mode().IsRegular() {
 		return syscall.EACCES
 	}
-	if err == nil && there.Mode().IsRegular() {
+
+	if err == nil && existing.Mode().IsRegular() {
 		old, oldErr := winfs.Open(to, windows.READ_CONTROL)
 		f, err := winfs.Open(from, windows.READ_CONTROL)
 		if errors.Join(oldErr, err) == nil {
 			winfs.KeepAccess(f, old)
 		}
-		_, _ = old.Close(), f.Close() // nil does nothing
+		_ = old.Close() // closing a nil file does nothing
+		_ = f.Close()
 	}
+
 	return winfs.Replace(func() error { return os.Rename(from, to) }, func() error { return winfs.MayDelete(to) })
 }
 
@@ -77,19 +80,21 @@ func (f *file) Chtimes(accessed, modified time.Time) error {
 	return winfs.SetTimes(f.File, accessed, modified)
 }
 
-func lsetstat(path string, a attributes) error {
+func setLinkAttributes(path string, a attributes) error {
 	if info, err := os.Lstat(path); err == nil && attributesOf(info).mode&modeType == modeLink {
 		return errUnsupported
 	}
-	return setstat(byPath(path), a)
+	return setAttributes(byPath(path), a)
 }
 
-// attributesOf makes a junction a link, so that clients do not descend into it.
+// attributesOf converts info for SFTP. It reports a junction as a link, so that clients do not
+// descend into it.
 func attributesOf(info fs.FileInfo) attributes {
 	mode := winfs.Mode(info.Mode())
-	a := attributes{given: hasSize | hasMode | hasTimes, size: uint64(info.Size()), mode: uint32(mode.Perm()), modified: uint32(info.ModTime().Unix()), links: 1}
+	a := attributes{present: hasSize | hasMode | hasTimes, size: uint64(info.Size()), mode: uint32(mode.Perm()), modified: uint32(info.ModTime().Unix()), links: 1}
 	data := info.Sys().(*syscall.Win32FileAttributeData)
 	a.accessed = uint32(time.Unix(0, data.LastAccessTime.Nanoseconds()).Unix())
+
 	switch {
 	case mode.IsDir():
 		a.mode |= modeFolder
@@ -101,7 +106,7 @@ func attributesOf(info fs.FileInfo) attributes {
 	return a
 }
 
-func fstat(f *os.File) (attributes, error) {
+func statFile(f *os.File) (attributes, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return attributes{}, err
@@ -110,7 +115,7 @@ func fstat(f *os.File) (attributes, error) {
 }
 
 func readEntries(dir *os.File) (entries []entry, _ error) {
-	infos, err := dir.Readdir(batch)
+	infos, err := dir.Readdir(entriesPerReply)
 	for _, info := range infos {
 		entries = append(entries, entry{info.Name(), attributesOf(info)})
 	}
