@@ -14,17 +14,19 @@ const (
 	cronFields   = 5
 )
 
-// parseCron reads five fields or a word such as @daily. extended tells that it took
-// #, L or W.
+// parseCron parses a cron expression: five fields, or a word such as @daily. extended reports
+// whether the expression needs the extended syntax (#, L or W).
 func parseCron(every string) (s cron.Schedule, extended bool, err error) {
 	if len(every) > maxReason || strings.Contains(every, "TZ=") || strings.HasPrefix(every, "@every") {
-		return nil, false, invalid("%.40q is not a schedule: use five cron fields, or a word such as @daily", every)
+		return nil, false, invalidf("%.40q is not a schedule: use five cron fields, or a word such as @daily", every)
 	}
+
 	// As in crontab(5), a day and a weekday are alternatives.
 	const plain = cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom
 	if s, err = cron.MustNewParser(plain).Parse("TZ=UTC " + every); err == nil {
 		return s, false, nil
 	}
+
 	if fields := strings.Fields(every); len(fields) == cronFields {
 		weekdays := strings.Split(strings.ToUpper(fields[weekdayField]), ",")
 		for i, word := range weekdays {
@@ -37,12 +39,14 @@ func parseCron(every string) (s cron.Schedule, extended bool, err error) {
 			return s, true, nil
 		}
 	}
-	return nil, false, invalid("%.40q is not a schedule: use five cron fields (minute, hour, day, month, weekday), such as \"0 2 * * 2#2\" for the second Tuesday or \"0 2 * * 6L\" for the last Saturday, or a word such as @daily", every)
+
+	return nil, false, invalidf("%.40q is not a schedule: use five cron fields (minute, hour, day, month, weekday), such as \"0 2 * * 2#2\" for the second Tuesday or \"0 2 * * 6L\" for the last Saturday, or a word such as @daily", every)
 }
 
-// CheckNewCron refuses a schedule that crontab(5) plans differently. There, day and
-// weekday must both match if either field begins with a star, as */7 does; here, only
-// if either is every day. Jobs that were signed with such a schedule keep their meaning.
+// CheckNewCron refuses a schedule that crontab(5) would run on other days than warren does. In
+// crontab, day and weekday must both match if either field begins with a star, as */7 does. In
+// warren, both must match only if either field means every day. Jobs that were already signed with
+// such a schedule keep their meaning.
 func CheckNewCron(every string) error {
 	fields := strings.Fields(every)
 	parsed, _, _ := parseCron(every) // ParseSchedule reports what is malformed
@@ -50,30 +54,35 @@ func CheckNewCron(every string) error {
 	if !ok || len(fields) != cronFields {
 		return nil
 	}
+
 	const everyDay = 1 << 63 // the library's mark of a field that restricts nothing
-	starred := func(field int) bool { return strings.ContainsAny(fields[field][:1], "*?") }
-	switch bothThere, bothHere := starred(dayField) || starred(weekdayField), (spec.Dom|spec.Dow)&everyDay != 0; {
-	case bothThere == bothHere:
+	startsWithStar := func(field int) bool { return strings.ContainsAny(fields[field][:1], "*?") }
+	crontabNeedsBoth := startsWithStar(dayField) || startsWithStar(weekdayField)
+	warrenNeedsBoth := (spec.Dom|spec.Dow)&everyDay != 0
+	switch {
+	case crontabNeedsBoth == warrenNeedsBoth:
 		return nil
-	case bothHere:
-		return invalid("%q has a * within a list, which crontab plans differently: write the * alone, or list the days", every)
+	case warrenNeedsBoth:
+		return invalidf("%q has a * within a list, which crontab plans differently: write the * alone, or list the days", every)
 	}
-	spelt := func(day, weekday string) string {
+
+	withDays := func(day, weekday string) string {
 		return strings.Join([]string{fields[0], fields[1], day, fields[3], weekday}, " ")
 	}
-	either := spelt(strings.Replace(fields[dayField], "*", "1-31", 1), strings.Replace(fields[weekdayField], "*", "0-7", 1))
+	either := withDays(strings.Replace(fields[dayField], "*", "1-31", 1), strings.Replace(fields[weekdayField], "*", "0-7", 1))
 	if nth := nthWeekdays(spec); nth != "" {
-		return invalid("crontab runs %q where both day and weekday match, warren would where either does: write %q for crontab's meaning", every, spelt("*", nth))
+		return invalidf("crontab runs %q where both day and weekday match, warren would where either does: write %q for crontab's meaning", every, withDays("*", nth))
 	}
-	return invalid("crontab runs %q where both day and weekday match, warren would where either does: write %q for that, or name a weekday of the month, such as 2#2 for the second Tuesday", every, either)
+	return invalidf("crontab runs %q where both day and weekday match, warren would where either does: write %q for that, or name a weekday of the month, such as 2#2 for the second Tuesday", every, either)
 }
 
-// nthWeekdays spells the days on which both fields match with #. It is empty unless
-// the days are whole weeks of the month, such as 8-14.
+// nthWeekdays returns a weekday field in # notation, such as 2#2, for the days on which both day
+// and weekday match. It returns "" unless the days are whole weeks of the month, such as 8-14.
 func nthWeekdays(spec *cron.SpecSchedule) string {
 	if len(spec.DomConstraints)+len(spec.DowConstraints) > 0 {
 		return ""
 	}
+
 	var words []string
 	for week := range 5 {
 		days := uint64(0x7f) << (7*week + 1) & (1<<32 - 1)
@@ -82,6 +91,7 @@ func nthWeekdays(spec *cron.SpecSchedule) string {
 		} else if chosen != days {
 			return ""
 		}
+
 		for weekday := range 7 {
 			if spec.Dow&(1<<weekday) != 0 {
 				words = append(words, fmt.Sprintf("%d#%d", weekday, week+1))

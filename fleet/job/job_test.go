@@ -152,7 +152,7 @@ func TestS11CountThatLies(t *testing.T) {
 				for index := range uint32(len(f)) {
 					a.Index = index
 					a.Proof = proof
-					if listed(m, a, id[:]) {
+					if provesTarget(m, a, id[:]) {
 						accepting[i] = true
 					}
 				}
@@ -188,7 +188,7 @@ func TestWhatIsNotSignedIsRefused(t *testing.T) {
 		"a short hash":      {func(a *jobv1.Assignment) { a.Proof[0] = a.Proof[0][:3] }, ErrNotTarget},
 		"a cancellation":    {func(a *jobv1.Assignment) { a.Manifest = must(j.Cancel(tom)) }, ErrInvalid},
 		"in another's name": {resigned(func(*jobv1.Manifest) {}, anna), ErrInvalid},
-		"by a stranger":     {resigned(func(m *jobv1.Manifest) { m.Author = public(eve); m.Id = idOf(m) }, eve), ErrStranger},
+		"by a stranger":     {resigned(func(m *jobv1.Manifest) { m.Author = public(eve); m.Id = deriveID(m) }, eve), ErrStranger},
 		"with another's id": {resigned(func(m *jobv1.Manifest) { m.Author = public(anna) }, anna), ErrInvalid},
 		"of another mesh":   {resigned(func(m *jobv1.Manifest) { m.Mesh[0]++ }, tom), ErrStranger},
 		"a later version's work": {func(a *jobv1.Assignment) {

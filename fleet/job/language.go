@@ -9,24 +9,25 @@ import (
 	"warren/fleet/internal/textfile"
 )
 
-// Language is what a script is written in.
+// Language is the language that a script is written in.
 type Language int
 
 // The languages that machines tell apart.
 const (
 	UnnamedLanguage Language = iota // sh on Linux
-	UnixScript                      // for an interpreter of Linux
+	UnixScript                      // has a Unix interpreter
 	PowerShell                      // in any version
 	Pwsh                            // PowerShell 7
 	Batch
 )
 
-// LanguageOf goes by a script's first line, and else by its name.
+// LanguageOf detects a script's language from its first line, or else from its file name.
 func LanguageOf(s *jobv1.Script) Language {
 	text := textfile.Plain(s.GetText())
 	line, _, _ := bytes.Cut(text, []byte("\n"))
-	first := strings.ToLower(strings.TrimSpace(string(line)))
-	if command, named := strings.CutPrefix(first, "#!"); named && command != "" {
+	firstLine := strings.ToLower(strings.TrimSpace(string(line)))
+
+	if command, hasShebang := strings.CutPrefix(firstLine, "#!"); hasShebang && command != "" {
 		for word := range strings.FieldsSeq(command) {
 			switch strings.TrimSuffix(path.Base(word), ".exe") {
 			case "env", "-s":
@@ -42,7 +43,9 @@ func LanguageOf(s *jobv1.Script) Language {
 		}
 		return UnixScript
 	}
-	// A script that was typed is named after its first line, as in "rm old.bat".
+
+	// A script that was typed in is named after its first line, such as "rm old.bat". That is no
+	// file name, so its extension does not count.
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte(s.GetName())) {
 		switch strings.ToLower(path.Ext(s.GetName())) {
 		case ".ps1":
@@ -53,7 +56,8 @@ func LanguageOf(s *jobv1.Script) Language {
 			return UnixScript
 		}
 	}
-	if strings.HasPrefix(first, "@echo off") {
+
+	if strings.HasPrefix(firstLine, "@echo off") {
 		return Batch
 	}
 	return UnnamedLanguage

@@ -18,15 +18,15 @@ const (
 	MaxWork    = 256 << 10
 	MaxSecrets = 8 << 10
 	MaxTargets = 20_000
-	// MaxListed is the most jobs that controllers list in one answer.
+	// MaxListed is the largest number of jobs in one response of a controller.
 	MaxListed  = 20_000
 	MaxRetries = 10
 	MaxTimeout = 7 * 24 * time.Hour
-	// MinCheckEvery is as often as a check can run.
+	// MinCheckEvery is the shortest interval between the runs of a check.
 	MinCheckEvery = 10 * time.Second
 
-	// MinUndoAfter and MaxUndoAfter bound how long a machine may be out of reach before it
-	// undoes a job. Whoever hands a job out waits 15 minutes for a machine.
+	// MinUndoAfter and MaxUndoAfter bound how long a machine may be unreachable before it undoes a
+	// job. The node that hands a job out waits 15 minutes for a machine.
 	MinUndoAfter, MaxUndoAfter = 10 * time.Second, 10 * time.Minute
 
 	maxName   = 64
@@ -34,12 +34,13 @@ const (
 	maxRings  = 16
 )
 
-// Timeout bounds one attempt.
+// Timeout returns the time limit of one attempt.
 func (h Header) Timeout() time.Duration {
 	return cmp.Or(time.Duration(h.GetTerms().GetTimeoutSeconds())*time.Second, time.Hour)
 }
 
-// Longest is Timeout, with the probation and the undo script of work that has that UndoAfter.
+// Longest returns how long an attempt can take in all. For work with an undo script, it adds to
+// Timeout the wait for connectivity (undoAfter, see UndoAfter) and the script's own timeout.
 func (h Header) Longest(undoAfter time.Duration) time.Duration {
 	if undoAfter == 0 {
 		return h.Timeout()
@@ -47,26 +48,29 @@ func (h Header) Longest(undoAfter time.Duration) time.Duration {
 	return 2*h.Timeout() + undoAfter
 }
 
-// Expired tells whether no run may start any more.
+// Expired reports whether it is too late for any run to start.
 func (h Header) Expired(now time.Time) bool {
 	return h.GetExpires() != 0 && now.UnixMilli() > h.GetExpires()
 }
 
-// Lasting tells whether a job has no end of its own: it is standing or recurring, a
-// check or a remediation.
+// Lasting reports whether a job never finishes by itself: it is a standing job (it has a scope), a
+// recurring job, a check or a remediation.
 func Lasting(m *jobv1.Manifest) bool {
 	t := m.GetTerms()
-	return m.GetScope() != nil || t.GetSchedule().GetEvery() != "" || t.GetCheck() != nil || t.GetTrigger() != nil
+	repeats := t.GetSchedule().GetEvery() != "" || t.GetCheck() != nil || t.GetTrigger() != nil
+	return m.GetScope() != nil || repeats
 }
 
-// Staged tells whether machines have to wait for each other. Each run of such a job
-// is handed out; a machine starts the runs of any other by its own clock.
+// Staged reports whether the roll-out makes machines wait for each other. Each run of a staged job
+// is handed out separately; machines start the runs of other jobs by their own clocks.
 func (h Header) Staged() bool {
 	r := h.GetTerms().GetRollout()
-	return r.GetCanary() != nil || len(r.GetRings()) > 0 || r.GetParallel() > 0 || r.GetStopAt() != nil || r.GetInfrastructureLast()
+	hasStages := r.GetCanary() != nil || len(r.GetRings()) > 0 || r.GetInfrastructureLast()
+	hasLimits := r.GetParallel() > 0 || r.GetStopAt() != nil
+	return hasStages || hasLimits
 }
 
-// SelfTimed tells whether machines are handed the job once, and start its runs by
+// SelfTimed reports whether machines are handed the job once, and start its runs by
 // their own clocks.
 func (h Header) SelfTimed() bool {
 	return h.GetTerms().GetCheck() != nil || h.Schedule.Recurs() && !h.Staged()
@@ -74,58 +78,68 @@ func (h Header) SelfTimed() bool {
 
 func checkManifest(m *jobv1.Manifest) error {
 	isListed := m.GetTargetCount() > 0
+	hasMeshAndNonce := len(m.GetMesh()) == len(identity.MeshID{}) && len(m.GetNonce()) == nonceSize
+	lacksRoot := isListed && len(m.GetTargetsRoot()) != sha256.Size
+
 	switch {
-	case len(m.GetMesh()) != len(identity.MeshID{}) || len(m.GetNonce()) != nonceSize || m.GetVersion() == 0 || m.GetExpires() < 0:
-		return invalid("the manifest is incomplete")
-	case !bytes.Equal(m.GetId(), idOf(m)):
-		return invalid("the job's id is not one of its author's")
-	case isListed == (m.GetScope() != nil) || isListed && len(m.GetTargetsRoot()) != sha256.Size:
-		return invalid("a job needs either listed targets or a scope")
+	case !hasMeshAndNonce || m.GetVersion() == 0 || m.GetExpires() < 0:
+		return invalidf("the manifest is incomplete")
+	case !bytes.Equal(m.GetId(), deriveID(m)):
+		return invalidf("the job's id is not one of its author's")
+	case isListed == (m.GetScope() != nil) || lacksRoot:
+		return invalidf("a job needs either listed targets or a scope")
 	case m.GetTargetCount() > MaxTargets:
-		return invalid("a job may list at most %d machines", MaxTargets)
+		return invalidf("a job may list at most %d machines", MaxTargets)
 	case m.GetUser() == "" || !identity.ValidText(m.GetUser(), maxName):
-		return invalid("%.80q is not the name of a user", m.GetUser())
+		return invalidf("%.80q is not the name of a user", m.GetUser())
 	case m.GetExpires() == 0 && !Lasting(m):
-		return invalid("a job that runs once has to expire")
+		return invalidf("a job that runs once has to expire")
 	case m.GetDirect() && (Lasting(m) || m.GetTerms().GetSchedule() != nil):
-		return invalid("a job that runs now cannot have a schedule")
+		return invalidf("a job that runs now cannot have a schedule")
 	}
+
 	return checkTerms(m.GetTerms())
 }
 
 func checkTerms(t *jobv1.Terms) error {
 	trigger := t.GetTrigger()
 	check := t.GetCheck()
+	isTriggerComplete := trigger.GetAlert() != "" && trigger.GetLimit() != 0 && trigger.GetPeriodSeconds() != 0
+	isCheckOrRemediation := check != nil || trigger != nil
+
 	switch {
 	case !identity.ValidText(t.GetName(), maxName):
-		return invalid("a job's name is one line of at most %d bytes", maxName)
+		return invalidf("a job's name is one line of at most %d bytes", maxName)
 	case !identity.ValidText(t.GetReason(), maxReason):
-		return invalid("a reason is one line of at most %d bytes", maxReason)
+		return invalidf("a reason is one line of at most %d bytes", maxReason)
 	case time.Duration(t.GetTimeoutSeconds())*time.Second > MaxTimeout:
-		return invalid("the timeout may be at most 7 days")
+		return invalidf("the timeout may be at most 7 days")
 	case t.GetRetries() > MaxRetries:
-		return invalid("a job may be retried at most %d times", MaxRetries)
-	case trigger != nil && (trigger.GetAlert() == "" || trigger.GetLimit() == 0 || trigger.GetPeriodSeconds() == 0):
-		return invalid("a remediation needs an alert and a limit")
+		return invalidf("a job may be retried at most %d times", MaxRetries)
+	case trigger != nil && !isTriggerComplete:
+		return invalidf("a remediation needs an alert and a limit")
 	case check != nil && !identity.ValidName(t.GetName()):
-		return invalid("a check needs a name of lower-case letters, digits and hyphens")
+		return invalidf("a check needs a name of lower-case letters, digits and hyphens")
 	case check != nil && time.Duration(check.GetEverySeconds())*time.Second < MinCheckEvery:
-		return invalid("a check can run at most every %s", MinCheckEvery)
-	case check != nil && trigger != nil, (check != nil || trigger != nil) && t.GetSchedule().GetEvery() != "":
-		return invalid("a job is either recurring, a check or a remediation")
-	case (check != nil || trigger != nil) && t.GetRollout() != nil:
-		return invalid("checks and remediations have no roll-out")
+		return invalidf("a check can run at most every %s", MinCheckEvery)
+	case check != nil && trigger != nil, isCheckOrRemediation && t.GetSchedule().GetEvery() != "":
+		return invalidf("a job is either recurring, a check or a remediation")
+	case isCheckOrRemediation && t.GetRollout() != nil:
+		return invalidf("checks and remediations have no roll-out")
 	}
+
 	return checkRollout(t.GetRollout())
 }
 
 func checkRollout(r *jobv1.Rollout) error {
 	if len(r.GetRings()) > maxRings {
-		return invalid("a job may have at most %d rings", maxRings)
+		return invalidf("a job may have at most %d rings", maxRings)
 	}
+
 	for _, a := range append([]*jobv1.Amount{r.GetCanary(), r.GetStopAt()}, r.GetRings()...) {
-		if a != nil && ((a.GetCount() == 0) == (a.GetPercent() == 0) || a.GetPercent() > 100) {
-			return invalid("an amount of machines is a number from 1 on, or 1 to 100 percent")
+		hasOneUnit := (a.GetCount() == 0) != (a.GetPercent() == 0)
+		if a != nil && (!hasOneUnit || a.GetPercent() > 100) {
+			return invalidf("an amount of machines is a number from 1 on, or 1 to 100 percent")
 		}
 	}
 	return nil
@@ -135,21 +149,23 @@ func checkWork(m *jobv1.Manifest, w *jobv1.Work) error {
 	words := slices.Concat(w.GetCommand().GetArgv(), w.GetScript().GetArgs(), w.GetAction().GetArgs(), slices.Collect(maps.Values(w.GetParameters())))
 	switch {
 	case len(w.GetCommand().GetArgv()) == 0 && len(w.GetScript().GetText()) == 0 && w.GetAction().GetName() == "":
-		return invalid("the job has nothing to run")
+		return invalidf("the job has nothing to run")
 	case slices.ContainsFunc(words, func(word string) bool { return strings.ContainsRune(word, 0) }):
-		return invalid("arguments and parameters cannot contain NUL bytes")
+		return invalidf("arguments and parameters cannot contain NUL bytes")
 	case len(w.GetSecrets()) > 0 && m.GetScope() != nil:
-		return invalid("secrets cannot be sealed to machines that match later")
+		return invalidf("secrets cannot be sealed to machines that match later")
 	}
+
 	for _, name := range slices.AppendSeq(slices.Clone(w.GetSecrets()), maps.Keys(w.GetParameters())) {
 		if !ValidVariable(name) {
-			return invalid("%.80q is not the name of a variable: use letters, digits and underscores", name)
+			return invalidf("%.80q is not the name of a variable: use letters, digits and underscores", name)
 		}
 	}
 	return checkUndo(m.GetTerms(), w)
 }
 
-// UndoAfter is how long a machine may be out of reach; 0 for work without an undo script.
+// UndoAfter returns how long a machine may be unreachable before it runs the work's undo script,
+// or 0 if the work has none.
 func UndoAfter(w *jobv1.Work) time.Duration {
 	return time.Duration(w.GetUndo().GetAfterSeconds()) * time.Second
 }
@@ -158,19 +174,27 @@ func checkUndo(t *jobv1.Terms, w *jobv1.Work) error {
 	switch script := w.GetUndo().GetScript(); {
 	case w.GetUndo() == nil:
 	case len(script.GetText()) == 0 || len(script.GetArgs()) > 0:
-		return invalid("an undo script needs a text, and takes no arguments")
+		return invalidf("an undo script needs a text, and takes no arguments")
 	case UndoAfter(w) < MinUndoAfter || UndoAfter(w) > MaxUndoAfter:
-		return invalid("a job can be undone after 10 seconds to 10 minutes")
+		return invalidf("a job can be undone after 10 seconds to 10 minutes")
 	case t.GetRollout().GetStopAt().GetCount() != 1:
-		return invalid("a job with an undo script has to stop at its first failure")
+		return invalidf("a job with an undo script has to stop at its first failure")
 	}
 	return nil
 }
 
-// ValidVariable tells whether a parameter or a secret can have that name.
+// ValidVariable reports whether name is valid for a parameter or a secret.
 func ValidVariable(name string) bool {
-	other := func(r rune) bool {
-		return r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+	if name == "" || len(name) > maxName {
+		return false
 	}
-	return name != "" && len(name) <= maxName && name[0] > '9' && !strings.ContainsFunc(name, other)
+
+	isForbidden := func(r rune) bool {
+		isDigit := '0' <= r && r <= '9'
+		isLower := 'a' <= r && r <= 'z'
+		isUpper := 'A' <= r && r <= 'Z'
+		isAlphanumeric := isDigit || isLower || isUpper
+		return r != '_' && !isAlphanumeric
+	}
+	return name[0] > '9' && !strings.ContainsFunc(name, isForbidden)
 }

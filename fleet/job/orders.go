@@ -11,10 +11,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// One call hands a poller at most MaxRuns runs, in MaxSubmit bytes.
+// MaxRuns and MaxSubmit limit one SubmitMany call, which hands a poller the runs of a job for many
+// devices without an agent: at most MaxRuns runs, in MaxSubmit bytes.
 const MaxRuns, MaxSubmit = 1000, 2 << 20
 
-// ErrNotCovered is why a poller refuses a standing job for a device.
+// ErrNotCovered is a poller's refusal of a standing job for a device outside the job's scope.
 var ErrNotCovered = errors.New("the job's scope does not cover the device")
 
 // Program is a stream to the poller program. One goroutine sends, and one receives.
@@ -23,10 +24,11 @@ type Program interface {
 	Receive() (*agentlessv1.Steps, error)
 }
 
-// Bundle makes one request of those for several devices. They are of one version of a job.
-func Bundle(all []*jobv1.SubmitRequest) *jobv1.SubmitManyRequest {
+// Bundle merges the requests for several devices into one. All must be for the same version of
+// the same job.
+func Bundle(requests []*jobv1.SubmitRequest) *jobv1.SubmitManyRequest {
 	out := &jobv1.SubmitManyRequest{}
-	for _, req := range all {
+	for _, req := range requests {
 		a := req.GetAssignment()
 		out.Manifest = a.GetManifest()
 		out.Work = a.GetWork()
@@ -35,35 +37,37 @@ func Bundle(all []*jobv1.SubmitRequest) *jobv1.SubmitManyRequest {
 	return out
 }
 
-// OnlyPolled tells whether work is for sensors or virtual machines, so that no member does it.
+// OnlyPolled reports whether the work is for sensors or virtual machines, so that no mesh member
+// can be its target.
 func OnlyPolled(w *jobv1.Work) bool {
 	return PolledAction(w) != "" && !strings.HasPrefix(w.GetAction().GetName(), "power.")
 }
 
-// Covers tells whether a scope covers a device without an agent, leaving its filter aside.
-// The groups are those of the device's source.
+// Covers reports whether a scope covers a device without an agent, ignoring the scope's filter.
+// tags, site and customer come from the device's source.
 func Covers(s *jobv1.Scope, device string, tags []string, site, customer string) bool {
 	return s.GetAgentless() && (inGroups(s, tags, site, customer) ||
 		slices.Contains(s.GetDevices(), device) || slices.Contains(s.GetDevices(), fleet.SourceOf(device)))
 }
 
-// fewDevices reports whether a scope only lists single devices, and at most largeJob of them.
-func fewDevices(s *jobv1.Scope) bool {
+// listsFewDevices reports whether a scope only lists single devices, and at most largeJob of them.
+func listsFewDevices(s *jobv1.Scope) bool {
 	isSource := func(id string) bool { return fleet.SourceOf(id) == "" }
 	return !s.GetAll() && len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 &&
 		len(s.GetDevices()) <= largeJob && !slices.ContainsFunc(s.GetDevices(), isSource)
 }
 
-// ClaimsDeviceSet reports whether a leaf says that it is a device of a device set.
-func ClaimsDeviceSet(sealed []byte) bool { return InDeviceSet(claimedIn(sealed)) }
+// ClaimsDeviceSet reports whether a target's leaf claims to be a device of a device set (the
+// sensors or virtual machines behind one source).
+func ClaimsDeviceSet(sealed []byte) bool { return InDeviceSet(claimedDevice(sealed)) }
 
-// claimedIn is the device that a leaf describes, without any proof; nil if it describes none.
-func claimedIn(sealed []byte) *jobv1.Polled {
-	return polledIn(sealed, func(identity.NodeID) bool { return true })
+// claimedDevice returns the device that a target's leaf describes, or nil. It checks no proof.
+func claimedDevice(sealed []byte) *jobv1.Polled {
+	return decodePolled(sealed, func(identity.NodeID) bool { return true })
 }
 
-// AcceptForDeviceSets checks what the runs of a job on device sets have in common. With an error,
-// what could be established is filled in all the same.
+// AcceptForDeviceSets makes the checks that all runs of a job on device sets share: manifest,
+// author and work. Even with an error, j has the fields that were established before it.
 func (p Plan) AcceptForDeviceSets(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Header, err = OpenManifest(a.GetManifest()); err != nil {
 		return j, err
@@ -77,38 +81,42 @@ func (p Plan) AcceptForDeviceSets(a *jobv1.Assignment) (j Accepted, err error) {
 	return j, CheckPolled(j.Manifest, j.Work)
 }
 
-// Device gives the device that a run is for, or nil. Where the job lists its targets, the run has
-// to prove that it is one. For a scope any device will do, and Gate then checks it.
+// Device returns the device that a run is for, or nil. If the job lists its targets, the run has
+// to prove that the device is listed. If it has a scope, any device is returned, for Gate to check.
 func (h Header) Device(run *jobv1.PolledRun) *jobv1.Polled {
 	if h.GetScope().GetAgentless() {
-		return claimedIn(run.GetSealed())
+		return claimedDevice(run.GetSealed())
 	}
-	return h.assigned(&jobv1.Assignment{Index: run.GetIndex(), Sealed: run.GetSealed(), Proof: run.GetProof()})
+	return h.provenDevice(&jobv1.Assignment{Index: run.GetIndex(), Sealed: run.GetSealed(), Proof: run.GetProof()})
 }
 
-// Gate gives a function that checks author, grant and scope for a device of this poller. It asks
-// once for each source, so it is for one moment and one goroutine.
+// Gate returns a function that checks the job's author, grant and scope for a device of this
+// poller. The function caches the policy's decision for each source, so use it only briefly and
+// from one goroutine.
 func (p Plan) Gate(h Header) func(device string) error {
 	_, refusal := p.Author(h)
 	if p.AuthoriseOn == nil {
 		refusal = ErrNotTarget
 	}
-	type answer struct {
+
+	type decision struct {
 		groups Machine
 		err    error
 	}
-	sources := map[string]answer{}
+	bySource := map[string]decision{}
 	return func(device string) error {
 		if refusal != nil {
 			return refusal
 		}
-		s, asked := sources[device[:fleet.SourceIDLength]]
-		if !asked {
+
+		s, cached := bySource[device[:fleet.SourceIDLength]]
+		if !cached {
 			if s.err = p.AuthoriseOn(h.GetAuthor(), device); s.err == nil {
 				s.groups = p.GroupsOf(device)
 			}
-			sources[device[:fleet.SourceIDLength]] = s
+			bySource[device[:fleet.SourceIDLength]] = s
 		}
+
 		if s.err == nil && h.GetScope() != nil && !Covers(h.GetScope(), device, s.groups.Tags, s.groups.Site, s.groups.Customer) {
 			return ErrNotCovered
 		}

@@ -41,21 +41,21 @@ func TestTheLargestJobFitsADocument(t *testing.T) {
 	}
 	for _, i := range []int{0, MaxTargets - 2, MaxTargets - 1} {
 		a, _ := j.Assign(j.Targets[i])
-		if !listed(j.Manifest, a, j.Targets[i][:]) || !proto.Equal(j.assigned(a), j.Polled[j.Targets[i]]) {
+		if !provesTarget(j.Manifest, a, j.Targets[i][:]) || !proto.Equal(j.provenDevice(a), j.Polled[j.Targets[i]]) {
 			t.Errorf("target %d is not proven", i)
 		}
 	}
-	if len(j.Polled) != MaxTargets-1 || len(crowd(t, packFrom-1).Signed.GetPacked()) > 0 {
+	if len(j.Polled) != MaxTargets-1 || len(crowd(t, packThreshold-1).Signed.GetPacked()) > 0 {
 		t.Errorf("%d devices, or a small job is packed", len(j.Polled))
 	}
 }
 
 func TestPackedTargetsAreThoseSigned(t *testing.T) {
-	j := crowd(t, packFrom)
+	j := crowd(t, packThreshold)
 	packed := j.Signed.GetPacked()
 	for name, other := range map[string][]byte{
-		"none": nil, "cut": packed[:len(packed)/2], "fewer": pack(j.leaves[1:packFrom]), "more": crowd(t, packFrom+2).Signed.GetPacked(),
-		"a flood": pack(make([]*jobv1.Target, 1<<18)),
+		"none": nil, "cut": packed[:len(packed)/2], "fewer": packLeaves(j.leaves[1:packThreshold]), "more": crowd(t, packThreshold+2).Signed.GetPacked(),
+		"a flood": packLeaves(make([]*jobv1.Target, 1<<18)),
 	} {
 		forged := proto.CloneOf(j.Signed)
 		forged.Packed = other
@@ -68,9 +68,9 @@ func TestPackedTargetsAreThoseSigned(t *testing.T) {
 func second(_ *Job, err error) error { return err }
 
 func FuzzUnpack(f *testing.F) {
-	f.Add(pack(crowd(f, 3).leaves[:3]))
+	f.Add(packLeaves(crowd(f, 3).leaves[:3]))
 	f.Fuzz(func(t *testing.T, packed []byte) {
-		if leaves, _ := unpack(packed, 3); len(leaves) > 3 {
+		if leaves, _ := unpackLeaves(packed, 3); len(leaves) > 3 {
 			t.Errorf("%d leaves", len(leaves))
 		}
 	})

@@ -14,23 +14,25 @@ import (
 	"warren/mesh/identity"
 )
 
-// PasswordsOption and a poller's NodeID name an option of SensorSet. It has the passwords among
-// the settings, as Secrets that are sealed to that poller, in base64. Older pollers refuse it.
+// PasswordsOption, followed by a poller's NodeID, is the name of an option of the SensorSet action.
+// Its value holds the settings that are passwords: a Secrets message, sealed to that poller, in
+// base64. Older pollers refuse the option.
 const PasswordsOption = "passwords."
 
-// hiddenPassword stands in the arguments of SensorSet where a password was.
+// hiddenPassword replaces a password in the arguments of SensorSet.
 const hiddenPassword = "[secret]"
 
-// Passwords says which settings of a SensorSet only pollers may read.
+// Passwords says which settings of a SensorSet action are passwords, which only pollers may read.
 type Passwords struct {
-	// Keys are those of the settings, in lower case.
+	// Keys are the names of those settings, in lower case.
 	Keys []string
-	// Pollers are node keys.
+	// Pollers are the node keys to which the passwords are sealed.
 	Pollers []ed25519.PublicKey
 }
 
-// seal moves the passwords from the arguments of a to its options.
-func (p Passwords) seal(a *jobv1.Action, purpose string) error {
+// sealIntoOptions removes the passwords from the action's arguments, and stores them in its
+// options, sealed once for each poller.
+func (p Passwords) sealIntoOptions(a *jobv1.Action, purpose string) error {
 	passwords := map[string]string{}
 	for i, arg := range a.GetArgs() {
 		key, value, _ := strings.Cut(arg, "=")
@@ -39,16 +41,19 @@ func (p Passwords) seal(a *jobv1.Action, purpose string) error {
 			a.Args[i] = key + "=" + hiddenPassword
 		}
 	}
+
 	if len(passwords) == 0 {
 		return nil
 	}
 	if len(p.Pollers) == 0 {
-		return invalid("the sensor has no poller to which its password could be sealed")
+		return invalidf("the sensor has no poller to which its password could be sealed")
 	}
+
 	encoded, err := proto.Marshal(&jobv1.Secrets{Values: passwords})
 	if err != nil {
-		return invalid("a password is not UTF-8")
+		return invalidf("a password is not UTF-8")
 	}
+
 	a.Options = map[string]string{}
 	for _, poller := range p.Pollers {
 		sealed, err := identity.Seal(poller, purpose, encoded)
@@ -60,16 +65,18 @@ func (p Passwords) seal(a *jobv1.Action, purpose string) error {
 	return nil
 }
 
-// ErrPasswordSealed is for a job that another author has signed again, or that has reached
-// another poller.
+// ErrPasswordSealed means that a job's passwords cannot be unsealed, because another author has
+// signed the job again or because it has reached a different poller.
 var ErrPasswordSealed = errors.New("the job has a password that this poller cannot unseal")
 
-// PolledArgs are the arguments of the job's action, with the passwords that are sealed to key.
+// PolledArgs returns the arguments of the job's action, with the passwords unsealed by key and put
+// back in place.
 func (j Accepted) PolledArgs(key identity.NodeKey) ([]string, error) {
 	a := j.Work.GetAction()
 	if a.GetName() != SensorSet || len(a.GetOptions()) == 0 {
 		return a.GetArgs(), nil
 	}
+
 	sealed, err := base64.StdEncoding.DecodeString(a.GetOptions()[PasswordsOption+key.ID().String()])
 	if err != nil {
 		return nil, ErrPasswordSealed
@@ -79,6 +86,7 @@ func (j Accepted) PolledArgs(key identity.NodeKey) ([]string, error) {
 	if err != nil || proto.Unmarshal(encoded, passwords) != nil {
 		return nil, ErrPasswordSealed
 	}
+
 	var args []string
 	for _, arg := range a.GetArgs() {
 		setting, value, _ := strings.Cut(arg, "=")

@@ -20,7 +20,7 @@ import (
 // needs a second signature in a mesh of several admins.
 const largeJob = 10
 
-// What a machine refuses a well-formed job for, besides its policy.
+// Reasons, other than the policy, for which a machine refuses a well-formed job.
 var (
 	ErrStranger      = errors.New("the job's author is not a technician of this mesh")
 	ErrNotTarget     = errors.New("this machine is not a target of the job")
@@ -34,11 +34,11 @@ type Machine struct {
 	ID             identity.NodeID
 	Tags           []string
 	Site, Customer string
-	// Approver is the name of the technician who has let it in.
+	// Approver is the name of the technician who admitted the machine.
 	Approver string
 }
 
-// In tells whether a scope covers the machine, leaving its filter aside.
+// In reports whether a scope covers the machine, ignoring the scope's filter.
 func (m Machine) In(s *jobv1.Scope) bool {
 	return !s.GetAgentless() && (inGroups(s, m.Tags, m.Site, m.Customer) ||
 		slices.ContainsFunc(s.GetNodes(), func(id []byte) bool { return bytes.Equal(id, m.ID[:]) }))
@@ -46,7 +46,7 @@ func (m Machine) In(s *jobv1.Scope) bool {
 
 func inGroups(s *jobv1.Scope, tags []string, site, customer string) bool {
 	g := fleet.GroupsOf(s)
-	// An empty name in a scope must not run a job on all machines that have none.
+	// An empty name in a scope must not match every machine without a site or a customer.
 	if site == "" {
 		g.Sites = nil
 	}
@@ -56,16 +56,16 @@ func inGroups(s *jobv1.Scope, tags []string, site, customer string) bool {
 	return s.GetAll() || g.Match(tags, site, customer)
 }
 
-// RunsFor tells whether work may run on a machine with a customer's label.
+// RunsFor reports whether the work may run on a machine whose customer label is label.
 func RunsFor(w *jobv1.Work, label string) bool {
 	return Belongs(label, w.GetScript().GetCustomer())
 }
 
-// Belongs tells whether a machine with a customer's label may run what is tied to a code. The
-// empty code ties it to nobody.
+// Belongs reports whether a machine whose customer label is label may run a job that is restricted
+// to the customer with the given code. An empty code means no restriction.
 func Belongs(label, code string) bool { return code == "" || identity.SameCustomer(code, label) }
 
-// Technician is a person in force.
+// Technician is a person whose key is currently valid in the mesh.
 type Technician struct {
 	Key   ed25519.PublicKey
 	Name  string
@@ -73,7 +73,7 @@ type Technician struct {
 	Admin bool
 }
 
-// Members are those of a mesh who are in force, by its trust log.
+// Members lists the current technicians and machines of a mesh, according to its trust log.
 type Members struct {
 	Mesh        identity.MeshID
 	Technicians []Technician
@@ -81,7 +81,7 @@ type Members struct {
 	Machines iter.Seq[Machine]
 }
 
-// Technician finds the person with a key.
+// Technician returns the technician who has the given key.
 func (ms Members) Technician(key []byte) (Technician, bool) {
 	i := slices.IndexFunc(ms.Technicians, func(t Technician) bool { return bytes.Equal(t.Key, key) })
 	if i < 0 {
@@ -90,11 +90,12 @@ func (ms Members) Technician(key []byte) (Technician, bool) {
 	return ms.Technicians[i], true
 }
 
-// NeedsSecond tells whether one signature is too few for a job. A scope counts with
-// the machines that it covers now. Devices without an agent count as targets, but not
-// towards the fleet, since no machine can verify how many there are. So a scope of
-// theirs counts as large unless it lists them. The machines that a manager has let in are no
-// part of the fleet for that manager's jobs, since they may be dummies.
+// NeedsSecond reports whether a job is so large that it needs a second signature; see largeJob.
+//
+// The targets of a scope are the machines that it covers now. Devices without an agent count as
+// targets but not towards the fleet's size, since no machine can verify how many there are. So a
+// scope of such devices counts as large unless it lists them. For a manager's job, the machines
+// that this manager admitted do not count towards the fleet's size, since they may be dummies.
 func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 	admins := 0
 	for _, t := range ms.Technicians {
@@ -102,27 +103,31 @@ func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 			admins++
 		}
 	}
-	if admins < 2 || m.GetScope() == nil && m.GetTargetCount() <= largeJob {
+
+	hasFewTargets := m.GetScope() == nil && m.GetTargetCount() <= largeJob
+	if admins < 2 || hasFewTargets {
 		return false
 	}
 	if m.GetScope().GetAgentless() {
-		return !fewDevices(m.GetScope())
+		return !listsFewDevices(m.GetScope())
 	}
-	fleet := 0
+
+	fleetSize := 0
 	targets := int(m.GetTargetCount())
 	author, known := ms.Technician(m.GetAuthor())
 	for machine := range ms.Machines {
 		if !known || author.Admin || machine.Approver != author.Name {
-			fleet++
+			fleetSize++
 		}
 		if machine.In(m.GetScope()) {
 			targets++
 		}
 	}
-	return targets > largeJob && 4*targets > fleet
+
+	return targets > largeJob && 4*targets > fleetSize
 }
 
-// Approver is an admin other than the author who has signed the job.
+// Approver returns an admin, other than the author, who has signed the job.
 func (ms Members) Approver(h Header) (Technician, bool) {
 	for _, key := range h.Signers {
 		if t, ok := ms.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {
@@ -132,7 +137,7 @@ func (ms Members) Approver(h Header) (Technician, bool) {
 	return Technician{}, false
 }
 
-// Author checks that a job is signed as it has to be, and gives its author.
+// Author checks that a job has the signatures that it needs, and returns its author.
 func (ms Members) Author(h Header) (Technician, error) {
 	author, known := ms.Technician(h.GetAuthor())
 	if !known || !bytes.Equal(h.GetMesh(), ms.Mesh[:]) {
@@ -144,21 +149,21 @@ func (ms Members) Author(h Header) (Technician, error) {
 	return author, nil
 }
 
-// Plan is what one machine decides by.
+// Plan has the membership and policy by which one machine decides whether to accept a job.
 type Plan struct {
 	Members
 	Self Machine
 	// Authorise asks the policy whether a technician may run jobs here as a user.
 	Authorise func(technician ed25519.PublicKey, user string) error
-	// AuthoriseOn asks it whether they may run jobs on a device that this machine polls.
-	// Where it is nil, they may not.
+	// AuthoriseOn asks the policy whether a technician may run jobs on a device that this machine
+	// polls. If it is nil, all such jobs are refused.
 	AuthoriseOn func(technician ed25519.PublicKey, device string) error
-	// GroupsOf gives the tags, site and customer in the signed source of such a device. It is
-	// needed with AuthoriseOn.
+	// GroupsOf returns the tags, site and customer in the signed source of a polled device. It must
+	// be set if AuthoriseOn is.
 	GroupsOf func(device string) Machine
 	// Signed is the time of the trust log's newest entry; zero is unknown.
 	Signed time.Time
-	// Explain adds to the refusal of an author what else may have caused it. It may be nil.
+	// Explain adds other possible causes to an ErrStranger. It may be nil.
 	Explain func(error) error
 }
 
@@ -167,16 +172,16 @@ type Accepted struct {
 	Header
 	Work   *jobv1.Work
 	Author Technician
-	// Polled is the device without an agent that the run is for. Nothing of the job may
-	// then be done on this machine.
+	// Polled is set if the run is for a device without an agent. No part of the job may then be
+	// executed on this machine itself.
 	Polled *jobv1.Polled
 
 	sealed []byte
 }
 
-// Accept checks signatures, targets and policy. It is asked again before each run.
-// When a run is due, and whether it has run before, is for the runner to know. With
-// an error, what could be established is filled in all the same.
+// Accept checks signatures, targets and policy, and is called again before each run. The runner
+// decides when a run is due and whether it has run before. Even with an error, j has the fields
+// that were established before it.
 func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Header, err = OpenManifest(a.GetManifest()); err != nil {
 		return j, err
@@ -187,12 +192,14 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 		}
 		return j, err
 	}
-	if j.Polled = j.assigned(a); j.Polled != nil {
+
+	if j.Polled = j.provenDevice(a); j.Polled != nil {
 		return p.acceptPolled(j, a)
 	}
-	if scope := j.GetScope(); scope != nil && !p.Self.In(scope) || scope == nil && !listed(j.Manifest, a, p.Self.ID[:]) {
+	if !p.isTarget(j.Manifest, a) {
 		return j, ErrNotTarget
 	}
+
 	if j.Work, err = j.openWork(a.GetWork()); err != nil {
 		return j, err
 	}
@@ -205,14 +212,25 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 	if !Belongs(p.Self.Customer, a.GetCustomer()) {
 		return j, ErrLeftCustomer
 	}
+
 	j.sealed = a.GetSealed()
 	return j, p.Authorise(j.Author.Key, j.GetUser())
 }
 
+// isTarget reports whether this machine is in the job's scope, or proven to be a listed target.
+func (p Plan) isTarget(m *jobv1.Manifest, a *jobv1.Assignment) bool {
+	if scope := m.GetScope(); scope != nil {
+		return p.Self.In(scope)
+	}
+	return provesTarget(m, a, p.Self.ID[:])
+}
+
+// acceptPolled finishes Accept for a device without an agent.
 func (p Plan) acceptPolled(j Accepted, a *jobv1.Assignment) (_ Accepted, err error) {
 	if PollerOf(j.Polled) != p.Self.ID || p.AuthoriseOn == nil {
 		return j, ErrNotTarget
 	}
+
 	if j.Work, err = j.openWork(a.GetWork()); err != nil {
 		return j, err
 	}
@@ -222,22 +240,23 @@ func (p Plan) acceptPolled(j Accepted, a *jobv1.Assignment) (_ Accepted, err err
 	return j, p.AuthoriseOn(j.Author.Key, j.Polled.GetDevice())
 }
 
-// Reopen reads an assignment that was accepted before, whatever the plan says now.
-// It is for a run that has started already.
+// Reopen decodes an assignment that was accepted earlier, without checking it against the current
+// plan. It is for a run that has already started.
 func Reopen(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Header, err = OpenManifest(a.GetManifest()); err == nil {
-		j.Polled = j.assigned(a)
+		j.Polled = j.provenDevice(a)
 		j.Work, err = j.openWork(a.GetWork())
 	}
 	j.sealed = a.GetSealed()
 	return j, err
 }
 
-// Secrets unseals those that the work names.
+// Secrets unseals the secrets that the work names.
 func (j Accepted) Secrets(key identity.NodeKey) (map[string]string, error) {
 	if len(j.Work.GetSecrets()) == 0 {
 		return nil, nil
 	}
+
 	secrets := &jobv1.Secrets{}
 	encoded, err := key.Unseal(sealPurpose(j.Manifest), j.sealed)
 	if err == nil {
@@ -246,6 +265,7 @@ func (j Accepted) Secrets(key identity.NodeKey) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("unseal the job's secrets: %w", err)
 	}
+
 	out := map[string]string{}
 	for _, name := range j.Work.GetSecrets() {
 		out[name] = secrets.GetValues()[name]

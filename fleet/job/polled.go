@@ -13,14 +13,14 @@ import (
 	"warren/mesh/identity"
 )
 
-// The actions that only devices without an agent take.
+// The actions that apply only to devices without an agent, which a poller acts on.
 const (
 	PowerOn = "power.on"
-	// SensorSet has arguments KEY=VALUE. An empty value withdraws what was asked for.
+	// SensorSet has arguments KEY=VALUE. An empty value withdraws the requested setting.
 	SensorSet = "sensor.set"
 	// SensorUpdate has the version as its argument, and may have the option "url".
 	SensorUpdate = "sensor.update"
-	// SensorForget removes a sensor until it is heard again.
+	// SensorForget removes a sensor until it reports again.
 	SensorForget = "sensor.forget"
 	// VMResize has the option "size" (an instance type), or "cpus" and "memory" (in MiB) or one
 	// of them. Only with "stop" set to "true" may it stop the machine, which it then starts again.
@@ -32,20 +32,20 @@ const (
 
 // Agentless is a device without an agent that a technician may read.
 type Agentless struct {
-	// Record has its name, tags, site and customer from the verified source.
+	// Record has the device's name, tags, site and customer from the verified source.
 	Record *fleetv1.DeviceRecord
-	// Pollers may poll it. There can be none.
+	// Pollers are the machines that may poll the device. The list can be empty.
 	Pollers []identity.NodeID
-	// Allowed tells that the technician may run jobs on it.
+	// Allowed is true if the technician may run jobs on the device.
 	Allowed bool
-	// HasDeviceSet tells that this stands for a source with a device set, and is no target itself.
+	// HasDeviceSet is true if this is a source with a device set, and so not a target itself.
 	HasDeviceSet bool
-	// Inventory is what a controller says of a device of such a source. It may be nil.
+	// Inventory is a controller's description of a device in a device set. It may be nil.
 	Inventory *fleetv1.Inventory
 }
 
-// PolledAction is the action of a source's kind that does the work on a device without
-// an agent; empty where there is none.
+// PolledAction returns the name of the poller's action that does the work on a device without an
+// agent, or "" if there is none.
 func PolledAction(w *jobv1.Work) string {
 	switch a := w.GetAction(); a.GetName() {
 	case PowerOn:
@@ -75,7 +75,7 @@ func ClassOf(w *jobv1.Work) string {
 	return "vm"
 }
 
-// TargetWord is what people call a target of the work.
+// TargetWord returns the noun that messages use for a target of the work.
 func TargetWord(w *jobv1.Work) string {
 	switch {
 	case !OnlyPolled(w):
@@ -86,8 +86,8 @@ func TargetWord(w *jobv1.Work) string {
 	return "sensor"
 }
 
-// TargetOf stands for a device without an agent wherever a job's targets have a NodeID.
-// It depends on the poller, so no other machine can act or report for that target.
+// TargetOf returns the stand-in NodeID of a device without an agent among a job's targets. The ID
+// depends on the poller, so no other machine can act or report for that target.
 func TargetOf(p *jobv1.Polled) identity.NodeID {
 	hash := sha256.Sum256(slices.Concat([]byte("warren job target"), p.GetPoller(), []byte(p.GetDevice())))
 	return identity.NodeID(hash[:])
@@ -98,20 +98,20 @@ func InDeviceSet(p *jobv1.Polled) bool {
 	return p != nil && p.GetDevice() != fleet.DeviceID(fleet.SourceOf(p.GetDevice()), "")
 }
 
-// PollerOf is the machine that acts on a device; zero for nil.
+// PollerOf returns the machine that acts on a device, or the zero ID if p is nil.
 func PollerOf(p *jobv1.Polled) (id identity.NodeID) {
 	copy(id[:], p.GetPoller())
 	return id
 }
 
-// ValidPolled tells whether p is well formed.
+// ValidPolled reports whether p is well formed.
 func ValidPolled(p *jobv1.Polled) bool {
-	const longestName = 253
+	const maxDeviceName = 253
 	return fleet.SourceOf(p.GetDevice()) != "" && len(p.GetPoller()) == len(identity.NodeID{}) &&
-		identity.ValidText(p.GetName(), longestName) && !identity.Unknown(p.ProtoReflect())
+		identity.ValidText(p.GetName(), maxDeviceName) && !identity.Unknown(p.ProtoReflect())
 }
 
-// On is the ID under which a poller keeps a job for one device, and id itself for nil.
+// On returns the ID under which a poller stores the job for device p, or id itself if p is nil.
 func (id ID) On(p *jobv1.Polled) ID {
 	if p == nil {
 		return id
@@ -120,8 +120,9 @@ func (id ID) On(p *jobv1.Polled) ID {
 	return ID(hash[:])
 }
 
-// polledIn is the device that a leaf describes, if isTarget confirms it; else nil.
-func polledIn(sealed []byte, isTarget func(identity.NodeID) bool) *jobv1.Polled {
+// decodePolled returns the device that a target's leaf describes, or nil if the leaf is not a valid
+// device or isTarget rejects it.
+func decodePolled(sealed []byte, isTarget func(identity.NodeID) bool) *jobv1.Polled {
 	p := &jobv1.Polled{}
 	if proto.Unmarshal(sealed, p) != nil || !ValidPolled(p) || !isTarget(TargetOf(p)) {
 		return nil
@@ -129,24 +130,25 @@ func polledIn(sealed []byte, isTarget func(identity.NodeID) bool) *jobv1.Polled 
 	return p
 }
 
-// assigned is the device without an agent that an assignment is proven to be for, or nil.
-func (h Header) assigned(a *jobv1.Assignment) *jobv1.Polled {
-	return polledIn(a.GetSealed(), func(id identity.NodeID) bool { return h.GetScope() == nil && listed(h.Manifest, a, id[:]) })
+// provenDevice returns the device without an agent that an assignment proves to be a listed target,
+// or nil.
+func (h Header) provenDevice(a *jobv1.Assignment) *jobv1.Polled {
+	return decodePolled(a.GetSealed(), func(id identity.NodeID) bool { return h.GetScope() == nil && provesTarget(h.Manifest, a, id[:]) })
 }
 
-// CheckPolled refuses a job that devices without an agent cannot take.
+// CheckPolled returns an error if the job cannot run on devices without an agent.
 func CheckPolled(m *jobv1.Manifest, w *jobv1.Work) error {
 	switch name := w.GetAction().GetName(); {
 	case w.GetUndo() != nil:
-		return invalid("devices without an agent cannot run an undo script")
+		return invalidf("devices without an agent cannot run an undo script")
 	case PolledAction(w) == "":
-		return invalid("devices without an agent can only be rebooted, shut down and woken")
+		return invalidf("devices without an agent can only be rebooted, shut down and woken")
 	case name == SensorSet || name == SensorUpdate || name == VMTag:
 		if t := m.GetTerms(); t.GetSchedule().GetEvery() != "" || t.GetCheck() != nil {
-			return invalid("a job for devices without an agent cannot be recurring or a check")
+			return invalidf("a job for devices without an agent cannot be recurring or a check")
 		}
 	case Lasting(m):
-		return invalid("a job for devices without an agent runs once, so it cannot be recurring, continuous, a check or a remediation")
+		return invalidf("a job for devices without an agent runs once, so it cannot be recurring, continuous, a check or a remediation")
 	}
 	return nil
 }

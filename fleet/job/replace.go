@@ -9,7 +9,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// ReplaceInScope returns a copy of a scope that names successor wherever it named old. scope may be nil.
+// ReplaceInScope returns a copy of a scope that names successor wherever it named old. scope may
+// be nil.
 func ReplaceInScope(scope *jobv1.Scope, old, successor identity.NodeID) *jobv1.Scope {
 	scope = proto.CloneOf(scope)
 	for i, node := range scope.GetNodes() {

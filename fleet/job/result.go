@@ -14,14 +14,14 @@ import (
 // TimedOut is the reason of a run whose work has taken longer than its timeout.
 const TimedOut = "timed out"
 
-// HeldBack begins the reason of a job, or of a run, that waits for the end of a crisis.
+// HeldBack is the prefix of the reason of a job or a run that waits for a crisis to end.
 const HeldBack = "a crisis holds it back"
 
-// RestartNotice is the entry of the lane "results" by which a machine says that it has started
-// while it holds stored jobs. It is no result, so older controllers drop it.
+// RestartNotice is the entry that a machine with stored jobs sends in the delivery lane "results"
+// when it starts. It is not a result, so older controllers drop it.
 const RestartNotice = "restarted"
 
-// Over tells whether a run will not change any more.
+// Over reports whether s is a final state of a run.
 func Over(s jobv1.State) bool { return s >= jobv1.State_STATE_DONE }
 
 // FailuresFirst compares two states for the order in which results are shown.
@@ -35,8 +35,8 @@ func FailuresFirst(a, b jobv1.State) int {
 	return rank(a) - rank(b)
 }
 
-// Pressing orders states as FailuresFirst does. For a request with a limit it also puts done
-// last, so that the cut takes those first.
+// Pressing compares two states by urgency, as FailuresFirst does. If the request has a limit, it
+// also sorts successful runs last, so that they are the first to be left out.
 func Pressing(req *jobv1.GetJobRequest, a, b jobv1.State) int {
 	rank := func(s jobv1.State) int {
 		if req.GetLimit() > 0 && s == jobv1.State_STATE_DONE {
@@ -47,7 +47,7 @@ func Pressing(req *jobv1.GetJobRequest, a, b jobv1.State) int {
 	return cmp.Or(FailuresFirst(a, b), rank(a)-rank(b))
 }
 
-// Limited cuts results to the limit of a request, and says how many it has left out.
+// Limited truncates results to the request's limit, and also returns how many it left out.
 func Limited[T any](req *jobv1.GetJobRequest, results []T) (kept []T, more uint32) {
 	if all := uint32(len(results)); req.GetLimit() > 0 && all > req.GetLimit() {
 		return results[:req.GetLimit()], all - req.GetLimit()
@@ -55,15 +55,16 @@ func Limited[T any](req *jobv1.GetJobRequest, results []T) (kept []T, more uint3
 	return results, 0
 }
 
-// Word is a state as people and JSON have it: "done".
+// Word returns the name of a state for messages and JSON, such as "done".
 func Word(s jobv1.State) string { return strings.ToLower(strings.TrimPrefix(s.String(), "STATE_")) }
 
-// Of is how many machines an amount is among that many targets; 0 for nil.
+// Of converts an amount, which is a count or a percentage of targets, to a number of machines. It
+// rounds up, and returns 0 for nil.
 func Of(a *jobv1.Amount, targets int) int {
 	return int(a.GetCount()) + (int(a.GetPercent())*targets+99)/100
 }
 
-// Flags are the options of an action as people read them, in the order of their names.
+// Flags formats the options of an action as command-line flags, sorted by name.
 func Flags(a *jobv1.Action) (words []string) {
 	for _, name := range slices.Sorted(maps.Keys(a.GetOptions())) {
 		switch value := a.GetOptions()[name]; {
@@ -77,10 +78,10 @@ func Flags(a *jobv1.Action) (words []string) {
 	return words
 }
 
-// Summary is the work in one printable line, with an action's options and without
+// Summary describes the work in one printable line. It includes an action's options, but not the
 // parameters.
 func Summary(w *jobv1.Work) string {
-	const longest = 200
+	const maxLength = 200
 	words := w.GetCommand().GetArgv()
 	if s := w.GetScript(); s != nil {
 		words = append([]string{"script", cmp.Or(s.GetName(), "-")}, s.GetArgs()...)
@@ -88,10 +89,12 @@ func Summary(w *jobv1.Work) string {
 	if a := w.GetAction(); a != nil {
 		words = slices.Concat(strings.Split(a.GetName(), "."), a.GetArgs(), Flags(a))
 	}
+
 	var line []byte
 	for _, word := range words {
-		if line = append(append(line, quote(word)...), ' '); len(line) > longest+1 {
-			end := longest - len("...")
+		line = append(append(line, quoteWord(word)...), ' ')
+		if len(line) > maxLength+1 {
+			end := maxLength - len("...")
 			for !utf8.RuneStart(line[end]) {
 				end--
 			}
@@ -101,12 +104,13 @@ func Summary(w *jobv1.Work) string {
 	return strings.TrimSuffix(string(line), " ")
 }
 
-// quote marks where a word ends and makes it printable. A Windows path gets single
-// quotes, as in a shell, so that its backslashes are not doubled.
-func quote(word string) string {
+// quoteWord quotes a word if it is empty, contains a space or needs escapes. A Windows path gets
+// single quotes, as in a shell, so that its backslashes are not doubled.
+func quoteWord(word string) string {
 	quoted := strconv.Quote(word)
 	backslashes := strings.Count(word, `\`)
 	escapes := len(quoted) - len(word) - 2
+
 	switch {
 	case backslashes > 0 && escapes == backslashes && !strings.Contains(word, "'"):
 		return "'" + word + "'"

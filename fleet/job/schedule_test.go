@@ -78,7 +78,7 @@ func TestStartAgreesWithWatchingTheClock(t *testing.T) {
 			window = opens.Format("15:04-") + closes.Format("15:04")
 		}
 		isOpen := func(t time.Time) bool {
-			since := (t.Hour()*60 + t.Minute() - opens.Hour()*60 - opens.Minute() + minutesADay) % minutesADay
+			since := (t.Hour()*60 + t.Minute() - opens.Hour()*60 - opens.Minute() + minutesPerDay) % minutesPerDay
 			return window == "" || since < int(length.Minutes())
 		}
 		run := Minute(now) + uint64(random.IntN(400)) - 100
@@ -102,18 +102,18 @@ func TestADailyRunComesOnceWhenClocksChange(t *testing.T) {
 		for _, every := range []string{"30 2 * * *", "30 1 * * *", "0 0 * * *", "30 23 * * *"} {
 			s, from := must(ParseSchedule(&jobv1.Schedule{Every: every})), from.Add(-36*time.Hour)
 			first := s.Next(Minute(from))
-			last := first - minutesADay
+			last := first - minutesPerDay
 			for now := from; now.Sub(from) < 72*time.Hour; now = now.Add(10 * time.Minute) {
 				run := s.Latest(last, Minute(now))
 				if run == 0 {
 					continue
 				}
-				if late := now.Sub(When(run, now.Location())); late < 0 || late >= 10*time.Minute || run != last+minutesADay && now.Year() != 2011 {
+				if late := now.Sub(When(run, now.Location())); late < 0 || late >= 10*time.Minute || run != last+minutesPerDay && now.Year() != 2011 {
 					t.Errorf("%q at %s: run %s after %s", every, now, wallClock(run), wallClock(last))
 				}
 				last = run
 			}
-			if last < first+minutesADay {
+			if last < first+minutesPerDay {
 				t.Errorf("%q from %s: the last run is %s", every, from, wallClock(last))
 			}
 		}
@@ -136,7 +136,7 @@ func TestLatestAgreesWithCounting(t *testing.T) {
 		s := must(ParseSchedule(&jobv1.Schedule{Every: every}))
 		for range 20 {
 			after := uint64(31_000_000 + random.IntN(1_000_000))
-			upTo := after + uint64(random.IntN(12*minutesADay))
+			upTo := after + uint64(random.IntN(12*minutesPerDay))
 			want := upTo
 			for want > after && !matches(wallClock(want)) {
 				want--

@@ -8,8 +8,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// tree is the RFC 6962 tree over a job's targets. tlog fails only where a hash
-// cannot be read, and all are in memory.
+// tree is the Merkle tree (RFC 6962) over a job's targets. Errors from tlog are ignored: it fails
+// only if a hash cannot be read, and all hashes are in memory.
 type tree struct {
 	size   int64
 	hashes []tlog.Hash
@@ -33,8 +33,8 @@ func (t tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 	return out, nil
 }
 
-// root is nil for an empty tree.
-func (t tree) root() []byte {
+// rootHash returns the hash of the whole tree, or nil if the tree is empty.
+func (t tree) rootHash() []byte {
 	if t.size == 0 {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (t tree) root() []byte {
 	return root[:]
 }
 
-func (t tree) prove(index int) (out [][]byte) {
+func (t tree) inclusionProof(index int) (out [][]byte) {
 	proof, _ := tlog.ProveRecord(t.size, int64(index), t)
 	for _, hash := range proof {
 		out = append(out, hash[:])
@@ -50,8 +50,8 @@ func (t tree) prove(index int) (out [][]byte) {
 	return out
 }
 
-// listed tells whether an assignment proves that node is among m's targets.
-func listed(m *jobv1.Manifest, a *jobv1.Assignment, node []byte) bool {
+// provesTarget reports whether an assignment proves that node is among the manifest's targets.
+func provesTarget(m *jobv1.Manifest, a *jobv1.Assignment, node []byte) bool {
 	var proof tlog.RecordProof
 	for _, hash := range a.GetProof() {
 		if len(hash) != tlog.HashSize {
@@ -59,6 +59,7 @@ func listed(m *jobv1.Manifest, a *jobv1.Assignment, node []byte) bool {
 		}
 		proof = append(proof, tlog.Hash(hash))
 	}
+
 	leaf := tlog.RecordHash(slices.Concat(node, a.GetSealed()))
 	return tlog.CheckRecord(proof, int64(m.GetTargetCount()), tlog.Hash(m.GetTargetsRoot()), int64(a.GetIndex()), leaf) == nil
 }
