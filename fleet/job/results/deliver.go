@@ -26,20 +26,22 @@ const (
 	maxAlert    = 64
 )
 
-// Deliver implements DeliveryService for the lane "results". The batch's node is the
-// caller. An entry that is no result is acknowledged and dropped.
+// Deliver stores a batch of job results from a machine's outbox. It implements DeliveryService for
+// the lane (outbox queue) "results". The batch's node is the caller. An entry that is not a result
+// is acknowledged and dropped.
 func (s *Store) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	return s.deliver(b, false)
+	return s.storeBatch(b, false)
 }
 
-// DeliverPolled does that for the lane "polled-results", whose entries hold many results each.
+// DeliverPolled is Deliver for the lane "polled-results", in which each entry holds the results of
+// many devices without an agent.
 func (s *Store) DeliverPolled(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	return s.deliver(b, true)
+	return s.storeBatch(b, true)
 }
 
-// reported gives the results in an entry of a lane. It drops those of a direct job whose
-// manifest its author has not signed.
-func reported(body []byte, polled bool) []*jobv1.Result {
+// decodeResults returns the results in one entry of a lane. The results of a direct job, which
+// controllers do not store, come with its manifest, and are dropped unless the author signed that.
+func decodeResults(body []byte, polled bool) []*jobv1.Result {
 	decode := func(m proto.Message) bool {
 		return len(body) <= maxEntry && (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, m) == nil
 	}
@@ -49,6 +51,7 @@ func reported(body []byte, polled bool) []*jobv1.Result {
 	} else if !polled || !decode(all) {
 		return nil
 	}
+
 	if m := all.GetManifest(); m != nil {
 		if _, err := job.OpenManifest(m); err != nil {
 			return nil
@@ -58,20 +61,24 @@ func reported(body []byte, polled bool) []*jobv1.Result {
 		r.Manifest = all.GetManifest()
 		r.Summary = all.GetSummary()
 	}
-	// A machine's own results are ordered by the other lane.
+
+	// A machine's own results must come through the lane "results", which defines their order.
 	return slices.DeleteFunc(all.GetResults(), func(r *jobv1.Result) bool { return polled && r.GetPolled() == nil })
 }
 
-func (s *Store) deliver(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error) {
+// storeBatch stores the entries that are beyond the lane's cursor, and acknowledges them.
+func (s *Store) storeBatch(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error) {
 	node, err := identity.ParseNodeID(b.GetNode())
 	if err != nil {
 		return nil, err
 	}
+
 	cursor := &jobv1.ResultCursor{Node: node[:], Stream: b.GetStream(), Polled: polled}
-	if held := s.cursor(sourceOf(cursor)); held.GetStream() == b.GetStream() {
-		cursor.Sequence = held.GetSequence()
+	if saved := s.cursorOf(sourceOf(cursor)); saved.GetStream() == b.GetStream() {
+		cursor.Sequence = saved.GetSequence()
 	}
-	had := cursor.GetSequence()
+	previous := cursor.GetSequence()
+
 	now := s.cfg.Clock.Latest().UnixMilli()
 	var all []incoming
 	for _, e := range b.GetEntries() {
@@ -79,29 +86,31 @@ func (s *Store) deliver(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error)
 			continue
 		}
 		cursor.Sequence = e.GetSequence()
+
 		age := int64(min(e.GetAgeMs(), uint64(Retention.Milliseconds())))
-		for _, r := range reported(e.GetBody(), polled) {
+		for _, r := range decodeResults(e.GetBody(), polled) {
 			target := node
 			if p := r.GetPolled(); p != nil {
 				p.Poller = node[:]
 				target = job.TargetOf(p)
 			}
-			if in, ok := admit(&jobv1.StoredResult{Result: r, Lane: e.GetSequence(), Time: now - age}, target); ok {
+			if in, ok := sanitiseResult(&jobv1.StoredResult{Result: r, Lane: e.GetSequence(), Time: now - age}, target); ok {
 				all = append(all, in)
 			}
 		}
 	}
-	if cursor.GetSequence() > had {
-		if err := s.put(all, cursor); err != nil {
+
+	if cursor.GetSequence() > previous {
+		if err := s.storeResults(all, cursor); err != nil {
 			return nil, rpc.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the results: %w", err)
 		}
 	}
 	return &fleetv1.Receipt{Sequence: cursor.GetSequence()}, nil
 }
 
-func (s *Store) cursor(of source) *jobv1.ResultCursor {
-	defer s.reading()()
-	return s.cursors[of]
+func (s *Store) cursorOf(src source) *jobv1.ResultCursor {
+	defer s.lockForReading()()
+	return s.cursors[src]
 }
 
 // incoming is a result that is about to be stored.
@@ -110,56 +119,69 @@ type incoming struct {
 	created int64
 	entry   *Entry
 	stored  *jobv1.StoredResult
-	// Of the leader's note: the entry that it went by.
-	noted bool
-	seen  *Entry
+	// isNote is set for a Note of the leader, and seen is the entry on which the note is based.
+	isNote bool
+	seen   *Entry
 }
 
-// admit makes a result that of node, and cuts it to its bounds.
-func admit(stored *jobv1.StoredResult, node identity.NodeID) (incoming, bool) {
+// sanitiseResult attributes a result to node, and truncates its fields to their limits. It returns
+// false if the result is invalid.
+func sanitiseResult(stored *jobv1.StoredResult, node identity.NodeID) (incoming, bool) {
 	r := stored.GetResult()
-	if p := r.GetPolled(); r == nil || proto.Size(r.GetManifest()) > maxManifest || p != nil && (!job.ValidPolled(p) || job.TargetOf(p) != node) {
+	if r == nil || proto.Size(r.GetManifest()) > maxManifest {
 		return incoming{}, false
 	}
+	if p := r.GetPolled(); p != nil && (!job.ValidPolled(p) || job.TargetOf(p) != node) {
+		return incoming{}, false
+	}
+
 	r.Node = node.String()
 	r.Device = ""
-	r.Reason = cut(r.GetReason(), maxText)
-	r.Hint = cut(r.GetHint(), maxText)
-	r.Summary = cut(r.GetSummary(), maxText)
-	r.Alert = cut(r.GetAlert(), maxAlert)
+	r.Reason = truncateText(r.GetReason(), maxText)
+	r.Hint = truncateText(r.GetHint(), maxText)
+	r.Summary = truncateText(r.GetSummary(), maxText)
+	r.Alert = truncateText(r.GetAlert(), maxAlert)
+
 	r.StdoutSize = max(r.GetStdoutSize(), uint64(len(r.GetStdout())))
 	r.StderrSize = max(r.GetStderrSize(), uint64(len(r.GetStderr())))
-	r.Stdout, r.Stderr = clip(r.GetStdout()), clip(r.GetStderr())
-	room := maxChanges
+	r.Stdout = clipOutput(r.GetStdout())
+	r.Stderr = clipOutput(r.GetStderr())
+
+	remaining := maxChanges
 	r.Changes = slices.DeleteFunc(r.GetChanges(), func(c *jobv1.Change) bool {
-		room -= proto.Size(c) + 8
-		return room < 0
+		remaining -= proto.Size(c) + 8
+		return remaining < 0
 	})
-	return describe(stored)
+	return newIncoming(stored)
 }
 
-// describe makes the entry for a result, and is false for one that is incomplete.
-func describe(stored *jobv1.StoredResult) (incoming, bool) {
+// newIncoming builds the index entry for a result. It returns false if the result is incomplete.
+func newIncoming(stored *jobv1.StoredResult) (incoming, bool) {
 	r := stored.GetResult()
-	id, badID := hex.DecodeString(r.GetJob())
-	node, badNode := identity.ParseNodeID(r.GetNode())
-	if badID != nil || badNode != nil || len(id) != len(job.ID{}) || r.GetVersion() == 0 ||
-		r.GetState() < jobv1.State_STATE_SCHEDULED || r.GetState() > jobv1.State_STATE_SKIPPED {
+	id, idErr := hex.DecodeString(r.GetJob())
+	node, nodeErr := identity.ParseNodeID(r.GetNode())
+	hasValidIDs := idErr == nil && nodeErr == nil && len(id) == len(job.ID{})
+	hasValidState := r.GetState() >= jobv1.State_STATE_SCHEDULED && r.GetState() <= jobv1.State_STATE_SKIPPED
+	if !hasValidIDs || r.GetVersion() == 0 || !hasValidState {
 		return incoming{}, false
 	}
+
 	in := incoming{job: Job{ID: job.ID(id)}, stored: stored, entry: &Entry{
 		Key:   Key{Job: job.ID(id), Node: node, Run: r.GetRun(), Version: r.GetVersion()},
 		State: r.GetState(), Finding: stored.GetFinding(), Attempt: r.GetAttempt(), Alert: r.GetAlert(), Time: stored.GetTime(), Due: r.GetDue(), Polled: r.GetPolled(),
-		Asleep: r.GetAsleep() && r.GetState() == jobv1.State_STATE_RUNNING,
-		lane:   stored.GetLane(), step: stored.GetStep(), sequence: stored.GetSequence(), changes: len(r.GetChanges()) > 0,
+		Asleep:       r.GetAsleep() && r.GetState() == jobv1.State_STATE_RUNNING,
+		laneSequence: stored.GetLane(), step: stored.GetStep(), sequence: stored.GetSequence(), hasChanges: len(r.GetChanges()) > 0,
 	}}
 	if r.GetManifest() == nil {
 		return in, true
 	}
+
 	var m jobv1.Manifest
-	if identity.Decode(r.GetManifest(), identity.TypeJob, &m) != nil || !m.GetDirect() || job.ID(id) != idOf(&m) || m.GetVersion() != r.GetVersion() {
+	isDirect := identity.Decode(r.GetManifest(), identity.TypeJob, &m) == nil && m.GetDirect()
+	if !isDirect || job.ID(id) != idOf(&m) || m.GetVersion() != r.GetVersion() {
 		return incoming{}, false
 	}
+
 	copy(in.job.Author[:], m.GetAuthor())
 	in.created = m.GetCreated()
 	return in, in.job.Direct()
@@ -170,10 +192,10 @@ func idOf(m *jobv1.Manifest) (id job.ID) {
 	return id
 }
 
-func cut(s string, most int) string { return strings.ToValidUTF8(s[:min(len(s), most)], "") }
+func truncateText(s string, limit int) string { return strings.ToValidUTF8(s[:min(len(s), limit)], "") }
 
-// clip keeps the beginning and the end.
-func clip(output []byte) []byte {
+// clipOutput shortens output to maxOutput bytes by removing its middle.
+func clipOutput(output []byte) []byte {
 	if len(output) <= maxOutput {
 		return output
 	}

@@ -1,22 +1,23 @@
-// Package results is a controller's store of what became of jobs: the latest state of
-// each run on each machine, with its clipped output.
+// Package results is a controller's store of job results: the latest state of each run on each
+// machine, with its clipped output.
 //
 //	machine's outbox ── Deliver ──┐
 //	the leader ──────── Note ─────┼──> one file, appended to ──> Of, Read
 //	other controllers ─ Run ──────┘    and an index in memory
 //
-// A report replaces those before it in the machine's lane. The leader's note replaces
-// the state that it has seen, and gives way to the machine's next report. That order
-// is the same on every controller, so they converge whatever arrives first.
+// A machine sends its reports through a lane, which is an ordered queue in its outbox. A report
+// replaces the earlier reports of the same run. A note by the leader replaces the state on which
+// it was based, and is in turn replaced by the machine's next report. This order is the same on
+// every controller, so they converge no matter what arrives first.
 //
-// Results are many and small, so a file for each would cost an inode and a sync each.
-// Output stays on disk. A direct job's results are also keyed by its author, which
-// keeps them apart from a stored job's.
+// Results are many and small, so they share one file: a file for each would cost an inode and a
+// sync. Output stays on disk. The results of a direct job, which a technician's node hands out
+// itself, are also keyed by its author. That keeps them apart from the results of stored jobs.
 //
-// Promises: what was acknowledged is on disk. A machine changes only its own results,
-// which include those of the devices that a job names it the poller of.
-// When the store is full, the machine that takes the most room loses its oldest output
-// first, then its oldest results; the state of a job that is still in force stays.
+// Guarantees: an acknowledged result is on disk. A machine can change only its own results, and
+// the results of devices for which a job names it as the poller. When the store is full, the
+// machine that uses the most space loses its oldest output first, then its oldest results. The
+// state of a job that is still in force is kept.
 //
-// It does not know who may read what: package dispatch does.
+// This package makes no access checks; package dispatch does.
 package results

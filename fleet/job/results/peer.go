@@ -15,20 +15,20 @@ import (
 	"warren/mesh/identity"
 )
 
-// PeerPath is where Handler answers.
+// PeerPath is the URL path under which controllers copy job results from each other.
 const PeerPath = "/peer/jobs/"
 
 const (
-	// pageBytes is about the size of one answer to another controller, and longPoll
-	// how long that waits for news.
+	// pageBytes is the approximate size of one response to another controller. longPoll is how long
+	// a request waits for new results.
 	pageBytes = 1 << 20
 	longPoll  = 50 * time.Second
-	// The pauses after an answer, and after a failure.
+	// peerPause is the delay after a successful request, and peerRetry the delay after a failure.
 	peerPause, peerRetry = 200 * time.Millisecond, 5 * time.Second
 	compactEvery         = 24 * time.Hour
 )
 
-// Handler answers other controllers, and must be kept from everybody else.
+// Handler serves this store's results to other controllers. The caller must deny everybody else.
 func (s *Store) Handler() http.Handler {
 	_, h := rpc.Service(jobv1connect.RegisterResultPeerServiceHandler).Handler(peerService{s}, rpc.ReadLimit(1<<10))
 	return http.StripPrefix(PeerPath[:len(PeerPath)-1], h)
@@ -38,40 +38,47 @@ type peerService struct{ *Store }
 
 // Changes implements ResultPeerService.
 func (s peerService) Changes(ctx context.Context, req *jobv1.ResultChangesRequest) (*jobv1.ResultChanges, error) {
-	page, changed, err := s.page(req.GetAfter())
+	page, changed, err := s.readPage(req.GetAfter())
 	if err != nil || page.GetSequence() != req.GetAfter() {
 		return page, err
 	}
+
 	select {
 	case <-ctx.Done():
 	case <-changed:
 	case <-time.After(longPoll):
 	}
-	page, _, err = s.page(req.GetAfter())
+	page, _, err = s.readPage(req.GetAfter())
 	return page, err
 }
 
-func (s *Store) page(after uint64) (*jobv1.ResultChanges, <-chan struct{}, error) {
-	defer s.reading()()
-	if after > s.sequence { // of a store that has been lost since
+// readPage returns about pageBytes of the results stored after a sequence number, and a channel
+// that is closed at the next change.
+func (s *Store) readPage(after uint64) (*jobv1.ResultChanges, <-chan struct{}, error) {
+	defer s.lockForReading()()
+	if after > s.sequence { // the number is from an earlier store that has been lost
 		after = 0
 	}
-	out, entries := &jobv1.ResultChanges{Sequence: after}, s.after(after)
+
+	out := &jobv1.ResultChanges{Sequence: after}
+	entries := s.entriesAfter(after)
 	if len(entries) == 0 {
 		return out, s.changed, nil
 	}
+
 	f, err := os.Open(s.cfg.File)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
+
 	for size := int32(0); len(entries) > 0 && size < pageBytes; entries = entries[1:] {
 		e := entries[0]
 		out.Sequence = e.sequence
-		if e.gone {
+		if e.dropped {
 			continue
 		}
-		if stored, err := readAt(f, e); err == nil { // else it must not hold up the rest
+		if stored, err := readStoredResult(f, e); err == nil { // an unreadable entry must not block the rest
 			out.Results = append(out.Results, stored)
 			size += e.size
 		}
@@ -79,11 +86,11 @@ func (s *Store) page(after uint64) (*jobv1.ResultChanges, <-chan struct{}, error
 	return out, s.changed, nil
 }
 
-// Run copies from the other controllers what is new there, and drops what has aged,
-// until ctx ends.
+// Run copies new results from the other controllers, and drops expired results, until ctx ends.
 func (s *Store) Run(ctx context.Context) error {
 	var wait sync.WaitGroup
 	defer wait.Wait()
+
 	followed := map[string]context.CancelFunc{}
 	for compacted := time.Now().Add(time.Hour - compactEvery); ; {
 		roster := s.cfg.Roster()
@@ -91,17 +98,20 @@ func (s *Store) Run(ctx context.Context) error {
 			if node, err := identity.ParseNodeID(id); err == nil && id != roster.GetSelf() && followed[id] == nil {
 				ctx, stop := context.WithCancel(ctx)
 				followed[id] = stop
-				wait.Go(func() { s.follow(ctx, node) })
+				wait.Go(func() { s.followPeer(ctx, node) })
 			}
 		}
+
 		for id, stop := range followed {
 			if !slices.Contains(roster.GetControllers(), id) {
 				stop()
 				delete(followed, id)
 			}
 		}
+
 		if time.Since(compacted) >= compactEvery {
-			compacted, _ = time.Now(), s.compact(true) // Err tells
+			compacted = time.Now()
+			_ = s.compact(true) // Store.Err reports the error
 		}
 		if !retry.Pause(ctx, peerRetry) {
 			return nil
@@ -109,7 +119,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-func (s *Store) follow(ctx context.Context, peer identity.NodeID) {
+func (s *Store) followPeer(ctx context.Context, peer identity.NodeID) {
 	client := jobv1connect.NewResultPeerServiceClient(rpc.Client(s.cfg.Peers, "http://"+peer.String()+PeerPath, rpc.ReadLimit(4*pageBytes)))
 	for wait := time.Duration(0); retry.Pause(ctx, wait); {
 		wait = peerPause
@@ -120,21 +130,23 @@ func (s *Store) follow(ctx context.Context, peer identity.NodeID) {
 	}
 }
 
-func (s *Store) copyPage(ctx context.Context, from jobv1connect.ResultPeerServiceClient, peer identity.NodeID) error {
+func (s *Store) copyPage(ctx context.Context, client jobv1connect.ResultPeerServiceClient, peer identity.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*longPoll)
 	defer cancel()
-	after := s.cursor(source{node: peer, peer: true}).GetSequence()
-	page, err := from.Changes(ctx, &jobv1.ResultChangesRequest{After: after})
+
+	after := s.cursorOf(source{node: peer, peer: true}).GetSequence()
+	page, err := client.Changes(ctx, &jobv1.ResultChangesRequest{After: after})
 	if err != nil || page.GetSequence() == after {
 		return err
 	}
+
 	var all []incoming
 	for _, stored := range page.GetResults() {
 		node, err := identity.ParseNodeID(stored.GetResult().GetNode())
 		stored.Time = min(stored.GetTime(), time.Now().UnixMilli())
-		if in, ok := admit(stored, node); ok && err == nil {
+		if in, ok := sanitiseResult(stored, node); ok && err == nil {
 			all = append(all, in)
 		}
 	}
-	return s.put(all, &jobv1.ResultCursor{Node: peer[:], Peer: true, Sequence: page.GetSequence()})
+	return s.storeResults(all, &jobv1.ResultCursor{Node: peer[:], Peer: true, Sequence: page.GetSequence()})
 }

@@ -19,39 +19,40 @@ import (
 )
 
 const (
-	// MaxBytes is the size of the file at which room is made.
+	// MaxBytes is the file size at which the store is compacted.
 	MaxBytes = 256 << 20
 	// MaxRuns is how many runs of one job are kept for each machine. Runs that have
 	// changed something are evidence, and stay up to MaxEvidence.
 	MaxRuns, MaxEvidence = 20, 100
-	// Retention is how long a result is kept that no job in force needs.
+	// Retention is how long a result is kept, unless a job that is in force needs it.
 	Retention = 90 * 24 * time.Hour
 )
 
-// Config of a Store.
+// Config configures a Store.
 type Config struct {
 	// File is created when needed.
 	File string
-	// Roster tells which controllers there are, and Peers reaches them by NodeID.
+	// Roster lists the controllers, and Peers reaches them by NodeID.
 	Roster func() *fleet.Roster
 	Peers  rpc.HTTPClient
-	// InForce gives a test for whether a version of a stored job may still be handed
+	// InForce returns a function that reports whether a version of a stored job may still be handed
 	// out. It must not call the Store.
 	InForce func() func(id job.ID, version uint32) bool
-	// MaxBytes of 0 is the package's.
+	// MaxBytes defaults to the constant MaxBytes.
 	MaxBytes int64
 	Log      *slog.Logger
 	// Clock dates and expires results. It may be nil.
 	Clock *steady.Clock
 }
 
-// Job is whose results they are. Only a direct job has its author's key.
+// Job identifies the job that results belong to. Author is set only for a direct job.
 type Job struct {
 	ID     job.ID
 	Author [32]byte
 }
 
-// Direct tells whether the job is not one that controllers hold.
+// Direct reports whether the author's node hands the job out itself, so that controllers do not
+// store it.
 func (j Job) Direct() bool { return j.Author != [32]byte{} }
 
 // Key names one run on one machine.
@@ -62,7 +63,7 @@ type Key struct {
 	Version uint32
 }
 
-// Entry is a result without its texts. Its exported fields never change.
+// Entry is the index entry of a result, without its texts. Its exported fields never change.
 type Entry struct {
 	Key
 	State   jobv1.State
@@ -72,36 +73,39 @@ type Entry struct {
 	// Time is when the state was reached, by a controller's clock, and Due the
 	// machine's next start; in Unix milliseconds.
 	Time, Due int64
-	// Polled is set where a poller has reported on a device without an agent.
+	// Polled is set if a poller has reported on a device without an agent.
 	Polled *jobv1.Polled
 	Asleep bool
 
-	of             *runs
-	lane, sequence uint64
-	step           uint32
-	changes        bool
-	// Guarded by Store.mu: where the record is, how much of it is output and changes,
-	// and whether it was replaced.
-	at         int64
-	size, bulk int32
-	gone       bool
+	owner *jobResults
+	// laneSequence is the number of the latest report in the machine's lane (outbox queue), and
+	// sequence is the entry's number in this store.
+	laneSequence, sequence uint64
+	// step counts the leader's notes since that report.
+	step       uint32
+	hasChanges bool
+	// Store.mu guards the rest: the record's position and size in the file, how much of it is
+	// output and changes, and whether the entry was replaced.
+	offset           int64
+	size, outputSize int32
+	dropped          bool
 }
 
-// StoredAfter tells whether this controller has stored e later than other.
+// StoredAfter reports whether this controller stored e later than other.
 func (e *Entry) StoredAfter(other *Entry) bool { return e.sequence > other.sequence }
 
-// runs are the results of one job.
-type runs struct {
+// jobResults holds the entries of one job.
+type jobResults struct {
 	Job
-	created int64 // of a direct job
-	// sequence is that of the newest entry.
+	created int64 // when a direct job was signed
+	// sequence is the sequence number of the newest entry.
 	sequence uint64
 	pollers  map[identity.NodeID]bool
-	// byNode has the newest first. A list is replaced, never changed.
+	// byNode has each machine's entries, newest first. A list is replaced, never modified.
 	byNode map[identity.NodeID][]*Entry
 }
 
-// source is a machine's lane, or another controller.
+// source is where results come from: a machine's lane, or another controller.
 type source struct {
 	node         identity.NodeID
 	peer, polled bool
@@ -111,87 +115,88 @@ func sourceOf(c *jobv1.ResultCursor) source {
 	return source{identity.NodeID(c.GetNode()), c.GetPeer(), c.GetPolled()}
 }
 
-// Store is safe for concurrent use. It keeps no file open.
+// Store keeps job results in an append-only file, with an index in memory. It is safe for
+// concurrent use, and keeps no file open.
 type Store struct {
 	cfg    Config
 	loaded sync.Once
 
 	// mu is held while the file is read or written, but not while it is synced.
 	mu      sync.RWMutex
-	jobs    map[Job]*runs
-	order   []*Entry // by sequence, as in the file
+	jobs    map[Job]*jobResults
+	entries []*Entry // by sequence, as in the file
 	cursors map[source]*jobv1.ResultCursor
 	changed chan struct{}
-	// end is the size of the file, and weight the sum over the entries. Room is made
-	// when one passes its limit.
-	end, weight, endLimit, weightLimit int64
-	sequence                           uint64
-	err                                error
+	// weight is the sum of Entry.weight over the entries. The store is compacted when fileSize or
+	// weight exceeds its limit.
+	fileSize, weight, fileSizeLimit, weightLimit int64
+	sequence                                     uint64
+	err                                          error
 }
 
-// New reads nothing yet.
+// New returns a store, which loads its file on first use.
 func New(cfg Config) *Store {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, MaxBytes)
 	cfg.Log = cfg.Log.With("part", "job results")
 	return &Store{
-		cfg: cfg, jobs: map[Job]*runs{}, cursors: map[source]*jobv1.ResultCursor{}, changed: make(chan struct{}),
-		endLimit: cfg.MaxBytes, weightLimit: cfg.MaxBytes / 2,
+		cfg: cfg, jobs: map[Job]*jobResults{}, cursors: map[source]*jobv1.ResultCursor{}, changed: make(chan struct{}),
+		fileSizeLimit: cfg.MaxBytes, weightLimit: cfg.MaxBytes / 2,
 	}
 }
 
-// reading locks the store for that, and gives what unlocks it.
-func (s *Store) reading() func() {
-	s.loaded.Do(s.load)
+// lockForReading loads the file if necessary, takes the read lock and returns the unlock function.
+func (s *Store) lockForReading() func() {
+	s.loaded.Do(s.loadFile)
 	s.mu.RLock()
 	return s.mu.RUnlock
 }
 
-// Err is why the last write failed, or nil.
+// Err returns the error of the last write, or nil.
 func (s *Store) Err() error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.err
 }
 
-// Of gives a job's results by machine, the newest version and run first.
+// Of returns a job's results by machine, the newest version and run first.
 func (s *Store) Of(j Job) map[identity.NodeID][]*Entry {
-	defer s.reading()()
+	defer s.lockForReading()()
 	if r := s.jobs[j]; r != nil {
 		return maps.Clone(r.byNode)
 	}
 	return nil
 }
 
-// On gives those of one machine.
+// On returns a job's results on one machine, newest first.
 func (s *Store) On(j Job, node identity.NodeID) []*Entry {
-	defer s.reading()()
+	defer s.lockForReading()()
 	if r := s.jobs[j]; r != nil {
 		return r.byNode[node]
 	}
 	return nil
 }
 
-// Pollers are those that have had results of a job for devices without an agent.
+// Pollers returns the pollers that have had results of a job for devices without an agent.
 func (s *Store) Pollers(j Job) []identity.NodeID {
-	defer s.reading()()
+	defer s.lockForReading()()
 	if r := s.jobs[j]; r != nil {
 		return slices.Collect(maps.Keys(r.pollers))
 	}
 	return nil
 }
 
-// Revision is a number that changes whenever a job gets a result.
+// Revision returns a number that changes whenever the job gets a result.
 func (s *Store) Revision(j Job) uint64 {
-	defer s.reading()()
+	defer s.lockForReading()()
 	if r := s.jobs[j]; r != nil {
 		return r.sequence
 	}
 	return 0
 }
 
-// Direct gives the direct jobs, each with the time that it was signed at.
+// Direct returns the direct jobs, each with the time at which it was signed.
 func (s *Store) Direct() map[Job]int64 {
-	defer s.reading()()
+	defer s.lockForReading()()
 	out := map[Job]int64{}
 	for j, r := range s.jobs {
 		if j.Direct() {
@@ -203,7 +208,7 @@ func (s *Store) Direct() map[Job]int64 {
 
 // ChangedSince lists the stored jobs that have got a result since a time.
 func (s *Store) ChangedSince(t time.Time) (ids []job.ID) {
-	defer s.reading()()
+	defer s.lockForReading()()
 	for j, r := range s.jobs {
 		if !j.Direct() && r.sequence >= uint64(max(t.UnixMicro(), 0)) { // sequence numbers follow the clock
 			ids = append(ids, j.ID)
@@ -212,40 +217,41 @@ func (s *Store) ChangedSince(t time.Time) (ids []job.ID) {
 	return ids
 }
 
-// Touched lists the stored jobs whose results have changed after a sequence number,
-// some of them twice. It gives the number to ask after next, and a channel that is
-// closed at the next change.
+// Touched lists the stored jobs whose results have changed after a sequence number, possibly with
+// duplicates. It also returns the sequence number for the next call, and a channel that is closed
+// at the next change.
 func (s *Store) Touched(after uint64) (ids []job.ID, next uint64, changed <-chan struct{}) {
-	defer s.reading()()
-	for _, e := range s.after(after) {
-		if !e.of.Direct() {
+	defer s.lockForReading()()
+	for _, e := range s.entriesAfter(after) {
+		if !e.owner.Direct() {
 			ids = append(ids, e.Job)
 		}
 	}
 	return slices.Compact(ids), s.sequence, s.changed
 }
 
-func (s *Store) after(sequence uint64) []*Entry {
-	i, _ := slices.BinarySearchFunc(s.order, sequence+1, func(e *Entry, n uint64) int { return cmp.Compare(e.sequence, n) })
-	return s.order[i:]
+func (s *Store) entriesAfter(sequence uint64) []*Entry {
+	i, _ := slices.BinarySearchFunc(s.entries, sequence+1, func(e *Entry, n uint64) int { return cmp.Compare(e.sequence, n) })
+	return s.entries[i:]
 }
 
-// Read gives the result that an entry stands for, or the one that has replaced it.
+// Read returns the full result of an entry, or of the entry that has replaced it.
 func (s *Store) Read(e *Entry) (*jobv1.Result, error) {
-	defer s.reading()()
-	if e = s.find(e.of.Job, e.Key); e == nil {
+	defer s.lockForReading()()
+	if e = s.findEntry(e.owner.Job, e.Key); e == nil {
 		return nil, os.ErrNotExist
 	}
+
 	f, err := os.Open(s.cfg.File)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	stored, err := readAt(f, e)
+	stored, err := readStoredResult(f, e)
 	return stored.GetResult(), err
 }
 
-func (s *Store) find(j Job, k Key) *Entry {
+func (s *Store) findEntry(j Job, k Key) *Entry {
 	if r := s.jobs[j]; r != nil {
 		for _, e := range r.byNode[k.Node] {
 			if e.Key == k {
@@ -256,16 +262,17 @@ func (s *Store) find(j Job, k Key) *Entry {
 	return nil
 }
 
-// Note is what the leader has found out about a run of a stored job.
+// Note is a state of a stored job's run that the leader records itself, rather than taking it from
+// the machine's lane.
 type Note struct {
 	Key
-	// Seen is the entry that it went by, or nil.
+	// Seen is the entry on which the leader based the note, or nil.
 	Seen    *Entry
 	Result  *jobv1.Result
 	Finding jobv1.Finding
 }
 
-// Note stores those notes whose runs have not changed since they were seen.
+// Note stores each note whose run has not changed since Note.Seen.
 func (s *Store) Note(notes []Note) error {
 	now := s.cfg.Clock.Latest().UnixMilli()
 	var all []incoming
@@ -275,28 +282,31 @@ func (s *Store) Note(notes []Note) error {
 		r.Version = n.Version
 		r.Run = n.Run
 		r.Manifest = nil
+
 		stored := &jobv1.StoredResult{Result: r, Step: 1, Time: now, Finding: n.Finding}
 		if n.Seen != nil {
-			stored.Lane = n.Seen.lane
+			stored.Lane = n.Seen.laneSequence
 			stored.Step = n.Seen.step + 1
 		}
-		if in, ok := admit(stored, n.Node); ok {
-			in.noted = true
+		if in, ok := sanitiseResult(stored, n.Node); ok {
+			in.isNote = true
 			in.seen = n.Seen
 			all = append(all, in)
 		}
 	}
-	return s.put(all, nil)
+
+	return s.storeResults(all, nil)
 }
 
-// put stores what is news among all, and then the cursor, which may be nil.
-func (s *Store) put(all []incoming, cursor *jobv1.ResultCursor) error {
-	s.loaded.Do(s.load)
+// storeResults durably stores the results that are new, and then the cursor, which may be nil.
+func (s *Store) storeResults(all []incoming, cursor *jobv1.ResultCursor) error {
+	s.loaded.Do(s.loadFile)
 	s.mu.Lock()
-	f, err := s.write(all, cursor)
+	f, err := s.writeResults(all, cursor)
 	s.err = err
-	full := s.end > s.endLimit || s.weight > s.weightLimit
+	full := s.fileSize > s.fileSizeLimit || s.weight > s.weightLimit
 	s.mu.Unlock()
+
 	if f != nil {
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
@@ -306,33 +316,38 @@ func (s *Store) put(all []incoming, cursor *jobv1.ResultCursor) error {
 	return err
 }
 
-// write gives the file if it has opened it, for the caller to sync and close.
-func (s *Store) write(all []incoming, cursor *jobv1.ResultCursor) (*os.File, error) {
-	all = slices.DeleteFunc(all, func(in incoming) bool { return !s.news(in) })
+// writeResults appends the new results and the cursor to the file, and indexes them. If it has
+// opened the file, it returns the file for the caller to sync and close. s.mu must be held.
+func (s *Store) writeResults(all []incoming, cursor *jobv1.ResultCursor) (*os.File, error) {
+	all = slices.DeleteFunc(all, func(in incoming) bool { return !s.shouldStore(in) })
 	if len(all) == 0 && cursor == nil {
 		return nil, nil
 	}
+
 	var frames []byte
 	for _, in := range all {
-		// By the clock, so that a store that was lost or restored repeats no number.
+		// Sequence numbers follow the clock, so that a lost or restored store repeats none.
 		s.sequence = max(s.sequence+1, uint64(time.Now().UnixMicro()))
 		in.stored.Sequence = s.sequence
 		in.entry.sequence = s.sequence
-		frames = in.entry.place(frames, s.end, in.stored)
+		frames = in.entry.appendResultFrame(frames, s.fileSize, in.stored)
 	}
 	if cursor != nil {
 		frames = appendFrame(frames, &jobv1.ResultRecord{What: &jobv1.ResultRecord_Cursor{Cursor: cursor}})
 	}
-	f, err := s.extend(frames)
+
+	f, err := s.appendToFile(frames)
 	if err != nil {
 		return f, err
 	}
+
 	for _, in := range all {
-		s.index(in)
+		s.addToIndex(in)
 	}
 	if cursor != nil {
 		s.cursors[sourceOf(cursor)] = cursor
 	}
+
 	if len(all) > 0 {
 		close(s.changed)
 		s.changed = make(chan struct{})
@@ -340,69 +355,77 @@ func (s *Store) write(all []incoming, cursor *jobv1.ResultCursor) (*os.File, err
 	return f, nil
 }
 
-// news tells whether a result replaces what is held, and would be kept.
-func (s *Store) news(in incoming) bool {
-	e, held := in.entry, s.find(in.job, in.entry.Key)
+// shouldStore reports whether a result supersedes the stored entry of its run or, if there is none,
+// is recent enough to be kept.
+func (s *Store) shouldStore(in incoming) bool {
+	e := in.entry
+	existing := s.findEntry(in.job, in.entry.Key)
 	switch {
-	case in.noted && held != in.seen:
+	case in.isNote && existing != in.seen:
 		return false
-	case held != nil:
-		return cmp.Or(cmp.Compare(e.lane, held.lane), cmp.Compare(e.step, held.step), cmp.Compare(e.State, held.State)) > 0
+	case existing != nil:
+		return cmp.Or(cmp.Compare(e.laneSequence, existing.laneSequence), cmp.Compare(e.step, existing.step), cmp.Compare(e.State, existing.State)) > 0
 	case s.jobs[in.job] == nil:
 		return true
 	}
-	kept, _ := trim(s.insert(s.jobs[in.job].byNode[e.Node], e))
+
+	kept, _ := trimRuns(s.insertSorted(s.jobs[in.job].byNode[e.Node], e))
 	return slices.Contains(kept, e)
 }
 
-func (s *Store) index(in incoming) {
+func (s *Store) addToIndex(in incoming) {
 	e := in.entry
 	r := s.jobs[in.job]
 	if r == nil {
-		r = &runs{Job: in.job, created: in.created, pollers: map[identity.NodeID]bool{}, byNode: map[identity.NodeID][]*Entry{}}
+		r = &jobResults{Job: in.job, created: in.created, pollers: map[identity.NodeID]bool{}, byNode: map[identity.NodeID][]*Entry{}}
 		s.jobs[in.job] = r
 	}
 	if e.Polled != nil {
 		r.pollers[job.PollerOf(e.Polled)] = true
 	}
+
 	list := r.byNode[e.Node]
-	if held := s.find(in.job, e.Key); held != nil {
-		s.drop(held)
+	if existing := s.findEntry(in.job, e.Key); existing != nil {
+		s.dropEntry(existing)
 	}
-	e.of = r
-	s.order = append(s.order, e)
+
+	e.owner = r
+	s.entries = append(s.entries, e)
 	s.weight += e.weight()
-	kept, dropped := trim(s.insert(list, e))
-	r.byNode[e.Node], r.sequence = kept, e.sequence
+
+	kept, dropped := trimRuns(s.insertSorted(list, e))
+	r.byNode[e.Node] = kept
+	r.sequence = e.sequence
 	if dropped != nil {
-		s.drop(dropped)
+		s.dropEntry(dropped)
 	}
 }
 
-func (s *Store) drop(e *Entry) {
-	e.gone = true
+func (s *Store) dropEntry(e *Entry) {
+	e.dropped = true
 	s.weight -= e.weight()
 }
 
-// weight is an entry's share of the file without its bulk, or of memory if that is more.
-func (e *Entry) weight() int64 { return max(int64(e.size-e.bulk), 512) }
+// weight returns the bytes that an entry takes in the file without its output and changes, or in
+// memory if that is more.
+func (e *Entry) weight() int64 { return max(int64(e.size-e.outputSize), 512) }
 
-// insert gives a new list with e in its place.
-func (s *Store) insert(list []*Entry, e *Entry) []*Entry {
-	if i := slices.IndexFunc(list, func(held *Entry) bool { return held.Key == e.Key }); i >= 0 {
+// insertSorted returns a copy of list with e in its place, replacing any entry with the same key.
+func (s *Store) insertSorted(list []*Entry, e *Entry) []*Entry {
+	if i := slices.IndexFunc(list, func(existing *Entry) bool { return existing.Key == e.Key }); i >= 0 {
 		list = slices.Concat(list[:i], list[i+1:])
 	}
 
 	future := s.cfg.Clock.Latest().Add(5 * time.Minute).UnixMilli()
-	i := slices.IndexFunc(list, func(held *Entry) bool { return e.isNewerThan(held, future) })
+	i := slices.IndexFunc(list, func(existing *Entry) bool { return e.isNewerThan(existing, future) })
 	if i < 0 {
 		i = len(list)
 	}
 	return slices.Concat(list[:i], []*Entry{e}, list[i:])
 }
 
-// isNewerThan orders the runs of one machine. Their numbers come from a clock, and those of a clock
-// that was ahead must not stay the newest. Times after future are from such a clock too.
+// isNewerThan orders the runs of one machine. Run numbers come from a clock, and runs numbered by a
+// clock that was ahead must not stay the newest. A Time after future is also from such a clock.
 func (e *Entry) isNewerThan(other *Entry, future int64) bool {
 	switch {
 	case e.Version != other.Version:
@@ -419,20 +442,24 @@ func (e *Entry) isNewerThan(other *Entry, future int64) bool {
 	return e.Run > other.Run
 }
 
-// wasReportedAfter needs both the machine's count and the controller's clock to say so.
+// wasReportedAfter reports whether e is later than other both in the machine's lane and by the
+// controller's clock.
 func (e *Entry) wasReportedAfter(other *Entry) bool {
-	return other.lane != 0 && e.lane > other.lane && e.Time >= other.Time
+	return other.laneSequence != 0 && e.laneSequence > other.laneSequence && e.Time >= other.Time
 }
 
-// trim drops the oldest run that can be spared from a list that has one too many. Run 0
-// of the newest version stays: it says that the machine has the job.
-func trim(list []*Entry) (kept []*Entry, dropped *Entry) {
+// trimRuns drops the oldest dispensable run from a list that has one too many. Run 0 of the newest
+// version stays, since it records that the machine has the job.
+func trimRuns(list []*Entry) (kept []*Entry, dropped *Entry) {
 	if len(list) <= MaxRuns {
 		return list, nil
 	}
+
 	for i := len(list) - 1; i >= MaxRuns-1; i-- {
 		e := list[i]
-		if (e.Run != 0 || e.Version != list[0].Version) && (!e.changes || len(list) > MaxEvidence) {
+		recordsHandover := e.Run == 0 && e.Version == list[0].Version
+		isEvidence := e.hasChanges && len(list) <= MaxEvidence
+		if !recordsHandover && !isEvidence {
 			return slices.Delete(list, i, i+1), e
 		}
 	}
