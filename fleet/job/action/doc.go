@@ -1,6 +1,6 @@
-// Package action is the work that is built into warren for services, processes,
-// power, virus scans and posture. Each is a job.Action, so the runner has checked
-// signature and policy, and runs it as the job's user in a process of its own.
+// Package action has warren's built-in job actions for services, processes, power, virus scans and
+// posture. Each is a job.Action, so the runner checks signature and policy first, and then runs it
+// as the job's user in a separate process.
 //
 //	service.start|stop|restart|enable|disable   NAME...
 //	process.kill                                PID[:NAME]... or NAME...   signal
@@ -10,9 +10,9 @@
 //	posture.fix                                 CHECK...
 //	machine.secure                              FOLDER...                  lock
 //
-// Arguments are data: each is checked against what it names, and reaches other
-// programs as one word that cannot be an option. No shell sees it. An action looks
-// at the machine afterwards, and fails if that is not as it was asked to be.
+// Arguments are treated as data. Each is validated as the kind of thing that it names, and is
+// passed to other programs as a single word that cannot be mistaken for an option. No shell sees
+// it. An action inspects the machine afterwards, and fails unless it finds the requested state.
 //
-// Except for power.wake, they work on Linux and Windows only.
+// Except for power.wake, the actions work on Linux and Windows only.
 package action

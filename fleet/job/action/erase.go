@@ -10,9 +10,10 @@ import (
 	"path/filepath"
 )
 
-// erase deletes a folder with all that is in it. It holds each folder open and names only what
-// is directly in it, so a link that appears meanwhile leads it nowhere.
-func (m machine) erase(ctx context.Context, folder string) (said string, _ error) {
+// eraseFolder deletes a folder and its contents, and returns a summary for the job's output. It
+// keeps each folder open and refers only to that folder's direct children, so a link that appears
+// meanwhile cannot redirect it.
+func (m machine) eraseFolder(ctx context.Context, folder string) (summary string, _ error) {
 	root, names, err := splitFolder(folder)
 	if err != nil {
 		return "", err
@@ -23,11 +24,13 @@ func (m machine) erase(ctx context.Context, folder string) (said string, _ error
 	if root == "/" {
 		root = m.Root
 	}
+
 	parent, err := os.OpenRoot(root)
 	if err != nil {
 		return "", err
 	}
 	defer parent.Close()
+
 	dir := parent
 	for _, name := range names {
 		parent = dir
@@ -38,87 +41,97 @@ func (m machine) erase(ctx context.Context, folder string) (said string, _ error
 		}
 		defer dir.Close()
 	}
-	outer, errOuter := mountOf(parent)
-	own, errOwn := mountOf(dir)
-	if err := cmp.Or(errOuter, errOwn, checkLocal(dir)); err != nil {
+
+	parentMount, parentErr := mountOf(parent)
+	folderMount, folderErr := mountOf(dir)
+	if err := cmp.Or(parentErr, folderErr, checkLocal(dir)); err != nil {
 		return "", err
 	}
-	e := eraser{mount: own}
-	e.empty(ctx, dir, "")
+
+	e := eraser{mount: folderMount}
+	e.emptyFolder(ctx, dir, "")
 	_ = dir.Close()
-	if e.left == 0 && own == outer { // a mount point stays, empty
-		e.leave("the folder itself", parent.Remove(names[len(names)-1]))
+	if e.failures == 0 && folderMount == parentMount { // a mount point stays, empty
+		e.recordFailure("the folder itself", parent.Remove(names[len(names)-1]))
 	}
-	if e.left > 0 {
-		return "", fmt.Errorf("entries deleted: %d, left: %d, such as %w", e.deleted, e.left, e.first)
+
+	if e.failures > 0 {
+		return "", fmt.Errorf("entries deleted: %d, left: %d, such as %w", e.deleted, e.failures, e.firstErr)
 	}
 	return fmt.Sprintf("entries deleted: %d", e.deleted), nil
 }
 
 // openFolder opens a folder in parent, and refuses a link to one.
 func openFolder(parent *os.Root, name string) (*os.Root, error) {
-	seen, err := parent.Lstat(name)
+	info, err := parent.Lstat(name)
 	if err != nil {
 		return nil, err
 	}
-	if !seen.IsDir() {
+	if !info.IsDir() {
 		return nil, fmt.Errorf("%q is a link or a file, and links are not followed", name)
 	}
+
 	dir, err := parent.OpenRoot(name)
 	if err != nil {
 		return nil, err
 	}
-	if opened, err := dir.Stat("."); err != nil || !os.SameFile(seen, opened) {
+	if opened, err := dir.Stat("."); err != nil || !os.SameFile(info, opened) {
 		_ = dir.Close()
 		return nil, cmp.Or(err, fmt.Errorf("%q was replaced meanwhile", name))
 	}
 	return dir, nil
 }
 
-// eraser deletes within one mount, and goes on past what it cannot delete.
+// eraser deletes files within one mount. It counts the entries that it cannot delete, and
+// continues.
 type eraser struct {
-	mount         string
-	deleted, left int
-	// first is why the first entry was left.
-	first error
+	mount             string
+	deleted, failures int
+	// firstErr is the first of these failures.
+	firstErr error
 }
 
-// leave counts an entry as left, if there is an error.
-func (e *eraser) leave(path string, err error) (left bool) {
+// recordFailure counts an entry as not deleted, unless err is nil or says that the entry does not
+// exist. It reports whether it counted the entry.
+func (e *eraser) recordFailure(path string, err error) (failed bool) {
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	e.left++
-	e.first = cmp.Or(e.first, fmt.Errorf("%.300s (%w)", path, err))
+	e.failures++
+	e.firstErr = cmp.Or(e.firstErr, fmt.Errorf("%.300s (%w)", path, err))
 	return true
 }
 
-// empty deletes what is in dir, whose path below the named folder is path.
-func (e *eraser) empty(ctx context.Context, dir *os.Root, path string) {
+// emptyFolder deletes the contents of dir. path is dir's path within the folder being erased.
+func (e *eraser) emptyFolder(ctx context.Context, dir *os.Root, path string) {
 	if mount, err := mountOf(dir); err != nil || mount != e.mount {
-		e.leave(path, cmp.Or(err, errors.New("another file system is mounted there")))
+		e.recordFailure(path, cmp.Or(err, errors.New("another file system is mounted there")))
 		return
 	}
+
 	list, err := dir.Open(".")
-	if e.leave(path, err) || err != nil {
+	if e.recordFailure(path, err) || err != nil {
 		return
 	}
 	names, err := list.Readdirnames(-1)
 	_ = list.Close()
-	e.leave(path, err)
+	e.recordFailure(path, err)
+
 	for _, name := range names {
-		if e.leave(path, ctx.Err()) {
+		if e.recordFailure(path, ctx.Err()) {
 			return
 		}
-		before := e.left
+
+		failuresBefore := e.failures
 		entry := filepath.Join(path, name)
-		if seen, err := dir.Lstat(name); err == nil && seen.IsDir() {
-			if inner, err := openFolder(dir, name); !e.leave(entry, err) && err == nil {
-				e.empty(ctx, inner, entry)
+		if info, err := dir.Lstat(name); err == nil && info.IsDir() {
+			if inner, err := openFolder(dir, name); !e.recordFailure(entry, err) && err == nil {
+				e.emptyFolder(ctx, inner, entry)
 				_ = inner.Close()
 			}
 		}
-		if e.left == before && !e.leave(entry, dir.Remove(name)) {
+
+		if e.failures == failuresBefore && !e.recordFailure(entry, dir.Remove(name)) {
 			e.deleted++
 		}
 	}

@@ -2,7 +2,7 @@ package action
 
 func (f *fakeMachine) put(name, text string) {
 	f.t.Helper()
-	if err := f.write(name, text, 0o644); err != nil {
+	if err := f.writeFile(name, text, 0o644); err != nil {
 		f.t.Fatal(err)
 	}
 }
@@ -10,6 +10,6 @@ func (f *fakeMachine) put(name, text string) {
 // logged checks what fake programs have added to the file "log" since its last call.
 func (f *fakeMachine) logged(want string) {
 	f.t.Helper()
-	equal(f.t, f.text("log"), want)
+	equal(f.t, f.readText("log"), want)
 	f.put("log", "")
 }

@@ -62,7 +62,7 @@ func (f *fakeMachine) call(ctx context.Context, name string, words ...string) er
 	}
 	f.output.Reset()
 	f.changes = nil
-	for _, action := range f.actions() {
+	for _, action := range f.listActions() {
 		if action.Name != name {
 			continue
 		}

@@ -41,7 +41,8 @@ table inet warren_firewall {
 }
 `
 
-// The rules of nftables.service begin with "flush ruleset".
+// firewallUnitText is the systemd unit that loads the rules. It is tied to nftables.service, whose
+// own rules begin with "flush ruleset".
 const firewallUnitText = `# Written by warren posture fix.
 [Unit]
 Description=Firewall set up by warren
@@ -67,54 +68,59 @@ const (
 	clientsPort = 51820
 )
 
-// enableFirewall closes the ports that nothing listens on. It takes away nothing that
-// works now, so it cannot lock anybody out.
+// enableFirewall closes the ports that nothing listens on. Everything that works now keeps working,
+// so it cannot lock anybody out.
 func (m machine) enableFirewall(ctx context.Context, c job.Call) error {
 	for _, other := range []string{"ufw", "firewalld"} {
-		if m.Command(ctx, other) != nil { // ports opened there would stay closed here
+		if m.Command(ctx, other) != nil { // ports opened in that firewall would stay closed in ours
 			return fmt.Errorf("this machine has %s; allow sshd and warren's ports there, and switch it on", other)
 		}
 	}
 	if m.Command(ctx, "nft") == nil {
 		return errors.New("nft is not installed; try warren software install with the package nftables")
 	}
+
 	tcp, udp, err := m.portsToKeep()
 	if err != nil {
 		return fmt.Errorf("read the listening ports: %w", err)
 	}
 	rules := fmt.Sprintf(firewallRules, tcp, udp)
-	if _, err := m.run(ctx, rules, "nft", "--check", "-f", "-"); err != nil {
+	if _, err := m.runProgram(ctx, rules, "nft", "--check", "-f", "-"); err != nil {
 		return err
 	}
-	if err := m.write(firewallFile, rules, 0o644); err != nil {
+
+	if err := m.writeFile(firewallFile, rules, 0o644); err != nil {
 		return err
 	}
-	if _, err := m.run(ctx, "", "nft", "-f", m.path(firewallFile)); err != nil {
+	if _, err := m.runProgram(ctx, "", "nft", "-f", m.hostPath(firewallFile)); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Stdout, "firewall: TCP ports %s and UDP ports %s stay open\n", tcp, udp)
-	if err := m.keepFirewall(ctx, c); err != nil {
+
+	if err := m.persistFirewall(ctx, c); err != nil {
 		return fmt.Errorf("the rules are loaded, but would not be after a reboot: %w", err)
 	}
 	return m.acceptFirewall(ctx, c)
 }
 
-func (m machine) keepFirewall(ctx context.Context, c job.Call) error {
+// persistFirewall makes systemd load the rules at every boot.
+func (m machine) persistFirewall(ctx context.Context, c job.Call) error {
 	if !m.hasSystemd() {
 		fmt.Fprintf(c.Stderr, "firewall: this machine does not run systemd; have it run nft -f %s when it boots\n", firewallFile)
 		return nil
 	}
-	if err := m.write("/etc/systemd/system/"+firewallUnit, firewallUnitText, 0o644); err != nil {
+
+	if err := m.writeFile("/etc/systemd/system/"+firewallUnit, firewallUnitText, 0o644); err != nil {
 		return err
 	}
-	_, err := m.run(ctx, "", "systemctl", "--no-ask-password", "enable", "--now", "--", firewallUnit)
+	_, err := m.runProgram(ctx, "", "systemctl", "--no-ask-password", "enable", "--now", "--", firewallUnit)
 	return err
 }
 
-// ports is a set of them.
-type ports map[int]bool
+// portSet is a set of port numbers.
+type portSet map[int]bool
 
-func (p ports) String() string {
+func (p portSet) String() string {
 	var words []string
 	for _, port := range slices.Sorted(maps.Keys(p)) {
 		if port > 0 && port < 1<<16 {
@@ -124,11 +130,12 @@ func (p ports) String() string {
 	return strings.Join(words, ", ")
 }
 
-// portsToKeep are those that listen now and, listening or not, those of sshd, DHCP
-// and the node.
-func (m machine) portsToKeep() (tcp, udp ports, err error) {
-	tcp = ports{22: true, meshPort: true}
-	udp = ports{68: true, 546: true, clientsPort: true}
+// portsToKeep returns the ports that stay open: all that are listening now, and in any case the
+// ports of sshd, DHCP and the node.
+func (m machine) portsToKeep() (tcp, udp portSet, err error) {
+	tcp = portSet{22: true, meshPort: true}
+	udp = portSet{68: true, 546: true, clientsPort: true}
+
 	sockets, err := m.Sockets()
 	for _, s := range sockets {
 		switch {
@@ -139,6 +146,7 @@ func (m machine) portsToKeep() (tcp, udp ports, err error) {
 			udp[int(s.GetPort())] = true
 		}
 	}
+
 	for i := range meshPorts {
 		udp[meshPort+i] = true
 	}
@@ -148,18 +156,21 @@ func (m machine) portsToKeep() (tcp, udp ports, err error) {
 	return tcp, udp, err
 }
 
-// sshdPorts are those of sshd_config(5).
+// sshdPorts returns the ports that are configured in sshd_config(5).
 func (m machine) sshdPorts() (all []int) {
-	text := m.text("/etc/ssh/sshd_config")
-	more, _ := filepath.Glob(m.path("/etc/ssh/sshd_config.d/*.conf"))
-	for _, file := range more {
-		text += "\n" + m.text("/etc/ssh/sshd_config.d/"+filepath.Base(file))
+	text := m.readText("/etc/ssh/sshd_config")
+	dropIns, _ := filepath.Glob(m.hostPath("/etc/ssh/sshd_config.d/*.conf"))
+	for _, file := range dropIns {
+		text += "\n" + m.readText("/etc/ssh/sshd_config.d/"+filepath.Base(file))
 	}
+
 	for line := range strings.Lines(strings.ToLower(text)) {
 		f := strings.Fields(strings.NewReplacer("=", " ", `"`, "").Replace(line))
-		if len(f) < 2 || f[0] != "port" && f[0] != "listenaddress" {
+		namesPort := len(f) >= 2 && (f[0] == "port" || f[0] == "listenaddress")
+		if !namesPort {
 			continue
 		}
+
 		word := f[1]
 		if strings.Count(word, ":") == 1 || strings.Contains(word, "]:") {
 			i := strings.LastIndex(word, ":")

@@ -19,12 +19,12 @@ func checkFix(a *jobv1.Action) error {
 			return err
 		}
 	}
-	return checkShape(a)
+	return checkArgsAndOptions(a)
 }
 
-// fix mends the checks that are named, or else all that have failed. It accepts a
-// firewall's drift only where that is named.
-func (m machine) fix(ctx context.Context, c job.Call) error {
+// fixPosture is the action posture.fix. It fixes the posture checks that the arguments name, or
+// else all failed checks. It accepts changed firewall rules (drift) only if that check is named.
+func (m machine) fixPosture(ctx context.Context, c job.Call) error {
 	found := m.Posture(ctx)
 	checks := slices.DeleteFunc(posture.Judge(found, time.Now()), func(check *fleetv1.PostureCheck) bool {
 		if len(c.GetArgs()) > 0 {
@@ -35,18 +35,20 @@ func (m machine) fix(ctx context.Context, c job.Call) error {
 	if len(checks) == 0 {
 		fmt.Fprintln(c.Stdout, "nothing to fix")
 	}
-	return each(ctx, checks, func(check *fleetv1.PostureCheck) error {
-		if err := m.mend(ctx, c, check, found.GetInventory()); err != nil {
+
+	return tryEach(ctx, checks, func(check *fleetv1.PostureCheck) error {
+		if err := m.fixCheck(ctx, c, check, found.GetInventory()); err != nil {
 			return fmt.Errorf("%s: %w", check.GetId(), err)
 		}
 		return nil
 	})
 }
 
-func (m machine) mend(ctx context.Context, c job.Call, before *fleetv1.PostureCheck, inv *fleetv1.Inventory) error {
+// fixCheck applies the remedy for one failed check, and fails unless the check then passes.
+func (m machine) fixCheck(ctx context.Context, c job.Call, before *fleetv1.PostureCheck, inv *fleetv1.Inventory) error {
 	id := before.GetId()
 	switch {
-	case id == posture.FirewallDrift && inv.GetFirewall().GetEnabled(): // only the node may know what it has drifted from
+	case id == posture.FirewallDrift && inv.GetFirewall().GetEnabled(): // the earlier rules may be known only to the node
 		return m.acceptFirewall(ctx, c)
 	case before.GetState() == fleetv1.PostureState_POSTURE_STATE_UNKNOWN:
 		return fmt.Errorf("left alone, since its state is unknown: %s", before.GetReason())
@@ -56,12 +58,14 @@ func (m machine) mend(ctx context.Context, c job.Call, before *fleetv1.PostureCh
 	case !before.GetFixable():
 		return fmt.Errorf("%s; %s", before.GetReason(), before.GetHint())
 	}
-	err := m.remedy(ctx, c, id, inv)
+
+	err := m.applyRemedy(ctx, c, id, inv)
 	checks := posture.Judge(m.Posture(ctx), time.Now())
 	after := checks[slices.IndexFunc(checks, func(check *fleetv1.PostureCheck) bool { return check.GetId() == id })]
 	if after.GetReason() != before.GetReason() {
 		c.Changed(&jobv1.Change{Kind: "posture", Subject: id, Before: before.GetReason(), After: after.GetReason(), Security: true})
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -70,19 +74,23 @@ func (m machine) mend(ctx context.Context, c job.Call, before *fleetv1.PostureCh
 	case after.GetState() != fleetv1.PostureState_POSTURE_STATE_PASS:
 		return fmt.Errorf("still not in order: %s; look at the machine's own settings", after.GetReason())
 	}
+
 	fmt.Fprintf(c.Stdout, "%s: fixed: %s\n", id, after.GetReason())
 	return nil
 }
 
+// acceptFirewall records the current firewall rules as the baseline for the drift check.
 func (m machine) acceptFirewall(ctx context.Context, c job.Call) error {
 	f := m.Posture(ctx).GetInventory().GetFirewall()
 	if !f.GetEnabled() {
 		return errors.New("the firewall is off, so there are no rules to accept")
 	}
+
 	before := m.AcceptedFirewall()
 	if err := m.setAcceptedFirewall(f.GetDigest()); err != nil {
 		return err
 	}
+
 	if before != f.GetDigest() {
 		c.Changed(&jobv1.Change{Kind: "posture", Subject: posture.FirewallDrift, Before: before, After: f.GetDigest(), Security: true})
 	}

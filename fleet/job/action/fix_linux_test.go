@@ -29,7 +29,7 @@ func TestFirewallFixWithRealNftablesLocksNobodyOut(t *testing.T) {
 	f.programs["nft"] = `exec nft "$@"`
 	f.programs["systemctl"] = `echo "$*" >>log`
 	f.put("/proc/version", "")
-	if err := os.Symlink("/proc/self/net", f.path("/proc/net")); err != nil {
+	if err := os.Symlink("/proc/self/net", f.hostPath("/proc/net")); err != nil {
 		t.Fatal(err)
 	}
 	f.put("/etc/ssh/sshd_config", "#Port 23\nPort 2222\nListenAddress ::24\n")
@@ -87,7 +87,7 @@ func TestFirewallFixWithRealNftablesLocksNobodyOut(t *testing.T) {
 	}
 
 	accepted := f.AcceptedFirewall()
-	netnstest.Sh(t, "nft -f "+f.path(firewallFile)) // as at boot
+	netnstest.Sh(t, "nft -f "+f.hostPath(firewallFile)) // as at boot
 	equal(t, f.Posture(t.Context()).GetInventory().GetFirewall().GetDigest(), accepted)
 	netnstest.Sh(t, "nft insert rule inet warren_firewall input tcp dport 8080 accept")
 	f.does("posture.fix")
@@ -124,7 +124,7 @@ func TestPasswordFix(t *testing.T) {
 		f.put(inventory.PasswordQualityFile, "minlen = 9\nretry = 2")
 		for range 2 {
 			f.does("posture.fix", "password-rules")
-			equal(t, []string{f.text(stack), f.text(inventory.PasswordQualityFile)}, []string{c.wantStack, c.wantFile})
+			equal(t, []string{f.readText(stack), f.readText(inventory.PasswordQualityFile)}, []string{c.wantStack, c.wantFile})
 		}
 		f.changed()
 		f.put("/etc/shadow", "ann::1::::::\n")
@@ -141,7 +141,7 @@ func TestScreenLockFixForKDE(t *testing.T) {
 		f.put(inventory.PlasmaShell, "")
 		f.put(inventory.KDELockFile, text)
 		f.does("posture.fix")
-		equal(t, f.text(inventory.KDELockFile), want)
+		equal(t, f.readText(inventory.KDELockFile), want)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestScreenLockFixWithRealDconf(t *testing.T) {
 	f.programs["gsettings"] = `exec unshare --mount --net sh -ec 'mount --bind "$ROOT/etc" /etc; exec gsettings "$@"' sh "$@"`
 	f.does("posture.fix")
 	f.changed("posture screen-lock: GNOME locks an idle screen after 5 minutes, but users can switch that off -> GNOME locks an idle screen after 5 minutes")
-	equal(t, f.text("/etc/dconf/profile/user"), "user-db:user\nsystem-db:warren\n")
+	equal(t, f.readText("/etc/dconf/profile/user"), "user-db:user\nsystem-db:warren\n")
 }
 
 func TestSignatureFix(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"warren/fleet/posture"
 )
 
-// remedy changes what a check has found wrong.
-func (m machine) remedy(ctx context.Context, c job.Call, id string, inv *fleetv1.Inventory) error {
+// applyRemedy fixes the problem that the posture check with the given id has found.
+func (m machine) applyRemedy(ctx context.Context, c job.Call, id string, inv *fleetv1.Inventory) error {
 	switch id {
 	case posture.Firewall:
 		return m.enableFirewall(ctx, c)
@@ -30,18 +30,20 @@ func (m machine) remedy(ctx context.Context, c job.Call, id string, inv *fleetv1
 }
 
 func (m machine) setAcceptedFirewall(digest string) error {
-	return m.write(inventory.AcceptedFirewallFile, digest+"\n", 0o644)
+	return m.writeFile(inventory.AcceptedFirewallFile, digest+"\n", 0o644)
 }
 
+// fetchSignatures updates ClamAV's virus signatures.
 func (m machine) fetchSignatures(ctx context.Context) error {
-	if m.hasSystemd() { // its daemon holds a lock, and fetches at its start
-		if u, _ := m.unit(ctx, "clamav-freshclam.service"); u.active == "active" {
+	if m.hasSystemd() { // the freshclam daemon holds a lock, and fetches when it starts
+		if u, _ := m.readUnit(ctx, "clamav-freshclam.service"); u.active == "active" {
 			return errors.New("clamav-freshclam runs, yet gets no signatures; see journalctl -u clamav-freshclam")
 		}
 	}
-	out, err := m.run(ctx, "", "freshclam", "--quiet")
+
+	out, err := m.runProgram(ctx, "", "freshclam", "--quiet")
 	if err != nil {
-		return fmt.Errorf("%w; %s", err, cmp.Or(printable(out[:min(len(out), 300)]), "check that the machine reaches ClamAV's mirrors"))
+		return fmt.Errorf("%w; %s", err, cmp.Or(maskUnprintable(out[:min(len(out), 300)]), "check that the machine reaches ClamAV's mirrors"))
 	}
 	return nil
 }

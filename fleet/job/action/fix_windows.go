@@ -15,9 +15,9 @@ import (
 	"warren/fleet/posture"
 )
 
-// remedy changes what a check has found wrong. In a domain, a group policy may change
-// it back.
-func (m machine) remedy(ctx context.Context, _ job.Call, id string, _ *fleetv1.Inventory) (err error) {
+// applyRemedy fixes the problem that the posture check with the given id has found. In a domain, a
+// group policy may revert the fix.
+func (m machine) applyRemedy(ctx context.Context, _ job.Call, id string, _ *fleetv1.Inventory) (err error) {
 	switch id {
 	case posture.VirusSignatures:
 		return m.fetchSignatures(ctx)
@@ -33,18 +33,19 @@ func (m machine) remedy(ctx context.Context, _ job.Call, id string, _ *fleetv1.I
 }
 
 func (m machine) fetchSignatures(ctx context.Context) error {
-	cmd := m.defender(ctx, "-SignatureUpdate")
+	cmd := m.defenderCommand(ctx, "-SignatureUpdate")
 	if cmd == nil {
 		return errNoDefender
 	}
+
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("no signatures were fetched (%w): %.300s; check that Defender is on and reaches its update source",
-			err, printable(strings.Join(strings.Fields(string(out)), " ")))
+			err, maskUnprintable(strings.Join(strings.Fields(string(out)), " ")))
 	}
 	return nil
 }
 
-// requireLongPasswords binds the new passwords of local accounts.
+// requireLongPasswords sets the minimum length for new passwords of local accounts.
 func requireLongPasswords() error {
 	const minLengthLevel = 1001 // USER_MODALS_INFO_1001
 	length := uint32(posture.MinPasswordLength)

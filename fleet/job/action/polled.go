@@ -28,44 +28,45 @@ func Polled() []job.Action {
 		return fmt.Errorf("%s is only for devices without an agent", c.GetName())
 	}
 	return []job.Action{
-		{Name: job.SensorSet, Check: checkSet, Do: do},
+		{Name: job.SensorSet, Check: checkSensorSettings, Do: do},
 		{Name: job.SensorUpdate, Check: checkFirmware, Do: do},
-		{Name: job.SensorForget, Check: checkBare, Do: do},
+		{Name: job.SensorForget, Check: checkNoArgs, Do: do},
 		{Name: job.VMResize, Check: checkResize, Do: do},
 		{Name: job.VMTag, Check: checkTag, Do: do},
 	}
 }
 
-func checkBare(a *jobv1.Action) error {
+func checkNoArgs(a *jobv1.Action) error {
 	if len(a.GetArgs()) > 0 {
 		return fmt.Errorf("%s takes no arguments", a.GetName())
 	}
-	return checkShape(a)
+	return checkArgsAndOptions(a)
 }
 
-func checkSet(a *jobv1.Action) error {
+func checkSensorSettings(a *jobv1.Action) error {
 	if len(a.GetArgs()) == 0 || slices.ContainsFunc(a.GetArgs(), func(arg string) bool { return !strings.Contains(arg, "=") }) {
 		return errors.New("settings are given as KEY=VALUE, such as interval=60")
 	}
+
 	var sealed []string
 	for name := range a.GetOptions() {
 		if strings.HasPrefix(name, job.PasswordsOption) {
 			sealed = append(sealed, name)
 		}
 	}
-	if err := checkShape(a, sealed...); err != nil {
+	if err := checkArgsAndOptions(a, sealed...); err != nil {
 		return err
 	}
 	return checkPairs(a.GetArgs())
 }
 
-// checkPairs takes KEY=VALUE and KEY.
+// checkPairs validates arguments of the form KEY=VALUE or KEY.
 func checkPairs(pairs []string) error {
 	seen := map[string]bool{}
 	for _, pair := range pairs {
 		key, value, _ := strings.Cut(pair, "=")
 		switch {
-		case key == "" || key != strings.TrimSpace(key) || !identity.ValidText(key, maxKey):
+		case !isValidKey(key):
 			return fmt.Errorf("%.80q is not a key: that is one line of 1 to %d bytes, without spaces around it", key, maxKey)
 		case !identity.ValidText(value, maxValue):
 			return fmt.Errorf("the value of %.80q is not one line of at most %d bytes", key, maxValue)
@@ -77,16 +78,25 @@ func checkPairs(pairs []string) error {
 	return nil
 }
 
+// isValidKey reports whether text is one line of 1 to maxKey bytes, without spaces around it.
+func isValidKey(text string) bool {
+	return text != "" && text == strings.TrimSpace(text) && identity.ValidText(text, maxKey)
+}
+
+// checkFirmware validates the version and the optional URL of a sensor's update.
 func checkFirmware(a *jobv1.Action) error {
-	if args := a.GetArgs(); len(args) != 1 || args[0] == "" || args[0] != strings.TrimSpace(args[0]) || !identity.ValidText(args[0], maxKey) {
+	if args := a.GetArgs(); len(args) != 1 || !isValidKey(args[0]) {
 		return fmt.Errorf("an update takes one version of at most %d bytes, such as 1.4.2", maxKey)
 	}
+
 	if text, given := a.GetOptions()["url"]; given {
-		if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme == "" || !identity.ValidText(text, maxURL) || strings.ContainsAny(text, ` "\`) {
+		u, err := url.Parse(text)
+		isAbsolute := err == nil && u.Host != "" && u.Scheme != ""
+		if !isAbsolute || !identity.ValidText(text, maxURL) || strings.ContainsAny(text, ` "\`) {
 			return fmt.Errorf("%.80q is not the URL of a firmware, such as https://example.com/1.4.2.bin", text)
 		}
 	}
-	return checkShape(a, "url")
+	return checkArgsAndOptions(a, "url")
 }
 
 func checkResize(a *jobv1.Action) error {
@@ -98,7 +108,10 @@ func checkResize(a *jobv1.Action) error {
 			}
 		}
 	}
-	switch size, stop := options["size"], options["stop"]; {
+
+	size := options["size"]
+	stop := options["stop"]
+	switch {
 	case len(a.GetArgs()) > 0 || (size == "") == (options["cpus"]+options["memory"] == ""):
 		return errors.New("a resize takes either an instance type, or processors and memory")
 	case !identity.ValidText(size, maxKey) || strings.Contains(size, " "):
@@ -108,7 +121,7 @@ func checkResize(a *jobv1.Action) error {
 	case options["force"] != "" && options["force"] != "true":
 		return errors.New("the option force can only be true")
 	}
-	return checkShape(a, "size", "cpus", "memory", "stop", "force")
+	return checkArgsAndOptions(a, "size", "cpus", "memory", "stop", "force")
 }
 
 func checkTag(a *jobv1.Action) error {
@@ -120,10 +133,11 @@ func checkTag(a *jobv1.Action) error {
 		}
 		pairs = slices.Concat(pairs, keys)
 	}
+
 	if len(pairs) == 0 {
 		return errors.New("there is no tag to set or to remove")
 	}
-	if err := checkShape(a, "remove"); err != nil {
+	if err := checkArgsAndOptions(a, "remove"); err != nil {
 		return err
 	}
 	return checkPairs(pairs)

@@ -33,7 +33,7 @@ func (f *fakeMachine) interrupted(text, name string, words ...string) error {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- f.call(ctx, name, words...) }()
-	waittest.Until(f.t, "the log has "+text, func() bool { return strings.Contains(f.text("log"), text) })
+	waittest.Until(f.t, "the log has "+text, func() bool { return strings.Contains(f.readText("log"), text) })
 	cancel()
 	return waittest.Next(f.t, "the action's end", done)
 }
@@ -45,7 +45,7 @@ func TestRebootIsDoneOnlyWithAnotherBootID(t *testing.T) {
 	f.fails("still up 10 minutes after", "power.reboot", "delay=600", "message=-n $(id)")
 	f.logged("This machine will reboot in 10 minutes. -n $(id)\nThis machine will reboot in 5 minutes. -n $(id)\n" +
 		"This machine will reboot in 1 minute. -n $(id)\nThis machine will reboot now. -n $(id)\nfake-systemctl --no-ask-password reboot\n")
-	equal(t, f.text("desktop"), "This machine will reboot now. -n $(id)\n")
+	equal(t, f.readText("desktop"), "This machine will reboot now. -n $(id)\n")
 
 	f.fails("still up", "power.reboot") // only the process has gone so far
 	f.logged("")
@@ -56,7 +56,7 @@ func TestRebootIsDoneOnlyWithAnotherBootID(t *testing.T) {
 }
 
 func TestOnlyAnOrderOfThisBootIsAnnounced(t *testing.T) {
-	boot := `{"boot": "` + here().bootID() + `"`
+	boot := `{"boot": "` + thisMachine().bootID() + `"`
 	equal(t, OrdersReboot([]byte(boot+`, "ordered": true}`)), true)
 	for _, checkpoint := range []string{boot + `}`, `{"boot": "earlier", "ordered": true}`, "another action's", ""} {
 		equal(t, OrdersReboot([]byte(checkpoint)), false)
@@ -105,7 +105,7 @@ func TestShutdownEndsBeforeTheMachine(t *testing.T) {
 	f.fails("this machine has no program poweroff", "power.shutdown")
 	f.programs["poweroff"] = fakePower
 	f.does("power.shutdown")
-	waittest.Until(t, "it powers off", func() bool { return strings.Contains(f.text("log"), "fake-poweroff") })
+	waittest.Until(t, "it powers off", func() bool { return strings.Contains(f.readText("log"), "fake-poweroff") })
 	f.logged("This machine will shut down in 1 minute.\nThis machine will shut down now.\nfake-poweroff\n")
 }
 

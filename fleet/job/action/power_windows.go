@@ -12,6 +12,7 @@ import (
 	"warren/fleet/internal/winsys"
 )
 
+// shutdownLog is where an error message sends the user if the machine does not go down.
 const shutdownLog = "its event log System"
 
 func (machine) bootID() string {
@@ -22,20 +23,23 @@ func (machine) bootID() string {
 	return strconv.FormatUint(boot.ID, 16)
 }
 
-func (m machine) rebootOrder(context.Context, bool) (order, error) {
-	return func(context.Context) error { return m.goDown(true, 0) }, mayGoDown()
+// prepareReboot obtains the right to reboot the machine, and returns the function that does it.
+func (m machine) prepareReboot(context.Context, bool) (powerFunc, error) {
+	return func(context.Context) error { return m.initiateShutdown(true, 0) }, enableShutdownPrivilege()
 }
 
-// powerOffOrder leaves time for last words.
-func (m machine) powerOffOrder(context.Context, bool) (order, error) {
-	return func(context.Context) error { return m.goDown(false, lastWords) }, mayGoDown()
+// preparePowerOff returns a function that powers off after a delay, in which the job's result can
+// be sent.
+func (m machine) preparePowerOff(context.Context, bool) (powerFunc, error) {
+	return func(context.Context) error { return m.initiateShutdown(false, powerOffDelaySeconds) }, enableShutdownPrivilege()
 }
 
-// mayGoDown enables the privilege, which SYSTEM has but leaves off.
-func mayGoDown() error {
+// enableShutdownPrivilege enables SeShutdownPrivilege, which SYSTEM has but leaves disabled.
+func enableShutdownPrivilege() error {
 	if !windows.GetCurrentProcessToken().IsElevated() {
 		return errors.New("only root can take the machine down; try again with --user root")
 	}
+
 	var token windows.Token
 	err := windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_ADJUST_PRIVILEGES, &token)
 	if err == nil {
@@ -51,8 +55,9 @@ func mayGoDown() error {
 	return nil
 }
 
-// goDown closes programs that have unsaved work, or any of them could keep it up.
-func goDown(reboot bool, seconds uint32) error {
+// initiateShutdown reboots or powers off after the given delay. It forces programs with unsaved
+// work to close, since any of them could otherwise keep the machine up.
+func initiateShutdown(reboot bool, seconds uint32) error {
 	const reason = windows.SHTDN_REASON_FLAG_PLANNED | windows.SHTDN_REASON_MAJOR_APPLICATION | windows.SHTDN_REASON_MINOR_MAINTENANCE
 	switch err := windows.InitiateSystemShutdownEx(nil, nil, seconds, true, reboot, reason); {
 	case err == nil, errors.Is(err, windows.ERROR_SHUTDOWN_IN_PROGRESS):
@@ -64,29 +69,31 @@ func goDown(reboot bool, seconds uint32) error {
 	}
 }
 
-func (machine) stopping(context.Context) bool {
+func (machine) isShuttingDown(context.Context) bool {
 	const shuttingDown = 0x2000 // SM_SHUTTINGDOWN
 	yes, _, _ := windows.NewLazySystemDLL("user32.dll").NewProc("GetSystemMetrics").Call(shuttingDown)
 	return uint32(yes) != 0
 }
 
-// isRebooting is false, since a service gets the same notice for a reboot as for a shutdown.
+// isRebooting returns false, since a service gets the same notice for a reboot as for a shutdown.
 func (machine) isRebooting(context.Context) bool { return false }
 
-func (m machine) tell(_ context.Context, text string) { m.announce(text) }
+func (m machine) notifyUsers(_ context.Context, text string) { m.showMessage(text) }
 
-// announce waits for no answer. A box closes by itself, since the next waits behind it.
-func announce(text string) {
+// showMessage shows a message box in every active session, without waiting for a response. The box
+// closes by itself, since it would block the next box.
+func showMessage(text string) {
 	const seconds = 240
-	var answer uint32
-	sessions, _ := winsys.Sessions() // without them nobody is told
+	var response uint32
+	sessions, _ := winsys.Sessions() // after an error, nobody is notified
 	send := windows.NewLazySystemDLL("wtsapi32.dll").NewProc("WTSSendMessageW")
 	title := windows.StringToUTF16("warren")
 	body := windows.StringToUTF16(text)
+
 	for _, s := range sessions {
 		if s.Active {
 			_, _, _ = send.Call(0, uintptr(s.ID), uintptr(unsafe.Pointer(&title[0])), uintptr(2*len(title)-2), uintptr(unsafe.Pointer(&body[0])), uintptr(2*len(body)-2),
-				windows.MB_OK|windows.MB_ICONWARNING|windows.MB_TOPMOST, seconds, uintptr(unsafe.Pointer(&answer)), 0)
+				windows.MB_OK|windows.MB_ICONWARNING|windows.MB_TOPMOST, seconds, uintptr(unsafe.Pointer(&response)), 0)
 		}
 	}
 }

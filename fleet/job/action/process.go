@@ -13,31 +13,34 @@ import (
 	"warren/fleet/job"
 )
 
-// wanted is a pid, a name, or a pid that has to have that name.
-type wanted struct {
+// processSelector is an argument of the action process.kill: a pid, a name, or a pid that must have
+// a given name.
+type processSelector struct {
 	pid  int
 	name string
 }
 
-func parseWanted(word string) (wanted, error) {
-	number, name, both := strings.Cut(word, ":")
+func parseProcessSelector(word string) (processSelector, error) {
+	number, name, hasColon := strings.Cut(word, ":")
 	if digits := strings.TrimLeft(number, "+-"); digits == "" || strings.Trim(digits, "0123456789") != "" {
 		if word == "" || len(word) > 255 {
-			return wanted{}, fmt.Errorf("%.40q is not the name of a process", word)
+			return processSelector{}, fmt.Errorf("%.40q is not the name of a process", word)
 		}
-		return wanted{name: word}, nil
+		return processSelector{name: word}, nil
 	}
+
 	pid, err := strconv.ParseUint(number, 10, 31)
+	hasEmptyName := hasColon && name == ""
 	switch {
-	case err != nil || pid == 0 || both && name == "":
-		return wanted{}, fmt.Errorf("%.40q is not a process; use PID, PID:NAME or NAME", word)
+	case err != nil || pid == 0 || hasEmptyName:
+		return processSelector{}, fmt.Errorf("%.40q is not a process; use PID, PID:NAME or NAME", word)
 	case pid == 1:
-		return wanted{}, errors.New("process 1 runs the whole machine; use warren reboot or warren shutdown")
+		return processSelector{}, errors.New("process 1 runs the whole machine; use warren reboot or warren shutdown")
 	}
-	return wanted{int(pid), name}, nil
+	return processSelector{int(pid), name}, nil
 }
 
-// signalName is without "SIG".
+// signalName returns the signal that the action asks for, without the prefix "SIG".
 func signalName(a *jobv1.Action) (string, error) {
 	given := a.GetOptions()["signal"]
 	name := strings.TrimPrefix(strings.ToUpper(cmp.Or(given, "TERM")), "SIG")
@@ -52,56 +55,61 @@ func signalName(a *jobv1.Action) (string, error) {
 func checkKill(a *jobv1.Action) error {
 	pids := 0
 	for _, word := range a.GetArgs() {
-		w, err := parseWanted(word)
+		selector, err := parseProcessSelector(word)
 		if err != nil {
 			return err
 		}
-		pids += min(w.pid, 1)
+		pids += min(selector.pid, 1)
 	}
+
 	switch {
 	case len(a.GetArgs()) == 0:
 		return errors.New("name the processes, as PID, PID:NAME or NAME")
 	case pids > 0 && pids < len(a.GetArgs()): // "812 nginx" would end every nginx
 		return errors.New("give either pids or names; for one process of a name, use PID:NAME")
 	}
+
 	_, err := signalName(a)
-	return cmp.Or(err, checkShape(a, "signal"))
+	return cmp.Or(err, checkArgsAndOptions(a, "signal"))
 }
 
-// process is told by started from a later one with its pid.
+// process identifies a process. Its start time distinguishes it from a later one with the same pid.
 type process struct {
 	pid           int
 	name, started string
 	kernel        bool
 }
 
-func (p process) String() string { return fmt.Sprintf("%d (%s)", p.pid, printable(p.name)) }
+func (p process) String() string { return fmt.Sprintf("%d (%s)", p.pid, maskUnprintable(p.name)) }
 
-func (p process) runs() bool {
-	now, ok := readProcess(p.pid)
-	return ok && now.started == p.started
+func (p process) isRunning() bool {
+	current, ok := readProcess(p.pid)
+	return ok && current.started == p.started
 }
 
-func (w wanted) find() (found []process, err error) {
-	if w.pid != 0 {
-		p, ok := readProcess(w.pid)
+func (s processSelector) findProcesses() (found []process, err error) {
+	if s.pid != 0 {
+		p, ok := readProcess(s.pid)
 		switch {
 		case !ok:
-			return nil, fmt.Errorf("there is no process %d; warren top lists them", w.pid)
-		case w.name != "" && !p.isCalled(w.name):
-			return nil, fmt.Errorf("process %d is %q and not %q, so it was left alone", w.pid, p.name, w.name)
+			return nil, fmt.Errorf("there is no process %d; warren top lists them", s.pid)
+		case s.name != "" && !p.hasName(s.name):
+			return nil, fmt.Errorf("process %d is %q and not %q, so it was left alone", s.pid, p.name, s.name)
 		}
 		return []process{p}, nil
 	}
+
 	found, err = allProcesses()
-	found = slices.DeleteFunc(found, func(p process) bool { return !p.isCalled(w.name) })
+	found = slices.DeleteFunc(found, func(p process) bool { return !p.hasName(s.name) })
 	if len(found) == 0 && err == nil {
-		err = fmt.Errorf("no process is called %q; warren top lists them", w.name)
+		err = fmt.Errorf("no process is called %q; warren top lists them", s.name)
 	}
 	return found, err
 }
 
-func (m machine) kill(ctx context.Context, c job.Call) error {
+// killProcesses is the action process.kill. After SIGTERM or SIGKILL it waits for the processes to
+// end, and fails if they do not.
+func (m machine) killProcesses(ctx context.Context, c job.Call) error {
 	signal, err := signalName(c.Action)
 	if err == nil {
 		signal, err = nativeSignal(signal)
@@ -109,51 +117,56 @@ func (m machine) kill(ctx context.Context, c job.Call) error {
 	if err != nil {
 		return err
 	}
-	var all, hit []process
-	unfound := each(ctx, c.GetArgs(), func(word string) error {
-		w, err := parseWanted(word)
+
+	var all, signalled []process
+	findErr := tryEach(ctx, c.GetArgs(), func(word string) error {
+		selector, err := parseProcessSelector(word)
 		if err != nil {
 			return err
 		}
-		found, err := w.find()
+		found, err := selector.findProcesses()
 		all = append(all, found...)
 		return err
 	})
+
 	slices.SortFunc(all, func(a, b process) int { return cmp.Compare(a.pid, b.pid) })
-	refused := each(ctx, slices.Compact(all), func(p process) error {
-		err := p.signal(signal)
+	signalErr := tryEach(ctx, slices.Compact(all), func(p process) error {
+		err := p.sendSignal(signal)
 		if err == nil {
-			hit = append(hit, p)
+			signalled = append(signalled, p)
 		}
 		return err
 	})
-	err = errors.Join(unfound, refused)
+	err = errors.Join(findErr, signalErr)
 
-	const patience, step = 10, 0.05 // seconds
-	ends := signal == "TERM" || signal == "KILL"
-	for waited := 0.0; ends && waited < patience && slices.ContainsFunc(hit, process.runs) && m.wait(ctx, step); {
-		waited += step
+	const timeout, step = 10, 0.05 // seconds
+	terminates := signal == "TERM" || signal == "KILL"
+	if terminates {
+		for waited := 0.0; waited < timeout && slices.ContainsFunc(signalled, process.isRunning) && m.sleepSeconds(ctx, step); {
+			waited += step
+		}
 	}
-	for _, p := range hit {
+
+	for _, p := range signalled {
 		change := &jobv1.Change{Kind: "process", Subject: p.String(), Before: "running", After: "sent SIG" + signal}
 		switch {
-		case !ends:
+		case !terminates:
 			fmt.Fprintf(c.Stdout, "sent SIG%s to %s\n", signal, p)
-		case !p.runs():
+		case !p.isRunning():
 			change.After = "ended"
 			fmt.Fprintf(c.Stdout, "ended %s\n", p)
 		case signal == "KILL":
 			err = errors.Join(err, fmt.Errorf("process %s is stuck in the kernel; check the disks and network mounts that it uses", p))
 		default:
-			err = errors.Join(err, fmt.Errorf("process %s still runs %d s after SIGTERM; try --signal KILL", p, patience))
+			err = errors.Join(err, fmt.Errorf("process %s still runs %d s after SIGTERM; try --signal KILL", p, timeout))
 		}
 		c.Changed(change)
 	}
 	return err
 }
 
-// printable is for names that others have chosen.
-func printable(s string) string {
+// maskUnprintable replaces unprintable characters in untrusted text with question marks.
+func maskUnprintable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if strconv.IsPrint(r) {
 			return r

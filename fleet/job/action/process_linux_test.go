@@ -45,13 +45,13 @@ func TestKillEndsRealProcesses(t *testing.T) {
 	longer := victim(t, name+"-b", "")
 
 	f.fails(fmt.Sprintf(`process %d is %q and not "nginx"`, a.pid, a.name), "process.kill", fmt.Sprint(a.pid, ":nginx"))
-	equal(t, a.runs(), true)
+	equal(t, a.isRunning(), true)
 	f.does("process.kill", fmt.Sprint(a.pid, ":", a.name))
 	f.changed(fmt.Sprintf("process %s: running -> ended", a))
 	f.fails("there is no process", "process.kill", strconv.Itoa(a.pid))
 
 	f.does("process.kill", name+"-a")
-	equal(t, []bool{b.runs(), c.runs(), longer.runs()}, []bool{false, false, true})
+	equal(t, []bool{b.isRunning(), c.isRunning(), longer.isRunning()}, []bool{false, false, true})
 	f.fails("no process is called", "process.kill", name+"-a")
 }
 
@@ -64,7 +64,7 @@ func TestKillSaysWhatIgnoresIt(t *testing.T) {
 	f.changed(fmt.Sprintf("process %s: running -> sent SIGHUP", p))
 	f.second = time.Second
 	f.does("process.kill", pid, "signal=9")
-	equal(t, p.runs(), false)
+	equal(t, p.isRunning(), false)
 }
 
 // SIGCONT does no harm if a guard should fail.
@@ -76,5 +76,5 @@ func TestKillSparesTheMachineAndWarren(t *testing.T) {
 	}
 	f.fails("it is warren itself", "process.kill", strconv.Itoa(os.Getpid()), "signal=CONT")
 	f.fails("it is warren itself", "process.kill", strconv.Itoa(victim(t, "warren", "").pid), "signal=CONT")
-	equal(t, process{pid: 1}.protected(), "it runs the whole machine")
+	equal(t, process{pid: 1}.protectionReason(), "it runs the whole machine")
 }

@@ -12,12 +12,12 @@ import (
 	"strings"
 )
 
-// commLength is where the kernel cuts a process's name.
+// commLength is the length to which the kernel truncates a process's name.
 const commLength = 15
 
 func procFile(pid int, name string) string { return fmt.Sprintf("/proc/%d/%s", pid, name) }
 
-// readProcess is false for one that has ended.
+// readProcess reads /proc/PID/stat. It returns false if the process has ended.
 func readProcess(pid int) (process, bool) {
 	const (
 		state        = 0
@@ -26,6 +26,7 @@ func readProcess(pid int) (process, bool) {
 		started      = 19
 		kernelThread = 0x200000
 	)
+
 	stat, _ := os.ReadFile(procFile(pid, "stat"))
 	_, rest, _ := strings.Cut(string(stat), " (")
 	end := strings.LastIndex(rest, ") ") // a name may have brackets
@@ -33,26 +34,32 @@ func readProcess(pid int) (process, bool) {
 	if end < 0 || len(f) <= started {
 		return process{}, false
 	}
+
 	bits, _ := strconv.ParseUint(f[flags], 10, 64)
-	ended := (f[state] == "Z" || f[state] == "X") && (f[threads] == "1" || f[threads] == "0")
+	isDead := f[state] == "Z" || f[state] == "X"
+	ended := isDead && (f[threads] == "1" || f[threads] == "0")
 	return process{pid, rest[:end], f[started], bits&kernelThread != 0}, !ended
 }
 
-func (p process) isCalled(name string) bool {
+// hasName reports whether the process has the name. For a name that the kernel has truncated, it
+// checks the command line.
+func (p process) hasName(name string) bool {
 	if len(name) <= commLength || p.name != name[:commLength] {
 		return p.name == name
 	}
+
 	line, _ := os.ReadFile(procFile(p.pid, "cmdline"))
-	words := strings.SplitN(string(line), "\x00", 3) // a script is the second
+	words := strings.SplitN(string(line), "\x00", 3) // a script's name is the second word
 	return slices.ContainsFunc(words[:min(2, len(words))], func(word string) bool { return filepath.Base(word) == name })
 }
 
-// protected says why a process is never signalled; empty for all others.
-func (p process) protected() string {
+// protectionReason returns why the process must never be signalled, or "" if it may be.
+func (p process) protectionReason() string {
 	program := func(pid int) string {
 		path, _ := os.Readlink(procFile(pid, "exe"))
 		return strings.TrimSuffix(path, " (deleted)") // as after an upgrade
 	}
+
 	status, _ := os.ReadFile(procFile(p.pid, "status"))
 	switch own := program(os.Getpid()); {
 	case p.pid == 1:
@@ -81,19 +88,22 @@ func allProcesses() (all []process, _ error) {
 
 func nativeSignal(name string) (string, error) { return name, nil }
 
-func (p process) signal(name string) error {
-	// The handle is a pidfd: once it is known to be p's, no later process can be hit.
+func (p process) sendSignal(name string) error {
+	// The handle is a pidfd. Once isRunning has confirmed that it refers to p, the signal cannot
+	// reach a later process with the same pid.
 	handle, err := os.FindProcess(p.pid)
 	if err != nil {
 		return err
 	}
 	defer handle.Release() //nolint:errcheck // closes a descriptor
-	if why := p.protected(); why != "" {
+
+	if why := p.protectionReason(); why != "" {
 		return fmt.Errorf("process %s was left alone: %s", p, why)
 	}
-	if !p.runs() {
+	if !p.isRunning() {
 		return nil
 	}
+
 	switch err := handle.Signal(signalOf(name)); {
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("process %s belongs to another user; try again as root", p)

@@ -8,19 +8,26 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// maxFindings bounds those that are kept and printed.
+// maxFindings limits how many findings of a virus scan are kept and printed.
 const maxFindings = 1000
 
 func checkScan(a *jobv1.Action) error {
 	for _, name := range a.GetArgs() {
-		if !path.IsAbs(name) && !onDrive(name) || strings.ContainsAny(name, "\r\n") {
+		isAbsolute := path.IsAbs(name) || hasDrivePrefix(name)
+		if !isAbsolute || strings.ContainsAny(name, "\r\n") {
 			return fmt.Errorf("%.80q is not an absolute path, such as /home or C:\\Users", name)
 		}
 	}
-	return checkShape(a)
+	return checkArgsAndOptions(a)
 }
 
-// onDrive tells whether a path begins as C:\ does, whichever system asks.
-func onDrive(name string) bool {
-	return len(name) >= 3 && name[0]|0x20 >= 'a' && name[0]|0x20 <= 'z' && name[1] == ':' && (name[2] == '\\' || name[2] == '/')
+// hasDrivePrefix reports whether a path begins with a drive, such as C:\. It works on any system.
+func hasDrivePrefix(name string) bool {
+	if len(name) < 3 {
+		return false
+	}
+
+	isLetter := name[0]|0x20 >= 'a' && name[0]|0x20 <= 'z'
+	isSeparator := name[2] == '\\' || name[2] == '/'
+	return isLetter && name[1] == ':' && isSeparator
 }

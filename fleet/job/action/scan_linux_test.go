@@ -26,7 +26,7 @@ func TestFindingsOfRealClamscanReachTheInventory(t *testing.T) {
 	f.fails("cannot scan /gone", "virus.scan", "/gone")
 
 	f.fails("malware in 1 of 2 files", "virus.scan")
-	equal(t, f.output.String(), f.path("/home/ann/--remove")+": Test.UNOFFICIAL FOUND\n")
+	equal(t, f.output.String(), f.hostPath("/home/ann/--remove")+": Test.UNOFFICIAL FOUND\n")
 	f.fails("malware in 1 of 1 files", "virus.scan", "/home2")
 	findings(2)
 

@@ -16,18 +16,19 @@ import (
 	"warren/fleet/job"
 )
 
-// scanLog lies where the inventory looks for findings.
+// scanLog is the file from which the inventory reads the findings of virus scans.
 const scanLog = "/var/log/clamav/warren.log"
 
-// scanPaths are free of links, as clamscan prints them. Without any given, they are
-// where people and servers put files.
+// scanPaths returns the paths to scan with links resolved, as clamscan prints them. If none are
+// given, it returns the folders in which users and servers usually put files.
 func (m machine) scanPaths(given []string) (paths []string, err error) {
 	names := given
 	if len(names) == 0 {
 		names = []string{"/home", "/root", "/tmp", "/var/tmp", "/srv", "/var/www", "/opt", "/usr/local"}
 	}
+
 	for _, name := range names {
-		if resolved, err := filepath.EvalSymlinks(m.path(name)); err == nil {
+		if resolved, err := filepath.EvalSymlinks(m.hostPath(name)); err == nil {
 			paths = append(paths, resolved)
 		} else if len(given) > 0 {
 			return nil, fmt.Errorf("cannot scan %s: %w", name, err)
@@ -39,12 +40,14 @@ func (m machine) scanPaths(given []string) (paths []string, err error) {
 	return paths, nil
 }
 
-// scan removes nothing. It fails if it finds something, so that the machine stands out.
-func (m machine) scan(ctx context.Context, c job.Call) error {
+// scanForViruses is the action virus.scan. It removes nothing, but fails if it finds malware, so
+// that the machine stands out.
+func (m machine) scanForViruses(ctx context.Context, c job.Call) error {
 	paths, err := m.scanPaths(c.GetArgs())
 	if err != nil {
 		return err
 	}
+
 	cmd := m.Command(ctx, "clamscan", append([]string{"--recursive", "--infected", "--exclude-dir=^/(proc|sys|dev)(/|$)"}, paths...)...)
 	if cmd == nil {
 		return errors.New("ClamAV is not installed; try warren software install with the package clamav")
@@ -57,24 +60,26 @@ func (m machine) scan(ctx context.Context, c job.Call) error {
 	if err != nil {
 		return fmt.Errorf("start clamscan: %w", err)
 	}
+
 	lowerPriority(cmd.Process.Pid)
 	found, files, total := readScan(stdout, c.Stdout)
 	err = cmd.Wait()
-	complete := err == nil || cmd.ProcessState.ExitCode() == 1 && total > 0
+	complete := err == nil || (cmd.ProcessState.ExitCode() == 1 && total > 0)
 
-	var replaced []string
+	var rescanned []string
 	if complete {
-		replaced = paths
+		rescanned = paths
 	}
-	if err := m.logFindings(found, replaced); err != nil {
+	if err := m.logFindings(found, rescanned); err != nil {
 		return fmt.Errorf("the result cannot reach the inventory; try again as root: %w", err)
 	}
-	switch _, ended := errors.AsType[*exec.ExitError](err); {
+
+	switch _, isExitError := errors.AsType[*exec.ExitError](err); {
 	case total > 0:
 		return fmt.Errorf("malware in %d of %s files; remove it and scan again", total, files)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case ended:
+	case isExitError:
 		return errors.New("clamscan could not scan everything; if it has no signatures, try warren posture fix with virus-signatures")
 	case err == nil:
 		fmt.Fprintf(c.Stdout, "nothing found in %s files\n", files)
@@ -82,36 +87,40 @@ func (m machine) scan(ctx context.Context, c job.Call) error {
 	return err
 }
 
-// readScan gives the lines "PATH: SIGNATURE FOUND", how many files were scanned, and
-// how many such lines there were.
+// readScan parses clamscan's output. It returns up to maxFindings lines "PATH: SIGNATURE FOUND",
+// the number of scanned files as text for a message, and the total number of findings.
 func readScan(r io.Reader, out io.Writer) (found []string, files string, total int) {
 	files = "the"
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		line := lines.Text()
 		if n, ok := strings.CutPrefix(line, "Scanned files: "); ok {
-			files = printable(n)
+			files = maskUnprintable(n)
 		}
 		if !strings.HasSuffix(line, " FOUND") {
 			continue
 		}
-		if total++; total <= maxFindings {
+
+		total++
+		if total <= maxFindings {
 			found = append(found, line+"\n")
-			fmt.Fprintln(out, printable(line))
+			fmt.Fprintln(out, maskUnprintable(line))
 		}
 	}
-	_, _ = io.Copy(io.Discard, r) // after a line that is too long
+
+	_, _ = io.Copy(io.Discard, r) // drain the rest if a line was too long
 	return found, files, total
 }
 
-// logFindings keeps earlier findings, but for those below the paths that are replaced.
-func (m machine) logFindings(found, replaced []string) error {
-	for line := range strings.Lines(m.text(scanLog)) {
+// logFindings writes found to scanLog. It keeps earlier findings, except under the rescanned paths.
+func (m machine) logFindings(found, rescanned []string) error {
+	for line := range strings.Lines(m.readText(scanLog)) {
 		covers := func(p string) bool {
 			return p == "/" || strings.HasPrefix(line, p+"/") || strings.HasPrefix(line, p+": ")
 		}
-		if len(found) < maxFindings && !slices.ContainsFunc(replaced, covers) && !slices.Contains(found, line) {
+		if len(found) < maxFindings && !slices.ContainsFunc(rescanned, covers) && !slices.Contains(found, line) {
 			found = append(found, line)
 		}
 	}
-	return m.write(scanLog, strings.Join(found, ""), 0o640)
+
+	return m.writeFile(scanLog, strings.Join(found, ""), 0o640)
 }

@@ -31,14 +31,14 @@ func TestEraseFollowsNoLink(t *testing.T) {
 	for _, name := range []string{"home/anna/a/b/c", "home/anna/.hidden", "home/ben/work/kept", "home/file"} {
 		f.put(name, "x")
 	}
-	for link, to := range map[string]string{"home/anna/a/relative": "../../ben", "home/anna/absolute": f.path("home/ben"), "home/link": "ben"} {
-		if err := os.Symlink(to, f.path(link)); err != nil {
+	for link, to := range map[string]string{"home/anna/a/relative": "../../ben", "home/anna/absolute": f.hostPath("home/ben"), "home/link": "ben"} {
+		if err := os.Symlink(to, f.hostPath(link)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	f.fails("not everything", Secure, "/home/link", "/home/link/work", "/home/file", "/home/nobody", `C:\Users\ben`, "/home/anna")
 	f.changed("folder /home/anna:  -> entries deleted: 6")
-	equal(t, []bool{f.has("home/anna"), f.has("home/link/work/kept"), f.has("home/file")}, []bool{false, true, true})
+	equal(t, []bool{f.fileExists("home/anna"), f.fileExists("home/link/work/kept"), f.fileExists("home/file")}, []bool{false, true, true})
 	f.fails("invalid", Secure)
 	f.fails("invalid", Secure, "lock=yes")
 }
@@ -58,17 +58,17 @@ func TestEraseCrossesNoMount(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A bind mount has the device number of the folder around it.
-	if err := unix.Mount(f.path("srv/share"), f.path("home/anna/share"), "", unix.MS_BIND, ""); err != nil {
+	if err := unix.Mount(f.hostPath("srv/share"), f.hostPath("home/anna/share"), "", unix.MS_BIND, ""); err != nil {
 		t.Fatal(err)
 	}
-	defer unix.Unmount(f.path("home/anna/share"), 0) //nolint:errcheck // the folder's removal would fail
+	defer unix.Unmount(f.hostPath("home/anna/share"), 0) //nolint:errcheck // the folder's removal would fail
 
 	f.fails("not everything", Secure, "/home/anna")
 	f.changed()
-	equal(t, []bool{f.has("home/anna/gone"), f.has("srv/share/kept")}, []bool{false, true})
+	equal(t, []bool{f.fileExists("home/anna/gone"), f.fileExists("srv/share/kept")}, []bool{false, true})
 
 	f.does(Secure, "/home/anna/share") // one that is named is emptied
-	equal(t, []bool{f.has("home/anna/share"), f.has("srv/share/kept")}, []bool{true, false})
+	equal(t, []bool{f.fileExists("home/anna/share"), f.fileExists("srv/share/kept")}, []bool{true, false})
 }
 
 // withAccounts gives the machine accounts. Its fakes of loginctl and pkill only log their arguments.
@@ -89,11 +89,11 @@ func TestLockWithUsermod(t *testing.T) {
 	f.put("etc/group", "root:x:0:\n")
 	f.programs["usermod"] = `exec usermod --prefix "${ROOT:?}" "$@"` // the real one, on the files of the test
 	f.does(Secure, "lock=true")
-	equal(t, f.text("etc/shadow"), "root:!$y$r:19000::::::\ndaemon:*:19000::::::\npostgres:!:19000::::::\nkiosk:!:19000:::::1:\nanna:!$y$a:19000:::::1:\n"+
+	equal(t, f.readText("etc/shadow"), "root:!$y$r:19000::::::\ndaemon:*:19000::::::\npostgres:!:19000::::::\nkiosk:!:19000:::::1:\nanna:!$y$a:19000:::::1:\n"+
 		"keyonly:!:19000:::::1:\nnobody:*:19000::::::\n")
 	f.logged("pkill -KILL -U 1000\npkill -KILL -U 1001\npkill -KILL -U 500\n")
 	equal(t, len(f.changes), 5)
-	equal(t, strings.HasPrefix(f.changes[4], "lock accounts:") && f.has("etc/nologin"), true)
+	equal(t, strings.HasPrefix(f.changes[4], "lock accounts:") && f.fileExists("etc/nologin"), true)
 }
 
 func TestLockThatFailsIsNotReportedAndStopsNothing(t *testing.T) {

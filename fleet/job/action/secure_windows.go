@@ -15,7 +15,7 @@ import (
 )
 
 // lockAccounts disables the local accounts, and logs everybody off.
-func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (said string, _ error) {
+func (m machine) lockAccounts(ctx context.Context, onLocked func(name string)) (summary string, _ error) {
 	const (
 		level          = 20
 		normalAccounts = 2
@@ -26,17 +26,20 @@ func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (sa
 		name, _, _ *uint16
 		flags, _   uint32
 	}
+
 	var list *byte
 	var n, total uint32
 	if err := windows.NetUserEnum(nil, level, normalAccounts, &list, everything, &n, &total, nil); err != nil {
 		return "", fmt.Errorf("list the accounts: %w", err)
 	}
 	defer func() { _ = windows.NetApiBufferFree(list) }()
-	err := each(ctx, unsafe.Slice((*userInfo20)(unsafe.Pointer(list)), n), func(u userInfo20) error {
+
+	err := tryEach(ctx, unsafe.Slice((*userInfo20)(unsafe.Pointer(list)), n), func(u userInfo20) error {
 		const flagsLevel, lastAdmin = 1008, windows.Errno(2452) // USER_INFO_1008, NERR_LastAdmin
 		if u.flags&disabled != 0 {
 			return nil
 		}
+
 		name := windows.UTF16PtrToString(u.name)
 		flags := u.flags | disabled
 		status, _, _ := windows.NewLazySystemDLL("netapi32.dll").NewProc("NetUserSetInfo").
@@ -50,13 +53,16 @@ func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (sa
 		if err != nil {
 			return fmt.Errorf("lock %s: %w", name, err)
 		}
-		locked(name)
+
+		onLocked(name)
 		return nil
 	})
+
 	return "logins were ended", errors.Join(err, logOffAll(ctx), checkStandalone())
 }
 
-// denyLogon keeps an account from signing in that Windows refuses to disable.
+// denyLogon denies an account the right to sign in. It is for the last administrator, whom Windows
+// refuses to disable.
 func denyLogon(name string) error {
 	const createAccount, lookupNames = 0x10, 0x800
 	computer, err := windows.ComputerName()
@@ -67,6 +73,7 @@ func denyLogon(name string) error {
 	if err != nil {
 		return err
 	}
+
 	var rights []windows.NTUnicodeString
 	for _, word := range []string{"SeDenyInteractiveLogonRight", "SeDenyRemoteInteractiveLogonRight", "SeDenyNetworkLogonRight"} {
 		right, err := windows.NewNTUnicodeString(word)
@@ -75,6 +82,7 @@ func denyLogon(name string) error {
 		}
 		rights = append(rights, *right)
 	}
+
 	var policy windows.Handle
 	var attributes windows.OBJECT_ATTRIBUTES
 	lsa := windows.NewLazySystemDLL("advapi32.dll")
@@ -93,13 +101,14 @@ func denyLogon(name string) error {
 func logOffAll(ctx context.Context) error {
 	const wait = 1
 	sessions, err := winsys.Sessions()
-	return errors.Join(err, each(ctx, sessions, func(s winsys.Session) error {
+	return errors.Join(err, tryEach(ctx, sessions, func(s winsys.Session) error {
 		var user windows.Token
 		if err := windows.WTSQueryUserToken(s.ID, &user); err == nil {
 			_ = user.Close()
 		} else if s.ID == 0 || errors.Is(err, windows.ERROR_NO_TOKEN) || errors.Is(err, windows.ERROR_FILE_NOT_FOUND) {
 			return nil
 		}
+
 		if ok, _, err := windows.NewLazySystemDLL("wtsapi32.dll").NewProc("WTSLogoffSession").Call(0, uintptr(s.ID), wait); uint32(ok) == 0 {
 			return fmt.Errorf("end session %d: %w", s.ID, err)
 		}
@@ -107,11 +116,11 @@ func logOffAll(ctx context.Context) error {
 	}))
 }
 
-// mountOf is the same for all folders. Windows mounts a volume by a reparse point, which Lstat
-// does not give as a folder, so none is entered.
+// mountOf returns the same ID for all folders. Windows mounts a volume at a reparse point, which
+// Lstat does not report as a folder, so erasing never enters another volume.
 func mountOf(*os.Root) (string, error) { return "", nil }
 
-// checkLocal refuses a folder on a network drive, whose files are a server's.
+// checkLocal refuses a folder on a network drive, whose files are stored on a server.
 func checkLocal(dir *os.Root) error {
 	root, err := windows.UTF16PtrFromString(filepath.VolumeName(dir.Name()) + `\`)
 	if err == nil && windows.GetDriveType(root) == windows.DRIVE_REMOTE {
@@ -120,7 +129,8 @@ func checkLocal(dir *os.Root) error {
 	return err
 }
 
-// checkStandalone fails on a machine whose owner can sign in with an account of a directory.
+// checkStandalone fails if the machine has joined a domain or Entra ID, whose accounts can still
+// sign in.
 func checkStandalone() error {
 	var domain *uint16
 	var status uint32
@@ -128,6 +138,7 @@ func checkStandalone() error {
 		return fmt.Errorf("ask for the machine's domain: %w", err)
 	}
 	_ = windows.NetApiBufferFree((*byte)(unsafe.Pointer(domain)))
+
 	entra, err := registry.OpenKey(registry.LOCAL_MACHINE, `SYSTEM\CurrentControlSet\Control\CloudDomainJoin\JoinInfo`, registry.READ)
 	if err == nil {
 		_ = entra.Close()

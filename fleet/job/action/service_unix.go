@@ -12,11 +12,11 @@ import (
 	"warren/fleet/job"
 )
 
-// unit is what systemctl show says of one.
+// unit has the properties of a systemd unit that systemctl show prints.
 type unit struct{ id, load, active, sub, file string }
 
-// state has the inventory's words.
-func (u unit) state(v serviceVerb) string {
+// stateFor returns the part of the unit's state that v changes, in the inventory's terms.
+func (u unit) stateFor(v serviceVerb) string {
 	switch {
 	case v == enable || v == disable:
 		return u.file
@@ -32,8 +32,8 @@ func (u unit) state(v serviceVerb) string {
 	return "running"
 }
 
-func (m machine) unit(ctx context.Context, name string) (u unit, err error) {
-	out, err := m.run(ctx, "", "systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,UnitFileState", "--", name)
+func (m machine) readUnit(ctx context.Context, name string) (u unit, err error) {
+	out, err := m.runProgram(ctx, "", "systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,UnitFileState", "--", name)
 	fields := map[string]*string{"Id": &u.id, "LoadState": &u.load, "ActiveState": &u.active, "SubState": &u.sub, "UnitFileState": &u.file}
 	for line := range strings.Lines(out) {
 		if key, value, _ := strings.Cut(strings.TrimSpace(line), "="); fields[key] != nil {
@@ -43,54 +43,62 @@ func (m machine) unit(ctx context.Context, name string) (u unit, err error) {
 	return u, err
 }
 
-func (m machine) hasServices() error {
+func (m machine) checkServiceManager() error {
 	if !m.hasSystemd() {
 		return errors.New("this machine does not run systemd; use warren run with its own service command")
 	}
 	return nil
 }
 
-func (m machine) service(ctx context.Context, c job.Call, v serviceVerb, name string) error {
+// changeService applies v to one service with systemctl, and checks the state afterwards.
+func (m machine) changeService(ctx context.Context, c job.Call, v serviceVerb, name string) error {
 	id, err := unitName(name)
 	if err != nil {
 		return err
 	}
-	before, err := m.unit(ctx, id)
+
+	before, err := m.readUnit(ctx, id)
 	switch {
 	case err != nil:
 		return err
 	case before.load == "not-found" && before.active == "inactive":
 		return fmt.Errorf("there is no service %s; warren device NAME --services lists them", name)
-	case len(c.GetArgs()) == 0 && before.active != "failed": // nobody has signed the name
+	case len(c.GetArgs()) == 0 && before.active != "failed": // the name is from an alert, and unsigned
 		fmt.Fprintf(c.Stdout, "%s has not failed, so it was left alone\n", name)
 		return nil
 	}
-	if err := v.spares(before.id); err != nil { // by an alias
+	if err := v.protectOwnUnit(before.id); err != nil { // name may be an alias of warren's unit
 		return err
 	}
-	if v.starts() && before.active == "failed" {
-		_, _ = m.run(ctx, "", "systemctl", "reset-failed", "--", id) // lifts the start limit; the next call tells if it has not
+
+	if v.startsService() && before.active == "failed" {
+		_, _ = m.runProgram(ctx, "", "systemctl", "reset-failed", "--", id) // lifts the start limit; if not, the next call fails
 	}
-	_, refused := m.run(ctx, "", "systemctl", "--no-ask-password", string(v), "--", id)
-	if refused == nil && v.starts() {
-		m.wait(ctx, 1) // most services count as started before they have read their settings
+	_, controlErr := m.runProgram(ctx, "", "systemctl", "--no-ask-password", string(v), "--", id)
+	if controlErr == nil && v.startsService() {
+		m.sleepSeconds(ctx, 1) // most services count as started before they have read their settings
 	}
-	after, err := m.unit(ctx, id)
+
+	after, err := m.readUnit(ctx, id)
 	if err != nil {
-		return errors.Join(refused, err)
+		return errors.Join(controlErr, err)
 	}
-	state := after.state(v)
-	if refused == nil || state != before.state(v) {
-		c.Changed(&jobv1.Change{Kind: "service", Subject: name, Before: before.state(v), After: state})
+	state := after.stateFor(v)
+	if controlErr == nil || state != before.stateFor(v) {
+		c.Changed(&jobv1.Change{Kind: "service", Subject: name, Before: before.stateFor(v), After: state})
 	}
+
+	enableHadNoEffect := v == enable && (state == "static" || state == "disabled")
+	disableHadNoEffect := v == disable && state != "disabled" && !strings.HasPrefix(state, "masked")
 	switch {
-	case refused != nil:
-		return fmt.Errorf("%s %s: %w", v, name, refused)
-	case v.starts() && state == "failed":
+	case controlErr != nil:
+		return fmt.Errorf("%s %s: %w", v, name, controlErr)
+	case v.startsService() && state == "failed":
 		return fmt.Errorf("%s was started and has failed; see journalctl -u %s", name, id)
-	case v == enable && (state == "static" || state == "disabled"), v == disable && state != "disabled" && !strings.HasPrefix(state, "masked"):
+	case enableHadNoEffect, disableHadNoEffect:
 		return fmt.Errorf("%s is %s, which systemctl %s does not change; see systemctl cat %s", name, state, v, id)
 	}
+
 	fmt.Fprintf(c.Stdout, "%s is %s\n", name, state)
 	return nil
 }

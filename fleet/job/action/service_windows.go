@@ -16,19 +16,19 @@ import (
 	"warren/fleet/job"
 )
 
-// settling is how many seconds a service gets to start or stop, as under systemd.
-const settling = 90
+// serviceTimeoutSeconds is how long a service gets to start or stop, as under systemd.
+const serviceTimeoutSeconds = 90
 
-func (machine) hasServices() error { return nil }
+func (machine) checkServiceManager() error { return nil }
 
-// windowsService is one of the service control manager.
+// windowsService is an open service of the Windows service control manager.
 type windowsService struct {
 	*mgr.Service
 	manager *mgr.Mgr
 }
 
-// openService asks only for the rights that it needs, since many services give SYSTEM
-// no more. An underscore stands for any character that a job's names cannot have.
+// openService opens a service with only the rights that v needs, since many services grant SYSTEM
+// no more. An underscore in name matches any character that a job cannot have in a service's name.
 func openService(manager *mgr.Mgr, name string, v serviceVerb) (windowsService, error) {
 	access := uint32(windows.SERVICE_QUERY_STATUS | windows.SERVICE_QUERY_CONFIG)
 	access |= map[serviceVerb]uint32{
@@ -36,21 +36,26 @@ func openService(manager *mgr.Mgr, name string, v serviceVerb) (windowsService, 
 		restart: windows.SERVICE_START | windows.SERVICE_STOP | windows.SERVICE_ENUMERATE_DEPENDENTS,
 		enable:  windows.SERVICE_CHANGE_CONFIG, disable: windows.SERVICE_CHANGE_CONFIG,
 	}[v]
+
 	all, err := manager.ListServices() // without drivers
 	if err != nil {
 		return windowsService{}, fmt.Errorf("list services: %w", err)
 	}
-	found := slices.DeleteFunc(slices.Clone(all), func(own string) bool { return !strings.EqualFold(own, name) })
+	found := slices.DeleteFunc(slices.Clone(all), func(installed string) bool { return !strings.EqualFold(installed, name) })
 	if len(found) == 0 {
-		found = slices.DeleteFunc(all, func(own string) bool {
-			return !slices.EqualFunc([]rune(strings.ToLower(own)), []rune(strings.ToLower(name)), func(a, b rune) bool {
-				return a == b || b == '_' && (a < '0' || a > '9') && (a < 'a' || a > 'z')
+		found = slices.DeleteFunc(all, func(installed string) bool {
+			return !slices.EqualFunc([]rune(strings.ToLower(installed)), []rune(strings.ToLower(name)), func(a, b rune) bool {
+				isDigit := '0' <= a && a <= '9'
+				isLetter := 'a' <= a && a <= 'z'
+				matchesWildcard := b == '_' && !isDigit && !isLetter
+				return a == b || matchesWildcard
 			})
 		})
 	}
 	if len(found) != 1 {
 		return windowsService{}, fmt.Errorf("there is no service %s; warren device NAME --services lists them", name)
 	}
+
 	h, err := windows.OpenService(manager.Handle, windows.StringToUTF16Ptr(found[0]), access)
 	if err != nil {
 		return windowsService{}, fmt.Errorf("%s %s: %w", v, name, withAdvice(err))
@@ -68,16 +73,17 @@ func withAdvice(err error) error {
 	return err
 }
 
-// state has the inventory's words.
-func (s windowsService) state(v serviceVerb) (string, error) {
+// stateFor returns the part of the service's state that v changes, in the inventory's terms.
+func (s windowsService) stateFor(v serviceVerb) (string, error) {
 	if v == enable || v == disable {
-		var config struct { // 8 KiB is the most that it takes with its texts
+		var config struct { // the configuration with its strings takes at most 8 KiB
 			windows.QUERY_SERVICE_CONFIG
 			_ [8 << 10]byte
 		}
 		err := windows.QueryServiceConfig(s.Handle, &config.QUERY_SERVICE_CONFIG, 8<<10, new(uint32))
 		return map[uint32]string{mgr.StartAutomatic: "enabled", mgr.StartManual: "manual", mgr.StartDisabled: "disabled"}[config.StartType], err
 	}
+
 	status, err := s.Query()
 	switch code := windows.Errno(status.Win32ExitCode); {
 	case status.State == svc.Stopped && code != 0 && code != windows.ERROR_SERVICE_NEVER_STARTED:
@@ -90,51 +96,57 @@ func (s windowsService) state(v serviceVerb) (string, error) {
 	return "running", err
 }
 
-func (m machine) service(ctx context.Context, c job.Call, v serviceVerb, name string) error {
+// changeService applies v to one service, and checks the state afterwards.
+func (m machine) changeService(ctx context.Context, c job.Call, v serviceVerb, name string) error {
 	h, err := windows.OpenSCManager(nil, nil, windows.SC_MANAGER_CONNECT|windows.SC_MANAGER_ENUMERATE_SERVICE)
 	if err != nil {
 		return fmt.Errorf("reach the service control manager: %w", withAdvice(err))
 	}
 	manager := &mgr.Mgr{Handle: h}
 	defer manager.Disconnect() //nolint:errcheck // closes a handle
+
 	s, err := openService(manager, strings.TrimSuffix(name, ".service"), v)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	before, err := s.state(v)
-	atBoot, _ := s.state(enable) // only such a service has failed in the inventory
+
+	before, err := s.stateFor(v)
+	atBoot, _ := s.stateFor(enable) // the inventory counts only enabled services as failed
 	switch {
 	case err != nil:
 		return fmt.Errorf("read the state of %s: %w", name, err)
-	case len(c.GetArgs()) == 0 && (before != "failed" || atBoot != "enabled"): // nobody has signed the name
+	case len(c.GetArgs()) == 0 && (before != "failed" || atBoot != "enabled"): // the name is from an alert, and unsigned
 		fmt.Fprintf(c.Stdout, "%s has not failed, so it was left alone\n", name)
 		return nil
 	}
-	refused := withAdvice(m.control(ctx, c, s, v))
-	if refused == nil && v.starts() {
-		m.wait(ctx, 1) // most services count as started before they have read their settings
+
+	controlErr := withAdvice(m.controlService(ctx, c, s, v))
+	if controlErr == nil && v.startsService() {
+		m.sleepSeconds(ctx, 1) // most services count as started before they have read their settings
 	}
-	state, err := s.state(v)
+
+	state, err := s.stateFor(v)
 	if err != nil {
-		return errors.Join(refused, err)
+		return errors.Join(controlErr, err)
 	}
-	if refused == nil || state != before {
+	if controlErr == nil || state != before {
 		c.Changed(&jobv1.Change{Kind: "service", Subject: name, Before: before, After: state})
 	}
+
 	switch {
-	case refused != nil:
-		return fmt.Errorf("%s %s: %w", v, name, refused)
-	case v.starts() && state == "failed":
+	case controlErr != nil:
+		return fmt.Errorf("%s %s: %w", v, name, controlErr)
+	case v.startsService() && state == "failed":
 		return fmt.Errorf("%s was started and has failed; see the machine's event log System", name)
 	}
 	fmt.Fprintf(c.Stdout, "%s is %s\n", name, state)
 	return nil
 }
 
-// control stops the services that depend on one first, and after a restart starts them
-// again, even if the job has been cancelled meanwhile.
-func (m machine) control(ctx context.Context, c job.Call, s windowsService, v serviceVerb) (err error) {
+// controlService applies v to s. Before it stops s, it stops the services that depend on s. A
+// restart starts them all again, even if the job has been cancelled meanwhile.
+func (m machine) controlService(ctx context.Context, c job.Call, s windowsService, v serviceVerb) (err error) {
 	switch v {
 	case enable, disable:
 		const same = windows.SERVICE_NO_CHANGE
@@ -146,13 +158,14 @@ func (m machine) control(ctx context.Context, c job.Call, s windowsService, v se
 		ctx = context.WithoutCancel(ctx)
 	case stop:
 	}
+
 	dependents, err := s.ListDependentServices(svc.Active) // in the order to stop them in
 	if err != nil {
 		return err
 	}
 	var all []windowsService
 	for _, name := range dependents {
-		if err := v.spares(name + ".service"); err != nil {
+		if err := v.protectOwnUnit(name + ".service"); err != nil {
 			return err
 		}
 		d, err := openService(s.manager, name, v)
@@ -160,10 +173,11 @@ func (m machine) control(ctx context.Context, c job.Call, s windowsService, v se
 			return err
 		}
 		defer d.Close()
-		fmt.Fprintf(c.Stdout, "%s depends on %s, and has to %s too\n", printable(name), s.Name, v)
+		fmt.Fprintf(c.Stdout, "%s depends on %s, and has to %s too\n", maskUnprintable(name), s.Name, v)
 		all = append(all, d)
 	}
 	all = append(all, s)
+
 	for i := 0; i < len(all) && err == nil; i++ {
 		err = m.stopService(ctx, all[i])
 	}
@@ -176,38 +190,39 @@ func (m machine) control(ctx context.Context, c job.Call, s windowsService, v se
 }
 
 func (m machine) startService(ctx context.Context, s windowsService) error {
-	if _, err := m.settle(ctx, s); err != nil {
+	if _, err := m.awaitStableState(ctx, s); err != nil {
 		return err
 	}
 	if err := s.Start(); err != nil && !errors.Is(err, windows.ERROR_SERVICE_ALREADY_RUNNING) {
 		return err
 	}
-	_, err := m.settle(ctx, s)
+	_, err := m.awaitStableState(ctx, s)
 	return err
 }
 
 func (m machine) stopService(ctx context.Context, s windowsService) error {
-	if state, err := m.settle(ctx, s); err != nil || state == svc.Stopped {
+	if state, err := m.awaitStableState(ctx, s); err != nil || state == svc.Stopped {
 		return err
 	}
 	if _, err := s.Control(svc.Stop); err != nil && !errors.Is(err, windows.ERROR_SERVICE_NOT_ACTIVE) {
 		return err
 	}
-	_, err := m.settle(ctx, s, svc.Running, svc.Paused)
+	_, err := m.awaitStableState(ctx, s, svc.Running, svc.Paused)
 	return err
 }
 
-// settle waits while a service is starting or stopping, or in one of the other states.
-func (m machine) settle(ctx context.Context, s windowsService, others ...svc.State) (svc.State, error) {
+// awaitStableState waits while a service is starting, stopping or in a state listed in others.
+func (m machine) awaitStableState(ctx context.Context, s windowsService, others ...svc.State) (svc.State, error) {
 	const step = 0.1
-	for waited := 0.0; waited < settling; waited += step {
+	for waited := 0.0; waited < serviceTimeoutSeconds; waited += step {
 		status, err := s.Query()
-		if err != nil || status.State != svc.StartPending && status.State != svc.StopPending && !slices.Contains(others, status.State) {
+		isPending := status.State == svc.StartPending || status.State == svc.StopPending || slices.Contains(others, status.State)
+		if err != nil || !isPending {
 			return status.State, err
 		}
-		if !m.wait(ctx, step) {
+		if !m.sleepSeconds(ctx, step) {
 			return 0, ctx.Err()
 		}
 	}
-	return 0, fmt.Errorf("%s has neither started nor stopped after %d s; warren process kill ends its process", s.Name, settling)
+	return 0, fmt.Errorf("%s has neither started nor stopped after %d s; warren process kill ends its process", s.Name, serviceTimeoutSeconds)
 }

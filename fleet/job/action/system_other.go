@@ -8,10 +8,12 @@ import (
 	"os/exec"
 )
 
+// These stubs let the package compile on systems on which its actions are not supported.
+
 func signalOf(string) os.Signal { return nil }
 
-func asOwnerOf(fs.FileInfo, *exec.Cmd) {}
+func runAsOwnerOf(fs.FileInfo, *exec.Cmd) {}
 
-func detach(*exec.Cmd) {}
+func detachCommand(*exec.Cmd) {}
 
 func lowerPriority(int) {}

@@ -7,16 +7,18 @@ import (
 	"warren/fleet/internal/winsys"
 )
 
-// system is what tests must not really do.
+// system holds the OS calls and paths that tests replace.
 type system struct {
-	// goDown reboots or powers off after so many seconds.
-	goDown func(reboot bool, seconds uint32) error
-	// announce shows a text to all who are logged in.
-	announce func(text string)
-	// defender prepares MpCmdRun.exe; nil where it is not installed.
-	defender func(ctx context.Context, args ...string) *exec.Cmd
-	// scanLog is where the inventory looks for findings.
+	// initiateShutdown reboots or powers off after the given delay.
+	initiateShutdown func(reboot bool, seconds uint32) error
+	// showMessage shows a text to all users who are logged in.
+	showMessage func(text string)
+	// defenderCommand prepares a call of MpCmdRun.exe, or returns nil if it is not installed.
+	defenderCommand func(ctx context.Context, args ...string) *exec.Cmd
+	// scanLog is the file from which the inventory reads the findings of virus scans.
 	scanLog string
 }
 
-func thisSystem() system { return system{goDown, announce, defender, winsys.ScanLog()} }
+func thisSystem() system {
+	return system{initiateShutdown, showMessage, defenderCommand, winsys.ScanLog()}
+}

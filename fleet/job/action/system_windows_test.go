@@ -119,7 +119,7 @@ func TestProcessesOfWindows(t *testing.T) {
 	f.does("process.kill", "fake büro")
 	f.changed(fmt.Sprintf("process %d (Fake Büro.exe): running -> ended", cmd.Process.Pid))
 	_ = cmd.Wait()
-	if (process{name: "LSASS.exe"}).protected(0) == "" {
+	if (process{name: "LSASS.exe"}).protectionReason(0) == "" {
 		t.Error("a process that Windows needs is not protected")
 	}
 }
@@ -128,8 +128,8 @@ func TestPowerOfWindows(t *testing.T) {
 	needsAdministrator(t)
 	f := newFakeMachine(t)
 	var log []string
-	f.announce = func(text string) { log = append(log, text) }
-	f.goDown = func(reboot bool, seconds uint32) error { log = append(log, fmt.Sprint(reboot, seconds)); return nil }
+	f.showMessage = func(text string) { log = append(log, text) }
+	f.initiateShutdown = func(reboot bool, seconds uint32) error { log = append(log, fmt.Sprint(reboot, seconds)); return nil }
 	f.fails("still up", "power.reboot", "delay=60", "message=Grüße")
 	f.saved = []byte(strings.Replace(string(f.saved), f.bootID(), "earlier", 1))
 	f.does("power.reboot")
@@ -174,7 +174,7 @@ func TestScansByDefender(t *testing.T) {
 		}
 		return paths
 	}
-	f.defender = func(ctx context.Context, args ...string) *exec.Cmd {
+	f.defenderCommand = func(ctx context.Context, args ...string) *exec.Cmd {
 		if len(args) > 0 {
 			equal(t, args, []string{"-Scan", "-ScanType", "3", "-File", f.Root, "-DisableRemediation"})
 		}

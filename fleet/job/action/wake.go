@@ -12,11 +12,11 @@ import (
 	"warren/fleet/job"
 )
 
-// WakeName names the action that Wake gives.
+// WakeName is the name of the action that Wake returns.
 const WakeName = "power.wake"
 
-// Wake runs on a neighbour of the machines to wake. Its arguments are MAC@ADDRESS,
-// and send broadcasts the magic packet on the link of that address.
+// Wake returns the Wake-on-LAN action, which runs on a neighbour of the machines to wake. Its
+// arguments are MAC@ADDRESS, and send broadcasts the magic packet on the link of that address.
 func Wake(send func(host netip.Addr, mac [6]byte) error) job.Action {
 	check := func(a *jobv1.Action) error {
 		if len(a.GetArgs()) == 0 {
@@ -27,10 +27,11 @@ func Wake(send func(host netip.Addr, mac [6]byte) error) job.Action {
 				return err
 			}
 		}
-		return checkShape(a)
+		return checkArgsAndOptions(a)
 	}
+
 	do := func(ctx context.Context, c job.Call) error {
-		return each(ctx, c.GetArgs(), func(word string) error {
+		return tryEach(ctx, c.GetArgs(), func(word string) error {
 			host, mac, err := parseCard(word)
 			if err == nil {
 				err = send(host, [6]byte(mac))
@@ -38,11 +39,13 @@ func Wake(send func(host netip.Addr, mac [6]byte) error) job.Action {
 			if err != nil {
 				return fmt.Errorf("wake %s: %w", word, err)
 			}
+
 			c.Changed(&jobv1.Change{Kind: "wake", Subject: word, After: "sent"})
 			fmt.Fprintf(c.Stdout, "sent a magic packet to %s\n", mac)
 			return nil
 		})
 	}
+
 	return job.Action{Name: WakeName, Check: check, Do: do}
 }
 
