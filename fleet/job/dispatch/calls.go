@@ -15,192 +15,213 @@ import (
 )
 
 const (
+	// maxCalls is how many requests the leader has in flight to machines at a time.
 	maxCalls    = 64
 	callTimeout = 30 * time.Second
-	// A machine that cannot be reached is left alone for a second at first, and for
-	// maxBackoff in the end.
+	// The back-off for an unreachable machine grows from one second to maxBackoff.
 	maxBackoff = time.Minute
-	// refusedAgain is how long until a refused cancellation or withdrawal is repeated.
-	refusedAgain = 5 * time.Minute
+	// refusalRetry is the delay before a refused cancellation or withdrawal is repeated.
+	refusalRetry = 5 * time.Minute
 )
 
-type verb int
+type callKind int
 
 const (
-	submit verb = iota
+	submit callKind = iota
 	cancel
 	withdraw
 )
 
-// call is one request to a machine. A job has at most one for each machine at a time.
+// call is one request from the leader to a machine. A job has at most one call for each machine at
+// a time.
 type call struct {
-	verb verb
+	kind callKind
 	results.Key
-	of   *held
+	stored *storedJob
+	// seen is the stored result on which the call is based, or nil.
 	seen *results.Entry
-	// polled is set where the target is a device without an agent.
+	// polled is set if the target is a device without an agent.
 	polled *jobv1.Polled
-	// line is the key of the queue that it waits in; see lineOf.
-	line identity.NodeID
-	// again asks about a run that the machine has.
-	again bool
-	// renews offers a self-timed job again, in case the machine has lost it.
-	renews bool
-	// lost withdraws a job that the controllers have lost.
-	lost bool
-	// Of a remediation.
+	// queueKey names the queue in which the call waits; see queueKeyOf.
+	queueKey identity.NodeID
+	// isStatusQuery submits a run that the machine already has, to learn its state.
+	isStatusQuery bool
+	// isRenewal offers a self-timed job again, in case the machine has lost it.
+	isRenewal bool
+	// isForLostJob marks the withdrawal of a job that the controllers have lost.
+	isForLostJob bool
+	// For a remediation: the alert's ID, its subject, and when it began to fire.
 	alert, thing string
-	firing       int64
+	firingSince  int64
 
 	result *jobv1.Result
 	err    error
 }
 
-// callee is the machine that gets the call.
-func (c *call) callee() identity.NodeID {
+// destination returns the machine that receives the call.
+func (c *call) destination() identity.NodeID {
 	if c.polled != nil {
 		return job.PollerOf(c.polled)
 	}
 	return c.Node
 }
 
-type pair struct {
+type jobOnNode struct {
 	job  job.ID
 	node identity.NodeID
 }
 
-// line is the calls to one machine, which gets them one by one and in order.
-type line struct {
-	queue []*call
-	// Set while it cannot be reached.
-	failing, retry time.Time
+// callQueue holds the calls to one machine, which are sent in order, one request at a time.
+type callQueue struct {
+	calls []*call
+	// These are set while the machine is unreachable.
+	failingSince, retryAt time.Time
 }
 
-// calls are those that wait or are under way.
+// calls holds all of the leader's calls that are queued or in flight.
 type calls struct {
-	lines   map[identity.NodeID]*line
-	pending map[pair]bool
-	// ready are the machines whose first call is not under way yet.
-	ready   []identity.NodeID
-	active  int
-	answers chan []*call
+	queues  map[identity.NodeID]*callQueue
+	pending map[jobOnNode]bool
+	// ready lists the queues whose first call has not been sent yet.
+	ready     []identity.NodeID
+	active    int
+	responses chan []*call
 }
 
 func newCalls() calls {
-	return calls{lines: map[identity.NodeID]*line{}, pending: map[pair]bool{}, answers: make(chan []*call, maxCalls)}
+	return calls{queues: map[identity.NodeID]*callQueue{}, pending: map[jobOnNode]bool{}, responses: make(chan []*call, maxCalls)}
 }
 
-// lineOf is the line of a target. The devices of device sets share their poller's.
-func lineOf(node identity.NodeID, polled *jobv1.Polled) identity.NodeID {
+// queueKeyOf returns the key of a target's queue. Devices of device sets use their poller's queue.
+func queueKeyOf(node identity.NodeID, polled *jobv1.Polled) identity.NodeID {
 	if job.InDeviceSet(polled) {
 		return job.PollerOf(polled)
 	}
 	return node
 }
 
-// reachable tells whether to call a machine now. If not, it keeps the job open.
-func (l *leader) reachable(m *machine, mem *memory, now time.Time) bool {
-	ln := l.lines[lineOf(m.ID, m.polled)]
-	if m.online && (ln == nil || !now.Before(ln.retry) || m.since.After(ln.failing)) {
+// canCallNow reports whether a machine is online and not in back-off. If it is not callable, the
+// job is kept open so that the leader tries again.
+func (l *leader) canCallNow(m *machine, mem *jobMemory, now time.Time) bool {
+	q := l.queues[queueKeyOf(m.ID, m.polled)]
+	isBackingOff := q != nil && now.Before(q.retryAt) && !m.since.After(q.failingSince)
+	if m.online && !isBackingOff {
 		return true
 	}
-	mem.keep = true
+
+	mem.keepOpen = true
 	if m.online {
-		mem.await(ln.retry)
+		mem.wakeBy(q.retryAt)
 	}
 	return false
 }
 
-func (l *leader) enqueue(c *call, mem *memory) {
-	mem.keep = true
-	if l.pending[pair{c.Job, c.Node}] {
+// enqueueCall queues c, unless the job already has a call for that target.
+func (l *leader) enqueueCall(c *call, mem *jobMemory) {
+	mem.keepOpen = true
+	if l.pending[jobOnNode{c.Job, c.Node}] {
 		return
 	}
-	l.pending[pair{c.Job, c.Node}], c.line = true, lineOf(c.Node, c.polled)
-	if c.verb == submit && c.of.GetScope().GetAgentless() {
-		set(&mem.offered, c.polled.GetDevice(), c.polled)
+
+	l.pending[jobOnNode{c.Job, c.Node}] = true
+	c.queueKey = queueKeyOf(c.Node, c.polled)
+	if c.kind == submit && c.stored.GetScope().GetAgentless() {
+		setInMap(&mem.offered, c.polled.GetDevice(), c.polled)
 	}
-	if l.lines[c.line] == nil {
-		l.lines[c.line] = &line{}
+
+	if l.queues[c.queueKey] == nil {
+		l.queues[c.queueKey] = &callQueue{}
 	}
-	ln := l.lines[c.line]
-	if ln.queue = append(ln.queue, c); len(ln.queue) == 1 {
-		l.ready = append(l.ready, c.line)
+	q := l.queues[c.queueKey]
+	q.calls = append(q.calls, c)
+	if len(q.calls) == 1 {
+		l.ready = append(l.ready, c.queueKey)
 	}
 }
 
-// next are the calls at the head of the line that travel as one request.
-func (ln *line) next() []*call {
-	first := ln.queue[0]
+// nextBatch returns the calls at the head of the queue that can be sent as one request.
+func (q *callQueue) nextBatch() []*call {
+	first := q.calls[0]
 	n := 1
-	alike := func(c *call) bool {
-		return c.line != c.Node && c.verb == first.verb && c.Job == first.Job && c.of == first.of && c.again == first.again
+	fitsBatch := func(c *call) bool {
+		isInDeviceSet := c.queueKey != c.Node
+		isSameJob := c.Job == first.Job && c.stored == first.stored
+		isSameKind := c.kind == first.kind && c.isStatusQuery == first.isStatusQuery
+		return isInDeviceSet && isSameJob && isSameKind
 	}
-	for alike(first) && n < min(len(ln.queue), job.MaxRuns) && alike(ln.queue[n]) {
+
+	for fitsBatch(first) && n < min(len(q.calls), job.MaxRuns) && fitsBatch(q.calls[n]) {
 		n++
 	}
-	return ln.queue[:n:n]
+	return q.calls[:n:n]
 }
 
-// dial starts calls while there is room.
-func (l *leader) dial(ctx context.Context, wait *sync.WaitGroup) {
+// startCalls sends the next batch of each ready queue, until maxCalls are in flight.
+func (l *leader) startCalls(ctx context.Context, wait *sync.WaitGroup) {
 	for l.active < maxCalls && len(l.ready) > 0 {
-		batch := l.lines[l.ready[0]].next()
+		batch := l.queues[l.ready[0]].nextBatch()
 		l.ready = l.ready[1:]
-		if l.outdated(batch[0]) {
-			l.finish(batch[0].line, len(batch))
+		if l.isOutdated(batch[0]) {
+			l.dequeueCalls(batch[0].queueKey, len(batch))
 			continue
 		}
+
 		l.active++
 		wait.Go(func() {
-			states, err := l.call(ctx, batch)
+			states, err := l.sendBatch(ctx, batch)
 			for i, c := range batch {
 				c.err = err
 				if i < len(states) {
 					c.result = states[i]
 				}
 			}
-			l.answers <- batch // has room for all
+			l.responses <- batch // never blocks, since the buffer holds maxCalls
 		})
 	}
 }
 
-// outdated tells whether a job has been cancelled, replaced or stopped while its call waited.
-func (l *leader) outdated(c *call) bool {
+// isOutdated reports whether a job was cancelled, replaced or stopped while its call was queued.
+func (l *leader) isOutdated(c *call) bool {
 	mem := l.open[c.Job]
-	return l.book.byID[c.Job] != c.of || c.verb == submit && !c.again && mem != nil && mem.stopped
+	startsRun := c.kind == submit && !c.isStatusQuery
+	isStopped := mem != nil && mem.stopped
+	return l.jobSet.byID[c.Job] != c.stored || (startsRun && isStopped)
 }
 
-// call makes one request of a batch, and gives the state of each run that it has submitted.
-func (d *Dispatcher) call(ctx context.Context, batch []*call) (states []*jobv1.Result, err error) {
+// sendBatch sends a batch as one request. For submissions, it returns the state of each run.
+func (d *Dispatcher) sendBatch(ctx context.Context, batch []*call) (states []*jobv1.Result, err error) {
 	ctx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
+
 	first := batch[0]
-	switch first.verb {
+	switch first.kind {
 	case cancel:
-		return nil, d.cfg.Machines.Cancel(ctx, first.callee(), first.of.cancellation)
+		return nil, d.cfg.Machines.Cancel(ctx, first.destination(), first.stored.cancellation)
 	case withdraw:
 		var ids []job.ID
 		for _, c := range batch {
 			ids = append(ids, c.Job.On(c.polled))
 		}
-		return nil, d.cfg.Machines.Withdraw(ctx, first.callee(), ids...)
+		return nil, d.cfg.Machines.Withdraw(ctx, first.destination(), ids...)
 	case submit:
 	}
+
 	var requests []*jobv1.SubmitRequest
 	for _, c := range batch {
-		a, err := d.assign(c)
+		a, err := d.assignmentFor(c)
 		if err != nil {
 			return nil, err
 		}
 		requests = append(requests, &jobv1.SubmitRequest{Assignment: a, Run: c.Run, Alert: c.alert, Thing: c.thing})
 	}
+
 	if job.InDeviceSet(first.polled) {
-		states, err = d.cfg.Machines.SubmitMany(ctx, first.callee(), job.Bundle(requests))
+		states, err = d.cfg.Machines.SubmitMany(ctx, first.destination(), job.Bundle(requests))
 	} else {
 		states = make([]*jobv1.Result, 1)
-		states[0], err = d.cfg.Machines.Submit(ctx, first.callee(), requests[0])
+		states[0], err = d.cfg.Machines.Submit(ctx, first.destination(), requests[0])
 	}
+
 	stateless := func(r *jobv1.Result) bool {
 		return r.GetState() < jobv1.State_STATE_SCHEDULED || r.GetState() > jobv1.State_STATE_SKIPPED
 	}
@@ -210,113 +231,132 @@ func (d *Dispatcher) call(ctx context.Context, batch []*call) (states []*jobv1.R
 	return states, err
 }
 
-// finish takes the first calls off a line.
-func (l *leader) finish(node identity.NodeID, calls int) {
-	ln := l.lines[node]
-	for _, c := range ln.queue[:calls] {
-		delete(l.pending, pair{c.Job, c.Node})
+// dequeueCalls removes the first count calls from a queue, and marks their jobs dirty.
+func (l *leader) dequeueCalls(node identity.NodeID, count int) {
+	q := l.queues[node]
+	for _, c := range q.calls[:count] {
+		delete(l.pending, jobOnNode{c.Job, c.Node})
 		l.dirty[c.Job] = true
-		if mem := l.open[c.Job]; mem != nil && mem.doubt[c.Key].IsZero() {
+		if mem := l.open[c.Job]; mem != nil && mem.unconfirmedSince[c.Key].IsZero() {
 			delete(mem.offered, c.polled.GetDevice())
 		}
 	}
-	if ln.queue = ln.queue[calls:]; len(ln.queue) > 0 {
+
+	q.calls = q.calls[count:]
+	if len(q.calls) > 0 {
 		l.ready = append(l.ready, node)
-	} else if ln.failing.IsZero() {
-		delete(l.lines, node)
+	} else if q.failingSince.IsZero() {
+		delete(l.queues, node)
 	}
 }
 
-// answered takes the answer to a batch, whose calls all have the same error.
-func (l *leader) answered(batch []*call, now time.Time) {
+// finishBatch handles the outcome of a batch, whose calls all have the same error. If the machine
+// did not respond, it drops the whole queue and backs off.
+func (l *leader) finishBatch(batch []*call, now time.Time) {
 	l.active--
 	first := batch[0]
-	ln := l.lines[first.line]
+	q := l.queues[first.queueKey]
 	mem := l.open[first.Job]
-	if mem == nil || mem.of != first.of {
-		mem = &memory{}
+	if mem == nil || mem.stored != first.stored {
+		mem = &jobMemory{}
 	}
+
 	var refused *RefusedError
-	lost := first.err != nil && !errors.As(first.err, &refused) && !errors.Is(first.err, ErrOlder)
+	noResponse := first.err != nil && !errors.As(first.err, &refused) && !errors.Is(first.err, ErrOlder)
 	for _, c := range batch {
-		if c.again {
-			set(&mem.asked, c.seen, true)
+		if c.isStatusQuery {
+			setInMap(&mem.queried, c.seen, true)
 		}
-		switch _, already := mem.doubt[c.Key]; {
-		case !lost:
-			l.take(c, refused, mem, now)
-		case c.verb == submit && c.of.awaitsAnswers() && !c.again && !already && !errors.Is(c.err, ErrUnreached):
-			set(&mem.doubt, c.Key, now)
+		startsRun := c.kind == submit && !c.isStatusQuery
+		mayHaveStarted := startsRun && !errors.Is(c.err, ErrUnreached)
+		switch _, already := mem.unconfirmedSince[c.Key]; {
+		case !noResponse:
+			l.applyResponse(c, refused, mem, now)
+		case mayHaveStarted && c.stored.unconfirmedCountsAsRunning() && !already:
+			setInMap(&mem.unconfirmedSince, c.Key, now)
 		}
 	}
-	if !lost {
-		ln.failing = time.Time{}
-		ln.retry = time.Time{}
-		l.finish(first.line, len(batch))
+
+	if !noResponse {
+		q.failingSince = time.Time{}
+		q.retryAt = time.Time{}
+		l.dequeueCalls(first.queueKey, len(batch))
 		return
 	}
-	if since := l.world.machine(first.callee()).since; ln.failing.IsZero() || since.After(ln.failing) {
-		ln.failing = later(now, since)
+
+	if since := l.mesh.machineByID(first.destination()).since; q.failingSince.IsZero() || since.After(q.failingSince) {
+		q.failingSince = laterOf(now, since)
 	}
-	ln.retry = now.Add(min(max(now.Sub(ln.failing), time.Second), maxBackoff))
-	l.finish(first.line, len(ln.queue))
+	q.retryAt = now.Add(min(max(now.Sub(q.failingSince), time.Second), maxBackoff))
+	l.dequeueCalls(first.queueKey, len(q.calls))
 }
 
-// take acts on a machine's answer to one call.
-func (l *leader) take(c *call, refused *RefusedError, mem *memory, now time.Time) {
-	if c.renews {
-		set(&mem.renewed, c.Node, later(now, l.world.machine(c.Node).since))
+// applyResponse acts on a machine's response to one call.
+func (l *leader) applyResponse(c *call, refused *RefusedError, mem *jobMemory, now time.Time) {
+	if c.isRenewal {
+		setInMap(&mem.renewed, c.Node, laterOf(now, l.mesh.machineByID(c.Node).since))
 	}
+
+	wasAsleep := c.seen != nil && c.seen.Asleep
 	switch {
-	case c.renews && (c.err != nil || c.result.GetState() == c.seen.State): // the entry keeps the time of the hand-over
-	case c.verb == submit:
-		l.submitted(c, refused, mem)
+	case c.isRenewal && (c.err != nil || c.result.GetState() == c.seen.State): // the entry keeps the time of the hand-over
+	case c.kind == submit:
+		l.recordSubmission(c, refused, mem)
 	case refused != nil:
-		set(&mem.told, c.Node, now.Add(refusedAgain))
-	case c.lost:
+		setInMap(&mem.noResendUntil, c.Node, now.Add(refusalRetry))
+	case c.isForLostJob:
 		l.noteLost(c)
-	case c.verb == withdraw && c.of != nil && c.seen != nil && c.seen.Asleep: // the poller reports whether it came in time
-		set(&mem.told, c.Node, now.Add(refusedAgain))
-	case c.verb == withdraw:
-		l.note(c.Key, c.seen, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})
+	case c.kind == withdraw && c.stored != nil && wasAsleep: // the poller reports whether the withdrawal came in time
+		setInMap(&mem.noResendUntil, c.Node, now.Add(refusalRetry))
+	case c.kind == withdraw:
+		l.addNote(c.Key, c.seen, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})
 	default:
-		set(&mem.told, c.Node, now.AddDate(1, 0, 0))
+		setInMap(&mem.noResendUntil, c.Node, now.AddDate(1, 0, 0))
 		if c.seen != nil {
-			l.note(c.Key, c.seen, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "the job was cancelled"})
+			l.addNote(c.Key, c.seen, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "the job was cancelled"})
 		}
 	}
 }
 
-func (l *leader) submitted(c *call, refused *RefusedError, mem *memory) {
+// recordSubmission stores the machine's response to a submission as a note.
+func (l *leader) recordSubmission(c *call, refused *RefusedError, mem *jobMemory) {
 	r := c.result
 	finding := jobv1.Finding_FINDING_UNSPECIFIED
+	isStillRunning := func() bool {
+		return r.GetState() == jobv1.State_STATE_RUNNING && c.seen.State == r.GetState() && c.seen.Attempt == r.GetAttempt()
+	}
+
 	switch {
-	case c.again && (c.err != nil || r.GetState() == jobv1.State_STATE_RUNNING && c.seen.State == r.GetState() && c.seen.Attempt == r.GetAttempt()):
-		return // it stays overdue
+	case c.isStatusQuery && (c.err != nil || isStillRunning()):
+		return // the run stays overdue
 	case refused != nil:
 		r = &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: refused.Reason, Hint: refused.Hint}
 		finding = jobv1.Finding_FINDING_REFUSED
 	case c.err != nil:
 		r = &jobv1.Result{State: jobv1.State_STATE_FAILED, Reason: ErrOlder.Error(), Hint: "upgrade warren on that machine"}
 		finding = jobv1.Finding_FINDING_OLDER
-	case c.of.Schedule.Extended() && strings.Contains(r.GetReason(), "is not a schedule"): // in the words of those versions
+	case c.stored.Schedule.Extended() && strings.Contains(r.GetReason(), "is not a schedule"): // the message of older versions
 		r.Reason = OlderSchedule
 	}
+
 	if c.err != nil || r.GetState() > jobv1.State_STATE_FAILED {
-		set(&mem.tries, c.Node, mem.tries[c.Node]+1)
+		setInMap(&mem.refusals, c.Node, mem.refusals[c.Node]+1)
 	} else {
-		delete(mem.tries, c.Node)
+		delete(mem.refusals, c.Node)
 	}
+
 	r.Alert = c.alert
 	r.Polled = c.polled
 	if c.alert != "" {
-		set(&mem.remedied, c.alert, c.firing)
+		setInMap(&mem.remedied, c.alert, c.firingSince)
 	}
-	delete(mem.doubt, c.Key)
-	delete(mem.asked, c.seen)
-	l.note(c.Key, c.seen, finding, r)
+
+	delete(mem.unconfirmedSince, c.Key)
+	delete(mem.queried, c.seen)
+	l.addNote(c.Key, c.seen, finding, r)
 }
 
-func (l *leader) note(k results.Key, seen *results.Entry, finding jobv1.Finding, r *jobv1.Result) {
+// addNote queues a state of a run, which flushNotes writes to the results store.
+func (l *leader) addNote(k results.Key, seen *results.Entry, finding jobv1.Finding, r *jobv1.Result) {
 	l.notes = append(l.notes, results.Note{Key: k, Seen: seen, Finding: finding, Result: r})
 }

@@ -10,6 +10,8 @@ import (
 	"warren/fleet/job"
 )
 
+// crisis is a declared crisis. While it lasts, only the jobs that it lists as essential are rolled
+// out to the machines that it covers.
 type crisis struct {
 	*crisisv1.Declaration
 	doc *fleetv1.Document
@@ -18,53 +20,59 @@ type crisis struct {
 func crisesIn(roster *fleet.Roster) (out []crisis) {
 	for _, doc := range roster.OfKind(fleet.CrisisDocument) {
 		c := crisis{&crisisv1.Declaration{}, doc}
-		_ = proto.Unmarshal(doc.GetBody(), c.Declaration) // one that cannot be read has no essential jobs
+		_ = proto.Unmarshal(doc.GetBody(), c.Declaration) // an unreadable declaration has no essential jobs
 		out = append(out, c)
 	}
 	return out
 }
 
-// holdBack marks the targets that are in a crisis, unless one of their crises calls the job
-// essential. Checks and remediations roll nothing out. Where the policy forbids the job, its
-// author learns nothing of a crisis.
-func (p *progress) holdBack() {
-	if len(p.world.crises) == 0 || !p.inForce() || p.remediates() || p.GetTerms().GetCheck() != nil {
+// holdBackForCrises marks the targets that are in a crisis, unless one of their crises lists the
+// job as essential. Checks and remediations are exempt, since they roll nothing out. A target on
+// which the policy forbids the job is not marked, so that the author does not learn of its crisis.
+func (p *progress) holdBackForCrises() {
+	isExempt := p.isRemediation() || p.GetTerms().GetCheck() != nil
+	if len(p.mesh.crises) == 0 || !p.inForce() || isExempt {
 		return
 	}
+
 	id := p.ID.String()
 	for i, t := range p.targets {
-		customer := p.world.roster.Machine(t.hex).GetCustomer()
+		customer := p.mesh.roster.Machine(t.textID).GetCustomer()
 		until := int64(0)
 		essential := false
-		for _, c := range p.world.crises {
+		for _, c := range p.mesh.crises {
 			if fleet.CrisisCovers(c.doc, customer) {
 				_, listed := c.GetEssential()[id]
 				until = max(until, c.GetUntil(), 1)
 				essential = essential || listed
 			}
 		}
-		if until != 0 && !essential && t.wanted && p.mayRun(t.ID) {
+
+		isBlocked := until != 0 && !essential
+		if isBlocked && t.wanted && p.mayRun(t.ID) {
 			p.targets[i].heldUntil = until
 		}
 	}
 }
 
-// awaitsCrisis tells whether the machine is held back, and does not have the run.
-func (t target) awaitsCrisis() bool {
+// isHeldByCrisis reports whether a crisis holds the target back, and the target does not have the
+// run.
+func (t target) isHeldByCrisis() bool {
 	return t.heldUntil != 0 && (t.entry == nil || t.entry.Finding == jobv1.Finding_FINDING_WITHDRAWN)
 }
 
-// explainCrisis says in a job's status that it is held back.
+// explainCrisis sets the reason in a job's status if a crisis holds the job back.
 func (p *progress) explainCrisis(status *jobv1.Job, running bool) {
 	var until int64
 	for _, t := range p.targets {
-		if t.awaitsCrisis() {
+		if t.isHeldByCrisis() {
 			until = max(until, t.heldUntil)
 		}
 	}
-	if until == 0 || Ended(status.GetState()) || p.unsigned != nil {
+	if until == 0 || Ended(status.GetState()) || p.signatureErr != nil {
 		return
 	}
+
 	status.Reason = job.HeldBack + ", because it is not essential"
 	if p.GetExpires() != 0 && p.GetExpires() < until {
 		status.Reason += "; it expires before the crisis ends"

@@ -9,37 +9,41 @@ import (
 	"warren/mesh/identity"
 )
 
-// hasLeft tells that a member no longer belongs to the customer for whom the job lists it.
-func (h *held) hasLeft(m *machine) bool {
-	return m.runsJobs && !job.Belongs(m.Customer, h.customers[m.ID])
+// hasLeftCustomer reports whether a member no longer belongs to the customer for whom the job lists
+// it.
+func (j *storedJob) hasLeftCustomer(m *machine) bool {
+	return m.runsJobs && !job.Belongs(m.Customer, j.customers[m.ID])
 }
 
-// customerOf returns the customer that the job has named, or else the machine's customer at the
-// time. Lasting jobs and earlier versions go by the time of the run e, and others by the signature's.
-func (r *reading) customerOf(v *seen, m *machine, e *results.Entry) string {
+// customerOf returns the customer for whom the job lists machine m, or else the customer that m had
+// at the relevant time. For lasting jobs and earlier versions that is the time of the run e, and
+// for other jobs the time of the signature.
+func (q *query) customerOf(v *jobView, m *machine, e *results.Entry) string {
 	if code := v.customers[m.ID]; code != "" {
 		return code
 	}
+
 	at := v.GetCreated()
 	switch lasting := job.Lasting(v.Manifest); {
 	case e != nil && (lasting || e.Version != v.GetVersion()):
 		at = e.Time
 	case lasting:
-		at = r.now.UnixMilli()
+		at = q.now.UnixMilli()
 	}
-	return fleet.CustomerAt(r.world.roster.Machine(m.hex), at)
+	return fleet.CustomerAt(q.mesh.roster.Machine(m.textID), at)
 }
 
 // customersOf returns the sorted codes of the customers that a job's scope names, or whose
 // machines are among its targets. It leaves out the customers that the reader may not be shown.
-func (r *reading) customersOf(v *seen, targets []*machine) []string {
+func (q *query) customersOf(v *jobView, targets []*machine) []string {
 	labels := map[string]bool{}
 	for _, label := range v.GetScope().GetCustomers() {
 		labels[label] = true
 	}
+
 	add := func(m *machine, e *results.Entry) {
-		if (v.own || r.scope.Has(m.hex)) && !r.hides(v, m, e) {
-			labels[r.customerOf(v, m, e)] = true
+		if (v.own || q.scope.Has(m.textID)) && !q.isHidden(v, m, e) {
+			labels[q.customerOf(v, m, e)] = true
 		}
 	}
 	hasRow := make(map[identity.NodeID]bool, len(v.rows))
@@ -52,9 +56,10 @@ func (r *reading) customersOf(v *seen, targets []*machine) []string {
 			add(m, nil)
 		}
 	}
+
 	var codes []string
 	for label := range labels {
-		if label != "" && r.scope.HasCustomer(label) {
+		if label != "" && q.scope.HasCustomer(label) {
 			codes = append(codes, identity.CustomerCode(label))
 		}
 	}
@@ -62,23 +67,24 @@ func (r *reading) customersOf(v *seen, targets []*machine) []string {
 	return slices.Compact(codes)
 }
 
-// isFor tells whether a job has a machine of a customer, or a scope that names them. Where one
-// device is asked for, no other machine counts. Every job is for the empty code, and none for a
-// customer that the reader may not be shown.
-func (r *reading) isFor(v *seen, code string) bool {
+// isForCustomer reports whether a job has a machine of the customer with the given code, or a scope
+// that names this customer. If the query is for one device, no other machine counts. The empty code
+// matches every job, and a customer that the reader may not see matches none.
+func (q *query) isForCustomer(v *jobView, code string) bool {
 	if code == "" {
 		return true
 	}
-	if r.device.IsZero() {
+	if q.device.IsZero() {
 		return slices.Contains(v.GetProgress().GetCustomers(), identity.CustomerCode(code))
 	}
+
 	named := slices.ContainsFunc(v.GetScope().GetCustomers(), func(label string) bool { return identity.SameCustomer(label, code) })
-	return r.scope.HasCustomer(code) && (named || len(r.rowsFor(v, r.history(v), code)) > 0)
+	return q.scope.HasCustomer(code) && (named || len(q.rowsForCustomer(v, q.deviceHistory(v), code)) > 0)
 }
 
-// rowsFor keeps the rows that are about the customer with a code, or all for the empty code.
-func (r *reading) rowsFor(v *seen, rows []row, code string) []row {
+// rowsForCustomer returns the rows of the customer with the given code, or all rows if it is empty.
+func (q *query) rowsForCustomer(v *jobView, rows []row, code string) []row {
 	return slices.DeleteFunc(slices.Clone(rows), func(one row) bool {
-		return !job.Belongs(r.customerOf(v, one.machine, one.entry), code)
+		return !job.Belongs(q.customerOf(v, one.machine, one.entry), code)
 	})
 }

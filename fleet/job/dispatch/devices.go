@@ -12,85 +12,91 @@ import (
 	"warren/mesh/identity"
 )
 
-// The devices of a scope are looked up again after a millisecond for each of them, but no
-// sooner than matchSoon and no later than matchEvery.
-const matchSoon = 3 * time.Second
+// The list of devices without an agent in a job's scope is cached for one millisecond per device,
+// but for at least minMatchTTL and at most matchTTL.
+const minMatchTTL = 3 * time.Second
 
-// matched is a device of a scope, as a target of its present poller.
-type matched struct {
+// matchedDevice is a device in a job's scope. id is its target ID under its current poller.
+type matchedDevice struct {
 	id     identity.NodeID
 	polled *jobv1.Polled
 }
 
-// matchDevices looks up the devices of a job's scope. It leaves out those that the job's author
-// may not read.
-func (d *Dispatcher) matchDevices(ctx context.Context, m *match, h *held, w *world, now time.Time) {
+// matchDevices stores the devices of a job's scope in m. It leaves out devices that the job's
+// author may not read.
+func (d *Dispatcher) matchDevices(ctx context.Context, m *match, j *storedJob, mesh *meshView, now time.Time) {
 	var found []*jobv1.Polled
-	if found, m.err = d.cfg.Devices(ctx, h.scoped, h.GetScope()); m.err != nil {
+	if found, m.err = d.cfg.Devices(ctx, j.agentlessWork, j.GetScope()); m.err != nil {
 		return
 	}
-	readable := w.roster.ScopeOf(w.members.Known[[32]byte(h.GetAuthor())])
+
+	readable := mesh.roster.ScopeOf(mesh.members.Known[[32]byte(j.GetAuthor())])
 	m.nodes = map[identity.NodeID]bool{}
-	m.devices = make([]matched, 0, len(found))
+	m.devices = make([]matchedDevice, 0, len(found))
 	for _, p := range found {
 		if readable.Has(p.GetDevice()) {
-			m.devices = append(m.devices, matched{job.TargetOf(p), p})
+			m.devices = append(m.devices, matchedDevice{job.TargetOf(p), p})
 		}
 	}
-	m.until = now.Add(min(max(time.Duration(len(found))*time.Millisecond, matchSoon), matchEvery))
+	m.until = now.Add(min(max(time.Duration(len(found))*time.Millisecond, minMatchTTL), matchTTL))
 }
 
-// addDevices adds the targets of a scope of devices without an agent. A device stays with
-// the poller that has taken its run, or may have, so that it gets each version once whoever
-// polls its source. A remediation goes to the present poller.
+// addDevices adds the targets of a scope of devices without an agent. A device stays with the
+// poller that has accepted its run, or may have (offered), so that it gets each version only once
+// even if its poller changes. A remediation always goes to the current poller.
 func (p *progress) addDevices(offered map[string]*jobv1.Polled) {
-	taken := make(map[string]target, len(p.all))
-	for id, runs := range p.all {
+	accepted := make(map[string]target, len(p.resultsByNode))
+	for id, runs := range p.resultsByNode {
 		if runs[0].Polled == nil {
 			continue
 		}
-		t := p.target(p.world.target(id, runs[0].Polled), false)
+
+		t := p.newTarget(p.mesh.targetByID(id, runs[0].Polled), false)
 		stopped := t.entry != nil && t.entry.Finding == jobv1.Finding_FINDING_STOPPED
-		if !t.took() && !stopped && (p.inForce() || len(t.runs) == 0) {
+		isFormerTarget := !p.inForce() && len(t.runs) > 0
+		if !t.hasAccepted() && !stopped && !isFormerTarget {
 			continue
 		}
-		if other, twice := taken[t.hex]; !twice || other.runs[0].Time < t.runs[0].Time {
-			taken[t.hex] = t
+		if other, twice := accepted[t.textID]; !twice || other.runs[0].Time < t.runs[0].Time {
+			accepted[t.textID] = t
 		}
 	}
+
 	for _, d := range p.match.devices {
 		device := d.polled.GetDevice()
-		t, has := taken[device]
-		delete(taken, device)
+		t, has := accepted[device]
+		delete(accepted, device)
 		switch before := offered[device]; {
-		case has && (!p.remediates() || t.ID == d.id):
+		case has && (!p.isRemediation() || t.ID == d.id):
 			t.wanted = true
 		case before != nil:
-			t = p.target(p.world.target(job.TargetOf(before), before), true)
+			t = p.newTarget(p.mesh.targetByID(job.TargetOf(before), before), true)
 		default:
-			t = p.target(p.world.target(d.id, d.polled), true)
+			t = p.newTarget(p.mesh.targetByID(d.id, d.polled), true)
 		}
 		p.targets = append(p.targets, t)
 	}
+
 	matching := len(p.targets)
-	for _, t := range taken {
+	for _, t := range accepted {
 		p.targets = append(p.targets, t)
 	}
-	slices.SortFunc(p.targets[matching:], func(a, b target) int { return strings.Compare(a.hex, b.hex) })
+	slices.SortFunc(p.targets[matching:], func(a, b target) int { return strings.Compare(a.textID, b.textID) })
 }
 
-// withdrawSleepers withdraws those runs of a stopped roll-out whose commands have not gone out.
-func (s steering) withdrawSleepers() {
-	for _, t := range s.targets {
+// withdrawSleepingRuns withdraws the runs of a stopped roll-out whose commands have not been sent
+// to their devices yet.
+func (p jobPass) withdrawSleepingRuns() {
+	for _, t := range p.targets {
 		if t.entry != nil && t.entry.Asleep {
-			s.l.tell(&call{verb: withdraw, Key: t.entry.Key, of: s.held, seen: t.entry}, t.machine, s.mem, s.now)
+			p.leader.endJobOn(&call{kind: withdraw, Key: t.entry.Key, stored: p.storedJob, seen: t.entry}, t.machine, p.mem, p.now)
 		}
 	}
 }
 
-// keptStatus is the progress of a large job, for as long as its results stay the same. Lists
-// would otherwise go through all targets of all jobs.
-type keptStatus struct {
+// cachedStatus is the progress of a large job, which is valid while the job's results do not
+// change. Without this cache, listing jobs would visit all targets of all jobs.
+type cachedStatus struct {
 	revision uint64
 	expired  bool
 	status   *jobv1.Job
@@ -98,44 +104,55 @@ type keptStatus struct {
 	until time.Time
 }
 
-// large tells whether a job can have thousands of devices.
-func (h *held) large() bool { return h.packed || h.GetScope().GetAgentless() }
+// isLarge reports whether a job can have thousands of devices.
+func (j *storedJob) isLarge() bool { return j.packed || j.GetScope().GetAgentless() }
 
-func (r *reading) keptStatus(ctx context.Context, h *held) *jobv1.Job {
-	now := keptStatus{revision: r.cfg.Results.Revision(results.Job{ID: h.ID}), expired: h.Expired(r.now)}
-	if k := h.kept.Load(); k != nil && k.revision == now.revision && k.expired == now.expired && (k.until.IsZero() || r.now.Before(k.until)) {
-		return k.status
+// largeJobStatus returns a job's progress, from the cache if possible. It caches the progress only
+// if the job has ended or is between runs.
+func (q *query) largeJobStatus(ctx context.Context, j *storedJob) *jobv1.Job {
+	fresh := cachedStatus{revision: q.cfg.Results.Revision(results.Job{ID: j.ID}), expired: j.Expired(q.now)}
+	cached := j.statusCache.Load()
+	isUnchanged := cached != nil && cached.revision == fresh.revision && cached.expired == fresh.expired
+	if isUnchanged && (cached.until.IsZero() || q.now.Before(cached.until)) {
+		return cached.status
 	}
-	p := r.progress(ctx, h, r.world, r.now, nil)
-	status, rows := p.status()
-	status.Customers = r.customersOf(&seen{Header: h.Header, customers: h.customers, own: true, rows: rows}, p.machines())
-	now.status = status
-	if Ended(now.status.GetState()) {
-		h.kept.Store(&now)
-	} else if now.status.GetState() == jobv1.JobState_JOB_STATE_ACTIVE {
-		now.until = r.now.Add(min(time.Duration(len(p.targets))*time.Millisecond, matchEvery))
-		h.kept.Store(&now)
+
+	p := q.computeProgress(ctx, j, q.mesh, q.now, nil)
+	status, rows := p.buildStatus()
+	status.Customers = q.customersOf(&jobView{Header: j.Header, customers: j.customers, own: true, rows: rows}, p.targetMachines())
+
+	fresh.status = status
+	if Ended(fresh.status.GetState()) {
+		j.statusCache.Store(&fresh)
+	} else if fresh.status.GetState() == jobv1.JobState_JOB_STATE_ACTIVE {
+		fresh.until = q.now.Add(min(time.Duration(len(p.targets))*time.Millisecond, matchTTL))
+		j.statusCache.Store(&fresh)
 	}
-	return now.status
+	return fresh.status
 }
 
-// glance is look for a list. Of a large job it has only the row of the device that is asked for.
-func (r *reading) glance(ctx context.Context, l listed) *seen {
-	h := l.stored
-	if h == nil || !h.large() || r.scope.Confined() {
-		return r.look(ctx, l)
+// viewJobForList is a cheaper viewJob for lists. For a large job it uses the cached status, and
+// builds only the row of the requested device.
+func (q *query) viewJobForList(ctx context.Context, ref jobRef) *jobView {
+	j := ref.stored
+	if j == nil || !j.isLarge() || q.scope.Confined() {
+		return q.viewJob(ctx, ref)
 	}
-	runs := r.cfg.Results.On(results.Job{ID: h.ID}, r.device)
-	switch ran := len(runs) > 0; {
-	case !r.device.IsZero() && !ran && !slices.Contains(h.targets, r.device):
+
+	runs := q.cfg.Results.On(results.Job{ID: j.ID}, q.device)
+	ran := len(runs) > 0
+	hasFinished := ran && runs[0].Version == j.GetVersion() && job.Over(runs[0].State)
+	switch {
+	case !q.device.IsZero() && !ran && !slices.Contains(j.targets, q.device):
 		return nil
-	case !r.owns(h.Header), !r.device.IsZero() && (!ran || runs[0].Version != h.GetVersion() || !job.Over(runs[0].State)):
-		return r.look(ctx, l)
+	case !q.ownsJob(j.Header), !q.device.IsZero() && !hasFinished:
+		return q.viewJob(ctx, ref)
 	}
-	v := &seen{Header: h.Header, own: true, runs: func(*machine) []*results.Entry { return runs }}
-	v.StoredJob = &jobv1.StoredJob{Progress: r.keptStatus(ctx, h), Signed: &jobv1.SignedJob{Manifest: h.statement}}
+
+	v := &jobView{Header: j.Header, own: true, runs: func(*machine) []*results.Entry { return runs }}
+	v.StoredJob = &jobv1.StoredJob{Progress: q.largeJobStatus(ctx, j), Signed: &jobv1.SignedJob{Manifest: j.statement}}
 	if len(runs) > 0 {
-		v.rows = []row{rowOf(r.world.target(r.device, runs[0].Polled), runs[0])}
+		v.rows = []row{rowOf(q.mesh.targetByID(q.device, runs[0].Polled), runs[0])}
 	}
 	return v
 }

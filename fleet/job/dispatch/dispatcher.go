@@ -22,54 +22,54 @@ import (
 	"warren/mesh/identity"
 )
 
-// matchEvery is how long the answer to a standing job's filter is good for.
-const matchEvery = 30 * time.Second
+// matchTTL is how long the machines that match a standing job's filter are cached.
+const matchTTL = 30 * time.Second
 
-// Config of a Dispatcher. Its functions are called from any goroutine.
+// Config configures a Dispatcher. Its functions are called from any goroutine.
 type Config struct {
-	// Jobs gives the documents, and a number that changes whenever they do.
+	// Jobs returns the documents of all jobs, and a number that changes whenever they do.
 	Jobs func() (sequence uint64, all iter.Seq[Document])
-	// Changed is closed when Jobs may have changed. A change of Members or the Roster is
-	// noticed within a second.
+	// Changed returns a channel that is closed when Jobs may have changed. A change of Members or
+	// the Roster is noticed within a second.
 	Changed func() <-chan struct{}
-	// Members and Roster give the same pointer for as long as nothing changes.
+	// Members and Roster return the same pointer for as long as nothing changes.
 	Members func() *Members
 	Roster  func() *fleet.Roster
 	Results *results.Store
-	// Match gives the machines for which a CEL expression holds.
+	// Match returns the machines for which a CEL expression is true.
 	Match func(ctx context.Context, filter string) ([]identity.NodeID, error)
-	// Devices returns the devices of device sets that can do work and are in a scope, in the order
-	// of the roll-out. Each has its present poller, which is zero where there is none.
+	// Devices returns the devices of device sets that can do the work and are in the scope, in the
+	// order of the roll-out. Each has its current poller, which is zero if there is none.
 	Devices func(context.Context, *jobv1.Work, *jobv1.Scope) ([]*jobv1.Polled, error)
-	// Alerts lists those of all machines.
+	// Alerts lists the alerts of all machines.
 	Alerts   func(context.Context) ([]*fleetv1.Alert, error)
 	Machines Machines
-	// Zone stands in for the machines' own where a schedule names none.
+	// Zone is used in place of the machines' own time zones if a schedule names none.
 	Zone *time.Location
 	Log  *slog.Logger
 }
 
-// Members are those in force, with the policy.
+// Members has the mesh's current members and its policy.
 type Members struct {
 	job.Members
-	// Known names all who are or were technicians, by key.
+	// Known maps the keys of all current and former technicians to their names.
 	Known map[[32]byte]string
-	// MayRun tells whether the policy lets a technician run jobs there as a user.
+	// MayRun reports whether the policy lets a technician run jobs on a node as an OS user.
 	MayRun func(technician string, node identity.NodeID, user string) bool
 }
 
-// Machines calls RunnerService. After an error other than those below, the machine
-// may or may not have acted.
+// Machines calls the RunnerService of machines. After an error other than ErrUnreached, ErrOlder
+// or a RefusedError, the machine may or may not have acted.
 type Machines interface {
-	// Submit gives the run's state, and does not wait for its end.
+	// Submit hands over a run and returns its state, without waiting for its end.
 	Submit(context.Context, identity.NodeID, *jobv1.SubmitRequest) (*jobv1.Result, error)
-	// SubmitMany does that for devices of one poller, in the order of the request.
+	// SubmitMany is Submit for devices of one poller. The states are in the order of the request.
 	SubmitMany(context.Context, identity.NodeID, *jobv1.SubmitManyRequest) ([]*jobv1.Result, error)
 	Cancel(ctx context.Context, node identity.NodeID, cancellation *warrenv1.Statement) error
 	// Withdraw takes at least one ID.
 	Withdraw(context.Context, identity.NodeID, ...job.ID) error
-	// ListHeld gives the whole answer, which the caller may change. A machine that lacks
-	// the call gives ErrOlder, although it may run jobs.
+	// ListHeld returns all stored jobs that the machine holds; the caller may modify the response.
+	// It returns ErrOlder if the machine lacks this call, even though it may be able to run jobs.
 	ListHeld(context.Context, identity.NodeID) (*jobv1.HeldJobs, error)
 }
 
@@ -79,102 +79,108 @@ var (
 	ErrOlder     = errors.New("its version of warren runs no jobs")
 )
 
-// OlderSchedule is the reason of a machine that cannot read an extended schedule.
+// OlderSchedule is the reason shown for a machine that cannot read an extended schedule.
 const OlderSchedule = "its version of warren is older, and cannot read a schedule with #, L or W"
 
-// RefusedError is a machine's no.
+// RefusedError means that a machine has received a call and refused it.
 type RefusedError struct{ Reason, Hint string }
 
 func (e *RefusedError) Error() string { return e.Reason }
 
-// Dispatcher is safe for concurrent use.
+// Dispatcher hands out stored jobs and computes their progress. It is safe for concurrent use.
 type Dispatcher struct {
 	cfg Config
 
-	mu    sync.Mutex
-	book  *book
-	world *world
+	mu     sync.Mutex
+	jobSet *jobSet
+	mesh   *meshView
 
 	cacheMu sync.Mutex
 	matches map[string]match
-	opened  map[*held]*job.Job
+	opened  map[*storedJob]*job.Job
 
 	surveys surveys
 }
 
-// New starts nothing.
+// New returns a Dispatcher. It starts nothing; see Lead.
 func New(cfg Config) *Dispatcher {
 	cfg.Log = cfg.Log.With("part", "dispatch")
-	return &Dispatcher{cfg: cfg, book: &book{}, matches: map[string]match{}, opened: map[*held]*job.Job{}}
+	return &Dispatcher{cfg: cfg, jobSet: &jobSet{}, matches: map[string]match{}, opened: map[*storedJob]*job.Job{}}
 }
 
-// jobs gives the stored jobs as they are now.
-func (d *Dispatcher) jobs() *book {
+// currentJobs returns an up-to-date snapshot of the stored jobs.
+func (d *Dispatcher) currentJobs() *jobSet {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if sequence, all := d.cfg.Jobs(); sequence != d.book.sequence {
-		d.book = d.nextBook(sequence, all)
+
+	if sequence, all := d.cfg.Jobs(); sequence != d.jobSet.sequence {
+		d.jobSet = d.buildJobSet(sequence, all)
 	}
-	return d.book
+	return d.jobSet
 }
 
-// machines gives them as they are now.
-func (d *Dispatcher) machines() *world {
+// currentMesh returns an up-to-date snapshot of the machines.
+func (d *Dispatcher) currentMesh() *meshView {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch members, roster := d.cfg.Members(), d.cfg.Roster(); {
-	case !d.world.has(members, roster):
-		d.world = newWorld(members, roster)
-	case d.world.roster != roster:
-		d.world = &world{members, roster, d.world.machines, d.world.order, d.world.crises}
+
+	members := d.cfg.Members()
+	roster := d.cfg.Roster()
+	switch {
+	case !d.mesh.isCurrent(members, roster):
+		d.mesh = newMeshView(members, roster)
+	case d.mesh.roster != roster:
+		d.mesh = &meshView{members, roster, d.mesh.machines, d.mesh.order, d.mesh.crises}
 	}
-	return d.world
+	return d.mesh
 }
 
-// InForce is for results.Config. Without a leader this controller may lack jobs, so
-// it takes all that it does not know to be in force.
+// InForce implements results.Config.InForce. Without a leader this controller may be missing jobs,
+// so it then treats every unknown job as in force.
 func (d *Dispatcher) InForce() func(job.ID, uint32) bool {
-	b := d.jobs()
+	jobs := d.currentJobs()
 	leaderless := d.cfg.Roster().GetLeader() == ""
 	now := time.Now()
+
 	return func(id job.ID, version uint32) bool {
-		h := b.byID[id]
-		if h == nil {
+		j := jobs.byID[id]
+		if j == nil {
 			return leaderless
 		}
-		return h.GetVersion() == version && !h.cancelled && !h.Expired(now)
+		return j.GetVersion() == version && !j.cancelled && !j.Expired(now)
 	}
 }
 
-// world is the machines at one moment. It is immutable.
-type world struct {
+// meshView is an immutable snapshot of the mesh's machines.
+type meshView struct {
 	members  *Members
 	roster   *fleet.Roster
 	machines map[identity.NodeID]*machine
-	// order is that of a standing job: by name, controllers last.
+	// order is the roll-out order of a standing job: by name, controllers last.
 	order  []*machine
 	crises []crisis
 }
 
-// has tells whether w, which may be nil, differs at most in the devices without an agent.
-// Those change all the time, and move no job on.
-func (w *world) has(members *Members, roster *fleet.Roster) bool {
-	return w != nil && w.members == members && w.roster.Roster == roster.Roster
+// isCurrent reports whether the view, which may be nil, matches members and roster. It ignores the
+// devices without an agent, which change all the time and advance no job.
+func (mesh *meshView) isCurrent(members *Members, roster *fleet.Roster) bool {
+	return mesh != nil && mesh.members == members && mesh.roster.Roster == roster.Roster
 }
 
+// machine is a possible target of a job: a member, or a device without an agent.
 type machine struct {
 	job.Machine
 	*presence
-	// runsJobs is false for a private machine, and for one that is no member.
+	// runsJobs is false for a private machine, and for a machine that is not a member.
 	runsJobs bool
-	// polled is set for a device without an agent. It is online, and runs jobs, if its poller does.
+	// polled is set for a device without an agent, which takes online and runsJobs from its poller.
 	polled *jobv1.Polled
 }
 
 // presence is what the roster says of a machine.
 type presence struct {
-	hex, name       string
-	online, offline bool // neither, while it is not known
+	textID, name    string
+	online, offline bool // both are false while the state is unknown
 	since           time.Time
 	tier            rollout.Tier
 }
@@ -189,77 +195,87 @@ func tierOf(role string) rollout.Tier {
 	return rollout.Device
 }
 
-func newWorld(members *Members, roster *fleet.Roster) *world {
-	w := &world{members: members, roster: roster, crises: crisesIn(roster), machines: make(map[identity.NodeID]*machine, len(roster.GetMachines()))}
+func newMeshView(members *Members, roster *fleet.Roster) *meshView {
+	mesh := &meshView{members: members, roster: roster, crises: crisesIn(roster), machines: make(map[identity.NodeID]*machine, len(roster.GetMachines()))}
 	for _, m := range roster.GetMachines() {
 		if id, err := identity.ParseNodeID(m.GetId()); err == nil {
-			w.machines[id] = &machine{Machine: job.Machine{ID: id}, presence: &presence{
-				hex: m.GetId(), name: m.GetName(), since: time.UnixMilli(m.GetSince()), tier: tierOf(m.GetRole()),
+			mesh.machines[id] = &machine{Machine: job.Machine{ID: id}, presence: &presence{
+				textID: m.GetId(), name: m.GetName(), since: time.UnixMilli(m.GetSince()), tier: tierOf(m.GetRole()),
 				online: m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE, offline: m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE,
 			}}
 		}
 	}
+
 	for record := range members.Machines {
-		m := w.machines[record.ID]
+		m := mesh.machines[record.ID]
 		if m == nil { // the roster is a moment behind
-			m = &machine{presence: &presence{hex: record.ID.String(), name: record.ID.Short()}}
+			m = &machine{presence: &presence{textID: record.ID.String(), name: record.ID.Short()}}
 		}
 		m.Machine = record
 		m.runsJobs = true
-		w.machines[record.ID] = m
-		w.order = append(w.order, m)
+		mesh.machines[record.ID] = m
+		mesh.order = append(mesh.order, m)
 	}
-	late := func(m *machine) int { return min(1, 1+slices.Index(roster.GetControllers(), m.hex)) }
-	slices.SortFunc(w.order, func(a, b *machine) int { return cmp.Or(late(a)-late(b), strings.Compare(a.name, b.name)) })
-	return w
+
+	controllerRank := func(m *machine) int { return min(1, 1+slices.Index(roster.GetControllers(), m.textID)) }
+	slices.SortFunc(mesh.order, func(a, b *machine) int {
+		return cmp.Or(controllerRank(a)-controllerRank(b), strings.Compare(a.name, b.name))
+	})
+	return mesh
 }
 
-func (w *world) machine(id identity.NodeID) *machine {
-	if m := w.machines[id]; m != nil {
+// machineByID returns an offline placeholder if the machine is unknown.
+func (mesh *meshView) machineByID(id identity.NodeID) *machine {
+	if m := mesh.machines[id]; m != nil {
 		return m
 	}
-	return &machine{Machine: job.Machine{ID: id}, presence: &presence{hex: id.String(), name: id.Short(), offline: true}}
+	return &machine{Machine: job.Machine{ID: id}, presence: &presence{textID: id.String(), name: id.Short(), offline: true}}
 }
 
-// target is the machine with an ID, or else the device without an agent that polled describes.
-func (w *world) target(id identity.NodeID, polled *jobv1.Polled) *machine {
+// targetByID returns the device without an agent that polled describes or, if polled is nil, the
+// machine with the given ID.
+func (mesh *meshView) targetByID(id identity.NodeID, polled *jobv1.Polled) *machine {
 	if polled == nil {
-		return w.machine(id)
+		return mesh.machineByID(id)
 	}
-	poller := w.machine(job.PollerOf(polled))
+
+	poller := mesh.machineByID(job.PollerOf(polled))
 	p := *poller.presence
-	p.hex = polled.GetDevice()
-	p.name = cmp.Or(w.roster.Machine(polled.GetDevice()).GetName(), polled.GetName())
+	p.textID = polled.GetDevice()
+	p.name = cmp.Or(mesh.roster.Machine(polled.GetDevice()).GetName(), polled.GetName())
 	p.tier = rollout.Device
 	return &machine{Machine: job.Machine{ID: id}, presence: &p, runsJobs: poller.runsJobs || poller.ID.IsZero(), polled: polled}
 }
 
-// match is what a standing job matches; nodes is nil where there has been no answer.
+// match is the cached result of a standing job's search. nodes is nil until a search has succeeded.
 type match struct {
 	nodes map[identity.NodeID]bool
-	// devices are those of a scope of devices without an agent.
-	devices []matched
+	// devices is the result for a scope of devices without an agent.
+	devices []matchedDevice
 	err     error
 	members *Members
 	until   time.Time
 }
 
-// matching keeps the last answer while a filter cannot be evaluated.
-func (d *Dispatcher) matching(ctx context.Context, h *held, w *world, now time.Time) match {
-	filter := h.GetScope().GetFilter()
-	if h.GetScope().GetAgentless() {
-		filter = fmt.Sprint(h.ID, h.GetVersion())
+// matchScope returns the result of a standing job's search, from the cache if it is fresh. While
+// the filter cannot be evaluated, it keeps the last result.
+func (d *Dispatcher) matchScope(ctx context.Context, j *storedJob, mesh *meshView, now time.Time) match {
+	filter := j.GetScope().GetFilter()
+	if j.GetScope().GetAgentless() {
+		filter = fmt.Sprint(j.ID, j.GetVersion())
 	}
+
 	d.cacheMu.Lock()
 	m := d.matches[filter]
 	d.cacheMu.Unlock()
-	if m.members == w.members && now.Before(m.until) {
+	if m.members == mesh.members && now.Before(m.until) {
 		return m
 	}
-	m.members = w.members
-	m.until = now.Add(matchEvery)
-	if h.GetScope().GetAgentless() {
-		d.matchDevices(ctx, &m, h, w, now)
+
+	m.members = mesh.members
+	m.until = now.Add(matchTTL)
+	if j.GetScope().GetAgentless() {
+		d.matchDevices(ctx, &m, j, mesh, now)
 	} else {
 		var found []identity.NodeID
 		if found, m.err = d.cfg.Match(ctx, filter); m.err == nil {
@@ -269,10 +285,11 @@ func (d *Dispatcher) matching(ctx context.Context, h *held, w *world, now time.T
 			}
 		}
 	}
+
 	d.cacheMu.Lock()
 	defer d.cacheMu.Unlock()
 	for text, old := range d.matches {
-		if now.Sub(old.until) > 10*matchEvery {
+		if now.Sub(old.until) > 10*matchTTL {
 			delete(d.matches, text)
 		}
 	}

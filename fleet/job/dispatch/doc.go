@@ -1,25 +1,27 @@
-// Package dispatch is a controller's side of jobs: the leader hands them out, and any
-// controller tells people how far they are.
+// Package dispatch is a controller's side of jobs: the leader hands stored jobs out to machines,
+// and any controller reports their progress to technicians.
 //
 //	signed documents ──┐                 ┌──> Lead ──> Submit, Cancel, Withdraw
 //	members, presence ─┼──> progress ────┤      └────> notes, into the results
 //	results ───────────┘    of one job   └──> Service ──> technicians' nodes
 //
-// A job's progress is worked out from those three each time, and from nothing that
-// only the leader knows. A new leader therefore goes on where the old one was. It may
-// hand a run over again, as may two leaders at once: machines start nothing twice.
+// A job's progress is computed from these three inputs each time, never from state that only the
+// leader has. A new leader therefore continues where the old leader stopped. It may submit a run a
+// second time, as may two leaders at once. That is safe, since machines start no run twice.
 //
-// The leader looks at a job when its documents or results change, when a time that it
-// waits for has come and, unless it is finished, when a machine comes or goes.
+// The leader re-evaluates a job when its documents or results change, when one of its deadlines
+// has come and, unless the job is finished, when a machine comes online or goes offline.
 //
 // A machine or a controller may have been rolled back. So the leader surveys the machines: it asks
 // each which jobs it holds, once in a term and after each reconnect or restart. It repeats
 // cancellations, and withdraws the jobs that the documents lack.
 //
-// The devices of device sets share their poller's calls, up to job.MaxRuns in one.
-// In a standing job, a device stays with the poller that has taken its run.
+// The devices of device sets (the sensors or virtual machines behind one source) are submitted to
+// their poller in batches of up to job.MaxRuns. In a standing job, a device stays with the poller
+// that has accepted its run.
 //
-// To the roll-out, a machine that a crisis holds back is like one that is offline and awaited.
+// If a declared crisis holds a job back from a machine, the roll-out treats the machine as offline
+// and waits for it.
 //
 // Nothing here grants a right. Each machine checks signatures, targets and policy.
 package dispatch

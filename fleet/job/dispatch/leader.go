@@ -15,236 +15,267 @@ import (
 )
 
 const (
-	// lookEvery is how often the leader looks for a new roster.
-	lookEvery = time.Second
-	// After a pass the leader rests for minRest, and restFactor times as long as it took.
-	minRest, restFactor = 10 * time.Millisecond, 3
-	// A change of the machines makes it look at every open job. In a large mesh, where somebody
-	// always comes or goes, it next lists them after worldRest times as long as that took, but
-	// at the latest after maxWorldRest.
-	worldRest, maxWorldRest = 50, 5 * time.Second
-	// storeRetry is the rest after notes could not be stored.
+	// rosterPollInterval is how often the leader looks for a new roster.
+	rosterPollInterval = time.Second
+	// After a pass over the dirty jobs, the leader pauses for minPause plus pauseFactor times the
+	// duration of the pass.
+	minPause, pauseFactor = 10 * time.Millisecond, 3
+	// Any change of the machines makes the leader re-evaluate every open job, and in a large mesh
+	// they change constantly. So it waits meshPauseFactor times the duration of that work, but at
+	// most maxMeshPause, before it lists the machines again.
+	meshPauseFactor, maxMeshPause = 50, 5 * time.Second
+	// storeRetry is the pause after notes could not be stored.
 	storeRetry = 5 * time.Second
 )
 
-// leader is one term of office. All of it belongs to the goroutine of Lead.
+// leader is the state of one term as Raft leader, in which this controller hands out jobs. Only the
+// goroutine of Lead uses it.
 type leader struct {
 	*Dispatcher
-	since time.Time
-	book  *book
-	world *world
-	// looked is when world was last brought up to date, and moved tells that it had changed then.
-	looked time.Time
-	moved  bool
-	// lookCost is how long the last pass after such a change took.
-	lookCost time.Duration
-	// refreshed is the wall clock at the last refresh.
+	termStart time.Time
+	jobSet    *jobSet
+	mesh      *meshView
+	// meshReadAt is when mesh was last brought up to date, and meshChanged whether it had changed.
+	meshReadAt  time.Time
+	meshChanged bool
+	// meshPassCost is how long the last pass after such a change took.
+	meshPassCost time.Duration
+	// refreshed is the wall-clock time of the last call of markDirtyJobs.
 	refreshed time.Time
 
-	// open are the jobs that may need something done; dirty those to look at now.
-	open  map[job.ID]*memory
+	// open has the jobs that may still need action, and dirty the jobs to re-evaluate now.
+	open  map[job.ID]*jobMemory
 	dirty map[job.ID]bool
-	// wake is the earliest of the open jobs'; zero for none.
+	// wake is the earliest wake time of the open jobs, or zero.
 	wake  time.Time
 	notes []results.Note
 	calls
-	// firing are the alerts by rule, and remediations tells whether any job wants them.
-	firing       map[string][]*fleetv1.Alert
-	remediations bool
+	// firing has the firing alerts by rule name. hasRemediations is true if any job needs them.
+	firing          map[string][]*fleetv1.Alert
+	hasRemediations bool
 }
 
-// memory keeps the leader from repeating itself. Losing it costs some calls.
-type memory struct {
-	of *held
-	// wake is when to look again; zero for only when something changes.
+// jobMemory is what the leader remembers of a job to avoid repeating calls. Losing it only costs
+// some extra calls.
+type jobMemory struct {
+	stored *storedJob
+	// wake is when to re-evaluate the job. If it is zero, only a change does that.
 	wake time.Time
-	// keep says that the job stays open.
-	keep bool
-	// stopped says that the run to hand out starts on no further machine.
+	// keepOpen keeps the job in leader.open after this pass.
+	keepOpen bool
+	// stopped is true if the current run must not start on any further machine.
 	stopped bool
 	// withdrawFrom is when the versions that controllers do not have may be withdrawn.
 	withdrawFrom time.Time
-	// told is until when a cancellation or withdrawal is not repeated.
-	told  map[identity.NodeID]time.Time
-	tries map[identity.NodeID]int
-	// asked are the overdue results whose machines were asked once more.
-	asked map[*results.Entry]bool
+	// noResendUntil is the time until which a cancellation or withdrawal is not repeated.
+	noResendUntil map[identity.NodeID]time.Time
+	// refusals counts how many times in a row each machine has not accepted the job.
+	refusals map[identity.NodeID]int
+	// queried has the overdue results whose machines were asked once more for their state.
+	queried map[*results.Entry]bool
 	// renewed is when each machine was last offered the self-timed job that it has.
 	renewed map[identity.NodeID]time.Time
-	// doubt is since when it is unknown whether a machine has a run.
-	doubt map[results.Key]time.Time
-	// offered are the devices of a standing job that a poller may have taken without a
-	// result yet. No other poller is offered them meanwhile.
+	// unconfirmedSince is when a run was submitted without a response, so that the machine may or
+	// may not have it.
+	unconfirmedSince map[results.Key]time.Time
+	// offered has the devices of a standing job that a poller may have accepted, although there is
+	// no result yet. They are not offered to another poller meanwhile.
 	offered map[string]*jobv1.Polled
-	// remedied is the start of the firing that each alert was last acted on for.
+	// remedied maps an alert's ID to the start of the last firing for which a run was handed out.
 	remedied map[string]int64
 }
 
-func set[K comparable, V any](m *map[K]V, key K, value V) {
+// setInMap stores a value in *m, and creates the map if it is nil.
+func setInMap[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
 		*m = map[K]V{}
 	}
 	(*m)[key] = value
 }
 
-// await keeps the job open, to be looked at by that time at the latest.
-func (m *memory) await(t time.Time) { m.keep, m.wake = true, earlier(m.wake, t) }
+// wakeBy keeps the job open, and has it re-evaluated no later than t.
+func (m *jobMemory) wakeBy(t time.Time) {
+	m.keepOpen = true
+	m.wake = earlierOf(m.wake, t)
+}
 
-// earlier takes a zero time for never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+// isDue reports whether a wake time has come. The zero time means never.
+func isDue(wake, now time.Time) bool { return !wake.IsZero() && !now.Before(wake) }
+
+// earlierOf returns the earlier of two times. The zero time means never.
+func earlierOf(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a
 }
 
 // Lead hands jobs out until ctx ends. Call it while this controller is the leader, once
-// Config.Jobs has all that earlier leaders ordered.
+// Config.Jobs has everything that earlier leaders committed.
 func (d *Dispatcher) Lead(ctx context.Context) {
 	var wait sync.WaitGroup
 	defer wait.Wait()
-	l := &leader{Dispatcher: d, since: time.Now(), book: &book{}, open: map[job.ID]*memory{}, dirty: map[job.ID]bool{}, calls: newCalls()}
+
+	l := &leader{Dispatcher: d, termStart: time.Now(), jobSet: &jobSet{}, open: map[job.ID]*jobMemory{}, dirty: map[job.ID]bool{}, calls: newCalls()}
 	alerts := make(chan []*fleetv1.Alert)
-	wanted := make(chan struct{}, 1)
-	wait.Go(func() { d.pollAlerts(ctx, wanted, alerts) })
+	alertsWanted := make(chan struct{}, 1)
+	wait.Go(func() { d.pollAlerts(ctx, alertsWanted, alerts) })
 	wait.Go(func() { d.surveyMachines(ctx) })
-	tick := time.NewTicker(lookEvery)
+
+	tick := time.NewTicker(rosterPollInterval)
 	defer tick.Stop()
-	var seen uint64
-	for rested := l.since; ; {
-		changed := d.cfg.Changed()
-		var stored <-chan struct{}
-		if now := time.Now(); !now.Before(rested) {
+	var resultSequence uint64
+	for nextPass := l.termStart; ; {
+		jobsChanged := d.cfg.Changed()
+		var resultsChanged <-chan struct{}
+		if now := time.Now(); !now.Before(nextPass) {
 			var touched []job.ID
-			touched, seen, stored = d.cfg.Results.Touched(seen)
+			touched, resultSequence, resultsChanged = d.cfg.Results.Touched(resultSequence)
 			for _, id := range touched {
 				l.dirty[id] = true
 			}
-			l.refresh(now)
+			l.markDirtyJobs(now)
 			if len(l.dirty) > 0 {
-				rested = l.pass(ctx, now)
+				nextPass = l.advanceDirtyJobs(ctx, now)
 			}
-			if l.moved {
-				l.lookCost = time.Since(now)
+			if l.meshChanged {
+				l.meshPassCost = time.Since(now)
 			}
 		}
-		l.dial(ctx, &wait)
-		if l.remediations && len(wanted) == 0 {
-			wanted <- struct{}{}
+
+		l.startCalls(ctx, &wait)
+		if l.hasRemediations && len(alertsWanted) == 0 {
+			alertsWanted <- struct{}{}
 		}
+
 		wake := l.wake
-		if time.Now().Before(rested) || stored == nil {
-			wake = rested
-			changed = nil
-			stored = nil
+		if time.Now().Before(nextPass) || resultsChanged == nil {
+			wake = nextPass
+			jobsChanged = nil
+			resultsChanged = nil
 		}
 		var timer <-chan time.Time
 		if !wake.IsZero() {
 			timer = time.After(time.Until(wake))
 		}
+
 		select {
 		case <-ctx.Done():
 			return
-		case batch := <-l.answers:
-			l.answered(batch, time.Now())
+		case batch := <-l.responses:
+			l.finishBatch(batch, time.Now())
 		case all := <-alerts:
-			l.alerted(all)
-		case <-changed:
-		case <-stored:
+			l.updateFiring(all)
+		case <-jobsChanged:
+		case <-resultsChanged:
 		case <-timer:
 		case <-tick.C:
 		}
 	}
 }
 
-// refresh marks the jobs that are affected by what has changed, or whose time has come.
-func (l *leader) refresh(now time.Time) {
-	b := l.jobs()
-	w := l.world
+// markDirtyJobs updates the snapshots of jobs and machines. It marks as dirty the jobs that the
+// changes affect, and the jobs whose wake time has come.
+func (l *leader) markDirtyJobs(now time.Time) {
+	jobs := l.currentJobs()
+	mesh := l.mesh
 	if now.Before(l.refreshed) { // the clock was set back, so jobs may be due sooner or in force again
-		l.book = &book{}
+		l.jobSet = &jobSet{}
 	}
 	l.refreshed = now.Round(0)
-	// The machines are dear to list, and may change many times a second.
-	if idle := len(l.open)+len(l.dirty) == 0; b != l.book || !idle && now.Sub(l.looked) >= min(max(lookEvery/2, worldRest*l.lookCost), maxWorldRest) {
-		w = l.machines()
-		l.looked = now
+
+	// Listing the machines is expensive, and they may change many times a second.
+	idle := len(l.open)+len(l.dirty) == 0
+	isMeshStale := now.Sub(l.meshReadAt) >= min(max(rosterPollInterval/2, meshPauseFactor*l.meshPassCost), maxMeshPause)
+	if jobs != l.jobSet || (!idle && isMeshStale) {
+		mesh = l.currentMesh()
+		l.meshReadAt = now
 	}
-	if b != l.book {
-		for id, h := range b.byID {
-			if l.book.byID[id] != h {
+
+	if jobs != l.jobSet {
+		for id, j := range jobs.byID {
+			if l.jobSet.byID[id] != j {
 				l.dirty[id] = true
 			}
 		}
-		for id := range l.book.byID {
-			if b.byID[id] == nil {
+		for id := range l.jobSet.byID {
+			if jobs.byID[id] == nil {
 				l.dirty[id] = true
 			}
 		}
-		l.remediations = slices.ContainsFunc(b.newest, func(h *held) bool { return h.remediates() && !h.cancelled && !h.Expired(now) })
+		l.hasRemediations = slices.ContainsFunc(jobs.newestFirst, func(j *storedJob) bool { return j.isRemediation() && !j.cancelled && !j.Expired(now) })
 	}
-	l.moved = w != nil && !l.world.has(w.members, w.roster)
-	if l.moved || !l.wake.IsZero() && !now.Before(l.wake) {
+
+	l.meshChanged = mesh != nil && !l.mesh.isCurrent(mesh.members, mesh.roster)
+	if l.meshChanged || isDue(l.wake, now) {
 		l.wake = time.Time{}
 		for id, m := range l.open {
-			if l.moved || !m.wake.IsZero() && !now.Before(m.wake) {
+			if l.meshChanged || isDue(m.wake, now) {
 				l.dirty[id] = true
 			} else {
-				l.wake = earlier(l.wake, m.wake)
+				l.wake = earlierOf(l.wake, m.wake)
 			}
 		}
 	}
-	l.book = b
-	l.world = w
+
+	l.jobSet = jobs
+	l.mesh = mesh
 }
 
-// pass looks at the dirty jobs, oldest first, and gives the end of the rest after it.
-func (l *leader) pass(ctx context.Context, now time.Time) time.Time {
-	if !l.flush() {
+// advanceDirtyJobs makes one pass over the dirty jobs, oldest first. It returns the earliest time
+// for the next pass.
+func (l *leader) advanceDirtyJobs(ctx context.Context, now time.Time) time.Time {
+	if !l.flushNotes() {
 		return now.Add(storeRetry)
 	}
-	stored := func(id job.ID) time.Time {
-		if h := l.book.byID[id]; h != nil {
-			return h.doc.Job.Time
+
+	storedAt := func(id job.ID) time.Time {
+		if j := l.jobSet.byID[id]; j != nil {
+			return j.doc.Job.Time
 		}
 		return time.Time{}
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(l.dirty), func(a, b job.ID) int { return stored(a).Compare(stored(b)) }) {
-		h := l.book.byID[id]
+	for _, id := range slices.SortedFunc(maps.Keys(l.dirty), func(a, b job.ID) int { return storedAt(a).Compare(storedAt(b)) }) {
+		j := l.jobSet.byID[id]
 		m := l.open[id]
-		if m == nil || m.of != h {
-			m = &memory{of: h}
+		if m == nil || m.stored != j {
+			m = &jobMemory{stored: j}
 		}
-		m.keep = false
+		m.keepOpen = false
 		m.wake = time.Time{}
 		l.open[id] = m
+
 		switch {
-		case h == nil:
+		case j == nil:
 			l.withdrawUnknown(l.cfg.Results.Of(results.Job{ID: id}), 0, m, now)
-		case h.unread == nil:
-			steering{l, l.progress(ctx, h, l.world, now, m.offered), m}.steer()
+		case j.decodeErr == nil:
+			jobPass{l, l.computeProgress(ctx, j, l.mesh, now, m.offered), m}.advanceJob()
 		}
-		l.wake = earlier(l.wake, m.wake)
-		if !m.keep {
+
+		l.wake = earlierOf(l.wake, m.wake)
+		if !m.keepOpen {
 			delete(l.open, id)
 		}
 	}
+
 	clear(l.dirty)
-	if !l.flush() {
+	if !l.flushNotes() {
 		return now.Add(storeRetry)
 	}
-	return time.Now().Add(minRest + restFactor*time.Since(now))
+	return time.Now().Add(minPause + pauseFactor*time.Since(now))
 }
 
-// flush stores the notes, and keeps them if it cannot. No job moves on meanwhile.
-func (l *leader) flush() bool {
+// flushNotes writes the notes to the results store. If that fails, it keeps them and returns false,
+// and no job advances until they are stored.
+func (l *leader) flushNotes() bool {
 	if len(l.notes) == 0 {
 		return true
 	}
+
 	for _, n := range l.notes {
 		l.dirty[n.Job] = true
 	}
-	if l.cfg.Results.Note(l.notes) != nil { // Store.Err tells people
+	if l.cfg.Results.Note(l.notes) != nil { // Store.Err reports the error to users
 		return false
 	}
 	l.notes = nil

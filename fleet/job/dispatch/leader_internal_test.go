@@ -20,10 +20,10 @@ func TestMachinesThatComeAndGoTakeLittleOfTheLeadersTime(t *testing.T) {
 		Roster: func() *fleet.Roster { return fleet.NewRoster(&fleetv1.Roster{}) }, // always another
 	})
 	for cost, want := range map[time.Duration]int{time.Millisecond: 120, 40 * time.Millisecond: 30, time.Second: 12} {
-		l := &leader{Dispatcher: d, book: &book{}, open: map[job.ID]*memory{{1}: {}}, dirty: map[job.ID]bool{}, lookCost: cost}
+		l := &leader{Dispatcher: d, jobSet: &jobSet{}, open: map[job.ID]*jobMemory{{1}: {}}, dirty: map[job.ID]bool{}, meshPassCost: cost}
 		passes, start := 0, time.Now()
 		for step := range 600 {
-			l.refresh(start.Add(time.Duration(step) * 100 * time.Millisecond))
+			l.markDirtyJobs(start.Add(time.Duration(step) * 100 * time.Millisecond))
 			passes += len(l.dirty)
 			clear(l.dirty)
 		}

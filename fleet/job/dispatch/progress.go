@@ -14,104 +14,116 @@ import (
 	"warren/mesh/identity"
 )
 
-// lateAfter is how long a run of a recurring job may be left lying before the machines
-// that do not have it yet wait for the next.
+// lateAfter is how long the roll-out of a recurring job's run may be idle. After that, machines
+// that do not have the run yet miss it, and wait for the next run.
 const lateAfter = 15 * time.Minute
 
-// progress is how far one job is at one moment.
+// progress is the state of one stored job on all its targets at one moment.
 type progress struct {
-	*held
-	world *world
-	now   time.Time
-	// all has the results of every version, also of machines that are no targets.
-	all     map[identity.NodeID][]*results.Entry
-	targets []target // in the order of the roll-out
-	// run is the one to hand out, and due when it may start. early says that a job's
-	// first run has not come yet, and late that this one is missed.
+	*storedJob
+	mesh *meshView
+	now  time.Time
+	// resultsByNode has the results of every version, even from machines that are not targets.
+	resultsByNode map[identity.NodeID][]*results.Entry
+	targets       []target // in the order of the roll-out
+	// run is the number of the current run, and due when it may start. early means that the job's
+	// first run is not due yet, and late that the current run is missed; see lateAfter.
 	run         uint64
 	due         time.Time
 	early, late bool
 	stopped     bool
 	author      job.Technician
-	// unsigned is why machines would refuse the job's signatures.
-	unsigned error
-	match    match
-	// lostEnd tells that a machine has proved this version to be cancelled or replaced.
+	// signatureErr is why machines would refuse the job's signatures.
+	signatureErr error
+	match        match
+	// lostEnd is true if a machine has proved that this version was cancelled or replaced.
 	lostEnd bool
 }
 
 // target is one machine of a job.
 type target struct {
 	*machine
-	// runs are of this version, newest first; entry is the one of the run to hand out.
+	// runs are the results of this version, newest first. entry is the current run's result, or
+	// nil.
 	runs  []*results.Entry
 	entry *results.Entry
-	// wanted is false for a machine that is no member or no longer matches.
+	// wanted is false for a machine that is not a member or no longer matches.
 	wanted bool
-	// heldUntil is the end of the crisis that keeps the job from it, in Unix milliseconds; 0 for none.
+	// heldUntil is the end of the crisis that holds the job back here, in Unix milliseconds, or 0.
 	heldUntil int64
 }
 
-// progress works out how far a job is. Only the leader has offered, which is memory.offered.
-func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.Time, offered map[string]*jobv1.Polled) *progress {
-	p := &progress{held: h, world: w, now: now, all: d.cfg.Results.Of(results.Job{ID: h.ID})}
-	p.author, p.unsigned = w.members.Author(h.Header)
-	end := h.lostEndKey()
-	p.lostEnd = !h.cancelled && findEntry(p.all[end.Node], end) != nil
-	p.findRun()
-	scope := h.GetScope()
-	if p.searches() && p.inForce() {
-		p.match = d.matching(ctx, h, w, now)
+// computeProgress returns the progress of a job. The leader passes jobMemory.offered; other callers
+// pass nil.
+func (d *Dispatcher) computeProgress(ctx context.Context, j *storedJob, mesh *meshView, now time.Time, offered map[string]*jobv1.Polled) *progress {
+	p := &progress{storedJob: j, mesh: mesh, now: now, resultsByNode: d.cfg.Results.Of(results.Job{ID: j.ID})}
+	p.author, p.signatureErr = mesh.members.Author(j.Header)
+	end := j.lostEndKey()
+	p.lostEnd = !j.cancelled && findEntry(p.resultsByNode[end.Node], end) != nil
+	p.findCurrentRun()
+
+	scope := j.GetScope()
+	if p.usesSearch() && p.inForce() {
+		p.match = d.matchScope(ctx, j, mesh, now)
 	}
-	p.targets = make([]target, 0, len(h.targets))
-	for _, id := range h.targets {
-		m := p.machine(id)
-		p.targets = append(p.targets, p.target(m, m.runsJobs && !h.hasLeft(m)))
+
+	p.targets = make([]target, 0, len(j.targets))
+	for _, id := range j.targets {
+		m := p.findMachine(id)
+		p.targets = append(p.targets, p.newTarget(m, m.runsJobs && !j.hasLeftCustomer(m)))
 	}
 	if scope.GetAgentless() {
 		p.addDevices(offered)
 	}
-	for i := 0; scope != nil && !scope.GetAgentless() && i < len(w.order); i++ {
-		m := w.order[i]
-		t := p.target(m, p.inForce() && m.In(scope) && (scope.GetFilter() == "" || p.match.nodes[m.ID]))
-		if t.wanted || t.took() || !p.inForce() && len(t.runs) > 0 {
+	for i := 0; scope != nil && !scope.GetAgentless() && i < len(mesh.order); i++ {
+		m := mesh.order[i]
+		isInScope := p.inForce() && m.In(scope)
+		t := p.newTarget(m, isInScope && (scope.GetFilter() == "" || p.match.nodes[m.ID]))
+		isFormerTarget := !p.inForce() && len(t.runs) > 0
+		if t.wanted || t.hasAccepted() || isFormerTarget {
 			p.targets = append(p.targets, t)
 		}
 	}
-	p.holdBack()
+	p.holdBackForCrises()
+
 	running := false
 	idleSince := p.due
 	for _, t := range p.targets {
 		if e := t.entry; e != nil {
 			p.stopped = p.stopped || e.Finding == jobv1.Finding_FINDING_STOPPED
 			running = running || !job.Over(e.State)
-			idleSince = later(idleSince, time.UnixMilli(e.Time).Add(time.Duration(h.GetTerms().GetRollout().GetPauseSeconds())*time.Second))
+			idleSince = laterOf(idleSince, time.UnixMilli(e.Time).Add(time.Duration(j.GetTerms().GetRollout().GetPauseSeconds())*time.Second))
 		}
 	}
-	p.late = h.numbered() && !h.waits() && !p.early && !running && now.Sub(idleSince) > lateAfter
+
+	canBeMissed := j.needsSubmitPerRun() && !j.waitsForOffline() && !p.early
+	p.late = canBeMissed && !running && now.Sub(idleSince) > lateAfter
 	return p
 }
 
-// machine also knows the devices without an agent that are or were targets.
-func (p *progress) machine(id identity.NodeID) *machine {
-	if runs := p.all[id]; p.polled[id] == nil && len(runs) > 0 {
-		return p.world.target(id, runs[0].Polled)
+// findMachine returns the machine with an ID, or the device without an agent that is or was a
+// target under that ID.
+func (p *progress) findMachine(id identity.NodeID) *machine {
+	if runs := p.resultsByNode[id]; p.polled[id] == nil && len(runs) > 0 {
+		return p.mesh.targetByID(id, runs[0].Polled)
 	}
-	return p.world.target(id, p.polled[id])
+	return p.mesh.targetByID(id, p.polled[id])
 }
 
-// searches tells whether the job's targets follow from a search.
-func (p *progress) searches() bool {
+// usesSearch reports whether the job's targets are found by a search.
+func (p *progress) usesSearch() bool {
 	return p.GetScope().GetFilter() != "" || p.GetScope().GetAgentless()
 }
 
 func (p *progress) inForce() bool { return !p.cancelled && !p.lostEnd && !p.Expired(p.now) }
 
-func (p *progress) findRun() {
-	if !p.numbered() {
+// findCurrentRun sets run, due and early from the job's schedule.
+func (p *progress) findCurrentRun() {
+	if !p.needsSubmitPerRun() {
 		p.due = p.Schedule.Start(0, p.since.In(p.zone))
 		return
 	}
+
 	end := p.now
 	if p.Expired(end) {
 		end = time.UnixMilli(p.GetExpires())
@@ -119,16 +131,18 @@ func (p *progress) findRun() {
 	if p.cancelled && p.doc.Cancellation.Time.Before(end) {
 		end = p.doc.Cancellation.Time
 	}
+
 	p.run = p.Schedule.Latest(job.Minute(p.since.In(p.zone)), job.Minute(end.In(p.zone)))
-	if p.early = p.run == 0; !p.early {
+	p.early = p.run == 0
+	if !p.early {
 		p.due = p.Schedule.Start(p.run, job.When(p.run, p.zone))
 	}
 }
 
-// next is when the job is due next; zero where it is not, or only an alert tells.
-func (p *progress) next() time.Time {
+// nextDue returns when the job is due next, or zero if it is not due again or waits for an alert.
+func (p *progress) nextDue() time.Time {
 	switch {
-	case !p.inForce() || p.remediates():
+	case !p.inForce() || p.isRemediation():
 	case p.Schedule.Recurs():
 		if run := p.Schedule.Next(job.Minute(p.now.In(p.zone))); run != 0 {
 			return p.Schedule.Start(run, p.now.In(p.zone))
@@ -139,13 +153,14 @@ func (p *progress) next() time.Time {
 	return time.Time{}
 }
 
-func (p *progress) target(m *machine, wanted bool) target {
-	// A result that is much older than the job is of a forgotten one with its ID.
-	oldest := earlier(p.doc.Job.Time, p.now).Add(-7 * 24 * time.Hour).UnixMilli()
-	other := func(e *results.Entry) bool { return e.Version != p.GetVersion() || e.Time < oldest }
-	t := target{machine: m, runs: p.all[m.ID], wanted: wanted}
-	if slices.ContainsFunc(t.runs, other) {
-		t.runs = slices.DeleteFunc(slices.Clone(t.runs), other)
+func (p *progress) newTarget(m *machine, wanted bool) target {
+	// A result that is much older than the job belongs to a forgotten job with the same ID.
+	oldest := earlierOf(p.doc.Job.Time, p.now).Add(-7 * 24 * time.Hour).UnixMilli()
+	isUnrelated := func(e *results.Entry) bool { return e.Version != p.GetVersion() || e.Time < oldest }
+
+	t := target{machine: m, runs: p.resultsByNode[m.ID], wanted: wanted}
+	if slices.ContainsFunc(t.runs, isUnrelated) {
+		t.runs = slices.DeleteFunc(slices.Clone(t.runs), isUnrelated)
 	}
 	if i := slices.IndexFunc(t.runs, func(e *results.Entry) bool { return e.Run == p.run }); i >= 0 {
 		t.entry = t.runs[i]
@@ -153,22 +168,22 @@ func (p *progress) target(m *machine, wanted bool) target {
 	return t
 }
 
-// took tells whether the machine has the job, or has run it.
-func (t target) took() bool {
+// hasAccepted reports whether the machine has the job, or has run it.
+func (t target) hasAccepted() bool {
 	if t.entry == nil {
 		return len(t.runs) > 0
 	}
 	return t.entry.State <= jobv1.State_STATE_FAILED
 }
 
-func (p *progress) key(t target, run uint64) results.Key {
+func (p *progress) resultKey(t target, run uint64) results.Key {
 	return results.Key{Job: p.ID, Node: t.ID, Run: run, Version: p.GetVersion()}
 }
 
-// turn is a target as the roll-out sees it.
-func (t target) turn() rollout.Machine {
+// rolloutState converts the target to an input of rollout.Decide.
+func (t target) rolloutState() rollout.Machine {
 	switch {
-	case t.awaitsCrisis():
+	case t.isHeldByCrisis():
 		return rollout.Machine{State: jobv1.State_STATE_QUEUED, Tier: t.tier}
 	case t.entry != nil && (t.runsJobs || job.Over(t.entry.State)):
 		return rollout.Machine{State: t.entry.State, Online: t.online, Asleep: t.entry.Asleep, Ended: time.UnixMilli(t.entry.Time), Tier: t.tier}
@@ -178,7 +193,7 @@ func (t target) turn() rollout.Machine {
 	return rollout.Machine{State: jobv1.State_STATE_QUEUED, Online: t.online, Tier: t.tier}
 }
 
-// row is a target as people see it: a stored result, or a state with its reason.
+// row is a target as it is shown to users: a stored result, or a state with its reason.
 type row struct {
 	*machine
 	entry  *results.Entry
@@ -186,27 +201,36 @@ type row struct {
 	reason string
 }
 
-// row is false for a machine on which no alert has started a remediation.
-func (p *progress) row(t target) (row, bool) {
+// buildRow returns the row of a target. For a remediation, it returns false if no alert has started
+// a run on that machine.
+func (p *progress) buildRow(t target) (row, bool) {
 	e := t.entry
+	isUnfinished := e != nil && !job.Over(e.State)
+	isWaiting := e == nil || e.State == jobv1.State_STATE_SCHEDULED
+	confirmsCancellation := p.cancelled && e != nil && e.State == jobv1.State_STATE_CANCELLED
 	switch {
-	case len(t.runs) == 0 && p.remediates():
+	case len(t.runs) == 0 && p.isRemediation():
 		return row{}, false
 	case len(t.runs) == 0:
-	case p.cancelled && e != nil && !job.Over(e.State) && job.Over(t.runs[0].State): // it may start another
-	case p.remediates(), p.SelfTimed() && (e == nil || e.State == jobv1.State_STATE_SCHEDULED || p.cancelled && e.State == jobv1.State_STATE_CANCELLED):
+	case p.cancelled && isUnfinished && job.Over(t.runs[0].State): // the machine may still start another run
+	case p.isRemediation(), p.SelfTimed() && (isWaiting || confirmsCancellation):
 		e = t.runs[0]
 	}
+
 	r := row{machine: t.machine, state: jobv1.State_STATE_SKIPPED}
+	isWithdrawn := e != nil && e.Finding == jobv1.Finding_FINDING_WITHDRAWN
+	hasNotRun := e == nil || e.State == jobv1.State_STATE_SCHEDULED || isWithdrawn
+	isRunning := e != nil && e.State == jobv1.State_STATE_RUNNING
+	canFinish := t.runsJobs && (isRunning || !p.Expired(p.now))
 	switch {
-	case p.hasLeft(t.machine) && (e == nil || e.State == jobv1.State_STATE_SCHEDULED || e.Finding == jobv1.Finding_FINDING_WITHDRAWN):
+	case p.hasLeftCustomer(t.machine) && hasNotRun:
 		r.reason = job.ErrLeftCustomer.Error()
-	case t.awaitsCrisis():
+	case t.isHeldByCrisis():
 		r.state = jobv1.State_STATE_QUEUED
 		r.reason = job.HeldBack
-	case e != nil && e.Finding == jobv1.Finding_FINDING_WITHDRAWN && t.wanted && p.inForce():
+	case isWithdrawn && t.wanted && p.inForce():
 		r.state = jobv1.State_STATE_QUEUED
-	case e != nil && (job.Over(e.State) || t.runsJobs && (e.State == jobv1.State_STATE_RUNNING || !p.Expired(p.now))):
+	case e != nil && (job.Over(e.State) || canFinish):
 		r.entry = e
 		r.state = e.State
 		if p.cancelled && !job.Over(e.State) {
@@ -236,8 +260,8 @@ func (p *progress) row(t target) (row, bool) {
 	return r, true
 }
 
-// machines returns the machines and devices that are the job's targets.
-func (p *progress) machines() []*machine {
+// targetMachines returns the machines and devices that are the job's targets.
+func (p *progress) targetMachines() []*machine {
 	machines := make([]*machine, len(p.targets))
 	for i, t := range p.targets {
 		machines[i] = t.machine
@@ -245,23 +269,25 @@ func (p *progress) machines() []*machine {
 	return machines
 }
 
-// status gives what the manifest does not say of a job, and its rows.
-func (p *progress) status() (*jobv1.Job, []row) {
+// buildStatus returns the fields of a job that are not in its manifest, such as state and counts,
+// and the rows of its targets.
+func (p *progress) buildStatus() (*jobv1.Job, []row) {
 	out := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))}
 	var rows []row
-	turns := make([]rollout.Machine, len(p.targets))
+	states := make([]rollout.Machine, len(p.targets))
 	counts := map[jobv1.State]int{}
 	offline := 0
 	asleep := 0
+
 	for i, t := range p.targets {
-		turns[i] = t.turn()
-		if r, ok := p.row(t); ok {
+		states[i] = t.rolloutState()
+		if r, ok := p.buildRow(t); ok {
 			rows = append(rows, r)
 			counts[r.state]++
 			if !job.Over(r.state) && t.offline {
 				offline++
 			}
-			if turns[i].Asleep {
+			if states[i].Asleep {
 				asleep++
 			}
 		}
@@ -269,19 +295,24 @@ func (p *progress) status() (*jobv1.Job, []row) {
 	for state, n := range counts {
 		out.Counts[job.Word(state)] = uint32(n)
 	}
-	d := rollout.Decide(p.GetTerms().GetRollout(), turns, p.now)
+
+	d := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
 	out.Ring = uint32(d.Ring)
 	out.Rings = uint32(d.Rings)
 	if p.stopped && d.Stopped == "" {
 		d.Stopped = stoppedEarlier
 	}
-	out.State, out.Reason = p.state(counts, offline, d)
-	if out.GetState() == jobv1.JobState_JOB_STATE_RUNNING && asleep > 0 && asleep == counts[jobv1.State_STATE_RUNNING] && len(d.Start) == 0 && d.Stopped == "" {
+
+	out.State, out.Reason = p.overallState(counts, offline, d)
+	allRunsSleep := asleep > 0 && asleep == counts[jobv1.State_STATE_RUNNING]
+	isRolloutIdle := len(d.Start) == 0 && d.Stopped == ""
+	if out.GetState() == jobv1.JobState_JOB_STATE_RUNNING && allRunsSleep && isRolloutIdle {
 		out.State = jobv1.JobState_JOB_STATE_WAITING
 		out.Reason = fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
 	}
 	p.explainCrisis(out, counts[jobv1.State_STATE_RUNNING] > 0)
-	next := p.next()
+
+	next := p.nextDue()
 	if p.inForce() && !d.Wake.IsZero() {
 		next = d.Wake
 	}
@@ -291,20 +322,24 @@ func (p *progress) status() (*jobv1.Job, []row) {
 	return out, rows
 }
 
-// stoppedEarlier is for a roll-out whose failures have turned out well since.
+// stoppedEarlier is the reason of a stopped roll-out whose failed runs have since reported success.
 const stoppedEarlier = "the job was stopped by machines that did not report in time"
 
-// Ended tells whether a job in that state starts nothing any more.
+// Ended reports whether a job in state s starts no more runs.
 func Ended(s jobv1.JobState) bool { return s >= jobv1.JobState_JOB_STATE_DONE }
 
 // Orphaned is the reason of a job that has stopped only because its author is gone.
 const Orphaned = "its author is no longer a technician"
 
-func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Decision) (jobv1.JobState, string) {
+// overallState derives the job's state, and the reason for it, from the counts of its rows.
+func (p *progress) overallState(counts map[jobv1.State]int, offline int, d rollout.Decision) (jobv1.JobState, string) {
 	lasting := job.Lasting(p.Manifest)
 	running := counts[jobv1.State_STATE_RUNNING]
-	open := running + counts[jobv1.State_STATE_SCHEDULED] + counts[jobv1.State_STATE_QUEUED]
+	unfinished := running + counts[jobv1.State_STATE_SCHEDULED] + counts[jobv1.State_STATE_QUEUED]
 	endedOn := p.countEndedOn()
+	hasEndedOnAll := endedOn > 0 && endedOn == len(p.targets)
+	awaitsSchedule := counts[jobv1.State_STATE_SCHEDULED] > 0 && offline < unfinished
+
 	switch {
 	case !lasting && counts[jobv1.State_STATE_DONE] == len(p.targets):
 		return jobv1.JobState_JOB_STATE_DONE, ""
@@ -312,17 +347,17 @@ func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Deci
 		return jobv1.JobState_JOB_STATE_CANCELLED, p.doc.Cancellation.Author + " cancelled it"
 	case running > 0:
 		return jobv1.JobState_JOB_STATE_RUNNING, d.Stopped
-	case p.lostEnd, endedOn > 0 && endedOn == len(p.targets) && p.SelfTimed() && p.GetScope() == nil:
+	case p.lostEnd, hasEndedOnAll && p.SelfTimed() && p.GetScope() == nil:
 		return jobv1.JobState_JOB_STATE_STOPPED, LostEnd
-	case d.Stopped != "" && !p.numbered():
+	case d.Stopped != "" && !p.needsSubmitPerRun():
 		return jobv1.JobState_JOB_STATE_STOPPED, d.Stopped
 	case p.Expired(p.now) && (lasting || counts[jobv1.State_STATE_SKIPPED] > 0):
 		return jobv1.JobState_JOB_STATE_EXPIRED, ""
-	case !lasting && open == 0:
+	case !lasting && unfinished == 0:
 		return jobv1.JobState_JOB_STATE_FAILED, ""
-	case errors.Is(p.unsigned, job.ErrNeedsSecond):
-		return jobv1.JobState_JOB_STATE_NEEDS_APPROVAL, p.unsigned.Error()
-	case p.unsigned != nil:
+	case errors.Is(p.signatureErr, job.ErrNeedsSecond):
+		return jobv1.JobState_JOB_STATE_NEEDS_APPROVAL, p.signatureErr.Error()
+	case p.signatureErr != nil:
 		return jobv1.JobState_JOB_STATE_STOPPED, Orphaned
 	case !d.Wake.IsZero():
 		return jobv1.JobState_JOB_STATE_WAITING, "it pauses between two rings"
@@ -334,21 +369,21 @@ func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Deci
 		return jobv1.JobState_JOB_STATE_ACTIVE, "its last run was stopped: " + d.Stopped
 	case lasting:
 		return jobv1.JobState_JOB_STATE_ACTIVE, ""
-	case p.due.After(p.now) || counts[jobv1.State_STATE_SCHEDULED] > 0 && offline < open:
+	case p.due.After(p.now) || awaitsSchedule:
 		return jobv1.JobState_JOB_STATE_WAITING, "its time has not come"
-	case offline == open && len(p.polled) == len(p.targets):
+	case offline == unfinished && len(p.polled) == len(p.targets):
 		return jobv1.JobState_JOB_STATE_WAITING, fmt.Sprintf("the poller of %d of its devices is offline", offline)
-	case offline == 1 && open == 1:
+	case offline == 1 && unfinished == 1:
 		return jobv1.JobState_JOB_STATE_WAITING, "1 machine is offline"
-	case offline == open:
+	case offline == unfinished:
 		return jobv1.JobState_JOB_STATE_WAITING, fmt.Sprintf("%d machines are offline", offline)
-	case p.world.roster.GetLeader() == "":
+	case p.mesh.roster.GetLeader() == "":
 		return jobv1.JobState_JOB_STATE_WAITING, "no controller leads at the moment"
 	}
 	return jobv1.JobState_JOB_STATE_RUNNING, ""
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}

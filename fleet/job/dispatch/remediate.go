@@ -12,45 +12,50 @@ import (
 
 const (
 	alertsEvery = 5 * time.Second
-	// SameFiring is by how much controllers may differ on when an alert began. A
-	// remediation's run is numbered by that time, in Unix milliseconds.
+	// SameFiring is how far controllers may disagree about when an alert began to fire. A run of a
+	// remediation (a job that an alert triggers) is numbered by that time, in Unix milliseconds.
 	SameFiring = 30 * time.Second
 )
 
-// pollAlerts asks for the alerts while they are wanted.
-func (d *Dispatcher) pollAlerts(ctx context.Context, wanted <-chan struct{}, to chan<- []*fleetv1.Alert) {
+// pollAlerts fetches the alerts whenever the leader signals on wanted, and sends them to out.
+func (d *Dispatcher) pollAlerts(ctx context.Context, wanted <-chan struct{}, out chan<- []*fleetv1.Alert) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-wanted:
 		}
-		asking, stop := context.WithTimeout(ctx, callTimeout)
-		all, err := d.cfg.Alerts(asking)
+
+		callCtx, stop := context.WithTimeout(ctx, callTimeout)
+		all, err := d.cfg.Alerts(callCtx)
 		stop()
 		if err != nil {
 			d.cfg.Log.Debug("alerts could not be read", "err", err)
 		}
+
 		select {
 		case <-ctx.Done():
-		case to <- all:
+		case out <- all:
 		}
 		retry.Pause(ctx, alertsEvery)
 	}
 }
 
-// alerted takes the alerts over that call for action: they fire for one machine, on a
-// fresh reading, and no silence or maintenance window covers them.
-func (l *leader) alerted(all []*fleetv1.Alert) {
+// updateFiring records the alerts that call for action: they fire for one machine, on a fresh
+// reading, and no silence or maintenance window covers them. It marks the remediations whose alerts
+// have changed as dirty.
+func (l *leader) updateFiring(all []*fleetv1.Alert) {
 	firing := map[string][]*fleetv1.Alert{}
 	for _, a := range all {
-		if a.GetState() == "firing" && a.GetNode() != "" && !a.GetStale() && a.GetSilencedUntil() == 0 {
+		firesForMachine := a.GetState() == "firing" && a.GetNode() != ""
+		if firesForMachine && !a.GetStale() && a.GetSilencedUntil() == 0 {
 			firing[a.GetName()] = append(firing[a.GetName()], a)
 		}
 	}
+
 	for id, mem := range l.open {
-		if h := mem.of; h != nil && h.remediates() {
-			rule := h.GetTerms().GetTrigger().GetAlert()
+		if j := mem.stored; j != nil && j.isRemediation() {
+			rule := j.GetTerms().GetTrigger().GetAlert()
 			same := slices.EqualFunc(l.firing[rule], firing[rule], func(a, b *fleetv1.Alert) bool { return a.GetId() == b.GetId() && a.GetSince() == b.GetSince() })
 			if !same {
 				l.dirty[id] = true
@@ -60,38 +65,42 @@ func (l *leader) alerted(all []*fleetv1.Alert) {
 	l.firing = firing
 }
 
-// remediate starts one run for each firing.
-func (s steering) remediate() {
+// startRemediations starts one run for each time that the job's alert fires on a target.
+func (p jobPass) startRemediations() {
 	byNode := map[string][]*fleetv1.Alert{}
-	for _, a := range s.l.firing[s.GetTerms().GetTrigger().GetAlert()] {
+	for _, a := range p.leader.firing[p.GetTerms().GetTrigger().GetAlert()] {
 		byNode[a.GetNode()] = append(byNode[a.GetNode()], a)
 	}
 	if len(byNode) == 0 {
-		s.mem.remedied = nil
+		p.mem.remedied = nil
 		return
 	}
-	for _, t := range s.targets {
-		i := slices.IndexFunc(byNode[t.hex], func(a *fleetv1.Alert) bool { return !s.remedied(t, a) })
-		if i < 0 || !t.wanted || !s.l.reachable(t.machine, s.mem, s.now) {
+
+	for _, t := range p.targets {
+		i := slices.IndexFunc(byNode[t.textID], func(a *fleetv1.Alert) bool { return !p.isRemedied(t, a) })
+		if i < 0 || !t.wanted || !p.leader.canCallNow(t.machine, p.mem, p.now) {
 			continue
 		}
-		a := byNode[t.hex][i]
+
+		a := byNode[t.textID][i]
 		run := uint64(max(a.GetSince(), 1))
-		for _, e := range s.all[t.ID] {
+		for _, e := range p.resultsByNode[t.ID] {
 			run = max(run, e.Run+1)
 		}
-		if !s.mayRun(t.ID) { // which start notes at once
-			set(&s.mem.remedied, a.GetId(), a.GetSince())
+
+		if !p.mayRun(t.ID) { // startRun records the refusal at once, without a call
+			setInMap(&p.mem.remedied, a.GetId(), a.GetSince())
 		}
-		s.start(t, &call{Key: s.key(t, run), alert: a.GetId(), thing: a.GetThing(), firing: a.GetSince()})
+		p.startRun(t, &call{Key: p.resultKey(t, run), alert: a.GetId(), thing: a.GetThing(), firingSince: a.GetSince()})
 	}
 }
 
-func (s steering) remedied(t target, a *fleetv1.Alert) bool {
-	future := s.now.Add(time.Hour).UnixMilli()
-	return s.mem.remedied[a.GetId()] == a.GetSince() || slices.ContainsFunc(t.runs, func(e *results.Entry) bool {
+// isRemedied reports whether a run has already been handed out for this firing of the alert.
+func (p jobPass) isRemedied(t target, a *fleetv1.Alert) bool {
+	future := p.now.Add(time.Hour).UnixMilli()
+	return p.mem.remedied[a.GetId()] == a.GetSince() || slices.ContainsFunc(t.runs, func(e *results.Entry) bool {
 		at := int64(e.Run)
-		if at > future { // the numbers go on from a clock that was ahead
+		if at > future { // the run numbers continue from a clock that was ahead
 			at = e.Time
 		}
 		return e.Alert == a.GetId() && at >= a.GetSince()-SameFiring.Milliseconds() && at <= future

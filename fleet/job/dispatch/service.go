@@ -21,208 +21,227 @@ import (
 
 const (
 	defaultLimit, maxLimit = 200, job.MaxListed
-	// maxListed bounds the results of a list, and maxOutput the bytes of output and
-	// changes in one answer.
+	// maxListed limits the results in a list, and maxOutput the bytes of output and changes in one
+	// response.
 	maxListed, maxOutput = 5000, 16 << 20
 )
 
-// Service implements JobStoreService, behind a guard that sets fleet's headers.
+// Service implements JobStoreService, through which technicians read jobs and their results. It
+// must be behind a guard that sets the request headers from which package fleet identifies the
+// reader.
 type Service struct{ *Dispatcher }
 
-// reading is one request.
-type reading struct {
+// query is the state of one request to Service.
+type query struct {
 	*Dispatcher
-	book   *book
-	world  *world
+	jobSet *jobSet
+	mesh   *meshView
 	now    time.Time
-	scope  fleet.Scope
+	scope  fleet.Scope     // what the reader may see
 	device identity.NodeID // zero for all
-	// polled is the ID of the device without an agent that is asked for; see aim.
-	polled string
-	out    *jobv1.StoredJobs
-	room   int
+	// polled is the ID of the requested device, if it has no agent; see resolveDevice.
+	polled       string
+	response     *jobv1.StoredJobs
+	outputBudget int // bytes of maxOutput that remain
 }
 
-func (s Service) reading(ctx context.Context, device string) (*reading, error) {
-	r := &reading{Dispatcher: s.Dispatcher, now: time.Now(), out: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}, room: maxOutput}
-	r.book, r.world = s.jobs(), s.machines()
-	r.scope = r.world.roster.Scope(rpc.RequestHeader(ctx))
-	if r.world.roster.GetLeader() == "" {
-		r.warn("no controller leads at the moment, so no job is handed out and the newest may be missing")
+func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
+	q := &query{Dispatcher: s.Dispatcher, now: time.Now(), response: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}, outputBudget: maxOutput}
+	q.jobSet = s.currentJobs()
+	q.mesh = s.currentMesh()
+	q.scope = q.mesh.roster.Scope(rpc.RequestHeader(ctx))
+	if q.mesh.roster.GetLeader() == "" {
+		q.addWarning("no controller leads at the moment, so no job is handed out and the newest may be missing")
 	}
+
 	var err error
 	if fleet.SourceOf(device) != "" {
-		r.polled = device
+		q.polled = device
 	} else if device != "" {
-		r.device, err = identity.ParseNodeID(device)
+		q.device, err = identity.ParseNodeID(device)
 	}
-	return r, err
+	return q, err
 }
 
-// aim makes r.device the target that a job has for the device without an agent that is
-// asked for. That differs with the poller.
-func (r *reading) aim(l listed) {
-	if r.polled == "" {
+// resolveDevice sets q.device to the target ID that the requested device without an agent has in a
+// job. That ID depends on the poller, so it differs between jobs.
+func (q *query) resolveDevice(ref jobRef) {
+	if q.polled == "" {
 		return
 	}
-	r.device = job.TargetOf(&jobv1.Polled{Device: r.polled}) // which no job has
-	of, target := l.direct, func(poller identity.NodeID) identity.NodeID {
-		return job.TargetOf(&jobv1.Polled{Device: r.polled, Poller: poller[:]})
+
+	q.device = job.TargetOf(&jobv1.Polled{Device: q.polled}) // the default, which matches no target
+	resultsJob := ref.direct
+	targetID := func(poller identity.NodeID) identity.NodeID {
+		return job.TargetOf(&jobv1.Polled{Device: q.polled, Poller: poller[:]})
 	}
-	if h := l.stored; h != nil {
-		for poller := range h.pollers {
-			if id := target(poller); h.polled[id] != nil {
-				r.device = id
+
+	if j := ref.stored; j != nil {
+		for poller := range j.pollers {
+			if id := targetID(poller); j.polled[id] != nil {
+				q.device = id
 			}
 		}
-		of.ID = h.ID
-		if !h.GetScope().GetAgentless() {
+		resultsJob.ID = j.ID
+		if !j.GetScope().GetAgentless() {
 			return
 		}
 	}
+
 	var newest *results.Entry
-	for _, poller := range r.cfg.Results.Pollers(of) {
-		for _, e := range r.cfg.Results.On(of, target(poller)) {
+	for _, poller := range q.cfg.Results.Pollers(resultsJob) {
+		for _, e := range q.cfg.Results.On(resultsJob, targetID(poller)) {
 			if newest == nil || cmp.Or(cmp.Compare(e.Version, newest.Version), cmp.Compare(e.Time, newest.Time)) > 0 {
-				r.device = e.Node
+				q.device = e.Node
 				newest = e
 			}
 		}
 	}
 }
 
-func (r *reading) warn(text string) {
-	if !strings.Contains(r.out.GetWarning(), text) {
-		r.out.Warning = strings.TrimPrefix(r.out.GetWarning()+"; "+text, "; ")
+func (q *query) addWarning(text string) {
+	if !strings.Contains(q.response.GetWarning(), text) {
+		q.response.Warning = strings.TrimPrefix(q.response.GetWarning()+"; "+text, "; ")
 	}
 }
 
-// privileged are admins, and whoever runs a controller.
-func (r *reading) privileged() bool { return r.scope.Admin || r.scope.All && r.scope.Name == "" }
+// isPrivileged reports whether the reader is an admin, or the operator of a controller.
+func (q *query) isPrivileged() bool { return q.scope.Admin || (q.scope.All && q.scope.Name == "") }
 
-// owns is true for a job's author and for the privileged.
-func (r *reading) owns(h job.Header) bool {
-	return r.privileged() || r.scope.Name != "" && r.world.members.Known[[32]byte(h.GetAuthor())] == r.scope.Name
+// ownsJob reports whether the reader is the job's author or is privileged.
+func (q *query) ownsJob(h job.Header) bool {
+	return q.isPrivileged() || (q.scope.Name != "" && q.mesh.members.Known[[32]byte(h.GetAuthor())] == q.scope.Name)
 }
 
-// listed is a stored job or a direct one, before its results are looked at.
-type listed struct {
-	stored  *held
+// jobRef refers to a stored job, or to a direct job, which controllers know only from its results.
+type jobRef struct {
+	stored  *storedJob
 	direct  results.Job
 	created int64
 }
 
-func (l listed) id() job.ID {
-	if l.stored != nil {
-		return l.stored.ID
+func (ref jobRef) jobID() job.ID {
+	if ref.stored != nil {
+		return ref.stored.ID
 	}
-	return l.direct.ID
+	return ref.direct.ID
 }
 
-// all lists the jobs, newest first.
-func (r *reading) all() (out []listed) {
-	for _, h := range r.book.newest {
-		if h.unread == nil {
-			out = append(out, listed{stored: h, created: h.doc.Job.Time.UnixMilli()})
-		} else if r.privileged() || r.scope.Name == h.doc.Job.Author {
-			r.warn("this controller cannot hand out job " + h.ID.Short() + ": " + h.unread.Error())
+// listJobs returns all jobs, newest first.
+func (q *query) listJobs() (out []jobRef) {
+	for _, stored := range q.jobSet.newestFirst {
+		if stored.decodeErr == nil {
+			out = append(out, jobRef{stored: stored, created: stored.doc.Job.Time.UnixMilli()})
+		} else if q.isPrivileged() || q.scope.Name == stored.doc.Job.Author {
+			q.addWarning("this controller cannot hand out job " + stored.ID.Short() + ": " + stored.decodeErr.Error())
 		}
 	}
-	for j, created := range r.cfg.Results.Direct() {
-		// Any machine can sign a manifest for itself.
-		if _, known := r.world.members.Known[j.Author]; known && r.book.byID[j.ID] == nil {
-			out = append(out, listed{direct: j, created: created})
+
+	for j, created := range q.cfg.Results.Direct() {
+		// Any machine can sign a manifest for itself, so only technicians' jobs count.
+		if _, known := q.mesh.members.Known[j.Author]; known && q.jobSet.byID[j.ID] == nil {
+			out = append(out, jobRef{direct: j, created: created})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b listed) int { return cmp.Compare(b.created, a.created) })
+
+	slices.SortStableFunc(out, func(a, b jobRef) int { return cmp.Compare(b.created, a.created) })
 	return out
 }
 
-// seen is a job as one reader sees it.
-type seen struct {
+// jobView is a job as one reader sees it.
+type jobView struct {
 	job.Header
 	*jobv1.StoredJob
-	// own is true for its author and for the privileged.
+	// own is true if the reader is the job's author or is privileged.
 	own bool
 	// shared is true for a job that also has customers whom the reader may not be shown.
 	shared bool
-	// customers is as in job.Draft.
+	// customers maps targets to customer codes; see job.Draft.Customers.
 	customers map[identity.NodeID]string
 	rows      []row
-	// runs gives a machine's stored results.
+	// runs returns a machine's stored results.
 	runs func(*machine) []*results.Entry
 }
 
-// look is nil for a job that concerns neither the reader nor the device asked for.
-func (r *reading) look(ctx context.Context, l listed) *seen {
-	var v *seen
+// viewJob returns the part of a job that the reader may see, or nil if the job does not concern the
+// reader or the requested device.
+func (q *query) viewJob(ctx context.Context, ref jobRef) *jobView {
+	var v *jobView
 	var concerned []*machine
-	if h := l.stored; h != nil {
-		p := r.progress(ctx, h, r.world, r.now, nil)
-		v = &seen{Header: h.Header, customers: h.customers, StoredJob: &jobv1.StoredJob{Signed: &jobv1.SignedJob{Manifest: h.statement}}}
-		v.Progress, v.rows = p.status()
+	if j := ref.stored; j != nil {
+		p := q.computeProgress(ctx, j, q.mesh, q.now, nil)
+		v = &jobView{Header: j.Header, customers: j.customers, StoredJob: &jobv1.StoredJob{Signed: &jobv1.SignedJob{Manifest: j.statement}}}
+		v.Progress, v.rows = p.buildStatus()
 		v.runs = func(m *machine) []*results.Entry {
-			earlier := slices.DeleteFunc(slices.Clone(p.all[m.ID]), func(e *results.Entry) bool { return e.Version >= h.GetVersion() })
-			return slices.Concat(p.target(m, false).runs, earlier)
+			earlier := slices.DeleteFunc(slices.Clone(p.resultsByNode[m.ID]), func(e *results.Entry) bool { return e.Version >= j.GetVersion() })
+			return slices.Concat(p.newTarget(m, false).runs, earlier)
 		}
-		concerned = p.machines()
-		if !r.device.IsZero() && len(p.all[r.device]) > 0 {
-			concerned = append(concerned, p.machine(r.device))
+		concerned = p.targetMachines()
+		if !q.device.IsZero() && len(p.resultsByNode[q.device]) > 0 {
+			concerned = append(concerned, p.findMachine(q.device))
 		}
 	} else {
-		if v = r.lookDirect(l.direct); v == nil {
+		if v = q.viewDirectJob(ref.direct); v == nil {
 			return nil
 		}
 		for _, row := range v.rows {
 			concerned = append(concerned, row.machine)
 		}
 	}
-	v.own = r.owns(v.Header)
+
+	v.own = q.ownsJob(v.Header)
 	visible := func(m *machine) bool {
-		return (v.own || r.scope.Has(m.hex)) && (r.device.IsZero() || m.ID == r.device) && !r.hides(v, m, nil)
+		isReadable := v.own || q.scope.Has(m.textID)
+		isRequested := q.device.IsZero() || m.ID == q.device
+		return isReadable && isRequested && !q.isHidden(v, m, nil)
 	}
-	if !slices.ContainsFunc(concerned, visible) && (!v.own || !r.device.IsZero()) {
+	if !slices.ContainsFunc(concerned, visible) && (!v.own || !q.device.IsZero()) {
 		return nil
 	}
-	r.confine(v, concerned)
-	v.Progress.Customers = r.customersOf(v, concerned)
+
+	q.redactForReader(v, concerned)
+	v.Progress.Customers = q.customersOf(v, concerned)
 	v.rows = slices.DeleteFunc(v.rows, func(row row) bool { return !visible(row.machine) })
-	if !r.mayReadWork(v) {
+	if !q.mayReadWork(v) {
 		v.Progress.Summary = ""
 	}
 	return v
 }
 
-// lookDirect knows of a direct job what its machines have reported.
-func (r *reading) lookDirect(j results.Job) *seen {
-	all := r.cfg.Results.Of(j)
-	if !r.device.IsZero() && len(all[r.device]) == 0 {
+// viewDirectJob reconstructs a direct job from the results that its machines have reported.
+func (q *query) viewDirectJob(j results.Job) *jobView {
+	all := q.cfg.Results.Of(j)
+	if !q.device.IsZero() && len(all[q.device]) == 0 {
 		return nil
 	}
+
 	var newest *results.Entry
 	for _, runs := range all {
-		if newest == nil || runs[0].Version > newest.Version || runs[0].Version == newest.Version && bytes.Compare(runs[0].Node[:], newest.Node[:]) < 0 {
+		winsTie := newest != nil && runs[0].Version == newest.Version && bytes.Compare(runs[0].Node[:], newest.Node[:]) < 0
+		if newest == nil || runs[0].Version > newest.Version || winsTie {
 			newest = runs[0]
 		}
 	}
 	if newest == nil {
 		return nil
 	}
-	result, err := r.cfg.Results.Read(newest)
+
+	result, err := q.cfg.Results.Read(newest)
 	if err != nil {
 		return nil
 	}
-	v := &seen{runs: func(m *machine) []*results.Entry { return all[m.ID] }}
+	v := &jobView{runs: func(m *machine) []*results.Entry { return all[m.ID] }}
 	if v.Header, err = job.OpenManifest(result.GetManifest()); err != nil {
 		return nil
 	}
+
 	status := &jobv1.Job{Summary: result.GetSummary(), Targets: v.GetTargetCount(), Counts: map[string]uint32{}, State: jobv1.JobState_JOB_STATE_FAILED}
 	v.StoredJob = &jobv1.StoredJob{Progress: status, Signed: &jobv1.SignedJob{Manifest: result.GetManifest()}}
 	running := false
 	for node, runs := range all {
 		if e := runs[0]; e.Version == newest.Version {
-			one := row{machine: r.world.target(node, e.Polled), entry: e, state: e.State}
-			if !job.Over(e.State) && r.now.Sub(time.UnixMilli(e.Time)) > v.Timeout()+goneAfter {
+			one := row{machine: q.mesh.targetByID(node, e.Polled), entry: e, state: e.State}
+			if !job.Over(e.State) && q.now.Sub(time.UnixMilli(e.Time)) > v.Timeout()+goneAfter {
 				one.state = jobv1.State_STATE_FAILED
 				one.reason = "it did not report the end of the run within its timeout"
 			}
@@ -231,6 +250,7 @@ func (r *reading) lookDirect(j results.Job) *seen {
 			status.Counts[job.Word(one.state)]++
 		}
 	}
+
 	switch {
 	case running:
 		status.State = jobv1.JobState_JOB_STATE_RUNNING
@@ -244,26 +264,26 @@ func (r *reading) lookDirect(j results.Job) *seen {
 	return v
 }
 
-// mayRead tells whether the reader may see what a run has printed. An earlier version
-// of a stored job may have had another user, so it takes the right to run as root.
-func (r *reading) mayRead(v *seen, node identity.NodeID, version uint32) bool {
+// mayReadOutput reports whether the reader may see a run's output. An earlier version of a stored
+// job may have run as another user, so its output requires the right to run jobs as root.
+func (q *query) mayReadOutput(v *jobView, node identity.NodeID, version uint32) bool {
 	if version != v.GetVersion() {
-		return r.privileged() || r.world.members.MayRun(r.scope.Name, node, "root")
+		return q.isPrivileged() || q.mesh.members.MayRun(q.scope.Name, node, "root")
 	}
-	return v.own || r.world.members.MayRun(r.scope.Name, node, v.GetUser())
+	return v.own || q.mesh.members.MayRun(q.scope.Name, node, v.GetUser())
 }
 
-// mayReadWork tells whether the reader may see what a job runs, whose arguments may
-// hold passwords.
-func (r *reading) mayReadWork(v *seen) bool {
-	return v.own || slices.ContainsFunc(v.rows, func(one row) bool { return r.mayRead(v, one.ID, v.GetVersion()) })
+// mayReadWork reports whether the reader may see the job's work, whose arguments may hold
+// passwords.
+func (q *query) mayReadWork(v *jobView) bool {
+	return v.own || slices.ContainsFunc(v.rows, func(one row) bool { return q.mayReadOutput(v, one.ID, v.GetVersion()) })
 }
 
-// add puts a row into the answer.
-func (r *reading) add(v *seen, one row, output bool) {
-	result := &jobv1.Result{Job: v.ID.String(), Version: v.GetVersion(), Node: one.hex, State: one.state}
+// addResult adds the result of a row to the response.
+func (q *query) addResult(v *jobView, one row, withOutput bool) {
+	result := &jobv1.Result{Job: v.ID.String(), Version: v.GetVersion(), Node: one.textID, State: one.state}
 	if e := one.entry; e != nil {
-		stored, err := r.cfg.Results.Read(e)
+		stored, err := q.cfg.Results.Read(e)
 		result.Version = e.Version
 		result.Run = e.Run
 		if err == nil {
@@ -273,44 +293,50 @@ func (r *reading) add(v *seen, one row, output bool) {
 			result.State = one.state
 		}
 	}
+
 	result.Device = one.name
 	result.Reason = cmp.Or(one.reason, result.GetReason())
 	result.Manifest = nil
 	result.Summary = ""
-	result.Node = one.hex
+	result.Node = one.textID
 	result.Polled = one.polled
 	result.Customer = v.customers[one.ID]
+
 	size := len(result.GetStdout()) + len(result.GetStderr())
 	switch {
-	case !output:
+	case !withOutput:
 		result.Stdout = nil
 		result.Stderr = nil
 	case size == 0:
-	case !r.mayRead(v, one.ID, result.GetVersion()):
+	case !q.mayReadOutput(v, one.ID, result.GetVersion()):
 		result.Stdout = nil
 		result.Stderr = nil
-		r.warn("output is shown only to the job's author, to admins, and to those who may run jobs there as its user")
+		q.addWarning("output is shown only to the job's author, to admins, and to those who may run jobs there as its user")
 	}
-	if r.room -= proto.Size(&jobv1.Result{Stdout: result.GetStdout(), Stderr: result.GetStderr(), Changes: result.GetChanges()}); r.room < 0 {
+
+	q.outputBudget -= proto.Size(&jobv1.Result{Stdout: result.GetStdout(), Stderr: result.GetStderr(), Changes: result.GetChanges()})
+	if q.outputBudget < 0 {
 		result.Stdout = nil
 		result.Stderr = nil
 		result.Changes = nil
-		r.warn("there is too much output to show at once, so ask for one device")
+		q.addWarning("there is too much output to show at once, so ask for one device")
 	}
-	r.out.Results = append(r.out.Results, result)
+	q.response.Results = append(q.response.Results, result)
 }
 
 func rowOf(m *machine, e *results.Entry) row { return row{machine: m, entry: e, state: e.State} }
 
-// history is the rows of the device that was asked for: all its runs that are kept.
-func (r *reading) history(v *seen) (out []row) {
-	m := r.world.machine(r.device)
+// deviceHistory returns a row for each stored run on the requested device.
+func (q *query) deviceHistory(v *jobView) (out []row) {
+	m := q.mesh.machineByID(q.device)
 	if out = slices.Clone(v.rows); len(out) > 0 {
 		m = out[0].machine
 	}
+
 	for _, e := range v.runs(m) {
 		handOver := e.Run == 0 && e.State == jobv1.State_STATE_SCHEDULED
-		if !handOver && !r.hides(v, m, e) && (len(v.rows) == 0 || v.rows[0].entry != e) {
+		isListed := len(v.rows) > 0 && v.rows[0].entry == e
+		if !handOver && !q.isHidden(v, m, e) && !isListed {
 			out = append(out, rowOf(m, e))
 		}
 	}
@@ -319,60 +345,68 @@ func (r *reading) history(v *seen) (out []row) {
 
 // List implements JobStoreService.
 func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.StoredJobs, error) {
-	r, err := s.reading(ctx, req.GetDevice())
+	q, err := s.newQuery(ctx, req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
+
 	remediations := req.GetRemediations() || req.GetAlert() != ""
-	if r.privileged() && !remediations && req.GetDevice() == "" && req.GetCustomer() == "" {
-		r.warnOfLost()
+	isUnfiltered := !remediations && req.GetDevice() == "" && req.GetCustomer() == ""
+	if q.isPrivileged() && isUnfiltered {
+		q.warnOfLost()
 	}
-	for _, l := range r.all() {
-		if len(r.out.GetJobs()) >= int(min(cmp.Or(req.GetLimit(), defaultLimit), maxLimit)) {
+
+	for _, ref := range q.listJobs() {
+		if len(q.response.GetJobs()) >= int(min(cmp.Or(req.GetLimit(), defaultLimit), maxLimit)) {
 			break
 		}
-		if remediations && (l.stored == nil || !l.stored.remediates()) {
+		if remediations && (ref.stored == nil || !ref.stored.isRemediation()) {
 			continue
 		}
-		look := r.glance
-		r.aim(l)
+
+		buildView := q.viewJobForList
+		q.resolveDevice(ref)
 		if remediations || req.GetCustomer() != "" {
-			look = r.look
+			buildView = q.viewJob
 		}
-		v := look(ctx, l)
-		if v == nil || !r.isFor(v, req.GetCustomer()) {
+		v := buildView(ctx, ref)
+		if v == nil || !q.isForCustomer(v, req.GetCustomer()) {
 			continue
 		}
+
 		if v.GetScope().GetAgentless() && !req.GetManyDevices() {
-			r.warn("job " + v.ID.Short() + " is left out, because your version of warren cannot read its scope")
+			q.addWarning("job " + v.ID.Short() + " is left out, because your version of warren cannot read its scope")
 			continue
 		}
 		if v.Schedule.Extended() && !req.GetExtendedSchedules() {
-			r.warn("job " + v.ID.Short() + " is left out, because your version of warren cannot read its schedule")
+			q.addWarning("job " + v.ID.Short() + " is left out, because your version of warren cannot read its schedule")
 			continue
 		}
+
 		var rows []row
 		if remediations {
-			rows = r.started(v, req.GetAlert())
-		} else if !r.device.IsZero() {
-			rows = r.rowsFor(v, r.history(v), req.GetCustomer())
+			rows = q.runsForAlert(v, req.GetAlert())
+		} else if !q.device.IsZero() {
+			rows = q.rowsForCustomer(v, q.deviceHistory(v), req.GetCustomer())
 		}
 		if req.GetAlert() != "" && len(rows) == 0 {
 			continue
 		}
-		r.out.Jobs = append(r.out.Jobs, v.StoredJob)
-		for _, one := range rows[:min(len(rows), maxListed-len(r.out.GetResults()))] {
-			r.add(v, one, false)
+
+		q.response.Jobs = append(q.response.Jobs, v.StoredJob)
+		for _, one := range rows[:min(len(rows), maxListed-len(q.response.GetResults()))] {
+			q.addResult(v, one, false)
 		}
 	}
-	return r.out, nil
+	return q.response, nil
 }
 
-// started are the runs of a remediation by alerts whose id begins so, newest first.
-func (r *reading) started(v *seen, alert string) (out []row) {
+// runsForAlert returns the runs of a remediation whose alert's ID has the given prefix, newest
+// first.
+func (q *query) runsForAlert(v *jobView, prefix string) (out []row) {
 	for _, one := range v.rows {
 		for _, e := range v.runs(one.machine) {
-			if e.Alert != "" && strings.HasPrefix(e.Alert, alert) && !r.hides(v, one.machine, e) {
+			if e.Alert != "" && strings.HasPrefix(e.Alert, prefix) && !q.isHidden(v, one.machine, e) {
 				out = append(out, rowOf(one.machine, e))
 			}
 		}
@@ -383,74 +417,82 @@ func (r *reading) started(v *seen, alert string) (out []row) {
 
 // Get implements JobStoreService.
 func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.StoredJobs, error) {
-	r, err := s.reading(ctx, req.GetDevice())
+	q, err := s.newQuery(ctx, req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
-	device := r.device
-	r.device = identity.NodeID{}
-	l, v, err := r.find(ctx, req.GetJob())
+
+	device := q.device
+	q.device = identity.NodeID{}
+	ref, v, err := q.findJob(ctx, req.GetJob())
 	if err != nil {
 		return nil, err
 	}
-	if h := l.stored; h != nil && h.large() && !req.GetManyDevices() {
-		return nil, rpc.Refuse(connect.CodeUnavailable, "upgrade warren on this machine", "your version of warren cannot read the targets of job %s", h.ID.Short())
+
+	if j := ref.stored; j != nil && j.isLarge() && !req.GetManyDevices() {
+		return nil, rpc.Refuse(connect.CodeUnavailable, "upgrade warren on this machine", "your version of warren cannot read the targets of job %s", j.ID.Short())
 	}
-	if h := l.stored; h != nil && r.mayReadWork(v) && !v.shared {
-		if err := proto.Unmarshal(h.doc.Job.Body, v.GetSigned()); err != nil {
+	if j := ref.stored; j != nil && q.mayReadWork(v) && !v.shared {
+		if err := proto.Unmarshal(j.doc.Job.Body, v.GetSigned()); err != nil {
 			return nil, err
 		}
-		v.Signed.Manifest = h.statement
+		v.Signed.Manifest = j.statement
 		if req.GetLimit() > 0 {
 			v.Signed.Targets = nil
 			v.Signed.Packed = nil
 		}
 	}
-	r.out.Jobs = []*jobv1.StoredJob{v.StoredJob}
+	q.response.Jobs = []*jobv1.StoredJob{v.StoredJob}
+
 	rows := v.rows
-	r.device = device
-	r.aim(l)
-	if !r.device.IsZero() {
-		v = r.look(ctx, l)
+	q.device = device
+	q.resolveDevice(ref)
+	if !q.device.IsZero() {
+		v = q.viewJob(ctx, ref)
 		rows = nil
 		if v != nil {
-			rows = r.history(v)
+			rows = q.deviceHistory(v)
 		}
 	} else {
 		slices.SortFunc(rows, func(a, b row) int {
 			return cmp.Or(job.Pressing(req, a.state, b.state), strings.Compare(a.name, b.name))
 		})
 	}
-	rows, r.out.More = job.Limited(req, rows)
+
+	rows, q.response.More = job.Limited(req, rows)
 	for _, one := range rows {
-		r.add(v, one, req.GetOutput())
+		q.addResult(v, one, req.GetOutput())
 	}
-	return r.out, nil
+	return q.response, nil
 }
 
-// find takes a word for a name, and else for the beginning of an ID. A name stands for
-// the one job of that name that has not ended, or for the newest if all have.
-func (r *reading) find(ctx context.Context, word string) (listed, *seen, error) {
-	const shortest = 4
-	all := r.all()
-	named := func(l listed) bool { return l.stored != nil && word != "" && l.stored.GetTerms().GetName() == word }
-	begins := func(l listed) bool {
-		return len(word) >= shortest && strings.HasPrefix(l.id().String(), strings.ToLower(word))
+// findJob looks word up as a job's name, and then as the prefix of an ID. A name selects the only
+// job of that name that has not ended, or the newest job if all have ended.
+func (q *query) findJob(ctx context.Context, word string) (jobRef, *jobView, error) {
+	const minPrefix = 4
+	all := q.listJobs()
+	hasName := func(ref jobRef) bool {
+		return ref.stored != nil && word != "" && ref.stored.GetTerms().GetName() == word
 	}
-	for i, matches := range []func(listed) bool{named, begins} {
-		var found listed
-		var best *seen
-		for _, l := range all {
-			if !matches(l) {
+	hasIDPrefix := func(ref jobRef) bool {
+		return len(word) >= minPrefix && strings.HasPrefix(ref.jobID().String(), strings.ToLower(word))
+	}
+
+	for i, matches := range []func(jobRef) bool{hasName, hasIDPrefix} {
+		byName := i == 0
+		var found jobRef
+		var best *jobView
+		for _, ref := range all {
+			if !matches(ref) {
 				continue
 			}
-			switch v := r.look(ctx, l); {
-			case v == nil, i == 0 && v.shared:
-			case best == nil, i == 0 && Ended(best.GetProgress().GetState()) && !Ended(v.GetProgress().GetState()):
-				found = l
+			switch v := q.viewJob(ctx, ref); {
+			case v == nil, byName && v.shared:
+			case best == nil, byName && Ended(best.GetProgress().GetState()) && !Ended(v.GetProgress().GetState()):
+				found = ref
 				best = v
-			case i > 0 || !Ended(v.GetProgress().GetState()):
-				return l, nil, rpc.Refuse(connect.CodeInvalidArgument, "the job's id; warren job list shows them",
+			case !byName || !Ended(v.GetProgress().GetState()):
+				return ref, nil, rpc.Refuse(connect.CodeInvalidArgument, "the job's id; warren job list shows them",
 					"%.70q stands for more than one job, such as %s and %s", word, best.ID.Short(), v.ID.Short())
 			}
 		}
@@ -458,5 +500,6 @@ func (r *reading) find(ctx context.Context, word string) (listed, *seen, error) 
 			return found, best, nil
 		}
 	}
-	return listed{}, nil, rpc.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", word)
+
+	return jobRef{}, nil, rpc.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", word)
 }

@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// surveyGap is the time between two machines' surveys. 10,000 take under nine minutes.
+	// In a survey, the leader asks a machine which jobs it holds. surveyGap is the time between two
+	// machines' surveys, so 10,000 machines take under nine minutes.
 	surveyGap = 50 * time.Millisecond
-	// maxSurveys is how many are under way at a time.
+	// maxSurveys is how many surveys run at a time.
 	maxSurveys = 16
-	// A survey that fails is repeated after firstRetry, and after maxSurveyBackoff in the end.
+	// The back-off after a failed survey grows from firstRetry to maxSurveyBackoff.
 	maxSurveyBackoff = 10 * time.Minute
 )
 
@@ -48,7 +49,7 @@ func (s *surveys) claimDue(m *machine) *survey {
 	case !m.online:
 		return nil
 	case last == nil || !last.onlineSince.Equal(m.since):
-		set(&s.latest, m.ID, &survey{onlineSince: m.since})
+		setInMap(&s.latest, m.ID, &survey{onlineSince: m.since})
 	case last.retryAt.IsZero() || time.Now().Before(last.retryAt):
 		return nil
 	default:
@@ -64,7 +65,7 @@ func (s *surveys) scheduleRetry(failed *survey) {
 	failed.retryAt = time.Now().Add(failed.backoff)
 }
 
-// NoticeRestart has a machine surveyed again if its batch of the lane "results" says that it has restarted.
+// NoticeRestart has a machine surveyed again if its batch of results contains job.RestartNotice.
 func (d *Dispatcher) NoticeRestart(batch *fleetv1.Batch) {
 	isNotice := func(e *fleetv1.Entry) bool { return string(e.GetBody()) == job.RestartNotice }
 	node, err := identity.ParseNodeID(batch.GetNode())
@@ -83,19 +84,19 @@ func (d *Dispatcher) surveyMachines(ctx context.Context) {
 	d.surveys.latest = nil
 	d.surveys.mu.Unlock()
 
-	var asking errgroup.Group
-	asking.SetLimit(maxSurveys)
+	var group errgroup.Group
+	group.SetLimit(maxSurveys)
 	for ctx.Err() == nil {
 		began := time.Now()
-		machines := d.machines().order
-		rest := min(max(lookEvery, worldRest*time.Since(began)), maxWorldRest)
+		machines := d.currentMesh().order
+		pause := min(max(rosterPollInterval, meshPauseFactor*time.Since(began)), maxMeshPause)
 
 		for _, m := range machines {
 			due := d.surveys.claimDue(m)
 			if due == nil {
 				continue
 			}
-			asking.Go(func() error {
+			group.Go(func() error {
 				if err := d.surveyMachine(ctx, m.ID); err != nil {
 					d.cfg.Log.Debug("a machine's jobs could not be checked", "node", m.ID.Short(), "err", err)
 					d.surveys.scheduleRetry(due)
@@ -106,18 +107,19 @@ func (d *Dispatcher) surveyMachines(ctx context.Context) {
 				break
 			}
 		}
-		retry.Pause(ctx, rest)
+		retry.Pause(ctx, pause)
 	}
-	_ = asking.Wait() // none fails
+	_ = group.Wait() // none fails
 }
 
-// surveyMachine asks a machine which jobs it holds, and ends the cancelled ones. What the results
-// lack of the others is noted there, so that the leader's next pass withdraws those that have to go.
+// surveyMachine asks a machine which jobs it holds, and ends the cancelled jobs. It adds other runs
+// to the results store if they are missing there, so that the leader's next pass can withdraw them
+// if necessary.
 func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) error {
-	asked := time.Now()
-	asking, stop := context.WithTimeout(ctx, callTimeout)
+	requestedAt := time.Now()
+	callCtx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
-	answer, err := d.cfg.Machines.ListHeld(asking, node)
+	response, err := d.cfg.Machines.ListHeld(callCtx, node)
 	if errors.Is(err, ErrOlder) {
 		return d.repeatCancellations(ctx, node, d.guessCancelled(node))
 	}
@@ -125,22 +127,22 @@ func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) er
 		return err
 	}
 
-	stored := d.jobs()
-	notes := d.findLostEnds(stored, answer.GetEnded())
-	cancelled := map[*held][]job.ID{}
-	for _, run := range answer.GetRuns() {
+	stored := d.currentJobs()
+	notes := d.findLostEnds(stored, response.GetEnded())
+	cancelled := map[*storedJob][]job.ID{}
+	for _, run := range response.GetRuns() {
 		key := results.Key{Job: parseID(run.GetJob()), Node: node, Run: run.GetRun(), Version: run.GetVersion()}
 		if polled := run.GetPolled(); polled != nil {
 			polled.Poller = node[:] // a machine speaks only for the devices that it polls
 			key.Node = job.TargetOf(polled)
 		}
 
-		h := stored.byID[key.Job]
+		j := stored.byID[key.Job]
 		known := findEntry(d.cfg.Results.On(results.Job{ID: key.Job}, key.Node), key)
 		switch {
-		case h != nil && h.cancellation != nil && key.Version <= h.cancelledUpTo:
-			cancelled[h] = append(cancelled[h], key.Job.On(run.GetPolled()))
-		case known == nil, wasTakenBack(known) && known.Time < asked.UnixMilli():
+		case j != nil && j.cancellation != nil && key.Version <= j.cancelledUpTo:
+			cancelled[j] = append(cancelled[j], key.Job.On(run.GetPolled()))
+		case known == nil, wasTakenBack(known) && known.Time < requestedAt.UnixMilli():
 			notes = append(notes, results.Note{Key: key, Seen: known, Result: run})
 		}
 	}
@@ -151,29 +153,30 @@ func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) er
 	return errors.Join(err, d.repeatCancellations(ctx, node, cancelled))
 }
 
-// guessCancelled returns the cancelled jobs that an older machine would hold again after a rollback.
-func (d *Dispatcher) guessCancelled(node identity.NodeID) map[*held][]job.ID {
-	cancelled := map[*held][]job.ID{}
-	for _, h := range d.jobs().newest {
-		if !h.cancelled || h.Expired(time.Now()) {
+// guessCancelled returns the cancelled jobs that an older machine would hold again after a
+// rollback.
+func (d *Dispatcher) guessCancelled(node identity.NodeID) map[*storedJob][]job.ID {
+	cancelled := map[*storedJob][]job.ID{}
+	for _, j := range d.currentJobs().newestFirst {
+		if !j.cancelled || j.Expired(time.Now()) {
 			continue
 		}
-		of := results.Job{ID: h.ID}
-		if slices.ContainsFunc(d.cfg.Results.On(of, node), wasTakenBack) || slices.Contains(d.cfg.Results.Pollers(of), node) {
-			cancelled[h] = []job.ID{h.ID}
+		resultsJob := results.Job{ID: j.ID}
+		if slices.ContainsFunc(d.cfg.Results.On(resultsJob, node), wasTakenBack) || slices.Contains(d.cfg.Results.Pollers(resultsJob), node) {
+			cancelled[j] = []job.ID{j.ID}
 		}
 	}
 	return cancelled
 }
 
-// repeatCancellations sends a machine the cancellations of jobs. It refuses one whose signer it
-// does not know as an admin, and that job is then withdrawn by the IDs that the map has for it.
-func (d *Dispatcher) repeatCancellations(ctx context.Context, node identity.NodeID, jobs map[*held][]job.ID) error {
-	for h, ids := range jobs {
-		calling, stop := context.WithTimeout(ctx, callTimeout)
-		err := d.cfg.Machines.Cancel(calling, node, h.cancellation)
-		if _, refused := errors.AsType[*RefusedError](err); refused && h.cancelled {
-			err = d.cfg.Machines.Withdraw(calling, node, ids...)
+// repeatCancellations sends a machine the cancellations of jobs. The machine refuses a cancellation
+// if it does not know the signer as an admin. That job is then withdrawn by its IDs in the map.
+func (d *Dispatcher) repeatCancellations(ctx context.Context, node identity.NodeID, jobs map[*storedJob][]job.ID) error {
+	for j, ids := range jobs {
+		callCtx, stop := context.WithTimeout(ctx, callTimeout)
+		err := d.cfg.Machines.Cancel(callCtx, node, j.cancellation)
+		if _, refused := errors.AsType[*RefusedError](err); refused && j.cancelled {
+			err = d.cfg.Machines.Withdraw(callCtx, node, ids...)
 		}
 		stop()
 
@@ -184,7 +187,7 @@ func (d *Dispatcher) repeatCancellations(ctx context.Context, node identity.Node
 	return nil
 }
 
-// wasTakenBack tells whether a run was cancelled or withdrawn.
+// wasTakenBack reports whether a run was cancelled or withdrawn.
 func wasTakenBack(e *results.Entry) bool {
 	return e.State == jobv1.State_STATE_CANCELLED || e.Finding == jobv1.Finding_FINDING_WITHDRAWN || e.Finding == jobv1.Finding_FINDING_LOST
 }
