@@ -32,7 +32,7 @@ func TestWhoMayHandOver(t *testing.T) {
 	forged := request(j, 0)
 	forged.FollowProof = must(j.FollowProof(tom, ownKey.ID()))
 	for caller, req := range map[identity.NodeID]*jobv1.SubmitRequest{{42}: request(j, 0), annasNode: forged} {
-		if err := m.submit(from(t.Context(), caller), req, nil); connect.CodeOf(err) != connect.CodePermissionDenied {
+		if err := m.submitRun(from(t.Context(), caller), req, nil); connect.CodeOf(err) != connect.CodePermissionDenied {
 			t.Errorf("from %s: %v", caller.Short(), err)
 		}
 	}
@@ -57,7 +57,7 @@ func TestAUsedManifestNeverRunsAgain(t *testing.T) {
 	m.reboot(200 * time.Hour)
 	m.want(m.follow(m.sign("true")), done, "")
 	m.mu.Lock()
-	if err := m.ledger.rewrite(); err != nil || m.ledger.entries[j.ID] != nil {
+	if err := m.ledger.rewriteFile(); err != nil || m.ledger.entries[j.ID] != nil {
 		t.Errorf("not pruned: %v", err)
 	}
 	m.mu.Unlock()
@@ -253,7 +253,7 @@ func TestTheLedgerStaysSmall(t *testing.T) {
 		m.hand(j, 0)
 		m.end(j, 1)
 	}
-	if n := len(m.file("runs/ledger")); n > slack+4*job.MaxWork {
+	if n := len(m.file("runs/ledger")); n > rewriteSlack+4*job.MaxWork {
 		t.Errorf("%d bytes", n)
 	}
 }

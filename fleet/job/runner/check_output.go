@@ -12,39 +12,43 @@ import (
 	"warren/fleet/job"
 )
 
-// groupMarks stand between groups of thousands, and are never a decimal mark.
+// groupMarks are the thousands separators that are never a decimal mark in a check's output.
 const groupMarks = "'’_\u00a0\u202f\u2009"
 
-// lazyPattern is compiled when a machine first runs a check.
+// lazyPattern returns a regexp that is compiled only when a machine first runs a check.
 func lazyPattern(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 //nolint:gochecknoglobals // never written
 var (
-	// escapes are a terminal's control sequences, control strings and others (ECMA-48).
+	// escapes matches a terminal's control sequences, control strings and other escapes (ECMA-48).
 	escapes = lazyPattern(`\x1b(?:\[[0-?]*[ -/]*[@-~]|[\]P][^\a\x1b\n]*\a?|[ -/]*[0-~])`)
-	// performanceData is the first item of it, as in the Monitoring Plugins' guidelines.
+	// performanceData matches the first item of performance data, "| label=value", as in the
+	// Monitoring Plugins' guidelines.
 	performanceData = lazyPattern(`\|\s*(?:'(?:[^']|'')+' ?= ?|[^=|']+=)(U\b|;|-?(?i:nan|inf)\b|[-+]?[.,]?\d[^;\s]*)`)
-	// strictLabel begins performance data that keeps to the guidelines: blanks need quotes.
+	// strictLabel matches a label that follows the guidelines strictly: spaces need quotes.
 	strictLabel = lazyPattern(`^\|\s*(?:'|[^\s=]+=)`)
-	// tokens are a word such as sda1 or HTTP/1.1, an ellipsis, or digits with what joins
-	// them: sign, digits, exponent, and a tail that makes it a name such as 3f2a or 1h30m.
+	// tokens matches a word such as sda1 or HTTP/1.1, an ellipsis, or a number. A number's groups
+	// are its sign, its digits with separators, its exponent, and a tail that makes it a name such
+	// as 3f2a or 1h30m.
 	tokens = lazyPattern(`[\p{Latin}_][\p{Latin}\d_]*(?:[-./][\p{Latin}\d_]+)*|\.\.+|` +
 		`([-−–]?)(\d{1,3}(?: \d{3})+\b|\.?\d+(?:[-.,:/` + groupMarks + `]\d+)*)([eE][-+]?\d+)?(\p{Latin}+\d[\w.:+-]*|x[[:xdigit:]]+\b)?`)
-	// thousands is a whole number in groups, which in India have two digits but the last.
+	// thousands matches an integer in groups of three digits, or in the Indian style 12,34,567.
 	thousands = lazyPattern(`^[1-9]\d{0,2}(?:(?:\D\d{3})*|(?:,\d{2})+,\d{3})$`)
 )
 
-// firstLineOf is the first line of a check's output that is not blank, without colours.
-// It is masked again, since colours may have split a secret. If it has no performance
-// data, it gets the first item from a later line.
+// firstLineOf returns the first non-blank line of a check's output, without colours. It masks
+// secrets again, since colour codes may have split a secret. If the line has no performance data,
+// the first item from a later line is appended.
 func firstLineOf(output []byte, secrets map[string]string) []byte {
 	if end := bytes.LastIndexByte(output, '\n'); len(output) >= headSize && end >= 0 && len(bytes.TrimSpace(output[:end])) > 0 {
 		output = output[:end] // the last line may end within a number
 	}
+
 	m := newMask(secrets, nil)
 	output = append(m.filter(escapes().ReplaceAll(output, nil)), m.flush()...)
+
 	var first []byte
 	for line := range bytes.Lines(bytes.TrimPrefix(output, []byte("\ufeff"))) {
 		item := performanceData().Find(line)
@@ -61,14 +65,15 @@ func firstLineOf(output []byte, secrets map[string]string) []byte {
 	return bytes.Clone(first[:min(len(first), maxLine)])
 }
 
-// complaint is what a failing check says for people; empty for one that passes.
-func complaint(res *jobv1.Result) string {
+// failureMessage returns the human-readable message of a failing check, or "" if the check passes.
+func failureMessage(res *jobv1.Result) string {
 	if res.GetExit() == 0 {
 		return ""
 	}
 	if res.GetExit() == statusTimedOut && res.GetReason() == job.TimedOut {
 		return job.TimedOut
 	}
+
 	for _, line := range [][]byte{res.GetStdout(), res.GetStderr()} {
 		if at := performanceData().FindIndex(line); at != nil {
 			line = line[:at[0]]
@@ -77,14 +82,15 @@ func complaint(res *jobv1.Result) string {
 			return text
 		}
 	}
+
 	if res.GetExit() == statusNotRun {
 		return res.GetReason()
 	}
 	return ""
 }
 
-// checkValue is the first value of a line's performance data, else its first number.
-// There is none where that could be read in two ways, or the line was cut.
+// checkValue returns the first value of a line's performance data, or else its first number. It
+// returns false if the number is ambiguous, or if the line was truncated and has no such data.
 func checkValue(line string) (float64, bool) {
 	if len(line) >= maxLine {
 		line = line[:strings.LastIndexAny(line, " ;")+1]
@@ -92,10 +98,12 @@ func checkValue(line string) (float64, bool) {
 			return 0, false
 		}
 	}
+
 	item := performanceData().FindStringSubmatch(line)
 	if item != nil {
-		line = strings.Replace(item[1], ",", ".", 1) // it has no groups of thousands
+		line = strings.Replace(item[1], ",", ".", 1) // performance data has no thousands separators
 	}
+
 	for _, token := range tokens().FindAllStringSubmatch(line, -1) {
 		sign := token[1]
 		digits := token[2]
@@ -109,10 +117,12 @@ func checkValue(line string) (float64, bool) {
 		if digits == "" || tail != "" || strings.ContainsAny(digits, "-:/") { // a word, a date or a time
 			continue
 		}
-		digits, ok := plainDigits(digits)
+
+		digits, ok := normaliseNumber(digits)
 		if !ok && strings.Trim(token[2], ".0123456789") == "" && !thousands().MatchString(token[2]) { // a version or an address
 			continue
 		}
+
 		if sign != "" {
 			sign = "-"
 		}
@@ -122,23 +132,27 @@ func checkValue(line string) (float64, bool) {
 	return 0, false
 }
 
-// plainDigits takes the groups out of a number, and makes its decimal mark a point.
-func plainDigits(s string) (_ string, ok bool) {
+// normaliseNumber removes the thousands separators from a number, and makes its decimal mark a
+// point. ok is false if the number is ambiguous.
+func normaliseNumber(s string) (_ string, ok bool) {
 	digitsOf := func(s string) (digits string, marks map[rune]bool) {
 		marks = map[rune]bool{}
 		return strings.Map(func(r rune) rune {
 			if r < '0' || r > '9' {
-				marks[r], r = true, -1
+				marks[r] = true
+				r = -1
 			}
 			return r
 		}, s), marks
 	}
+
 	whole := s
 	fraction := ""
 	if i := strings.LastIndexAny(s, ".,"); i >= 0 && strings.Count(s, s[i:i+1]) == 1 {
 		whole = s[:i]
 		fraction = s[i+1:]
 	}
+
 	digits, marks := digitsOf(whole)
 	switch {
 	case len(marks) == 0:
@@ -148,6 +162,7 @@ func plainDigits(s string) (_ string, ok bool) {
 	default:
 		ok = len(marks) == 1 && thousands().MatchString(whole)
 	}
+
 	fraction, _ = digitsOf(fraction)
 	return digits + "." + fraction, ok
 }

@@ -8,57 +8,73 @@ import (
 	"warren/fleet/job"
 )
 
-// maxLead is how many minutes the number of a run may be ahead of this machine's clock. It is more
-// than any two time zones differ.
+// This file keeps schedules working when a clock is wrong or has been set back. The number of a
+// scheduled run is its wall-clock minute; see job.Schedule.
+
+// maxLead is how many minutes the number of a run may be ahead of this machine's clock. It exceeds
+// the difference between any two time zones.
 const maxLead = 48 * 60
 
-// isFarAhead tells that only a clock which is ahead of this one can have numbered a run of a schedule.
+// isFarAhead reports whether a run's number can only come from a clock that is ahead of this
+// machine's.
 func isFarAhead(number uint64, now time.Time) bool { return number > job.Minute(now.UTC())+maxLead }
 
-// numberedTooEarly refuses a run that isFarAhead, which would use up all numbers before it.
+// numberedTooEarly returns the refusal of a run that isFarAhead. Accepting the run would use up all
+// lower numbers.
 func numberedTooEarly(now time.Time) *jobv1.Result {
-	return outcome(denied, "set the clock that is wrong", "the machine's clock shows %s, and the controller's is days later", now.UTC().Format(time.DateOnly))
+	return newOutcome(denied, "set the clock that is wrong", "the machine's clock shows %s, and the controller's is days later", now.UTC().Format(time.DateOnly))
 }
 
-// hasExpired also goes by the trust log's time, where the author's clock says too that this machine's
-// is behind. One signer whose clock was ahead thus stops no jobs.
+// hasExpired reports whether a job has expired by this machine's clock, or by the time of the trust
+// log. The log counts only if the job's creation time also shows that this clock is behind, so a
+// single signer whose clock was ahead cannot stop jobs.
 func (r *Runner) hasExpired(h job.Header, now time.Time) bool {
-	return h.Expired(now) || now.Add(lateness).UnixMilli() < h.GetCreated() && h.Expired(r.cfg.Plan().Signed)
+	isClockBehind := now.Add(maxLateness).UnixMilli() < h.GetCreated()
+	return h.Expired(now) || (isClockBehind && h.Expired(r.cfg.Plan().Signed))
 }
 
-// isDormant tells that a stored job has expired by only one of the clock and the trust log. It then
-// starts nothing, but is kept in case that time was wrong. An expiry that the runner sees pass needs no log.
+// isDormant reports whether the clock and the trust log disagree about whether a stored job has
+// expired. A dormant job starts nothing, but is kept in case the later time was wrong. If the
+// runner sees the expiry pass, it needs no confirmation from the log.
 func (r *Runner) isDormant(e *entry, now time.Time) bool {
-	waits := e.header.Manifest != nil && (e.header.SelfTimed() || e.has(scheduled))
+	waits := e.header.Manifest != nil && (e.header.SelfTimed() || e.hasRunInState(scheduled))
 	if !waits || e.header.GetDirect() || e.header.GetExpires() == 0 {
 		return false
 	}
+
 	signed := r.cfg.Plan().Signed
-	return !signed.IsZero() && e.header.Expired(signed) != e.header.Expired(now.Add(-lateness))
+	return !signed.IsZero() && e.header.Expired(signed) != e.header.Expired(now.Add(-maxLateness))
 }
 
-// hasEnded tells that a job has expired for good.
+// hasEnded reports whether a job has expired for good.
 func (r *Runner) hasEnded(e *entry, now time.Time) bool {
 	return e.header.Expired(now) && !r.isDormant(e, now)
 }
 
-// clockWentBack tells that the job was last accepted or run at a later time than now.
+// clockWentBack reports whether the job was last accepted or run at a time later than now.
 func (e *entry) clockWentBack(now time.Time) bool {
-	isLater := func(at int64) bool { return time.UnixMilli(at).Sub(now) > lateness }
+	isLater := func(at int64) bool { return time.UnixMilli(at).Sub(now) > maxLateness }
 	runs := e.GetRuns()
 	if len(runs) > 0 && isLater(runs[len(runs)-1].GetResult().GetEnded()) {
 		return true
 	}
-	return e.GetNext() > 0 && isFarAhead(e.GetNext()-1, now) || e.header.SelfTimed() && slices.ContainsFunc(e.GetAccepted(), isLater)
+
+	usedFutureNumber := e.GetNext() > 0 && isFarAhead(e.GetNext()-1, now)
+	return usedFutureNumber || (e.header.SelfTimed() && slices.ContainsFunc(e.GetAccepted(), isLater))
 }
 
-// rewind lets a self-timed job go on by a clock that was set back, unless that clock is before both
-// the job and the trust log, as after an empty battery.
-func (r *Runner) rewind(e *entry, now time.Time) {
-	if !e.clockWentBack(now) || now.UnixMilli() < e.GetCreated() && now.Before(r.cfg.Plan().Signed) {
+// rewindSchedule lowers the next run number of a self-timed job after the clock was set back. It
+// does nothing if the clock is earlier than both the job and the trust log, as after an empty
+// battery.
+func (r *Runner) rewindSchedule(e *entry, now time.Time) {
+	if !e.clockWentBack(now) {
 		return
 	}
-	e.Next = min(e.GetNext(), job.Minute(e.local(now))+1)
+	if now.UnixMilli() < e.GetCreated() && now.Before(r.cfg.Plan().Signed) {
+		return
+	}
+
+	e.Next = min(e.GetNext(), job.Minute(e.inJobZone(now))+1)
 	for {
 		number := e.header.Schedule.Next(max(e.GetNext(), 1) - 1)
 		if !e.hasStarted(number) {
@@ -68,21 +84,21 @@ func (r *Runner) rewind(e *entry, now time.Time) {
 	}
 }
 
-// rewindTo lets a staged job go on with a current run after the clock was set back.
+// rewindTo lets a staged job accept the current run's number after the clock was set back.
 func (e *entry) rewindTo(number uint64, now time.Time) {
 	if e.clockWentBack(now) && number+maxLead >= job.Minute(now.UTC()) {
 		e.Next = min(e.GetNext(), number)
 	}
 }
 
-// hasStarted tells whether a run that the ledger still has was started.
+// hasStarted reports whether the ledger still has the run, and the run was started.
 func (e *entry) hasStarted(number uint64) bool {
-	return e.find(key{e.GetVersion(), number}).GetResult().GetAttempt() > 0
+	return e.findRun(runKey{e.GetVersion(), number}).GetResult().GetAttempt() > 0
 }
 
-// isFurthest tells that no run has a higher number. That run is kept, so that it is not repeated
-// when a clock that was behind is corrected.
-func (e *entry) isFurthest(k key) bool {
+// isHighestRun reports whether no run has a higher number than k. That run is kept, so that it is
+// not repeated when a clock that was behind is corrected.
+func (e *entry) isHighestRun(k runKey) bool {
 	isHigher := func(run *jobv1.LedgerRun) bool { return keyOf(run).version == k.version && keyOf(run).run > k.run }
 	return k.version == e.GetVersion() && !slices.ContainsFunc(e.GetRuns(), isHigher)
 }

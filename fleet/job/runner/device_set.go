@@ -17,16 +17,19 @@ import (
 	"warren/mesh/identity"
 )
 
-// SubmitMany implements RunnerService.
+// SubmitMany implements RunnerService. It accepts runs of one job for many devices without an
+// agent. A run on a device of a device set (a sensor or a virtual machine) becomes an order; other
+// runs are treated as by Submit.
 func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (*jobv1.Results, error) {
 	plan := r.cfg.Plan()
-	from, err := r.caller(ctx, plan)
+	from, err := r.authenticateCaller(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
 	if len(req.GetRuns()) > job.MaxRuns {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "upgrade the controllers", "a call may hand over at most %d runs", job.MaxRuns)
 	}
+
 	out := &jobv1.Results{Results: make([]*jobv1.Result, len(req.GetRuns()))}
 	var setRuns []*jobv1.PolledRun
 	var resultIndexes []int
@@ -36,18 +39,20 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 			resultIndexes = append(resultIndexes, i)
 			continue
 		}
+
 		a := &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork(), Index: run.GetIndex(), Sealed: run.GetSealed(), Proof: run.GetProof()}
 		keepResult := func(u *jobv1.RunUpdate) error {
 			out.Results[i] = u.GetResult()
 			return nil
 		}
-		if err := r.submit(ctx, &jobv1.SubmitRequest{Assignment: a, Run: run.GetRun(), Alert: run.GetAlert()}, keepResult); err != nil {
+		if err := r.submitRun(ctx, &jobv1.SubmitRequest{Assignment: a, Run: run.GetRun(), Alert: run.GetAlert()}, keepResult); err != nil {
 			return nil, err
 		}
 	}
+
 	if len(setRuns) > 0 {
-		o, refusal := r.examineForDeviceSets(plan, from, &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
-		results, _ := r.desk.takeRuns(plan, o, refusal, setRuns)
+		o, refusal := r.checkOfferForDeviceSets(plan, from, &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
+		results, _ := r.orders.acceptRuns(plan, o, refusal, setRuns)
 		for i, res := range results {
 			res.Stdout = nil
 			out.Results[resultIndexes[i]] = res
@@ -56,44 +61,48 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 	return out, nil
 }
 
-// examineForDeviceSets is like examine, but checks only what all runs of a job on device sets have
-// in common.
-func (r *Runner) examineForDeviceSets(plan job.Plan, from identity.NodeID, a *jobv1.Assignment) (o offer, refusal *jobv1.Result) {
+// checkOfferForDeviceSets is like checkOffer, but checks only what all runs of a job on device sets
+// have in common.
+func (r *Runner) checkOfferForDeviceSets(plan job.Plan, from identity.NodeID, a *jobv1.Assignment) (o offer, refusal *jobv1.Result) {
 	hash := sha256.Sum256(a.GetManifest().GetPayload())
 	o = offer{req: &jobv1.SubmitRequest{Assignment: a}, from: from, hash: hash[:]}
+
 	var err error
 	if o.Accepted, err = plan.AcceptForDeviceSets(a); err != nil {
-		return o, refused(err)
+		return o, refusalResult(err)
 	}
 	if _, err := findAction(r.cfg.Actions(), o.Work.GetAction()); err != nil {
-		return o, outcome(failed, "upgrade warren on "+r.cfg.Name(), "%v", err)
+		return o, newOutcome(failed, "upgrade warren on "+r.cfg.Name(), "%v", err)
 	}
 	if _, err := o.Schedule.Zone(time.UTC); err != nil {
-		return o, r.notStarted(err)
+		return o, r.notStartedResult(err)
 	}
 	return o, nil
 }
 
-// submit is Runner.submit for a device of a device set. It sends the state of the run, and if req
-// follows the run, every change of that state until the run is over.
-func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, req *jobv1.SubmitRequest, send func(*jobv1.RunUpdate) error) error {
+// submitRun is Runner.submitRun for a device of a device set. It sends the state of the run and, if
+// req follows the run, every change of that state until the run is over.
+func (d *orderDispatcher) submitRun(ctx context.Context, plan job.Plan, from identity.NodeID, req *jobv1.SubmitRequest, send func(*jobv1.RunUpdate) error) error {
 	r := d.runner
 	bundle := job.Bundle([]*jobv1.SubmitRequest{req})
-	o, refusal := r.examineForDeviceSets(plan, from, &jobv1.Assignment{Manifest: bundle.GetManifest(), Work: bundle.GetWork()})
+	o, refusal := r.checkOfferForDeviceSets(plan, from, &jobv1.Assignment{Manifest: bundle.GetManifest(), Work: bundle.GetWork()})
 	withOutput := refusal == nil && len(req.GetFollowProof()) > 0
-	if err := r.mayFollow(o, req); withOutput && err != nil {
+	if err := r.checkFollowProof(o, req); withOutput && err != nil {
 		return err
 	}
-	results, orders := d.takeRuns(plan, o, refusal, bundle.GetRuns())
+
+	results, orders := d.acceptRuns(plan, o, refusal, bundle.GetRuns())
 	if orders[0] == nil {
 		return send(&jobv1.RunUpdate{Result: results[0]})
 	}
+
 	var lastSent *jobv1.Result
 	for {
 		d.mu.Lock()
-		res := orders[0].result(r.cfg.Key.ID())
+		res := orders[0].toResult(r.cfg.Key.ID())
 		changed := d.changed
 		d.mu.Unlock()
+
 		var updates []*jobv1.RunUpdate
 		if offset := req.GetStdoutOffset(); withOutput && offset < res.GetStdoutSize() {
 			if lastSent == nil { // the first update has a state, and the end comes after the output
@@ -106,12 +115,15 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 			updates = append(updates, &jobv1.RunUpdate{Result: res})
 			lastSent = res
 		}
+
 		for _, update := range updates {
 			if err := send(update); err != nil {
 				return err
 			}
 		}
-		if job.Over(res.GetState()) || !req.GetFollow() && !withOutput {
+
+		follows := req.GetFollow() || withOutput
+		if job.Over(res.GetState()) || !follows {
 			return nil
 		}
 		select {
@@ -122,41 +134,46 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 	}
 }
 
-// takeRuns takes runs of an offer, and returns the result and the order of each run. The order is
-// nil if the run was not taken. A run that the desk already has is reported as it stands, even if
-// the offer is refused. All denied runs together make one entry in the audit log.
-func (d *desk) takeRuns(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun) ([]*jobv1.Result, []*order) {
-	r, self := d.runner, d.runner.cfg.Key.ID()
+// acceptRuns accepts runs of an offer, and returns the result and the order of each run. The order
+// is nil if the run was not accepted. A run that is already known is reported in its current state,
+// even if the offer is refused. All denied runs together make one entry in the audit log.
+func (d *orderDispatcher) acceptRuns(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun) ([]*jobv1.Result, []*order) {
+	r := d.runner
+	self := r.cfg.Key.ID()
 	results := make([]*jobv1.Result, len(runs))
 	orders := make([]*order, len(runs))
 	devices := make([]*jobv1.Polled, len(runs))
-	callerRefusal := r.wrongCaller(plan, o, true)
+
+	callerRefusal := r.callerRefusal(plan, o, true)
 	for i, run := range runs {
 		if o.ID != (job.ID{}) {
 			devices[i] = o.Device(run)
 		}
-		validNumber := offer{Accepted: o.Accepted, req: &jobv1.SubmitRequest{Run: run.GetRun()}}.numbered(time.UTC)
+		validNumber := offer{Accepted: o.Accepted, req: &jobv1.SubmitRequest{Run: run.GetRun()}}.hasValidRunNumber(time.UTC)
 		switch {
 		case callerRefusal != nil:
 			results[i] = cmp.Or(refusal, callerRefusal)
 		case job.PollerOf(devices[i]) != self:
-			results[i] = refused(job.ErrNotTarget)
+			results[i] = refusalResult(job.ErrNotTarget)
 		case !validNumber:
-			results[i] = outcome(denied, "upgrade the controllers", "the job has no run with the number %d", run.GetRun())
+			results[i] = newOutcome(denied, "upgrade the controllers", "the job has no run with the number %d", run.GetRun())
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if callerRefusal == nil {
 		d.createOrders(plan, o, refusal, runs, devices, results, orders)
 	}
+
 	deniedCount := 0
 	firstDenied := 0
 	for i, run := range runs {
 		if orders[i] != nil {
-			results[i] = orders[i].result(self)
+			results[i] = orders[i].toResult(self)
 			continue
 		}
+
 		res := proto.CloneOf(results[i])
 		res.Job = o.ID.String()
 		res.Version = o.GetVersion()
@@ -170,143 +187,155 @@ func (d *desk) takeRuns(plan job.Plan, o offer, refusal *jobv1.Result, runs []*j
 			deniedCount++
 		}
 	}
+
 	if deniedCount > 0 {
 		res := results[firstDenied]
 		o.Polled = res.GetPolled()
-		note := noteOf(o.Accepted, o.from)
+		note := auditNoteOf(o.Accepted, o.from)
 		what := res.GetReason() + "; " + note.GetWhat()
 		if deniedCount > 1 {
 			what = fmt.Sprintf("%d devices, the first: %s", deniedCount, what)
 		}
-		r.note(Refused, &jobv1.LedgerRun{Result: res, Note: note}, r.now(), what)
+		r.writeAuditNote(Refused, &jobv1.LedgerRun{Result: res, Note: note}, r.now(), what)
 	}
 	return results, orders
 }
 
 // createOrders handles each run that has no result yet. It sets orders[i] to the run's existing or
-// new order, or results[i] to the reason why it gets none. If the book cannot be saved, it takes
-// the new orders back. The caller holds d.mu.
-func (d *desk) createOrders(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun, devices []*jobv1.Polled, results []*jobv1.Result, orders []*order) {
-	r, now := d.runner, d.runner.now()
-	var b *book
-	if err := d.load(); err != nil {
-		refusal = r.unrecorded(err)
+// new order, or results[i] to the reason why it gets none. If the order set cannot be saved, it
+// removes the new orders again. d.mu must be held.
+func (d *orderDispatcher) createOrders(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun, devices []*jobv1.Polled, results []*jobv1.Result, orders []*order) {
+	r := d.runner
+	now := r.now()
+	var set *orderSet
+	if err := d.loadOrderSets(); err != nil {
+		refusal = r.unrecordedResult(err)
 	} else {
-		b = d.openBook(o, now)
+		set = d.openOrderSet(o, now)
 	}
+
 	gate := plan.Gate(o.Header)
 	admitted := false
-	var bookVerdict verdict
+	var rules orderRules
 	// replaced maps each new order to the device's previous order, which may be nil.
 	replaced := map[*order]*order{}
 	for i, run := range runs {
 		if results[i] != nil {
 			continue
 		}
+
 		var previous *order
-		if b != nil {
-			previous = b.orders[devices[i].GetDevice()]
+		if set != nil {
+			previous = set.orders[devices[i].GetDevice()]
 		}
 		switch {
 		case o.Schedule.Recurs() && isFarAhead(run.GetRun(), now):
 			results[i] = numberedTooEarly(now)
 			continue
 		case previous == nil: // the device's first run
-		case previous.over() && run.GetRun() > previous.GetRun(): // its next run
-		case previous.over() && run.GetRun() == previous.GetRun() && previous.GetWithdrawn(): // a withdrawn run that is handed out again
-		case previous.over() && o.Schedule.Recurs() && isFarAhead(previous.GetRun(), now): // the clock was set back
+		case previous.isOver() && run.GetRun() > previous.GetRun(): // its next run
+		case previous.isOver() && run.GetRun() == previous.GetRun() && previous.GetWithdrawn(): // a withdrawn run that is handed out again
+		case previous.isOver() && o.Schedule.Recurs() && isFarAhead(previous.GetRun(), now): // the clock was set back
 		case run.GetRun() == previous.GetRun():
 			orders[i] = previous
 			continue
 		case run.GetRun() < previous.GetRun():
-			results[i] = outcome(skipped, "", "the device is past this run of the job")
+			results[i] = newOutcome(skipped, "", "the device is past this run of the job")
 			continue
 		default:
-			results[i] = outcome(skipped, "", "an earlier run on the device has not ended")
+			results[i] = newOutcome(skipped, "", "an earlier run on the device has not ended")
 			continue
 		}
+
 		if err := gate(devices[i].GetDevice()); err != nil {
-			results[i] = cmp.Or(refusal, refused(err))
+			results[i] = cmp.Or(refusal, refusalResult(err))
 			continue
 		}
 		if refusal == nil && !admitted {
-			var admittedBook *book
-			if admittedBook, refusal = d.admitBook(b, o, now); refusal == nil {
-				b = admittedBook
+			var admittedSet *orderSet
+			if admittedSet, refusal = d.admitOrderSet(set, o, now); refusal == nil {
+				set = admittedSet
 				admitted = true
-				bookVerdict = d.verdict(plan, admittedBook, now)
+				rules = d.currentRules(plan, admittedSet, now)
 			}
 		}
 		results[i] = refusal
 		if refusal != nil {
 			continue
 		}
-		added := &order{book: b, BookOrder: &jobv1.BookOrder{Device: devices[i].GetDevice(), Name: devices[i].GetName(), Run: run.GetRun(), State: scheduled}}
+
+		added := &order{set: set, BookOrder: &jobv1.BookOrder{Device: devices[i].GetDevice(), Name: devices[i].GetName(), Run: run.GetRun(), State: scheduled}}
 		if o.GetTerms().GetTrigger() != nil {
-			added.Alert = plainWord(run.GetAlert())
+			added.Alert = sanitiseWord(run.GetAlert())
 		}
 		if previous != nil {
 			added.Triggered = append(added.Triggered, previous.GetTriggered()...)
-			delete(b.unsaved, previous)
+			delete(set.unsaved, previous)
 			if previous.GetRun() == run.GetRun() {
-				delete(b.unreported, previous)
+				delete(set.unreported, previous)
 			}
 		}
+
 		orders[i] = added
-		b.orders[added.GetDevice()] = added
-		b.open[added] = true
+		set.orders[added.GetDevice()] = added
+		set.open[added] = true
 		replaced[added] = previous
-		added.changed()
-		d.look(added, bookVerdict, &pass{now: now})
+		added.markChanged()
+		d.advanceOrder(added, rules, &pass{now: now})
 	}
+
 	if !admitted {
 		return
 	}
-	b.lookAt = now
-	if o.GetVersion() > 1 { // it ends the orders of earlier versions
-		d.recheck()
+	set.nextCheck = now
+	if o.GetVersion() > 1 { // a new version ends the orders of earlier versions
+		d.requestRecheck()
 	}
-	poke(d.wake)
-	err := b.save()
+	trySignal(d.wake)
+
+	err := set.save()
 	for i, added := range orders {
 		if previous, isNew := replaced[added]; isNew && err != nil {
 			orders[i] = nil
-			results[i] = r.unrecorded(err)
+			results[i] = r.unrecordedResult(err)
 			added.finish(results[i], now)
-			delete(b.unsaved, added)
-			delete(b.unreported, added)
-			b.session.names = slices.DeleteFunc(b.session.names, func(o *order) bool { return o == added })
-			b.orders[added.GetDevice()] = previous
+			delete(set.unsaved, added)
+			delete(set.unreported, added)
+			set.session.unlisted = slices.DeleteFunc(set.session.unlisted, func(o *order) bool { return o == added })
+			set.orders[added.GetDevice()] = previous
 			if previous == nil {
-				delete(b.orders, added.GetDevice())
+				delete(set.orders, added.GetDevice())
 			}
 		}
 	}
 }
 
-// withdraw ends the orders with these IDs whose commands have not gone out.
-func (d *desk) withdraw(ids map[job.ID]bool) (err error) {
+// withdrawOrders ends the orders with these IDs whose commands have not been sent.
+func (d *orderDispatcher) withdrawOrders(ids map[job.ID]bool) (err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.load(); err != nil {
+	if err := d.loadOrderSets(); err != nil {
 		return err
 	}
-	why := outcome(skipped, "", "the job was withdrawn from the device before the command went out")
-	for _, b := range d.books {
-		for o := range b.open {
-			if o.GetSent() || o.GetStop() != nil || !ids[b.job.ID.On(&jobv1.Polled{Device: o.GetDevice()})] {
+
+	why := newOutcome(skipped, "", "the job was withdrawn from the device before the command went out")
+	for _, set := range d.sets {
+		for o := range set.open {
+			if o.GetSent() || o.GetStop() != nil || !ids[set.job.ID.On(&jobv1.Polled{Device: o.GetDevice()})] {
 				continue
 			}
+
 			wasScheduled := o.GetState() == scheduled
 			o.Withdrawn = true
-			d.stop(o, why, d.runner.now())
+			d.stopOrder(o, why, d.runner.now())
 			if wasScheduled { // the controller records the withdrawal itself
 				o.Reported = true
-				delete(b.unreported, o)
+				delete(set.unreported, o)
 			}
 		}
-		err = cmp.Or(b.save(), err)
+		err = cmp.Or(set.save(), err)
 	}
-	poke(d.wake)
+
+	trySignal(d.wake)
 	return err
 }

@@ -12,61 +12,62 @@ import (
 )
 
 const (
-	// linger is how long the output of a direct job stays for a follower that has
-	// lost its connection.
+	// linger is how long the output of a direct job is kept for a follower (a caller that streams
+	// the run) that has lost its connection.
 	linger = 2 * time.Minute
-	// keptRuns is how many finished runs of a job can still be asked for.
+	// keptRuns is how many finished runs of a job can still be queried.
 	keptRuns = 4
 )
 
-// entry is one job of the ledger. Runner.mu guards it.
+// entry is one job in the ledger, this machine's record of jobs and their runs. Runner.mu guards
+// it.
 type entry struct {
 	*jobv1.LedgerJob
-	// header is the assignment's, and zero without one.
+	// header is the decoded manifest of the assignment, or zero if there is no assignment.
 	header job.Header
-	// written is the assignment that the file has.
+	// written is the assignment that was last written to the ledger's file.
 	written *jobv1.Assignment
-	live    map[key]*live
+	live    map[runKey]*liveRun
 	check   check
 }
 
-// key names a run of a job.
-type key struct {
+// runKey names a run of a job.
+type runKey struct {
 	version uint32
 	run     uint64
 }
 
-func keyOf(run *jobv1.LedgerRun) key {
-	return key{run.GetResult().GetVersion(), run.GetResult().GetRun()}
+func keyOf(run *jobv1.LedgerRun) runKey {
+	return runKey{run.GetResult().GetVersion(), run.GetResult().GetRun()}
 }
 
-func over(run *jobv1.LedgerRun) bool { return job.Over(run.GetResult().GetState()) }
+func isOver(run *jobv1.LedgerRun) bool { return job.Over(run.GetResult().GetState()) }
 
-// live is what a run has in this process.
-type live struct {
-	// stop is nil unless a goroutine watches the run.
+// liveRun is the part of a run's state that exists only in memory.
+type liveRun struct {
+	// stop is nil unless a goroutine supervises the run.
 	stop      chan *jobv1.Result
 	output    *spool
 	followers int
-	// readers are the followers that get the output.
+	// readers counts the followers that receive the output.
 	readers atomic.Int32
-	// delivered tells that a follower was sent all of the output.
+	// delivered is true once a follower has been sent all of the output.
 	delivered bool
 }
 
-func (e *entry) find(k key) *jobv1.LedgerRun {
+func (e *entry) findRun(k runKey) *jobv1.LedgerRun {
 	if i := slices.IndexFunc(e.GetRuns(), func(run *jobv1.LedgerRun) bool { return keyOf(run) == k }); i >= 0 {
 		return e.GetRuns()[i]
 	}
 	return nil
 }
 
-func (e *entry) liveOf(k key) *live {
+func (e *entry) liveOf(k runKey) *liveRun {
 	if e.live == nil {
-		e.live = map[key]*live{}
+		e.live = map[runKey]*liveRun{}
 	}
 	if e.live[k] == nil {
-		e.live[k] = &live{}
+		e.live[k] = &liveRun{}
 	}
 	return e.live[k]
 }
@@ -75,19 +76,20 @@ func (e *entry) assignmentOf(run *jobv1.LedgerRun) *jobv1.Assignment {
 	return cmp.Or(run.GetAssignment(), e.GetAssignment())
 }
 
-// hold replaces the assignment. Runs that have begun keep theirs.
-func (e *entry) hold(a *jobv1.Assignment) {
+// setAssignment replaces the job's assignment. Runs that have started keep the old one.
+func (e *entry) setAssignment(a *jobv1.Assignment) {
 	for _, run := range e.GetRuns() {
 		if run.GetResult().GetState() == running {
 			run.Assignment = e.assignmentOf(run)
 		}
 	}
+
 	e.Assignment = a
 	e.header = job.Header{}
 }
 
-// open reads the header of the assignment.
-func (e *entry) open() {
+// decodeHeader sets header from the assignment.
+func (e *entry) decodeHeader() {
 	e.header = job.Header{}
 	if e.GetAssignment() != nil {
 		if h, err := job.OpenManifest(e.GetAssignment().GetManifest()); err == nil {
@@ -96,31 +98,37 @@ func (e *entry) open() {
 	}
 }
 
-func (e *entry) has(state jobv1.State) bool {
+func (e *entry) hasRunInState(state jobv1.State) bool {
 	return slices.ContainsFunc(e.GetRuns(), func(run *jobv1.LedgerRun) bool { return run.GetResult().GetState() == state })
 }
 
-// past tells whether nothing of the job is left to run, report or show.
-func (e *entry) past() bool {
-	return e.GetAssignment() == nil && len(e.GetBooks()) == 0 && len(e.live) == 0 && e.check.cancel == nil && e.GetRepeats().GetCount() == 0 &&
-		!slices.ContainsFunc(e.GetRuns(), func(run *jobv1.LedgerRun) bool { return !over(run) || !run.GetReported() })
+// isFinished reports whether nothing of the job is left to run, report or show.
+func (e *entry) isFinished() bool {
+	canRun := e.GetAssignment() != nil || len(e.GetBooks()) > 0
+	isInUse := len(e.live) > 0 || e.check.cancel != nil
+	if canRun || isInUse || e.GetRepeats().GetCount() != 0 {
+		return false
+	}
+	return !slices.ContainsFunc(e.GetRuns(), func(run *jobv1.LedgerRun) bool { return !isOver(run) || !run.GetReported() })
 }
 
-// single tells whether all that was signed with this id ends with its expiry.
-func (e *entry) single() bool {
+// endsWithExpiry reports whether the job has a single version that expires, so that nothing signed
+// with its ID is valid afterwards.
+func (e *entry) endsWithExpiry() bool {
 	return e.GetVersion() == 1 && e.GetCancelled() <= 1 && e.GetExpires() != 0
 }
 
-// use makes sure that a run's number is not accepted again.
-func (e *entry) use(run *jobv1.LedgerRun) {
+// useRunNumber makes sure that a run's number is not accepted again.
+func (e *entry) useRunNumber(run *jobv1.LedgerRun) {
 	if k := keyOf(run); k.version == e.GetVersion() {
 		e.Next = max(e.GetNext(), k.run+1)
 	}
 }
 
-// finish ends a run in the ledger.
-func (e *entry) finish(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
-	e.use(run)
+// finishRun sets the final state of a run.
+func (e *entry) finishRun(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
+	e.useRunNumber(run)
+
 	res := run.GetResult()
 	res.State = end.GetState()
 	res.Exit = end.Exit
@@ -128,6 +136,7 @@ func (e *entry) finish(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
 	res.Hint = end.GetHint()
 	res.Ended = now.UnixMilli()
 	res.Due = 0
+
 	run.Assignment = nil
 	run.Process = nil
 	run.Stop = nil
@@ -136,42 +145,48 @@ func (e *entry) finish(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
 	run.Reported = false
 }
 
-// stop ends a run, or has its watcher do so.
-func (e *entry) stop(run *jobv1.LedgerRun, why *jobv1.Result, now time.Time) {
+// stopRun ends a run or, if an attempt has begun, asks its supervising goroutine to end it.
+func (e *entry) stopRun(run *jobv1.LedgerRun, why *jobv1.Result, now time.Time) {
 	switch {
-	case over(run) || run.GetStop() != nil:
+	case isOver(run) || run.GetStop() != nil:
 	case run.GetBoot() == "":
-		e.finish(run, why, now)
+		e.finishRun(run, why, now)
 	default:
 		run.Stop = why
 		if l := e.live[keyOf(run)]; l != nil && l.stop != nil {
-			l.stop <- why // it has room for the one
+			l.stop <- why // never blocks, since it is buffered and a run is stopped only once
 		}
 	}
 }
 
-// trim lets go of what is no longer needed, and tells whether more will follow.
-func (e *entry) trim(now time.Time, ended bool) (again bool) {
-	if !e.has(scheduled) && !e.has(running) && (!e.header.SelfTimed() || ended) {
-		e.hold(nil)
+// releaseUnneeded drops the assignment, output and old runs that are no longer needed. It reports
+// whether it has to be called again later.
+func (e *entry) releaseUnneeded(now time.Time, jobEnded bool) (callAgain bool) {
+	hasOpenRun := e.hasRunInState(scheduled) || e.hasRunInState(running)
+	if !hasOpenRun && (!e.header.SelfTimed() || jobEnded) {
+		e.setAssignment(nil)
 	}
-	maps.DeleteFunc(e.live, func(k key, l *live) bool { return l.followers == 0 && e.find(k) == nil }) // withdrawn
+	maps.DeleteFunc(e.live, func(k runKey, l *liveRun) bool { return l.followers == 0 && e.findRun(k) == nil }) // withdrawn
+
 	kept := 0
 	for i, run := range slices.Backward(e.GetRuns()) {
-		if !over(run) || !run.GetReported() {
+		if !isOver(run) || !run.GetReported() {
 			continue
 		}
+
 		res := run.GetResult()
 		l := e.live[keyOf(run)]
 		recent := res.GetManifest() != nil && now.Sub(time.UnixMilli(res.GetEnded())).Abs() < linger
-		if l != nil && l.delivered && l.followers == 0 { // the excerpt will do
+		if l != nil && l.delivered && l.followers == 0 { // the excerpt in the ledger is enough
 			l.output.close()
 			l.output = nil
 		}
-		if recent || l != nil && (l.followers > 0 || l.stop != nil) {
-			again = true
+		isInUse := l != nil && (l.followers > 0 || l.stop != nil)
+		if recent || isInUse {
+			callAgain = true
 			continue
 		}
+
 		if l != nil {
 			l.output.close()
 			delete(e.live, keyOf(run))
@@ -181,9 +196,11 @@ func (e *entry) trim(now time.Time, ended bool) (again bool) {
 		res.Changes = nil
 		res.Manifest = nil
 		res.Summary = ""
-		if kept++; kept > keptRuns && !e.isFurthest(keyOf(run)) {
+
+		kept++
+		if kept > keptRuns && !e.isHighestRun(keyOf(run)) {
 			e.Runs = slices.Delete(e.Runs, i, i+1)
 		}
 	}
-	return again
+	return callAgain
 }

@@ -55,7 +55,7 @@ func beVictim(dir string) {
 	for i := must(strconv.Atoi(os.Args[2])); i < must(strconv.Atoi(os.Args[3])); i++ {
 		req := request(numberedJob(i), 0)
 		req.Follow = i%3 == 0
-		_ = r.submit(ctx, req, func(*jobv1.RunUpdate) error { return nil })
+		_ = r.submitRun(ctx, req, func(*jobv1.RunUpdate) error { return nil })
 		fmt.Println(i)
 	}
 	time.Sleep(waittest.Patience)
@@ -84,7 +84,7 @@ func TestFaultR25RunnerKilledAtRandom(t *testing.T) {
 	m := &machine{t: t, dir: t.TempDir()}
 	killRuns := func() {
 		m.Runner = New(m.config())
-		if err := m.load(); err != nil {
+		if err := m.loadLedger(); err != nil {
 			t.Fatal(err)
 		}
 		m.killAll()

@@ -14,10 +14,11 @@ import (
 	"warren/internal/rpc"
 )
 
-// heldAtOnce is how many runs or jobs share a message of ListHeld.
-const heldAtOnce = 200
+// heldPerMessage is how many runs or jobs share a message of ListHeld.
+const heldPerMessage = 200
 
-// ListHeld implements RunnerService.
+// ListHeld implements RunnerService. It reports to a controller which stored jobs this machine
+// holds.
 func (r *Runner) ListHeld(ctx context.Context, _ *jobv1.ListHeldRequest, out jobv1connect.RunnerServiceListHeldServerStream) error {
 	return r.sendHeld(ctx, out.Send)
 }
@@ -28,15 +29,15 @@ func (r *Runner) sendHeld(ctx context.Context, send func(*jobv1.HeldJobs) error)
 	}
 	held, err := r.collectHeld()
 	if err != nil {
-		return r.unavailable(err)
+		return r.diskError(err)
 	}
 
-	for runs := range slices.Chunk(held.GetRuns(), heldAtOnce) {
+	for runs := range slices.Chunk(held.GetRuns(), heldPerMessage) {
 		if err := send(&jobv1.HeldJobs{Runs: runs}); err != nil {
 			return err
 		}
 	}
-	for ended := range slices.Chunk(held.GetEnded(), heldAtOnce) {
+	for ended := range slices.Chunk(held.GetEnded(), heldPerMessage) {
 		if err := send(&jobv1.HeldJobs{Ended: ended}); err != nil {
 			return err
 		}
@@ -44,11 +45,12 @@ func (r *Runner) sendHeld(ctx context.Context, send func(*jobv1.HeldJobs) error)
 	return nil
 }
 
-// collectHeld lists what the books and the ledger have of stored jobs.
+// collectHeld lists the unfinished runs of stored jobs in the order sets and in the ledger, and the
+// proofs that versions have ended.
 func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
-	r.desk.mu.Lock()
-	defer r.desk.mu.Unlock()
-	if err := r.desk.load(); err != nil {
+	r.orders.mu.Lock()
+	defer r.orders.mu.Unlock()
+	if err := r.orders.loadOrderSets(); err != nil {
 		return nil, err
 	}
 
@@ -62,9 +64,9 @@ func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
 			State: run.GetState(), Due: run.GetDue(), Alert: run.GetAlert(), Asleep: run.GetAsleep(), Polled: run.GetPolled(),
 		})
 	}
-	for _, b := range r.desk.books {
-		for o := range b.open {
-			addRun(b.job.Header, o.result(r.cfg.Key.ID()))
+	for _, set := range r.orders.sets {
+		for o := range set.open {
+			addRun(set.job.Header, o.toResult(r.cfg.Key.ID()))
 		}
 	}
 
@@ -72,19 +74,19 @@ func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
 	defer r.mu.Unlock()
 	for _, e := range r.ledger.entries {
 		if e.header.SelfTimed() {
-			addRun(e.header, e.standing(r.now()))
+			addRun(e.header, e.selfTimedState(r.now()))
 		}
 		for _, run := range e.GetRuns() {
 			addRun(e.header, run.GetResult())
 		}
 		if e.GetEndedBy() != nil {
-			held.Ended = append(held.Ended, &jobv1.EndedJob{Job: e.job().String(), Proof: e.GetEndedBy()})
+			held.Ended = append(held.Ended, &jobv1.EndedJob{Job: e.jobID().String(), Proof: e.GetEndedBy()})
 		}
 	}
 	return held, nil
 }
 
-// reportRestart has the leader ask for the jobs that this machine holds, if there are any. Its
+// reportRestart makes the leader ask which jobs this machine holds, if it holds any. The machine's
 // state may have been rolled back, and gossip does not notice a quick restart.
 func (r *Runner) reportRestart() {
 	held, err := r.collectHeld()

@@ -62,10 +62,10 @@ func TestAMachineListsItsStoredJobs(t *testing.T) {
 func TestAPollerListsItsOrders(t *testing.T) {
 	b := newBroker(t)
 	b.set(func() { b.asleep = true })
-	j := b.sign("", sensors(heldAtOnce+1), stored)
+	j := b.sign("", sensors(heldPerMessage+1), stored)
 	b.handAll(j)
 
-	if runs, _ := b.listHeld(); runs[j.ID.String()] != heldAtOnce+1 {
+	if runs, _ := b.listHeld(); runs[j.ID.String()] != heldPerMessage+1 {
 		t.Errorf("it lists %v", runs)
 	}
 }

@@ -16,8 +16,9 @@ import (
 	"warren/fleet/job"
 )
 
-// scriptCheck takes a home folder and programs, and fails unless each program can be executed. If the
-// last is a shell, that shell parses the script on standard input, and runs none of it.
+// scriptCheck is a shell script whose arguments are a home folder and programs. It fails unless
+// each program can be executed. If the last is a shell, that shell parses the script on standard
+// input without running it.
 const scriptCheck = `cd -P -- "$1" 2>/dev/null
 shift
 for program; do
@@ -30,14 +31,15 @@ bash) exec "$path" -n -O extglob ;;
 esac
 `
 
-// checkScript fails if the job's user cannot start its script's interpreter, or if a shell script has a
-// syntax error.
+// checkScript fails if the job's user cannot start the script's interpreter, or if a shell script
+// has a syntax error.
 func (r *Runner) checkScript(j job.Accepted) error {
 	user, err := r.cfg.User(j.GetUser())
 	if err != nil {
 		return err
 	}
-	variables := environment(user.Environment, j.Work.GetParameters())
+
+	variables := mergeEnvironment(user.Environment, j.Work.GetParameters())
 	text := textfile.Plain(j.Work.GetScript().GetText())
 	words, err := interpreterOf(j.Work.GetScript(), text, variables)
 	if err != nil {
@@ -52,6 +54,7 @@ func (r *Runner) checkScript(j job.Accepted) error {
 	if _, err := script.WriteAt(text, 0); err != nil {
 		return err
 	}
+
 	output, err := memoryFile("output")
 	if err != nil {
 		return err
@@ -63,6 +66,7 @@ func (r *Runner) checkScript(j job.Accepted) error {
 	if err != nil {
 		return err
 	}
+
 	timeout := time.AfterFunc(time.Minute, func() { _ = process.Kill() }) // it may have just ended
 	defer timeout.Stop()
 	state, err := process.Wait()
@@ -70,18 +74,19 @@ func (r *Runner) checkScript(j job.Accepted) error {
 		return err
 	}
 
-	said, _ := io.ReadAll(io.NewSectionReader(output, 0, 300)) // it only explains
-	return errors.New(cmp.Or(strings.Join(strings.Fields(strings.ToValidUTF8(string(said), "?")), " "), state.String()))
+	message, _ := io.ReadAll(io.NewSectionReader(output, 0, 300)) // only used in the error message
+	return errors.New(cmp.Or(strings.Join(strings.Fields(strings.ToValidUTF8(string(message), "?")), " "), state.String()))
 }
 
-// programsOf returns the program of a script's first line, and the one that env would start for it.
+// programsOf returns the program in a script's #! line and, if that is env, the program that env
+// would start.
 func programsOf(words []string) []string {
 	if filepath.Base(words[0]) != "env" || len(words) < 2 {
 		return words[:1]
 	}
 	arguments, splits := strings.CutPrefix(words[1], "-S")
 	if !splits && !strings.HasPrefix(arguments, "-") {
-		return words // env takes the rest of the line for one name
+		return words // env treats the rest of the line as one name
 	}
 
 	fields := strings.Fields(arguments)
@@ -89,7 +94,7 @@ func programsOf(words []string) []string {
 		isOptionValue := i > 0 && slices.Contains([]string{"-u", "-C"}, fields[i-1])
 		switch {
 		case strings.HasPrefix(field, "PATH="), strings.ContainsAny(field, `"'\$`), strings.HasPrefix(field, "--"):
-			return words[:1] // only env itself knows what that leads to
+			return words[:1] // only env itself can resolve this
 		case !isOptionValue && !strings.HasPrefix(field, "-") && !strings.Contains(field, "="):
 			return []string{words[0], field}
 		}

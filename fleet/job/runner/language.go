@@ -11,30 +11,32 @@ import (
 	"warren/fleet/internal/textfile"
 )
 
-// A script's arguments, and for PowerShell its path, are in these variables, so that no
-// command line has them as text.
+// On Windows, a script's arguments, and for PowerShell its path, are passed in these environment
+// variables, so that no command line contains them as text.
 const (
 	scriptVariable   = "WARREN_SCRIPT"
 	argumentVariable = "WARREN_ARG"
 )
 
-// powerShellWrapper has PowerShell write UTF-8, which it cannot be told to with -File,
-// and gives the exit code that -File would.
+// powerShellWrapper is the command that runs a script. It makes PowerShell write UTF-8, which -File
+// cannot do, and exits with the same code as -File would.
 const powerShellWrapper = `$ProgressPreference = 'SilentlyContinue'; ` +
 	`try { [Console]::OutputEncoding = $OutputEncoding = New-Object Text.UTF8Encoding $false } catch { $Error.Clear() }; ` +
 	`& $env:` + scriptVariable + `%s; ` +
 	`if ($?) { exit 0 }; if ($LASTEXITCODE) { exit $LASTEXITCODE }; exit 1`
 
-// powerShellCall gives PowerShell's arguments for a script, and the variables that they
-// refer to. Only the names of parameters, such as -Force, are in the text.
+// powerShellCall returns PowerShell's arguments for a script, and the variables that they refer to.
+// Only the names of parameters, such as -Force, appear literally in the command.
 func powerShellCall(script string, args []string) ([]string, map[string]string) {
 	variables := map[string]string{scriptVariable: script}
 	var words strings.Builder
 	for i, arg := range args {
-		switch name, dashed := strings.CutPrefix(arg, "-"); {
+		name, dashed := strings.CutPrefix(arg, "-")
+		isIdentifier := name != "" && name[0] > '9' && isAlphanumericOr(name, "_")
+		switch {
 		case arg == "": // Windows has no empty variables
 			words.WriteString(" ''")
-		case dashed && name != "" && name[0] > '9' && onlyOf(name, "_"):
+		case dashed && isIdentifier:
 			words.WriteString(" " + arg)
 		default:
 			variable := fmt.Sprint(argumentVariable, i+1)
@@ -42,18 +44,26 @@ func powerShellCall(script string, args []string) ([]string, map[string]string) 
 			words.WriteString(" $env:" + variable)
 		}
 	}
+
 	return []string{"-NoLogo", "-NoProfile", "-NonInteractive", "-ExecutionPolicy", "Bypass", "-Command", fmt.Sprintf(powerShellWrapper, &words)}, variables
 }
 
-// onlyOf tells whether s has only ASCII letters, digits and others.
-func onlyOf(s, others string) bool {
+// isAlphanumericOr reports whether s has only ASCII letters, digits and the characters in others.
+func isAlphanumericOr(s, others string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && !strings.ContainsRune(others, r)
+		return !isASCIIAlphanumeric(r) && !strings.ContainsRune(others, r)
 	})
 }
 
-// powerShellText has a byte-order mark, without which Windows PowerShell takes a file
-// for ANSI. Line ends stay, for the sake of signatures.
+func isASCIIAlphanumeric(r rune) bool {
+	isDigit := '0' <= r && r <= '9'
+	isLower := 'a' <= r && r <= 'z'
+	isUpper := 'A' <= r && r <= 'Z'
+	return isDigit || isLower || isUpper
+}
+
+// powerShellText returns a script as UTF-8 with a byte-order mark, without which Windows PowerShell
+// reads a file as ANSI. Line endings are kept, so that a script's signature stays valid.
 func powerShellText(text []byte, fromANSI func([]byte) []byte) []byte {
 	if text = textfile.WithoutMark(text); !utf8.Valid(text) {
 		text = fromANSI(text)
@@ -61,7 +71,8 @@ func powerShellText(text []byte, fromANSI func([]byte) []byte) []byte {
 	return append([]byte("\ufeff"), text...)
 }
 
-// batchName keeps .bat, in which some commands leave ERRORLEVEL as it is.
+// batchName returns the file name for a batch script. It keeps the extension .bat, with which some
+// commands leave ERRORLEVEL unchanged.
 func batchName(s *jobv1.Script) string {
 	if strings.EqualFold(path.Ext(s.GetName()), ".bat") {
 		return "script.bat"
@@ -69,8 +80,8 @@ func batchName(s *jobv1.Script) string {
 	return "script.cmd"
 }
 
-// batchText is UTF-8 without a mark, which cmd would take for a command, and with CRLF,
-// without which it misses labels.
+// batchText returns a script as UTF-8 without a byte-order mark, which cmd would read as a command,
+// and with CRLF line endings, without which cmd misses labels.
 func batchText(text []byte, fromANSI func([]byte) []byte) []byte {
 	if text = textfile.Plain(text); !utf8.Valid(text) {
 		text = fromANSI(text)
@@ -81,9 +92,9 @@ func batchText(text []byte, fromANSI func([]byte) []byte) []byte {
 	return bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\n"), []byte("\r\n"))
 }
 
-// batchCall gives a line for cmd that runs a script in UTF-8 and then the file with
-// batchExit, and the variables that it refers to. cmd expands them before it looks for
-// quotes, and only once.
+// batchCall returns a command line for cmd, and the variables that it refers to. The line switches
+// to UTF-8, runs the script, and then runs the file exit, which passes the exit code on. cmd
+// expands the variables only once, before it looks for quotes.
 func batchCall(chcp, script, exit string, args []string) (line string, variables map[string]string, _ error) {
 	variables = map[string]string{}
 	line = `"` + chcp + `" 65001 >nul & "` + script + `"`
@@ -91,15 +102,18 @@ func batchCall(chcp, script, exit string, args []string) (line string, variables
 		if strings.ContainsAny(arg, "\"\r\n") {
 			return "", nil, &Refusal{Reason: "cmd cannot take an argument with a double quote or a line break", Hint: "--param NAME=VALUE"}
 		}
+
 		word := ""
 		if arg != "" {
 			variable := fmt.Sprint(argumentVariable, i+1)
-			variables[variable], word = arg, "%"+variable+"%"
+			variables[variable] = arg
+			word = "%" + variable + "%"
 		}
-		if arg == "" || !onlyOf(arg, `._-+:/\`) {
+		if arg == "" || !isAlphanumericOr(arg, `._-+:/\`) {
 			word = `"` + word + `"`
 		}
 		line += " " + word
 	}
+
 	return line + ` & "` + exit + `"`, variables, nil
 }

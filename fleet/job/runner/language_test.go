@@ -40,7 +40,7 @@ func TestOutputBecomesUTF8HoweverItIsCut(t *testing.T) {
 		r := recoder{decode: fakeCodePage}
 		var got []byte
 		for rest := text; rest != ""; rest = rest[min(size, len(rest)):] {
-			got = append(append(got, r.filter([]byte(rest[:min(size, len(rest))]))...), r.idle()...)
+			got = append(append(got, r.filter([]byte(rest[:min(size, len(rest))]))...), r.flushPartialLine()...)
 		}
 		if got = append(got, r.flush()...); string(got) != want {
 			t.Errorf("in pieces of %d: %q", size, got)
@@ -73,7 +73,7 @@ func TestThePowerShellWrapper(t *testing.T) {
 		}
 		args, variables := powerShellCall(path, c.args)
 		cmd := exec.CommandContext(t.Context(), "pwsh", args...)
-		cmd.Env = environment(os.Environ(), variables)
+		cmd.Env = mergeEnvironment(os.Environ(), variables)
 		out, _ := cmd.Output()
 		if got := fmt.Sprintf("%d %s", cmd.ProcessState.ExitCode(), bytes.ReplaceAll(out, []byte("\r"), nil)); got != c.want {
 			t.Errorf("%q: got %q, want %q", c.text, got, c.want)

@@ -17,22 +17,23 @@ import (
 )
 
 const (
-	// reserved is the room that is kept behind the ledger's end, so that a job can
-	// still be recorded that is to clean up a full disk.
-	reserved = 512 << 10
-	// slack is how far the file grows beyond twice its content before it is rewritten.
-	slack = 1 << 20
-	// maxPast is how many jobs are remembered that have nothing left to do.
-	maxPast = 4096
+	// reservedBytes is the disk space that is preallocated after the ledger's end, so that a job to
+	// clean up a full disk can still be recorded.
+	reservedBytes = 512 << 10
+	// rewriteSlack is how far the file may grow beyond twice its content before it is rewritten.
+	rewriteSlack = 1 << 20
+	// maxFinished is how many jobs with nothing left to do are remembered.
+	maxFinished = 4096
 )
 
-// ledger is what this machine knows of jobs: a file to which each change appends
-// the job's whole state.
+// ledger is this machine's durable record of jobs and their runs, which prevents a run from
+// starting twice. Each change appends the job's whole state to its file.
 type ledger struct {
 	recordFile
 	log     *slog.Logger
 	entries map[job.ID]*entry
-	bounds  *jobv1.LedgerBounds
+	// bounds block replays of jobs that are no longer in entries.
+	bounds *jobv1.LedgerBounds
 }
 
 func openLedger(dir string, now time.Time, log *slog.Logger) (*ledger, error) {
@@ -41,23 +42,25 @@ func openLedger(dir string, now time.Time, log *slog.Logger) (*ledger, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the ledger of jobs: %w", err)
 	}
-	if lost := readRecords(&l.recordFile, data, l.apply); lost {
+
+	if lost := readRecords(&l.recordFile, data, l.applyRecord); lost {
 		log.Error("ledger of jobs is damaged; jobs from before now have to be signed again", "path", l.path)
-		l.distrust(now)
+		l.markInDoubt(now)
 	}
 	for _, e := range l.entries {
 		e.written = e.GetAssignment()
-		e.open()
+		e.decodeHeader()
 	}
 	return l, nil
 }
 
-func (l *ledger) apply(record *jobv1.LedgerRecord) {
+func (l *ledger) applyRecord(record *jobv1.LedgerRecord) {
 	l.bounds = cmp.Or(record.GetBounds(), l.bounds)
 	j := record.GetJob()
 	if len(j.GetId()) != len(job.ID{}) {
 		return
 	}
+
 	if before := l.entries[job.ID(j.GetId())]; before != nil && record.GetSameAssignment() && bytes.Equal(before.GetHash(), j.GetHash()) {
 		j.Assignment = before.GetAssignment()
 	}
@@ -65,45 +68,52 @@ func (l *ledger) apply(record *jobv1.LedgerRecord) {
 	l.entries[job.ID(j.GetId())] = &entry{LedgerJob: j}
 }
 
-// distrust rules out whatever a lost record may have used up or cancelled.
-func (l *ledger) distrust(now time.Time) {
+// markInDoubt is called when records were lost. It blocks every job and run that a lost record may
+// have started or cancelled.
+func (l *ledger) markInDoubt(now time.Time) {
 	l.bounds.Forgotten = max(l.bounds.GetForgotten(), now.UnixMilli())
 	l.stale = true
 	for _, e := range l.entries {
 		for _, run := range e.GetRuns() {
-			if run.GetProcess() == nil && run.GetProbation() == nil && !over(run) {
-				e.finish(run, lostRecord(), now)
+			if run.GetProcess() == nil && run.GetProbation() == nil && !isOver(run) {
+				e.finishRun(run, lostRecordResult(), now)
 			}
 		}
-		e.hold(nil)
+		e.setAssignment(nil)
 		e.InDoubt = true
 	}
 }
 
-func lostRecord() *jobv1.Result {
-	return outcome(denied, "warren job again", "the machine no longer knows whether it has run or cancelled a job this old")
+func lostRecordResult() *jobv1.Result {
+	return newOutcome(denied, "warren job again", "the machine no longer knows whether it has run or cancelled a job this old")
 }
 
-// write stores an entry; nil stores the bounds. After an error the ledger is stale.
-func (l *ledger) write(e *entry, sync bool) error {
+// writeEntry stores an entry or, if e is nil, the bounds. After an error the file is marked stale.
+func (l *ledger) writeEntry(e *entry, sync bool) error {
 	if l.needsRewrite() {
-		err := l.rewrite()
-		if l.stale = l.stale && err != nil; err == nil || l.stale || l.size == 0 {
+		err := l.rewriteFile()
+		l.stale = l.stale && err != nil
+		if err == nil || l.stale || l.size == 0 {
 			return err
 		}
 	}
+
 	record := &jobv1.LedgerRecord{Bounds: l.bounds}
 	if e != nil {
-		held := e.GetAssignment()
-		record = &jobv1.LedgerRecord{Job: e.LedgerJob, SameAssignment: held != nil && held == e.written}
+		assignment := e.GetAssignment()
+		record = &jobv1.LedgerRecord{Job: e.LedgerJob, SameAssignment: assignment != nil && assignment == e.written}
 		if record.GetSameAssignment() {
 			e.Assignment = nil
 		}
-		defer func() { e.Assignment, e.written = held, held }()
+		defer func() {
+			e.Assignment = assignment
+			e.written = assignment
+		}()
 	}
+
 	data, err := appendRecord(nil, record)
 	if err == nil {
-		err = l.append(data, sync)
+		err = l.appendData(data, sync)
 	}
 	if err != nil {
 		l.stale = true
@@ -112,7 +122,7 @@ func (l *ledger) write(e *entry, sync bool) error {
 	return err
 }
 
-func (l *ledger) rewrite() error {
+func (l *ledger) rewriteFile() error {
 	data, err := appendRecord(nil, &jobv1.LedgerRecord{Bounds: l.bounds})
 	for _, e := range l.entries {
 		if err == nil {
@@ -120,82 +130,86 @@ func (l *ledger) rewrite() error {
 		}
 	}
 	if err == nil {
-		err = l.replace(data)
+		err = l.replaceContents(data)
 	}
 	if err != nil {
 		return err
 	}
+
 	for _, e := range l.entries {
 		e.written = e.GetAssignment()
 	}
-	l.reserve()
+	l.reserveSpace()
 	return nil
 }
 
-// reserve makes the file and its room, as far as the disk allows.
-func (l *ledger) reserve() {
+// reserveSpace creates the file and preallocates reservedBytes, as far as the disk allows.
+func (l *ledger) reserveSpace() {
 	if l.size == 0 {
-		_ = l.rewrite() // the first job tries again, and says why it fails
+		_ = l.rewriteFile() // the first job tries again, and reports the error
 	} else if f, err := os.OpenFile(l.path, os.O_WRONLY, 0); err == nil {
 		defer f.Close()
-		allocate(f, l.size, reserved)
+		preallocateSpace(f, l.size, reservedBytes)
 	}
 }
 
-// flush gets all that is known onto the disk.
+// flush writes and syncs everything that is not on disk yet.
 func (l *ledger) flush() error {
 	switch {
 	case l.stale:
-		return l.write(nil, true)
+		return l.writeEntry(nil, true)
 	case l.unsynced:
-		err := l.append(nil, true)
+		err := l.appendData(nil, true)
 		l.stale = err != nil
 		return err
 	}
 	return nil
 }
 
-// prune removes jobs that are past, and raises the bounds that stand in for them.
-// A job that has had other versions stays: they may expire later.
-// So does one that has not expired by the signed time, if that is known: a bound from a clock that
-// was ahead would refuse all new jobs.
-func (l *ledger) prune(now, signed time.Time) {
+// pruneFinished removes finished jobs, and raises the bounds that block their replay. Within
+// maxFinished, it keeps a job that has had other versions, since they may expire later. It also
+// keeps a job that has not expired by the trust log's time (signed, which may be zero), since a
+// bound from a clock that was ahead would refuse all new jobs.
+func (l *ledger) pruneFinished(now, signed time.Time) {
 	expiredBefore := min(now.Add(-time.Hour).UnixMilli(), cmp.Or(signed, now).UnixMilli())
-	var past []*entry
+	var finished []*entry
 	for _, e := range l.entries {
 		switch {
-		case !e.past() || slices.ContainsFunc(e.GetAccepted(), func(at int64) bool { return withinHour(at, now) }):
-		case e.single() && e.GetExpires() < expiredBefore:
-			l.remove(e)
+		case !e.isFinished() || slices.ContainsFunc(e.GetAccepted(), func(at int64) bool { return withinHour(at, now) }):
+		case e.endsWithExpiry() && e.GetExpires() < expiredBefore:
+			l.removeEntry(e)
 		default:
-			past = append(past, e)
+			finished = append(finished, e)
 		}
 	}
-	if len(past) > maxPast {
-		// A standing job for device sets has nothing to do between its orders, and goes last.
+
+	if len(finished) > maxFinished {
+		// A standing job for device sets looks finished between its orders, so it is removed last.
 		rank := func(e *entry) int {
 			if e.GetMany() && e.GetExpires() == 0 && e.GetCancelled() < e.GetVersion() {
 				return 1
 			}
 			return 0
 		}
-		slices.SortFunc(past, func(a, b *entry) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.GetCreated(), b.GetCreated())) })
-		for _, e := range past[:len(past)-maxPast] {
-			l.remove(e)
+		slices.SortFunc(finished, func(a, b *entry) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.GetCreated(), b.GetCreated())) })
+		for _, e := range finished[:len(finished)-maxFinished] {
+			l.removeEntry(e)
 		}
 	}
 }
 
-func (l *ledger) remove(e *entry) {
+func (l *ledger) removeEntry(e *entry) {
 	b := l.bounds
-	if e.single() {
+	if e.endsWithExpiry() {
 		b.PrunedCreated = max(b.GetPrunedCreated(), e.GetCreated())
 		b.PrunedExpires = max(b.GetPrunedExpires(), e.GetExpires())
 	} else {
 		b.Forgotten = max(b.GetForgotten(), e.GetCreated())
 	}
+
 	delete(l.entries, job.ID(e.GetId()))
 }
 
-// withinHour counts times ahead too, which a clock that was set back leaves.
+// withinHour reports whether at is less than an hour from now. Future times count too, since a
+// clock that was set back leaves them behind.
 func withinHour(at int64, now time.Time) bool { return now.Sub(time.UnixMilli(at)).Abs() < time.Hour }

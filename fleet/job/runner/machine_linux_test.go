@@ -51,7 +51,7 @@ func (m *machine) at(t time.Time) {
 	m.mu.Lock()
 	m.ahead.Store(int64(time.Until(t)))
 	m.mu.Unlock()
-	poke(m.wake)
+	trySignal(m.wake)
 }
 
 func standing(d *job.Draft) {

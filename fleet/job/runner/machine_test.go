@@ -260,7 +260,7 @@ func (m *machine) ask(caller identity.NodeID, req *jobv1.SubmitRequest) *jobv1.R
 	m.t.Helper()
 	var res *jobv1.Result
 	var out, errs []byte
-	err := m.submit(from(waittest.Context(m.t), caller), req, func(u *jobv1.RunUpdate) error {
+	err := m.submitRun(from(waittest.Context(m.t), caller), req, func(u *jobv1.RunUpdate) error {
 		if res == nil && u.GetResult() == nil || job.Over(res.GetState()) {
 			m.t.Errorf("an update is out of order: %.200v", u)
 		}

@@ -10,21 +10,22 @@ import (
 	"warren/internal/disk"
 )
 
-// outcome is the part of a result that says how a run has ended.
-func outcome(state jobv1.State, hint, format string, args ...any) *jobv1.Result {
+// newOutcome returns a partial result that says how a run has ended: its state, the formatted
+// reason and a hint for the technician.
+func newOutcome(state jobv1.State, hint, format string, args ...any) *jobv1.Result {
 	return &jobv1.Result{State: state, Reason: strings.ToValidUTF8(fmt.Sprintf(format, args...), "?"), Hint: hint}
 }
 
-func exited(code int32) *jobv1.Result {
+func exitResult(code int32) *jobv1.Result {
 	end := &jobv1.Result{State: done}
 	if code != 0 {
-		end = outcome(failed, "", "exit code %d", code)
+		end = newOutcome(failed, "", "exit code %d", code)
 	}
 	end.Exit = &code
 	return end
 }
 
-func refused(err error) *jobv1.Result {
+func refusalResult(err error) *jobv1.Result {
 	var refusal *Refusal
 	hint := "warren policy show"
 	switch {
@@ -41,37 +42,37 @@ func refused(err error) *jobv1.Result {
 	case errors.Is(err, job.ErrInvalid):
 		hint = "upgrade warren on the machine"
 	}
-	return outcome(denied, hint, "%v", err)
+	return newOutcome(denied, hint, "%v", err)
 }
 
-func expired() *jobv1.Result {
-	return outcome(skipped, "warren job again; if the job is new, check the machine's clock", "the job has expired")
+func expiredResult() *jobv1.Result {
+	return newOutcome(skipped, "warren job again; if the job is new, check the machine's clock", "the job has expired")
 }
 
-func wasCancelled() *jobv1.Result { return outcome(cancelled, "", "the job was cancelled") }
+func cancelledResult() *jobv1.Result { return newOutcome(cancelled, "", "the job was cancelled") }
 
-func missed() *jobv1.Result {
-	return outcome(offline, "--when-online, to catch up on missed runs; if the machine was on, check its clock", "the machine was off when the run was due")
+func missedResult() *jobv1.Result {
+	return newOutcome(offline, "--when-online, to catch up on missed runs; if the machine was on, check its clock", "the machine was off when the run was due")
 }
 
-func (r *Runner) interrupted(by string) *jobv1.Result {
-	return outcome(failed, "check what it has done with warren shell "+r.cfg.Name()+", then run it again", "interrupted: %s", by)
+func (r *Runner) interruptedResult(cause string) *jobv1.Result {
+	return newOutcome(failed, "check what it has done with warren shell "+r.cfg.Name()+", then run it again", "interrupted: %s", cause)
 }
 
-// unrecorded is for a run that the ledger did not take.
-func (r *Runner) unrecorded(err error) *jobv1.Result {
+// unrecordedResult is the outcome of a run that could not be written to the ledger on disk.
+func (r *Runner) unrecordedResult(err error) *jobv1.Result {
 	why := "the machine cannot record jobs"
 	if disk.Unwritable(err) {
 		why = "the machine's disk is full or read-only"
 	}
-	return outcome(failed, "warren shell "+r.cfg.Name()+", which needs no disk space",
+	return newOutcome(failed, "warren shell "+r.cfg.Name()+", which needs no disk space",
 		"not started: %s, and a job runs only once it is on record (%v)", why, err)
 }
 
-func (r *Runner) notStarted(err error) *jobv1.Result {
+func (r *Runner) notStartedResult(err error) *jobv1.Result {
 	hint := "warren shell " + r.cfg.Name()
 	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		hint = refusal.Hint
 	}
-	return outcome(failed, hint, "not started: %v", err)
+	return newOutcome(failed, hint, "not started: %v", err)
 }

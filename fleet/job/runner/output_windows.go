@@ -10,8 +10,9 @@ import (
 	"warren/fleet/internal/winsys"
 )
 
-// next gives what waits in a pipe, as far as it fits into b.
-func (p *process) next(stream int, b []byte) (_ []byte, open bool) {
+// pollPipe reads the bytes that are available in the program's stdout or stderr pipe into b,
+// without blocking.
+func (p *process) pollPipe(stream int, b []byte) (_ []byte, open bool) {
 	var n uint32
 	if ok, _, _ := peekNamedPipe.Call(uintptr(p.handles[stream]), 0, 0, 0, uintptr(unsafe.Pointer(&n)), 0); ok == 0 {
 		return nil, false
@@ -22,31 +23,36 @@ func (p *process) next(stream int, b []byte) (_ []byte, open bool) {
 	return b[:n], true
 }
 
-// read passes on one stream until its end, or until stopReading: then it is open.
-func (p *process) read(stream int, take func([]byte)) (open bool) {
+// readStream passes the output of one stream to consume, as UTF-8, until the stream ends or until
+// stopReading's deadline. It reports whether the stream is still open.
+func (p *process) readStream(stream int, consume func([]byte)) (open bool) {
 	text := recoder{decode: winsys.FromOEM}
-	pass := func(b []byte) {
+	emit := func(b []byte) {
 		if len(b) > 0 {
-			take(b)
+			consume(b)
 		}
 	}
-	defer func() { pass(text.flush()) }()
+	defer func() { emit(text.flush()) }()
+
 	stopping := p.stopping
-	for buffer, pause := make([]byte, 64<<10), time.Millisecond; ; {
-		if until := p.until.Load(); until != nil && !time.Now().Before(*until) {
+	buffer := make([]byte, 64<<10)
+	for pause := time.Millisecond; ; {
+		if until := p.readDeadline.Load(); until != nil && !time.Now().Before(*until) {
 			return true
 		}
-		b, open := p.next(stream, buffer)
+
+		b, open := p.pollPipe(stream, buffer)
 		switch {
 		case !open:
 			return false
 		case len(b) > 0:
-			pass(text.filter(b))
+			emit(text.filter(b))
 			pause = time.Millisecond
 			continue
 		case pause == pollEvery:
-			pass(text.idle())
+			emit(text.flushPartialLine())
 		}
+
 		select {
 		case <-stopping:
 			stopping = nil
@@ -57,21 +63,21 @@ func (p *process) read(stream int, take func([]byte)) (open bool) {
 }
 
 func (p *process) stopReading(after time.Duration) {
-	if p.until.Swap(new(time.Now().Add(after))) == nil {
+	if p.readDeadline.Swap(new(time.Now().Add(after))) == nil {
 		close(p.stopping)
 	}
 }
 
-// unread is what waits in a pipe.
-func (p *process) unread(stream int) []byte {
-	b, _ := p.next(stream, make([]byte, maxPipe))
+// readBuffered returns the output that is still in a pipe.
+func (p *process) readBuffered(stream int) []byte {
+	b, _ := p.pollPipe(stream, make([]byte, maxPipe))
 	text := recoder{decode: winsys.FromOEM}
 	return append(text.filter(b), text.flush()...)
 }
 
-// discard leaves a reader on a stream that a daemon has kept, whose next line would
-// otherwise fail.
-func (p *process) discard(stream int, user User) {
+// discardStream starts a process that drains a stream which a daemon has kept open. Without a
+// reader, the daemon's next write would fail.
+func (p *process) discardStream(stream int, user User) {
 	sink, err := startSink(p.handles[stream], func(path string, argv []string, files []*os.File) (*os.Process, error) {
 		return user.Start(path, argv, user.Environment, files)
 	})
@@ -79,7 +85,8 @@ func (p *process) discard(stream int, user User) {
 		return
 	}
 	defer windows.Close(sink)
-	if resume(sink) != nil {
-		_ = windows.TerminateProcess(sink, killed)
+
+	if resumeProcess(sink) != nil {
+		_ = windows.TerminateProcess(sink, killedExitCode)
 	}
 }

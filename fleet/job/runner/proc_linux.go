@@ -16,65 +16,73 @@ import (
 	"warren/fleet/job"
 )
 
-// adopt takes up the wrapper that an earlier node has started, and gives its spool.
-func adopt(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err error) {
+// adoptProcess takes over a run that was started before the node restarted. Through /proc, it
+// reopens the pipes and the spool (output file) that the run's wrapper shell holds as descriptors 6
+// to 9.
+func adoptProcess(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err error) {
 	pid := int(record.GetPid())
 	p := &process{record: record}
 	if p.leader, err = os.FindProcess(pid); err != nil {
 		return nil, nil, err
 	}
-	ours := func() error {
+
+	checkAlive := func() error {
 		if !wrapperAlive(record) {
 			return os.ErrProcessDone
 		}
 		return nil
 	}
-	err = ours()
+	err = checkAlive()
+
 	open := func(fd, flag int) (f *os.File) {
 		if err == nil {
-			f, err = reopen(record, fd, flag)
+			f, err = reopenDescriptor(record, fd, flag)
 		}
 		return f
 	}
-	const reading = os.O_RDONLY | unix.O_NONBLOCK
+	const readFlags = os.O_RDONLY | unix.O_NONBLOCK
 	spool = open(6, os.O_RDWR)
-	p.pipes[stdout] = open(7, reading)
-	p.pipes[stderr] = open(8, reading)
+	p.pipes[stdout] = open(7, readFlags)
+	p.pipes[stderr] = open(8, readFlags)
 	if err == nil {
-		p.ending = open(9, reading)
+		p.exitPipe = open(9, readFlags)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
 	}
-	if err = errors.Join(err, ours()); err != nil {
-		_, _ = spool.Close(), p.leader.Release()
+
+	if err = errors.Join(err, checkAlive()); err != nil {
+		_ = spool.Close()
+		_ = p.leader.Release()
 		p.close()
 		return nil, nil, err
 	}
 	return p, spool, nil
 }
 
-// reopen opens a descriptor of the wrapper if it still is what the wrapper was given.
-// The job's user can put any other file there, so it is first opened as a mere path,
-// which has no effect even on a device.
-func reopen(record *jobv1.LedgerProcess, fd, flag int) (*os.File, error) {
-	const first = 6
+// reopenDescriptor opens a descriptor of the wrapper, if it is still the file that the wrapper was
+// given. The job's user can put any other file there, so it is first opened with O_PATH, which has
+// no side effect even on a device.
+func reopenDescriptor(record *jobv1.LedgerProcess, fd, flag int) (*os.File, error) {
+	const firstFD = 6
 	path, err := os.OpenFile(fmt.Sprintf("/proc/%d/fd/%d", record.GetPid(), fd), unix.O_PATH, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer path.Close()
-	file, err := identify(path)
+
+	file, err := identifyFile(path)
 	if err != nil {
 		return nil, err
 	}
-	if given := record.GetFiles(); fd-first >= len(given) || !proto.Equal(file, given[fd-first]) {
+	if given := record.GetFiles(); fd-firstFD >= len(given) || !proto.Equal(file, given[fd-firstFD]) {
 		return nil, fmt.Errorf("descriptor %d of the wrapper was replaced", fd)
 	}
 	return os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", path.Fd()), flag, 0)
 }
 
-func marked(pid int, mark string) bool {
+// hasMark reports whether a process has a run's random mark in its control group or environment.
+func hasMark(pid int, mark string) bool {
 	has := func(file, text string) bool {
 		data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/" + file)
 		return bytes.Contains(data, []byte(text))
@@ -88,6 +96,7 @@ func allProcesses() (pids []int) {
 		return nil
 	}
 	defer dir.Close()
+
 	names, _ := dir.Readdirnames(-1)
 	for _, name := range names {
 		if pid, err := strconv.Atoi(name); err == nil {
@@ -97,16 +106,17 @@ func allProcesses() (pids []int) {
 	return pids
 }
 
-// readStat reads proc_pid_stat(5). It is false for a process that has ended.
+// readStat reads proc_pid_stat(5). It returns false for a process that has ended.
 func readStat(pid int) (s stat, ok bool) {
 	data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-	if len(fields) < 20 || fields[0] == "Z" && fields[17] == "1" {
+	if len(fields) < 20 || (fields[0] == "Z" && fields[17] == "1") {
 		return s, false
 	}
+
 	s.parent, _ = strconv.Atoi(fields[1])
 	s.group, _ = strconv.Atoi(fields[2])
 	s.session, _ = strconv.Atoi(fields[3])
-	s.since, _ = strconv.ParseUint(fields[19], 10, 64)
+	s.startTime, _ = strconv.ParseUint(fields[19], 10, 64)
 	return s, true
 }

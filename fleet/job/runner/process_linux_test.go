@@ -22,7 +22,7 @@ func TestOnlyTheFilesThatAWrapperWasGivenAreAdopted(t *testing.T) {
 		cmd.ExtraFiles = make([]*os.File, 3)
 		for fd := 6; fd <= 9; fd++ {
 			f := create()
-			record.Files = append(record.Files, must(identify(f)))
+			record.Files = append(record.Files, must(identifyFile(f)))
 			if fd == replaced {
 				f = create()
 			}
@@ -33,8 +33,8 @@ func TestOnlyTheFilesThatAWrapperWasGivenAreAdopted(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = cmd.Wait() })
 		s, _ := readStat(cmd.Process.Pid)
-		record.Pid, record.Since = int64(cmd.Process.Pid), s.since
-		p, spool, err := adopt(record)
+		record.Pid, record.Since = int64(cmd.Process.Pid), s.startTime
+		p, spool, err := adoptProcess(record)
 		if (err == nil) != (replaced == 0) {
 			t.Errorf("with descriptor %d replaced: %v", replaced, err)
 		}
@@ -54,12 +54,12 @@ func TestAnAbandonedRunEndsWithAllItsProcesses(t *testing.T) {
 	t.Cleanup(func() { _ = cmd.Wait() })
 	must(io.ReadFull(output, make([]byte, len("started\n"))))
 	s, _ := readStat(cmd.Process.Pid)
-	record := &jobv1.LedgerProcess{Pid: int64(cmd.Process.Pid), Since: s.since + 1}
-	if err := abandon(record); !errors.Is(err, os.ErrProcessDone) || len(members(cmd.Process.Pid, "")) != 3 {
+	record := &jobv1.LedgerProcess{Pid: int64(cmd.Process.Pid), Since: s.startTime + 1}
+	if err := abandonRun(record); !errors.Is(err, os.ErrProcessDone) || len(findRunProcesses(cmd.Process.Pid, "")) != 3 {
 		t.Errorf("a later process with the wrapper's number was not left alone: %v", err)
 	}
-	record.Since = s.since
-	if err := abandon(record); !errors.Is(err, errAbandoned) {
+	record.Since = s.startTime
+	if err := abandonRun(record); !errors.Is(err, errAbandoned) {
 		t.Fatal(err)
 	}
 	must(io.ReadAll(output)) // it ends when all three have

@@ -14,47 +14,52 @@ import (
 )
 
 const (
-	// maxProcesses ends a run that has more. Where it has a control group, maxTasks
-	// holds it until then; threads count there.
+	// A run with more than maxProcesses processes is ended. If it has a control group, maxTasks,
+	// which also counts threads, limits it until that is noticed.
 	maxProcesses = 2000
 	maxTasks     = 4096
 	countEvery   = time.Second
-	// grace is the time between SIGTERM and SIGKILL. An action gets longer, and one
-	// that has written a checkpoint long enough to see a package transaction through.
+	// grace is the time between SIGTERM and SIGKILL. An action gets longer, and an action that has
+	// written a checkpoint gets long enough to finish a package transaction.
 	grace           = 5 * time.Second
 	actionGrace     = 12  // times grace
 	checkpointGrace = 720 // times grace
-	// stragglers is how long output is read after the program has ended.
-	stragglers = time.Second
+	// drainTime is how long output is still read after the program has ended.
+	drainTime = time.Second
 )
 
-// launch is what starting a job's program takes besides the job.
-type launch struct {
-	secrets        map[string]string
+// launchOptions has what is needed to start a job's program, besides the job itself.
+type launchOptions struct {
+	secrets map[string]string
+	// thing is the subject of a remediation's alert, and journal the path of an action's journal.
 	thing, journal string
 	output         *spool
 	timeout        time.Duration
-	// outlives keeps the exit code for a later node.
+	// outlives keeps the exit code across a restart of the node. confined asks for a control group.
 	outlives, confined bool
 }
 
-// prepare starts the wrapper of a job's program, which waits for proceed.
-func (r *Runner) prepare(j job.Accepted, l launch) (*process, error) {
+// prepareProcess sets up the process of a job's program, which then waits for allowStart.
+func (r *Runner) prepareProcess(j job.Accepted, opts launchOptions) (*process, error) {
 	user, err := r.cfg.User(j.GetUser())
 	if err != nil {
 		return nil, err
 	}
+
 	mark := strings.ToLower(rand.Text())
-	own := map[string]string{"WARREN_JOB": j.ID.String(), "WARREN_DEVICE": r.cfg.Name(), job.MarkVariable: mark}
+	jobVariables := map[string]string{"WARREN_JOB": j.ID.String(), "WARREN_DEVICE": r.cfg.Name(), job.MarkVariable: mark}
 	if j.GetTerms().GetTrigger() != nil {
-		own[thingVariable] = l.thing
+		jobVariables[thingVariable] = opts.thing
 	}
-	p, err := r.start(user, j.Work, environment(user.Environment, j.Work.GetParameters(), l.secrets, own), mark, l)
+
+	p, err := r.startWork(user, j.Work, mergeEnvironment(user.Environment, j.Work.GetParameters(), opts.secrets, jobVariables), mark, opts)
 	if err != nil {
 		return nil, err
 	}
-	p.record.Mark, p.record.Deadline = mark, (r.uptime() + l.timeout).Milliseconds()
-	if l.confined && r.cfg.Confine != nil {
+
+	p.record.Mark = mark
+	p.record.Deadline = (r.awakeTime() + opts.timeout).Milliseconds()
+	if opts.confined && r.cfg.Confine != nil {
 		if err := r.cfg.Confine(int(p.record.GetPid()), "warren-job-"+mark, "Job "+j.ID.Short()+" as "+j.GetUser(), maxTasks); err != nil {
 			r.cfg.Log.Warn("a job runs without a control group of its own", "job", j.ID.Short(), "error", err)
 		}
@@ -66,78 +71,84 @@ const thingVariable = "WARREN_ALERT_THING"
 
 var errNoHelper = errors.New("this node cannot start its own program for an action")
 
-// environment lays sets of variables over that of a login.
-func environment(login []string, layers ...map[string]string) []string {
+// mergeEnvironment returns the login environment with the variables of each layer set in turn.
+func mergeEnvironment(login []string, layers ...map[string]string) []string {
 	all := slices.Clone(login)
 	for _, layer := range layers {
 		for name, value := range layer {
-			all = append(slices.DeleteFunc(all, named(name)), name+"="+value)
+			all = append(slices.DeleteFunc(all, isVariableNamed(name)), name+"="+value)
 		}
 	}
 	return all
 }
 
-func named(variable string) func(pair string) bool {
+func isVariableNamed(variable string) func(pair string) bool {
 	return func(pair string) bool {
 		name, _, _ := strings.Cut(pair, "=")
 		return sameVariable(name, variable)
 	}
 }
 
-// watched is what became of a program, other than its own exit.
-type watched struct {
-	// left tells that ctx ended first, and the program goes on.
-	left bool
-	// stopped is why it was ended from here.
+// watchResult says why the runner stopped watching a program. It is zero if the program just
+// exited.
+type watchResult struct {
+	// detached is true if ctx ended first, and the program keeps running.
+	detached bool
+	// stopped is the reason for which the runner ended the program, or nil.
 	stopped  *jobv1.Result
 	timedOut bool
 }
 
-// observe copies a program's output until it has ended, and ends it if it has to.
-func (r *Runner) observe(ctx context.Context, p *process, j job.Accepted, l launch, stop <-chan *jobv1.Result) (w watched) {
-	output := l.output
+// watchProcess copies a program's output, with secrets masked, until the program has ended. It ends
+// the program on a timeout, on a request on stop, or if it starts too many processes.
+func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, opts launchOptions, stop <-chan *jobv1.Result) (w watchResult) {
+	output := opts.output
 	var readers sync.WaitGroup
 	var masks [2]*mask
 	var open [2]bool
 	over := make(chan struct{})
 	for s := range masks {
-		masks[s] = newMask(l.secrets, output.held(s))
+		masks[s] = newMask(opts.secrets, output.pendingBytes(s))
 		readers.Go(func() {
-			open[s] = p.read(s, func(b []byte) {
+			open[s] = p.readStream(s, func(b []byte) {
 				b = masks[s].filter(b)
-				output.write(s, b, masks[s].held)
-				output.pace(s, over)
+				output.write(s, b, masks[s].pending)
+				output.waitForFollowers(s, over)
 			})
 		})
 	}
+
 	ended := make(chan struct{})
 	readers.Go(func() {
 		p.wait()
 		close(ended)
 	})
 
-	w = r.await(ctx, p, ended, stop)
+	w = r.awaitExitOrStop(ctx, p, ended, stop)
 	close(over)
 	if w.stopped != nil {
 		isAction := j.Work.GetAction() != nil
-		w.left = !p.end(ctx, r.patience(isAction, l.journal), isAction)
+		w.detached = !p.terminateTree(ctx, r.graceCheck(isAction, opts.journal), isAction)
 	}
-	if w.left {
+	if w.detached {
 		p.stopReading(0)
 		readers.Wait()
 		return w
 	}
-	p.stopReading(stragglers)
+
+	p.stopReading(drainTime)
 	readers.Wait()
-	if (open[stdout] || open[stderr]) && w.stopped == nil && p.count() > r.maxProcesses {
-		p.kill()
-		w.stopped = r.tooMany()
+	hasOpenStream := open[stdout] || open[stderr]
+	if hasOpenStream && w.stopped == nil && p.countProcesses() > r.maxProcesses {
+		p.killTree()
+		w.stopped = r.tooManyProcessesResult()
 	}
+
 	for s, m := range masks {
 		if open[s] {
-			output.write(s, m.filter(p.unread(s)), nil)
+			output.write(s, m.filter(p.readBuffered(s)), nil)
 			if user, err := r.cfg.User(j.GetUser()); err == nil && w.stopped == nil {
-				p.discard(s, user)
+				p.discardStream(s, user)
 			}
 		}
 		output.write(s, m.flush(), nil)
@@ -145,47 +156,58 @@ func (r *Runner) observe(ctx context.Context, p *process, j job.Accepted, l laun
 	return w
 }
 
-// patience tells whether a program that was asked to end so long ago may go on.
-func (r *Runner) patience(isAction bool, journal string) func(time.Duration) bool {
-	committed := sync.OnceValue(func() bool { return readJournal(journal).resumable() })
+// graceCheck returns a function that reports whether a program is still within its grace period,
+// given the time since it was asked to end.
+func (r *Runner) graceCheck(isAction bool, journal string) func(time.Duration) bool {
+	hasCheckpoint := sync.OnceValue(func() bool { return readJournal(journal).hasCheckpoint() })
 	return func(waited time.Duration) bool {
-		return waited < r.grace || isAction && (waited < actionGrace*r.grace || waited < checkpointGrace*r.grace && committed())
+		switch {
+		case waited < r.grace:
+			return true
+		case !isAction:
+			return false
+		case waited < actionGrace*r.grace:
+			return true
+		}
+		return waited < checkpointGrace*r.grace && hasCheckpoint()
 	}
 }
 
-func (r *Runner) await(ctx context.Context, p *process, ended <-chan struct{}, stop <-chan *jobv1.Result) watched {
+func (r *Runner) awaitExitOrStop(ctx context.Context, p *process, ended <-chan struct{}, stop <-chan *jobv1.Result) watchResult {
 	count := time.NewTicker(countEvery)
 	defer count.Stop()
-	deadline := time.After(r.remaining(p.record))
+	deadline := time.After(r.timeLeft(p.record))
+
 	for !p.hasEnded() {
 		select {
 		case <-ended:
-			return watched{}
+			return watchResult{}
 		case <-ctx.Done():
-			return watched{left: true}
+			return watchResult{detached: true}
 		case why := <-stop:
-			return watched{stopped: why}
+			return watchResult{stopped: why}
 		case <-deadline:
-			if left := r.remaining(p.record); left > 0 { // on Windows, timers run on while the machine sleeps
+			if left := r.timeLeft(p.record); left > 0 { // on Windows, timers run on while the machine sleeps
 				deadline = time.After(left)
 				continue
 			}
-			return watched{stopped: outcome(failed, "a longer --timeout", job.TimedOut), timedOut: true}
+			return watchResult{stopped: newOutcome(failed, "a longer --timeout", job.TimedOut), timedOut: true}
 		case <-count.C:
-			if p.count() > r.maxProcesses {
-				p.kill()
-				return watched{stopped: r.tooMany()}
+			if p.countProcesses() > r.maxProcesses {
+				p.killTree()
+				return watchResult{stopped: r.tooManyProcessesResult()}
 			}
 		}
 	}
-	return watched{}
+	return watchResult{}
 }
 
-func (r *Runner) tooMany() *jobv1.Result {
-	return outcome(failed, "check the script for a loop", "ended, because it started more than %d processes", r.maxProcesses)
+func (r *Runner) tooManyProcessesResult() *jobv1.Result {
+	return newOutcome(failed, "check the script for a loop", "ended, because it started more than %d processes", r.maxProcesses)
 }
 
-// remaining is how long the machine has to be awake until the timeout.
-func (r *Runner) remaining(p *jobv1.LedgerProcess) time.Duration {
-	return time.Duration(p.GetDeadline())*time.Millisecond - r.uptime()
+// timeLeft returns the time until a program's timeout. Time in which the machine sleeps does not
+// count.
+func (r *Runner) timeLeft(p *jobv1.LedgerProcess) time.Duration {
+	return time.Duration(p.GetDeadline())*time.Millisecond - r.awakeTime()
 }

@@ -266,7 +266,7 @@ func TestTimeout(t *testing.T) {
 func TestSleepDoesNotCountTowardsTheTimeout(t *testing.T) {
 	var awake, readings atomic.Int64
 	m := newMachine(t, func(r *Runner) {
-		r.uptime = func() time.Duration { readings.Add(1); return time.Duration(awake.Load()) }
+		r.awakeTime = func() time.Duration { readings.Add(1); return time.Duration(awake.Load()) }
 	})
 	j := m.sign(untilGo, stored, terms(&jobv1.Terms{TimeoutSeconds: 1}))
 	m.hand(j, 0)
@@ -320,7 +320,7 @@ func TestAnActionGoesOnFromItsCheckpoint(t *testing.T) {
 			j := m.sign("", action("fake.reboot"))
 			req := request(j, 0)
 			req.FollowProof = must(j.FollowProof(anna, ownKey.ID()))
-			_ = m.submit(from(waittest.Context(t), annasNode), req, func(u *jobv1.RunUpdate) error {
+			_ = m.submitRun(from(waittest.Context(t), annasNode), req, func(u *jobv1.RunUpdate) error {
 				if len(u.GetStdout()) > 0 {
 					return os.ErrClosed
 				}

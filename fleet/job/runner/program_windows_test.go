@@ -24,7 +24,7 @@ func prepareTests() {
 	}
 	note := func(name string) {
 		f := must(os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600))
-		fmt.Fprintln(f, nameOf(&jobv1.LedgerProcess{Pid: int64(os.Getpid()), Since: created(windows.CurrentProcess())}))
+		fmt.Fprintln(f, nameOf(&jobv1.LedgerProcess{Pid: int64(os.Getpid()), Since: creationTime(windows.CurrentProcess())}))
 		f.Close()
 	}
 	untilGo := func() {
@@ -78,7 +78,7 @@ func prepareTests() {
 		j := lasting()
 		req := request(j, 0)
 		req.FollowProof = must(j.FollowProof(anna, ownKey.ID()))
-		_ = m.submit(from(context.Background(), annasNode), req, func(u *jobv1.RunUpdate) error {
+		_ = m.submitRun(from(context.Background(), annasNode), req, func(u *jobv1.RunUpdate) error {
 			if len(u.GetStdout()) > 0 {
 				note(dir + `\watched`)
 			}
@@ -124,7 +124,7 @@ func (m *machine) user(string) (User, error) {
 // killAll kills the keepers of this machine's runs, and so the runs.
 func (m *machine) killAll() {
 	for _, p := range m.processes() {
-		killSpent(p)
+		killFinishedWrapper(p)
 		m.gone(nameOf(p))
 	}
 	m.gone(m.file("started"))
@@ -141,7 +141,7 @@ func (m *machine) gone(names string) {
 		must(fmt.Sscanf(name, "%d:%d", &pid, &since))
 		if h, err := windows.OpenProcess(windows.SYNCHRONIZE|windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid); err == nil {
 			waittest.Until(m.t, "the end of process "+name, func() bool {
-				return created(h) != since || must(windows.WaitForSingleObject(h, 0)) == windows.WAIT_OBJECT_0
+				return creationTime(h) != since || must(windows.WaitForSingleObject(h, 0)) == windows.WAIT_OBJECT_0
 			})
 			windows.Close(h)
 		}
@@ -281,7 +281,7 @@ func TestAnActionGoesOnFromItsCheckpoint(t *testing.T) {
 	j := m.sign("", action("fake.reboot"), stored)
 	m.hand(j, 0)
 	waittest.Until(t, "the checkpoint", func() bool {
-		return readJournal(journalPath(m.cfg.Dir, m.hand(j, 0))).resumable()
+		return readJournal(journalPath(m.cfg.Dir, m.hand(j, 0))).hasCheckpoint()
 	})
 	m.reboot(time.Hour)
 	res := m.end(j, 1)

@@ -9,7 +9,8 @@ import (
 	"warren/internal/retry"
 )
 
-// journalPoll is well below the time that an action leaves between its checkpoint and its reboot.
+// journalPoll is how often an action's journal is checked for an imminent reboot. It is well below
+// the time that an action waits between its checkpoint and its reboot.
 const journalPoll = 200 * time.Millisecond
 
 // scriptRebootWindow covers the minute that shutdown -r waits by default.
@@ -47,6 +48,7 @@ func (r *Runner) awaitRebootOrder(ctx context.Context, journal string) bool {
 		if err != nil || info.Size() == size {
 			continue
 		}
+
 		size = info.Size()
 		if r.cfg.OrdersReboot(readJournal(journal).checkpoint) {
 			return true
@@ -66,7 +68,7 @@ func (a *attempt) countRunning() (ended func()) {
 	}
 }
 
-// MayHaveOrderedReboot reports whether a reboot that begins now counts as a job's: one is
+// MayHaveOrderedReboot reports whether a reboot that begins now is attributed to a job: a job is
 // running, or a script or command has just ended. Checks do not count.
 func (r *Runner) MayHaveOrderedReboot() bool {
 	if r.programs.Load() > 0 {

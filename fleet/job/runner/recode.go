@@ -6,63 +6,69 @@ import (
 	"unicode/utf8"
 )
 
-// recoder makes UTF-8 of the output of Windows programs, which is in UTF-8 or in the
-// console's code page, line by line. From a piece with a NUL byte on, a stream is not
-// text, and passes as it is.
+// recoder converts the output of Windows programs to UTF-8. Each line may be in UTF-8 or in the
+// console's code page. From the first chunk with a NUL byte on, the stream counts as binary and is
+// passed through unchanged.
 type recoder struct {
 	decode func([]byte) []byte
-	// held is the end of a line, from its first byte that is not ASCII.
-	held   []byte
-	binary bool
+	// pending is the end of an incomplete line, from its first non-ASCII byte.
+	pending []byte
+	binary  bool
 }
 
-// maxRecoded is the longest line that is judged whole.
+// maxRecoded is the longest line whose encoding is detected as a whole.
 const maxRecoded = 4 << 10
 
-// filter gives what can be passed on after b.
+// filter takes the next chunk, and returns the converted output that is ready.
 func (r *recoder) filter(b []byte) []byte {
-	if r.binary = r.binary || bytes.IndexByte(b, 0) >= 0; r.binary {
-		b = slices.Concat(r.held, b)
-		r.held = nil
+	r.binary = r.binary || bytes.IndexByte(b, 0) >= 0
+	if r.binary {
+		b = slices.Concat(r.pending, b)
+		r.pending = nil
 		return b
 	}
-	b = slices.Concat(r.held, b)
+
+	b = slices.Concat(r.pending, b)
 	cut := bytes.LastIndexByte(b, '\n') + 1
 	for cut < len(b) && b[cut] < utf8.RuneSelf {
 		cut++
 	}
-	out := r.lines(b[:cut:cut])
-	if r.held = b[cut:]; len(r.held) > maxRecoded {
-		out = append(out, r.idle()...)
+
+	out := r.convertLines(b[:cut:cut])
+	r.pending = b[cut:]
+	if len(r.pending) > maxRecoded {
+		out = append(out, r.flushPartialLine()...)
 	}
 	return out
 }
 
-// idle gives what is held of a line whose end does not come, but for what may be the
-// beginning of a character in UTF-8.
-func (r *recoder) idle() []byte {
-	cut := len(r.held)
+// flushPartialLine returns the pending bytes of a line whose end has not arrived. It keeps only
+// bytes that may begin a UTF-8 character.
+func (r *recoder) flushPartialLine() []byte {
+	cut := len(r.pending)
 	for i := max(0, cut-utf8.UTFMax+1); i < cut; i++ {
-		if !utf8.FullRune(r.held[i:]) && utf8.Valid(r.held[:i]) {
+		if !utf8.FullRune(r.pending[i:]) && utf8.Valid(r.pending[:i]) {
 			cut = i
 		}
 	}
-	out := r.lines(r.held[:cut:cut])
-	r.held = r.held[cut:]
+
+	out := r.convertLines(r.pending[:cut:cut])
+	r.pending = r.pending[cut:]
 	return out
 }
 
-// flush gives the rest, at the end of the stream.
+// flush returns the remaining output at the end of the stream.
 func (r *recoder) flush() []byte {
-	out := r.lines(r.held)
-	r.held = nil
+	out := r.convertLines(r.pending)
+	r.pending = nil
 	return out
 }
 
-func (r *recoder) lines(b []byte) (out []byte) {
+func (r *recoder) convertLines(b []byte) (out []byte) {
 	if utf8.Valid(b) {
 		return b
 	}
+
 	for line := range bytes.Lines(b) {
 		if !utf8.Valid(line) {
 			line = r.decode(line)

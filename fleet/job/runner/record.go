@@ -12,9 +12,10 @@ import (
 	"warren/internal/disk"
 )
 
-// The ledger, a book and the journal of an action are sequences of records, little endian:
+// The runner's files (the ledger, order sets and the journals of actions) are sequences of records
+// in this little-endian format:
 //
-//	uint32  recordMagic, by which a reader finds its way after damage
+//	uint32  recordMagic, by which a reader finds the next record after damage
 //	uint32  CRC-32 of the rest of the record
 //	uint32  length of the body
 //	        body, a protobuf message
@@ -29,6 +30,7 @@ func appendRecord(b []byte, m proto.Message) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	binary.LittleEndian.PutUint32(b[start+8:], uint32(len(b)-start-recordHeader))
 	binary.LittleEndian.PutUint32(b[start+4:], crc32.ChecksumIEEE(b[start+8:]))
 	return b, nil
@@ -39,6 +41,7 @@ func cutRecord(b []byte, m proto.Message) (rest []byte, ok bool) {
 	if len(b) < recordHeader || string(b[:4]) != recordMagic {
 		return b, false
 	}
+
 	end := recordHeader + uint64(binary.LittleEndian.Uint32(b[8:]))
 	if end > uint64(len(b)) || crc32.ChecksumIEEE(b[8:end]) != binary.LittleEndian.Uint32(b[4:]) || proto.Unmarshal(b[recordHeader:end], m) != nil {
 		return b, false
@@ -46,9 +49,9 @@ func cutRecord(b []byte, m proto.Message) (rest []byte, ok bool) {
 	return b[end:], true
 }
 
-// torn tells whether b is what an interrupted write leaves: the beginning of a
-// record, or one whose end is zeros.
-func torn(b []byte) bool {
+// isTornWrite reports whether b looks like the remains of an interrupted write: the beginning of a
+// record, possibly followed by zeros.
+func isTornWrite(b []byte) bool {
 	b = bytes.TrimRight(b, "\x00")
 	if len(b) < recordHeader {
 		return true
@@ -59,14 +62,14 @@ func torn(b []byte) bool {
 // recordFile is a file to which changes are appended, and which is rewritten now and then.
 type recordFile struct {
 	path            string
-	size, compacted int64
-	// stale tells that the file lacks something, and has to be rewritten.
+	size, compacted int64 // now, and after the last rewrite
+	// stale is true if a change is missing from the file, so that it has to be rewritten.
 	stale    bool
 	unsynced bool
 }
 
-// readRecords takes in a file, and tells whether records are missing that may have been
-// synced. A last record that is cut short was not.
+// readRecords calls apply for each intact record in data. It reports whether records are missing
+// that may have been synced. A truncated last record was never synced, and does not count.
 func readRecords[T any, P interface {
 	*T
 	proto.Message
@@ -82,58 +85,64 @@ func readRecords[T any, P interface {
 			f.size = int64(len(data) - len(after))
 			continue
 		}
+
 		damaged = true
-		lost = lost || !torn(rest)
+		lost = lost || !isTornWrite(rest)
 		next := bytes.Index(rest[1:], []byte(recordMagic))
 		if next < 0 {
 			break
 		}
 		rest = rest[1+next:]
 	}
-	return lost || len(data) > 0 && f.size == 0
+
+	return lost || (len(data) > 0 && f.size == 0)
 }
 
-func (l *recordFile) needsRewrite() bool {
-	return l.stale || l.size == 0 || l.size > 2*l.compacted+slack
+func (rf *recordFile) needsRewrite() bool {
+	return rf.stale || rf.size == 0 || rf.size > 2*rf.compacted+rewriteSlack
 }
 
-func (l *recordFile) append(data []byte, sync bool) error {
-	f, err := os.OpenFile(l.path, os.O_WRONLY, 0)
+func (rf *recordFile) appendData(data []byte, sync bool) error {
+	f, err := os.OpenFile(rf.path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.Size() > l.size { // a torn record
-		if err := f.Truncate(l.size); err != nil {
+
+	if info, err := f.Stat(); err == nil && info.Size() > rf.size { // a torn record
+		if err := f.Truncate(rf.size); err != nil {
 			return err
 		}
 	}
-	if _, err = f.WriteAt(data, l.size); err == nil && sync {
+
+	if _, err = f.WriteAt(data, rf.size); err == nil && sync {
 		err = f.Sync()
 	}
 	if err != nil {
-		_ = f.Truncate(l.size) // or a run that was refused for it could start later
+		_ = f.Truncate(rf.size) // otherwise a run that is refused for this error could start later
 		return err
 	}
-	const step = reserved / 8
-	if grown := l.size + int64(len(data)); grown/step != l.size/step {
-		allocate(f, grown, reserved)
+
+	const step = reservedBytes / 8
+	if grown := rf.size + int64(len(data)); grown/step != rf.size/step {
+		preallocateSpace(f, grown, reservedBytes)
 	}
-	l.size += int64(len(data))
-	l.unsynced = !sync
+	rf.size += int64(len(data))
+	rf.unsynced = !sync
 	return nil
 }
 
-func (l *recordFile) replace(data []byte) error {
-	if err := disk.Save(l.path, data); err != nil {
+func (rf *recordFile) replaceContents(data []byte) error {
+	if err := disk.Save(rf.path, data); err != nil {
 		return err
 	}
-	_ = disk.SyncPath(filepath.Dir(l.path)) // not every system can sync a folder
-	if l.size == 0 {
-		_ = disk.SyncPath(filepath.Dir(filepath.Dir(l.path)))
+	_ = disk.SyncPath(filepath.Dir(rf.path)) // not every system can sync a folder
+	if rf.size == 0 {
+		_ = disk.SyncPath(filepath.Dir(filepath.Dir(rf.path)))
 	}
-	l.size = int64(len(data))
-	l.compacted = int64(len(data))
-	l.unsynced = false
+
+	rf.size = int64(len(data))
+	rf.compacted = int64(len(data))
+	rf.unsynced = false
 	return nil
 }

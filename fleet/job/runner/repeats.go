@@ -8,23 +8,25 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// countWithin is how soon a run has to follow the one before to be counted. A daily count would
-// shorten nothing of a job that runs once a day.
+// Runs of a recurring job that end alike are not audited one by one, but counted in one audit entry
+// a day. countWithin is how soon a run has to follow the previous run to be counted, since counting
+// would save nothing for a job that runs once a day.
 const countWithin = 20 * time.Hour
 
-// auditOrCount is audit, but only counts a run of a recurring job that ends like the one before.
+// auditOrCount is like auditRun, but only counts a run of a recurring job if it ends like the
+// previous run.
 func (r *Runner) auditOrCount(e *entry, run *jobv1.LedgerRun) {
 	res := run.GetResult()
 	note := run.GetNote()
 	if !note.GetRecurring() {
-		r.audit(run)
+		r.auditRun(run)
 		return
 	}
 
-	if over(run) && res.GetStarted() == 0 { // it was missed or refused, and is not counted as a run
+	if isOver(run) && res.GetStarted() == 0 { // it was missed or refused, and is not counted as a run
 		note.Routine = e.GetRepeats() != nil
-		r.noteRepeats(e)
-		r.audit(run)
+		r.auditRepeats(e)
+		r.auditRun(run)
 		return
 	}
 
@@ -33,20 +35,20 @@ func (r *Runner) auditOrCount(e *entry, run *jobv1.LedgerRun) {
 		note.Routine = true
 		note.Deferred = time.UnixMilli(res.GetStarted()).Sub(time.UnixMilli(last.GetStarted())).Abs() < countWithin
 	}
-	if !over(run) {
-		r.audit(run)
+	if !isOver(run) {
+		r.auditRun(run)
 		return
 	}
 
 	unchanged := note.GetDeferred() && sameOutcome(res, last) && len(res.GetChanges()) == 0
 	if !unchanged || !sameDay(res.GetEnded(), last.GetEnded()) {
-		r.noteRepeats(e)
+		r.auditRepeats(e)
 	}
-	if note.GetDeferred() && !unchanged { // the audit log gets its beginning after all
+	if note.GetDeferred() && !unchanged { // the run's start has to be audited after all
 		note.Deferred = false
 		note.Opened = false
 	}
-	r.audit(run)
+	r.auditRun(run)
 	e.rememberRun(res, note, unchanged)
 }
 
@@ -60,7 +62,7 @@ func sameDay(a, b int64) bool {
 	return a/day == b/day
 }
 
-// rememberRun keeps what the next run is compared with.
+// rememberRun stores the outcome with which the next run is compared.
 func (e *entry) rememberRun(res *jobv1.Result, note *jobv1.LedgerNote, counted bool) {
 	repeats := &jobv1.LedgerRepeats{Note: note, Count: e.GetRepeats().GetCount(), Since: e.GetRepeats().GetSince(), Last: &jobv1.Result{
 		Job: res.GetJob(), Version: res.GetVersion(), Run: res.GetRun(), Polled: res.GetPolled(),
@@ -75,7 +77,7 @@ func (e *entry) rememberRun(res *jobv1.Result, note *jobv1.LedgerNote, counted b
 	e.Repeats = repeats
 }
 
-// advanceRepeats notes the counted runs once their day or their version of the job is over.
+// advanceRepeats audits the counted runs once their day or their version of the job is over.
 func (r *Runner) advanceRepeats(e *entry, p *pass) {
 	if e.GetRepeats().GetCount() == 0 {
 		return
@@ -83,16 +85,16 @@ func (r *Runner) advanceRepeats(e *entry, p *pass) {
 	last := e.GetRepeats().GetLast()
 	stillCurrent := last.GetVersion() == e.GetVersion() && e.GetCancelled() < e.GetVersion()
 	if stillCurrent && sameDay(last.GetEnded(), p.now.UnixMilli()) {
-		p.again(lookAgain)
+		p.wakeWithin(maxSleep)
 		return
 	}
 
-	r.noteRepeats(e)
-	r.commit(e)
+	r.auditRepeats(e)
+	r.commitEntry(e)
 }
 
-// noteRepeats tells the audit log of the counted runs, under the session of the last one.
-func (r *Runner) noteRepeats(e *entry) {
+// auditRepeats writes the counted runs to the audit log, under the session of the last run.
+func (r *Runner) auditRepeats(e *entry) {
 	repeats := e.GetRepeats()
 	if repeats.GetCount() == 0 {
 		return

@@ -16,12 +16,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// settle is how long the state of a direct job waits before it is reported. Its
-// author has it already, and a short command is then not slowed by the syncs and
-// connections of its own report.
-const settle = time.Second
+// directReportDelay is how long the state of a direct job waits before it is reported to the
+// controllers. The author already has it, and the delay keeps the report's syncs and connections
+// from slowing a short command down.
+const directReportDelay = time.Second
 
-// NoteKind is what a Note says of a run.
+// NoteKind is the event in a run that a Note records.
 type NoteKind int
 
 // The kinds of notes.
@@ -33,15 +33,15 @@ const (
 	Noted
 )
 
-// Note is an entry for the audit log, which has a run as a session.
+// Note is an entry for the audit log, which records each run as a session.
 type Note struct {
 	Kind NoteKind
 	// Session is the job's id for its first run, and derived from it for others.
 	Session [16]byte
-	// Author is a technician's key; empty where the manifest could not be read.
+	// Author is a technician's key. It is empty if the manifest could not be read.
 	Author []byte
 	From   identity.NodeID
-	// Reason is the author's; What is what ran, or how it ended.
+	// Reason is the author's reason for the job. What describes the work, or how it ended.
 	User, Reason, What string
 	Time               time.Time
 	// Routine marks a run that a schedule has repeated, or that an alert has started.
@@ -52,7 +52,7 @@ type Note struct {
 	Repeats *jobv1.LedgerRepeats
 }
 
-func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) {
+func (r *Runner) writeAuditNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) {
 	r.cfg.Note(newNote(kind, run, at, what))
 }
 
@@ -60,16 +60,18 @@ func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Not
 	res := run.GetResult()
 	n := run.GetNote()
 	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at, Routine: n.GetRoutine(), Unlogged: n.GetDeferred()}
+
 	id, _ := hex.DecodeString(res.GetJob())
 	copy(out.Session[:], id)
-	if keyOf(run) != (key{version: 1}) {
+	if keyOf(run) != (runKey{version: 1}) {
 		hash := sha256.Sum256(fmt.Appendln(nil, res.GetJob(), res.GetVersion(), res.GetRun()))
-		copy(out.Session[4:], hash[:]) // it keeps the prefix that people know
+		copy(out.Session[4:], hash[:]) // keeps the short job ID that users know
 	}
 	if res.GetPolled() != nil {
 		on := job.ID(out.Session).On(res.GetPolled())
 		copy(out.Session[4:], on[:])
 	}
+
 	copy(out.From[:], n.GetFrom())
 	if len(n.GetAuthor()) == ed25519.PublicKeySize {
 		out.Author = n.GetAuthor()
@@ -77,56 +79,61 @@ func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Not
 	return out
 }
 
-// audit tells the audit log what it lacks of a run.
-func (r *Runner) audit(run *jobv1.LedgerRun) {
+// auditRun writes the start and the end of a run to the audit log, unless it already has them.
+func (r *Runner) auditRun(run *jobv1.LedgerRun) {
 	res := run.GetResult()
 	n := run.GetNote()
 	if n == nil {
 		return
 	}
+
 	if res.GetStarted() != 0 && !n.GetOpened() {
-		r.note(Opened, run, time.UnixMilli(res.GetStarted()), n.GetWhat())
+		r.writeAuditNote(Opened, run, time.UnixMilli(res.GetStarted()), n.GetWhat())
 		n.Opened = true
 	}
-	if !over(run) {
+	if !isOver(run) {
 		return
 	}
+
 	how := job.Word(res.GetState())
 	if res.GetReason() != "" {
 		how += ": " + res.GetReason()
 	}
 	switch {
 	case n.GetOpened():
-		r.note(Ended, run, time.UnixMilli(res.GetEnded()), how)
+		r.writeAuditNote(Ended, run, time.UnixMilli(res.GetEnded()), how)
 	case res.GetState() == denied:
-		r.note(Refused, run, time.UnixMilli(res.GetEnded()), res.GetReason()+"; "+n.GetWhat())
+		r.writeAuditNote(Refused, run, time.UnixMilli(res.GetEnded()), res.GetReason()+"; "+n.GetWhat())
 	}
 	run.Note = nil
 }
 
 func (r *Runner) keepReporting(ctx context.Context) {
 	var due <-chan time.Time
-	for poke(r.toReport); ; {
+	for trySignal(r.toReport); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-due:
 			due = nil
-			r.report()
+			r.reportResults()
 		case <-r.toReport:
-			switch some, urgent := r.unreported(); {
+			switch some, urgent := r.hasUnreported(); {
 			case urgent:
-				r.report()
+				r.reportResults()
 			case some && due == nil:
-				due = time.After(settle)
+				due = time.After(directReportDelay)
 			}
 		}
 	}
 }
 
-func (r *Runner) unreported() (some, urgent bool) {
+// hasUnreported reports whether any run has an unreported state. That is urgent unless the job is
+// direct.
+func (r *Runner) hasUnreported() (some, urgent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, e := range r.ledger.entries {
 		for _, run := range e.GetRuns() {
 			if !run.GetReported() {
@@ -138,13 +145,15 @@ func (r *Runner) unreported() (some, urgent bool) {
 	return some, urgent
 }
 
-// report puts each state that is new into the outbox. A crash may repeat one.
-func (r *Runner) report() {
+// reportResults puts each unreported state into the outbox. After a crash, a state may be sent
+// again.
+func (r *Runner) reportResults() {
 	type item struct {
 		entry *entry
 		run   *jobv1.LedgerRun
 	}
 	var items []item
+
 	r.mu.Lock()
 	anyOver := false
 	for _, e := range r.ledger.entries {
@@ -152,34 +161,38 @@ func (r *Runner) report() {
 			if !run.GetReported() {
 				r.auditOrCount(e, run)
 				items = append(items, item{e, proto.CloneOf(&jobv1.LedgerRun{Result: run.GetResult(), Stdout: run.GetStdout(), Stderr: run.GetStderr()})})
-				anyOver = anyOver || over(run)
+				anyOver = anyOver || isOver(run)
 			}
 		}
 	}
 	if anyOver {
-		_ = r.ledger.flush() // or a power cut would turn a reported end into an interruption
+		_ = r.ledger.flush() // otherwise a power cut would turn a reported end into an interruption
 	}
 	r.mu.Unlock()
 
 	for _, it := range items {
 		res := proto.CloneOf(it.run.GetResult())
-		if over(it.run) {
-			res.Stdout, res.Stderr = joined(it.run.GetStdout()), joined(it.run.GetStderr())
+		if isOver(it.run) {
+			res.Stdout = joinHeadAndTail(it.run.GetStdout())
+			res.Stderr = joinHeadAndTail(it.run.GetStderr())
 		}
-		r.put(res)
+		r.enqueueResult(res)
+
 		r.mu.Lock()
-		run := it.entry.find(keyOf(it.run))
-		if now := run.GetResult(); run != nil && now.GetState() == res.GetState() && now.GetAttempt() == res.GetAttempt() && now.GetReason() == res.GetReason() {
+		run := it.entry.findRun(keyOf(it.run))
+		current := run.GetResult()
+		isUnchanged := current.GetState() == res.GetState() && current.GetAttempt() == res.GetAttempt() && current.GetReason() == res.GetReason()
+		if run != nil && isUnchanged {
 			run.Reported = true
-			it.entry.trim(r.now(), r.hasEnded(it.entry, r.now()))
-			_ = r.ledger.write(it.entry, false) // else it is reported again
-			poke(r.wake)
+			it.entry.releaseUnneeded(r.now(), r.hasEnded(it.entry, r.now()))
+			_ = r.ledger.writeEntry(it.entry, false) // after an error, the state is reported again
+			trySignal(r.wake)
 		}
 		r.mu.Unlock()
 	}
 }
 
-func (r *Runner) put(res *jobv1.Result) {
+func (r *Runner) enqueueResult(res *jobv1.Result) {
 	data, err := proto.Marshal(res)
 	if err == nil {
 		err = r.cfg.Outbox.Put(fleet.Results, data)

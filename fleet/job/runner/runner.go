@@ -16,8 +16,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// DefaultPerHour is how many new jobs a machine accepts in an hour unless it is
-// told otherwise.
+// DefaultPerHour is the default limit of new jobs that a machine accepts in an hour.
 const DefaultPerHour = 30
 
 // Config is what a Runner needs. Its functions are called from any goroutine.
@@ -25,40 +24,40 @@ type Config struct {
 	// Dir is a folder for this Runner alone. It is created when needed.
 	Dir string
 	Key identity.NodeKey
-	// Name is this machine's in the mesh.
+	// Name returns this machine's name in the mesh.
 	Name func() string
-	// Plan is the one in force. Call Recheck when it may have changed.
+	// Plan returns the current membership and policy. Call Recheck when they may have changed.
 	Plan func() job.Plan
-	// Caller is the node that a request comes from.
+	// Caller returns the node that a request comes from.
 	Caller       func(context.Context) (identity.NodeID, bool)
 	IsController func(identity.NodeID) bool
-	// User finds an OS user. Its errors, like those of Plan's Authorise, are shown
-	// to the technician, and may be a *Refusal.
+	// User looks up an OS user. Its errors, and the errors of Plan's Authorise, are shown to the
+	// technician, and may be a *Refusal.
 	User func(name string) (User, error)
 	// Permit lets the machine refuse work that the policy allows. It may be nil.
 	Permit func(*jobv1.Work) error
-	// Confine moves a process into a control group of that name with a limit of
-	// tasks, if the system has a way to. It may be nil.
+	// Confine moves a process into the named control group, with a limit of tasks, if the system
+	// supports that. It may be nil.
 	Confine func(pid int, name, description string, tasks int) error
-	// Files runs a function where programs see their files, which on Linux need not be
-	// where the node sees its own. It may be nil.
+	// Files calls a function with the view of the file system that jobs' programs have, which on
+	// Linux can differ from the node's. It may be nil.
 	Files func(func() error) error
-	// Helper starts this program so that it calls RunHelper: its path, its name and
-	// more arguments. Actions are the ones that RunHelper gets there.
+	// Helper is the command that makes this binary call RunHelper: its path, its name and further
+	// arguments. Actions returns the same actions that RunHelper gets there.
 	Helper  []string
 	Actions func() []job.Action
-	// Act carries out an action on a device without an agent, and says what was done. It is
-	// needed where Plan has AuthoriseOn. A *Refusal means that nothing was sent.
+	// Act performs an action on a device without an agent, and returns a description of what it
+	// did. It is required if Plan has AuthoriseOn. A *Refusal means that nothing was sent.
 	Act func(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error)
-	// Carry calls use with a stream to the poller program, for orders to device sets.
-	// The stream breaks when ctx ends. It is needed like Act.
+	// Carry calls use with a stream to the poller program, which executes runs on device sets. The
+	// stream breaks when ctx ends. It is required whenever Act is.
 	Carry  func(ctx context.Context, use func(job.Program) error) error
 	Outbox fleet.Outbox
-	// Reachable tells whether another member can connect to this machine now. It asks those
-	// that are named, among others. It is needed for jobs with an undo script.
+	// Reachable reports whether another member can connect to this machine now. It asks the members
+	// in ask, among others. It is required for jobs with an undo script.
 	Reachable func(ctx context.Context, ask ...identity.NodeID) bool
 	// FirewallOpen reports whether the host's firewall lets connections with such a member pass.
-	// The node is reachable even where it does not. nil stands for a host without a firewall.
+	// The node itself is reachable even if it does not. nil stands for a host without a firewall.
 	FirewallOpen FirewallCheck
 	// FirewallLetsOut is FirewallOpen for outgoing connections alone.
 	FirewallLetsOut FirewallCheck
@@ -66,7 +65,7 @@ type Config struct {
 	// AnnounceReboot is then called, and withdraw if the run ends first. Both may be nil together.
 	OrdersReboot   func(checkpoint []byte) bool
 	AnnounceReboot func() (withdraw func())
-	// Note tells the audit log. It must not block.
+	// Note adds an entry to the audit log. It must not block.
 	Note func(Note)
 	// PerHour limits newly accepted jobs and versions; 0 is DefaultPerHour.
 	PerHour int
@@ -81,37 +80,36 @@ type FirewallCheck func(ctx context.Context, ask ...identity.NodeID) bool
 type User struct {
 	// UID owns the files of the user's scripts on Linux.
 	UID int
-	// Environment is that of a login, as NAME=value.
+	// Environment is the user's login environment, as NAME=value.
 	Environment []string
-	// Start runs a program as the leader of a new session, with that environment and
-	// those descriptors alone. A nil file is a closed descriptor. On Windows there are
-	// three files, and the program starts suspended, with a hidden console of its own.
-	// One argument after the /c of cmd.exe is a line in its language.
+	// Start runs a program as the leader of a new session, with only the given environment and
+	// descriptors. A nil file is a closed descriptor. On Windows there are three files, and the
+	// program starts suspended, with a hidden console of its own. A single argument after the /c of
+	// cmd.exe is a command line in cmd's syntax.
 	Start func(path string, argv, environment []string, files []*os.File) (*os.Process, error)
-	// LookPath finds a program as the user would, or gives fs.ErrNotExist. Only Windows
-	// needs it.
+	// LookPath finds a program as the user would, or returns fs.ErrNotExist. Only Windows needs it.
 	LookPath func(command string, environment []string) (string, error)
 	// Home is the working directory of a job on Unix. If it is empty, Start chooses one.
 	Home string
 }
 
-// Refusal is an error that says what to do.
+// Refusal is an error with a hint about what the technician can do.
 type Refusal struct{ Reason, Hint string }
 
 func (r *Refusal) Error() string { return r.Reason }
 
-// Runner implements RunnerService.
+// Runner executes jobs on this machine, and implements RunnerService.
 type Runner struct {
 	cfg Config
-	// What tests change.
+	// Tests replace these fields.
 	now          func() time.Time
-	uptime       func() time.Duration
+	awakeTime    func() time.Duration
 	boot         string
 	maxProcesses int
 	grace        time.Duration
 	probation    func(*jobv1.Work) (limit, steady time.Duration)
 
-	// wake is for Run's loop, toReport for its reporter.
+	// wake wakes Run's loop, and toReport wakes keepReporting.
 	wake, toReport chan struct{}
 	recheck        atomic.Bool
 	samples        atomic.Pointer[[]fleet.Sample]
@@ -121,55 +119,60 @@ type Runner struct {
 	programs    atomic.Int32
 	scriptEnded atomic.Pointer[time.Time]
 
-	desk *desk
+	orders *orderDispatcher
 
-	// shelving is held while the files of scripts are made or removed.
-	shelving sync.Mutex //nolint:unused,nolintlint // only on Linux
+	// scriptFilesMu is held while script files are created or removed.
+	scriptFilesMu sync.Mutex //nolint:unused,nolintlint // only on Linux
 
-	// mu guards the ledger's file too. It is never held across the network.
+	// mu also guards the file of the ledger, which records all jobs and runs. It is never held
+	// across a network call.
 	mu      sync.Mutex
 	ledger  *ledger       // nil until it has been read
 	changed chan struct{} // closed when the state of any run changes
 }
 
-// New starts nothing.
+// New returns a Runner. It starts nothing; see Run.
 func New(cfg Config) *Runner {
 	cfg.PerHour = cmp.Or(cfg.PerHour, DefaultPerHour)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "jobs")
 	r := &Runner{
-		cfg: cfg, now: time.Now, uptime: uptime, boot: bootID(), maxProcesses: maxProcesses, grace: grace, probation: probationOf,
+		cfg: cfg, now: time.Now, awakeTime: awakeTime, boot: bootID(), maxProcesses: maxProcesses, grace: grace, probation: probationOf,
 		wake: make(chan struct{}, 1), toReport: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
-	r.desk = newDesk(r)
+	r.orders = newOrderDispatcher(r)
 	return r
 }
 
-// Run starts runs when they are due and watches them, until ctx ends. Their programs
-// then go on, for the next call or the next node. It fails only if the ledger cannot
-// be read.
+// Run starts runs when they are due and supervises them, until ctx ends. Their programs then keep
+// running, and the next call of Run or a restarted node adopts them. Run fails only if the ledger
+// cannot be read.
 func (r *Runner) Run(ctx context.Context) error {
 	r.mu.Lock()
-	err := r.load()
+	err := r.loadLedger()
 	if err == nil {
-		r.ledger.reserve()
+		r.ledger.reserveSpace()
 	}
 	r.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	r.tidy()
+
+	r.removeUnusedScripts()
 	r.reportRestart()
-	r.recheck.Store(true) // rights may have gone while nothing watched
+	r.recheck.Store(true) // rights may have been revoked while Run was not running
+
 	var workers sync.WaitGroup
-	defer r.report() // what ended last
+	defer r.reportResults() // for the runs that ended last
 	defer workers.Wait()
 	workers.Go(func() { r.keepReporting(ctx) })
-	workers.Go(func() { r.desk.run(ctx) })
+	workers.Go(func() { r.orders.run(ctx) })
+
 	for {
 		var due <-chan time.Time
-		if wait, pending := r.advance(ctx, &workers); pending {
+		if wait, pending := r.advanceJobs(ctx, &workers); pending {
 			due = time.After(wait)
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -182,19 +185,20 @@ func (r *Runner) Run(ctx context.Context) error {
 // Recheck ends the runs that the plan no longer grants. It does not block.
 func (r *Runner) Recheck() {
 	r.recheck.Store(true)
-	poke(r.wake)
-	r.desk.recheck()
+	trySignal(r.wake)
+	r.orders.requestRecheck()
 }
 
-func poke(c chan<- struct{}) {
+// trySignal signals c without blocking.
+func trySignal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// load reads the ledger, once. r.mu is held.
-func (r *Runner) load() error {
+// loadLedger reads the ledger, unless it is already loaded. r.mu must be held.
+func (r *Runner) loadLedger() error {
 	if r.ledger != nil {
 		return nil
 	}
@@ -202,31 +206,33 @@ func (r *Runner) load() error {
 	if err != nil {
 		return err
 	}
+
 	r.ledger = l
 	for _, e := range l.entries {
 		for _, run := range e.GetRuns() {
-			killSpent(run.GetSpent())
-			if run.GetNote().GetOpened() { // the audit log has ended it with the previous node
-				r.note(Opened, run, r.now(), "taken up after a restart of the node: "+run.GetNote().GetWhat())
+			killFinishedWrapper(run.GetSpent())
+			if run.GetNote().GetOpened() { // the audit session ended with the previous node process
+				r.writeAuditNote(Opened, run, r.now(), "taken up after a restart of the node: "+run.GetNote().GetWhat())
 			}
 		}
 	}
+
 	r.publishChecks()
 	return nil
 }
 
-// commit appends a changed entry to the ledger without a sync, and tells whoever
-// waits. What the disk does not take is written later. r.mu is held.
-func (r *Runner) commit(e *entry) {
-	_ = r.ledger.write(e, false)
-	r.announce()
+// commitEntry appends a changed entry to the ledger without a sync, and wakes all waiters. If the
+// write fails, it is repeated later. r.mu must be held.
+func (r *Runner) commitEntry(e *entry) {
+	_ = r.ledger.writeEntry(e, false)
+	r.notifyWaiters()
 }
 
-func (r *Runner) announce() {
+func (r *Runner) notifyWaiters() {
 	close(r.changed)
 	r.changed = make(chan struct{})
-	poke(r.wake)
-	poke(r.toReport)
+	trySignal(r.wake)
+	trySignal(r.toReport)
 }
 
 // The states of a run.

@@ -12,38 +12,45 @@ import (
 )
 
 const (
-	// lateness is how long after its time a run still counts as on time.
-	lateness = 5 * time.Minute
-	// lookAgain bounds a wait: a clock that is set wakes no timer.
-	lookAgain = time.Minute
+	// maxLateness is how long after its due time a run still counts as on time.
+	maxLateness = 5 * time.Minute
+	// maxSleep limits each wait, since setting the clock wakes no timer.
+	maxSleep = time.Minute
 )
 
-// pass is one look at all jobs.
+// pass is one round of the scheduler over all jobs. It collects the time until the next round.
 type pass struct {
 	now     time.Time
 	wait    time.Duration
 	pending bool
 }
 
-func (p *pass) again(after time.Duration) { p.wait, p.pending = min(p.wait, after), true }
+// wakeWithin asks for another pass after at most the given time.
+func (p *pass) wakeWithin(after time.Duration) {
+	p.wait = min(p.wait, after)
+	p.pending = true
+}
 
-// advance starts what is due. It tells how long until it has to look again, if at all.
-func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait time.Duration, pending bool) {
+// advanceJobs starts the runs that are due. If pending is true, it has to be called again after
+// wait.
+func (r *Runner) advanceJobs(ctx context.Context, workers *sync.WaitGroup) (wait time.Duration, pending bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ctx.Err() != nil {
-		return 0, false // what was left for the next node stays left
+		return 0, false // runs that were left for a restarted node are not picked up again
 	}
-	p := &pass{now: r.now(), wait: lookAgain}
+
+	p := &pass{now: r.now(), wait: maxSleep}
 	recheck := r.recheck.Swap(false)
 	for _, e := range r.ledger.entries {
 		if recheck {
-			r.revoke(e, p.now)
+			r.stopRevokedRuns(e, p.now)
 		}
 		r.advanceRepeats(e, p)
+
 		dormant := r.isDormant(e, p.now)
-		if e.trim(p.now, r.hasEnded(e, p.now)) || dormant {
-			p.again(lookAgain)
+		if e.releaseUnneeded(p.now, r.hasEnded(e, p.now)) || dormant {
+			p.wakeWithin(maxSleep)
 		}
 		switch {
 		case e.header.GetTerms().GetCheck() != nil && !dormant:
@@ -55,9 +62,10 @@ func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait tim
 			e.check.reset()
 			r.publishChecks()
 		}
+
 		for _, run := range e.GetRuns() {
 			postponed := dormant && run.GetResult().GetState() == scheduled
-			if !over(run) && run.GetBoot() == "" && !postponed {
+			if !isOver(run) && run.GetBoot() == "" && !postponed {
 				r.advanceWaiting(e, run, p)
 			}
 			if k := keyOf(run); run.GetBoot() != "" && e.liveOf(k).stop == nil {
@@ -66,23 +74,25 @@ func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait tim
 				if run.GetStop() != nil {
 					stop <- run.GetStop()
 				}
-				workers.Go(func() { r.supervise(ctx, e, k, stop) })
+				workers.Go(func() { r.superviseAttempt(ctx, e, k, stop) })
 			}
 		}
 	}
+
 	if r.ledger.stale && r.ledger.flush() != nil {
-		p.again(lookAgain)
+		p.wakeWithin(maxSleep)
 	}
 	return p.wait, p.pending
 }
 
-// revoke ends what runs by a right that is gone. What has not started is refused
-// when its time comes.
-func (r *Runner) revoke(e *entry, now time.Time) {
+// stopRevokedRuns ends the running runs whose author has lost the right to run them. A run that has
+// not started is refused when it is due.
+func (r *Runner) stopRevokedRuns(e *entry, now time.Time) {
 	for _, run := range e.GetRuns() {
 		if run.GetResult().GetState() != running || run.GetStop() != nil {
 			continue
 		}
+
 		var err error
 		if p := run.GetResult().GetPolled(); p != nil {
 			err = r.cfg.Plan().AuthoriseOn(run.GetNote().GetAuthor(), p.GetDevice())
@@ -90,10 +100,11 @@ func (r *Runner) revoke(e *entry, now time.Time) {
 			err = r.cfg.Plan().Authorise(run.GetNote().GetAuthor(), run.GetNote().GetUser())
 		}
 		if err != nil {
-			e.stop(run, outcome(denied, "warren policy show", "ended, because its author's right was revoked: %v", err), now)
-			r.commit(e)
+			e.stopRun(run, newOutcome(denied, "warren policy show", "ended, because its author's right was revoked: %v", err), now)
+			r.commitEntry(e)
 		}
 	}
+
 	if e.check.cancel != nil && r.cfg.Plan().Authorise(e.GetAuthor(), e.header.GetUser()) != nil {
 		e.check.cancel()
 	}
@@ -105,103 +116,112 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 	late := p.now.Sub(time.UnixMilli(res.GetDue()))
 	if res.GetState() == running {
 		if late < 0 {
-			p.again(-late)
+			p.wakeWithin(-late)
 		} else {
-			r.begin(e, run, p.now)
+			r.beginAttempt(e, run, p.now)
 		}
 		return
 	}
+
 	schedule := e.header.GetTerms().GetSchedule()
-	start := e.start(run, p.now)
+	start := e.earliestStart(run, p.now)
 	waitsForWindow := schedule.GetWindow() != "" && !e.header.Schedule.Recurs()
+	mayStillRun := late <= maxLateness || waitsForWindow || schedule.GetWhenOnline()
 	var end *jobv1.Result
 	switch {
 	case e.header.Manifest == nil:
-		end = lostRecord()
+		end = lostRecordResult()
 	case e.header.Expired(p.now):
-		end = expired()
-	case start.After(p.now) && (late <= lateness || waitsForWindow || schedule.GetWhenOnline()), e.has(running):
+		end = expiredResult()
+	case start.After(p.now) && mayStillRun, e.hasRunInState(running):
 		res.Due = start.UnixMilli()
 		if start.After(p.now) {
-			p.again(start.Sub(p.now))
+			p.wakeWithin(start.Sub(p.now))
 		} else {
-			p.again(lookAgain) // so that the wait does not pass for absence
+			p.wakeWithin(maxSleep) // keeps Due current, so that the run does not count as missed
 		}
 		return
-	case late > lateness && !waitsForWindow && !schedule.GetWhenOnline():
-		end = missed()
+	case !mayStillRun:
+		end = missedResult()
 	default:
-		r.begin(e, run, p.now)
+		r.beginAttempt(e, run, p.now)
 		return
 	}
-	e.finish(run, end, p.now)
-	r.commit(e)
+
+	e.finishRun(run, end, p.now)
+	r.commitEntry(e)
 }
 
-// advanceRecurring starts the latest run that is due. Those before it are left out.
+// advanceRecurring starts the latest run of a self-timed job that is due, and skips earlier runs.
 func (r *Runner) advanceRecurring(e *entry, p *pass) {
-	if e.has(running) {
+	if e.hasRunInState(running) {
 		return
 	}
-	r.rewind(e, p.now)
-	s, local := e.header.Schedule, e.local(p.now)
+
+	r.rewindSchedule(e, p.now)
+	s := e.header.Schedule
+	local := e.inJobZone(p.now)
 	number := s.Latest(max(e.GetNext(), 1)-1, job.Minute(local))
 	if number == 0 {
-		if due := e.standing(p.now).GetDue(); due != 0 {
-			p.again(time.UnixMilli(due).Sub(p.now))
+		if due := e.selfTimedState(p.now).GetDue(); due != 0 {
+			p.wakeWithin(time.UnixMilli(due).Sub(p.now))
 		}
 		return
 	}
 	if e.hasStarted(number) { // before the clock was set back
 		e.Next = number + 1
-		p.again(0)
+		p.wakeWithin(0)
 		return
 	}
+
 	intended := s.Start(number, job.When(number, local.Location()))
-	isMissed := p.now.Sub(intended) > lateness && !e.header.GetTerms().GetSchedule().GetWhenOnline()
+	isMissed := p.now.Sub(intended) > maxLateness && !e.header.GetTerms().GetSchedule().GetWhenOnline()
 	if start := s.Start(number, local); start.After(p.now) && !isMissed {
-		p.again(start.Sub(p.now))
+		p.wakeWithin(start.Sub(p.now))
 		return
 	}
+
 	j, err := r.cfg.Plan().Accept(e.GetAssignment())
 	if runs := e.GetRuns(); err != nil && len(runs) > 0 && runs[len(runs)-1].GetResult().GetReason() == err.Error() {
-		e.Next = number + 1 // it was said
-		p.again(0)
+		e.Next = number + 1 // the same refusal was already reported
+		p.wakeWithin(0)
 		return
 	}
-	e.Runs = slices.DeleteFunc(e.Runs, func(run *jobv1.LedgerRun) bool { return keyOf(run) == key{e.GetVersion(), number} }) // missed under a wrong clock
-	run := e.add(j, number, r.cfg.Key.ID())
+
+	e.Runs = slices.DeleteFunc(e.Runs, func(run *jobv1.LedgerRun) bool { return keyOf(run) == runKey{e.GetVersion(), number} }) // missed under a wrong clock
+	run := e.addRun(j, number, r.cfg.Key.ID())
 	switch {
 	case err != nil:
-		e.finish(run, refused(err), p.now)
+		e.finishRun(run, refusalResult(err), p.now)
 	case isMissed:
-		e.finish(run, missed(), p.now)
+		e.finishRun(run, missedResult(), p.now)
 	default:
-		r.begin(e, run, p.now)
+		r.beginAttempt(e, run, p.now)
 		return
 	}
-	r.commit(e)
+	r.commitEntry(e)
 }
 
-// begin claims an attempt, and syncs that.
-func (r *Runner) begin(e *entry, run *jobv1.LedgerRun, now time.Time) {
-	r.claim(e, run, now)
-	if err := r.ledger.write(e, true); err != nil {
-		e.finish(run, r.unrecorded(err), now)
+// beginAttempt claims the next attempt of a run, and syncs the ledger.
+func (r *Runner) beginAttempt(e *entry, run *jobv1.LedgerRun, now time.Time) {
+	r.claimAttempt(e, run, now)
+	if err := r.ledger.writeEntry(e, true); err != nil {
+		e.finishRun(run, r.unrecordedResult(err), now)
 	}
-	r.announce()
+	r.notifyWaiters()
 }
 
-// claim makes a run one that starts as soon as that is on disk, unless it is a
-// remediation beyond its limit.
-func (r *Runner) claim(e *entry, run *jobv1.LedgerRun, now time.Time) {
+// claimAttempt marks a run as running, so that it starts as soon as that is on disk. It denies a
+// remediation that has reached its limit instead.
+func (r *Runner) claimAttempt(e *entry, run *jobv1.LedgerRun, now time.Time) {
 	res := run.GetResult()
-	if t := e.header.GetTerms().GetTrigger(); res.GetAttempt() == 0 && !trigger(t, &e.Triggered, now) {
-		e.finish(run, outcome(denied, "look into the alert with warren shell "+r.cfg.Name(),
-			"the remediation has reached its limit of %d in %s on this machine", t.GetLimit(), period(t)), now)
+	if t := e.header.GetTerms().GetTrigger(); res.GetAttempt() == 0 && !tryTrigger(t, &e.Triggered, now) {
+		e.finishRun(run, newOutcome(denied, "look into the alert with warren shell "+r.cfg.Name(),
+			"the remediation has reached its limit of %d in %s on this machine", t.GetLimit(), triggerPeriod(t)), now)
 		return
 	}
-	e.use(run)
+
+	e.useRunNumber(run)
 	if res.GetAttempt() == 0 {
 		res.Started = now.UnixMilli()
 	}
@@ -210,6 +230,7 @@ func (r *Runner) claim(e *entry, run *jobv1.LedgerRun, now time.Time) {
 	res.Due = 0
 	res.Reason = ""
 	res.Hint = ""
+
 	run.Boot = r.boot
 	run.Process = nil
 	run.Resumed = 0
@@ -217,16 +238,18 @@ func (r *Runner) claim(e *entry, run *jobv1.LedgerRun, now time.Time) {
 	run.Sent = false
 }
 
-// trigger adds now to the times at which a remediation was started, unless it has reached
-// its limit. t is nil for other jobs.
-func trigger(t *jobv1.Trigger, times *[]int64, now time.Time) bool {
+// tryTrigger adds now to the times at which a remediation was started, or returns false if the
+// remediation has reached its limit. t is nil for other jobs.
+func tryTrigger(t *jobv1.Trigger, times *[]int64, now time.Time) bool {
 	if t == nil {
 		return true
 	}
+
 	for i, at := range *times {
 		(*times)[i] = min(at, now.UnixMilli()) // the clock was set back
 	}
-	*times = slices.DeleteFunc(*times, func(at int64) bool { return now.Sub(time.UnixMilli(at)) >= period(t) })
+	*times = slices.DeleteFunc(*times, func(at int64) bool { return now.Sub(time.UnixMilli(at)) >= triggerPeriod(t) })
+
 	if uint64(len(*times)) >= uint64(t.GetLimit()) {
 		return false
 	}
@@ -234,10 +257,12 @@ func trigger(t *jobv1.Trigger, times *[]int64, now time.Time) bool {
 	return true
 }
 
-func period(t *jobv1.Trigger) time.Duration { return time.Duration(t.GetPeriodSeconds()) * time.Second }
+func triggerPeriod(t *jobv1.Trigger) time.Duration {
+	return time.Duration(t.GetPeriodSeconds()) * time.Second
+}
 
-// start is the first time from now on at which a scheduled run may start.
-func (e *entry) start(run *jobv1.LedgerRun, now time.Time) time.Time {
+// earliestStart returns the first time, at or after now, at which a scheduled run may start.
+func (e *entry) earliestStart(run *jobv1.LedgerRun, now time.Time) time.Time {
 	if e.header.GetTerms().GetSchedule() == nil {
 		return now
 	}
@@ -245,33 +270,33 @@ func (e *entry) start(run *jobv1.LedgerRun, now time.Time) time.Time {
 	if e.header.Schedule.Recurs() {
 		number = run.GetResult().GetRun()
 	}
-	return e.header.Schedule.Start(number, e.local(now))
+	return e.header.Schedule.Start(number, e.inJobZone(now))
 }
 
-// standing is the answer for a job that this machine starts by itself.
-func (e *entry) standing(now time.Time) *jobv1.Result {
+// selfTimedState returns the state that is reported for a job which this machine starts by itself.
+func (e *entry) selfTimedState(now time.Time) *jobv1.Result {
 	res := &jobv1.Result{State: scheduled}
 	if s := e.header.Schedule; s.Recurs() {
 		if next := s.Next(max(e.GetNext(), 1) - 1); next != 0 {
-			res.Due = s.Start(next, e.local(now)).UnixMilli()
+			res.Due = s.Start(next, e.inJobZone(now)).UnixMilli()
 		}
 	}
 	return res
 }
 
-// local is now in the job's time zone.
-func (e *entry) local(now time.Time) time.Time { return localTime(e.header.Schedule, now) }
+// inJobZone returns now in the job's time zone.
+func (e *entry) inJobZone(now time.Time) time.Time { return localTime(e.header.Schedule, now) }
 
 func localTime(s job.Schedule, now time.Time) time.Time {
 	zone, err := s.Zone(nil)
 	if zone == nil || err != nil {
-		zone = ownZone()
+		zone = systemZone()
 	}
 	return now.In(zone)
 }
 
-// ownZone is read anew, since time.Local stays what it was at the start.
-func ownZone() *time.Location {
+// systemZone reads the time zone on every call, since time.Local is fixed when the process starts.
+func systemZone() *time.Location {
 	if _, set := os.LookupEnv("TZ"); !set {
 		if data, err := os.ReadFile("/etc/localtime"); err == nil {
 			if zone, err := time.LoadLocationFromTZData("Local", data); err == nil {

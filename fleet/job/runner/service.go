@@ -21,62 +21,65 @@ import (
 // kept for each signer.
 const maxEarlyCancellations = 256
 
-// Submit implements RunnerService. Whatever concerns the run, a refusal too, is
-// answered as its result.
+// Submit implements RunnerService. It accepts one run of a job, and streams its state. Anything
+// that concerns the run, including a refusal, is sent as its result rather than as an error.
 func (r *Runner) Submit(ctx context.Context, req *jobv1.SubmitRequest, out jobv1connect.RunnerServiceSubmitServerStream) error {
-	return r.submit(ctx, req, out.Send)
+	return r.submitRun(ctx, req, out.Send)
 }
 
-func (r *Runner) submit(ctx context.Context, req *jobv1.SubmitRequest, send func(*jobv1.RunUpdate) error) error {
+func (r *Runner) submitRun(ctx context.Context, req *jobv1.SubmitRequest, send func(*jobv1.RunUpdate) error) error {
 	plan := r.cfg.Plan()
-	from, err := r.caller(ctx, plan)
+	from, err := r.authenticateCaller(ctx, plan)
 	if err != nil {
 		return err
 	}
 	if job.ClaimsDeviceSet(req.GetAssignment().GetSealed()) {
-		return r.desk.submit(ctx, plan, from, req, send)
+		return r.orders.submitRun(ctx, plan, from, req, send)
 	}
-	o, answer := r.examine(plan, from, req)
-	stranger := r.wrongCaller(plan, o, o.Polled != nil)
-	answer = cmp.Or(answer, stranger)
-	withOutput := answer == nil && len(req.GetFollowProof()) > 0
-	if err := r.mayFollow(o, req); withOutput && err != nil {
+
+	o, response := r.checkOffer(plan, from, req)
+	callerRefusal := r.callerRefusal(plan, o, o.Polled != nil)
+	response = cmp.Or(response, callerRefusal)
+	withOutput := response == nil && len(req.GetFollowProof()) > 0
+	if err := r.checkFollowProof(o, req); withOutput && err != nil {
 		return err
 	}
 
-	if stranger == nil {
+	if callerRefusal == nil {
 		var e *entry
-		if e, answer = r.enter(o, answer, withOutput); e != nil {
-			return r.follow(ctx, e, o.key(), req, withOutput, send)
+		if e, response = r.joinRun(o, response, withOutput); e != nil {
+			return r.followRun(ctx, e, o.runKey(), req, withOutput, send)
 		}
 	}
-	answer.Job = o.ID.String()
-	answer.Version = o.GetVersion()
-	answer.Run = req.GetRun()
-	answer.Polled = o.Polled
-	if answer.GetState() == denied {
-		r.note(Refused, &jobv1.LedgerRun{Result: answer, Note: noteOf(o.Accepted, from)}, r.now(), answer.GetReason()+"; "+noteOf(o.Accepted, from).GetWhat())
+
+	response.Job = o.ID.String()
+	response.Version = o.GetVersion()
+	response.Run = req.GetRun()
+	response.Polled = o.Polled
+	if response.GetState() == denied {
+		r.writeAuditNote(Refused, &jobv1.LedgerRun{Result: response, Note: auditNoteOf(o.Accepted, from)}, r.now(), response.GetReason()+"; "+auditNoteOf(o.Accepted, from).GetWhat())
 	}
-	return send(&jobv1.RunUpdate{Result: answer})
+	return send(&jobv1.RunUpdate{Result: response})
 }
 
-// wrongCaller is the answer to whoever may not hand a job over or ask about it; else nil.
-func (r *Runner) wrongCaller(plan job.Plan, o offer, polled bool) *jobv1.Result {
+// callerRefusal returns a refusal if the caller may not submit or query the job, and otherwise nil.
+func (r *Runner) callerRefusal(plan job.Plan, o offer, polled bool) *jobv1.Result {
 	author, inForce := plan.Technician(o.GetAuthor())
 	switch {
 	case o.ID == job.ID{}:
 	case o.GetDirect() && inForce && author.Node == o.from:
 		return nil
-	// A grant on a source opens no path to its poller, so a controller passes such a run on.
+		// A grant on a source does not let a technician reach its poller, so a controller relays
+		// such a run.
 	case (!o.GetDirect() || polled) && r.cfg.IsController(o.from):
 		return nil
 	case o.GetDirect():
-		return outcome(denied, "warren run, on your own machine", "a job that runs now is accepted only from its author's machine")
+		return newOutcome(denied, "warren run, on your own machine", "a job that runs now is accepted only from its author's machine")
 	}
-	return outcome(denied, "warren job create", "a stored job is accepted only from a controller")
+	return newOutcome(denied, "warren job create", "a stored job is accepted only from a controller")
 }
 
-func (r *Runner) mayFollow(o offer, req *jobv1.SubmitRequest) error {
+func (r *Runner) checkFollowProof(o offer, req *jobv1.SubmitRequest) error {
 	if len(req.GetFollowProof()) > 0 && (!o.GetDirect() || !o.MayFollow(req.GetFollowProof(), r.cfg.Key.ID())) {
 		return rpc.Refuse(connect.CodePermissionDenied, "warren job logs", "only the author of a job that runs now can follow its output")
 	}
@@ -85,14 +88,15 @@ func (r *Runner) mayFollow(o offer, req *jobv1.SubmitRequest) error {
 
 // Describe implements RunnerService.
 func (r *Runner) Describe(ctx context.Context, _ *jobv1.DescribeRunnerRequest) (*jobv1.DescribeRunnerResponse, error) {
-	if _, err := r.caller(ctx, r.cfg.Plan()); err != nil {
+	if _, err := r.authenticateCaller(ctx, r.cfg.Plan()); err != nil {
 		return nil, err
 	}
 	return &jobv1.DescribeRunnerResponse{ExtendedSchedules: true}, nil
 }
 
-// caller lets in controllers and the machines of technicians.
-func (r *Runner) caller(ctx context.Context, plan job.Plan) (identity.NodeID, error) {
+// authenticateCaller returns the calling node, which must be a controller or a technician's
+// machine.
+func (r *Runner) authenticateCaller(ctx context.Context, plan job.Plan) (identity.NodeID, error) {
 	from, ok := r.cfg.Caller(ctx)
 	if ok && (r.cfg.IsController(from) || slices.ContainsFunc(plan.Technicians, func(t job.Technician) bool { return t.Node == from })) {
 		return from, nil
@@ -101,24 +105,27 @@ func (r *Runner) caller(ctx context.Context, plan job.Plan) (identity.NodeID, er
 		"jobs are accepted only from technicians and controllers")
 }
 
-// enter finds the run or admits it, and counts the caller among its followers. Else
-// it gives the answer. A run that is known is told even if it would now be refused.
-func (r *Runner) enter(o offer, refusal *jobv1.Result, withOutput bool) (*entry, *jobv1.Result) {
+// joinRun finds the offered run or admits it, and registers the caller as a follower of it. If
+// there is no run to follow, it returns the response instead. A known run is reported even if it
+// would now be refused.
+func (r *Runner) joinRun(o offer, refusal *jobv1.Result, withOutput bool) (*entry, *jobv1.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.load(); err != nil {
-		return nil, r.unrecorded(err)
+	if err := r.loadLedger(); err != nil {
+		return nil, r.unrecordedResult(err)
 	}
-	e, run := r.known(o)
+
+	e, run := r.findKnownRun(o)
 	if run == nil {
 		if refusal == nil {
-			e, refusal = r.admit(o, r.now())
+			e, refusal = r.admitOffer(o, r.now())
 		}
 		if refusal != nil {
 			return nil, refusal
 		}
 	}
-	l := e.liveOf(o.key())
+
+	l := e.liveOf(o.runKey())
 	l.followers++
 	if withOutput {
 		l.readers.Add(1)
@@ -126,47 +133,53 @@ func (r *Runner) enter(o offer, refusal *jobv1.Result, withOutput bool) (*entry,
 	return e, nil
 }
 
-// follow sends a run's state, and as asked its output and further states.
-func (r *Runner) follow(ctx context.Context, e *entry, k key, req *jobv1.SubmitRequest, withOutput bool, send func(*jobv1.RunUpdate) error) (err error) {
+// followRun sends a run's state and, if requested, its output and later states.
+func (r *Runner) followRun(ctx context.Context, e *entry, k runKey, req *jobv1.SubmitRequest, withOutput bool, send func(*jobv1.RunUpdate) error) (err error) {
 	defer func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		l := e.live[k]
 		l.followers--
-		l.delivered = l.delivered || withOutput && err == nil
+		l.delivered = l.delivered || (withOutput && err == nil)
 		if withOutput {
 			l.readers.Add(-1)
 		}
-		poke(r.wake)
+		trySignal(r.wake)
 	}()
-	var told *jobv1.Result
+
+	var lastSent *jobv1.Result
 	offsets := [2]uint64{req.GetStdoutOffset(), req.GetStderrOffset()}
 	for {
-		res, output, changed := r.look(e, k, withOutput)
+		res, output, changed := r.snapshotRun(e, k, withOutput)
 		if res == nil {
 			return rpc.Refuse(connect.CodeUnavailable, "again in a moment", "the job was withdrawn from the machine")
 		}
-		// The end comes after all output, also where the run was faster than this.
-		state, last := res, job.Over(res.GetState()) || !req.GetFollow() && !withOutput
+
+		// The final state is sent after all output, even if the run has already ended.
+		state := res
+		follows := req.GetFollow() || withOutput
+		last := job.Over(res.GetState()) || !follows
 		if last && output != nil {
 			state = &jobv1.Result{Job: res.GetJob(), Version: res.GetVersion(), Run: res.GetRun(), State: running, Started: res.GetStarted(), Attempt: res.GetAttempt()}
 		}
-		if !proto.Equal(state, told) {
+		if !proto.Equal(state, lastSent) {
 			if err := send(&jobv1.RunUpdate{Result: state}); err != nil {
 				return err
 			}
-			told = state
+			lastSent = state
 		}
+
 		var more <-chan struct{}
 		for output != nil {
 			var update *jobv1.RunUpdate
-			if update, more = output.next(&offsets); update == nil {
+			if update, more = output.nextUpdate(&offsets); update == nil {
 				break
 			}
 			if err := send(update); err != nil {
 				return err
 			}
 		}
+
 		switch {
 		case last && state != res:
 			return send(&jobv1.RunUpdate{Result: res})
@@ -182,43 +195,50 @@ func (r *Runner) follow(ctx context.Context, e *entry, k key, req *jobv1.SubmitR
 	}
 }
 
-func (r *Runner) look(e *entry, k key, withOutput bool) (res *jobv1.Result, output *spool, changed <-chan struct{}) {
+// snapshotRun returns a run's state, which is nil if the run is gone, its output, and a channel
+// that is closed at the next change.
+func (r *Runner) snapshotRun(e *entry, k runKey, withOutput bool) (res *jobv1.Result, output *spool, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	run := e.find(k)
+	run := e.findRun(k)
 	l := e.live[k]
 	if run == nil {
 		return nil, nil, nil
 	}
+
 	res = proto.CloneOf(run.GetResult())
 	res.Manifest = nil
 	res.Summary = ""
 	if !withOutput {
 		return res, nil, r.changed
 	}
-	if l.output == nil && over(run) && run.GetStdout().GetSize()+run.GetStderr().GetSize() > 0 {
-		l.output, _ = newSpool(run, ringOf(run)) // else the result goes without
+
+	if l.output == nil && isOver(run) && run.GetStdout().GetSize()+run.GetStderr().GetSize() > 0 {
+		l.output, _ = newSpool(run, ringSizeOf(run)) // after an error, the result has no output
 	}
 	return res, l.output, r.changed
 }
 
-// Cancel implements RunnerService. Runs end even if it fails for the disk.
+// Cancel implements RunnerService. The runs end even if the cancellation cannot be written to disk.
 func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*jobv1.CancelRunsResponse, error) {
 	plan := r.cfg.Plan()
-	if _, err := r.caller(ctx, plan); err != nil {
+	if _, err := r.authenticateCaller(ctx, plan); err != nil {
 		return nil, err
 	}
+
 	c := &jobv1.Cancellation{}
 	signers, err := identity.Open(req.GetCancellation(), identity.TypeJobCancellation, c)
 	if err != nil || !bytes.Equal(c.GetMesh(), plan.Mesh[:]) || len(c.GetId()) != len(job.ID{}) {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren job cancel", "this is not a valid cancellation for this mesh")
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.load(); err != nil {
-		return nil, r.unavailable(err)
+	if err := r.loadLedger(); err != nil {
+		return nil, r.diskError(err)
 	}
-	entries := r.ledger.siblings(job.ID(c.GetId()))
+
+	entries := r.ledger.entriesOfJob(job.ID(c.GetId()))
 	for _, key := range signers {
 		signer, inForce := plan.Technician(key)
 		switch {
@@ -226,62 +246,68 @@ func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*job
 			err = r.cancelEarly(&jobv1.LedgerCancellation{Id: c.GetId(), Version: c.GetVersion(), Signer: key, Admin: signer.Admin})
 		case len(entries) > 0 && (signer.Admin || bytes.Equal(key, entries[0].GetAuthor())):
 			for _, e := range entries {
-				err = cmp.Or(r.cancel(e, c.GetVersion(), req.GetCancellation()), err)
+				err = cmp.Or(r.cancelVersions(e, c.GetVersion(), req.GetCancellation()), err)
 			}
 		default:
 			continue
 		}
 		if err != nil {
-			return nil, r.unavailable(err)
+			return nil, r.diskError(err)
 		}
 		return &jobv1.CancelRunsResponse{}, nil
 	}
+
 	return nil, rpc.Refuse(connect.CodePermissionDenied, "ask one of them", "only its author or an admin can cancel a job")
 }
 
-func (r *Runner) unavailable(err error) error {
+func (r *Runner) diskError(err error) error {
 	return rpc.Refuse(connect.CodeUnavailable, "warren shell "+r.cfg.Name()+", to check its disk", "the machine cannot record it: %w", err)
 }
 
-func (r *Runner) cancel(e *entry, version uint32, cancellation *warrenv1.Statement) error {
+func (r *Runner) cancelVersions(e *entry, version uint32, cancellation *warrenv1.Statement) error {
 	if version <= e.GetCancelled() {
 		return r.ledger.flush()
 	}
+
 	e.Cancelled = version
 	for _, run := range e.GetRuns() {
 		if keyOf(run).version <= version {
-			e.stop(run, wasCancelled(), r.now())
+			e.stopRun(run, cancelledResult(), r.now())
 		}
 	}
 	if e.GetVersion() <= version {
 		if !e.header.GetDirect() {
 			e.EndedBy = cancellation
 		}
-		e.hold(nil)
+		e.setAssignment(nil)
 		e.check.reset()
 		r.publishChecks()
 	}
-	defer r.announce()
-	r.desk.recheck()
-	return r.ledger.write(e, true)
+
+	defer r.notifyWaiters()
+	r.orders.requestRecheck()
+	return r.ledger.writeEntry(e, true)
 }
 
+// cancelEarly records the cancellation of a job that has not arrived yet.
 func (r *Runner) cancelEarly(c *jobv1.LedgerCancellation) error {
 	b := r.ledger.bounds
 	if slices.ContainsFunc(b.GetCancellations(), func(old *jobv1.LedgerCancellation) bool { return proto.Equal(old, c) }) {
 		return r.ledger.flush()
 	}
+
 	b.Cancellations = append(b.Cancellations, c)
-	own := 0
+	bySigner := 0
 	for i, old := range slices.Backward(b.GetCancellations()) {
 		if !bytes.Equal(old.GetSigner(), c.GetSigner()) {
 			continue
 		}
-		if own++; own > maxEarlyCancellations {
+		bySigner++
+		if bySigner > maxEarlyCancellations {
 			b.Cancellations = slices.Delete(b.Cancellations, i, i+1)
 		}
 	}
-	return r.ledger.write(nil, true)
+	return r.ledger.writeEntry(nil, true)
 }
 
 // Withdraw implements RunnerService.
@@ -289,37 +315,41 @@ func (r *Runner) Withdraw(ctx context.Context, req *jobv1.WithdrawRequest) (*job
 	if from, ok := r.cfg.Caller(ctx); !ok || !r.cfg.IsController(from) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren job cancel", "only a controller can withdraw a job")
 	}
+
 	ids := map[job.ID]bool{}
 	for _, named := range append(req.GetMore(), req.GetId()) {
 		var id job.ID
 		copy(id[:], named)
 		ids[id] = true
 	}
-	if err := cmp.Or(r.desk.withdraw(ids), r.withdraw(ids)); err != nil {
-		return nil, r.unavailable(err)
+
+	if err := cmp.Or(r.orders.withdrawOrders(ids), r.withdrawJobs(ids)); err != nil {
+		return nil, r.diskError(err)
 	}
 	return &jobv1.WithdrawResponse{}, nil
 }
 
-func (r *Runner) withdraw(ids map[job.ID]bool) (err error) {
+func (r *Runner) withdrawJobs(ids map[job.ID]bool) (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.load(); err != nil {
+	if err := r.loadLedger(); err != nil {
 		return err
 	}
+
 	for id := range ids {
 		e := r.ledger.entries[id]
 		if e == nil || e.GetAssignment() == nil {
 			continue
 		}
-		// Their numbers stay unused, in case the machine matches again.
+
+		// The numbers of the scheduled runs stay unused, in case the machine matches again.
 		e.Runs = slices.DeleteFunc(e.Runs, func(run *jobv1.LedgerRun) bool { return run.GetResult().GetState() == scheduled })
-		e.hold(nil)
+		e.setAssignment(nil)
 		e.Checked = nil
 		e.check.reset()
 		r.publishChecks()
-		err = cmp.Or(r.ledger.write(e, true), err)
-		r.announce()
+		err = cmp.Or(r.ledger.writeEntry(e, true), err)
+		r.notifyWaiters()
 	}
 	return err
 }

@@ -22,51 +22,53 @@ const (
 )
 
 const (
-	// A result has so many bytes of the beginning and of the end of each stream.
+	// A result keeps the first headSize and the last tailSize bytes of each stream.
 	headSize = 16 << 10
 	tailSize = 16 << 10
-	// followRing is how far a follower may fall behind and lose nothing.
+	// followRing is how many bytes a follower (a caller that streams the output) may fall behind
+	// without losing any.
 	followRing = 8 << 20
 	maxUpdate  = 128 << 10
 
 	statusSize = 64
-	// A stream's header is its size, where its ring begins, and the length of what
-	// the mask holds back, which follows.
+	// A stream's header has three counts: the stream's size, the offset at which its ring begins,
+	// and the number of pending bytes that the mask holds back. These bytes follow the counts.
 	countsSize = 24
 	headerSize = countsSize + job.MaxSecrets
 )
 
-// spool is the masked output of a run, in a file in memory that the wrapper holds
-// too. After the exit status it has for each stream a header, the head, and a ring
-// with the newest of the rest. The job's user can write to it, so nothing read from
-// it is trusted for more than output.
+// spool stores the output of a run, with secrets masked, in an in-memory file that the run's
+// wrapper process also holds. The file has the exit status and then, for each stream, a header, the
+// stream's first bytes, and a ring buffer with its newest bytes. The job's user can write to the
+// file, so its content is trusted only as output.
 type spool struct {
-	ring uint64
-	// readers counts the followers that the program waits for; nil is none.
+	ringSize uint64
+	// readers counts the followers that the program waits for. It may be nil.
 	readers *atomic.Int32
 
 	mu      sync.Mutex
 	file    *memory
 	streams [2]struct{ size, from uint64 }
-	taken   [2]uint64     // how far a follower has come
+	taken   [2]uint64     // the offsets that a follower has reached
 	changed chan struct{} // closed at the next write
 }
 
-// ringOf is large only for a direct job, since no other has followers.
-func ringOf(run *jobv1.LedgerRun) uint64 {
+// ringSizeOf returns a large size only for a direct job, since no other job has followers.
+func ringSizeOf(run *jobv1.LedgerRun) uint64 {
 	if run.GetResult().GetManifest() != nil {
 		return followRing
 	}
 	return tailSize
 }
 
-// newSpool goes on from the output that the ledger has of a run.
-func newSpool(run *jobv1.LedgerRun, ring uint64) (*spool, error) {
-	s := &spool{ring: ring, changed: make(chan struct{})}
+// newSpool creates a spool that starts with the output that the ledger has saved for run.
+func newSpool(run *jobv1.LedgerRun, ringSize uint64) (*spool, error) {
+	s := &spool{ringSize: ringSize, changed: make(chan struct{})}
 	var err error
-	if s.file, err = newMemory(s.base(len(s.streams))); err != nil {
+	if s.file, err = newMemory(s.streamOffset(len(s.streams))); err != nil {
 		return nil, err
 	}
+
 	for stream, before := range []*jobv1.LedgerOutput{run.GetStdout(), run.GetStderr()} {
 		if before.GetSize() > 0 {
 			s.write(stream, before.GetHead(), nil)
@@ -79,65 +81,70 @@ func newSpool(run *jobv1.LedgerRun, ring uint64) (*spool, error) {
 	return s, nil
 }
 
-// openSpool takes up the spool of an earlier node.
-func openSpool(file *memory, ring uint64) *spool {
-	s := &spool{ring: ring, file: file, changed: make(chan struct{})}
+// openSpool reopens a spool that was created before the node restarted.
+func openSpool(file *memory, ringSize uint64) *spool {
+	s := &spool{ringSize: ringSize, file: file, changed: make(chan struct{})}
 	for stream := range s.streams {
-		counts := s.readAt(s.base(stream), countsSize)
+		counts := s.readAt(s.streamOffset(stream), countsSize)
 		s.streams[stream].size = min(binary.LittleEndian.Uint64(counts), 1<<62)
 		s.streams[stream].from = binary.LittleEndian.Uint64(counts[8:])
 	}
 	return s
 }
 
-func (s *spool) base(stream int) uint64 {
-	return statusSize + uint64(stream)*(headerSize+headSize+s.ring)
+func (s *spool) streamOffset(stream int) uint64 {
+	return statusSize + uint64(stream)*(headerSize+headSize+s.ringSize)
 }
 
-// readAt gives zeros for what was never written.
+// readAt returns n bytes of the file, with zeros for bytes that were never written.
 func (s *spool) readAt(at, n uint64) []byte {
 	b := make([]byte, n)
 	_, _ = s.file.ReadAt(b, int64(at))
 	return b
 }
 
-// place is where a byte of a stream is kept, and how many can follow it there.
-func (s *spool) place(stream int, offset uint64) (at, room uint64) {
-	at = s.base(stream) + headerSize
+// filePosition returns where in the file a byte of a stream is stored, and how many bytes fit there
+// contiguously.
+func (s *spool) filePosition(stream int, offset uint64) (at, space uint64) {
+	at = s.streamOffset(stream) + headerSize
 	if offset < headSize {
 		return at + offset, headSize - offset
 	}
-	offset = (offset - headSize) % s.ring
-	return at + headSize + offset, s.ring - offset
+	offset = (offset - headSize) % s.ringSize
+	return at + headSize + offset, s.ringSize - offset
 }
 
-// write appends to a stream, and replaces what its mask holds back.
-func (s *spool) write(stream int, b, held []byte) {
+// write appends b to a stream, and replaces the pending bytes that its mask holds back.
+func (s *spool) write(stream int, b, pending []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	st := &s.streams[stream]
 	for len(b) > 0 {
-		at, room := s.place(stream, st.size)
-		n := min(room, uint64(len(b)))
+		at, space := s.filePosition(stream, st.size)
+		n := min(space, uint64(len(b)))
 		_, _ = s.file.WriteAt(b[:n], int64(at)) // fails only without memory
 		b = b[n:]
 		st.size += n
 	}
+
 	le := binary.LittleEndian
-	header := le.AppendUint64(le.AppendUint64(le.AppendUint64(nil, st.size), st.from), uint64(len(held)))
-	_, _ = s.file.WriteAt(append(header, held...), int64(s.base(stream)))
+	header := le.AppendUint64(le.AppendUint64(le.AppendUint64(nil, st.size), st.from), uint64(len(pending)))
+	_, _ = s.file.WriteAt(append(header, pending...), int64(s.streamOffset(stream)))
+
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// pace waits while a follower is half a ring behind, or until over is closed. The
-// other half is for what the program's pipe holds when it ends.
-func (s *spool) pace(stream int, over <-chan struct{}) {
+// waitForFollowers blocks while a follower is half a ring behind, or until over is closed. The
+// other half is reserved for the output that is still in the pipe when the program ends.
+func (s *spool) waitForFollowers(stream int, over <-chan struct{}) {
 	behind := func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.streams[stream].size > s.taken[stream]+s.ring/2
+		return s.streams[stream].size > s.taken[stream]+s.ringSize/2
 	}
+
 	for wait := time.Millisecond; s.readers != nil && s.readers.Load() > 0 && behind(); wait = min(2*wait, time.Second/10) {
 		select {
 		case <-over:
@@ -147,59 +154,63 @@ func (s *spool) pace(stream int, over <-chan struct{}) {
 	}
 }
 
-// held is what a stream's mask held back at the last write.
-func (s *spool) held(stream int) []byte {
+// pendingBytes returns the bytes that a stream's mask held back at the last write.
+func (s *spool) pendingBytes(stream int) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := binary.LittleEndian.Uint64(s.readAt(s.base(stream)+16, 8))
-	return s.readAt(s.base(stream)+countsSize, min(n, job.MaxSecrets))
+	n := binary.LittleEndian.Uint64(s.readAt(s.streamOffset(stream)+16, 8))
+	return s.readAt(s.streamOffset(stream)+countsSize, min(n, job.MaxSecrets))
 }
 
-// read gives the first bytes that are kept from an offset on, and where they start.
-func (s *spool) read(stream int, offset uint64) ([]byte, uint64) {
+// readChunk returns the first bytes that are still stored at or after offset, and their offset.
+func (s *spool) readChunk(stream int, offset uint64) ([]byte, uint64) {
 	st := s.streams[stream]
 	if offset >= headSize {
-		offset = max(offset, st.from, st.size-min(st.size, s.ring))
+		offset = max(offset, st.from, st.size-min(st.size, s.ringSize))
 	}
 	if offset >= st.size {
 		return nil, offset
 	}
-	at, room := s.place(stream, offset)
-	return s.readAt(at, min(room, st.size-offset, maxUpdate)), offset
+
+	at, space := s.filePosition(stream, offset)
+	return s.readAt(at, min(space, st.size-offset, maxUpdate)), offset
 }
 
-// next gives a follower's next piece and moves its offsets. If there is none, the
-// channel is closed when there may be.
-func (s *spool) next(offsets *[2]uint64) (*jobv1.RunUpdate, <-chan struct{}) {
+// nextUpdate returns a follower's next chunk of output, and advances offsets. If there is none, it
+// returns a channel that is closed at the next write.
+func (s *spool) nextUpdate(offsets *[2]uint64) (*jobv1.RunUpdate, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	u := &jobv1.RunUpdate{}
-	u.Stdout, u.StdoutOffset = s.read(stdout, offsets[stdout])
-	u.Stderr, u.StderrOffset = s.read(stderr, offsets[stderr])
+	u.Stdout, u.StdoutOffset = s.readChunk(stdout, offsets[stdout])
+	u.Stderr, u.StderrOffset = s.readChunk(stderr, offsets[stderr])
 	s.taken = *offsets
 	if len(u.GetStdout())+len(u.GetStderr()) == 0 {
 		return nil, s.changed
 	}
+
 	*offsets = [2]uint64{u.GetStdoutOffset() + uint64(len(u.GetStdout())), u.GetStderrOffset() + uint64(len(u.GetStderr()))}
 	return u, nil
 }
 
-// excerpt is the beginning and the end of a stream.
-func (s *spool) excerpt(stream int) *jobv1.LedgerOutput {
+// headAndTail returns the beginning and the end of a stream.
+func (s *spool) headAndTail(stream int) *jobv1.LedgerOutput {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	out := &jobv1.LedgerOutput{Size: s.streams[stream].size}
-	out.Head, _ = s.read(stream, 0)
+	out.Head, _ = s.readChunk(stream, 0)
 	for offset := max(headSize, out.GetSize()-min(out.GetSize(), tailSize)); offset < out.GetSize(); {
-		piece, at := s.read(stream, offset)
+		piece, at := s.readChunk(stream, offset)
 		out.Tail = append(out.Tail, piece...)
 		offset = at + uint64(len(piece))
 	}
 	return out
 }
 
-// joined is an excerpt as a result has it.
-func joined(o *jobv1.LedgerOutput) []byte {
+// joinHeadAndTail formats saved output for a result, with a marker for the omitted bytes.
+func joinHeadAndTail(o *jobv1.LedgerOutput) []byte {
 	var gap []byte
 	if kept := uint64(len(o.GetHead()) + len(o.GetTail())); kept < o.GetSize() {
 		gap = fmt.Appendf(nil, "\n[%d bytes left out]\n", o.GetSize()-kept)
@@ -207,31 +218,32 @@ func joined(o *jobv1.LedgerOutput) []byte {
 	return slices.Concat(o.GetHead(), gap, o.GetTail())
 }
 
-// begin clears the exit status, and gives the file for a new wrapper to write it to.
-func (s *spool) begin() (*memory, error) {
+// resetStatus clears the exit status, and returns the file to which a new wrapper writes its own.
+func (s *spool) resetStatus() (*memory, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, err := s.file.WriteAt(make([]byte, statusSize), 0)
 	return s.file, err
 }
 
-// status is how a program has ended.
-type status struct {
+// exitStatus is how a program has ended.
+type exitStatus struct {
 	code int32
-	// stopped tells that the wrapper got a signal too.
+	// stopped is true if the wrapper received a signal too.
 	stopped bool
 }
 
-// bySignal includes the negative codes with which Windows ends a process.
-func (s status) bySignal() bool { return s.code > 128 || s.code < 0 }
+// bySignal reports whether the program was killed, which Windows shows by a negative code.
+func (s exitStatus) bySignal() bool { return s.code > 128 || s.code < 0 }
 
-func (s *spool) status() (_ status, ended bool) {
+func (s *spool) readStatus() (_ exitStatus, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	line, _, whole := bytes.Cut(s.readAt(0, statusSize), []byte("\n"))
 	number, stopped, _ := strings.Cut(string(line), " ")
 	code, err := strconv.ParseInt(number, 10, 32)
-	return status{code: int32(code), stopped: stopped != ""}, whole && err == nil
+	return exitStatus{code: int32(code), stopped: stopped != ""}, whole && err == nil
 }
 
 // close frees a spool, which may be nil.

@@ -16,10 +16,10 @@ import (
 	"warren/fleet/job"
 )
 
-// batchExit follows a batch file, since cmd /c alone loses the code of some exit /b.
+// batchExit is run after a batch file, since cmd /c alone loses the code of some uses of exit /b.
 const batchExit = "@exit %errorlevel%\r\n"
 
-// invocation is how work is started.
+// invocation is the command line, extra variables and script files that start a job's work.
 type invocation struct {
 	argv      []string
 	variables map[string]string
@@ -27,8 +27,8 @@ type invocation struct {
 	files map[string][]byte
 }
 
-// start leaves the program of some work waiting for proceed.
-func (r *Runner) start(user User, work *jobv1.Work, variables []string, mark string, l launch) (p *process, err error) {
+// startWork creates the process for a job's command, script or action, suspended until allowStart.
+func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, mark string, opts launchOptions) (p *process, err error) {
 	var in invocation
 	var journal *os.File
 	switch what := work.GetWhat().(type) {
@@ -38,8 +38,8 @@ func (r *Runner) start(user User, work *jobv1.Work, variables []string, mark str
 		if len(r.cfg.Helper) < 2 {
 			return nil, errNoHelper
 		}
-		in.argv = slices.Concat(r.cfg.Helper[:1], r.cfg.Helper[2:], []string{helperWord})
-		journal, err = openJournal(l.journal, what.Action)
+		in.argv = slices.Concat(r.cfg.Helper[:1], r.cfg.Helper[2:], []string{helperArg})
+		journal, err = openJournal(opts.journal, what.Action)
 		defer journal.Close()
 	default:
 		in, err = invokeCommand(user, work.GetCommand().GetArgv(), variables)
@@ -47,14 +47,16 @@ func (r *Runner) start(user User, work *jobv1.Work, variables []string, mark str
 	if err != nil {
 		return nil, err
 	}
-	output, err := l.output.begin()
+
+	output, err := opts.output.resetStatus()
 	if err != nil {
 		return nil, err
 	}
-	if p, err = startProcess(user, in.argv, environment(variables, in.variables), journal, output, mark, l.outlives); err != nil {
+	if p, err = startProcess(user, in.argv, mergeEnvironment(variables, in.variables), journal, output, mark, opts.outlives); err != nil {
 		return nil, err
 	}
-	if err := p.provide(in.files); err != nil {
+
+	if err := p.writeRunFiles(in.files); err != nil {
 		p.release(true)
 		return nil, fmt.Errorf("write the script: %w", err)
 	}
@@ -63,18 +65,20 @@ func (r *Runner) start(user User, work *jobv1.Work, variables []string, mark str
 
 func folderOf(mark string) string { return winsys.Temporary("job-" + mark) }
 
-// removeFiles leaves what a virus scanner still has open to the next node.
+// removeFiles removes a run's folder. Files that a virus scanner still has open stay until the node
+// restarts.
 func removeFiles(mark string) {
 	if mark != "" {
 		_ = os.RemoveAll(folderOf(mark))
 	}
 }
 
-// provide writes files into a new folder, which the program's user can only read.
-func (p *process) provide(files map[string][]byte) error {
+// writeRunFiles writes files into a new folder, which the program's user can only read.
+func (p *process) writeRunFiles(files map[string][]byte) error {
 	if len(files) == 0 {
 		return nil
 	}
+
 	var token windows.Token
 	if err := windows.OpenProcessToken(p.handles[programHandle], windows.TOKEN_QUERY, &token); err != nil {
 		return err
@@ -88,6 +92,7 @@ func (p *process) provide(files map[string][]byte) error {
 	if err != nil {
 		return err
 	}
+
 	dir := folderOf(p.record.GetMark())
 	if err := windows.CreateDirectory(windows.StringToUTF16Ptr(dir), access); err != nil {
 		return &os.PathError{Op: "mkdir", Path: dir, Err: err}
@@ -106,11 +111,11 @@ func invokeScript(user User, s *jobv1.Script, dir string, variables []string) (i
 	case job.UnixScript:
 		return invocation{}, &Refusal{Reason: "this machine runs Windows, and the script is for Linux", Hint: "a .ps1 or .cmd script, or leave the machine out of the selection"}
 	case job.Batch:
-		line, own, err := batchCall(winsys.SystemFile("chcp.com"), filepath.Join(dir, batchName(s)), filepath.Join(dir, "end.cmd"), s.GetArgs())
+		line, argVariables, err := batchCall(winsys.SystemFile("chcp.com"), filepath.Join(dir, batchName(s)), filepath.Join(dir, "end.cmd"), s.GetArgs())
 		argv := []string{winsys.SystemFile("cmd.exe"), "/d", "/q", "/e:on", "/v:off", "/c", line}
-		return invocation{argv, own, map[string][]byte{batchName(s): batchText(s.GetText(), winsys.FromANSI), "end.cmd": []byte(batchExit)}}, err
+		return invocation{argv, argVariables, map[string][]byte{batchName(s): batchText(s.GetText(), winsys.FromANSI), "end.cmd": []byte(batchExit)}}, err
 	case job.Pwsh:
-		programs, _ := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, 0) // PATH may have it
+		programs, _ := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, 0) // after an error, pwsh may still be in PATH
 		var err error
 		if shell, err = user.LookPath(filepath.Join(programs+`\`, `PowerShell\7\pwsh.exe`), variables); err != nil {
 			shell, err = user.LookPath("pwsh.exe", variables)
@@ -120,8 +125,9 @@ func invokeScript(user User, s *jobv1.Script, dir string, variables []string) (i
 		}
 	case job.PowerShell:
 	}
-	args, own := powerShellCall(filepath.Join(dir, "script.ps1"), s.GetArgs())
-	return invocation{append([]string{shell}, args...), own, map[string][]byte{"script.ps1": powerShellText(s.GetText(), winsys.FromANSI)}}, nil
+
+	args, argVariables := powerShellCall(filepath.Join(dir, "script.ps1"), s.GetArgs())
+	return invocation{append([]string{shell}, args...), argVariables, map[string][]byte{"script.ps1": powerShellText(s.GetText(), winsys.FromANSI)}}, nil
 }
 
 func invokeCommand(user User, argv, variables []string) (invocation, error) {
@@ -135,8 +141,8 @@ func invokeCommand(user User, argv, variables []string) (invocation, error) {
 	return invocation{argv: append([]string{path}, argv[1:]...)}, err
 }
 
-// tidy has nothing to do: each run removes its own files.
-func (*Runner) tidy() {}
+// removeUnusedScripts does nothing on Windows, where each run removes its own files.
+func (*Runner) removeUnusedScripts() {}
 
-// checkScript has nothing to add: start finds the interpreter.
+// checkScript does nothing on Windows, where startWork already looks up the interpreter.
 func (*Runner) checkScript(job.Accepted) error { return nil }

@@ -14,50 +14,56 @@ import (
 	"warren/internal/retry"
 )
 
-// keepStreaming has a stream to the poller program while there are books.
-func (d *desk) keepStreaming(ctx context.Context) {
+// keepStreaming keeps a stream open to the poller program while there are order sets. The poller
+// program executes the orders, which are runs on sensors and virtual machines.
+func (d *orderDispatcher) keepStreaming(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-d.wanted:
+		case <-d.streamWanted:
 		}
-		streaming, hangUp := context.WithCancel(ctx)
+
+		streaming, closeStream := context.WithCancel(ctx)
 		d.mu.Lock()
-		d.hangUp = hangUp
-		if len(d.books) == 0 {
-			hangUp()
+		d.closeStream = closeStream
+		if len(d.sets) == 0 {
+			closeStream()
 		}
 		d.mu.Unlock()
+
 		err := streaming.Err()
 		if err == nil {
-			err = d.runner.cfg.Carry(streaming, func(program job.Program) error { return d.drive(streaming, program) })
+			err = d.runner.cfg.Carry(streaming, func(program job.Program) error { return d.serveStream(streaming, program) })
 		}
+
 		d.mu.Lock()
-		for _, o := range d.given {
-			d.release(o)
+		for _, o := range d.inProgram {
+			d.releaseOrder(o)
 		}
 		broken := err != nil && streaming.Err() == nil
-		d.out = nil
+		d.outgoing = nil
 		if broken {
-			d.failure = "the poller program takes no orders: " + strings.ToValidUTF8(err.Error(), "?")
+			d.streamFailure = "the poller program takes no orders: " + strings.ToValidUTF8(err.Error(), "?")
 		}
 		d.mu.Unlock()
-		hangUp()
+
+		closeStream()
 		if broken {
 			retry.Pause(ctx, time.Second)
 		}
-		d.recheck()
+		d.requestRecheck()
 	}
 }
 
-// drive returns when the stream breaks.
-func (d *desk) drive(ctx context.Context, program job.Program) error {
+// serveStream sends orders to the poller program and receives their steps, until the stream breaks.
+func (d *orderDispatcher) serveStream(ctx context.Context, program job.Program) error {
 	d.mu.Lock()
-	d.out = &agentlessv1.Orders{}
-	d.failure = ""
+	d.outgoing = &agentlessv1.Orders{}
+	d.streamFailure = ""
 	d.mu.Unlock()
-	d.recheck()
+	d.requestRecheck()
+
 	ctx, cancel := context.WithCancel(ctx)
 	var sending sync.WaitGroup
 	defer sending.Wait()
@@ -70,139 +76,150 @@ func (d *desk) drive(ctx context.Context, program job.Program) error {
 			case <-d.toSend:
 			}
 			d.mu.Lock()
-			out := d.out
-			d.out = &agentlessv1.Orders{}
+			out := d.outgoing
+			d.outgoing = &agentlessv1.Orders{}
 			d.mu.Unlock()
-			if program.Send(out) != nil { // Receive says why
+			if program.Send(out) != nil { // Receive returns the error
 				return
 			}
 		}
 	})
+
 	for {
 		steps, err := program.Receive()
 		if err != nil {
 			return err
 		}
-		d.note(steps.GetSteps())
+		d.recordSteps(steps.GetSteps())
 	}
 }
 
-// give hands orders to the program. Of two for one activity, that which has sent its command
-// goes first, and else the older.
-func (d *desk) give(ready []*order) {
+// dispatchOrders hands orders to the poller program. If two are for the same device and action, an
+// order whose command was sent goes first, and otherwise the older order.
+func (d *orderDispatcher) dispatchOrders(ready []*order) {
 	rank := func(o *order) int64 {
 		if o.GetSent() {
 			return 0
 		}
-		return o.book.job.GetCreated()
+		return o.set.job.GetCreated()
 	}
 	slices.SortFunc(ready, func(a, b *order) int { return cmp.Compare(rank(a), rank(b)) })
-	groups := map[*book]*agentlessv1.OrderGroup{}
+
+	groups := map[*orderSet]*agentlessv1.OrderGroup{}
 	for _, o := range ready {
 		if d.busy[o.activity()] != nil {
-			o.book.blocked = true
+			o.set.blocked = true
 			continue
 		}
-		group := groups[o.book]
+
+		group := groups[o.set]
 		if group == nil {
-			w := o.book.job.Work
-			args, err := o.book.job.PolledArgs(d.runner.cfg.Key)
+			w := o.set.job.Work
+			args, err := o.set.job.PolledArgs(d.runner.cfg.Key)
 			if err != nil {
-				d.conclude(o, outcome(denied, "warren sensors set, with the password", "%s", err), "", d.runner.now())
+				d.endAttempt(o, newOutcome(denied, "warren sensors set, with the password", "%s", err), "", d.runner.now())
 				continue
 			}
 			group = &agentlessv1.OrderGroup{Action: job.PolledAction(w), Args: args, Options: w.GetAction().GetOptions()}
-			groups[o.book] = group
-			d.out.Start = append(d.out.Start, group)
-			poke(d.toSend)
+			groups[o.set] = group
+			d.outgoing.Start = append(d.outgoing.Start, group)
+			trySignal(d.toSend)
 		}
+
 		d.lastID++
 		o.id = d.lastID
-		d.given[d.lastID] = o
+		d.inProgram[d.lastID] = o
 		d.busy[o.activity()] = o
 		group.Orders = append(group.Orders, &agentlessv1.Order{Id: o.id, Device: o.GetDevice(), Name: o.GetName(), Sent: o.GetSent()})
 	}
 }
 
-// release notes that the program no longer has an order.
-func (d *desk) release(o *order) {
+// releaseOrder records that the poller program no longer has an order.
+func (d *orderDispatcher) releaseOrder(o *order) {
 	if o.id != 0 {
-		delete(d.given, o.id)
+		delete(d.inProgram, o.id)
 		delete(d.busy, o.activity())
 		o.id = 0
 		d.freed = true
 	}
 }
 
-// note writes steps to the disk, and then tells the program which commands may go out.
-func (d *desk) note(steps []*agentlessv1.Step) {
+// recordSteps saves the progress that the poller program reports, and only then lets the program
+// know which commands it may send.
+func (d *orderDispatcher) recordSteps(steps []*agentlessv1.Step) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	plan := d.runner.cfg.Plan()
 	now := d.runner.now()
-	verdicts := map[*book]verdict{}
-	sending := map[*book][]*order{}
+	rulesBySet := map[*orderSet]orderRules{}
+	sending := map[*orderSet][]*order{}
 	for _, step := range steps {
-		o := d.given[step.GetId()]
+		o := d.inProgram[step.GetId()]
 		if o == nil {
-			d.out.Refused = append(d.out.Refused, step.GetId())
+			d.outgoing.Refused = append(d.outgoing.Refused, step.GetId())
 			continue
 		}
-		b := o.book
-		if _, judged := verdicts[b]; !judged {
-			verdicts[b] = d.verdict(plan, b, now)
+
+		set := o.set
+		if _, cached := rulesBySet[set]; !cached {
+			rulesBySet[set] = d.currentRules(plan, set, now)
 		}
-		b.unsaved[o] = true
+		set.unsaved[o] = true
 		switch {
 		case step.GetEnd() != agentlessv1.OrderEnd_ORDER_END_UNSPECIFIED:
 			o.Sent = step.GetSent()
-			d.ended(o, step, now)
+			d.applyFinalStep(o, step, now)
 			continue
 		case !step.GetSent():
 			o.Sent = false
-			b.lookAt = time.Time{}
+			set.nextCheck = time.Time{}
 			continue
 		}
-		if why := verdicts[b].of(o, now); why != nil && o.GetStop() == nil {
-			d.stop(o, why, now)
+
+		if why := rulesBySet[set].stopReason(o, now); why != nil && o.GetStop() == nil {
+			d.stopOrder(o, why, now)
 		}
 		if o.GetStop() != nil {
-			d.out.Refused = append(d.out.Refused, o.id)
+			d.outgoing.Refused = append(d.outgoing.Refused, o.id)
 			continue
 		}
+
 		o.Sent = true
 		o.Firmware = cmp.Or(o.GetFirmware(), step.GetFirmware())
-		sending[b] = append(sending[b], o)
+		sending[set] = append(sending[set], o)
 		if o.GetAsleep() {
 			o.Asleep = false
 			o.Said = ""
-			o.changed()
+			o.markChanged()
 		}
 	}
-	for b := range verdicts {
-		err := b.save()
-		for _, o := range sending[b] {
+
+	for set := range rulesBySet {
+		err := set.save()
+		for _, o := range sending[set] {
 			if err != nil && o.id != 0 {
-				d.out.Refused = append(d.out.Refused, o.id)
-				d.stop(o, d.runner.unrecorded(err), now)
+				d.outgoing.Refused = append(d.outgoing.Refused, o.id)
+				d.stopOrder(o, d.runner.unrecordedResult(err), now)
 			}
 		}
 	}
-	d.out.Noted = true
-	poke(d.toSend)
-	poke(d.wake)
-	d.announce()
+
+	d.outgoing.Noted = true
+	trySignal(d.toSend)
+	trySignal(d.wake)
+	d.notifyWaiters()
 }
 
-// ended takes an order's last step. Success counts even where the order was told to end.
-func (d *desk) ended(o *order, step *agentlessv1.Step, now time.Time) {
-	said := step.GetSaid()
+// applyFinalStep ends an order's attempt. Success counts even if the order was asked to stop.
+func (d *orderDispatcher) applyFinalStep(o *order, step *agentlessv1.Step, now time.Time) {
+	message := step.GetSaid()
 	_, source, _ := strings.Cut(o.GetName(), ".")
 	end := &jobv1.Result{State: failed, Hint: "warren sources test " + source}
 	switch {
 	case step.GetEnd() == agentlessv1.OrderEnd_ORDER_END_DONE:
-		if o.book.job.Work.GetAction().GetOptions()["message"] != "" {
-			said += " The message was shown to nobody, since the device has no agent."
+		if o.set.job.Work.GetAction().GetOptions()["message"] != "" {
+			message += " The message was shown to nobody, since the device has no agent."
 		}
 		end = &jobv1.Result{State: done}
 		o.Withdrawn = false
@@ -211,5 +228,6 @@ func (d *desk) ended(o *order, step *agentlessv1.Step, now time.Time) {
 	case step.GetEnd() == agentlessv1.OrderEnd_ORDER_END_REFUSED:
 		end = &jobv1.Result{State: denied, Hint: "a new job, with the name that warren devices shows now"}
 	}
-	d.conclude(o, end, said, now)
+
+	d.endAttempt(o, end, message, now)
 }

@@ -13,17 +13,17 @@ import (
 	"warren/fleet/job"
 )
 
-// maxResumed bounds how often an action goes on from a checkpoint.
+// maxResumed limits how often an action is resumed from a checkpoint.
 const maxResumed = 5
 
 var errAbandoned = errors.New("the node was restarted, which ends a run on macOS")
 
-// attempt is one try of a run, as its goroutine sees it.
+// attempt is one try of a run. It belongs to the goroutine that supervises it.
 type attempt struct {
 	*Runner
 	entry *entry
-	key   key
-	// run is a copy.
+	key   runKey
+	// run is a copy of the run in the ledger.
 	run  *jobv1.LedgerRun
 	job  job.Accepted
 	stop <-chan *jobv1.Result
@@ -34,63 +34,69 @@ type attempt struct {
 
 	process *process
 	output  *spool
-	// orderly tells that another attempt may follow.
-	orderly bool
-	// started tells that this node has let a program start.
+	// endedNormally is true if the work ended by itself or timed out, so that a retry may follow.
+	endedNormally bool
+	// started is true if this node process has let a program start.
 	started bool
 	// firewallCheck is the strictest check that passed before work with an undo script, or nil.
 	firewallCheck FirewallCheck
 }
 
-// supervise sees an attempt that is claimed through to its end, or until ctx ends.
-func (r *Runner) supervise(ctx context.Context, e *entry, k key, stop <-chan *jobv1.Result) {
+// superviseAttempt runs a claimed attempt and records its end. It returns early if ctx ends.
+func (r *Runner) superviseAttempt(ctx context.Context, e *entry, k runKey, stop <-chan *jobv1.Result) {
 	r.mu.Lock()
-	a := &attempt{Runner: r, entry: e, key: k, run: proto.CloneOf(e.find(k)), stop: stop, output: e.live[k].output}
-	assignment := e.assignmentOf(e.find(k))
+	a := &attempt{Runner: r, entry: e, key: k, run: proto.CloneOf(e.findRun(k)), stop: stop, output: e.live[k].output}
+	assignment := e.assignmentOf(e.findRun(k))
 	r.mu.Unlock()
-	if a.run.GetResult().GetPolled() == nil { // else the path would be that of this machine's own run
+
+	if a.run.GetResult().GetPolled() == nil { // a device's run would get the same path as this machine's own run
 		a.journal = journalPath(r.cfg.Dir, a.run.GetResult())
 	}
 	if a.job, a.refusal = r.cfg.Plan().Accept(assignment); a.refusal != nil {
-		a.job, _ = job.Reopen(assignment) // what has started still has secrets to mask
+		a.job, _ = job.Reopen(assignment) // a run that has started still has secrets to mask
 	}
 	secrets, err := a.job.Secrets(r.cfg.Key)
-	a.secrets, a.refusal = secrets, cmp.Or(a.refusal, err)
+	a.secrets = secrets
+	a.refusal = cmp.Or(a.refusal, err)
 
-	end := a.guarded(ctx)
-	a.tidy()
-	a.conclude(end)
+	end := a.runWithProbation(ctx)
+	a.removeUnusedScripts()
+	a.recordEnd(end)
 	if end != nil {
 		_ = os.Remove(a.journal) // only actions have one
 	}
-	a.process.release(end != nil) // not before: the exit code is with it
-	if end.GetState() != done {   // processes that were killed may have been slow to go
-		a.tidy()
+	a.process.release(end != nil) // not earlier, since the wrapper holds the exit code
+	if end.GetState() != done {   // killed processes may have been slow to exit
+		a.removeUnusedScripts()
 	}
 }
 
-// work gives how the attempt has ended; nil if the node stops first.
-func (a *attempt) work(ctx context.Context) *jobv1.Result {
+// runWork starts the program, adopts it after a restart of the node, or resumes it from a
+// checkpoint. It returns the outcome, or nil if the node stops first.
+func (a *attempt) runWork(ctx context.Context) *jobv1.Result {
 	if a.job.Polled != nil {
-		return a.act(ctx)
+		return a.actOnDevice(ctx)
 	}
+
 	sameBoot := a.run.GetBoot() == a.boot
 	recorded := a.run.GetProcess()
 	if sameBoot && recorded == nil { // no program starts before its process is on record
-		return a.launch(ctx)
+		return a.launchProgram(ctx)
 	}
-	by := "the machine was restarted or lost power"
+
+	cause := "the machine was restarted or lost power"
 	if sameBoot {
-		by = "its processes were killed while the node was not running"
-		p, memory, err := adopt(recorded)
+		cause = "its processes were killed while the node was not running"
+		p, memory, err := adoptProcess(recorded)
 		if err == nil {
 			a.output.close()
 			a.process = p
-			// Older nodes on Windows have set it by a clock that is ahead by all sleep since the boot.
-			recorded.Deadline = min(recorded.GetDeadline(), (a.uptime() + a.job.Timeout()).Milliseconds())
-			a.show(openSpool(memory, ringOf(a.run)))
-			if status, ended := a.output.status(); !ended || !status.bySignal() || !readJournal(a.journal).resumable() {
-				return a.watch(ctx)
+			// Older nodes on Windows set the deadline by a clock that also counted sleep since the
+			// boot.
+			recorded.Deadline = min(recorded.GetDeadline(), (a.awakeTime() + a.job.Timeout()).Milliseconds())
+			a.publishOutput(openSpool(memory, ringSizeOf(a.run)))
+			if status, ended := a.output.readStatus(); !ended || !status.bySignal() || !readJournal(a.journal).hasCheckpoint() {
+				return a.awaitOutcome(ctx)
 			}
 			p.release(true)
 			a.process = nil
@@ -98,98 +104,106 @@ func (a *attempt) work(ctx context.Context) *jobv1.Result {
 			killMarked(recorded.GetMark())
 		}
 		if errors.Is(err, errAbandoned) {
-			by = err.Error()
+			cause = err.Error()
 		}
 	}
+
 	removeFiles(recorded.GetMark())
-	if a.run.GetStop() != nil || a.run.GetResumed() >= maxResumed || !readJournal(a.journal).resumable() {
-		return cmp.Or(a.run.GetStop(), a.interrupted(by))
+	if a.run.GetStop() != nil || a.run.GetResumed() >= maxResumed || !readJournal(a.journal).hasCheckpoint() {
+		return cmp.Or(a.run.GetStop(), a.interruptedResult(cause))
 	}
+
 	a.run.Resumed++
-	err := a.record(true, func(run *jobv1.LedgerRun) {
+	err := a.updateLedger(true, func(run *jobv1.LedgerRun) {
 		run.Boot = a.boot
 		run.Process = nil
 		run.Resumed = a.run.GetResumed()
 	})
 	if err != nil {
-		return a.unrecorded(err)
+		return a.unrecordedResult(err)
 	}
-	return a.launch(ctx)
+	return a.launchProgram(ctx)
 }
 
-func (a *attempt) record(sync bool, change func(*jobv1.LedgerRun)) error {
+func (a *attempt) updateLedger(sync bool, change func(*jobv1.LedgerRun)) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	change(a.entry.find(a.key))
-	return a.ledger.write(a.entry, sync)
+	change(a.entry.findRun(a.key))
+	return a.ledger.writeEntry(a.entry, sync)
 }
 
-// show gives followers the output.
-func (a *attempt) show(output *spool) {
+// publishOutput makes the output available to the callers that follow the run.
+func (a *attempt) publishOutput(output *spool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	l := a.entry.live[a.key]
 	a.output = output
 	l.output = output
 	output.readers = &l.readers
-	a.announce()
+	a.notifyWaiters()
 }
 
-func (a *attempt) launch(ctx context.Context) *jobv1.Result {
+func (a *attempt) launchProgram(ctx context.Context) *jobv1.Result {
 	undoing := a.run.GetProbation().GetFailure() != ""
 	switch {
-	case undoing: // whatever has become of the job
+	case undoing: // an undo script runs even if the job was stopped, refused or has expired
 	case a.run.GetStop() != nil:
 		return a.run.GetStop()
 	case a.refusal != nil:
-		return refused(a.refusal)
+		return refusalResult(a.refusal)
 	case a.run.GetResumed() == 0 && a.job.Expired(a.now()):
-		return expired()
+		return expiredResult()
 	}
+
 	if a.output == nil {
-		output, err := newSpool(a.run, ringOf(a.run))
+		output, err := newSpool(a.run, ringSizeOf(a.run))
 		if err != nil {
-			return a.notStarted(err)
+			return a.notStartedResult(err)
 		}
-		a.show(output)
+		a.publishOutput(output)
 	}
+
 	var err error
-	a.process, err = a.prepare(a.job, launch{
+	a.process, err = a.prepareProcess(a.job, launchOptions{
 		secrets: a.secrets, thing: a.run.GetThing(), journal: a.journal, output: a.output, timeout: a.job.Timeout(), outlives: true, confined: true,
 	})
 	if unwritten := (journalError{}); errors.As(err, &unwritten) {
-		return a.unrecorded(unwritten.error)
+		return a.unrecordedResult(unwritten.error)
 	}
 	if err != nil {
-		return a.notStarted(err)
+		return a.notStartedResult(err)
 	}
-	// Without a sync: a reboot ends the process anyway.
-	if err := a.record(false, func(run *jobv1.LedgerRun) { run.Process = a.process.record }); err != nil && !undoing {
-		return a.unrecorded(err)
+
+	// No sync is needed, since a reboot ends the process anyway.
+	if err := a.updateLedger(false, func(run *jobv1.LedgerRun) { run.Process = a.process.record }); err != nil && !undoing {
+		return a.unrecordedResult(err)
 	}
 	a.started = true
-	a.process.proceed()
-	return a.watch(ctx)
+	a.process.allowStart()
+	return a.awaitOutcome(ctx)
 }
 
-func (a *attempt) watch(ctx context.Context) *jobv1.Result {
+// awaitOutcome watches the program until it ends. It returns nil if the node stops first.
+func (a *attempt) awaitOutcome(ctx context.Context) *jobv1.Result {
 	defer a.countRunning()()
 	if a.job.Work.GetAction() != nil && a.cfg.OrdersReboot != nil {
 		defer a.watchForReboot(ctx)()
 	}
 
-	w := a.observe(ctx, a.process, a.job, launch{secrets: a.secrets, journal: a.journal, output: a.output}, a.stop)
-	status, ended := a.output.status()
+	w := a.watchProcess(ctx, a.process, a.job, launchOptions{secrets: a.secrets, journal: a.journal, output: a.output}, a.stop)
+	status, ended := a.output.readStatus()
 	switch {
-	case w.left:
+	case w.detached:
 		return nil
 	case w.stopped != nil:
-		a.orderly = w.timedOut
+		a.endedNormally = w.timedOut
 		return w.stopped
-	case (!ended || status.bySignal()) && readJournal(a.journal).resumable():
-		// The machine is probably going down, and the next node goes on from there.
+	case (!ended || status.bySignal()) && readJournal(a.journal).hasCheckpoint():
+		// The machine is probably going down, and the action resumes from its checkpoint after the
+		// boot.
 		a.process.release(true)
-		deadline := time.After(a.remaining(a.process.record))
+		deadline := time.After(a.timeLeft(a.process.record))
 		a.process = nil
 		select {
 		case <-ctx.Done():
@@ -197,40 +211,47 @@ func (a *attempt) watch(ctx context.Context) *jobv1.Result {
 		case why := <-a.stop:
 			return why
 		case <-deadline:
-			return a.interrupted("its process was killed, and the machine did not restart within the timeout")
+			return a.interruptedResult("its process was killed, and the machine did not restart within the timeout")
 		}
 	case !ended:
-		a.process.kill()
-		return a.interrupted("its processes were killed")
+		a.process.killTree()
+		return a.interruptedResult("its processes were killed")
 	case status.stopped && status.bySignal():
-		end := a.interrupted("it was told to end, as when the machine shuts down")
+		end := a.interruptedResult("it was told to end, as when the machine shuts down")
 		end.Exit = &status.code
 		return end
 	}
-	a.orderly = true
-	return exited(status.code)
+
+	a.endedNormally = true
+	return exitResult(status.code)
 }
 
-// conclude records the end of the attempt, or with nil what there is so far.
-func (a *attempt) conclude(end *jobv1.Result) {
+// recordEnd writes the attempt's outcome to the ledger, and schedules a retry if one is allowed. If
+// end is nil, it saves only the output so far.
+func (a *attempt) recordEnd(end *jobv1.Result) {
 	var changes []*jobv1.Change
 	if end != nil {
 		changes = readJournal(a.journal).changes
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	e, now := a.entry, a.now()
-	run := e.find(a.key)
+	e := a.entry
+	now := a.now()
+	run := e.findRun(a.key)
 	res := run.GetResult()
 	terms := a.job.GetTerms()
 	e.live[a.key].stop = nil
-	defer a.commit(e)
+	defer a.commitEntry(e)
+
 	if a.output != nil {
-		run.Stdout, run.Stderr = a.output.excerpt(stdout), a.output.excerpt(stderr)
+		run.Stdout = a.output.headAndTail(stdout)
+		run.Stderr = a.output.headAndTail(stderr)
 	}
 	if end == nil {
 		return
 	}
+
 	run.Spent = run.GetProcess()
 	res.StdoutSize = run.GetStdout().GetSize()
 	res.StderrSize = run.GetStderr().GetSize()
@@ -238,9 +259,11 @@ func (a *attempt) conclude(end *jobv1.Result) {
 	if end.GetState() != done && run.GetStop() != nil && run.GetProbation().GetFailure() == "" {
 		end = run.GetStop()
 	}
-	again := now.Add(time.Duration(terms.GetRetrySeconds()) * time.Second)
-	if end.GetState() == failed && a.orderly && res.GetAttempt() <= terms.GetRetries() && !a.job.Expired(again) {
-		res.Due = again.UnixMilli()
+
+	retryAt := now.Add(time.Duration(terms.GetRetrySeconds()) * time.Second)
+	isRetryable := end.GetState() == failed && a.endedNormally
+	if isRetryable && res.GetAttempt() <= terms.GetRetries() && !a.job.Expired(retryAt) {
+		res.Due = retryAt.UnixMilli()
 		res.Reason = end.GetReason() + "; it will be retried"
 		run.Boot = ""
 		run.Process = nil
@@ -248,8 +271,9 @@ func (a *attempt) conclude(end *jobv1.Result) {
 		run.Reported = false
 		return
 	}
-	e.finish(run, end, now)
-	if a.process != nil && e.header.Schedule.Recurs() && e.header.SelfTimed() { // what fell due meanwhile is left out
-		e.Next = max(e.GetNext(), job.Minute(e.local(now))+1)
+
+	e.finishRun(run, end, now)
+	if a.process != nil && e.header.Schedule.Recurs() && e.header.SelfTimed() { // skip the runs that became due meanwhile
+		e.Next = max(e.GetNext(), job.Minute(e.inJobZone(now))+1)
 	}
 }

@@ -11,28 +11,31 @@ import (
 
 const (
 	systemName = "Linux"
-	// programPath is where a child finds warren itself, or a script that could not be made a
-	// file. It works from a noexec folder, a full disk and as any user.
+	// programPath is where a child finds the warren binary, or a script that could not be stored in
+	// a file. It works with a noexec folder, with a full disk and for any user.
 	programPath = "/proc/self/fd/3"
-	// sharedShelves is the folder for the shelves of other users' scripts.
-	sharedShelves = "/var/cache"
-	// bytesWaiting is the ioctl that tells how much a pipe holds.
+	// sharedScriptDir is the folder under which the scripts of other users are stored.
+	sharedScriptDir = "/var/cache"
+	// bytesWaiting is the ioctl that returns the number of bytes in a pipe.
 	bytesWaiting = unix.TIOCINQ
 )
 
-// helperPath is the path by which the wrapper starts warren: its descriptor 3.
+// helperPath returns the path by which a run's wrapper shell starts warren: its descriptor 3.
 func helperPath(string) string { return programPath }
 
-// pipe has a read end that stays non-blocking when a child inherits it.
-func pipe(roomy bool) (r, w *os.File, err error) {
+// newPipe returns a pipe whose read end stays non-blocking when a child inherits it.
+func newPipe(large bool) (r, w *os.File, err error) {
 	var fds [2]int
 	if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
 		return nil, nil, fmt.Errorf("make a pipe: %w", err)
 	}
+
 	_ = unix.SetNonblock(fds[0], true)
 	_ = unix.Fchmod(fds[0], 0o666) // another user's script may open /dev/stdout
-	// Room for the time without a node. Other users have a small budget for it.
-	if roomy && os.Geteuid() == 0 {
+
+	// A large pipe buffers the output while the node is down. Users other than root have only a
+	// small budget for pipe buffers.
+	if large && os.Geteuid() == 0 {
 		_, _ = unix.FcntlInt(uintptr(fds[0]), unix.F_SETPIPE_SZ, maxPipe)
 	}
 	return os.NewFile(uintptr(fds[0]), "pipe"), os.NewFile(uintptr(fds[1]), "pipe"), nil
@@ -64,25 +67,25 @@ func memoryFile(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// allocate sets blocks aside behind the end of a file, where the file system can.
-func allocate(f *os.File, from, size int64) {
+// preallocateSpace reserves blocks after the end of a file, if the file system supports that.
+func preallocateSpace(f *os.File, from, size int64) {
 	_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, size)
 }
 
-// bootID changes whenever all processes have ended: with the kernel, or with the
-// first process of a container.
+// bootID returns a value that changes whenever all processes have ended: when the kernel boots, or
+// when the first process of a container restarts.
 func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return fmt.Sprint(time.Now().UnixNano())
 	}
 	first, _ := readStat(1)
-	return fmt.Sprint(strings.TrimSpace(string(id)), "/", first.since)
+	return fmt.Sprint(strings.TrimSpace(string(id)), "/", first.startTime)
 }
 
-// uptime is a clock that all nodes of one boot share, that nobody sets, and that stands
-// still while the machine sleeps.
-func uptime() time.Duration {
+// awakeTime returns the time since boot, without the time asleep. This clock cannot be set, and is
+// unaffected by a restart of the node.
+func awakeTime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // every kernel has this clock
 	return time.Duration(t.Nano())

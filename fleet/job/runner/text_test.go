@@ -62,9 +62,9 @@ func TestPerformanceDataAsPluginsPrintIt(t *testing.T) {
 			t.Errorf("%.80q: %s, want %s", output, got, want)
 		}
 	}
-	failed := exited(2)
+	failed := exitResult(2)
 	failed.Stdout = firstLineOf([]byte("DB down\ndetail | time=3s\n"), nil)
-	if got := complaint(failed); got != "DB down" {
+	if got := failureMessage(failed); got != "DB down" {
 		t.Errorf("the check says %q", got)
 	}
 }
@@ -121,10 +121,10 @@ func FuzzMask(f *testing.F) {
 
 func FuzzText(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if words := interpreter(textfile.Plain(text)); words[0] == "" || strings.ContainsAny(strings.Join(words, ""), "\x00\n") {
+		if words := parseShebang(textfile.Plain(text)); words[0] == "" || strings.ContainsAny(strings.Join(words, ""), "\x00\n") {
 			t.Errorf("interpreter %q", words)
 		}
-		if word := plainWord(string(text)); strings.ContainsAny(word, " \n*$'\"\\;") || strings.Contains(word, "..") || strings.HasPrefix(word, "-") {
+		if word := sanitiseWord(string(text)); strings.ContainsAny(word, " \n*$'\"\\;") || strings.Contains(word, "..") || strings.HasPrefix(word, "-") {
 			t.Errorf("word %q", word)
 		}
 		checkValue(string(firstLineOf(text, nil)))
@@ -142,14 +142,14 @@ func FuzzRecords(f *testing.F) {
 		}
 		for _, file := range [][]byte{data, framed} {
 			l := &ledger{log: slog.New(slog.DiscardHandler), entries: map[job.ID]*entry{}, bounds: &jobv1.LedgerBounds{}}
-			if readRecords(&l.recordFile, file, l.apply) {
-				l.distrust(time.Unix(1e9, 0))
+			if readRecords(&l.recordFile, file, l.applyRecord) {
+				l.markInDoubt(time.Unix(1e9, 0))
 			}
 			for _, e := range l.entries {
-				e.open()
-				e.trim(time.Unix(1e9, 0), e.header.Expired(time.Unix(1e9, 0)))
+				e.decodeHeader()
+				e.releaseUnneeded(time.Unix(1e9, 0), e.header.Expired(time.Unix(1e9, 0)))
 			}
-			l.prune(time.Unix(1e9, 0), time.Time{})
+			l.pruneFinished(time.Unix(1e9, 0), time.Time{})
 			if j := parseJournal(bytes.NewReader(file)); j.size > int64(len(file)) || l.size > int64(len(file)) {
 				t.Errorf("read %d and %d of %d bytes", j.size, l.size, len(file))
 			}

@@ -13,27 +13,30 @@ import (
 	"warren/internal/retry"
 )
 
-// maxRounds bounds the search for processes that were forked during the last search.
+// maxRounds limits how often killAll searches again for processes that were forked meanwhile.
 const maxRounds = 50
 
-// end asks a run's processes to end, and kills those that are left when patience ends.
-// With gently only the program itself is asked. It is false if ctx has ended first.
-func (p *process) end(ctx context.Context, patient func(waited time.Duration) bool, gently bool) bool {
+// terminateTree sends SIGTERM to a run's processes, and kills the remaining ones once withinGrace
+// returns false. With programOnly, only the program itself gets SIGTERM. It returns false if ctx
+// ends first.
+func (p *process) terminateTree(ctx context.Context, withinGrace func(waited time.Duration) bool, programOnly bool) bool {
 	leader := int(p.record.GetPid())
 	others := func() map[int]stat {
-		all := members(leader, p.record.GetMark())
+		all := findRunProcesses(leader, p.record.GetMark())
 		delete(all, leader)
 		return all
 	}
+
 	asked := false
-	for began := time.Now(); patient(time.Since(began)); {
+	for began := time.Now(); withinGrace(time.Since(began)); {
 		left := others()
 		if len(left) == 0 {
 			break
 		}
 		for pid, s := range left {
-			if !asked && (!gently || s.parent == leader) {
-				_, _ = unix.Kill(pid, unix.SIGTERM), unix.Kill(pid, unix.SIGCONT)
+			if !asked && (!programOnly || s.parent == leader) {
+				_ = unix.Kill(pid, unix.SIGTERM)
+				_ = unix.Kill(pid, unix.SIGCONT)
 			}
 		}
 		asked = true
@@ -41,25 +44,27 @@ func (p *process) end(ctx context.Context, patient func(waited time.Duration) bo
 			return false
 		}
 	}
-	p.kill()
+
+	p.killTree()
 	return true
 }
 
-// kill ends all of a run's processes at once.
-func (p *process) kill() { killAll(int(p.record.GetPid()), p.record.GetMark()) }
+// killTree ends all of a run's processes at once.
+func (p *process) killTree() { killAll(int(p.record.GetPid()), p.record.GetMark()) }
 
-// killMarked is kill where the wrapper is gone, and its number may be another's.
+// killMarked kills a run's processes by their mark alone. It is for a run whose wrapper shell is
+// gone, so that its PID may have been reused.
 func killMarked(mark string) { killAll(0, mark) }
 
 // wrapperAlive reports whether the recorded PID still belongs to the wrapper.
 func wrapperAlive(record *jobv1.LedgerProcess) bool {
 	s, ok := readStat(int(record.GetPid()))
-	return ok && s.since == record.GetSince()
+	return ok && s.startTime == record.GetSince()
 }
 
-// abandon ends a run that an earlier node has started, for a system on which it cannot be
-// taken up again.
-func abandon(record *jobv1.LedgerProcess) error {
+// abandonRun ends a run that was started before the node restarted, on a system that cannot adopt
+// it.
+func abandonRun(record *jobv1.LedgerProcess) error {
 	pid := int(record.GetPid())
 	if !wrapperAlive(record) {
 		return os.ErrProcessDone
@@ -68,20 +73,20 @@ func abandon(record *jobv1.LedgerProcess) error {
 	return errAbandoned
 }
 
-// killSpent ends a wrapper that is no longer needed, if it is still there. What its
-// program has left running stays.
-func killSpent(record *jobv1.LedgerProcess) {
+// killFinishedWrapper ends the wrapper of a finished attempt, if it still exists. Processes that
+// the attempt has left running are not affected.
+func killFinishedWrapper(record *jobv1.LedgerProcess) {
 	if record == nil {
 		return
 	}
 	pid := int(record.GetPid())
-	if wrapperAlive(record) && marked(pid, record.GetMark()) {
+	if wrapperAlive(record) && hasMark(pid, record.GetMark()) {
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
 }
 
-// killAll stops processes until no new one appears, and then kills them: one that
-// was killed sooner would orphan children that only their parent gives away.
+// killAll stops a run's processes until no new process appears, and only then kills them. Killing a
+// process earlier would orphan children that can be found only through their parent.
 func killAll(leader int, mark string) {
 	if own, _ := unix.Getsid(0); own == leader { // the job has started this node
 		leader = 0
@@ -89,21 +94,24 @@ func killAll(leader int, mark string) {
 	if leader > 1 {
 		_ = unix.Kill(-leader, unix.SIGSTOP) // no fork outruns a signal to the group
 	}
+
 	stopped := map[int]bool{}
-	for round, fresh := 0, true; fresh && round < maxRounds; round++ {
-		fresh = false
-		for pid, s := range members(leader, mark) {
+	foundNew := true
+	for round := 0; foundNew && round < maxRounds; round++ {
+		foundNew = false
+		for pid, s := range findRunProcesses(leader, mark) {
 			if stopped[pid] {
 				continue
 			}
 			stopped[pid] = true
-			fresh = true
+			foundNew = true
 			if s.group > 1 && (s.session == leader || s.session == pid) {
 				_ = unix.Kill(-s.group, unix.SIGSTOP)
 			}
 			_ = unix.Kill(pid, unix.SIGSTOP)
 		}
 	}
+
 	for pid := range stopped {
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
@@ -112,8 +120,8 @@ func killAll(leader int, mark string) {
 	}
 }
 
-// count is how many processes the run's session has. It reads no file of theirs.
-func (p *process) count() (n int) {
+// countProcesses returns the number of processes in the run's session, without reading their files.
+func (p *process) countProcesses() (n int) {
 	for _, pid := range allProcesses() {
 		if session, err := unix.Getsid(pid); err == nil && int64(session) == p.record.GetPid() {
 			n++
@@ -122,15 +130,16 @@ func (p *process) count() (n int) {
 	return n
 }
 
-// members are the processes in the leader's session, those with the mark in their
-// environment or control group, and the descendants of all these. A node that a job
-// has started is none, nor is whatever shares its session.
-func members(leader int, mark string) map[int]stat {
+// findRunProcesses returns the processes in the leader's session, the processes with the mark in
+// their environment or control group, and the descendants of both. It excludes this node and its
+// session, even if the job has started the node.
+func findRunProcesses(leader int, mark string) map[int]stat {
 	found := map[int]stat{}
 	children := map[int][]int{}
 	all := map[int]stat{}
 	self, _ := readStat(os.Getpid())
 	var queue []int
+
 	for _, pid := range allProcesses() {
 		s, ok := readStat(pid)
 		if !ok || s.session == self.session || pid == 1 {
@@ -138,10 +147,12 @@ func members(leader int, mark string) map[int]stat {
 		}
 		all[pid] = s
 		children[s.parent] = append(children[s.parent], pid)
-		if leader > 1 && s.session == leader || marked(pid, mark) {
+		isInSession := leader > 1 && s.session == leader
+		if isInSession || hasMark(pid, mark) {
 			queue = append(queue, pid)
 		}
 	}
+
 	for i := 0; i < len(queue); i++ {
 		if _, seen := found[queue[i]]; !seen {
 			found[queue[i]] = all[queue[i]]
@@ -151,8 +162,8 @@ func members(leader int, mark string) map[int]stat {
 	return found
 }
 
-// stat is what the kernel says of a process.
+// stat is the kernel's information about a process.
 type stat struct {
 	parent, group, session int
-	since                  uint64
+	startTime              uint64
 }

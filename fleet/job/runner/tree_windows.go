@@ -11,11 +11,13 @@ import (
 	"warren/internal/retry"
 )
 
-// limit also keeps a crash from waiting for somebody to close its dialog. A process
-// that asks to leave the job object may, since installers fail if they cannot.
-func (p *process) limit(flags uint32) error {
+// setJobLimits sets flags and the process limit on the run's job object. It also keeps a crashed
+// process from waiting in an error dialog. Processes may break away from the job object, since
+// installers fail if they cannot.
+func (p *process) setJobLimits(flags uint32) error {
 	var l windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
-	defer pin(&l).Unpin()
+	defer pinPointer(&l).Unpin()
+
 	l.BasicLimitInformation.LimitFlags = flags | windows.JOB_OBJECT_LIMIT_ACTIVE_PROCESS | windows.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION |
 		windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
 	l.BasicLimitInformation.ActiveProcessLimit = maxTasks
@@ -23,42 +25,44 @@ func (p *process) limit(flags uint32) error {
 	return err
 }
 
-// pin keeps p in place for a call that takes its address as a number.
-func pin(p any) *runtime.Pinner {
+// pinPointer keeps p in place for a call that takes its address as a number.
+func pinPointer(p any) *runtime.Pinner {
 	pinner := &runtime.Pinner{}
 	pinner.Pin(p)
 	return pinner
 }
 
-// end kills a run's processes. Windows has no way to ask them first, so only an action
-// is given time, with gently. It is false if ctx has ended first.
-func (p *process) end(ctx context.Context, patient func(waited time.Duration) bool, gently bool) bool {
-	_ = windows.SetEvent(p.handles[stopHandle]) // else it is killed in the end
-	for began := time.Now(); gently && !p.hasEnded() && patient(time.Since(began)); {
+// terminateTree kills a run's processes. Windows has no general way to ask them to end, so only an
+// action gets a grace period. It returns false if ctx ends first.
+func (p *process) terminateTree(ctx context.Context, withinGrace func(waited time.Duration) bool, isAction bool) bool {
+	_ = windows.SetEvent(p.handles[stopHandle]) // after an error, the action is killed after its grace period
+	for began := time.Now(); isAction && !p.hasEnded() && withinGrace(time.Since(began)); {
 		if !retry.Pause(ctx, pollEvery) {
 			return false
 		}
 	}
-	p.kill()
+
+	p.killTree()
 	return true
 }
 
-// kill ends all of a run's processes at once, and gives them time to close their files.
-func (p *process) kill() {
-	_ = windows.TerminateJobObject(p.handles[treeHandle], killed) // its last handle does so too
+// killTree ends all of a run's processes at once, and gives them time to close their files.
+func (p *process) killTree() {
+	_ = windows.TerminateJobObject(p.handles[treeHandle], killedExitCode) // closing its last handle would do so too
 	_, _ = windows.WaitForSingleObject(p.handles[programHandle], uint32(grace.Milliseconds()))
-	for began := time.Now(); p.count() > 0 && time.Since(began) < grace; {
+	for began := time.Now(); p.countProcesses() > 0 && time.Since(began) < grace; {
 		<-time.After(pollEvery)
 	}
 }
 
-// count is how many processes the run has.
-func (p *process) count() int {
+// countProcesses returns the number of the run's processes.
+func (p *process) countProcesses() int {
 	var a struct { // JOBOBJECT_BASIC_ACCOUNTING_INFORMATION
 		_               [4]int64
 		_, _, active, _ uint32
 	}
-	defer pin(&a).Unpin()
+	defer pinPointer(&a).Unpin()
+
 	_ = windows.QueryInformationJobObject(p.handles[treeHandle], windows.JobObjectBasicAccountingInformation, uintptr(unsafe.Pointer(&a)), uint32(unsafe.Sizeof(a)), nil)
 	return int(a.active)
 }

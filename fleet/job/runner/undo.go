@@ -15,27 +15,30 @@ import (
 	"warren/mesh/identity"
 )
 
-// onProbation is the reason of a run whose work has ended, and which may still be undone.
+// onProbation is the reason shown for a run whose work has ended, but may still be undone.
 const onProbation = "it is on probation, and is undone unless it can be reached"
 
 func probationOf(w *jobv1.Work) (limit, steady time.Duration) {
 	return job.UndoAfter(w), min(probation.Steady, job.UndoAfter(w)/2)
 }
 
-// guarded is work, followed by a probation where the job has an undo script. Each step is
-// on disk before the next begins, and a later node goes on from there.
+// runWithProbation runs the work. If the job has an undo script, a probation follows: the machine
+// has to be reachable, or else the script runs. Each step is on disk before the next begins, so
+// that a restarted node continues from there.
 //
 //	work ─> probation ─┬─ reached ─> the work's own result
 //	                   └─ cut off ─> undo script ─> failed
-func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
+func (a *attempt) runWithProbation(ctx context.Context) *jobv1.Result {
 	p := proto.CloneOf(a.run.GetProbation())
 	fresh := p == nil
-	if a.job.Work.GetUndo() == nil || fresh && (a.refusal != nil || a.run.GetBoot() != a.boot) {
-		return a.work(ctx)
+	willNotStart := fresh && (a.refusal != nil || a.run.GetBoot() != a.boot)
+	if a.job.Work.GetUndo() == nil || willNotStart {
+		return a.runWork(ctx)
 	}
+
 	if fresh {
 		p = &jobv1.LedgerProbation{}
-		if refusal := a.arm(ctx, p); refusal != nil || ctx.Err() != nil {
+		if refusal := a.prepareProbation(ctx, p); refusal != nil || ctx.Err() != nil {
 			return refusal
 		}
 	}
@@ -45,57 +48,62 @@ func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
 	case p.GetFirewallLetOut():
 		a.firewallCheck = a.cfg.FirewallLetsOut
 	}
+
 	if p.GetEnd() == nil {
-		p.End, p.Failure = a.watchedWork(ctx)
-		if p.GetEnd() == nil || fresh && !a.started {
+		p.End, p.Failure = a.runWorkWhileReachable(ctx)
+		if p.GetEnd() == nil || (fresh && !a.started) {
 			return p.GetEnd()
 		}
-		a.enter(p)
+		a.saveProbation(p)
 	} else if p.GetFailure() == "" {
 		p.Restarts++
 		if p.GetRestarts() >= probation.MaxRestarts {
 			p.Failure = fmt.Sprintf("restarted %d times on probation", p.GetRestarts())
 		}
-		a.enter(p)
+		a.saveProbation(p)
 	}
+
 	if p.GetFailure() == "" {
 		limit, steady := a.probation(a.job.Work)
-		switch err := probation.Await(ctx, limit, steady, a.reading); {
+		switch err := probation.Await(ctx, limit, steady, a.checkReachability); {
 		case err == nil:
 			return p.GetEnd()
 		case ctx.Err() != nil:
 			return nil
 		default:
 			p.Failure = err.Error()
-			a.enter(p)
+			a.saveProbation(p)
 		}
 	}
-	return a.undo(ctx, p.GetFailure())
+
+	return a.runUndoScript(ctx, p.GetFailure())
 }
 
-// arm fills in and records the probation. It refuses the job if the machine is unreachable already, or the undo
-// script cannot start. It returns nil on success and when ctx ends.
-func (a *attempt) arm(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Result {
+// prepareProbation fills in and records the probation before the work starts. It refuses the job if
+// the machine is already unreachable, or the undo script cannot start. It returns nil on success
+// and when ctx ends.
+func (a *attempt) prepareProbation(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Result {
 	limit, _ := a.probation(a.job.Work)
-	err := probation.Await(ctx, limit, 0, a.reading)
+	err := probation.Await(ctx, limit, 0, a.checkReachability)
 	if ctx.Err() != nil {
 		return nil
 	}
 	if err != nil {
-		return outcome(failed, "warren doctor on "+a.cfg.Name(), "not started: the machine %v even before the job, so it would have undone it", err)
+		return newOutcome(failed, "warren doctor on "+a.cfg.Name(), "not started: the machine %v even before the job, so it would have undone it", err)
 	}
+
 	output, err := newSpool(&jobv1.LedgerRun{}, tailSize)
 	if err != nil {
-		return a.notStarted(err)
+		return a.notStartedResult(err)
 	}
 	defer output.close()
-	trial, err := a.prepare(a.undoJob(), launch{output: output})
+	trial, err := a.prepareProcess(a.undoJob(), launchOptions{output: output})
 	if err == nil {
 		trial.release(true)
 		err = a.checkScript(a.undoJob())
 	}
 	if err != nil {
-		return a.notStarted(fmt.Errorf("its undo script cannot run: %w", err))
+		return a.notStartedResult(fmt.Errorf("its undo script cannot run: %w", err))
 	}
 
 	p.FirewallWasClosed = a.firewallStaysClosed(ctx, a.cfg.FirewallOpen)
@@ -103,25 +111,31 @@ func (a *attempt) arm(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Resu
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := a.record(true, func(run *jobv1.LedgerRun) { run.Probation, a.run.Stop = proto.CloneOf(p), run.GetStop() }); err != nil {
-		return a.unrecorded(err)
+
+	startProbation := func(run *jobv1.LedgerRun) {
+		run.Probation = proto.CloneOf(p)
+		a.run.Stop = run.GetStop()
+	}
+	if err := a.updateLedger(true, startProbation); err != nil {
+		return a.unrecordedResult(err)
 	}
 	return nil
 }
 
-// witnesses are the machine that has handed the job over, and that of its author.
-func (a *attempt) witnesses() []identity.NodeID {
+// probingNodes returns the nodes that are asked to connect to this machine: the node that submitted
+// the job, and the author's node.
+func (a *attempt) probingNodes() []identity.NodeID {
 	var from identity.NodeID
 	copy(from[:], a.run.GetNote().GetFrom())
 	return []identity.NodeID{from, a.job.Author.Node}
 }
 
 func (a *attempt) firewallPasses(ctx context.Context, check FirewallCheck) bool {
-	return check == nil || check(ctx, a.witnesses()...)
+	return check == nil || check(ctx, a.probingNodes()...)
 }
 
-// firewallStaysClosed looks several times. If lost packets made an open firewall seem closed, work
-// that closes it would be kept.
+// firewallStaysClosed reports whether check fails several times in a row. If lost packets made an
+// open firewall seem closed, work that closes the firewall would not be undone.
 func (a *attempt) firewallStaysClosed(ctx context.Context, check FirewallCheck) bool {
 	for range 3 {
 		if a.firewallPasses(ctx, check) {
@@ -131,10 +145,10 @@ func (a *attempt) firewallStaysClosed(ctx context.Context, check FirewallCheck) 
 	return true
 }
 
-// reading counts a firewall that the work has closed as being cut off. The node is still
-// reached then, but the host's other services are not.
-func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
-	if !a.cfg.Reachable(ctx, a.witnesses()...) {
+// checkReachability probes the machine once. A firewall that the work has closed counts as being
+// cut off: the node is then still reachable, but the host's other services are not.
+func (a *attempt) checkReachability(ctx context.Context) (probation.Reading, error) {
+	if !a.cfg.Reachable(ctx, a.probingNodes()...) {
 		return probation.Reading{Lack: "could not be reached", Silent: true}, nil
 	}
 	if !a.firewallPasses(ctx, a.firewallCheck) {
@@ -143,12 +157,13 @@ func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
 	return probation.Reading{}, nil
 }
 
-// watchedWork is work that is ended if the machine stays out of reach, since a program may
-// hang on the network that it has cut. failure is then set.
-func (a *attempt) watchedWork(ctx context.Context) (end *jobv1.Result, failure string) {
+// runWorkWhileReachable runs the work, but ends it and sets failure if the machine stays
+// unreachable. A program may hang on the network that it has cut off.
+func (a *attempt) runWorkWhileReachable(ctx context.Context) (end *jobv1.Result, failure string) {
 	outer := a.stop
 	stop := make(chan *jobv1.Result, 2)
 	a.stop = stop
+
 	watching, done := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
 	watchers.Go(func() {
@@ -158,17 +173,19 @@ func (a *attempt) watchedWork(ctx context.Context) (end *jobv1.Result, failure s
 		case <-watching.Done():
 		}
 	})
+
 	limit, steady := a.probation(a.job.Work)
 	var cutOff error
 	watchers.Go(func() {
 		for cutOff == nil && retry.Pause(watching, steady) {
-			if err := probation.Await(watching, limit, 0, a.reading); err != nil && watching.Err() == nil {
+			if err := probation.Await(watching, limit, 0, a.checkReachability); err != nil && watching.Err() == nil {
 				cutOff = err
-				stop <- outcome(failed, "", "%v", err)
+				stop <- newOutcome(failed, "", "%v", err)
 			}
 		}
 	})
-	end = a.work(ctx)
+
+	end = a.runWork(ctx)
 	done()
 	watchers.Wait()
 	if cutOff != nil {
@@ -177,16 +194,18 @@ func (a *attempt) watchedWork(ctx context.Context) (end *jobv1.Result, failure s
 	return end, failure
 }
 
-// enter records how far the probation is, and lets go of the program that has ended. A disk
-// that takes nothing is no reason to leave the machine cut off.
-func (a *attempt) enter(p *jobv1.LedgerProbation) {
+// saveProbation records the state of the probation, and releases the program that has ended. It
+// ignores a write error, which is no reason to leave the machine cut off.
+func (a *attempt) saveProbation(p *jobv1.LedgerProbation) {
 	if a.output != nil {
-		a.run.Stdout, a.run.Stderr = a.output.excerpt(stdout), a.output.excerpt(stderr)
+		a.run.Stdout = a.output.headAndTail(stdout)
+		a.run.Stderr = a.output.headAndTail(stderr)
 	}
 	a.run.Probation = proto.CloneOf(p)
 	a.run.Process = nil
 	a.run.Boot = a.boot
-	_ = a.record(true, func(run *jobv1.LedgerRun) {
+
+	_ = a.updateLedger(true, func(run *jobv1.LedgerRun) {
 		run.Probation = proto.CloneOf(p)
 		run.Stdout = a.run.GetStdout()
 		run.Stderr = a.run.GetStderr()
@@ -195,8 +214,9 @@ func (a *attempt) enter(p *jobv1.LedgerProbation) {
 		run.Boot = a.boot
 		run.Result.Reason = onProbation
 		run.Reported = false
-		a.announce()
+		a.notifyWaiters()
 	})
+
 	a.process.release(true)
 	a.process = nil
 }
@@ -207,8 +227,8 @@ func (a *attempt) undoJob() job.Accepted {
 	return j
 }
 
-// undo runs the undo script, which no cancellation ends, and says how the run has failed.
-func (a *attempt) undo(ctx context.Context, failure string) *jobv1.Result {
+// runUndoScript runs the undo script, which cannot be cancelled, and returns the run's failure.
+func (a *attempt) runUndoScript(ctx context.Context, failure string) *jobv1.Result {
 	work := a.job
 	journal := a.journal
 	a.job = a.undoJob()
@@ -218,29 +238,33 @@ func (a *attempt) undo(ctx context.Context, failure string) *jobv1.Result {
 	defer func() {
 		a.job = work
 		a.journal = journal
-		a.orderly = false
+		a.endedNormally = false
 	}()
-	end := a.interrupted("it did not come to its end in several tries")
-	for a.orderly = false; !a.orderly; {
+
+	end := a.interruptedResult("it did not come to its end in several tries")
+	for a.endedNormally = false; !a.endedNormally; {
 		p := a.run.GetProbation()
 		if a.run.GetProcess() == nil || a.run.GetBoot() != a.boot {
 			p.Tries++
 			if p.GetTries() > probation.MaxRestarts {
 				break
 			}
-			a.enter(p)
+			a.saveProbation(p)
 		}
-		if end = a.work(ctx); end == nil {
+
+		if end = a.runWork(ctx); end == nil {
 			return nil
 		}
 		a.run.Process = nil
-		// After an interruption the machine is probably going down, and the next node tries again.
-		if !a.orderly && !retry.Pause(ctx, a.grace) {
+		// After an interruption the machine is probably going down, and the restarted node tries
+		// again.
+		if !a.endedNormally && !retry.Pause(ctx, a.grace) {
 			return nil
 		}
 	}
+
 	if end.GetState() == done {
-		return outcome(failed, "", "undone: the machine %s", failure)
+		return newOutcome(failed, "", "undone: the machine %s", failure)
 	}
-	return outcome(failed, "check the machine on site, or with warren shell "+a.cfg.Name(), "the machine %s, and its undo script failed: %s", failure, end.GetReason())
+	return newOutcome(failed, "check the machine on site, or with warren shell "+a.cfg.Name(), "the machine %s, and its undo script failed: %s", failure, end.GetReason())
 }

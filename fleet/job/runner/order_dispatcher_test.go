@@ -72,7 +72,7 @@ func (p *fakeProgram) Send(m *agentlessv1.Orders) error {
 		}
 		p.asking, p.waitsForNode = map[uint64]bool{}, false
 	}
-	poke(p.news)
+	trySignal(p.news)
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (b *broker) set(change func()) {
 	defer b.fake.Unlock()
 	change()
 	if b.program != nil {
-		poke(b.program.news)
+		trySignal(b.program.news)
 	}
 }
 
@@ -242,10 +242,10 @@ func (b *broker) withdrawFrom(j *job.Job, n int) {
 func (b *broker) awaitClosed() {
 	b.t.Helper()
 	waittest.Until(b.t, "no book is open", func() bool {
-		b.later(bookLinger)
-		b.desk.mu.Lock()
-		defer b.desk.mu.Unlock()
-		return len(b.desk.books) == 0
+		b.later(orderSetLinger)
+		b.orders.mu.Lock()
+		defer b.orders.mu.Unlock()
+		return len(b.orders.sets) == 0
 	})
 }
 
@@ -271,7 +271,7 @@ func TestThousandsOfOrdersCostTheMachinesOwnJobsNothing(t *testing.T) {
 	}
 	own := b.entries[fleet.Results]
 	b.heard.Unlock()
-	if text := strings.Join(audit, "\n"); own > 0 || len(audit) > 4*freeNotes || !strings.Contains(audit[0], "on s0.lab") || !strings.Contains(audit[0], "sensor update 2.0") ||
+	if text := strings.Join(audit, "\n"); own > 0 || len(audit) > 4*burstNotes || !strings.Contains(audit[0], "on s0.lab") || !strings.Contains(audit[0], "sensor update 2.0") ||
 		!strings.Contains(text, " s1.lab s2.lab ") || !strings.Contains(text, " of lab\n") || !strings.HasSuffix(text, " done") {
 		t.Errorf("%d entries in the machine's own lane, and the notes\n%s", own, text)
 	}
@@ -334,7 +334,7 @@ func TestWhatEndsAnOrderThatWaits(t *testing.T) {
 				c.cause(b, j)
 				b.set(func() { b.asleep = false }) // too late
 				if sent && c.onlyUnsent {
-					b.desk.advance(&pass{now: b.clock()})
+					b.orders.advanceOrderSets(&pass{now: b.clock()})
 					b.set(func() { b.slow = false })
 					b.want(b.end(j, 1), done, "")
 				} else {
@@ -427,7 +427,7 @@ func TestADamagedBookSendsNothing(t *testing.T) {
 			j := b.sign("", sensors(2))
 			b.handAll(j)
 			b.stop()
-			must(0, damage(filepath.Join(b.cfg.Dir, bookName(j.ID, 1))))
+			must(0, damage(filepath.Join(b.cfg.Dir, orderFileName(j.ID, 1))))
 			b.set(func() { b.asleep = false })
 			b.start()
 			waittest.Until(t, "a refusal", func() bool { return strings.Contains(b.handAll(j).GetReason(), "no longer knows") })
@@ -443,10 +443,10 @@ func TestNothingIsSentThatTheDiskDoesNotTake(t *testing.T) {
 	handed := bundles(j)
 	must(b.SubmitMany(from(t.Context(), controller), handed[1]))
 	b.awaitOrders(1)
-	path := filepath.Join(b.cfg.Dir, bookName(j.ID, 1))
-	b.desk.mu.Lock()
+	path := filepath.Join(b.cfg.Dir, orderFileName(j.ID, 1))
+	b.orders.mu.Lock()
 	must(0, errors.Join(os.Remove(path), os.MkdirAll(filepath.Join(path, "in the way"), 0o700)))
-	b.desk.mu.Unlock()
+	b.orders.mu.Unlock()
 	b.want(b.handAll(j), failed, "only once it is on record")
 	b.set(func() { b.asleep = false })
 	b.want(b.end(j, 1), failed, "only once it is on record")
@@ -464,7 +464,7 @@ func TestABookGoesWithItsJob(t *testing.T) {
 	b.handAll(recent)
 	b.end(recent, 1)
 	b.awaitClosed()
-	b.equal(fmt.Sprint(must(filepath.Glob(filepath.Join(b.cfg.Dir, "*"+bookSuffix)))), fmt.Sprint([]string{filepath.Join(b.cfg.Dir, bookName(recent.ID, 1))}))
+	b.equal(fmt.Sprint(must(filepath.Glob(filepath.Join(b.cfg.Dir, "*"+orderFileSuffix)))), fmt.Sprint([]string{filepath.Join(b.cfg.Dir, orderFileName(recent.ID, 1))}))
 	b.want(b.handAll(old), skipped, "expired")
 }
 
@@ -483,9 +483,9 @@ func BenchmarkOrders(bench *testing.B) {
 			b.start()
 			defer b.stop()
 			open := func() (n int) {
-				b.desk.mu.Lock()
-				defer b.desk.mu.Unlock()
-				for _, book := range b.desk.books {
+				b.orders.mu.Lock()
+				defer b.orders.mu.Unlock()
+				for _, book := range b.orders.sets {
 					n += len(book.open)
 				}
 				return n
@@ -514,8 +514,8 @@ func BenchmarkOrders(bench *testing.B) {
 				bench.ReportMetric(heap()-before, "MiB-waiting")
 				runtime.KeepAlive(requests)
 				began := time.Now()
-				b.desk.all.Store(true)
-				b.desk.report(b.desk.advance(&pass{now: b.clock()}))
+				b.orders.recheckAll.Store(true)
+				b.orders.sendReports(b.orders.advanceOrderSets(&pass{now: b.clock()}))
 				bench.ReportMetric(time.Since(began).Seconds()*1000, "ms/pass")
 				bench.StartTimer()
 				for b.set(func() { b.asleep = false }); open() > 0; {

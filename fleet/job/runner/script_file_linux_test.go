@@ -22,7 +22,7 @@ func (m *machine) says(j *job.Job) string {
 func (m *machine) removed(path string) {
 	m.t.Helper()
 	waittest.Until(m.t, "the removal of "+path, func() bool {
-		m.tidy()
+		m.removeUnusedScripts()
 		_, err := os.Lstat(path)
 		return os.IsNotExist(err)
 	})

@@ -1,0 +1,124 @@
+package runner
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/job"
+)
+
+const (
+	// An audit note has up to maxNoteText bytes. A session lists devices in up to burstNotes notes,
+	// and after that in one note every slowNoteInterval, so that no job fills the machine's audit
+	// queue.
+	maxNoteText      = 256
+	burstNotes       = 8
+	slowNoteInterval = 10 * time.Minute
+
+	// noteBatchDelay is how long device names are collected so that they share a note.
+	noteBatchDelay = time.Second
+)
+
+// auditSession is the one session in the audit log that covers all orders (runs on sensors or
+// virtual machines) of an orderSet. It lasts while orders run.
+type auditSession struct {
+	// id is zero while the session is not open.
+	id [16]byte
+	// unlisted has the orders that have started, and whose devices no note has listed yet.
+	unlisted []*order
+	notes    int
+	lastNote time.Time
+	ends     map[jobv1.State]int
+}
+
+// countEnd counts the final state of an order that had started.
+func (s *auditSession) countEnd(end jobv1.State) {
+	if s.ends == nil {
+		s.ends = map[jobv1.State]int{}
+	}
+	s.ends[end]++
+}
+
+// updateAudit opens the set's audit session if necessary, and lists the newly started orders in it.
+// With endSession, it also ends the session.
+func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
+	s := &set.session
+	note := func(kind NoteKind, what string) {
+		r.cfg.Note(Note{
+			Kind: kind, Session: s.id, Author: set.job.GetAuthor(), From: set.from, User: set.job.GetUser(), Reason: set.job.GetTerms().GetReason(), What: what, Time: p.now,
+			Routine: set.job.Schedule.Recurs() || set.job.GetTerms().GetTrigger() != nil,
+		})
+	}
+
+	if s.id == [16]byte{} {
+		if len(s.unlisted) == 0 {
+			return
+		}
+		copy(s.id[:4], set.job.ID[:]) // the short job ID that users know
+		rand.Read(s.id[4:])           // never fails, see crypto/rand
+		first := set.job
+		first.Polled = &jobv1.Polled{Device: s.unlisted[0].GetDevice(), Name: s.unlisted[0].GetName()}
+		s.unlisted = s.unlisted[1:]
+		note(Opened, auditNoteOf(first, set.from).GetWhat())
+		s.lastNote = p.now
+	}
+
+	wait := noteBatchDelay
+	if s.notes >= burstNotes {
+		wait = slowNoteInterval
+	}
+	wait -= p.now.Sub(s.lastNote).Abs()
+	if len(s.unlisted) > 0 && wait > 0 && !endSession {
+		p.wakeWithin(wait)
+		return
+	}
+
+	for len(s.unlisted) > 0 {
+		s.notes++
+		s.lastNote = p.now
+		note(Noted, s.takeNames(set.job.ID.Short(), s.notes >= burstNotes))
+	}
+
+	if endSession {
+		var ends []string
+		for _, state := range slices.Sorted(maps.Keys(s.ends)) {
+			ends = append(ends, fmt.Sprint(s.ends[state], " ", job.Word(state)))
+		}
+		if len(set.open) > 0 {
+			ends = append(ends, fmt.Sprint(len(set.open), " waiting"))
+		}
+		note(Ended, strings.Join(ends, ", "))
+		*s = auditSession{}
+	}
+}
+
+// takeNames removes as many orders from unlisted as fit into a note, and returns the note's text.
+// If last is set and not all fit, it removes them all, and the text counts them by source instead.
+func (s *auditSession) takeNames(id string, last bool) string {
+	text := "job " + id + " also on"
+	n := 0
+	for ; n < len(s.unlisted) && (n == 0 || len(text)+len(s.unlisted[n].GetName())+1 <= maxNoteText); n++ {
+		text += " " + s.unlisted[n].GetName()
+	}
+	if n == len(s.unlisted) || !last {
+		s.unlisted = s.unlisted[n:]
+		return text
+	}
+
+	sources := map[string]int{}
+	for _, o := range s.unlisted {
+		_, source, _ := strings.Cut(o.GetName(), ".")
+		sources[source]++
+	}
+	text = fmt.Sprintf("job %s also on %d devices that its results list:", id, len(s.unlisted))
+	for _, source := range slices.Sorted(maps.Keys(sources)) {
+		text += fmt.Sprintf(" %d of %s,", sources[source], source)
+	}
+	s.unlisted = nil
+	return strings.TrimSuffix(text, ",")
+}
