@@ -19,12 +19,13 @@ import (
 	"warren/node/view"
 )
 
+// callerKey is the context key for the uid of the local user who made a request.
 type callerKey struct{}
 
-// Nobody is the uid of a caller whose credentials the system did not give.
+// Nobody is the uid of a caller whose credentials the operating system did not report.
 const Nobody = -1
 
-// UID is the local uid a request comes from.
+// UID returns the uid of the local user who made the request, or Nobody.
 func UID(ctx context.Context) int {
 	if uid, ok := ctx.Value(callerKey{}).(int); ok {
 		return uid
@@ -32,33 +33,33 @@ func UID(ctx context.Context) int {
 	return Nobody
 }
 
-// As puts the local user uid into ctx as the caller. Whoever uses it has
-// proof of that.
+// As records the local user uid in ctx as the caller. The user must already be authenticated.
 func As(ctx context.Context, uid int) context.Context {
 	return context.WithValue(ctx, callerKey{}, uid)
 }
 
 type passkeyKey struct{}
 
-// Passkey is how a caller from outside has signed in. The zero value is a caller on this machine.
+// Passkey identifies the passkey with which a remote caller has signed in. The zero value means a
+// caller on this machine.
 type Passkey struct {
 	Name string
 	// Removed is closed when the passkey is removed.
 	Removed <-chan struct{}
 }
 
-// WithPasskey notes in ctx how the caller has signed in.
+// WithPasskey records in ctx how the caller has signed in.
 func WithPasskey(ctx context.Context, passkey Passkey) context.Context {
 	return context.WithValue(ctx, passkeyKey{}, passkey)
 }
 
-// PasskeyOf returns what WithPasskey has noted.
+// PasskeyOf returns the passkey that WithPasskey has recorded in ctx.
 func PasskeyOf(ctx context.Context) Passkey {
 	passkey, _ := ctx.Value(passkeyKey{}).(Passkey)
 	return passkey
 }
 
-// Peer is the machine that a request inside the overlay comes from.
+// Peer returns the machine that made a request inside the overlay.
 func Peer(ctx context.Context) (peertls.Peer, error) {
 	p, ok := peertls.PeerFrom(ctx)
 	if !ok {
@@ -72,14 +73,14 @@ type Keys struct {
 	Self  identity.NodeID
 	Files statedir.Files
 	View  *view.Cache
-	// Unlocked holds a key that has a passphrase.
+	// Unlocked holds the technician's key while it is unlocked, if the key has a passphrase.
 	Unlocked *passphrase.Unlocked
 }
 
-// Kept is the technician who works from this machine and their key as it is stored, for the
-// local caller of ctx: the user who joined, or root.
+// Kept returns the technician who works from this machine, and their key as it is stored on disk.
+// The local caller in ctx must be root or the user who joined the mesh.
 func (k Keys) Kept(ctx context.Context) (t trust.Technician, none statedir.Technician, _ error) {
-	kept, err := k.Files.Technician()
+	stored, err := k.Files.Technician()
 	if errors.Is(err, fs.ErrNotExist) {
 		hint := "again on the machine that you joined from as a technician"
 		if lost, _ := k.View.Now().Log.TechnicianOfNode(k.Self); lost.Admin {
@@ -91,10 +92,14 @@ func (k Keys) Kept(ctx context.Context) (t trust.Technician, none statedir.Techn
 	if err != nil {
 		return t, none, err
 	}
-	if uid := UID(ctx); uid < 0 || uid != 0 && uid != kept.UID {
+
+	uid := UID(ctx)
+	isRootOrOwner := uid == 0 || uid == stored.UID
+	if uid < 0 || !isRootOrOwner {
 		return t, none, fault.New(fault.Denied, "the technician's key here belongs to another user").Try("again as that user, or as " + platform.Admin).Says(fault.OtherUsersKey)
 	}
-	t, ok := k.View.Now().Log.Technician(kept.Public())
+
+	t, ok := k.View.Now().Log.Technician(stored.Public())
 	switch {
 	case !ok:
 		return t, none, fault.New(fault.Denied, "the mesh does not know this machine's technician yet").Because("no-technician").Try("again in a moment, then warren status").Says(fault.UnknownTechnician)
@@ -105,16 +110,17 @@ func (k Keys) Kept(ctx context.Context) (t trust.Technician, none statedir.Techn
 		return t, none, fault.New(fault.Denied, "the access of technician %q ended at %s", t.Name, end).Because("ended").
 			Try("ask an admin for a new invite; if that time has not come yet, set this machine's clock").Says(fault.AccessEnded, t.Name, end)
 	}
-	return t, kept, nil
+	return t, stored, nil
 }
 
-// Who is the technician of Kept, for what needs no signature. It works while their key is locked.
+// Who is like Kept, but returns only the technician, for requests that need no signature. It works
+// while their key is locked.
 func (k Keys) Who(ctx context.Context) (trust.Technician, error) {
 	t, _, err := k.Kept(ctx)
 	return t, err
 }
 
-// WhoAdmin is Who, where that person is an admin.
+// WhoAdmin is like Who, but fails unless the technician is an admin.
 func (k Keys) WhoAdmin(ctx context.Context) (trust.Technician, error) {
 	t, err := k.Who(ctx)
 	if err == nil && !t.Admin {
@@ -123,22 +129,24 @@ func (k Keys) WhoAdmin(ctx context.Context) (trust.Technician, error) {
 	return t, err
 }
 
-// Person is Who with the key to sign with. While that is locked, commands and pages ask for the
-// passphrase and repeat their call, so a handler calls Person before it changes anything.
+// Person is like Who, but also returns the signing key. If the key is locked, the CLI and the
+// console ask for the passphrase and repeat their call, so a handler must call Person before it
+// changes anything.
 func (k Keys) Person(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
-	t, kept, err := k.Kept(ctx)
+	t, stored, err := k.Kept(ctx)
 	if err != nil {
 		return t, nil, err
 	}
-	if kept.Sealed != nil {
-		if kept.Seed, _ = k.Unlocked.Seed(time.Now()); kept.Seed == nil {
+
+	if stored.Sealed != nil {
+		if stored.Seed, _ = k.Unlocked.Seed(time.Now()); stored.Seed == nil {
 			return t, nil, fault.New(fault.Denied, "the key of technician %q is locked", t.Name).Because("locked").Try("warren unlock").Says(fault.KeyLocked)
 		}
 	}
-	return t, ed25519.NewKeyFromSeed(kept.Seed), nil
+	return t, ed25519.NewKeyFromSeed(stored.Seed), nil
 }
 
-// Admin is Person, where that person is an admin.
+// Admin is like Person, but fails unless the technician is an admin.
 func (k Keys) Admin(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
 	if t, err := k.WhoAdmin(ctx); err != nil {
 		return t, nil, err
@@ -146,8 +154,8 @@ func (k Keys) Admin(ctx context.Context) (trust.Technician, ed25519.PrivateKey, 
 	return k.Person(ctx)
 }
 
-// WhoManager is Who, where that person is an admin or the manager of some customer. The caller
-// still has to check that what is asked lies within their mandates.
+// WhoManager is like Who, but fails unless the technician is an admin or manages some customer. The
+// caller still has to check that the request lies within the manager's mandates.
 func (k Keys) WhoManager(ctx context.Context) (trust.Technician, error) {
 	if t, err := k.Who(ctx); err == nil && len(t.Mandates) > 0 {
 		return t, nil
@@ -155,7 +163,7 @@ func (k Keys) WhoManager(ctx context.Context) (trust.Technician, error) {
 	return k.WhoAdmin(ctx)
 }
 
-// Manager is WhoManager with the key to sign with.
+// Manager is like WhoManager, but also returns the signing key.
 func (k Keys) Manager(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
 	if t, err := k.WhoManager(ctx); err != nil {
 		return t, nil, err
@@ -163,8 +171,8 @@ func (k Keys) Manager(ctx context.Context) (trust.Technician, ed25519.PrivateKey
 	return k.Person(ctx)
 }
 
-// MandateFor gives a manager's mandate for the customer with a label, or their only one where the
-// label is empty.
+// MandateFor returns a manager's mandate for the customer with the label. If the label is empty and
+// the manager has only one mandate, it returns that mandate.
 func MandateFor(t trust.Technician, label string) (trust.Mandate, error) {
 	m, ok := t.Mandate(label)
 	switch {
@@ -178,7 +186,8 @@ func MandateFor(t trust.Technician, label string) (trust.Mandate, error) {
 	return m, Refusal(trust.OutsideMandate(t.Name + " does not manage that customer"))
 }
 
-// Refusal says for people that something lies outside a mandate. Other errors stay as they are.
+// Refusal turns a trust.OutsideMandate error into a fault for users. It returns other errors
+// unchanged.
 func Refusal(err error) error {
 	if outside, ok := errors.AsType[trust.OutsideMandate](err); ok {
 		return fault.New(fault.Denied, "%w", outside).Because("outside-mandate").Try("ask an admin; warren technicians lists them, and your mandates")
@@ -186,8 +195,8 @@ func Refusal(err error) error {
 	return err
 }
 
-// Reader refuses a local caller who may not ask the controllers about the fleet. The
-// technician may, and on a controller without one, whoever runs the node.
+// Reader returns an error unless the local caller may query the controllers about the fleet. The
+// technician may, and so may the user who runs the node on a controller that has no technician.
 func (k Keys) Reader(ctx context.Context) error {
 	_, err := k.Who(ctx)
 	if err != nil && (fault.Of(err).Reason != "no-technician" || !k.View.Now().Log.IsController(k.Self)) {
@@ -196,7 +205,7 @@ func (k Keys) Reader(ctx context.Context) error {
 	return nil
 }
 
-// Visible is whose things the local caller of ctx may be shown.
+// Visible returns the scope of the data that the local caller in ctx may see.
 func (k Keys) Visible(ctx context.Context) policy.Visibility {
 	var name string
 	if k.View.Now().Policy.HasBoundaries() || k.View.Now().PolicyErr != nil {

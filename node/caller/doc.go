@@ -1,11 +1,11 @@
-// Package caller tells who asks, and which keys they may use.
+// Package caller identifies who made a request, and decides which keys they may use.
 //
-// A listener proves its caller and puts them into the request's context: a local user
-// by As, another machine by package peertls. Handlers read the caller from there, and
-// never look at addresses or certificates.
+// A listener authenticates its caller and records them in the request's context: a local user with
+// As, another machine through package peertls. Handlers read the caller from the context, and never
+// look at addresses or certificates.
 //
-// Keys gives a local user the technician's key, with which they sign what they ask
-// for. What is signed is checked again by the machines that it concerns, so a mistake
-// here grants nothing. A key with a passphrase is given only while it is unlocked;
-// what needs no signature asks Who, which always answers.
+// Keys hands the technician's key to a local user, who signs requests with it. The affected
+// machines verify each signed request again, so a mistake here grants nothing. A key with a
+// passphrase is available only while it is unlocked. Requests that need no signature use Keys.Who,
+// which also works while the key is locked.
 package caller
