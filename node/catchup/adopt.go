@@ -13,8 +13,9 @@ import (
 	"warren/node/statedir"
 )
 
-// settle compares the tails of a round, and adopts what they agree on.
-func (c *Collector) settle(ctx context.Context) {
+// resolveTails compares the tails fetched in a round, and adopts them if they agree. A tail is the
+// end of the trust log that a member holds and this controller has lost.
+func (c *Collector) resolveTails(ctx context.Context) {
 	c.mu.Lock()
 	tails := c.tails
 	c.tails = nil
@@ -36,7 +37,7 @@ func (c *Collector) settle(ctx context.Context) {
 			Try("on the controller: warren down, warren controllers recover --from MEMBER with the member that you trust, and warren up"))
 	case disagreement != nil: // each member keeps its own revocations, and reports them
 	case isWanted(merged):
-		if err := c.adopt(ctx, merged, own); err != nil && ctx.Err() == nil {
+		if err := c.adoptTail(ctx, merged, own); err != nil && ctx.Err() == nil {
 			c.giveUp(merged.member, err)
 		}
 	default:
@@ -46,12 +47,13 @@ func (c *Collector) settle(ctx context.Context) {
 	}
 }
 
-// adopt replaces the replica's state by one that has the tail.
-func (c *Collector) adopt(ctx context.Context, t tail, own *trust.Log) *fault.Error {
+// adoptTail replaces the replica's state with a state that includes the tail.
+func (c *Collector) adoptTail(ctx context.Context, t tail, own *trust.Log) *fault.Error {
+	// A loss is announced if an admin has restored or recovered this controller.
 	announced := c.currentRescue().Pending || t.beginsBefore(own, c.cfg.Rescue.Time)
-	others := c.unseatedControllers(t.log)
+	others := c.controllersOutsideCluster(t.log)
 	added := slices.DeleteFunc(slices.Clone(others), own.IsController)
-	if !announced && len(added) > 0 { // they may be running, and ordering, as a cluster of their own
+	if !announced && len(added) > 0 { // they may be committing changes as a cluster of their own
 		other, _ := t.log.Device(added[0])
 		return fault.New(fault.Conflict, "this controller was rolled back to before %s became a controller", other.Name).
 			Try("if the other controllers run, warren controllers remove %s there; if they are lost, warren down, warren controllers recover and warren up here", c.nameOf(c.cfg.Self))
@@ -59,7 +61,7 @@ func (c *Collector) adopt(ctx context.Context, t tail, own *trust.Log) *fault.Er
 
 	var err error
 	if announced {
-		err = c.fence(others)
+		err = c.fenceControllers(others)
 	}
 	if err == nil {
 		err = c.cfg.Store.Replace(ctx, func(current state.View, revision uint64) ([]byte, error) {
@@ -84,10 +86,12 @@ func (c *Collector) adopt(ctx context.Context, t tail, own *trust.Log) *fault.Er
 	return nil
 }
 
-// awaitView waits until this machine's View has a log, so that the commands that were held are signed anew on that.
+// awaitView waits until this machine's View includes log, so that the commands that were held back
+// are signed again on top of that log.
 func (c *Collector) awaitView(ctx context.Context, log *trust.Log) {
 	ctx, cancel := context.WithTimeout(ctx, waitForFirst)
 	defer cancel()
+
 	for changed := c.cfg.View.Watch(); !c.cfg.View.Now().Log.Descends(log); changed = c.cfg.View.Watch() {
 		select {
 		case <-changed:
@@ -97,17 +101,19 @@ func (c *Collector) awaitView(ctx context.Context, log *trust.Log) {
 	}
 }
 
-// unseatedControllers are the controllers of log that are not in this controller's cluster.
-func (c *Collector) unseatedControllers(log *trust.Log) []identity.NodeID {
-	seated := c.cfg.Store.Voters()
+// controllersOutsideCluster returns the controllers of log that are not in this controller's Raft
+// cluster.
+func (c *Collector) controllersOutsideCluster(log *trust.Log) []identity.NodeID {
+	voters := c.cfg.Store.Voters()
 	return slices.DeleteFunc(log.Controllers(), func(id identity.NodeID) bool {
-		return slices.ContainsFunc(seated, func(v store.Voter) bool { return v.Node == id })
+		return slices.ContainsFunc(voters, func(v store.Voter) bool { return v.Node == id })
 	})
 }
 
-// fence keeps lost controllers out of the cluster. The restore has revoked only those that its
-// backup knew, and the others could overwrite this controller's log if they came back.
-func (c *Collector) fence(controllers []identity.NodeID) error {
+// fenceControllers keeps lost controllers out of the cluster. The restore has revoked only the
+// controllers in its backup, and the others could overwrite this controller's log if they came
+// back.
+func (c *Collector) fenceControllers(controllers []identity.NodeID) error {
 	rescue := c.currentRescue()
 	for _, id := range controllers {
 		if !slices.Contains(rescue.Fenced, id.String()) {
@@ -130,24 +136,26 @@ func (c *Collector) saveRescue(rescue statedir.Rescue) error {
 	return c.cfg.SaveRescue(rescue)
 }
 
-// giveUp leaves a verified tail untaken. At the start that blocks changes, since they would fork the
-// log. Later it does not, or anybody who can sign a change could stop a healthy mesh.
+// giveUp records that a verified tail cannot be adopted. At startup this blocks changes, since they
+// would fork the log. Later it does not, or anybody who can sign a change could stop a healthy
+// mesh.
 func (c *Collector) giveUp(member identity.NodeID, why *fault.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.starting {
-		c.refuse(member, why)
+		c.recordRefusal(member, why)
 		return
 	}
+
 	c.cfg.Log.Error("controller refuses changes until an admin has acted", "err", why)
 	c.blocked = why
 }
 
-// release ends a round, and lets the commands that were held go on.
-func (c *Collector) release(ctx context.Context) {
+// finishRound ends a round, and releases the commands that were held back.
+func (c *Collector) finishRound(ctx context.Context) {
 	mayAdopt := c.mayAdopt()
 	if mayAdopt && c.Holding() {
-		_ = c.cfg.EnterRevocations(ctx) // the leader tries again, and logs what fails
+		_ = c.cfg.EnterRevocations(ctx) // the leader retries, and logs failures
 	}
 	if rescue := c.currentRescue(); mayAdopt && rescue.Pending {
 		rescue.Pending = false
@@ -162,12 +170,12 @@ func (c *Collector) release(ctx context.Context) {
 		c.tails = nil
 	}
 	own := c.ownLog()
-	c.holding = slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(own) }) // it was offered meanwhile
+	c.holding = slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(own) }) // a tail was offered meanwhile
 	c.starting = false
 	c.released.Raise()
 }
 
-// nameOf is a machine's name, or its ID if it has joined since the backup.
+// nameOf returns a machine's name, or its ID if it has joined since the backup.
 func (c *Collector) nameOf(id identity.NodeID) string {
 	if d, ok := c.cfg.View.Now().Log.Device(id); ok {
 		return d.Name

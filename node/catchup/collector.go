@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// These are the waits at a start, unless all members have connected sooner. After a restore the
-	// wait is longer than a member's pause between two attempts. At any other start it is shorter
-	// than proposer.Patience, so that no command fails over it.
+	// These are the times to wait for members at startup, unless all have connected sooner. After a
+	// restore the wait is longer than a member's pause between two attempts. At any other start it
+	// is shorter than the command timeout, proposer.Patience, so that it makes no command fail.
 	waitAfterRescue = 20 * time.Second
 	waitForFirst    = 8 * time.Second
 	waitForOthers   = 2 * time.Second
-	// longestRound bounds the time in which tails are fetched.
-	longestRound = time.Minute
-	// pause is the time between two attempts, and roundPause that between two rounds.
-	pause      = 200 * time.Millisecond
+	// roundTimeout bounds the time in which tails are fetched.
+	roundTimeout = time.Minute
+	// retryPause is the time between two attempts, and roundPause the time between two rounds.
+	retryPause = 200 * time.Millisecond
 	roundPause = 2 * time.Second
 
 	// witnesses is how many members are asked even if they hold nothing that the others lack, and
@@ -41,37 +41,43 @@ const (
 	maxTails    = 32
 )
 
-// Config of a Collector.
+// Config configures a Collector.
 type Config struct {
 	Self  identity.NodeID
 	View  *view.Cache
 	Store *store.Store
-	// Rescue is the one that the node has started with, and SaveRescue stores a changed one.
+	// Rescue is the record of the last restore or recovery, as it was when the node started.
+	// SaveRescue stores a changed record.
 	Rescue     statedir.Rescue
 	SaveRescue func(statedir.Rescue) error
 	// Ask calls NewsService.Newer on a member, which may be Self.
 	Ask func(ctx context.Context, member identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error)
-	// EnterRevocations orders those that only the View has. It is called before changes are released.
+	// EnterRevocations commits the revocations that only the View has. It is called before changes
+	// are released.
 	EnterRevocations func(context.Context) error
 	Log              *slog.Logger
 }
 
-// Collector fetches and adopts the tails for one controller. It is safe for concurrent use.
+// Collector fetches and adopts tails for one controller. A tail is the end of the trust log that a
+// member holds and the controller has lost in a restore or rollback. A Collector is safe for
+// concurrent use.
 type Collector struct {
 	cfg     Config
 	started time.Time
 	// loaded is closed once the replica has read its log.
 	loaded chan struct{}
-	// news is raised when there may be a tail to fetch or adopt, and released when a round has ended.
-	news, released wake.Signal
-	// These bound the offers that are read at once. Strangers cannot take the members' slots.
+	// tailAvailable is raised when there may be a tail to fetch or adopt, and released is raised
+	// when a round has ended.
+	tailAvailable, released wake.Signal
+	// These bound the offers that are read at once. Unknown machines cannot take the members'
+	// slots.
 	memberSlots, strangerSlots chan struct{}
 
 	mu       sync.Mutex
 	rescue   statedir.Rescue
 	starting bool // the first round has not ended
-	holding  bool
-	// blocked refuses changes until an admin has acted.
+	holding  bool // changes are held back until the round ends
+	// blocked, if set, is the error with which changes are refused until an admin has acted.
 	blocked *fault.Error
 	members map[identity.NodeID]*claim
 	tails   []tail
@@ -81,14 +87,14 @@ type Collector struct {
 	rolledBackBy identity.NodeID
 }
 
-// claim is what a member says that it holds.
+// claim is the log position that a member has reported.
 type claim struct {
-	held *warrenv1.NewerRequest
+	position *warrenv1.NewerRequest
 	// attempts counts the requests for its tail. It is maxAttempts once the member has answered.
 	attempts int
 }
 
-// New holds changes back until Run has asked the members.
+// New returns a Collector, which holds changes back until Run has asked the members.
 func New(cfg Config) *Collector {
 	cfg.Log = cfg.Log.With("part", "catch-up")
 	return &Collector{
@@ -99,29 +105,29 @@ func New(cfg Config) *Collector {
 	}
 }
 
-// Hear notes how much a member says that it holds.
-func (c *Collector) Hear(member identity.NodeID, held *warrenv1.NewerRequest) {
+// Hear records the log position that a member reports.
+func (c *Collector) Hear(member identity.NodeID, position *warrenv1.NewerRequest) {
 	log := c.ownLog()
-	ahead := log != nil && exceedsLog(held, log)
+	ahead := log != nil && exceedsLog(position, log)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.members[member] = &claim{held: held}
+	c.members[member] = &claim{position: position}
 	if ahead {
-		c.news.Raise()
+		c.tailAvailable.Raise()
 	} else {
 		delete(c.refused, member)
 	}
 }
 
-// Holding tells that the trust log must not change now.
+// Holding reports whether changes to the trust log are currently held back.
 func (c *Collector) Holding() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.holding || c.blocked != nil
 }
 
-// Hold returns nil once this controller may order a command of that kind.
+// Hold waits, and returns nil once this controller may commit a command of that kind.
 func (c *Collector) Hold(ctx context.Context, kind command.Kind) error {
 	for {
 		released := c.released.Watch()
@@ -137,8 +143,9 @@ func (c *Collector) Hold(ctx context.Context, kind command.Kind) error {
 	}
 }
 
+// checkHold reports whether a command of that kind must wait, or returns the error that refuses it.
 func (c *Collector) checkHold(kind command.Kind) (wait bool, refusal error) {
-	if !c.Holding() || !c.leads() && len(c.cfg.View.Now().Log.Controllers()) > 1 {
+	if !c.Holding() || c.isFollower() {
 		return false, nil
 	}
 
@@ -154,6 +161,7 @@ func (c *Collector) checkHold(kind command.Kind) (wait bool, refusal error) {
 	default:
 		return false, nil
 	}
+
 	if c.blocked != nil {
 		return false, c.blocked
 	}
@@ -169,21 +177,21 @@ func (c *Collector) Run(ctx context.Context) error {
 	close(c.loaded)
 
 	for {
-		news := c.news.Watch()
+		tailAvailable := c.tailAvailable.Watch()
 		if c.mayAdopt() {
-			c.collect(ctx)
-			c.settle(ctx)
+			c.collectTails(ctx)
+			c.resolveTails(ctx)
 		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		c.release(ctx)
+		c.finishRound(ctx)
 
 		retry.Pause(ctx, roundPause)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-news:
+		case <-tailAvailable:
 		}
 	}
 }
@@ -196,38 +204,48 @@ func (c *Collector) awaitReplica(ctx context.Context) bool {
 		if c.ownLog() != nil && (err == nil || errors.Is(err, store.ErrNotLeader)) {
 			return true
 		}
-		retry.PauseOrWake(ctx, pause, changed)
+		retry.PauseOrWake(ctx, retryPause, changed)
 	}
 	return false
 }
 
 func (c *Collector) ownLog() *trust.Log { return c.cfg.Store.State().Log() }
 
-func (c *Collector) leads() bool {
+func (c *Collector) isLeader() bool {
 	leader, known := c.cfg.Store.Leader()
 	return known && leader == c.cfg.Self
 }
 
-// mayAdopt tells that this controller leads and may have lost something. Several voters lose
-// something only if all of them were rolled back, so they look no longer once they have run a while.
+// isFollower reports whether this controller is one of several and is not the leader.
+func (c *Collector) isFollower() bool {
+	return !c.isLeader() && len(c.cfg.View.Now().Log.Controllers()) > 1
+}
+
+// mayAdopt reports whether this controller leads and may have lost changes. Several voters lose
+// changes only if all of them were rolled back, so they stop looking soon after startup.
 func (c *Collector) mayAdopt() bool {
 	hasOtherVoters := slices.ContainsFunc(c.cfg.Store.Voters(), func(v store.Voter) bool { return v.Votes && v.Node != c.cfg.Self })
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.blocked == nil && c.leads() && (!hasOtherVoters || c.starting || time.Since(c.started) < longestRound)
+	if c.blocked != nil || !c.isLeader() {
+		return false
+	}
+	return !hasOtherVoters || c.starting || time.Since(c.started) < roundTimeout
 }
 
-// collect fetches tails until no member has more to give and the others have had time to connect.
-func (c *Collector) collect(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, longestRound)
+// collectTails fetches tails until no member has more and the other members have had time to
+// connect.
+func (c *Collector) collectTails(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
+
 	began := time.Now()
-	if own := c.cfg.View.Now().Request(); exceedsLog(own, c.ownLog()) { // it was recovered, and had fallen behind the lost ones
-		c.ask(ctx, c.cfg.Self, own)
+	if own := c.cfg.View.Now().Request(); exceedsLog(own, c.ownLog()) { // the recovered replica had lagged behind the lost controllers
+		c.requestTail(ctx, c.cfg.Self, own)
 	}
 
-	for witnessesLeft := witnesses; ctx.Err() == nil; retry.Pause(ctx, pause) {
+	for witnessesLeft := witnesses; ctx.Err() == nil; retry.Pause(ctx, retryPause) {
 		waited := c.hasWaited(began)
 		next := c.pickMembers(&witnessesLeft)
 		if waited && len(next) == 0 {
@@ -235,17 +253,19 @@ func (c *Collector) collect(ctx context.Context) {
 		}
 
 		var asking sync.WaitGroup
-		for member, held := range next {
-			asking.Go(func() { c.ask(ctx, member, held) })
+		for member, position := range next {
+			asking.Go(func() { c.requestTail(ctx, member, position) })
 		}
 		asking.Wait()
 	}
 }
 
-// hasWaited tells that the members have had their time to connect after this controller's start.
+// hasWaited reports whether the members have had enough time to connect since this controller
+// started.
 func (c *Collector) hasWaited(began time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	waited := time.Since(began)
 	anyConnected := len(c.members)+len(c.tails) > 0
 	switch {
@@ -260,7 +280,7 @@ func (c *Collector) hasWaited(began time.Time) bool {
 	}
 }
 
-// allConnected tells that every member which has ever been up was heard. c.mu is held.
+// allConnected reports whether every member that has ever been up has connected. c.mu must be held.
 func (c *Collector) allConnected() bool {
 	return !slices.ContainsFunc(c.unheardMembers(), func(id identity.NodeID) bool {
 		_, wasUp := c.cfg.View.Facts().Endpoints(id)
@@ -273,19 +293,23 @@ func (c *Collector) unheardMembers() (ids []identity.NodeID) {
 	log := c.cfg.View.Now().Log
 	for d := range log.DevicesByID() {
 		isLost := d.Gone() || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:])
-		if !isLost && d.Client == nil && d.ID != c.cfg.Self && c.members[d.ID] == nil {
+		isOtherNode := d.Client == nil && d.ID != c.cfg.Self
+		if !isLost && isOtherNode && c.members[d.ID] == nil {
 			ids = append(ids, d.ID)
 		}
 	}
 	return ids
 }
 
-// pickMembers chooses whom to ask next: those who hold something new, and a few witnesses.
+// pickMembers chooses the members to ask next: members that hold something new, and a few more as
+// witnesses to compare against.
 func (c *Collector) pickMembers(witnessesLeft *int) map[identity.NodeID]*warrenv1.NewerRequest {
 	log := c.ownLog()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// After a restore a member may hold revocations and nothing else, which its position does not show.
+
+	// After a restore a member may hold revocations and nothing else, which its position does not
+	// show.
 	needsWitnesses := c.rescue.Pending || slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(log) })
 
 	picked := map[identity.NodeID]*warrenv1.NewerRequest{}
@@ -293,33 +317,34 @@ func (c *Collector) pickMembers(witnessesLeft *int) map[identity.NodeID]*warrenv
 		switch {
 		case claim.attempts >= maxAttempts || len(picked) == witnesses || c.hasTailOf(member):
 			continue
-		case c.isNew(claim.held, log):
+		case c.isNew(claim.position, log):
 		case needsWitnesses && *witnessesLeft > 0:
 			*witnessesLeft--
 		default:
 			continue
 		}
 		claim.attempts++
-		picked[member] = claim.held
+		picked[member] = claim.position
 	}
 	return picked
 }
 
-// isNew tells that a member holds what neither log nor a tail has. c.mu is held.
-func (c *Collector) isNew(held *warrenv1.NewerRequest, log *trust.Log) bool {
-	return exceedsLog(held, log) && len(c.tails) < maxTails && !slices.ContainsFunc(c.tails, func(t tail) bool { return t.covers(held) })
+// isNew reports whether a member's position is beyond both log and the fetched tails, and there is
+// space for another tail. c.mu must be held.
+func (c *Collector) isNew(position *warrenv1.NewerRequest, log *trust.Log) bool {
+	return exceedsLog(position, log) && len(c.tails) < maxTails && !slices.ContainsFunc(c.tails, func(t tail) bool { return t.coversPosition(position) })
 }
 
 func (c *Collector) hasTailOf(member identity.NodeID) bool {
 	return slices.ContainsFunc(c.tails, func(t tail) bool { return t.member == member })
 }
 
-func (c *Collector) ask(ctx context.Context, member identity.NodeID, held *warrenv1.NewerRequest) {
-	_ = c.fetch(member, held, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) { return c.cfg.Ask(ctx, member, req) })
+func (c *Collector) requestTail(ctx context.Context, member identity.NodeID, position *warrenv1.NewerRequest) {
+	_ = c.fetchAndRecordTail(member, position, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) { return c.cfg.Ask(ctx, member, req) })
 }
 
-// fetch gets a machine's tail, and keeps either that or the reason for refusing it.
-func (c *Collector) fetch(member identity.NodeID, held *warrenv1.NewerRequest, ask askFunc) error {
+// fetchAndRecordTail fetches a machine's tail, and records either the tail or why it was refused.
+func (c *Collector) fetchAndRecordTail(member identity.NodeID, position *warrenv1.NewerRequest, ask fetchPartFunc) error {
 	base := c.cfg.Store.State().Snapshot()
 	t, err := fetchTail(base, member, ask)
 	if errors.Is(err, errUnanswered) {
@@ -327,7 +352,7 @@ func (c *Collector) fetch(member identity.NodeID, held *warrenv1.NewerRequest, a
 		return err
 	}
 	if err == nil {
-		err = checkTail(t, held, base.Log())
+		err = checkTail(t, position, base.Log())
 	}
 
 	c.mu.Lock()
@@ -336,7 +361,7 @@ func (c *Collector) fetch(member identity.NodeID, held *warrenv1.NewerRequest, a
 		claim.attempts = maxAttempts
 	}
 	if err != nil {
-		c.refuse(member, err)
+		c.recordRefusal(member, err)
 		return err
 	}
 	if !c.isChosen(t, base.Log()) {
@@ -349,8 +374,9 @@ func (c *Collector) fetch(member identity.NodeID, held *warrenv1.NewerRequest, a
 	}
 	if t.extends(base.Log()) {
 		c.holding = c.holding || !c.isDiscarded(t, base.Log())
-		c.news.Raise()
+		c.tailAvailable.Raise()
 	}
+
 	if _, known := base.Log().Device(member); !known && c.isDiscarded(t, base.Log()) {
 		return errors.New("an admin has discarded what was newer than the backup")
 	}
@@ -358,26 +384,30 @@ func (c *Collector) fetch(member identity.NodeID, held *warrenv1.NewerRequest, a
 }
 
 // checkTail refuses a tail that verifies, but cannot be what this controller has lost.
-func checkTail(t tail, held *warrenv1.NewerRequest, own *trust.Log) error {
-	if d, ok := t.log.Device(t.member); !ok || d.Client != nil || t.log.Len() == own.Len() && held.GetEntries() > own.Len() {
+func checkTail(t tail, position *warrenv1.NewerRequest, own *trust.Log) error {
+	if d, ok := t.log.Device(t.member); !ok || d.Client != nil {
+		return errForked
+	}
+	if t.log.Len() == own.Len() && position.GetEntries() > own.Len() {
 		return errForked
 	}
 	return t.checkContinues(own)
 }
 
-// isChosen tells that no admin has chosen another member's tail instead. c.mu is held.
+// isChosen returns true unless an admin has chosen another member's tail. c.mu must be held.
 func (c *Collector) isChosen(t tail, own *trust.Log) bool {
 	choiceApplies := c.rescue.From != "" && (c.rescue.Pending || t.beginsBefore(own, c.rescue.Time))
 	return !choiceApplies || t.member == c.cfg.Self || t.member.String() == c.rescue.From
 }
 
-// isDiscarded tells that an admin has given up the tail with --discard-newer.
+// isDiscarded reports whether an admin has given up the tail with --discard-newer.
 func (c *Collector) isDiscarded(t tail, own *trust.Log) bool {
 	return c.cfg.Rescue.DiscardNewer && t.beginsBefore(own, c.cfg.Rescue.Time)
 }
 
-// refuse notes why a tail was not taken. Anybody can offer one, so only members are noted. c.mu is held.
-func (c *Collector) refuse(member identity.NodeID, why error) {
+// recordRefusal records why a tail was not adopted. Anybody can offer a tail, so only refusals of
+// members are recorded. c.mu must be held.
+func (c *Collector) recordRefusal(member identity.NodeID, why error) {
 	if _, known := c.cfg.View.Now().Log.Device(member); !known {
 		return
 	}

@@ -6,12 +6,12 @@
 //	member, or a machine that joined since ── Offer ────┘
 //
 // A controller cannot know that its disk was rolled back, so it asks at every start. Its first own
-// entry would fork the log, so Hold keeps changes back until members have answered, and for a minute
-// at most. A tail that turns up later is still taken if it continues the log.
+// entry would fork the log, so Hold keeps changes back until members have answered, and for a
+// minute at most. A tail that turns up later is still taken if it continues the log.
 //
-// People signed the tails, so neither the controller nor a member gains a right. But an admin who
-// was revoked after the backup can sign a tail that verifies. Therefore several members are asked
-// before any tail is taken, and where they disagree an admin has to choose.
+// The tails carry people's signatures, so neither the controller nor a member gains any authority.
+// But an admin who was revoked after the backup can sign a tail that verifies. Therefore several
+// members are asked before any tail is adopted, and if they disagree an admin has to choose.
 //
 // It does not bring back what only controllers keep: documents, jobs, the register, invites and the
 // audit log's records of sessions.

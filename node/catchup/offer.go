@@ -20,19 +20,23 @@ import (
 	"warren/node/view"
 )
 
-// NotRecorded is the reason of the error for a machine that the controller does not know, and will
-// not learn of from that machine's log.
+// NotRecorded is the error reason for a machine that the controller does not know, and will not
+// learn of from that machine's log.
 const NotRecorded = "not-recorded"
 
-// maxOffer bounds one message of an offer: a part of the entries, with all revocations, the changes and the policy.
+// maxOffer bounds one message of an offer, in bytes: a batch of entries, with all revocations, the
+// changes and the policy.
 const maxOffer = 16 << 20
 
-// OfferFor compares what a member holds with the last part of a controller's first View. It gives
-// the first message of an offer, and whether the controller needs one.
+// OfferFor prepares a member's offer of its trust log to a controller that may have lost the log's
+// end, which is called the tail. It compares the member's log with the last part of the
+// controller's first View, and returns the first message of the offer and whether the controller
+// needs it.
 func OfferFor(own view.Now, controller *warrenv1.View) (_ *warrenv1.OfferMessage, needed bool) {
 	takesOffers := slices.ContainsFunc(controller.GetFormats(), func(f *warrenv1.MemberFormat) bool {
 		return bytes.Equal(f.GetNode(), controller.GetController()) && f.GetFormat() >= command.RecoverySince
 	})
+
 	known := map[[32]byte]bool{}
 	for _, s := range controller.GetRevocations() {
 		known[identity.HashOf(s)] = true
@@ -47,9 +51,10 @@ func OfferFor(own view.Now, controller *warrenv1.View) (_ *warrenv1.OfferMessage
 	return offer, holdsMore && takesOffers
 }
 
-// Offer sends a controller the first message of an offer, and then as much of the log as it asks for.
+// Offer sends a controller the first message of an offer, and then as much of the log as it asks
+// for.
 func Offer(ctx context.Context, controller warrenv1connect.CatchUpServiceClient, own *view.Cache, message *warrenv1.OfferMessage) error {
-	ctx, cancel := context.WithTimeout(ctx, longestRound)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	stream, err := controller.Offer(ctx)
 	if err != nil {
@@ -58,7 +63,7 @@ func Offer(ctx context.Context, controller warrenv1connect.CatchUpServiceClient,
 	defer stream.Close()
 
 	for {
-		_ = stream.Send(message) // Receive tells why a stream has ended
+		_ = stream.Send(message) // Receive reports why a stream has ended
 		req, err := stream.Receive()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -77,7 +82,7 @@ func (c *Collector) Mount(server *http.Server) *http.Server {
 	mux.Handle("/", server.Handler)
 	mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 		// A silent caller must not keep its slot.
-		deadline := time.Now().Add(longestRound)
+		deadline := time.Now().Add(roundTimeout)
 		_ = http.NewResponseController(w).SetReadDeadline(deadline)
 		_ = http.NewResponseController(w).SetWriteDeadline(deadline)
 		offers.ServeHTTP(w, r)
@@ -95,6 +100,7 @@ func (s offerService) Offer(ctx context.Context, stream warrenv1connect.CatchUpS
 	if peer.ID.IsZero() || d.Gone() || d.Client != nil {
 		return fault.New(fault.Denied, "node %s is not a member", peer.ID.Short())
 	}
+
 	slots := s.strangerSlots
 	if isMember {
 		slots = s.memberSlots
@@ -127,6 +133,7 @@ func (s offerService) Offer(ctx context.Context, stream warrenv1connect.CatchUpS
 	if err == nil || errors.Is(err, errUnanswered) {
 		return nil
 	}
+
 	refusal := fault.New(fault.Denied, "the controller has refused this machine's log: %w", err)
 	if _, known := s.cfg.View.Now().Log.Device(peer.ID); !known {
 		return refusal.Because(NotRecorded)
@@ -134,11 +141,13 @@ func (s offerService) Offer(ctx context.Context, stream warrenv1connect.CatchUpS
 	return refusal
 }
 
-// takeRevocations takes those of a member that need no tail, and notes those that it only keeps.
+// takeRevocations merges a member's revocations if they depend on no missing tail, and records the
+// revocations that the member only keeps locally.
 func (c *Collector) takeRevocations(member identity.NodeID, offer *warrenv1.OfferMessage) {
-	// Members that lag behind would hear of a revocation first, and then refuse its target's earlier entries.
+	// Members that lag behind would hear of a revocation first, and then refuse its target's
+	// earlier entries.
 	if !exceedsLog(offer.GetHeld(), c.cfg.View.Now().Log) {
-		_, _ = c.cfg.View.Merge(&warrenv1.View{Revocations: offer.GetRevocations()}) // it leaves out what it cannot verify
+		_, _ = c.cfg.View.Merge(&warrenv1.View{Revocations: offer.GetRevocations()}) // Merge skips revocations that it cannot verify
 		c.Hear(member, offer.GetHeld())
 	}
 
@@ -149,10 +158,11 @@ func (c *Collector) takeRevocations(member identity.NodeID, offer *warrenv1.Offe
 }
 
 // fetchOffered fetches an offered tail, unless this controller has no use for it.
-func (c *Collector) fetchOffered(ctx context.Context, member identity.NodeID, held *warrenv1.NewerRequest, isMember bool, ask askFunc) error {
-	if !c.leads() && len(c.cfg.View.Now().Log.Controllers()) > 1 {
+func (c *Collector) fetchOffered(ctx context.Context, member identity.NodeID, position *warrenv1.NewerRequest, isMember bool, ask fetchPartFunc) error {
+	if c.isFollower() {
 		return nil
 	}
+
 	select {
 	case <-c.loaded:
 	case <-ctx.Done():
@@ -160,16 +170,16 @@ func (c *Collector) fetchOffered(ctx context.Context, member identity.NodeID, he
 	}
 
 	own := c.ownLog()
-	ahead := exceedsLog(held, own)
+	ahead := exceedsLog(position, own)
 	if !ahead && !isMember {
 		return errForked
 	}
 
 	c.mu.Lock()
-	isUseful := !c.hasTailOf(member) && (len(c.tails) < witnesses || c.isNew(held, own))
+	isUseful := !c.hasTailOf(member) && (len(c.tails) < witnesses || c.isNew(position, own))
 	c.mu.Unlock()
 	if !ahead || !isUseful || !c.mayAdopt() {
 		return nil
 	}
-	return c.fetch(member, held, ask)
+	return c.fetchAndRecordTail(member, position, ask)
 }

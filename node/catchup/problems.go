@@ -10,10 +10,11 @@ import (
 	"warren/node/problem"
 )
 
-// shownRefusals bounds the members that are named, since after a fork every member's log is refused.
+// shownRefusals bounds the members that are named, since after a fork every member's log is
+// refused.
 const shownRefusals = 3
 
-// Problems are what an admin should know of this controller's catching up.
+// Problems returns the problems that this controller has in recovering lost changes from members.
 func (c *Collector) Problems() []problem.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,6 +43,7 @@ func (c *Collector) Problems() []problem.Problem {
 	return out
 }
 
+// refusalProblems returns warnings about members whose logs were refused. c.mu must be held.
 func (c *Collector) refusalProblems() (out []problem.Problem) {
 	log := c.cfg.View.Now().Log
 	for _, id := range slices.SortedFunc(maps.Keys(c.refused), mesh.ByID) {
@@ -57,6 +59,8 @@ func (c *Collector) refusalProblems() (out []problem.Problem) {
 	return out
 }
 
+// fenceProblems returns a warning about lost controllers that are kept out of the cluster, but that
+// members still trust. c.mu must be held.
 func (c *Collector) fenceProblems() []problem.Problem {
 	var names []string
 	for _, id := range c.cfg.View.Now().Log.Controllers() {

@@ -15,7 +15,8 @@ import (
 	"warren/node/view"
 )
 
-// tail is the controller's log, continued by what one member holds. It is verified.
+// tail is the controller's trust log, extended by the newer entries and changes that one member
+// holds. It has been verified.
 type tail struct {
 	member identity.NodeID
 	log    *trust.Log
@@ -27,11 +28,12 @@ var (
 	errForked     = errors.New("it does not continue this controller's log")
 )
 
-// askFunc gets one part of a member's log.
-type askFunc func(*warrenv1.NewerRequest) (*warrenv1.View, error)
+// fetchPartFunc gets one part of a member's log.
+type fetchPartFunc func(*warrenv1.NewerRequest) (*warrenv1.View, error)
 
-// fetchTail asks for a member's log part by part, and verifies each part before it asks for the next.
-func fetchTail(base state.View, member identity.NodeID, ask askFunc) (tail, error) {
+// fetchTail asks for a member's log part by part, and verifies each part before it asks for the
+// next.
+func fetchTail(base state.View, member identity.NodeID, ask fetchPartFunc) (tail, error) {
 	log := base.Log()
 	for {
 		v, err := ask(view.Now{Log: log, PolicyText: base.Policy()}.Request())
@@ -60,7 +62,8 @@ func finishTail(base state.View, t tail, last *warrenv1.View) (_ tail, err error
 		}
 		changes = changes[1:]
 	}
-	// The last changes are left out if their signer was revoked and nobody has signed on top of them.
+	// The last changes are left out if their signer was revoked and nobody has signed on top of
+	// them.
 	if t.log, err = t.log.Amend(base.Log(), changes...); err != nil && !errors.Is(err, trust.ErrRevoked) {
 		return tail{}, err
 	}
@@ -74,10 +77,11 @@ func finishTail(base state.View, t tail, last *warrenv1.View) (_ tail, err error
 	return tail{}, fmt.Errorf("it lacks the text of policy revision %d", revision)
 }
 
-// extends tells that the tail has all entries and changes of log, and more.
+// extends reports whether the tail has all entries and changes of log, and more.
 func (t tail) extends(log *trust.Log) bool { return t.log.Descends(log) && !log.Descends(t.log) }
 
-// beginsBefore tells that the tail's first entry or first change beyond log was signed before a time.
+// beginsBefore reports whether the tail's first entry or first change beyond log was signed before
+// moment.
 func (t tail) beginsBefore(log *trust.Log, moment time.Time) bool {
 	for _, chain := range [][]*warrenv1.Statement{t.log.Entries(log.Len()), t.log.Changes(log.Changed())} {
 		if len(chain) > 0 && trust.SignedAt(chain[0]).Before(moment) {
@@ -87,7 +91,8 @@ func (t tail) beginsBefore(log *trust.Log, moment time.Time) bool {
 	return false
 }
 
-// checkContinues says why a machine that holds the log earlier would not accept the tail.
+// checkContinues returns an error if a machine that holds the earlier log would not accept the
+// tail.
 func (t tail) checkContinues(earlier *trust.Log) error {
 	if !t.log.Descends(earlier) {
 		return errors.New("the logs have forked")
@@ -113,11 +118,13 @@ type disagreementError struct {
 
 func (e *disagreementError) Error() string { return e.cause.Error() }
 
-// mergeTails gives the longest of the tails with the revocations of all, if each of them agrees with it.
+// mergeTails returns the longest tail with the revocations of all tails added. It fails if any tail
+// disagrees with the longest.
 func mergeTails(tails []tail) (tail, *disagreementError) {
 	merged := slices.MaxFunc(tails, func(a, b tail) int {
 		return cmp.Or(cmp.Compare(a.log.Len(), b.log.Len()), cmp.Compare(a.log.Changed(), b.log.Changed()))
 	})
+
 	for _, other := range tails {
 		err := merged.checkContinues(other.log)
 		if err == nil {
@@ -130,21 +137,23 @@ func mergeTails(tails []tail) (tail, *disagreementError) {
 	return merged, nil
 }
 
-// addRevocations gives log with the revocations of other. It fails if two admins have revoked each other.
+// addRevocations returns log with the revocations of other. It fails if two admins have revoked
+// each other.
 func addRevocations(log, other *trust.Log) (*trust.Log, error) {
 	log, _, err := log.Extend(nil, view.Beyond(other, log))
 	if err != nil {
 		return nil, err
 	}
-	for _, there := range other.Technicians() {
-		if here, _ := log.Technician(there.Key); there.Revoked && !here.Revoked {
-			return nil, fmt.Errorf("%s is revoked in only one of the logs", there.Name)
+
+	for _, inOther := range other.Technicians() {
+		if inMerged, _ := log.Technician(inOther.Key); inOther.Revoked && !inMerged.Revoked {
+			return nil, fmt.Errorf("%s is revoked in only one of the logs", inOther.Name)
 		}
 	}
 	return log, nil
 }
 
-// PositionOf tells how many entries and changes the sender of a View holds.
+// PositionOf returns how many entries and changes the sender of a View holds.
 func PositionOf(v *warrenv1.View) *warrenv1.NewerRequest {
 	return &warrenv1.NewerRequest{
 		Entries: v.GetFromSequence() + uint64(len(v.GetEntries())),
@@ -152,17 +161,18 @@ func PositionOf(v *warrenv1.View) *warrenv1.NewerRequest {
 	}
 }
 
-// Exceeds tells that a counts more entries or more changes than b.
+// Exceeds reports whether position a has more entries or more changes than b.
 func Exceeds(a, b *warrenv1.NewerRequest) bool {
 	return a.GetEntries() > b.GetEntries() || a.GetChanges() > b.GetChanges()
 }
 
-func exceedsLog(held *warrenv1.NewerRequest, log *trust.Log) bool {
-	return Exceeds(held, &warrenv1.NewerRequest{Entries: log.Len(), Changes: log.Changed()})
+func exceedsLog(position *warrenv1.NewerRequest, log *trust.Log) bool {
+	return Exceeds(position, &warrenv1.NewerRequest{Entries: log.Len(), Changes: log.Changed()})
 }
 
-// covers tells that the tail has the newest entry and the newest change that a member holds.
-func (t tail) covers(held *warrenv1.NewerRequest) bool {
-	hasChanges := held.GetChanges() == 0 || t.log.ContainsChange(view.Hash(held.GetLastChange()), held.GetChanges()-1)
-	return hasChanges && t.log.Contains(view.Hash(held.GetHead()), held.GetEntries()-1)
+// coversPosition reports whether the tail has the newest entry and the newest change that a member
+// holds.
+func (t tail) coversPosition(position *warrenv1.NewerRequest) bool {
+	hasChanges := position.GetChanges() == 0 || t.log.ContainsChange(view.Hash(position.GetLastChange()), position.GetChanges()-1)
+	return hasChanges && t.log.Contains(view.Hash(position.GetHead()), position.GetEntries()-1)
 }
