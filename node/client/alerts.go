@@ -7,7 +7,8 @@ import (
 	"warren/node/fault"
 )
 
-// OneAlert gives the alert that a person means by the beginning of an id. found are those that have it.
+// OneAlert returns the alert that a user means by an ID prefix. found holds the alerts whose IDs
+// have that prefix. It fails if there is no such alert, or if the prefix is ambiguous.
 func OneAlert(found []*fleetv1.Alert, prefix string) (*fleetv1.Alert, error) {
 	switch {
 	case len(found) == 0:

@@ -6,7 +6,7 @@ import "warren/node/fault"
 // the role device, which older members can read.
 const RoleClient = "client"
 
-// NoSessions refuses a session on a stock WireGuard client.
+// NoSessions returns the error for an attempt to open a session on a stock WireGuard client.
 func NoSessions(name string) error {
 	return fault.New(fault.Denied, "%q is a WireGuard client: it does not run warren, so it has no sessions", name).
 		Try(`an "ip" grant in the policy, to reach its own services`).Because("client").Says(fault.StockClient, name)

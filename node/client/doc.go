@@ -1,7 +1,7 @@
-// Package client is the typed way to a running node: over its local socket
-// for the programs of this machine, over the TLS port for other machines.
+// Package client provides typed clients of a running node. Programs on the same machine use the
+// node's local socket, and other machines use its TLS port.
 //
-// Errors come back as faults, so that the kind, the message and the hint a
-// handler gave are what the caller sees. It keeps no state but connections,
-// and retries nothing by itself.
+// Errors are returned as faults (see package fault), so the caller sees the kind, message and hint
+// that the handler set. The clients keep no state except connections, and do not retry on their
+// own.
 package client

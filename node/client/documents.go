@@ -14,14 +14,14 @@ import (
 	"warren/node/fault"
 )
 
-// The kinds of documents that people write as files.
+// The kinds of configuration documents that users write as files.
 const (
 	Rules     = fleet.RulesDocument
 	Receivers = fleet.ReceiversDocument
 	Storage   = fleet.StorageDocument
 )
 
-// Setting says what an adjustment of a rule does: "off", "on", or its threshold with a unit.
+// Setting describes an adjustment of an alert rule: "off", "on", or its threshold with a unit.
 func Setting(a *fleetv1.Adjustment, unit string) string {
 	switch {
 	case a.GetOff():
@@ -32,17 +32,17 @@ func Setting(a *fleetv1.Adjustment, unit string) string {
 	return fleet.Quantity(a.GetValue(), unit)
 }
 
-// NoDocument is the reason of the error for a document that is not in force.
+// NoDocument is the error reason for a document that is not in force.
 const NoDocument = "no-document"
 
-// Checker has files checked by a telemetry program.
+// Checker validates configuration files by sending them to a telemetry program.
 type Checker struct {
 	Alerts fleetv1connect.AlertServiceClient
 	Notify fleetv1connect.NotifyServiceClient
 	Query  fleetv1connect.QueryServiceClient
 }
 
-// NewChecker asks the program that c reaches.
+// NewChecker returns a Checker that calls the telemetry program through c.
 func NewChecker(c *connect.Client) Checker {
 	return Checker{
 		Alerts: fleetv1connect.NewAlertServiceClient(c),
@@ -54,19 +54,20 @@ func NewChecker(c *connect.Client) Checker {
 // CustomerReceivers is the kind of a customer's own receivers file.
 const CustomerReceivers = fleet.CustomerReceiversDocument
 
-// Checked is what a valid file comes to.
+// Checked is the result of checking a valid file.
 type Checked struct {
 	// Shown is the text without its secrets.
 	Shown string
-	// Summary says what the file holds, Warnings what is probably not meant.
+	// Summary describes the file's contents, and Warnings lists its probable mistakes.
 	Summary, Warnings []string
 }
 
-// Check refuses a text that could not be applied, as fault.Invalid.
+// Check validates a document, and returns a fault.Invalid error if it could not be applied.
 func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, error) {
-	if len(bytes.TrimSpace(text)) == 0 { // what a failed "show > FILE" leaves behind
+	if len(bytes.TrimSpace(text)) == 0 { // a failed "show > FILE" leaves an empty file
 		return Checked{}, fault.New(fault.Invalid, "the file is empty").Try("another file; reset goes back to the defaults")
 	}
+
 	switch kind {
 	case Rules:
 		r, err := c.Alerts.CheckRules(ctx, &fleetv1.CheckRulesRequest{Content: text})
@@ -81,17 +82,18 @@ func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, 
 	return Checked{}, fault.New(fault.Invalid, "documents of kind %.40q are not written as files", kind).Try("rules, receivers or storage")
 }
 
-// CheckReceivers is Check for the mesh's receivers file, or for a customer's own.
+// CheckReceivers is like Check, for the mesh's receivers file or a customer's own.
 func (c Checker) CheckReceivers(ctx context.Context, req *fleetv1.CheckReceiversRequest) (Checked, error) {
 	r, err := c.Notify.Check(ctx, req)
 	if len(r.GetErrors()) > 0 {
-		return Checked{}, mistakes(r.GetErrors())
+		return Checked{}, joinReceiverErrors(r.GetErrors())
 	}
+
 	summary := fmt.Sprintf("Receivers: %d. Routes: %d.", len(r.GetReceivers()), r.GetRoutes())
 	return Checked{r.GetRedacted(), []string{summary}, r.GetWarnings()}, err
 }
 
-func mistakes(list []*fleetv1.ReceiversError) error {
+func joinReceiverErrors(list []*fleetv1.ReceiversError) error {
 	var parts []string
 	for _, e := range list {
 		text := e.GetMessage()

@@ -11,30 +11,34 @@ import (
 	"warren/session"
 )
 
-// NewPeerHosts speaks to a gateway as NewPeer does, of its adopted hosts.
+// NewPeerHosts returns a client of a gateway's service for adopted hosts, which are named addresses
+// in its LAN, and a function that closes the client.
 func NewPeerHosts(dial PeerDial) (gatewayv1connect.PeerHostServiceClient, func()) {
 	return PeerService(dial, gatewayv1connect.NewPeerHostServiceClient)
 }
 
-// FindHost gives the adopted host that word names, or nil. An older node knows none.
-func (l *Local) FindHost(ctx context.Context, word string) (*gatewayv1.FindHostResponse, error) {
-	found, err := l.Hosts.Find(ctx, &gatewayv1.FindHostRequest{Host: strings.ToValidUTF8(word, "?")})
-	if err != nil && fault.Of(err).Reason == OlderNode || err == nil && found.GetHost() == "" {
+// FindHost returns the adopted host with that name. It returns nil if there is no such host, or if
+// the node is too old to know hosts.
+func (l *Local) FindHost(ctx context.Context, name string) (*gatewayv1.FindHostResponse, error) {
+	found, err := l.Hosts.Find(ctx, &gatewayv1.FindHostRequest{Host: strings.ToValidUTF8(name, "?")})
+	isOlderNode := err != nil && fault.Of(err).Reason == OlderNode
+	isUnknown := err == nil && found.GetHost() == ""
+	if isOlderNode || isUnknown {
 		return nil, nil
 	}
 	return found, err
 }
 
-// NoHost is the fault of a word that should name an adopted host.
-func NoHost(word string) error {
-	return fault.New(fault.NotFound, "no adopted host %.80q in this mesh", word).Try("warren gateway hosts")
+// NoHost returns the error for a name that matches no adopted host.
+func NoHost(name string) error {
+	return fault.New(fault.NotFound, "no adopted host %.80q in this mesh", name).Try("warren gateway hosts")
 }
 
-// Attach opens a side connection of a session that another verb holds open.
+// Attach opens a side connection of a session that another CLI command holds open.
 func (l *Local) Attach(ctx context.Context, sessionID string) (session.Conn, error) {
 	id, err := session.ParseID(sessionID)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	return l.raw(ctx, AttachPath, &warrenv1.AttachRequest{Session: id[:]})
+	return l.dialRaw(ctx, AttachPath, &warrenv1.AttachRequest{Session: id[:]})
 }

@@ -12,13 +12,15 @@ import (
 	"warren/node/fault"
 )
 
-// ReadInstallers is ReadRelease for the packages that install lines download. It skips a full
-// package where the small one for the same machines is among the files. The Release has no Action.
+// ReadInstallers checks and hashes the packages that one-line install commands download, as
+// ReadRelease does for updates. It skips a full package if the small package for the same target is
+// among the files. The Release has no Action.
 func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 	const hint = "the deb, rpm and MSI files of one version, from make dist"
 	isSmall := func(name string) bool { return strings.HasPrefix(filepath.Base(name), update.SmallName) }
 	full := slices.DeleteFunc(slices.Clone(files), isSmall)
 	small := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return !isSmall(name) })
+
 	smallVersions := map[string]string{} // by target
 	var r Release
 	for _, name := range slices.Concat(small, full) {
@@ -26,7 +28,7 @@ func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return r, nil, fault.New(fault.NotFound, "there is no file %s", name).Try(hint)
-		case errors.Is(err, update.ErrNoPackage) && besidePackages(name):
+		case errors.Is(err, update.ErrNoPackage) && isOtherDistFile(name):
 			r.Skipped = append(r.Skipped, name)
 		case err != nil:
 			return r, nil, fault.New(fault.Invalid, "%s: %w", name, err).Try(hint)
@@ -41,6 +43,7 @@ func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 			r.Size += p.Size
 		}
 	}
+
 	publication, err := update.Publication(r.packages)
 	if err != nil {
 		return r, nil, fault.New(fault.Invalid, "%w", err).Try(hint)
@@ -48,5 +51,5 @@ func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 	return r, publication, nil
 }
 
-// Files are the names of the packages, in the order of their publication.
+// Files returns the packages' file names, in the order of their publication.
 func (r Release) Files() []string { return r.files }

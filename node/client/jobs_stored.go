@@ -7,19 +7,19 @@ import (
 	"warren/node/fault"
 )
 
-// MinCheckEvery is as often as a check can run.
+// MinCheckEvery is the shortest interval at which a check job can run.
 const MinCheckEvery = job.MinCheckEvery
 
-// JobEnded tells whether a job in that state starts nothing any more.
+// JobEnded reports whether a job in that state will start no more runs.
 func JobEnded(s jobv1.JobState) bool { return dispatch.Ended(s) }
 
-// OfFiring tells whether a run of a remediation belongs to the firing of its alert that
-// began at since, in Unix milliseconds.
+// OfFiring reports whether a run of a remediation job was caused by one particular firing of its
+// alert. since is when that firing began, in Unix milliseconds.
 func OfFiring(r *jobv1.Result, since int64) bool {
 	return int64(r.GetRun()) >= since-dispatch.SameFiring.Milliseconds()
 }
 
-// NoApprovalNeeded refuses to approve a job that does not wait for that.
+// NoApprovalNeeded returns the error for approving a job that is not waiting for approval.
 func NoApprovalNeeded(j *jobv1.Job) error {
 	if by := j.GetApprovedBy(); by != "" {
 		return fault.New(fault.Conflict, "%s has already approved job %.8s", by, j.GetId()).Try("warren job show %.8s", j.GetId())

@@ -26,10 +26,11 @@ import (
 	"warren/node/platform"
 )
 
-// SocketHost is the only Host the local API answers to.
+// SocketHost is the only Host header that the local API accepts.
 const SocketHost = "warren.sock"
 
-// Local speaks to the node of one state folder. It has a field for each service.
+// Local is a client of the local node that owns one state directory. It has a field for each
+// service.
 type Local struct {
 	Audit       warrenv1connect.AuditServiceClient
 	Care        warrenv1connect.CareServiceClient
@@ -99,93 +100,96 @@ type Local struct {
 
 	Checker
 
-	// Unlock, if set, is called where a call has met a locked key. The call is then repeated.
+	// Unlock, if set, is called when a call fails because the key is locked. The call is then
+	// retried.
 	Unlock func(context.Context) error
 
 	transport *http.Transport
 }
 
-// NewLocal prepares a client of the node in folder d; nothing is dialled yet.
+// NewLocal returns a client of the node with the state directory d. It does not dial yet.
 func NewLocal(d platform.Dir) *Local {
 	dial := func(ctx context.Context) (net.Conn, error) { return platform.DialSocket(ctx, d) }
 	t := peertls.Transport(dial)
 	hc := &http.Client{Transport: t}
+
 	l := &Local{}
-	with := func(option rpc.Option) *connect.Client {
-		return rpc.Client(hc, "http://"+SocketHost, rpc.InterceptCalls(l.unlocking), option, fault.Conversion())
+	newClient := func(option rpc.Option) *connect.Client {
+		return rpc.Client(hc, "http://"+SocketHost, rpc.InterceptCalls(l.unlockAndRetry), option, fault.Conversion())
 	}
-	plain := with(rpc.Options())
-	audit := with(rpc.ReadLimit(maxMessage))
-	// A new service uses recent, because a node lacks it until it is restarted after an upgrade.
-	recent := with(rpc.InterceptCalls(func(ctx context.Context, _ string, next func(context.Context) error) error {
+	plain := newClient(rpc.Options())
+	audit := newClient(rpc.ReadLimit(maxMessage))
+	// A new service uses withRestartHint, because an upgraded node lacks it until it is restarted.
+	withRestartHint := newClient(rpc.InterceptCalls(func(ctx context.Context, _ string, next func(context.Context) error) error {
 		return ExplainOlder(next(ctx))
 	}))
+
 	*l = Local{
 		Audit:       warrenv1connect.NewAuditServiceClient(audit),
 		Care:        warrenv1connect.NewCareServiceClient(plain),
 		Console:     warrenv1connect.NewConsoleServiceClient(plain),
 		Controllers: warrenv1connect.NewControllersServiceClient(plain),
-		Forwards:    warrenv1connect.NewForwardServiceClient(recent),
+		Forwards:    warrenv1connect.NewForwardServiceClient(withRestartHint),
 		Invites:     warrenv1connect.NewInviteServiceClient(plain),
-		Keys:        warrenv1connect.NewKeyServiceClient(recent),
+		Keys:        warrenv1connect.NewKeyServiceClient(withRestartHint),
 		Meaning:     warrenv1connect.NewMeaningServiceClient(plain),
 		Node:        warrenv1connect.NewNodeServiceClient(plain),
-		Oversight:   warrenv1connect.NewOversightServiceClient(recent),
+		Oversight:   warrenv1connect.NewOversightServiceClient(withRestartHint),
 		Policy:      warrenv1connect.NewPolicyServiceClient(plain),
 		Records:     warrenv1connect.NewRecordServiceClient(plain),
 		Sessions:    warrenv1connect.NewSessionServiceClient(plain),
-		Terminals:   warrenv1connect.NewTerminalServiceClient(recent),
-		Users:       warrenv1connect.NewUserServiceClient(recent),
+		Terminals:   warrenv1connect.NewTerminalServiceClient(withRestartHint),
+		Users:       warrenv1connect.NewUserServiceClient(withRestartHint),
 
 		Documents:  fleetv1connect.NewDocumentServiceClient(plain),
 		Live:       fleetv1connect.NewLiveServiceClient(plain),
-		Posture:    fleetv1connect.NewPostureServiceClient(recent),
-		Receivers:  fleetv1connect.NewReceiverServiceClient(recent),
+		Posture:    fleetv1connect.NewPostureServiceClient(withRestartHint),
+		Receivers:  fleetv1connect.NewReceiverServiceClient(withRestartHint),
 		Reports:    fleetv1connect.NewReportServiceClient(plain),
 		Search:     newSearchClient(plain),
 		Sharing:    fleetv1connect.NewSharingServiceClient(plain),
 		Silences:   fleetv1connect.NewSilenceServiceClient(plain),
-		Thresholds: fleetv1connect.NewThresholdServiceClient(recent),
+		Thresholds: fleetv1connect.NewThresholdServiceClient(withRestartHint),
 
-		Clients: gatewayv1connect.NewClientServiceClient(recent),
-		Hosts:   gatewayv1connect.NewHostServiceClient(recent),
-		Names:   gatewayv1connect.NewNameServiceClient(recent),
-		Routing: gatewayv1connect.NewRoutingServiceClient(recent),
-		Sites:   gatewayv1connect.NewSiteServiceClient(recent),
+		Clients: gatewayv1connect.NewClientServiceClient(withRestartHint),
+		Hosts:   gatewayv1connect.NewHostServiceClient(withRestartHint),
+		Names:   gatewayv1connect.NewNameServiceClient(withRestartHint),
+		Routing: gatewayv1connect.NewRoutingServiceClient(withRestartHint),
+		Sites:   gatewayv1connect.NewSiteServiceClient(withRestartHint),
 
-		Jobs:     jobv1connect.NewJobServiceClient(recent),
-		Packages: jobv1connect.NewPackageServiceClient(recent),
-		Releases: jobv1connect.NewReleaseServiceClient(recent),
-		Patches:  jobv1connect.NewPatchServiceClient(recent),
-		Runs:     jobv1connect.NewRunServiceClient(recent),
-		Scripts:  jobv1connect.NewScriptServiceClient(recent),
-		Wake:     jobv1connect.NewWakeServiceClient(recent),
+		Jobs:     jobv1connect.NewJobServiceClient(withRestartHint),
+		Packages: jobv1connect.NewPackageServiceClient(withRestartHint),
+		Releases: jobv1connect.NewReleaseServiceClient(withRestartHint),
+		Patches:  jobv1connect.NewPatchServiceClient(withRestartHint),
+		Runs:     jobv1connect.NewRunServiceClient(withRestartHint),
+		Scripts:  jobv1connect.NewScriptServiceClient(withRestartHint),
+		Wake:     jobv1connect.NewWakeServiceClient(withRestartHint),
 
-		Discovery: agentlessv1connect.NewDiscoveryServiceClient(recent),
-		Sources:   agentlessv1connect.NewSourceServiceClient(recent),
+		Discovery: agentlessv1connect.NewDiscoveryServiceClient(withRestartHint),
+		Sources:   agentlessv1connect.NewSourceServiceClient(withRestartHint),
 
-		AccessReports: registerv1connect.NewAccessReportServiceClient(recent),
-		Assess:        registerv1connect.NewAssessServiceClient(recent),
-		Due:           registerv1connect.NewDueServiceClient(recent),
-		Export:        registerv1connect.NewExportServiceClient(recent),
-		Impact:        registerv1connect.NewImpactServiceClient(recent),
-		Import:        registerv1connect.NewImportServiceClient(recent),
-		Loans:         registerv1connect.NewLoanServiceClient(recent),
-		Register:      registerv1connect.NewRegisterServiceClient(recent),
-		Savings:       registerv1connect.NewSavingsServiceClient(recent),
+		AccessReports: registerv1connect.NewAccessReportServiceClient(withRestartHint),
+		Assess:        registerv1connect.NewAssessServiceClient(withRestartHint),
+		Due:           registerv1connect.NewDueServiceClient(withRestartHint),
+		Export:        registerv1connect.NewExportServiceClient(withRestartHint),
+		Impact:        registerv1connect.NewImpactServiceClient(withRestartHint),
+		Import:        registerv1connect.NewImportServiceClient(withRestartHint),
+		Loans:         registerv1connect.NewLoanServiceClient(withRestartHint),
+		Register:      registerv1connect.NewRegisterServiceClient(withRestartHint),
+		Savings:       registerv1connect.NewSavingsServiceClient(withRestartHint),
 
-		Continuity:  continuityv1connect.NewContinuityServiceClient(recent),
-		Crises:      crisisv1connect.NewCrisisServiceClient(recent),
-		Customers:   customerv1connect.NewCustomerServiceClient(recent),
-		Desk:        deskv1connect.NewDeskServiceClient(recent),
-		Offboarding: customerv1connect.NewOffboardingServiceClient(recent),
-		Publish:     browserv1connect.NewPublishServiceClient(recent),
-		Assist:      browserv1connect.NewAssistServiceClient(recent),
-		Passkeys:    browserv1connect.NewPasskeyServiceClient(recent),
-		Recordings:  recordingv1connect.NewRecordingServiceClient(recent),
-		Requests:    deskv1connect.NewRequestServiceClient(recent),
-		Secrets:     continuityv1connect.NewSecretServiceClient(recent),
-		Snapshots:   snapshotv1connect.NewSnapshotServiceClient(recent),
+		Continuity:  continuityv1connect.NewContinuityServiceClient(withRestartHint),
+		Crises:      crisisv1connect.NewCrisisServiceClient(withRestartHint),
+		Customers:   customerv1connect.NewCustomerServiceClient(withRestartHint),
+		Desk:        deskv1connect.NewDeskServiceClient(withRestartHint),
+		Offboarding: customerv1connect.NewOffboardingServiceClient(withRestartHint),
+		Publish:     browserv1connect.NewPublishServiceClient(withRestartHint),
+		Assist:      browserv1connect.NewAssistServiceClient(withRestartHint),
+		Passkeys:    browserv1connect.NewPasskeyServiceClient(withRestartHint),
+		Recordings:  recordingv1connect.NewRecordingServiceClient(withRestartHint),
+		Requests:    deskv1connect.NewRequestServiceClient(withRestartHint),
+		Secrets:     continuityv1connect.NewSecretServiceClient(withRestartHint),
+		Snapshots:   snapshotv1connect.NewSnapshotServiceClient(withRestartHint),
 
 		Checker: NewChecker(plain),
 
@@ -194,7 +198,8 @@ func NewLocal(d platform.Dir) *Local {
 	return l
 }
 
-// ExplainOlder says to restart the node where it does not know a call.
+// ExplainOlder replaces an Unimplemented error, which comes from an older node, with an error that
+// asks the user to restart the node.
 func ExplainOlder(err error) error {
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return restartNeeded()

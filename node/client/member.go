@@ -14,21 +14,21 @@ import (
 	"warren/node/peertls"
 )
 
-// Unreached is the reason of an error where no connection came about, so that
-// nothing was begun.
+// Unreached is the error reason for a connection that could not be established, which means that
+// the request had no effect.
 const Unreached = "unreached"
 
-// Controller speaks to one controller as a member.
+// Controller is a member's client of one controller.
 type Controller struct {
 	warrenv1connect.ControllerServiceClient
-	// Council is for other controllers, and for admins' nodes.
+	// Council is the service that other controllers and admins' nodes call.
 	Council   warrenv1connect.CouncilServiceClient
 	transport *http.Transport
 }
 
-// NewController prepares a client of the controller id at the addresses.
+// NewController returns a client of the controller id at the addresses.
 func NewController(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Controller {
-	hc, t := over(via, key, id, peertls.Node, addresses)
+	hc, t := newHTTPClient(via, key, id, peertls.Node, addresses)
 	return &Controller{
 		ControllerServiceClient: warrenv1connect.NewControllerServiceClient(rpc.Client(hc, "http://controller", Options()...)),
 		Council:                 warrenv1connect.NewCouncilServiceClient(rpc.Client(hc, "http://controller", Options()...)),
@@ -39,15 +39,15 @@ func NewController(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID
 // Close drops the connection.
 func (c *Controller) Close() { c.transport.CloseIdleConnections() }
 
-// Witness asks one controller about its audit log, as a member.
+// Witness is a member's client for querying one controller about its audit log.
 type Witness struct {
 	warrenv1connect.WitnessServiceClient
 	transport *http.Transport
 }
 
-// NewWitness prepares a client of the controller id at the addresses.
+// NewWitness returns a client of the controller id at the addresses.
 func NewWitness(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Witness {
-	hc, t := over(via, key, id, peertls.Node, addresses)
+	hc, t := newHTTPClient(via, key, id, peertls.Node, addresses)
 	return &Witness{
 		WitnessServiceClient: warrenv1connect.NewWitnessServiceClient(rpc.Client(hc, "http://controller", Options()...)),
 		transport:            t,
@@ -57,22 +57,22 @@ func NewWitness(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, a
 // Close drops the connection.
 func (w *Witness) Close() { w.transport.CloseIdleConnections() }
 
-// NewCatchUp prepares a client of the controller id, and gives the function that drops its
+// NewCatchUp returns a client of the controller id, and a function that closes its
 // connection. A machine that the controller does not know has to use the protocol peertls.Enrol.
 func NewCatchUp(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (warrenv1connect.CatchUpServiceClient, func()) {
-	hc, t := over(via, key, id, protocol, addresses)
+	hc, t := newHTTPClient(via, key, id, protocol, addresses)
 	return warrenv1connect.NewCatchUpServiceClient(rpc.Client(hc, "http://controller", Options()...)), t.CloseIdleConnections
 }
 
-// Enrol speaks to one controller as a newcomer.
+// Enrol is the client with which a joining machine calls one controller.
 type Enrol struct {
 	warrenv1connect.EnrolServiceClient
 	transport *http.Transport
 }
 
-// NewEnrol prepares a newcomer's client of the controller id.
+// NewEnrol returns a joining machine's client of the controller id.
 func NewEnrol(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Enrol {
-	hc, t := over(via, key, id, peertls.Enrol, addresses)
+	hc, t := newHTTPClient(via, key, id, peertls.Enrol, addresses)
 	return &Enrol{
 		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(rpc.Client(hc, "http://controller", Uncompressed()...)),
 		transport:          t,
@@ -82,12 +82,13 @@ func NewEnrol(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, add
 // Close drops the connection.
 func (e *Enrol) Close() { e.transport.CloseIdleConnections() }
 
-func over(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (*http.Client, *http.Transport) {
+func newHTTPClient(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (*http.Client, *http.Transport) {
 	t := Transport(via, key, id, protocol, func() []string { return addresses })
 	return &http.Client{Transport: t}, t
 }
 
-// Transport is the way to the controller id, wherever it is when it is dialled. via may be nil.
+// Transport returns an HTTP transport to the controller id. It calls addresses at each dial, so the
+// controller may move. via may be nil.
 func Transport(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, protocol string, addresses func() []string) *http.Transport {
 	return peertls.Transport(func(ctx context.Context) (net.Conn, error) {
 		c, err := peertls.DialVia(ctx, via, key, id, protocol, addresses())
@@ -102,16 +103,17 @@ func Transport(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, pr
 	})
 }
 
-// Unanswered is for people, where none of the controllers answered; last is
-// what the last one said.
+// Unanswered returns the error to show when no controller responded. last is the error from the
+// last controller that was tried.
 func Unanswered(last error) error {
 	if last == nil {
 		last = errors.New("none is known")
 	}
+
 	var f *fault.Error
-	for at := last; errors.As(at, &f); at = f.Err {
+	for cause := last; errors.As(cause, &f); cause = f.Err {
 		if f.Reason == Unreached && errors.Unwrap(f.Err) != nil {
-			last = errors.Unwrap(f.Err) // which of them it was helps nobody
+			last = errors.Unwrap(f.Err) // drop the controller's ID, which does not help the user
 		}
 	}
 	return fault.New(fault.Unavailable, "no controller answers: %w", last).Try("warren status").Because("no-controller")
@@ -121,7 +123,7 @@ func Unanswered(last error) error {
 // large mesh.
 const maxMessage = 64 << 20
 
-// Options are those of every client of another machine.
+// Options returns the options for every client of another machine.
 func Options() []rpc.Option {
 	return []rpc.Option{
 		fault.Conversion(),
@@ -129,7 +131,7 @@ func Options() []rpc.Option {
 	}
 }
 
-// Uncompressed are the Options for answers that a controller sends to thousands of machines.
+// Uncompressed returns the Options for responses that a controller sends to thousands of machines.
 // Compressing the trust log for each of them would take most of its time.
 func Uncompressed() []rpc.Option {
 	return append(Options(), rpc.Uncompressed())

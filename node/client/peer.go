@@ -14,7 +14,8 @@ import (
 	"warren/node/peertls"
 )
 
-// PeerDial connects to a member's peer port. The tunnel has proven who answers.
+// PeerDial connects to a member's peer port inside the overlay. The tunnel authenticates the
+// member.
 type PeerDial = func(context.Context) (net.Conn, error)
 
 // PeerService returns a client of one peer service, and a function that closes it.
@@ -23,32 +24,32 @@ func PeerService[C any](dial PeerDial, newClient func(*connect.Client) C, opts .
 	return newClient(rpc.Client(&http.Client{Transport: t}, "http://peer", append(Options(), opts...)...)), t.CloseIdleConnections
 }
 
-// NewPeer speaks to a member inside the overlay.
+// NewPeer returns a client of a member's general peer service.
 func NewPeer(dial PeerDial) (warrenv1connect.PeerServiceClient, func()) {
 	return PeerService(dial, warrenv1connect.NewPeerServiceClient)
 }
 
-// NewNews speaks to a member about what all agree on.
+// NewNews returns a client that fetches updates of the mesh's agreed state from a member.
 func NewNews(dial PeerDial) (warrenv1connect.NewsServiceClient, func()) {
 	return PeerService(dial, warrenv1connect.NewNewsServiceClient)
 }
 
-// NewPeerTerminals asks a member about the terminals it holds.
+// NewPeerTerminals returns a client that asks a member about the terminals it holds.
 func NewPeerTerminals(dial PeerDial) (warrenv1connect.PeerTerminalServiceClient, func()) {
 	return PeerService(dial, warrenv1connect.NewPeerTerminalServiceClient)
 }
 
-// NewPeerUsers asks a member as whom one can work there.
+// NewPeerUsers returns a client that asks a member which OS users a session can run as.
 func NewPeerUsers(dial PeerDial) (warrenv1connect.PeerUserServiceClient, func()) {
 	return PeerService(dial, warrenv1connect.NewPeerUserServiceClient)
 }
 
-// NewPeerClients asks a gateway about its WireGuard clients.
+// NewPeerClients returns a client that asks a gateway about its WireGuard clients.
 func NewPeerClients(dial PeerDial) (gatewayv1connect.PeerClientServiceClient, func()) {
 	return PeerService(dial, gatewayv1connect.NewPeerClientServiceClient)
 }
 
-// NewGatewayState asks a gateway for its state.
+// NewGatewayState returns a client that asks a gateway for its state.
 func NewGatewayState(dial PeerDial) (gatewayv1connect.StateServiceClient, func()) {
 	return PeerService(dial, gatewayv1connect.NewStateServiceClient, rpc.ReadLimit(2*identity.MaxPayload))
 }

@@ -5,21 +5,21 @@ import (
 	"warren/node/fault"
 )
 
-// PolicyText is the text of a policy file, whatever its editor saved it as.
+// PolicyText returns the text of a policy file, whichever encoding its editor saved it in.
 func PolicyText(file []byte) []byte { return policy.Text(file) }
 
-// TakesUser tells whether a verb acts as a user of the machine.
+// TakesUser reports whether a policy verb, such as "shell", acts as an OS user of the machine.
 func TakesUser(verb string) bool { return policy.Verb(verb).TakesUser() }
 
-// NamesTechnician tells whether a policy gives something to a person by name,
-// directly or in a group.
+// NamesTechnician reports whether a policy grants something to a technician by name, directly or
+// through a group.
 func NamesTechnician(text []byte, name string) bool {
 	p, err := policy.Parse(text)
 	return err == nil && p.Names(name)
 }
 
-// CheckPolicy reads a policy text as every machine would, without a node: its
-// form, not its tests. The error names line and column.
+// CheckPolicy parses a policy as every machine would. It needs no node, and does not run the
+// policy's tests. The error names the line and column.
 func CheckPolicy(text []byte) error {
 	if _, err := policy.Parse(text); err != nil {
 		return fault.New(fault.Invalid, "%w", err)

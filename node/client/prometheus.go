@@ -22,32 +22,35 @@ func MetricNames() (names []string) {
 	return names
 }
 
-// Prometheus calls an endpoint below /api/v1/ of the Prometheus HTTP API, and gives
-// the data and the warnings of its answer.
+// Prometheus calls an endpoint below /api/v1/ of the Prometheus HTTP API, and returns the data and
+// the warnings of the response.
 func (l *Local) Prometheus(ctx context.Context, endpoint string, form url.Values) (json.RawMessage, []string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+SocketHost+"/api/v1/"+endpoint, strings.NewReader(form.Encode()))
 	if err != nil {
 		return nil, nil, err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+
 	res, err := l.transport.RoundTrip(req)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer res.Body.Close()
-	var answer struct {
+
+	var body struct {
 		Data     json.RawMessage
 		Error    string
 		Warnings []string
 	}
-	if err := json.NewDecoder(res.Body).Decode(&answer); err != nil {
+	if err := json.NewDecoder(res.Body).Decode(&body); err != nil {
 		return nil, nil, fault.New(fault.Unavailable, "the controller's answer (%s) could not be read: %v", res.Status, err).Try("warren status")
 	}
+
 	kind := fault.Unavailable
 	usualHint := "fewer machines or a shorter range"
 	switch res.StatusCode {
 	case http.StatusOK:
-		return answer.Data, answer.Warnings, nil
+		return body.Data, body.Warnings, nil
 	case http.StatusBadRequest, http.StatusUnprocessableEntity:
 		kind = fault.Invalid
 		usualHint = "warren query --help"
@@ -55,6 +58,7 @@ func (l *Local) Prometheus(ctx context.Context, endpoint string, form url.Values
 		kind = fault.Denied
 		usualHint = "again on a technician's machine"
 	}
-	message, hint, _ := strings.Cut(answer.Error, "; try: ")
+
+	message, hint, _ := strings.Cut(body.Error, "; try: ")
 	return nil, nil, fault.New(kind, "%s", message).Try("%s", cmp.Or(hint, usualHint))
 }

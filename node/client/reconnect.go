@@ -14,12 +14,12 @@ import (
 // Pauses between two attempts to reconnect.
 const (
 	firstPause = 100 * time.Millisecond
-	lastPause  = 2 * time.Second
+	maxPause   = 2 * time.Second
 )
 
-// Interrupted tells whether opening a session again may help after err: it was
-// lost, the device is offline, or either node has stopped. What was refused,
-// revoked or ended by somebody is not to be opened again.
+// Interrupted reports whether reopening a session may help after err: the session was lost, the
+// device is offline, or either node has stopped. A session that was refused, revoked or
+// deliberately ended must not be reopened.
 func Interrupted(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return false
@@ -27,9 +27,9 @@ func Interrupted(err error) bool {
 	return errors.Is(err, session.ErrLost) || fault.KindOf(err) == fault.Unavailable
 }
 
-// SameDevice gives an Opener that leads to the device of s, also once that has
-// another name, or another device has its name. If s does not know its device, as
-// with an older node, it gives o.
+// SameDevice returns an Opener that is pinned to the device of s, even if the device is renamed or
+// another device takes its name. If s does not know its device's ID, as with an older node,
+// SameDevice returns o.
 func SameDevice(o Opener, s Session) Opener {
 	if known, ok := s.(interface{ DeviceID() string }); ok && known.DeviceID() != "" {
 		return sameDevice{o, known.DeviceID()}
@@ -47,12 +47,14 @@ func (d sameDevice) OpenSession(ctx context.Context, r SessionRequest) (Session,
 	return d.opener.OpenSession(ctx, r)
 }
 
-// Reconnect repeats attempt while its error is Interrupted, for patience from the
-// first failure, or for ever where that is 0. It gives the last error.
-func Reconnect(ctx context.Context, patience time.Duration, attempt func(context.Context) error) error {
+// Reconnect retries attempt while its error is Interrupted, and returns the last error. It gives up
+// when timeout has passed since the first failure. A timeout of 0 means no limit.
+func Reconnect(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
 	err := attempt(ctx)
-	since := time.Now()
-	for pause := firstPause; Interrupted(err) && (patience == 0 || time.Since(since) < patience); pause = min(2*pause, lastPause) {
+	firstFailure := time.Now()
+	hasTimeLeft := func() bool { return timeout == 0 || time.Since(firstFailure) < timeout }
+
+	for pause := firstPause; Interrupted(err) && hasTimeLeft(); pause = min(2*pause, maxPause) {
 		if !retry.Pause(ctx, pause/2+rand.N(pause/2)) {
 			return context.Cause(ctx)
 		}

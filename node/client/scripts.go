@@ -8,7 +8,7 @@ import (
 	"warren/node/fault"
 )
 
-// MaxScriptFile bounds a file that may become a script of the library, in bytes.
+// MaxScriptFile is the largest file that can be added to the script library, in bytes.
 const MaxScriptFile = script.MaxFile
 
 // The outcomes of putting a script into the library.
@@ -21,8 +21,8 @@ const (
 // OthersScript is the reason of the error for a script that belongs to somebody else.
 const OthersScript = "others-script"
 
-// ParseScript reads a file as the library does. file has no folder, and may be empty;
-// so may the script's name.
+// ParseScript parses a file as the script library does. file is a name without a directory, and may
+// be empty. The name of the returned script may be empty too.
 func ParseScript(file string, content []byte) (s *jobv1.LibraryScript, _ error) {
 	text, err := script.Decode(content)
 	if err == nil {
@@ -31,17 +31,19 @@ func ParseScript(file string, content []byte) (s *jobv1.LibraryScript, _ error) 
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
+
 	s.Name = cmp.Or(s.GetName(), script.NameOf(file))
 	return s, nil
 }
 
-// ScriptLabel is "tidy@3", or the name of a script that has no version.
+// ScriptLabel returns a script's name and version, such as "tidy@3", or only the name if the script
+// has no version.
 func ScriptLabel(s *jobv1.LibraryScript) string { return script.Label(s) }
 
-// BindTest gives the work of one of a script's tests, and the values of its secrets.
+// BindTest returns the work that runs one of a script's tests, and the values of its secrets.
 func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[string]string, error) {
 	return script.BindTest(s, t)
 }
 
-// JudgeTest says why a run fails a test; empty where it passes.
+// JudgeTest returns the reason why a run fails a test, or "" if it passes.
 func JudgeTest(t *jobv1.ScriptTest, r *jobv1.Result) string { return script.Judge(t, r) }

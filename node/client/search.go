@@ -12,13 +12,14 @@ import (
 	"warren/fleet/search"
 )
 
-// SearchFields lists the fields of expressions. It needs no node.
+// SearchFields lists the fields that search expressions can use. It needs no node.
 func SearchFields() []*fleetv1.SearchField { return search.Fields() }
 
-// SearchWarnings names what is valid in a query but hardly meant. It needs no node.
+// SearchWarnings returns warnings about parts of a query that are valid but probably mistakes. It
+// needs no node.
 func SearchWarnings(query string) []string { return search.Warnings(query) }
 
-// DeviceRecord is a device as searches have it.
+// DeviceRecord converts a device to the record that searches use.
 func DeviceRecord(d *warrenv1.Device) *fleetv1.DeviceRecord {
 	return &fleetv1.DeviceRecord{
 		Id: d.GetId(), Name: d.GetName(), Role: d.GetRole(), Addresses: d.GetAddresses(), Tags: d.GetTags(), Support: d.GetSupport(),
@@ -30,8 +31,8 @@ func DeviceRecord(d *warrenv1.Device) *fleetv1.DeviceRecord {
 
 const olderNode = "the running node is an older version of warren"
 
-// searchClient lists machines also where the node has no SearchService, as between
-// an upgrade and the node's restart.
+// searchClient falls back to NodeService if the node has no SearchService, as happens between an
+// upgrade and the node's restart.
 type searchClient struct {
 	fleetv1connect.SearchServiceClient
 	node warrenv1connect.NodeServiceClient
@@ -42,10 +43,11 @@ func newSearchClient(c *connect.Client) searchClient {
 }
 
 func (c searchClient) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	out, unanswered := c.SearchServiceClient.Search(ctx, req)
-	if connect.CodeOf(unanswered) != connect.CodeUnimplemented || len(req.GetSelector()) > 0 {
-		return out, unanswered
+	out, searchErr := c.SearchServiceClient.Search(ctx, req)
+	if connect.CodeOf(searchErr) != connect.CodeUnimplemented || len(req.GetSelector()) > 0 {
+		return out, searchErr
 	}
+
 	r, err := c.node.Devices(ctx, &warrenv1.DevicesRequest{Filter: req.GetQuery()})
 	if err != nil {
 		return nil, err
@@ -57,13 +59,15 @@ func (c searchClient) Search(ctx context.Context, req *fleetv1.SearchRequest) (*
 		}
 		return out, nil
 	}
+
 	counter, err := search.NewCounter(req.GetCountBy())
 	if err != nil {
 		return nil, err
 	}
 	if counter.Needs() > search.Record {
-		return nil, unanswered
+		return nil, searchErr
 	}
+
 	for _, d := range r.GetDevices() {
 		counter.Add(&search.Device{Record: DeviceRecord(d)})
 	}
@@ -76,6 +80,7 @@ func (c searchClient) Describe(ctx context.Context, req *fleetv1.DescribeRequest
 	if connect.CodeOf(err) != connect.CodeUnimplemented {
 		return out, err
 	}
+
 	r, err := c.node.Device(ctx, &warrenv1.DeviceRequest{Device: req.GetDevice()})
 	if err != nil {
 		return nil, err
@@ -83,6 +88,7 @@ func (c searchClient) Describe(ctx context.Context, req *fleetv1.DescribeRequest
 	return &fleetv1.DescribeResponse{Hit: recordOnly(r.GetDevice()), NoInventory: olderNode}, nil
 }
 
+// recordOnly returns a search hit that has the device's record, but no inventory.
 func recordOnly(d *warrenv1.Device) *fleetv1.SearchHit {
 	return &fleetv1.SearchHit{Record: DeviceRecord(d), InventoryState: fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER}
 }

@@ -7,7 +7,8 @@ import (
 	"warren/session"
 )
 
-// SessionFault gives a session's refusal as a fault.
+// SessionFault converts an error of package session, such as a refusal, into a fault with a hint
+// for the user. It returns other errors unchanged.
 func SessionFault(err error) error {
 	var refusal *session.Refusal
 	switch {
@@ -34,12 +35,14 @@ func SessionFault(err error) error {
 		case session.CauseNoVerb, session.CauseUnsupported:
 		}
 		return f
+
 	case errors.Is(err, session.ErrRefused), errors.Is(err, session.ErrDenied), errors.Is(err, session.ErrNoAnswer):
 		f := fault.New(fault.Denied, "%w", err).Because("refused").Try("the log on the device, which gives the reason")
 		if errors.Is(err, session.ErrNoAnswer) {
 			return f.Says(fault.AnswerRefused)
 		}
 		return f.Says(fault.OfferRefused)
+
 	case errors.Is(err, session.ErrBusy):
 		return fault.New(fault.Unavailable, "%w", err).Try("again in a moment").Says(fault.DeviceBusy)
 	case errors.Is(err, session.ErrUnreachable), errors.Is(err, session.ErrLost):
@@ -50,7 +53,7 @@ func SessionFault(err error) error {
 	return err
 }
 
-// refusalCode is a refusal's code, and what stands in it.
+// refusalCode returns the message code for a refusal, and the message's arguments.
 func refusalCode(r *session.Refusal) (fault.Code, []string) {
 	switch r.Cause {
 	case session.CauseTechnician:

@@ -5,11 +5,12 @@ import (
 	"warren/fleet/source"
 )
 
-// SecretNeeded is the reason of an error that giving a source's secret would cure.
+// SecretNeeded is the error reason for a request that needs a source's secret. A source is
+// something that warren polls without an agent, such as a subnet, a broker or a cloud account.
 const SecretNeeded = "secret-needed"
 
 // SourceKinds describes the kinds of sources. It needs no node.
 func SourceKinds() []*agentlessv1.Kind { return source.Kinds() }
 
-// SourceKind is the description of one kind, or nil.
+// SourceKind returns the description of one kind of source, or nil.
 func SourceKind(name string) *agentlessv1.Kind { return source.KindOf(name) }

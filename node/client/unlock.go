@@ -7,17 +7,21 @@ import (
 	"warren/node/fault"
 )
 
-// Locked is the reason of the error that a call gets where it needs a key that is locked.
+// Locked is the error reason for a call that needs the technician's key while the key is locked.
 const Locked = "locked"
 
-// unlocking is an rpc.Interceptor. It repeats a call that has met a locked key, once l.Unlock
-// has unlocked it. A call with a short deadline only adds to what a command says, and asks nobody.
-func (l *Local) unlocking(ctx context.Context, _ string, next func(context.Context) error) error {
+// unlockAndRetry is an rpc.Interceptor. If a call fails because the key is locked, it calls
+// l.Unlock and retries. A call with a short deadline only fetches optional details for a command's
+// output, so it does not prompt the user.
+func (l *Local) unlockAndRetry(ctx context.Context, _ string, next func(context.Context) error) error {
 	err := next(ctx)
-	deadline, hurried := ctx.Deadline()
-	if err == nil || l.Unlock == nil || fault.Of(err).Reason != Locked || hurried && time.Until(deadline) < time.Minute {
+	if err == nil || l.Unlock == nil || fault.Of(err).Reason != Locked {
 		return err
 	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < time.Minute {
+		return err
+	}
+
 	if err := l.Unlock(ctx); err != nil {
 		return err
 	}

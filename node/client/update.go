@@ -18,14 +18,15 @@ const UpdateAction = update.Name
 
 // Release is the packages of one version of warren, as files on this machine.
 type Release struct {
-	// Action installs them.
+	// Action is the job action that installs the packages.
 	Action *jobv1.Action
-	// Skipped are the files that make dist puts beside them.
+	// Skipped lists the other files that make dist puts beside the packages.
 	Skipped []string
-	// Size is that of all packages, in bytes.
+	// Size is the total size of the packages, in bytes.
 	Size int64
 
-	// files and packages include the programs that small packages leave out.
+	// files and packages are parallel lists. They include the binaries that small packages leave
+	// out.
 	files    []string
 	packages []update.Package
 }
@@ -38,11 +39,12 @@ func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 		if update.IsProgram(name) {
 			inspect = update.InspectProgram
 		}
+
 		p, err := inspect(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return r, fault.New(fault.NotFound, "there is no file %s", name).Try(hint)
-		case errors.Is(err, update.ErrNoPackage) && besidePackages(name):
+		case errors.Is(err, update.ErrNoPackage) && isOtherDistFile(name):
 			r.Skipped = append(r.Skipped, name)
 		case err != nil:
 			return r, fault.New(fault.Invalid, "%s: %w", name, err).Try(hint)
@@ -52,6 +54,7 @@ func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 			r.Size += p.Size
 		}
 	}
+
 	installable := slices.DeleteFunc(slices.Clone(r.packages), func(p update.Package) bool { return p.Format == "" })
 	if len(installable) == 0 {
 		return r, fault.New(fault.Invalid, "none of the files is a package that updates use").Try("%s; Windows takes the zip, not the MSI, warren.exe or a zip of your own", hint)
@@ -62,7 +65,8 @@ func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 	return r, nil
 }
 
-func besidePackages(name string) bool {
+// isOtherDistFile reports whether name looks like a file that make dist puts beside the packages.
+func isOtherDistFile(name string) bool {
 	for _, suffix := range []string{"SHA256SUMS", ".json", ".msi", ".zip", ".exe"} {
 		if strings.HasSuffix(name, suffix) {
 			return true
@@ -71,8 +75,8 @@ func besidePackages(name string) bool {
 	return false
 }
 
-// Upload sends all packages to the controller with that NodeID, and tells progress
-// how many of their bytes are there.
+// Upload sends all packages to the controller with that NodeID. It calls progress with the total
+// number of bytes that the controller has so far.
 func (r Release) Upload(ctx context.Context, c *Local, controller string, progress func(int64)) error {
 	var done int64
 	for i, p := range r.packages {
@@ -80,6 +84,7 @@ func (r Release) Upload(ctx context.Context, c *Local, controller string, progre
 		if err != nil {
 			return err
 		}
+
 		err = update.Upload(ctx, c.Packages, controller, p, f, func(n int64) { progress(done + n) })
 		f.Close()
 		if err != nil {

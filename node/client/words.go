@@ -6,7 +6,7 @@ import (
 	"warren/session"
 )
 
-// MaxReason bounds the reason of a session, in bytes.
+// MaxReason is the maximum length of the reason that a technician states for a session, in bytes.
 const MaxReason = session.MaxReason
 
 // The transports that a shell can ask for.
@@ -15,8 +15,9 @@ const (
 	TCP    = string(session.TCP)
 )
 
-// ActWord is what an audit record tells, in the words of people and scripts.
+// ActWord returns the name of an audit record's action, as users and scripts see it.
 func ActWord(a warrenv1.AuditAct) string { return audit.Word(a) }
 
-// PartyWord is the kind of who did it, or of what it was done to, likewise.
+// PartyWord returns the name of the kind of an audit record's actor or target, as users and scripts
+// see it.
 func PartyWord(k warrenv1.AuditPartyKind) string { return audit.KindWord(k) }
