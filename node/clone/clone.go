@@ -11,51 +11,54 @@ import (
 )
 
 const (
+	// runBits is how many low bits of an endpoint statement's counter hold the Run.
 	runBits = 20
-	// fresh is how long after its last proof a copy is taken to run.
-	fresh = 20 * time.Minute
-	// kept runs of a machine are remembered: two, and those that were restarted.
-	kept = 4
+	// evidenceLifetime is how long a clone is assumed to be running after the last evidence of it.
+	evidenceLifetime = 20 * time.Minute
+	// maxRuns is how many runs are remembered per machine: two live runs, and restarted runs.
+	maxRuns = 4
 )
 
-// Run names one life of a node's process, from 1 on; 0 is none.
+// Run is a random ID for one lifetime of a node's process. A run that reappears after another run
+// shows that the machine was cloned. Zero means no run.
 type Run uint32
 
-// NewRun draws one.
+// NewRun returns a random, non-zero Run.
 func NewRun() Run { return Run(1 + rand.Uint32N(1<<runBits-1)) }
 
-// Counter is that of the next endpoint statement, above the one held.
-func (r Run) Counter(held uint64, now time.Time) uint64 {
-	at := max(uint64(now.UnixMilli()), held>>runBits+1)
-	return at<<runBits | uint64(r)
+// Counter returns the counter for the next endpoint statement, which is greater than previous.
+func (r Run) Counter(previous uint64, now time.Time) uint64 {
+	millis := max(uint64(now.UnixMilli()), previous>>runBits+1)
+	return millis<<runBits | uint64(r)
 }
 
-// RunOf reads the run out of a counter; 0 where an older version counted.
+// RunOf extracts the run from a counter. It returns 0 for a counter made by an older version.
 func RunOf(counter uint64) Run {
-	if counter < 1<<50 { // milliseconds alone
+	if counter < 1<<50 { // the counter holds only milliseconds
 		return 0
 	}
 	return Run(counter & (1<<runBits - 1))
 }
 
-// Pair is a machine whose keys two machines run with.
+// Pair describes two machines that run with the keys of one node.
 type Pair struct {
 	Node  identity.NodeID
 	Since time.Time
-	// Here and There are where the two were last, the newest first.
+	// Here and There are the last addresses of the two machines. Here was seen more recently.
 	Here, There []netip.AddrPort
 }
 
-// Watcher remembers the runs of machines. The zero value is ready, and its
-// methods may be called at the same time.
+// Watcher detects clones by remembering each machine's runs. The zero value is ready, and it is
+// safe for concurrent use.
 type Watcher struct {
 	mu    sync.Mutex
-	nodes map[identity.NodeID]*sightings
+	nodes map[identity.NodeID]*runHistory
 }
 
-type sightings struct {
+// runHistory holds the recent runs of one machine.
+type runHistory struct {
 	runs         []sighting // the newest first
-	since, until time.Time  // of the proof
+	since, until time.Time  // the period in which the machine counts as cloned
 }
 
 type sighting struct {
@@ -63,51 +66,57 @@ type sighting struct {
 	addresses []netip.AddrPort
 }
 
-// See takes in a machine's statement, verified, and reports whether it proves
-// that two machines run.
+// See records a machine's verified endpoint statement, and reports whether it proves that two
+// machines run with the same keys.
 func (w *Watcher) See(e identity.Endpoints, now time.Time) bool {
 	run := RunOf(e.Counter)
 	if run == 0 {
 		return false
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.nodes == nil {
-		w.nodes = map[identity.NodeID]*sightings{}
+		w.nodes = map[identity.NodeID]*runHistory{}
 	}
-	s := w.nodes[e.Node]
-	if s == nil {
-		s = &sightings{}
-		w.nodes[e.Node] = s
+	history := w.nodes[e.Node]
+	if history == nil {
+		history = &runHistory{}
+		w.nodes[e.Node] = history
 	}
+
 	seen := sighting{run, e.Addresses}
-	at := slices.IndexFunc(s.runs, func(old sighting) bool { return old.run == run })
-	if at == 0 {
-		s.runs[0] = seen
+	index := slices.IndexFunc(history.runs, func(old sighting) bool { return old.run == run })
+	if index == 0 {
+		history.runs[0] = seen
 		return false
 	}
-	if at > 0 {
-		s.runs = slices.Delete(s.runs, at, at+1)
-		if !now.Before(s.until) {
-			s.since = now
+
+	if index > 0 {
+		history.runs = slices.Delete(history.runs, index, index+1)
+		if !now.Before(history.until) {
+			history.since = now
 		}
-		s.until = now.Add(fresh)
+		history.until = now.Add(evidenceLifetime)
 	}
-	s.runs = slices.Insert(s.runs, 0, seen)
-	s.runs = s.runs[:min(len(s.runs), kept)]
-	return at > 0
+
+	history.runs = slices.Insert(history.runs, 0, seen)
+	history.runs = history.runs[:min(len(history.runs), maxRuns)]
+	return index > 0
 }
 
-// Pairs are those that run now, by NodeID.
+// Pairs returns the clones that are running now, sorted by NodeID.
 func (w *Watcher) Pairs(now time.Time) []Pair {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	var out []Pair
-	for id, s := range w.nodes {
-		if now.Before(s.until) && len(s.runs) > 1 {
-			out = append(out, Pair{Node: id, Since: s.since, Here: s.runs[0].addresses, There: s.runs[1].addresses})
+	for id, history := range w.nodes {
+		if now.Before(history.until) && len(history.runs) > 1 {
+			out = append(out, Pair{Node: id, Since: history.since, Here: history.runs[0].addresses, There: history.runs[1].addresses})
 		}
 	}
+
 	slices.SortFunc(out, func(a, b Pair) int { return slices.Compare(a.Node[:], b.Node[:]) })
 	return out
 }

@@ -1,21 +1,20 @@
-// Package clone notices that two machines run with one machine's keys, as
-// happens where a virtual machine was copied with its state folder.
+// Package clone detects two machines that run with the same keys, as happens when a virtual machine
+// is copied with its state directory.
 //
-// A node draws a Run when it starts and writes it into the counter of each
-// endpoint statement it makes:
+// A node picks a random Run when it starts, and writes it into the counter of each of its endpoint
+// statements:
 //
 //	counter = milliseconds since 1970 | run
 //	          44 bits                 | 20 bits
 //
-// Whoever holds such statements sees runs follow upon each other. A run that is
-// over never comes back; one that does has been alive all the time, beside the
-// one in between. That is proof, where other addresses are none: a laptop has
-// new ones each day.
+// A receiver of these statements sees one run follow another. A run that has ended never returns,
+// so a run that reappears has been alive alongside the run seen in between. This proves a clone. A
+// change of address does not, because a laptop has new addresses every day.
 //
 //	web-1: run a at 10.0.0.5, run b at 10.0.0.6, run a at 10.0.0.5 -> two machines
 //
-// So that it comes to that, a node that is told of a statement of its own that it
-// did not make repeats its own, ever more seldom. Nodes of versions before this
-// count milliseconds alone; they are seen as no run at all, and take the larger
-// numbers as they take any.
+// To bring this evidence about, a node repeats its own statement, at growing intervals, when it
+// learns of a statement in its name that it did not make. Older versions put only milliseconds into
+// the counter. They are treated as having no run, and they accept the larger counters like any
+// others.
 package clone
