@@ -16,106 +16,116 @@ import (
 	"warren/node/peertls"
 )
 
-// lookEvery is how often a controller looks whether its roster has changed.
-const lookEvery = time.Second
+// refreshInterval is how often a controller refreshes its roster, the list of the mesh's machines
+// and of the technicians who may read them.
+const refreshInterval = time.Second
 
-// Config of a Controller.
+// Config configures a Controller.
 type Config struct {
 	Self identity.NodeID
-	// Mesh tells how things are now.
+	// Mesh returns the current inputs of the roster.
 	Mesh func() Mesh
-	// Agentless gives the devices without an agent that go with a roster. It may be nil.
+	// Agentless returns the devices without an agent that belong in a roster. It may be nil.
 	Agentless func(*fleet.Roster) *fleet.Agentless
-	// Routes is called before the first request.
+	// Routes returns the features' HTTP routes. It is called before the first request.
 	Routes func() []Route
-	Lanes  []Lane
-	// Apply is given each new roster before any request is judged by it.
+	// Lanes are the kinds of reports that machines deliver, each with its receiver.
+	Lanes []Lane
+	// Apply is called with each new roster before the roster is used to authorise any request.
 	Apply func(*fleet.Roster)
 	// Allow counts a member's request, and may delay or refuse it.
 	Allow func(context.Context, identity.NodeID) error
 }
 
-// Controller answers members with the routes and lanes of the features.
+// Controller serves the features' routes to members, and receives their reports.
 type Controller struct {
 	cfg    Config
 	routes func() http.Handler
-	// This machine reaches itself through these. inside applies access checks, and
-	// unguarded skips them.
-	inside, unguarded *peertls.Pipe
-	roster            atomic.Pointer[fleet.Roster]
-	// moved has the addresses that machines have reported from and the roster lacks, by NodeID.
-	moved sync.Map
-	// boundaries tells that the policy of the roster has customers.
-	boundaries atomic.Bool
+	// This machine reaches itself through these pipes. guarded applies access checks, and unguarded
+	// skips them.
+	guarded, unguarded *peertls.Pipe
+	roster             atomic.Pointer[fleet.Roster]
+	// newAddresses maps a NodeID to the address that the machine has reported from, if the roster
+	// lacks it.
+	newAddresses sync.Map
+	// hasCustomers is true if the roster's policy has customers.
+	hasCustomers atomic.Bool
 
 	mu      sync.Mutex
-	rosters rosters
+	builder rosterBuilder
 }
 
-// New starts nothing.
+// New returns a Controller with an empty roster. It starts no goroutine.
 func New(cfg Config) *Controller {
-	c := &Controller{cfg: cfg, inside: peertls.NewPipe(), unguarded: peertls.NewPipe(), rosters: rosters{self: cfg.Self}}
+	c := &Controller{cfg: cfg, guarded: peertls.NewPipe(), unguarded: peertls.NewPipe(), builder: rosterBuilder{self: cfg.Self}}
 	c.roster.Store(fleet.NewRoster(nil))
-	c.routes = sync.OnceValue(func() http.Handler { return c.route(c.Guard) })
+	c.routes = sync.OnceValue(func() http.Handler { return c.buildMux(c.Guard) })
 	return c
 }
 
-// Run keeps the roster current and answers this machine itself, until ctx ends.
+// Run keeps the roster current and serves this machine's own requests, until ctx ends.
 func (c *Controller) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		return peertls.Serve(ctx, peertls.Server(c, func(ctx context.Context, _ net.Conn) context.Context {
 			return peertls.WithPeer(ctx, peertls.Peer{ID: c.cfg.Self})
-		}), c.inside)
+		}), c.guarded)
 	})
 	g.Go(func() error {
-		open := c.route(func(_ Access, next http.Handler) http.Handler { return next })
+		open := c.buildMux(func(_ Access, next http.Handler) http.Handler { return next })
 		return peertls.Serve(ctx, peertls.Server(open, nil), c.unguarded)
 	})
+
 	for {
 		c.Refresh()
-		if !retry.Pause(ctx, lookEvery) {
+		if !retry.Pause(ctx, refreshInterval) {
 			return g.Wait()
 		}
 	}
 }
 
 // Dial connects this machine to itself.
-func (c *Controller) Dial(ctx context.Context) (net.Conn, error) { return c.inside.Dial(ctx) }
+func (c *Controller) Dial(ctx context.Context) (net.Conn, error) { return c.guarded.Dial(ctx) }
 
-// Unguarded is for parts of this node that say by themselves, in fleet's headers, for
-// whom they ask.
+// Unguarded returns a client that skips the access checks. It is for parts of this node that name
+// the caller themselves, in the headers that package fleet defines.
 func (c *Controller) Unguarded() *http.Client {
 	return &http.Client{Transport: peertls.Transport(c.unguarded.Dial)}
 }
 
-// Roster is the newest one.
+// Roster returns the newest roster.
 func (c *Controller) Roster() *fleet.Roster { return c.roster.Load() }
 
-// Refresh brings the roster up to date, and hands it out if it is another.
+// Refresh brings the roster up to date and returns it. If it has changed, Refresh calls
+// Config.Apply.
 func (c *Controller) Refresh() *fleet.Roster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	moved := map[identity.NodeID]string{}
-	for id, address := range c.moved.Range {
-		moved[id.(identity.NodeID)], _ = address.(string)
-		c.moved.CompareAndDelete(id, address)
+
+	newAddresses := map[identity.NodeID]string{}
+	for id, address := range c.newAddresses.Range {
+		newAddresses[id.(identity.NodeID)], _ = address.(string)
+		c.newAddresses.CompareAndDelete(id, address)
 	}
-	next := c.rosters.next(c.cfg.Mesh(), moved, time.Now())
-	c.boundaries.Store(c.rosters.policy.HasBoundaries())
-	held := c.Roster()
-	roster := held
-	if next != held.Roster {
-		roster = held.Next(next)
+
+	next := c.builder.buildRoster(c.cfg.Mesh(), newAddresses, time.Now())
+	c.hasCustomers.Store(c.builder.policy.HasBoundaries())
+
+	previous := c.Roster()
+	roster := previous
+	if next != previous.Roster {
+		roster = previous.Next(next)
 	}
 	if c.cfg.Agentless != nil {
 		if polled := c.cfg.Agentless(roster); polled != roster.Agentless {
 			roster = roster.With(polled)
 		}
 	}
-	if roster == held {
-		return held
+
+	if roster == previous {
+		return previous
 	}
+
 	c.cfg.Apply(roster)
 	c.roster.Store(roster)
 	return roster

@@ -29,8 +29,8 @@ func TestWireGuardClientsAreNotMonitored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := rosters{self: hq}
-	got := r.next(Mesh{View: view.Now{Log: log, Policy: p}, WasUp: func(identity.NodeID) bool { return false }}, nil, statetest.Epoch)
+	r := rosterBuilder{self: hq}
+	got := r.buildRoster(Mesh{View: view.Now{Log: log, Policy: p}, WasUp: func(identity.NodeID) bool { return false }}, nil, statetest.Epoch)
 	if len(got.GetMachines()) != 1 || !got.GetReaders()[0].GetAll() {
 		t.Errorf("%v, want the controller alone, and an admin who reads all", got)
 	}

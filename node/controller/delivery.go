@@ -12,30 +12,32 @@ import (
 	"warren/node/peertls"
 )
 
-// Lane is one kind of what machines report: how much of it waits on a machine, and who
-// takes it on a controller.
+// Lane is one kind of report that machines send. It sets how much is queued on a machine, and which
+// function receives the reports on a controller.
 type Lane struct {
 	outbox.Lane
-	// Private lanes are taken from private machines too.
+	// Private makes the lane accept reports from privately owned machines too.
 	Private bool
-	// Receive is called on controllers. The batch names the proven sender.
+	// Receive is called on controllers. The batch's Node is the authenticated sender.
 	Receive func(context.Context, *fleetv1.Batch) (*fleetv1.Receipt, error)
 }
 
-// delivery takes each lane to where it is kept.
-type delivery struct{ controller *Controller }
+// deliveryService passes each batch of reports to the receiver of its lane.
+type deliveryService struct{ controller *Controller }
 
 // Deliver implements DeliveryService.
-func (d delivery) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+func (d deliveryService) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	c := d.controller
 	peer, _ := peertls.PeerFrom(ctx)
 	batch.Node = peer.ID.String()
+
 	var lane Lane
 	for _, l := range c.cfg.Lanes {
 		if string(l.Name) == batch.GetLane() {
 			lane = l
 		}
 	}
+
 	machine := c.Roster().Machine(batch.GetNode())
 	switch private := machine.GetPrivate(); {
 	case private && !lane.Private:
@@ -44,8 +46,9 @@ func (d delivery) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.R
 		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", batch.GetLane())
 	case !private && peer.Address.IsValid():
 		if address := peer.Address.Addr().Unmap().String(); address != machine.GetAddress() {
-			c.moved.Store(peer.ID, address)
+			c.newAddresses.Store(peer.ID, address)
 		}
 	}
+
 	return lane.Receive(ctx, batch)
 }

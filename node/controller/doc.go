@@ -1,17 +1,17 @@
-// Package controller connects members and controllers for the features: it carries
-// reports to every controller and questions to one of them, and on a controller it
-// decides who may ask what.
+// Package controller connects members and controllers on behalf of the features. It carries reports
+// to every controller and requests to one of them, and on a controller it checks each caller's
+// access.
 //
 //	any member                       controller
 //	outbox ──> Links.To ────────┐    ┌──> a Lane's receiver
 //	                        node port┤ Controller
 //	local API ──> Links.Do ─────┘    └──> a Route's handler
 //
-// Controller takes the caller from the connection, never from the request. What
-// lies behind it knows the mesh by the roster alone, which is made of signed
-// records and brought up to date before a person's question is passed on. What has
-// not changed in it keeps its pointer, so that its readers find the differences.
+// Controller takes the caller from the connection, never from the request. The handlers behind it
+// know the mesh only through the roster, a list of the machines and of the technicians who may read
+// them. The roster is built from signed records, and is refreshed before a person's request is
+// passed on. Its unchanged parts keep their pointers, so that readers can find the differences.
 //
-// It stores nothing and evaluates nothing. Raft is in package node, and what members
-// ask about the mesh itself is in node/api.
+// The package stores nothing and evaluates nothing. Raft is in package node, and members' requests
+// about the mesh itself are served by node/api.
 package controller

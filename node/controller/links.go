@@ -23,41 +23,45 @@ import (
 )
 
 const (
-	// maxRequest bounds what is passed on to a controller, in bytes.
+	// maxRequest bounds the body of a request that is forwarded to a controller, in bytes.
 	maxRequest = 16 << 20
-	// A controller that cannot answer just now says so by this header, and by this
-	// reason: the next one is asked.
-	notReadyHeader, NotReady = "Warren-Not-Ready", "not-ready"
+	// notReadyHeader marks the response of a controller that cannot serve a request at the moment.
+	// The client then tries the next controller.
+	notReadyHeader = "Warren-Not-Ready"
+	// NotReady is the error reason that sets notReadyHeader.
+	NotReady = "not-ready"
 )
 
 // Links are this machine's connections to the controllers, one to each.
 type Links struct {
-	// Controllers lists them, the most promising first; this machine too if it is one.
+	// Controllers lists the controllers, the most promising first. It includes this machine if it
+	// is a controller.
 	Controllers func() []identity.NodeID
-	// Connect prepares the way to one.
+	// Connect creates the transport to one controller.
 	Connect func(identity.NodeID) *http.Transport
-	// Reachable tells whether any of them is heard from just now.
+	// Reachable reports whether any controller is currently responding.
 	Reachable func() bool
 
-	mu       sync.Mutex
-	open     map[identity.NodeID]*http.Transport
-	answered identity.NodeID // the last one that did
-	conns    []net.Conn      // the newest that were made
+	mu         sync.Mutex
+	transports map[identity.NodeID]*http.Transport
+	lastUsed   identity.NodeID // the controller that served the last request
+	conns      []net.Conn      // the most recently dialled connections
 }
 
-// To is the way to one controller.
+// To returns the link to one controller, and creates it on first use.
 func (l *Links) To(id identity.NodeID) Link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open == nil {
-		l.open = map[identity.NodeID]*http.Transport{}
+
+	if l.transports == nil {
+		l.transports = map[identity.NodeID]*http.Transport{}
 	}
-	if l.open[id] == nil {
-		l.open[id] = l.Connect(id)
-		l.remember(l.open[id])
-		dialOnce(l.open[id])
+	if l.transports[id] == nil {
+		l.transports[id] = l.Connect(id)
+		l.trackConns(l.transports[id])
+		dialOnce(l.transports[id])
 	}
-	return Link{l.open[id]}
+	return Link{l.transports[id]}
 }
 
 // Link is the connection to one controller.
@@ -67,8 +71,8 @@ type Link struct{ *http.Transport }
 // buffers for the largest of each that a connection has carried, up to 48 KiB for each machine.
 const largestFrame = 1 << 10
 
-// bulkBody is the size from which a body goes in large frames all the same. Few machines send such
-// bodies, and small frames took a quarter of the processor time of a device with a busy recording.
+// bulkBody is the size from which a body is sent in large frames anyway. Few machines send such
+// bodies, and small frames took a quarter of the CPU time of a device with a busy recording.
 const bulkBody = 256 << 10
 
 // RoundTrip implements http.RoundTripper.
@@ -76,6 +80,7 @@ func (l Link) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body == nil || r.Body == http.NoBody || r.ContentLength >= bulkBody {
 		return l.Transport.RoundTrip(r)
 	}
+
 	framed := *r
 	framed.Body = smallReads{r.Body}
 	return l.Transport.RoundTrip(&framed)
@@ -88,63 +93,69 @@ func (b smallReads) Read(p []byte) (int, error) {
 	return b.ReadCloser.Read(p[:min(len(p), largestFrame)])
 }
 
-// remember notes the connections that t makes, so that Reconnect can close them.
-func (l *Links) remember(t *http.Transport) {
-	const most = 32
+// trackConns records the connections that t dials, so that Reconnect can close them.
+func (l *Links) trackConns(t *http.Transport) {
+	const limit = 32
 	dial := t.DialContext
 	if dial == nil {
 		return
 	}
+
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.conns = append(l.conns[max(0, len(l.conns)-most):], c)
+			l.conns = append(l.conns[max(0, len(l.conns)-limit):], c)
 		}
 		return c, err
 	}
 }
 
-// dialOnce has requests that begin together share one dial, and its failure. A machine that
-// starts has half a dozen of them, and each would cost the controller a handshake.
+// dialOnce makes requests that begin together share one dial, and its failure. A starting machine
+// sends half a dozen requests, and each dial would cost the controller a handshake.
 func dialOnce(t *http.Transport) {
-	const together = 50 * time.Millisecond
+	const shareWindow = 50 * time.Millisecond
 	dial := t.DialContext
 	if dial == nil {
 		return
 	}
+
 	type failure struct {
 		err error
 		at  time.Time
 	}
 	var last atomic.Pointer[failure]
 	t.MaxConnsPerHost = 1
+
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		if f := last.Load(); f != nil && time.Since(f.at) < together {
+		if f := last.Load(); f != nil && time.Since(f.at) < shareWindow {
 			return nil, f.err
 		}
+
 		began := time.Now()
 		c, err := dial(ctx, network, address)
-		if err != nil && ctx.Err() == nil && time.Since(began) > together { // a quick one keeps nobody waiting
+		if err != nil && ctx.Err() == nil && time.Since(began) > shareWindow { // a quick failure delays no other request
 			last.Store(&failure{err, time.Now()})
 		}
 		return c, err
 	}
 }
 
-// Reconnect ends the connections, which lead nowhere once this machine has moved or slept.
+// Reconnect closes the connections, which are dead after this machine has changed networks or
+// slept.
 func (l *Links) Reconnect() {
 	l.mu.Lock()
 	conns := l.conns
 	l.conns = nil
 	l.mu.Unlock()
+
 	for _, c := range conns {
 		_ = c.Close()
 	}
 }
 
-// Member is the service of one controller for members, on the connection that all share.
+// Member returns a client of one controller's service for members. It uses the shared connection.
 func (l *Links) Member(id identity.NodeID) warrenv1connect.ControllerServiceClient {
 	return warrenv1connect.NewControllerServiceClient(rpc.Client(&http.Client{Transport: l.To(id)}, URL, client.Uncompressed()...))
 }
@@ -158,76 +169,83 @@ func (l *Links) RoundTrip(r *http.Request) (*http.Response, error) {
 	return l.To(id).RoundTrip(r)
 }
 
-// Do sends a request to the first controller that answers it. It stays with that
-// one, so that a person reads what they have just written. A request that must not
-// take effect twice goes no further than the first that may have got it.
+// Do sends a request to each controller in turn until one serves it. Later requests try that
+// controller first, so that users read their own writes. A request that must not take effect twice
+// is not retried once a controller may have received it.
 func (l *Links) Do(r *http.Request) (*http.Response, error) {
-	body, err := bodyOf(r)
+	body, err := readBody(r)
 	if err != nil {
 		return nil, err
 	}
-	var silent, refusal error
-	for _, id := range l.order() {
-		again := r.Clone(r.Context())
-		again.Body = io.NopCloser(bytes.NewReader(body))
-		again.ContentLength = int64(len(body))
-		again.GetBody = nil
-		res, err := Attempt(l.To(id), again)
+
+	var transportErr, refusal error
+	for _, id := range l.preferredOrder() {
+		attempt := r.Clone(r.Context())
+		attempt.Body = io.NopCloser(bytes.NewReader(body))
+		attempt.ContentLength = int64(len(body))
+		attempt.GetBody = nil
+
+		res, err := Attempt(l.To(id), attempt)
 		if errors.Is(err, ErrInDoubt) {
 			return nil, err
 		}
 		if err != nil {
-			silent = err
+			transportErr = err
 			continue
 		}
-		if err := unable(res); err != nil {
+		if err := checkServed(res); err != nil {
 			refusal = err
 			_ = res.Body.Close()
 			continue
 		}
+
 		l.mu.Lock()
-		l.answered = id
+		l.lastUsed = id
 		l.mu.Unlock()
 		return res, nil
 	}
+
 	l.mu.Lock()
-	l.answered = identity.NodeID{}
+	l.lastUsed = identity.NodeID{}
 	l.mu.Unlock()
 	if refusal != nil {
 		return nil, refusal
 	}
-	return nil, client.Unanswered(silent)
+	return nil, client.Unanswered(transportErr)
 }
 
 // ErrInDoubt is the failure of a request that may have taken effect.
 var ErrInDoubt = errors.New("the connection to the controller broke, so the test notification may or may not have been sent")
 
-// Attempt sends r. It fails with ErrInDoubt where r may have arrived and must not be
-// repeated. That holds for a test notification alone: all else reads, or counts once.
-func Attempt(way http.RoundTripper, r *http.Request) (*http.Response, error) {
+// Attempt sends r once. It fails with ErrInDoubt if r may have arrived and must not be repeated.
+// This applies only to test notifications: every other request is a read or is idempotent.
+func Attempt(transport http.RoundTripper, r *http.Request) (*http.Response, error) {
 	if r.URL.Path != fleetv1connect.NotifyServiceTestProcedure {
-		return way.RoundTrip(r)
+		return transport.RoundTrip(r)
 	}
+
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	res, err := way.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	res, err := transport.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 	if err != nil && connected.Load() {
 		return nil, fault.New(fault.Unavailable, "%w", ErrInDoubt).Try("again if it does not arrive")
 	}
 	return res, err
 }
 
-func (l *Links) order() []identity.NodeID {
+// preferredOrder returns the controllers, beginning with the controller that served the last
+// request.
+func (l *Links) preferredOrder() []identity.NodeID {
 	all := l.Controllers()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i := slices.Index(all, l.answered); i > 0 {
+	if i := slices.Index(all, l.lastUsed); i > 0 {
 		return slices.Concat(all[i:i+1], all[:i], all[i+1:])
 	}
 	return all
 }
 
-func bodyOf(r *http.Request) ([]byte, error) {
+func readBody(r *http.Request) ([]byte, error) {
 	if r.Body == nil {
 		return nil, nil
 	}
@@ -239,12 +257,13 @@ func bodyOf(r *http.Request) ([]byte, error) {
 	return body, err
 }
 
-// unable is why a controller did not deal with a request, where another one might.
-func unable(res *http.Response) error {
+// checkServed returns an error if the controller did not serve the request and another controller
+// might.
+func checkServed(res *http.Response) error {
 	switch {
 	case res.Header.Get(notReadyHeader) != "":
-		said, _, _ := strings.Cut(fault.Of(refusalIn(res)).Message, "; try: ")
-		return fault.New(fault.Unavailable, "%s", said).Try("again in a moment, then warren status on a controller")
+		message, _, _ := strings.Cut(fault.Of(decodeRefusal(res)).Message, "; try: ")
+		return fault.New(fault.Unavailable, "%s", message).Try("again in a moment, then warren status on a controller")
 	case res.Header.Get(ServedHeader) != "":
 		return nil
 	case res.StatusCode == http.StatusNotFound:

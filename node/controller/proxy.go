@@ -18,69 +18,74 @@ import (
 	"warren/node/fault"
 )
 
-// URL is the base of requests whose transport knows where they go.
+// URL is the placeholder base URL for requests whose transport chooses the controller.
 const URL = "http://controller"
 
-// RoundTripper is a function as an http.RoundTripper.
+// RoundTripper adapts a function to http.RoundTripper.
 type RoundTripper func(*http.Request) (*http.Response, error)
 
 // RoundTrip implements http.RoundTripper.
 func (f RoundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Proxy passes requests on as they are. Refusals come back as faults.
+// Proxy returns a handler that forwards requests through send, and turns refusals into faults.
 func Proxy(send func(*http.Request) (*http.Response, error)) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme = "http"
 			r.Out.URL.Host = r.In.Host
-			// A page's bearer is for this machine alone.
+			// The browser's credentials are meant for this machine only.
 			r.Out.Header.Del("Authorization")
 			r.Out.Header.Del("Cookie")
 		},
 		Transport:      RoundTripper(send),
-		ModifyResponse: screen,
+		ModifyResponse: sanitiseResponse,
 		ErrorHandler:   Refuse,
-		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // of callers that have gone
+		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // it would log callers that have disconnected
 	}
 }
 
-// screen passes on an answer's content alone. It may reach a browser as the console's
-// own, where no controller is to set cookies or send anybody elsewhere.
-func screen(res *http.Response) error {
+// sanitiseResponse turns a refusal into an error, and strips other responses down to their content.
+// A browser may receive the response from the console's origin, where a controller must not set
+// cookies or redirect.
+func sanitiseResponse(res *http.Response) error {
 	if res.Header.Get(rpc.HintHeader) != "" {
-		return refusalIn(res)
+		return decodeRefusal(res)
 	}
+
 	maps.DeleteFunc(res.Header, func(name string, _ []string) bool {
 		return !slices.Contains([]string{"Content-Type", "Content-Length", "Content-Encoding", "Connect-Content-Encoding", "Retry-After"}, name)
 	})
 	return nil
 }
 
-// refusalIn reads an error that rpc.Refuse or Refuse made.
-func refusalIn(res *http.Response) error {
-	const longest = 1 << 20
-	said := struct {
+// decodeRefusal decodes an error response that rpc.Refuse or Refuse made.
+func decodeRefusal(res *http.Response) error {
+	const maxBody = 1 << 20
+	body := struct {
 		Code           connect.Code
 		Message, Error string
 	}{Code: connect.CodeUnavailable}
-	if err := json.NewDecoder(io.LimitReader(res.Body, longest)).Decode(&said); err != nil {
+	if err := json.NewDecoder(io.LimitReader(res.Body, maxBody)).Decode(&body); err != nil {
 		return errors.New(res.Status)
 	}
-	return rpc.Refuse(said.Code, res.Header.Get(rpc.HintHeader), "%s", said.Message+said.Error)
+	return rpc.Refuse(body.Code, res.Header.Get(rpc.HintHeader), "%s", body.Message+body.Error)
 }
 
-// Refuse answers with err in the form that the caller reads: Connect's, or that of
-// the Prometheus API.
+// Refuse responds with err in the format that the caller expects: Connect's, or the Prometheus
+// API's.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	f := fault.Of(err)
 	if f.Reason == NotReady {
 		w.Header().Set(notReadyHeader, "1")
 	}
-	// A Connect path ends with a service and a procedure, and may have a prefix such as /peer/notify.
+
+	// A Connect path ends with a service and a procedure, and may have a prefix such as
+	// /peer/notify.
 	if service := path.Base(path.Dir(r.URL.Path)); strings.HasPrefix(service, "warren.") {
 		rpc.WriteError(w, r, fault.Wire(f))
 		return
 	}
+
 	status := http.StatusServiceUnavailable
 	kind := "unavailable"
 	switch f.Kind {
@@ -92,10 +97,12 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 		kind = "bad_data"
 	default:
 	}
+
 	text := f.Message
 	if f.Hint != "" {
 		text += "; try: " + f.Hint
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]string{"status": "error", "errorType": kind, "error": text})

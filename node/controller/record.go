@@ -11,7 +11,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// machineOf is a signed record as the roster has it.
+// machineOf converts a device's signed record into its entry in the roster.
 func machineOf(d trust.Device) *fleetv1.Machine {
 	return &fleetv1.Machine{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Tags: d.Tags, Site: d.Site, Customer: d.Customer,
@@ -19,29 +19,33 @@ func machineOf(d trust.Device) *fleetv1.Machine {
 	}
 }
 
-// MayBeOff is fleet.MayBeOff for a record, what was heard of the machine, and its chassis.
-func MayBeOff(d trust.Device, heard gossip.Member, chassis string) bool {
+// MayBeOff reports whether it is normal for a machine to be switched off. It applies fleet.MayBeOff
+// to the machine's record, its gossip state and its chassis type.
+func MayBeOff(d trust.Device, peer gossip.Member, chassis string) bool {
 	m := machineOf(d)
 	m.Chassis = chassis
-	m.Asleep = heard.Asleep()
-	m.Server = heard.Power&gossip.Server != 0
+	m.Asleep = peer.Asleep()
+	m.Server = peer.Power&gossip.Server != 0
 	return fleet.MayBeOff(m)
 }
 
-// moves keeps the moves of the newest log, which take a pass over all its changes to find.
-type moves struct {
+// moveCache caches the machines' moves between customers in the newest log, because finding them
+// takes a pass over all its changes.
+type moveCache struct {
 	lastChange [32]byte
 	byNode     map[identity.NodeID][]trust.Move
 }
 
-// of gives a machine's moves. A former label that never became a customer counts as none: the
-// first customer that is added replaces such labels by codes, and that hides no history.
-func (k *moves) of(id identity.NodeID, m Mesh) (out []*fleetv1.CustomerMove) {
-	if last := m.View.Log.LastChange(); last != k.lastChange {
-		k.lastChange = last
-		k.byNode = m.View.Log.Moves()
+// movesOf returns a machine's moves between customers. It skips moves from a label that never
+// became a customer: adding the first customer replaces such labels by codes, and that hides no
+// history.
+func (c *moveCache) movesOf(id identity.NodeID, m Mesh) (out []*fleetv1.CustomerMove) {
+	if last := m.View.Log.LastChange(); last != c.lastChange {
+		c.lastChange = last
+		c.byNode = m.View.Log.Moves()
 	}
-	for _, move := range k.byNode[id] {
+
+	for _, move := range c.byNode[id] {
 		// An offboarded customer has left the policy, but keeps their profile.
 		isProfile := func(d *fleetv1.Document) bool {
 			return d.GetKind() == fleet.CustomerDocument && d.GetName() == move.From

@@ -18,41 +18,45 @@ import (
 	"warren/node/view"
 )
 
-// unheard is how long a controller waits for a first sign of a machine that has
-// been up before, until it takes it for offline.
-const unheard = 40 * time.Second
+// firstContactTimeout is how long a controller waits for a first sign of a machine that has been up
+// before. After that the machine counts as offline.
+const firstContactTimeout = 40 * time.Second
 
 // expiredSilence is how long an expired machine may go without a report until it counts as offline.
 const expiredSilence = 5 * time.Minute
 
-// Presence is read again for each request, but in a large roster only after a pause of restForFew
-// for every fewMachines machines.
-const fewMachines, restForFew = 100, 20 * time.Millisecond
+// Presence is read again for each request, but in a large roster only after a pause of pausePerStep
+// for every machinesPerStep machines.
+const (
+	machinesPerStep = 100
+	pausePerStep    = 20 * time.Millisecond
+)
 
-// Mesh is what a roster is made of, at one moment.
+// Mesh is a snapshot of the inputs of a roster, which lists the machines, their presence, and the
+// technicians who may read them.
 type Mesh struct {
 	Name string
 	View view.Now
-	// Heard lists the peers, sorted by ID. It may be nil.
+	// Heard returns the gossip state of the peers, sorted by ID. It may be nil.
 	Heard func() []gossip.Member
-	// WasUp tells whether a machine has ever said where it is.
+	// WasUp reports whether a machine has ever announced its endpoints.
 	WasUp func(identity.NodeID) bool
-	// LastSeen is when a machine reported last; zero is never.
+	// LastSeen returns when a machine last reported, or zero if it never has.
 	LastSeen func(node string) time.Time
-	// Chassis is the one that a machine has reported. It may be nil.
+	// Chassis returns the chassis type that a machine has reported. It may be nil.
 	Chassis   func(node string) string
 	Documents []*fleetv1.Document
-	// Overloaded tells that this controller is too busy to hear its machines, so that
-	// their silence means nothing.
+	// Overloaded is true if this controller is too busy to hear its machines, so that their silence
+	// means nothing.
 	Overloaded bool
 }
 
-// rosters makes one roster after the other, in which whatever has not changed is the same
-// pointer. It is for one goroutine at a time.
-type rosters struct {
+// rosterBuilder builds successive rosters, in which unchanged parts keep their pointers. It is not
+// safe for concurrent use.
+type rosterBuilder struct {
 	self  identity.NodeID
 	last  *fleetv1.Roster
-	moves moves
+	moves moveCache
 
 	// These fields are derived from log and policy, and are valid up to until.
 	log         *trust.Log
@@ -62,47 +66,53 @@ type rosters struct {
 	readers     []*fleetv1.Reader
 	controllers []string
 
-	// judged is when presence was last looked at.
-	judged time.Time
+	// presenceAt is when presence was last updated.
+	presenceAt time.Time
 }
 
 // row is one machine of the roster.
 type row struct {
 	id identity.NodeID
-	// at is its position among the roster's machines.
-	at int
-	// awaited is since when this controller has waited to hear of it, or zero.
-	awaited time.Time
-	// recordEnds is zero for a record without an end.
+	// index is the machine's position in the roster.
+	index int
+	// awaitedSince is when this controller began to wait for a sign of the machine, or zero.
+	awaitedSince time.Time
+	// recordEnds is when the machine's record expires, or zero if it never does.
 	recordEnds time.Time
 }
 
-// reportsWhileExpired tells that a machine is running, but has lost the tunnels by which gossip would hear it.
+// reportsWhileExpired reports whether a machine with an expired record still sends reports. It is
+// running, but has lost the tunnels through which gossip would hear it.
 func (row *row) reportsWhileExpired(m *Mesh, now time.Time) bool {
 	expired := !row.recordEnds.IsZero() && now.Sub(row.recordEnds) >= trust.RenewalGrace
 	return expired && now.Sub(m.LastSeen(row.id.String())) < expiredSilence
 }
 
-// next gives the last roster again if nothing has changed. moved has the addresses that machines
-// have newly reported from.
-func (r *rosters) next(m Mesh, moved map[identity.NodeID]string, now time.Time) *fleetv1.Roster {
-	was := r.last
-	machines := was.GetMachines()
-	clockWentBack := now.Round(0).Before(r.judged)
-	listed := clockWentBack || m.View.Log != r.log || m.View.Policy != r.policy || !r.until.IsZero() && !now.Before(r.until)
-	if listed {
-		machines = r.list(m, now)
+// buildRoster returns the current roster, which is the previous pointer if nothing has changed.
+// newAddresses has the addresses that machines have newly reported from.
+func (r *rosterBuilder) buildRoster(m Mesh, newAddresses map[identity.NodeID]string, now time.Time) *fleetv1.Roster {
+	previous := r.last
+	machines := previous.GetMachines()
+	clockWentBack := now.Round(0).Before(r.presenceAt)
+	viewChanged := m.View.Log != r.log || m.View.Policy != r.policy
+	rowsExpired := !r.until.IsZero() && !now.Before(r.until)
+	needsRebuild := clockWentBack || viewChanged || rowsExpired
+	if needsRebuild {
+		machines = r.rebuildRows(m, now)
 	}
-	rest := min(time.Duration(len(machines)/fewMachines)*restForFew, lookEvery)
-	if listed || len(moved) > 0 || m.Overloaded != was.GetOverloaded() || now.Sub(r.judged).Abs() >= rest {
-		machines = r.judge(machines, m, moved, now)
+
+	minPause := min(time.Duration(len(machines)/machinesPerStep)*pausePerStep, refreshInterval)
+	inputsChanged := needsRebuild || len(newAddresses) > 0 || m.Overloaded != previous.GetOverloaded()
+	if inputsChanged || now.Sub(r.presenceAt).Abs() >= minPause {
+		machines = r.updatePresence(machines, m, newAddresses, now)
 	}
+
 	var leader string
 	if m.View.Leader != (identity.NodeID{}) {
 		leader = m.View.Leader.String()
 	}
-	if was == nil || was.GetMesh() != m.Name || was.GetLeader() != leader || was.GetOverloaded() != m.Overloaded || !slices.Equal(was.GetControllers(), r.controllers) ||
-		!same(was.GetMachines(), machines) || !same(was.GetReaders(), r.readers) || !same(was.GetDocuments(), m.Documents) {
+	sameHeader := previous.GetMesh() == m.Name && previous.GetLeader() == leader && previous.GetOverloaded() == m.Overloaded
+	if previous == nil || !sameHeader || !r.hasSameLists(previous, machines, m.Documents) {
 		r.last = &fleetv1.Roster{
 			Mesh: m.Name, Self: r.self.String(), Leader: leader, Controllers: r.controllers, Overloaded: m.Overloaded,
 			Machines: machines, Readers: r.readers, Documents: m.Documents,
@@ -111,13 +121,25 @@ func (r *rosters) next(m Mesh, moved map[identity.NodeID]string, now time.Time) 
 	return r.last
 }
 
-// same is slices.Equal, which does not read a list to compare it with itself.
-func same[T comparable](a, b []T) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+// hasSameLists reports whether roster has the current controllers, machines, readers and documents.
+func (r *rosterBuilder) hasSameLists(roster *fleetv1.Roster, machines []*fleetv1.Machine, documents []*fleetv1.Document) bool {
+	return slices.Equal(roster.GetControllers(), r.controllers) &&
+		equalSlices(roster.GetMachines(), machines) &&
+		equalSlices(roster.GetReaders(), r.readers) &&
+		equalSlices(roster.GetDocuments(), documents)
 }
 
-// list rebuilds the rows and readers from a new log or policy. The machines keep their last presence.
-func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
+// equalSlices is like slices.Equal, but returns at once if a and b are the same slice.
+func equalSlices[T comparable](a, b []T) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	return len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b)
+}
+
+// rebuildRows rebuilds the rows and readers from a new log or policy. The machines keep their last
+// presence.
+func (r *rosterBuilder) rebuildRows(m Mesh, now time.Time) []*fleetv1.Machine {
 	v := m.View
 	log := v.Log
 	members, until := v.Policy.Members(log, now)
@@ -125,7 +147,8 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 	r.policy = v.Policy
 	r.until = until
 	r.controllers = nil
-	all := readers(v.Policy, members)
+
+	all := buildReaders(v.Policy, members)
 	for _, reader := range all {
 		node, _ := identity.ParseNodeID(reader.GetNode())
 		if t, ok := log.TechnicianOfNode(node); ok {
@@ -137,6 +160,7 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 	if !slices.EqualFunc(all, r.readers, func(a, b *fleetv1.Reader) bool { return proto.Equal(a, b) }) {
 		r.readers = all
 	}
+
 	for _, id := range log.Controllers() {
 		r.controllers = append(r.controllers, id.String())
 	}
@@ -151,21 +175,24 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 		if d.Final && (r.until.IsZero() || d.NotAfter.Before(r.until)) {
 			r.until = d.NotAfter
 		}
-		next, machine := row{id: d.ID, at: len(machines), recordEnds: d.NotAfter}, machineOf(d)
-		machine.Moves = r.moves.of(d.ID, m)
+
+		next := row{id: d.ID, index: len(machines), recordEnds: d.NotAfter}
+		machine := machineOf(d)
+		machine.Moves = r.moves.movesOf(d.ID, m)
 		if i, known := slices.BinarySearchFunc(r.rows, next, byID); known {
-			was := r.last.GetMachines()[r.rows[i].at]
-			machine.Presence = was.GetPresence()
-			machine.Since = was.GetSince()
-			machine.Address = was.GetAddress()
-			next.awaited = r.rows[i].awaited
-			if fleet.SameRecord(was, machine) {
-				machine = was
+			previous := r.last.GetMachines()[r.rows[i].index]
+			machine.Presence = previous.GetPresence()
+			machine.Since = previous.GetSince()
+			machine.Address = previous.GetAddress()
+			next.awaitedSince = r.rows[i].awaitedSince
+			if fleet.SameRecord(previous, machine) {
+				machine = previous
 			}
 		}
 		machines = append(machines, machine)
 		rows = append(rows, next)
 	}
+
 	slices.SortFunc(rows, byID)
 	r.rows = rows
 	return machines
@@ -173,87 +200,97 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 
 func byID(a, b row) int { return bytes.Compare(a.id[:], b.id[:]) }
 
-// judge gives the machines with their presence and addresses as they are now. It copies the list
-// only if one of them has changed.
-func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.NodeID]string, now time.Time) []*fleetv1.Machine {
-	var news []gossip.Member
-	r.judged = now
+// updatePresence returns the machines with their current presence and addresses. It copies the list
+// only if a machine has changed.
+func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, m Mesh, newAddresses map[identity.NodeID]string, now time.Time) []*fleetv1.Machine {
+	var peers []gossip.Member
+	r.presenceAt = now
 	if m.Heard != nil {
-		news = m.Heard()
+		peers = m.Heard()
 	}
+
 	copied := false
-	nothing := &gossip.Member{}
+	unknownPeer := &gossip.Member{}
 	for i := range r.rows {
 		row := &r.rows[i]
-		heard := nothing
-		for ; len(news) > 0 && bytes.Compare(news[0].ID[:], row.id[:]) <= 0; news = news[1:] {
-			if news[0].ID == row.id {
-				heard = &news[0]
+		peer := unknownPeer
+		for ; len(peers) > 0 && bytes.Compare(peers[0].ID[:], row.id[:]) <= 0; peers = peers[1:] {
+			if peers[0].ID == row.id {
+				peer = &peers[0]
 			}
 		}
-		was := machines[row.at]
-		presence, since := r.presence(row, was, heard, &m, now)
-		address := cmp.Or(moved[row.id], was.GetAddress())
-		asleep := heard.Asleep()
+
+		previous := machines[row.index]
+		presence, since := r.presenceOf(row, previous, peer, &m, now)
+		address := cmp.Or(newAddresses[row.id], previous.GetAddress())
+		asleep := peer.Asleep()
 		server := false
 		var chassis string
 		if m.Chassis != nil {
-			chassis = m.Chassis(was.GetId())
+			chassis = m.Chassis(previous.GetId())
 		}
 		if asleep {
 			d, _ := r.log.Device(row.id)
-			server = !MayBeOff(d, *heard, chassis)
+			server = !MayBeOff(d, *peer, chassis)
 		}
-		if presence == was.GetPresence() && since == was.GetSince() && address == was.GetAddress() && asleep == was.GetAsleep() && server == was.GetServer() &&
-			chassis == was.GetChassis() && heard.Rebooting() == was.GetRebooting() {
+
+		samePresence := presence == previous.GetPresence() && since == previous.GetSince() && address == previous.GetAddress()
+		samePower := asleep == previous.GetAsleep() && server == previous.GetServer() && peer.Rebooting() == previous.GetRebooting()
+		if samePresence && samePower && chassis == previous.GetChassis() {
 			continue
 		}
+
 		if !copied {
 			machines = slices.Clone(machines)
 			copied = true
 		}
-		is := proto.CloneOf(was)
-		is.Presence = presence
-		is.Since = since
-		is.Address = address
-		is.Asleep = asleep
-		is.Server = server
-		is.Chassis = chassis
-		is.Rebooting = heard.Rebooting()
-		machines[row.at] = is
+		updated := proto.CloneOf(previous)
+		updated.Presence = presence
+		updated.Since = since
+		updated.Address = address
+		updated.Asleep = asleep
+		updated.Server = server
+		updated.Chassis = chassis
+		updated.Rebooting = peer.Rebooting()
+		machines[row.index] = updated
 	}
 	return machines
 }
 
-func (r *rosters) presence(row *row, was *fleetv1.Machine, heard *gossip.Member, m *Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
-	wasOffline := was.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
-	awaited := row.awaited
-	row.awaited = time.Time{}
+// presenceOf returns a machine's presence, and when it began in Unix milliseconds. It also updates
+// row.awaitedSince.
+func (r *rosterBuilder) presenceOf(row *row, previous *fleetv1.Machine, peer *gossip.Member, m *Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
+	wasOffline := previous.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
+	awaited := row.awaitedSince
+	row.awaitedSince = time.Time{}
+
 	switch {
-	case heard.Online:
-		return fleetv1.Presence_PRESENCE_ONLINE, heard.Since.UnixMilli()
-	case row.id == r.self && heard.Since.IsZero():
-		row.awaited = cmp.Or(awaited, now)
-		return fleetv1.Presence_PRESENCE_ONLINE, row.awaited.UnixMilli()
-	case m.Overloaded && !wasOffline && !heard.Asleep(), row.reportsWhileExpired(m, now):
+	case peer.Online:
+		return fleetv1.Presence_PRESENCE_ONLINE, peer.Since.UnixMilli()
+	case row.id == r.self && peer.Since.IsZero():
+		row.awaitedSince = cmp.Or(awaited, now)
+		return fleetv1.Presence_PRESENCE_ONLINE, row.awaitedSince.UnixMilli()
+	case m.Overloaded && !wasOffline && !peer.Asleep(), row.reportsWhileExpired(m, now):
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
-	case !heard.Since.IsZero():
-		return fleetv1.Presence_PRESENCE_OFFLINE, heard.Since.UnixMilli()
+	case !peer.Since.IsZero():
+		return fleetv1.Presence_PRESENCE_OFFLINE, peer.Since.UnixMilli()
 	case wasOffline && awaited.IsZero(): // an overloaded controller has forgotten what it heard
-		return fleetv1.Presence_PRESENCE_OFFLINE, was.GetSince()
+		return fleetv1.Presence_PRESENCE_OFFLINE, previous.GetSince()
 	case !wasOffline && !m.WasUp(row.id):
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
-	if row.awaited = cmp.Or(awaited, now); now.Sub(row.awaited) < unheard {
+
+	row.awaitedSince = cmp.Or(awaited, now)
+	if now.Sub(row.awaitedSince) < firstContactTimeout {
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
-	return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(m.LastSeen(was.GetId()), row.awaited).UnixMilli()
+	return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(m.LastSeen(previous.GetId()), row.awaitedSince).UnixMilli()
 }
 
-// readers are the technicians whose own machine is in force, each with the machines
-// on which the policy gives them any verb but ping, and the managed machines of the
-// customers that they manage.
-func readers(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
+// buildReaders returns the technicians whose own machine is a current member, each with the
+// machines that they may read. These are the machines on which the policy grants them any verb
+// except ping, and the managed machines of the customers that they manage.
+func buildReaders(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
 	members.Devices = slices.DeleteFunc(slices.Clone(members.Devices), func(d policy.Device) bool { return d.Client != nil })
 	compiled := policy.Compile(p, members)
 	managed := sync.OnceValue(func() map[string][]string {
@@ -266,11 +303,13 @@ func readers(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
 		}
 		return byCustomer
 	})
+
 	var out []*fleetv1.Reader
 	for _, t := range members.Technicians {
 		if !compiled.Has(t.Node) {
 			continue
 		}
+
 		reader := &fleetv1.Reader{Node: t.Node.String(), Name: t.Name, Admin: t.Admin, Manages: t.Manages}
 		for _, d := range compiled.Readable(t.Name) {
 			reader.Machines = append(reader.Machines, d.ID.String())
@@ -282,6 +321,7 @@ func readers(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
 			slices.Sort(reader.GetMachines())
 			reader.Machines = slices.Compact(reader.GetMachines())
 		}
+
 		visible := compiled.VisibleTo(t.Name)
 		reader.Confined = !visible.All
 		reader.Customers = visible.Customers

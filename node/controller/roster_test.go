@@ -91,7 +91,7 @@ func TestSilenceAfterAStartIsUnknownAtFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		w.expect(0, unknown, unknown)
-		w.expect(unheard-time.Second, unknown, unknown)
+		w.expect(firstContactTimeout-time.Second, unknown, unknown)
 		w.expect(time.Second, unknown, offline)
 		if since := w.Roster().Machine(w.id(2).String()).GetSince(); since != w.lastSeen.UnixMilli() {
 			t.Errorf("the dead machine is offline since %d", since)
@@ -122,7 +122,7 @@ func TestAnOverloadedControllerCallsNobodyNewlyOffline(t *testing.T) {
 		for n, p := range map[int]fleetv1.Presence{3: offline, 4: online, 5: online, 6: online, 7: online} {
 			w.hear(n, p)
 		}
-		w.expect(unheard, unknown, offline, offline, online, online, online, online)
+		w.expect(firstContactTimeout, unknown, offline, offline, online, online, online, online)
 		since := w.Roster().Machine(w.id(3).String()).GetSince()
 
 		w.mesh.Overloaded = true
@@ -138,7 +138,7 @@ func TestAnOverloadedControllerCallsNobodyNewlyOffline(t *testing.T) {
 		w.mesh.Overloaded = false
 		w.expect(0, unknown, offline, offline, unknown, unknown, offline, online)
 		w.hear(4, online)
-		w.expect(unheard-time.Second, unknown, offline, offline, online, unknown)
+		w.expect(firstContactTimeout-time.Second, unknown, offline, offline, online, unknown)
 		w.expect(time.Second, unknown, offline, offline, online, offline)
 		if got := w.Roster().Machine(w.id(3).String()).GetSince(); got != since {
 			t.Errorf("a machine that stayed offline is so since %d, and was since %d", got, since)
@@ -153,7 +153,7 @@ func TestTheWorkOfARosterDoesNotGrowWithTheMesh(t *testing.T) {
 			w.hear(n, online)
 		}
 		before := w.Refresh()
-		if allocs := testing.AllocsPerRun(10, func() { time.Sleep(lookEvery); w.Refresh() }); allocs > 8 || w.Roster() != before {
+		if allocs := testing.AllocsPerRun(10, func() { time.Sleep(refreshInterval); w.Refresh() }); allocs > 8 || w.Roster() != before {
 			t.Errorf("an idle second allocates %v times, or makes a new roster", allocs)
 		}
 		looks := w.looks
@@ -162,7 +162,7 @@ func TestTheWorkOfARosterDoesNotGrowWithTheMesh(t *testing.T) {
 			t.Error("a question right after another went over all machines")
 		}
 		w.hear(7, offline)
-		time.Sleep(lookEvery)
+		time.Sleep(refreshInterval)
 		after := w.Refresh()
 		if diff := after.Diff(before); len(diff.GetRoster().GetMachines()) != 1 || !diff.GetSameReaders() || !after.SameRecords(before) {
 			t.Errorf("one machine went, and the difference is %v", diff)
@@ -210,7 +210,7 @@ func TestDifferencesAddUpToTheWholeRoster(t *testing.T) {
 				continue // the follower was busy
 			}
 			follower, told = follower.Patch(proto.CloneOf(w.Roster().Diff(told))), w.Roster()
-			whole := (&rosters{self: w.cfg.Self}).next(w.mesh, nil, time.Now())
+			whole := (&rosterBuilder{self: w.cfg.Self}).buildRoster(w.mesh, nil, time.Now())
 			if !proto.Equal(told.Roster, whole) || !proto.Equal(follower.Roster, whole) {
 				t.Fatalf("step %d:\nwhole %v\nkept %v\nfollower %v", step, whole, told.Roster, follower.Roster)
 			}
@@ -234,9 +234,9 @@ func BenchmarkRoster(b *testing.B) {
 	pictures[1][0].Online = false
 	for name, change := range map[string]func(int){
 		"question": func(int) {},
-		"second":   func(int) { w.rosters.judged = time.Time{} },
-		"presence": func(i int) { w.heard, w.rosters.judged = pictures[i%2], time.Time{} },
-		"log":      func(int) { w.rosters.log = nil },
+		"second":   func(int) { w.builder.presenceAt = time.Time{} },
+		"presence": func(i int) { w.heard, w.builder.presenceAt = pictures[i%2], time.Time{} },
+		"log":      func(int) { w.builder.log = nil },
 	} {
 		b.Run(name, func(b *testing.B) {
 			for i, before := 0, w.Refresh(); b.Loop(); i++ {

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// ServedHeader tells an answer from what older controllers say of unknown paths.
+	// ServedHeader marks responses from a route, to tell them from an older controller's response
+	// to an unknown path.
 	ServedHeader = "Warren-Monitor"
 	// maxBatch bounds one delivery, in bytes.
 	maxBatch = 4 << 20
 )
 
-// Route is what a controller answers on the node port. There is none without an access
+// Route is an HTTP endpoint that a controller serves on the node port. Every route needs an access
 // rule.
 type Route struct {
 	// Path is a pattern of http.ServeMux.
@@ -27,58 +28,63 @@ type Route struct {
 	Handler http.Handler
 }
 
-// Caller is who a request comes from.
+// Caller holds the roles of the machine that made a request.
 type Caller struct {
 	member, technician, admin, controller bool
-	// ofCustomer is a machine of a customer, in a mesh where customers are boundaries.
+	// ofCustomer is true for a customer's machine, in a mesh in which customers are access
+	// boundaries.
 	ofCustomer bool
 }
 
-// Access decides whether a caller is answered, and whether of all machines.
+// Access is an access rule. It decides whether a caller is admitted, and whether the caller sees
+// all machines unfiltered.
 type Access func(Caller) (admitted, unfiltered bool)
 
-// Members are all machines of the mesh.
+// Members admits all machines of the mesh.
 func Members(c Caller) (admitted, unfiltered bool) { return c.member, false }
 
-// Admins are the machines that admins work from.
+// Admins admits the machines that admins work from.
 func Admins(c Caller) (admitted, unfiltered bool) { return c.admin, false }
 
-// Controllers are the other controllers, and this one.
+// Controllers admits all controllers, including this one.
 func Controllers(c Caller) (admitted, unfiltered bool) { return c.controller, true }
 
-// People are technicians, and root on a controller, who can read the files anyway.
+// People admits technicians, and root on a controller, who can read the files anyway.
 func People(c Caller) (admitted, unfiltered bool) { return c.technician || c.controller, !c.technician }
 
-// Granted are those whom the packet filter has let through, but no program of one customer,
-// which would read all the others.
+// Granted admits the members that the packet filter has let through, except for a program on a
+// customer's machine, which could then read all other customers' data.
 func Granted(c Caller) (admitted, unfiltered bool) {
-	return c.member && (c.technician || c.controller || !c.ofCustomer), !c.technician
+	isCustomerProgram := c.ofCustomer && !c.technician && !c.controller
+	return c.member && !isCustomerProgram, !c.technician
 }
 
-func (c *Controller) route(guard func(Access, http.Handler) http.Handler) http.Handler {
+// buildMux returns a handler for the features' routes and for deliveries, each wrapped in guard.
+func (c *Controller) buildMux(guard func(Access, http.Handler) http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	path, deliveries := rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(delivery{c}, BulkOptions()...)
+	path, deliveries := rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(deliveryService{c}, BulkOptions()...)
 	for _, r := range append(c.cfg.Routes(), Route{path, Members, deliveries}) {
 		mux.Handle(r.Path, guard(r.Access, r.Handler))
 	}
 	return mux
 }
 
-// Options are for a service of a controller that takes short questions.
+// Options returns the options for a controller's service that receives small requests.
 func Options() []rpc.Option {
 	return []rpc.Option{fault.Conversion(), rpc.ReadLimit(64 << 10)}
 }
 
-// BulkOptions are for a service that takes and gives large messages that are compressed already.
+// BulkOptions returns the options for a service that exchanges large, already compressed messages.
 func BulkOptions() []rpc.Option {
 	return []rpc.Option{fault.Conversion(), rpc.ReadLimit(maxBatch), rpc.CompressFrom(maxBatch)}
 }
 
-// ServeHTTP answers members on the node port.
+// ServeHTTP serves members on the node port.
 func (c *Controller) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.routes().ServeHTTP(w, r) }
 
-// Guard lets those through whom may admits, and tells next who they are.
-func (c *Controller) Guard(may Access, next http.Handler) http.Handler {
+// Guard passes a request on to next if access admits its caller, and names the caller in the
+// headers.
+func (c *Controller) Guard(access Access, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(ServedHeader, "1")
 		peer, _ := peertls.PeerFrom(r.Context())
@@ -86,14 +92,16 @@ func (c *Controller) Guard(may Access, next http.Handler) http.Handler {
 			Refuse(w, r, err)
 			return
 		}
+
 		r = r.Clone(r.Context())
 		r.Header.Set(fleet.CallerHeader, peer.ID.String())
 		r.Header.Del(fleet.UnfilteredHeader)
-		admitted, unfiltered := may(c.callerOf(r))
+		admitted, unfiltered := access(c.callerOf(r))
 		if !admitted {
 			Refuse(w, r, fault.New(fault.Denied, "node %s may not ask this of a controller", peer.ID.Short()).Try("again on a technician's machine"))
 			return
 		}
+
 		if unfiltered {
 			r.Header.Set(fleet.UnfilteredHeader, "1")
 		}
@@ -101,15 +109,18 @@ func (c *Controller) Guard(may Access, next http.Handler) http.Handler {
 	})
 }
 
-// callerOf goes by a roster made just now where a person asks, or a machine that is
-// not in the last one. Deliveries are too many for that.
+// callerOf returns the roles of a request's caller. It first refreshes the roster if the caller is
+// missing from it or is a person. Deliveries from a person's machine are too frequent for that.
 func (c *Controller) callerOf(r *http.Request) Caller {
-	who := callerIn(c.Roster(), r.Header)
-	if person, _ := People(who); !who.member || person && r.URL.Path != fleetv1connect.DeliveryServiceDeliverProcedure {
-		who = callerIn(c.Refresh(), r.Header)
+	roles := callerIn(c.Roster(), r.Header)
+	person, _ := People(roles)
+	isPersonsRequest := person && r.URL.Path != fleetv1connect.DeliveryServiceDeliverProcedure
+	if !roles.member || isPersonsRequest {
+		roles = callerIn(c.Refresh(), r.Header)
 	}
-	who.ofCustomer = c.boundaries.Load() && c.Roster().Machine(r.Header.Get(fleet.CallerHeader)).GetCustomer() != ""
-	return who
+
+	roles.ofCustomer = c.hasCustomers.Load() && c.Roster().Machine(r.Header.Get(fleet.CallerHeader)).GetCustomer() != ""
+	return roles
 }
 
 func callerIn(roster *fleet.Roster, h http.Header) Caller {

@@ -8,9 +8,9 @@ import (
 	"warren/node/view"
 )
 
-// Scopes is a roster with only the machines and who may read them, as any member can
-// work it out. Controllers come to the same result from the same view.
+// Scopes returns a roster that lists only the machines and the technicians who may read them. Any
+// member can compute it, and controllers get the same result from the same view.
 func Scopes(v view.Now, now time.Time) *fleet.Roster {
 	mesh := Mesh{View: v, WasUp: func(identity.NodeID) bool { return false }}
-	return fleet.NewRoster(new(rosters).next(mesh, nil, now))
+	return fleet.NewRoster(new(rosterBuilder).buildRoster(mesh, nil, now))
 }
