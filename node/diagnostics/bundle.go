@@ -14,13 +14,13 @@ import (
 	"warren/node/platform"
 )
 
-// Item is one file of a bundle.
+// Item is one file of a support bundle, the archive that a user sends to get help.
 type Item struct {
 	Name string
 	Text []byte
 }
 
-// JSON is v as an item.
+// JSON returns an item that holds v as indented JSON.
 func JSON(name string, v any) (Item, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -32,16 +32,17 @@ func JSON(name string, v any) (Item, error) {
 	return Item{name, b.Bytes()}, nil
 }
 
-// Options are warren.yaml as it was understood: what is a comment, or no
-// option, is not taken along.
+// Options returns an item that holds warren.yaml, rewritten from its parsed form. Comments and
+// anything else that is not an option are left out.
 func Options(dir platform.Dir) Item {
 	item := Item{Name: "warren.yaml"}
-	up, err := platform.ReadConfig(dir.Config())
+	cfg, err := platform.ReadConfig(dir.Config())
 	if err != nil {
 		item.Text = []byte("# warren.yaml cannot be read; see doctor.json for the line\n")
 		return item
 	}
-	text, err := yaml.Marshal(up.Given())
+
+	text, err := yaml.Marshal(cfg.Given())
 	if err != nil {
 		text = []byte("# " + err.Error() + "\n")
 	}
@@ -49,11 +50,11 @@ func Options(dir platform.Dir) Item {
 	return item
 }
 
-// Bundle writes items as a tar.gz below the folder name, each without what r
-// finds.
+// Bundle writes items to w as a tar.gz, inside folder. r removes the secrets from each item.
 func Bundle(w io.Writer, folder string, at time.Time, r *Redactor, items []Item) error {
 	zip := gzip.NewWriter(w)
 	out := tar.NewWriter(zip)
+
 	for _, item := range items {
 		text := []byte(r.Text(string(item.Text)))
 		err := out.WriteHeader(&tar.Header{
@@ -66,6 +67,7 @@ func Bundle(w io.Writer, folder string, at time.Time, r *Redactor, items []Item)
 			return fmt.Errorf("write %s: %w", item.Name, err)
 		}
 	}
+
 	if err := out.Close(); err != nil {
 		return fmt.Errorf("end bundle: %w", err)
 	}

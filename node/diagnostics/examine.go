@@ -16,60 +16,64 @@ import (
 	"warren/node/statedir"
 )
 
-// Finding is the answer of one check.
+// Finding is the result of one check of warren doctor.
 type Finding struct {
 	Check  string `json:"check"`
 	OK     bool   `json:"ok"`
 	Detail string `json:"detail"`
-	// Hint is what to do; empty where there is nothing.
+	// Hint tells the user what to do. It is empty if there is nothing to do.
 	Hint string `json:"hint"`
 }
 
-func good(check, format string, args ...any) Finding {
+func okFinding(check, format string, args ...any) Finding {
 	return Finding{Check: check, OK: true, Detail: fmt.Sprintf(format, args...)}
 }
 
-func wrong(check, hint, format string, args ...any) Finding {
+func problemFinding(check, hint, format string, args ...any) Finding {
 	return Finding{Check: check, Detail: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// failure is an error as a finding.
-func failure(check string, err error) Finding {
+// errorFinding converts an error into a failed finding.
+func errorFinding(check string, err error) Finding {
 	f := fault.Of(err)
 	return Finding{Check: check, Detail: f.Message, Hint: f.Hint}
 }
 
-// Examine looks at machine and state folder. running are the options of the
-// node that has the folder, and its ports; nil where none runs.
+// Examine checks the machine and the state directory. running holds the options of the node that
+// currently uses the directory and its ports, and is nil if no node is running.
 func Examine(ctx context.Context, dir platform.Dir, running *platform.Config) []Finding {
-	out := []Finding{system(), folder(dir)}
+	out := []Finding{describeSystem(), checkStateDir(dir)}
 	if _, err := os.Stat(string(dir)); err != nil {
-		return append(out, tunnel(platform.Config{}), terminals(), screens(ctx), mtu())
+		return append(out, checkTunnel(platform.Config{}), checkTerminals(), checkScreens(ctx), checkMTU())
 	}
-	up, err := platform.ReadConfig(dir.Config())
-	out = append(out, space(dir), files(dir))
+
+	cfg, err := platform.ReadConfig(dir.Config())
+	out = append(out, checkSpace(dir), checkStateFiles(dir))
 	if err != nil {
-		out = append(out, failure("options", err))
+		out = append(out, errorFinding("options", err))
 	} else {
-		out = append(out, good("options", "%s", options(dir)))
+		out = append(out, okFinding("options", "%s", describeOptions(dir)))
 	}
-	out = append(out, installed(ctx, dir)...)
+	out = append(out, checkService(ctx, dir)...)
+
 	if running != nil {
-		up = *running
+		cfg = *running
 	}
-	up = up.Settled()
-	out = append(out, tunnel(up), terminals(), screens(ctx), mtu())
+	cfg = cfg.Settled()
+	out = append(out, checkTunnel(cfg), checkTerminals(), checkScreens(ctx), checkMTU())
+
 	if running == nil && err == nil {
-		out = append(out, ports(up))
-		via, _ := statedir.At(dir).Proxy(up.Proxy) // files tells of damage
+		out = append(out, checkPorts(cfg))
+		via, _ := statedir.At(dir).Proxy(cfg.Proxy) // checkStateFiles reports damaged files
 		m, _ := statedir.At(dir).Member()
 		out = append(out, Proxy(ctx, via, m.Controllers)...)
 	}
-	out = append(out, names(ctx, dir, up))
+
+	out = append(out, checkDNS(ctx, dir, cfg))
 	return append(out, Programs(dir, false)...)
 }
 
-func system() Finding {
+func describeSystem() Finding {
 	name := platform.SystemName()
 	if name == "" {
 		name = runtime.GOOS
@@ -77,49 +81,50 @@ func system() Finding {
 	if k := platform.Kernel(); k != "" {
 		name += ", kernel " + k
 	}
-	return good("system", "%s, %s", name, runtime.GOARCH)
+	return okFinding("system", "%s, %s", name, runtime.GOARCH)
 }
 
-func folder(dir platform.Dir) Finding {
+func checkStateDir(dir platform.Dir) Finding {
 	if _, err := os.Stat(string(dir)); err == nil && !platform.Owns(string(dir)) {
-		return good("folder", "%s belongs to another user; run doctor as that user to check it", dir)
+		return okFinding("folder", "%s belongs to another user; run doctor as that user to check it", dir)
 	}
 	if err := dir.Check(); err != nil {
-		return failure("folder", err)
+		return errorFinding("folder", err)
 	}
-	return good("folder", "%s belongs to you, has %s and is writable", dir, platform.Access(string(dir)))
+	return okFinding("folder", "%s belongs to you, has %s and is writable", dir, platform.Access(string(dir)))
 }
 
-// enough is the space below which a node may soon be unable to write.
-const enough = 64_000_000
+// minFreeSpace is the number of free bytes below which a node may soon be unable to write.
+const minFreeSpace = 64_000_000
 
-func space(dir platform.Dir) Finding {
+func checkSpace(dir platform.Dir) Finding {
 	free, inodes, err := platform.Space(dir)
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
-		return good("space", "not known on this system")
+		return okFinding("space", "not known on this system")
 	case err != nil:
-		return failure("space", err)
+		return errorFinding("space", err)
 	}
-	return judgeSpace(dir, free, inodes)
+	return spaceFinding(dir, free, inodes)
 }
 
-func judgeSpace(dir platform.Dir, free, inodes uint64) Finding {
+func spaceFinding(dir platform.Dir, free, inodes uint64) Finding {
 	switch {
-	case free < enough:
-		return wrong("space", "free some space", "%d MB are free where %s is; a node needs %d", free/1_000_000, dir, enough/1_000_000)
+	case free < minFreeSpace:
+		return problemFinding("space", "free some space", "%d MB are free where %s is; a node needs %d", free/1_000_000, dir, minFreeSpace/1_000_000)
 	case inodes == 0:
-		return wrong("space", "remove some files", "no more files can be created where %s is", dir)
+		return problemFinding("space", "remove some files", "no more files can be created where %s is", dir)
 	}
-	return good("space", "%.1f GB are free", float64(free)/1e9)
+	return okFinding("space", "%.1f GB are free", float64(free)/1e9)
 }
 
-// files reads every state file, so that damage is found before it matters.
-func files(dir platform.Dir) Finding {
+// checkStateFiles reads every state file, so that damage is found before it matters.
+func checkStateFiles(dir platform.Dir) Finding {
 	if !platform.Owns(string(dir)) {
-		return good("files", "not checked: only their owner can read them")
+		return okFinding("files", "not checked: only their owner can read them")
 	}
-	whole := 0
+
+	readable := 0
 	recovered := []string(nil)
 	for _, path := range statedir.At(dir).Files() {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -127,25 +132,28 @@ func files(dir platform.Dir) Finding {
 				continue
 			}
 		} else if err := platform.Exposed(path); err != nil {
-			return failure("files", err)
+			return errorFinding("files", err)
 		}
+
 		_, older, err := platform.ReadFile(path)
 		switch {
 		case err != nil:
-			return failure("files", err)
+			return errorFinding("files", err)
 		case older:
 			recovered = append(recovered, path)
 		}
-		whole++
+		readable++
 	}
+
 	switch {
 	case len(recovered) > 0:
-		return wrong("files", "check the disk with "+diskCheck+"; the node rewrites the file with the next change",
+		return problemFinding("files", "check the disk with "+diskCheckTool+"; the node rewrites the file with the next change",
 			"%s was damaged; the generation before is in use", strings.Join(recovered, ", "))
-	case whole == 0:
-		return wrong("files", platform.JoinHint, "this machine is not in a mesh")
+	case readable == 0:
+		return problemFinding("files", platform.JoinHint, "this machine is not in a mesh")
 	}
-	f := good("files", "%d state files, all checksums match", whole)
+
+	f := okFinding("files", "%d state files, all checksums match", readable)
 	if _, err := os.Stat(dir.Recovery()); err == nil {
 		f.Detail += "; " + dir.Recovery() + " is still here"
 		f.Hint = "move the recovery key off this machine"
@@ -153,86 +161,91 @@ func files(dir platform.Dir) Finding {
 	return f
 }
 
-func options(dir platform.Dir) string {
+func describeOptions(dir platform.Dir) string {
 	if _, err := os.Stat(dir.Config()); err != nil {
 		return "no warren.yaml: defaults, or the flags of up"
 	}
 	return dir.Config() + " reads well"
 }
 
-// tunnel is for where no node runs, which would know.
-func tunnel(up platform.Config) Finding {
+// checkTunnel predicts whether the tunnel would run in the kernel or in userspace. It is meant for
+// when no node is running, since a running node knows.
+func checkTunnel(cfg platform.Config) Finding {
 	switch {
-	case up.Loopback:
-		return good("tunnel", "in userspace, because of --loopback")
-	case up.Tun == "userspace":
-		return good("tunnel", "in userspace, because of --tun userspace")
-	case up.Tun != "kernel" && !platform.MayTun():
-		return good("tunnel", "in userspace: "+noInterface)
+	case cfg.Loopback:
+		return okFinding("tunnel", "in userspace, because of --loopback")
+	case cfg.Tun == "userspace":
+		return okFinding("tunnel", "in userspace, because of --tun userspace")
+	case cfg.Tun != "kernel" && !platform.MayTun():
+		return okFinding("tunnel", "in userspace: "+userspaceReason)
 	}
+
 	switch err := engine.TryDevice(); {
 	case err == nil:
-		return good("tunnel", "through the kernel, with IPv6")
-	case up.Tun == "kernel":
-		return wrong("tunnel", "fix that, or use --tun auto", "--tun kernel does not work here: %v", err)
+		return okFinding("tunnel", "through the kernel, with IPv6")
+	case cfg.Tun == "kernel":
+		return problemFinding("tunnel", "fix that, or use --tun auto", "--tun kernel does not work here: %v", err)
 	default:
 		return Userspace(err)
 	}
 }
 
-// Userspace is the finding where the tunnel runs in userspace for a reason that
-// somebody may want to mend.
+// Userspace returns the finding for a tunnel that runs in userspace for a reason that the user may
+// want to fix.
 func Userspace(why error) Finding {
-	f := good("tunnel", "the tunnel runs in userspace: %v; sessions work, but other programs on this machine cannot use the mesh's addresses", why)
+	f := okFinding("tunnel", "the tunnel runs in userspace: %v; sessions work, but other programs on this machine cannot use the mesh's addresses", why)
 	f.Hint = "mend that and restart the node if they should; else set tun: userspace, and this is not said again"
 	return f
 }
 
-// leastMTU carries the least packet of IPv6, which the overlay must take, in
-// WireGuard over UDP over IPv6 (RFC 8200 section 5; 80 bytes around it).
-const leastMTU = 1280 + 80
+// minMTU fits the minimum MTU of IPv6 (RFC 8200 section 5), which the overlay must carry, plus 80
+// bytes for WireGuard over UDP over IPv6.
+const minMTU = 1280 + 80
 
-func mtu() Finding {
+func checkMTU() Finding {
 	list, err := net.Interfaces()
 	if err != nil {
-		return failure("mtu", fmt.Errorf("list interfaces: %w", err))
+		return errorFinding("mtu", fmt.Errorf("list interfaces: %w", err))
 	}
+
 	var seen []string
 	for _, i := range list {
 		if i.Flags&net.FlagUp == 0 || i.Flags&(net.FlagLoopback|net.FlagPointToPoint) != 0 {
 			continue
 		}
-		if i.MTU < leastMTU {
-			return wrong("mtu", fmt.Sprintf(setMTU+", or more", i.Name, leastMTU),
-				"%s takes packets of %d bytes; the tunnel needs %d", i.Name, i.MTU, leastMTU)
+		if i.MTU < minMTU {
+			return problemFinding("mtu", fmt.Sprintf(setMTUCommand+", or more", i.Name, minMTU),
+				"%s takes packets of %d bytes; the tunnel needs %d", i.Name, i.MTU, minMTU)
 		}
 		seen = append(seen, fmt.Sprintf("%s %d", i.Name, i.MTU))
 	}
-	const most = 4
+
+	const maxListed = 4
 	switch {
 	case len(seen) == 0:
-		return good("mtu", "only loopback is up")
-	case len(seen) > most:
-		seen = append(seen[:most], fmt.Sprintf("and %d more", len(seen)-most))
+		return okFinding("mtu", "only loopback is up")
+	case len(seen) > maxListed:
+		seen = append(seen[:maxListed], fmt.Sprintf("and %d more", len(seen)-maxListed))
 	}
-	return good("mtu", "%s: large enough for the tunnel's %d", strings.Join(seen, ", "), leastMTU)
+	return okFinding("mtu", "%s: large enough for the tunnel's %d", strings.Join(seen, ", "), minMTU)
 }
 
-// ports tries the ports that up would take, while no node has them.
-func ports(up platform.Config) Finding {
-	list, err := up.Ports()
+// checkPorts tests whether the ports that warren up would use are free. No node may be running.
+func checkPorts(cfg platform.Config) Finding {
+	list, err := cfg.Ports()
 	if err != nil {
-		return failure("ports", err)
+		return errorFinding("ports", err)
 	}
+
 	for _, p := range list {
 		if err := p.Try(); err != nil {
 			if platform.AddrInUse(err) {
-				return wrong("ports", fmt.Sprintf(portUser+" names it; or another listen: :PORT", p.Number), "%s is in use by another program", p)
+				return problemFinding("ports", fmt.Sprintf(portOwnerCommand+" names it; or another listen: :PORT", p.Number), "%s is in use by another program", p)
 			}
-			return wrong("ports", otherPort, "%s cannot be used: %v", p, errors.Unwrap(err))
+			return problemFinding("ports", otherPortHint, "%s cannot be used: %v", p, errors.Unwrap(err))
 		}
 	}
-	return good("ports", "%s: free", portList(list))
+	return okFinding("ports", "%s: free", portList(list))
 }
 
 func portList(list []platform.Port) string {
@@ -243,37 +256,41 @@ func portList(list []platform.Port) string {
 	return strings.Join(words, ", ")
 }
 
-// names looks whether finding a controller depends on DNS.
-func names(ctx context.Context, dir platform.Dir, up platform.Config) Finding {
-	for _, p := range up.Public {
+// checkDNS checks that this machine's public names resolve, and that the controllers' names do if
+// finding a controller depends on DNS.
+func checkDNS(ctx context.Context, dir platform.Dir, cfg platform.Config) Finding {
+	for _, p := range cfg.Public {
 		host, _, _ := net.SplitHostPort(p)
 		if net.ParseIP(host) != nil {
 			continue
 		}
 		if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
-			return wrong("dns", "correct the name, or use the address in --public", "%s, this machine's own public name, cannot be looked up", host)
+			return problemFinding("dns", "correct the name, or use the address in --public", "%s, this machine's own public name, cannot be looked up", host)
 		}
 	}
+
 	m, err := statedir.At(dir).Member()
 	if err != nil {
-		return good("dns", "nothing of the node itself needs it")
+		return okFinding("dns", "nothing of the node itself needs it")
 	}
-	if via, _ := statedir.At(dir).Proxy(up.Proxy); via != nil {
-		return good("dns", "not needed: the proxy looks controllers up")
+	if via, _ := statedir.At(dir).Proxy(cfg.Proxy); via != nil {
+		return okFinding("dns", "not needed: the proxy looks controllers up")
 	}
+
 	var named []string
 	for _, c := range m.Controllers {
 		host, _, _ := net.SplitHostPort(c.Address)
 		if net.ParseIP(host) != nil {
-			return good("dns", "not needed: controllers are known by address")
+			return okFinding("dns", "not needed: controllers are known by address")
 		}
 		named = append(named, host)
 	}
+
 	for _, host := range named {
 		if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
-			return wrong("dns", "fix DNS; the node reconnects through addresses it knows, but other machines cannot join",
+			return problemFinding("dns", "fix DNS; the node reconnects through addresses it knows, but other machines cannot join",
 				"the invite named the controller %s, which cannot be looked up", host)
 		}
 	}
-	return good("dns", "nothing of the node itself needs it")
+	return okFinding("dns", "nothing of the node itself needs it")
 }

@@ -1,10 +1,10 @@
 package diagnostics
 
-// Parts of findings that differ between systems.
+// The macOS wording of the hints and details that Examine puts into its findings.
 const (
-	diskCheck   = "Disk Utility"
-	setMTU      = "ifconfig %s mtu %d"
-	portUser    = "sudo lsof -nP -i :%d"
-	otherPort   = "another listen: address"
-	noInterface = "the only mode on macOS"
+	diskCheckTool    = "Disk Utility"
+	setMTUCommand    = "ifconfig %s mtu %d"
+	portOwnerCommand = "sudo lsof -nP -i :%d"
+	otherPortHint    = "another listen: address"
+	userspaceReason  = "the only mode on macOS"
 )

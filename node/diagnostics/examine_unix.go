@@ -4,11 +4,12 @@ package diagnostics
 
 import "os"
 
-func terminals() Finding {
+// checkTerminals checks that a pseudo-terminal can be opened for shell sessions.
+func checkTerminals() Finding {
 	f, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
-		return wrong("terminals", "mount devpts on /dev/pts", "no terminal can be opened: %v", err)
+		return problemFinding("terminals", "mount devpts on /dev/pts", "no terminal can be opened: %v", err)
 	}
 	_ = f.Close()
-	return good("terminals", "/dev/ptmx can be opened")
+	return okFinding("terminals", "/dev/ptmx can be opened")
 }

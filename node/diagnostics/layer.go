@@ -5,26 +5,26 @@ import (
 	"unicode/utf8"
 )
 
-// layer is a text as it reads after something was done to it, with where each
-// of its bytes came from.
+// layer is a text after unquoting or normalising, with each byte mapped back to its range in the
+// original text. The Redactor finds secrets in a layer, and removes them from the original.
 type layer struct {
 	text     []byte
-	from, to []int32 // nil where the text is what there was
+	from, to []int32 // each byte's range in the original; nil if text is the original
 }
 
-func plain(s string) layer { return layer{text: []byte(s)} }
+func originalLayer(s string) layer { return layer{text: []byte(s)} }
 
-// span is where text[i:j] came from.
-func (l layer) span(i, j int) span {
+// originalSpan returns the range of the original text from which text[i:j] came.
+func (l layer) originalSpan(i, j int) span {
 	if l.from == nil || i == j {
 		return span{i, j}
 	}
 	return span{int(l.from[i]), int(l.to[j-1])}
 }
 
-// put adds bytes that l.text[i:j] stands for to out.
-func (l layer) put(out *layer, i, j int, b ...byte) {
-	at := l.span(i, j)
+// appendMapped appends b to out, as the replacement for l.text[i:j].
+func (l layer) appendMapped(out *layer, i, j int, b ...byte) {
+	at := l.originalSpan(i, j)
 	for _, c := range b {
 		out.text = append(out.text, c)
 		out.from = append(out.from, int32(at.from))
@@ -32,44 +32,47 @@ func (l layer) put(out *layer, i, j int, b ...byte) {
 	}
 }
 
-// each makes a layer of what keep gives for each byte of the text, if anything.
-func (l layer) each(keep func(i int) (byte, bool)) layer {
+// mapBytes returns a layer with the byte that keep returns for each index of the text. It drops the
+// bytes for which keep returns false.
+func (l layer) mapBytes(keep func(i int) (byte, bool)) layer {
 	n := len(l.text)
 	out := layer{text: make([]byte, 0, n), from: make([]int32, 0, n), to: make([]int32, 0, n)}
 	for i := range l.text {
 		if c, ok := keep(i); ok {
-			l.put(&out, i, i+1, c)
+			l.appendMapped(&out, i, i+1, c)
 		}
 	}
 	return out
 }
 
-// unquoted takes one layer of quoting away: percent (RFC 3986), backslash (Go,
-// JSON, C) and the entities of HTML. It reports whether there was any.
-func unquoted(l layer) (out layer, quoted bool) {
+// unquoteLayer removes one level of quoting: percent escapes (RFC 3986), backslash escapes (Go,
+// JSON, C) and HTML entities. It reports whether it found any.
+func unquoteLayer(l layer) (out layer, quoted bool) {
 	n := len(l.text)
 	out = layer{text: make([]byte, 0, n), from: make([]int32, 0, n), to: make([]int32, 0, n)}
+
 	for i := 0; i < n; {
-		b, used := unquote(l.text[i:])
+		b, used := decodeEscape(l.text[i:])
 		if used == 0 {
 			b = l.text[i : i+1]
 			used = 1
 		} else {
 			quoted = true
 		}
-		l.put(&out, i, i+used, b...)
+		l.appendMapped(&out, i, i+used, b...)
 		i += used
 	}
 	return out, quoted
 }
 
-// unquote reads one quoted character at the beginning of s.
-func unquote(s []byte) (b []byte, used int) {
+// decodeEscape decodes the escape sequence at the beginning of s. used is its length, or 0 if s
+// does not begin with one.
+func decodeEscape(s []byte) (b []byte, used int) {
 	switch s[0] {
 	case '%':
-		return number(s, 1, 2, 16, false)
+		return decodeNumericEscape(s, 1, 2, 16, false)
 	case '&':
-		return entity(s)
+		return decodeEntity(s)
 	case '\\':
 		if len(s) < 2 {
 			return nil, 0
@@ -77,15 +80,16 @@ func unquote(s []byte) (b []byte, used int) {
 	default:
 		return nil, 0
 	}
+
 	switch c := s[1]; c {
 	case 'x':
-		return number(s, 2, 2, 16, false)
+		return decodeNumericEscape(s, 2, 2, 16, false)
 	case 'u':
-		return number(s, 2, 4, 16, true)
+		return decodeNumericEscape(s, 2, 4, 16, true)
 	case 'U':
-		return number(s, 2, 8, 16, true)
+		return decodeNumericEscape(s, 2, 8, 16, true)
 	case '0', '1', '2', '3':
-		return number(s, 1, 3, 8, false)
+		return decodeNumericEscape(s, 1, 3, 8, false)
 	case '"', '\'', '\\', '/', '`':
 		return s[1:2], 2
 	case 'a', 'b', 'f', 'n', 'r', 't', 'v':
@@ -99,11 +103,13 @@ func unquote(s []byte) (b []byte, used int) {
 	return nil, 0
 }
 
-// number reads a byte, or a rune, of so many digits.
-func number(s []byte, at, digits, base int, isRune bool) (b []byte, used int) {
+// decodeNumericEscape decodes a byte or a rune that is written as a fixed number of digits at
+// s[at:].
+func decodeNumericEscape(s []byte, at, digits, base int, isRune bool) (b []byte, used int) {
 	if len(s) < at+digits {
 		return nil, 0
 	}
+
 	n, err := strconv.ParseUint(string(s[at:at+digits]), base, 32)
 	switch {
 	case err != nil, !isRune && n > 255:
@@ -114,12 +120,14 @@ func number(s []byte, at, digits, base int, isRune bool) (b []byte, used int) {
 	return []byte{byte(n)}, at + digits
 }
 
-func entity(s []byte) (b []byte, used int) {
+// decodeEntity decodes the HTML entity at the beginning of s.
+func decodeEntity(s []byte) (b []byte, used int) {
 	const longest = 10
 	for end := 2; end < min(len(s), longest); end++ {
 		if s[end] != ';' {
 			continue
 		}
+
 		name := string(s[1:end])
 		switch name {
 		case "amp":
@@ -133,6 +141,7 @@ func entity(s []byte) (b []byte, used int) {
 		case "apos":
 			return []byte("'"), end + 1
 		}
+
 		if name[0] == '#' {
 			digits := name[1:]
 			base := 10

@@ -4,5 +4,5 @@ package diagnostics
 
 import "warren/node/platform"
 
-// Programs has nothing to check on this system.
+// Programs returns no findings. Only on Linux does it check that helper programs can be executed.
 func Programs(platform.Dir, bool) []Finding { return nil }

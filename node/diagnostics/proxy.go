@@ -14,11 +14,11 @@ import (
 	"warren/node/statedir"
 )
 
-// proxyWait bounds the check of a proxy, which is one of many.
-const proxyWait = 3 * time.Second
+// proxyTimeout bounds the proxy check, which is only one of many checks.
+const proxyTimeout = 3 * time.Second
 
-// Proxy tries whether a web proxy leads to a controller. There is no finding without a proxy, or
-// where it is not used for any of them.
+// Proxy checks whether a controller can be reached through the web proxy via. It returns no finding
+// if there is no proxy, or if the proxy is not used for any controller.
 func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Controller) []Finding {
 	controllers = slices.DeleteFunc(slices.Clone(controllers), func(c statedir.Controller) bool {
 		proxied, _ := via.Ways(c.Address)
@@ -27,17 +27,20 @@ func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 	if len(controllers) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, proxyWait)
+
+	ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
 	defer cancel()
 	direct := make(chan bool, 1)
 	go func() { // ends with ctx
-		direct <- via.Optional && slices.Contains(greet(ctx, nil, controllers), nil)
+		direct <- via.Optional && slices.Contains(tryHandshakes(ctx, nil, controllers), nil)
 	}()
-	errs := greet(ctx, &webproxy.Proxy{URL: via.URL}, controllers)
+
+	errs := tryHandshakes(ctx, &webproxy.Proxy{URL: via.URL}, controllers)
 	if i := slices.Index(errs, nil); i >= 0 {
-		return []Finding{good("proxy", "%s leads to the controller at %s", via, controllers[i].Address)}
+		return []Finding{okFinding("proxy", "%s leads to the controller at %s", via, controllers[i].Address)}
 	}
-	f := wrong("proxy", "check that the controllers are up", "%v", errs[0])
+
+	f := problemFinding("proxy", "check that the controllers are up", "%v", errs[0])
 	for _, err := range errs {
 		if proxy := (*webproxy.Error)(nil); errors.As(err, &proxy) {
 			f.Detail = proxy.Message
@@ -47,23 +50,27 @@ func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 			}
 		}
 	}
+
 	if <-direct {
-		f = good("proxy", "not needed: a controller answers directly; %s", f.Detail)
+		f = okFinding("proxy", "not needed: a controller answers directly; %s", f.Detail)
 	}
 	return []Finding{f}
 }
 
-// greet shakes hands with all controllers at once, as a stranger, and tells how it went for each.
-func greet(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Controller) []error {
+// tryHandshakes performs a TLS handshake with all controllers at once, using a throwaway key, and
+// returns the result for each.
+func tryHandshakes(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Controller) []error {
 	errs := make([]error, len(controllers))
-	key, noKey := identity.NewNodeKey()
+	key, keyErr := identity.NewNodeKey()
 	var g errgroup.Group
 	for i, c := range controllers {
 		g.Go(func() error {
 			id, err := identity.ParseNodeID(c.Node)
-			if errs[i] = errors.Join(noKey, err); errs[i] != nil {
+			errs[i] = errors.Join(keyErr, err)
+			if errs[i] != nil {
 				return nil
 			}
+
 			conn, err := peertls.DialVia(ctx, via, key, id, peertls.Enrol, []string{c.Address})
 			errs[i] = err
 			if err == nil {
@@ -72,6 +79,7 @@ func greet(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 			return nil
 		})
 	}
-	_ = g.Wait() // errs has them
+
+	_ = g.Wait() // the errors are in errs
 	return errs
 }

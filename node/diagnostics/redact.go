@@ -9,29 +9,29 @@ import (
 	"warren/node/statedir"
 )
 
-// Redactor takes secrets out of text: those it was given, in the ways they are
-// commonly written, and what looks like a secret of warren.
-type Redactor struct{ known []writing }
+// Redactor removes secrets from text: the secrets that it was created with, in their common
+// encodings, and anything that looks like one of warren's secrets.
+type Redactor struct{ encodings []encoding }
 
 const removed = "[removed]"
 
-// NewRedactor knows the secrets given; short ones are left out, since they
-// could be any word.
+// NewRedactor returns a Redactor for the secrets. It ignores short secrets, since they could match
+// any word.
 func NewRedactor(secrets ...[]byte) *Redactor {
-	const least = 8
-	known := writings()
+	const minLength = 8
+	encodings := newEncodings()
 	for _, s := range secrets {
-		if len(s) >= least {
-			for i := range known {
-				known[i].learn(s)
+		if len(s) >= minLength {
+			for i := range encodings {
+				encodings[i].addSecret(s)
 			}
 		}
 	}
-	return &Redactor{known}
+	return &Redactor{encodings}
 }
 
-// Of knows the private keys in a state folder, as far as this user may read
-// them: who may not cannot show them either.
+// Of returns a Redactor for the private keys in a state directory. It skips keys that this user
+// cannot read, since the user cannot leak those either.
 func Of(h statedir.Files) *Redactor {
 	var secrets [][]byte
 	if k, err := h.NodeKey(); err == nil {
@@ -51,11 +51,12 @@ func Of(h statedir.Files) *Redactor {
 			secrets = append(secrets, k.Seed())
 		}
 	}
+
 	return NewRedactor(secrets...)
 }
 
-// looksSecret finds what is a secret whoever made it.
-func looksSecret() []*regexp.Regexp {
+// secretPatterns returns patterns that recognise secrets by their form alone.
+func secretPatterns() []*regexp.Regexp {
 	return []*regexp.Regexp{
 		// Invite links, and their bodies alone.
 		regexp.MustCompile(`(?:https?|warren)://[^\s"']*#[^\s"']*`),
@@ -66,44 +67,45 @@ func looksSecret() []*regexp.Regexp {
 		// Keys of age, and PEM.
 		regexp.MustCompile(`(?i)AGE-(?:SECRET|PLUGIN)-[A-Z0-9-]+`),
 		regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
-		// What somebody calls one.
+		// Values that are labelled as secrets, such as password=....
 		regexp.MustCompile(`(?i)\b[\w-]*(?:passphrase|password|passwd|secret|token|api[_-]?key|recovery[_-]?key|private[_-]?key)["']?\s*[:=]\s*(?:"[^"\n]*"|'[^'\n]*'|[^\s,;}]+)`),
 	}
 }
 
-// maxLayers is how often what was found may have been quoted: a link in an
-// error that a log line quotes, in JSON.
+// maxLayers is how many times a secret may have been quoted, such as a link in an error, quoted in
+// a log line, inside JSON.
 const maxLayers = 3
 
-// Text is s without secrets.
+// Text returns s with its secrets replaced by "[removed]".
 func (r *Redactor) Text(s string) string {
 	var hidden spans
-	layer := plain(s)
+	layer := originalLayer(s)
 	for range maxLayers + 1 {
-		for i := range r.known {
-			r.known[i].find(layer, &hidden)
+		for i := range r.encodings {
+			r.encodings[i].findSecrets(layer, &hidden)
 		}
-		for _, re := range looksSecret() {
+		for _, re := range secretPatterns() {
 			for _, at := range re.FindAllIndex(layer.text, -1) {
-				hidden.add(layer.span(at[0], at[1]))
+				hidden.add(layer.originalSpan(at[0], at[1]))
 			}
 		}
-		next, quoted := unquoted(layer)
+
+		next, quoted := unquoteLayer(layer)
 		if !quoted {
 			break
 		}
 		layer = next
 	}
-	return hidden.cut(s)
+	return hidden.removeFrom(s)
 }
 
-// span is a part of a text; spans are those that are to go.
+// span is a byte range of a text, and spans lists the ranges to remove.
 type (
 	span  struct{ from, to int }
 	spans []span
 )
 
-// add is called with what overlaps, most of the time: grams of one secret.
+// add appends s, or merges it into the last span. Most spans overlap, being pieces of one secret.
 func (h *spans) add(s span) {
 	if n := len(*h); n > 0 && (*h)[n-1].from <= s.from && s.from <= (*h)[n-1].to {
 		(*h)[n-1].to = max((*h)[n-1].to, s.to)
@@ -112,10 +114,11 @@ func (h *spans) add(s span) {
 	*h = append(*h, s)
 }
 
-// cut is s without them, and without the character at each end that may hold
-// bits of both a secret and its neighbour.
-func (h spans) cut(s string) string {
+// removeFrom returns s with the spans replaced by a marker. It also removes the character at each
+// end of a span if that may encode bits of both a secret and its neighbour.
+func (h spans) removeFrom(s string) string {
 	slices.SortFunc(h, func(a, b span) int { return a.from - b.from })
+
 	var out strings.Builder
 	done := 0
 	for i := 0; i < len(h); {
@@ -124,20 +127,24 @@ func (h spans) cut(s string) string {
 		for i++; i < len(h) && h[i].from <= to; i++ {
 			to = max(to, h[i].to)
 		}
-		if from > 0 && shared(s[from-1]) {
+
+		if from > 0 && isBase64Char(s[from-1]) {
 			from--
 		}
-		if to < len(s) && shared(s[to]) {
+		if to < len(s) && isBase64Char(s[to]) {
 			to++
 		}
+
 		out.WriteString(s[done:max(done, from)])
 		out.WriteString(removed)
 		done = max(done, to)
 	}
+
 	out.WriteString(s[done:])
 	return out.String()
 }
 
-func shared(c byte) bool {
-	return isDigit(c) || 'a' <= lower(c) && lower(c) <= 'z' || c == '+' || c == '/' || c == '-' || c == '_'
+// isBase64Char reports whether c is in either base64 alphabet, which also covers base32 and hex.
+func isBase64Char(c byte) bool {
+	return isAlphanumeric(c) || strings.IndexByte("+/-_", c) >= 0
 }

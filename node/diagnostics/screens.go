@@ -6,20 +6,21 @@ import (
 	"time"
 )
 
-// lookTime bounds the search for displays.
-const lookTime = 3 * time.Second
+// displayTimeout bounds the search for displays.
+const displayTimeout = 3 * time.Second
 
-// screens tells what of this machine can be looked at. That nothing can be is
-// no fault of a machine.
-func screens(ctx context.Context) Finding {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+// checkScreens lists the displays that a desktop session could show. The check passes even if there
+// are none.
+func checkScreens(ctx context.Context) Finding {
+	ctx, cancel := context.WithTimeout(ctx, displayTimeout)
 	defer cancel()
-	open, why := displays(ctx)
+
+	viewable, why := findDisplays(ctx)
 	switch {
-	case len(open) == 0:
-		return good("screens", "none that this user can view: %v", why)
+	case len(viewable) == 0:
+		return okFinding("screens", "none that this user can view: %v", why)
 	case why != nil:
-		return good("screens", "%s can be viewed, others cannot: %v", strings.Join(open, ", "), why)
+		return okFinding("screens", "%s can be viewed, others cannot: %v", strings.Join(viewable, ", "), why)
 	}
-	return good("screens", "%s can be viewed", strings.Join(open, ", "))
+	return okFinding("screens", "%s can be viewed", strings.Join(viewable, ", "))
 }

@@ -6,6 +6,8 @@ import (
 	"warren/session/screen/vnc"
 )
 
-func displays(ctx context.Context) (open []string, why error) {
+// findDisplays returns the displays that can be viewed through Screen Sharing, and why others
+// cannot.
+func findDisplays(ctx context.Context) (viewable []string, why error) {
 	return vnc.ScreenSharing{Address: vnc.ScreenSharingAddress}.Look(ctx)
 }

@@ -9,18 +9,20 @@ import (
 	"warren/node/platform/service"
 )
 
-// installed looks at the service of the folder.
-func installed(ctx context.Context, dir platform.Dir) []Finding {
+// checkService checks whether the node's service is installed and running. It returns no finding
+// unless dir is the system's state directory.
+func checkService(ctx context.Context, dir platform.Dir) []Finding {
 	if !dir.System() {
 		return nil
 	}
-	switch there, err := service.Installed(); {
+
+	switch isInstalled, err := service.Installed(); {
 	case err != nil:
-		return []Finding{failure("service", err)}
-	case !there:
-		return []Finding{good("service", "not installed: the node does not start at boot")}
+		return []Finding{errorFinding("service", err)}
+	case !isInstalled:
+		return []Finding{okFinding("service", "not installed: the node does not start at boot")}
 	case !service.Active(ctx):
-		return []Finding{wrong("service", platform.StartSystemNode, "installed, but stopped; its log is %s", service.LogFile(dir))}
+		return []Finding{problemFinding("service", platform.StartSystemNode, "installed, but stopped; its log is %s", service.LogFile(dir))}
 	}
-	return []Finding{good("service", "runs; its log is %s", service.LogFile(dir))}
+	return []Finding{okFinding("service", "runs; its log is %s", service.LogFile(dir))}
 }
