@@ -16,15 +16,16 @@ import (
 	"warren/node/fault"
 )
 
-// Agentless gives, by name, the devices without an agent that the caller may read, each with
-// its summary, but not those of device sets. They can be passed to Selected together with
-// members. Where no controller answers it gives the error, and also the devices that it last
-// knew, as unknown.
+// Agentless returns the devices without an agent that the caller may read, sorted by name and with
+// their summaries. It omits device sets, which are the sensors or virtual machines behind one
+// broker or account. The result can be passed to Selected together with members. If no controller
+// responds, it returns the error and also the last known devices, with the state unknown.
 func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
-	known, err := f.polled(ctx)
+	known, err := f.agentlessSummaries(ctx)
 	if known == nil {
 		return nil, err
 	}
+
 	for _, s := range known.ByNode {
 		switch record := s.GetRecord(); {
 		case record.GetAgentless() == nil:
@@ -34,72 +35,81 @@ func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
 			out = append(out, search.Device{Record: f.asUnknown(record)})
 		}
 	}
+
 	slices.SortFunc(out, byName)
 	return out, err
 }
 
-// Summaries are all that the caller may read, but for the devices of device sets. They are
-// nil for a caller who may not ask, and an error says that no controller answers.
+// Summaries returns the summaries of all devices that the caller may read, except for device sets.
+// It returns nil if the caller may not query the controllers. An error means that no controller
+// responds.
 func (f *Finder) Summaries(ctx context.Context) (*search.Summaries, error) {
-	return f.mirrored(ctx, &f.summaries, &f.mirrors.all)
+	return f.fetchSummaries(ctx, &f.summaries, &f.mirrors.all)
 }
 
-// polled is Summaries for a caller who needs only the devices without an agent.
-func (f *Finder) polled(ctx context.Context) (*search.Summaries, error) {
-	return f.mirrored(ctx, &f.agentless, &f.mirrors.agentless)
+// agentlessSummaries is like Summaries, for a caller who needs only the devices without an agent.
+func (f *Finder) agentlessSummaries(ctx context.Context) (*search.Summaries, error) {
+	return f.fetchSummaries(ctx, &f.agentless, &f.mirrors.agentless)
 }
 
+// mirror is this node's copy of summaries from the controllers' catalogue.
 type mirror interface {
 	Fetch(context.Context, fleetv1connect.CatalogServiceClient) (*search.Summaries, error)
 	Last() *search.Summaries
 }
 
-// mirrored gives a controller's summaries and keeps them in held, or gives the last known ones
-// beside an error. It gives neither to a caller who may not ask.
-func (f *Finder) mirrored(ctx context.Context, held **search.Summaries, m mirror) (*search.Summaries, error) {
-	if deadline, ok := ctx.Deadline(); ok { // which leaves time to answer with the members
+// fetchSummaries returns a controller's summaries, and stores them in *cached for the rest of the
+// request. If that fails, it returns the last known summaries with an error. It returns nil, nil if
+// the caller may not query the controllers.
+func (f *Finder) fetchSummaries(ctx context.Context, cached **search.Summaries, m mirror) (*search.Summaries, error) {
+	if deadline, ok := ctx.Deadline(); ok { // leave time to respond with the members alone
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	asked := f.asked
-	if *held == nil {
-		f.ask(ctx, false, func(ctx context.Context) (err error) {
-			*held, err = m.Fetch(ctx, f.catalog)
+
+	wasNeeded := f.neededController
+	if *cached == nil {
+		f.callController(ctx, false, func(ctx context.Context) (err error) {
+			*cached, err = m.Fetch(ctx, f.catalog)
 			return err
 		})
-		f.asked = asked // which is about inventories
+		f.neededController = wasNeeded // the flag tracks only requests for inventories
 	}
-	if *held != nil || fault.KindOf(f.blind) == fault.Denied {
-		return *held, nil
+
+	if *cached != nil || fault.KindOf(f.controllerErr) == fault.Denied {
+		return *cached, nil
 	}
-	return m.Last(), f.refusal("only controllers know the devices without an agent")
+	return m.Last(), f.explainControllerErr("only controllers know the devices without an agent")
 }
 
+// asUnknown returns a copy of a record with the state unknown, for use when no controller responds.
 func (f *Finder) asUnknown(record *fleetv1.DeviceRecord) *fleetv1.DeviceRecord {
 	record = proto.CloneOf(record)
 	record.State = "unknown"
 	record.Online = false
 	if record.GetAgentless() != nil {
-		record.Agentless.Poller, record.Agentless.Reason = "", fault.Of(f.blind).Message
+		record.Agentless.Poller = ""
+		record.Agentless.Reason = fault.Of(f.controllerErr).Message
 	}
 	return record
 }
 
 func byName(a, b search.Device) int { return cmp.Compare(a.Record.GetName(), b.Record.GetName()) }
 
-// WithAgentless adds the devices without an agent to members. note is a sentence for people
-// where they are missing or out of date.
+// WithAgentless adds the devices without an agent to members. If they are missing or out of date,
+// note is a sentence that tells the user so.
 func (f *Finder) WithAgentless(ctx context.Context, members []search.Device) (all []search.Device, note string) {
 	polled, err := f.Agentless(ctx)
 	switch {
 	case err == nil:
 	case len(polled) > 0:
-		f.asked = true
-		note = fmt.Sprintf("Devices without an agent are listed as they were last known: %s.", fault.Of(f.blind).Message)
+		f.neededController = true
+		note = fmt.Sprintf("Devices without an agent are listed as they were last known: %s.", fault.Of(f.controllerErr).Message)
 	case f.mirrors.agentless.Last() == nil:
-		note = fmt.Sprintf("Devices without an agent are not listed: %s.", fault.Of(f.blind).Message)
+		note = fmt.Sprintf("Devices without an agent are not listed: %s.", fault.Of(f.controllerErr).Message)
 	}
+
 	if len(polled) == 0 {
 		return members, note
 	}
@@ -108,12 +118,13 @@ func (f *Finder) WithAgentless(ctx context.Context, members []search.Device) (al
 	return all, note
 }
 
-// named finds among devices the one without an agent that has word as its name or ID. A
-// member of that name comes first.
-func (f *Finder) named(word string, devices []search.Device) (*fleetv1.DeviceRecord, bool) {
-	if _, member := f.devices.log().DeviceByName(word); member {
+// agentlessByName finds among devices the device without an agent whose name or ID is word. It
+// finds nothing if a member has that name, since members take precedence.
+func (f *Finder) agentlessByName(word string, devices []search.Device) (*fleetv1.DeviceRecord, bool) {
+	if _, member := f.devices.visibleLog().DeviceByName(word); member {
 		return nil, false
 	}
+
 	for _, d := range devices {
 		if d.Agentless() && (strings.EqualFold(d.Record.GetName(), word) || d.Record.GetId() == word) {
 			return d.Record, true
@@ -122,15 +133,17 @@ func (f *Finder) named(word string, devices []search.Device) (*fleetv1.DeviceRec
 	return nil, false
 }
 
-// record finds the member, the device without an agent or the source of a device set that word names.
-func (f *Finder) record(ctx context.Context, word string) (*fleetv1.DeviceRecord, error) {
+// findRecord finds the member, the device without an agent or the source of a device set that word
+// names.
+func (f *Finder) findRecord(ctx context.Context, word string) (*fleetv1.DeviceRecord, error) {
 	x := f.devices
-	member, err := Find(x.log(), word)
+	member, err := Find(x.visibleLog(), word)
 	if fault.KindOf(err) == fault.NotFound || member.Revoked { // a source may have taken over the name
-		polled, unanswered := f.Agentless(ctx)
-		if record, ok := f.named(strings.TrimSpace(word), polled); ok {
+		polled, fetchErr := f.Agentless(ctx)
+		if record, ok := f.agentlessByName(strings.TrimSpace(word), polled); ok {
 			return record, nil
 		}
+
 		if source, itself := f.setSourceOf(strings.TrimSpace(word), f.Sources(ctx)); itself {
 			return source, nil
 		} else if source != nil {
@@ -142,13 +155,15 @@ func (f *Finder) record(ctx context.Context, word string) (*fleetv1.DeviceRecord
 				return found.GetDevices()[0].GetRecord(), nil
 			}
 		}
-		if why := err; why != nil && unanswered != nil && f.mirrors.agentless.Last() == nil {
-			err = fault.New(fault.NotFound, "%s, and no controller could be asked for devices without an agent", fault.Of(why).Message).Try("%s", fault.Of(why).Hint)
+
+		if err != nil && fetchErr != nil && f.mirrors.agentless.Last() == nil {
+			err = fault.New(fault.NotFound, "%s, and no controller could be asked for devices without an agent", fault.Of(err).Message).Try("%s", fault.Of(err).Hint)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	x.Peers.LookFirst(ctx)
-	return searchRecord(x.log(), member, x.Peers.Sight()), nil
+	return searchRecord(x.visibleLog(), member, x.Peers.Sight()), nil
 }

@@ -6,8 +6,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Chassis is the one that a machine had reported when summaries were last fetched; empty where
-// that is not known. It asks nobody.
+// Chassis returns the chassis type that a machine had reported when summaries were last fetched, or
+// "" if it is unknown. It sends no request.
 func (x *Devices) Chassis(id identity.NodeID) string {
 	last := x.mirrors.all.Last()
 	if last == nil {
@@ -16,7 +16,8 @@ func (x *Devices) Chassis(id identity.NodeID) string {
 	return last.ByNode[id.String()].GetInventory().GetHardware().GetChassis()
 }
 
-// FetchChassis brings Chassis up to date, if a controller answers the local caller of ctx in time.
+// FetchChassis refreshes the summaries that Chassis reads, on behalf of the local caller in ctx. It
+// does nothing unless a controller responds in time.
 func (x *Devices) FetchChassis(ctx context.Context) {
-	_ = x.Finder(ctx).summarise(ctx, nil, false) // only required summaries can fail
+	_ = x.Finder(ctx).attachSummaries(ctx, nil, false) // an optional fetch returns no error
 }

@@ -10,7 +10,8 @@ import (
 	"warren/node/presence"
 )
 
-// Describe is a machine as lists show it, as far as its record and this sight tell.
+// Describe returns a machine as device lists show it. It combines the machine's signed record with
+// seen, a snapshot of which machines are online.
 func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.Device {
 	out := &warrenv1.Device{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: Addresses(log, d), Tags: d.Tags,
@@ -18,19 +19,23 @@ func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.De
 		Online: seen.Online(d), State: seen.State(d), Asleep: seen.Asleep(d), Revoked: d.Revoked, Joined: d.NotBefore.Unix(),
 	}
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
-		out.Ownership, out.Support = "byod", invite.SupportWord(d.Support)
+		out.Ownership = "byod"
+		out.Support = invite.SupportWord(d.Support)
 	}
+
 	out.Expires = UnixOrZero(d.NotAfter)
 	out.Final = d.Final
 	out.Unconfirmed = d.Unconfirmed
 	out.Removed = d.Removed
+
 	if d.Client != nil {
-		out.Role, out.Expires = client.RoleClient, UnixOrZero(d.Client.Expires)
+		out.Role = client.RoleClient
+		out.Expires = UnixOrZero(d.Client.Expires)
 	}
 	return out
 }
 
-// RouteTexts are the routes of a gateway.
+// RouteTexts returns a gateway's routes as strings.
 func RouteTexts(d trust.Device) []string {
 	var out []string
 	for _, p := range d.Routes {
@@ -39,7 +44,7 @@ func RouteTexts(d trust.Device) []string {
 	return out
 }
 
-// Addresses are a machine's overlay addresses, IPv6 first.
+// Addresses returns a machine's overlay addresses, IPv6 first.
 func Addresses(log trust.Records, d trust.Device) []string {
 	out := []string{log.Mesh().Address(d.ID).String()}
 	if d.IPv4.IsValid() {
@@ -48,7 +53,7 @@ func Addresses(log trust.Records, d trust.Device) []string {
 	return out
 }
 
-// UnixOrZero is a time as the API has it: 0 stands for none.
+// UnixOrZero returns t in Unix seconds for the API, in which 0 stands for the zero time.
 func UnixOrZero(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

@@ -16,28 +16,31 @@ import (
 	"warren/node/fault"
 )
 
-// MaxFromDeviceSets is the most devices that SelectedWithDeviceSets returns from device sets.
+// MaxFromDeviceSets is the most devices that SelectedWithDeviceSets returns from device sets. A
+// device set is all the sensors or virtual machines behind one source, such as a broker or an
+// account.
 const MaxFromDeviceSets = 20_000
 
 // Sources returns the records of the sources with a device set that the caller may read. If no
 // controller answers, it returns the last known records, with the state unknown.
 func (f *Finder) Sources(ctx context.Context) (out []*fleetv1.DeviceRecord) {
-	known, err := f.polled(ctx)
+	known, err := f.agentlessSummaries(ctx)
 	if known == nil {
 		return nil
 	} else if err == nil {
 		return known.Sources
 	}
+
 	for _, record := range known.Sources {
 		out = append(out, f.asUnknown(record))
 	}
 	return out
 }
 
-// DeviceSetRevision returns a number that changes when a device in those device sets does, other
-// than in its readings. It is 0 if there are no device sets, or no controller answers.
+// DeviceSetRevision returns a number that changes when a device in the caller's device sets does,
+// other than in its readings. It is 0 if there are no device sets, or no controller answers.
 func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
-	if known, err := f.polled(ctx); known != nil && err == nil {
+	if known, err := f.agentlessSummaries(ctx); known != nil && err == nil {
 		return known.DeviceSetRevision
 	}
 	return 0
@@ -47,9 +50,10 @@ func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
 // whose device set the named device would belong. It returns nil for the name of a member, which
 // takes precedence, and for a group or an expression.
 func (f *Finder) setSourceOf(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, itself bool) {
-	if _, member := f.devices.log().DeviceByName(word); member || search.Group(word) != nil || search.IsExpression(word) {
+	if _, member := f.devices.visibleLog().DeviceByName(word); member || search.Group(word) != nil || search.IsExpression(word) {
 		return nil, false
 	}
+
 	word = strings.ToLower(word)
 	_, afterDot, _ := strings.Cut(word, ".")
 	for _, s := range sources {
@@ -77,6 +81,7 @@ func (f *Finder) splitSelector(ctx context.Context, selector []string, devices [
 		chosen, err = f.Selected(ctx, selector, devices)
 		return chosen, nil, err
 	}
+
 	setQuery = &fleetv1.FindRequest{}
 	var otherWords []string
 	for _, word := range selector {
@@ -88,16 +93,18 @@ func (f *Finder) splitSelector(ctx context.Context, selector []string, devices [
 			setQuery.Names = append(setQuery.Names, word)
 		default:
 			if saved, err := f.savedQuery(ctx, word, false); err != nil || saved != "" {
-				return nil, nil, cmp.Or(err, ambiguous(word, source.GetId()))
+				return nil, nil, cmp.Or(err, ambiguousNameError(word, source.GetId()))
 			}
 			setQuery.Terms = append(setQuery.Terms, fmt.Sprintf("device.source.name == %q", source.GetName()))
 		}
 	}
+
 	if len(otherWords) > 0 {
 		if chosen, err = f.Selected(ctx, otherWords, devices); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	for _, word := range otherWords {
 		switch inGroup := search.Group(word); {
 		case inGroup != nil && slices.ContainsFunc(sources, inGroup): // a device set is in the groups of its source
@@ -106,40 +113,44 @@ func (f *Finder) splitSelector(ctx context.Context, selector []string, devices [
 			setQuery.Terms = append(setQuery.Terms, cmp.Or(f.Saved[word], word))
 		}
 	}
+
 	if len(setQuery.GetNames())+len(setQuery.GetGroups())+len(setQuery.GetTerms()) == 0 {
 		setQuery = nil
 	}
 	return chosen, setQuery, nil
 }
 
-// find runs a query on a controller. It fetches pages until the limit of req is reached, or all
-// pages if req has no limit.
-func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (result *fleetv1.FindResponse, _ error) {
-	if f.summaries == nil && f.agentless == nil && f.blind != nil { // a controller has failed to answer before, so do not wait again
-		return nil, f.refusal(needsController)
+// findOnController runs a query on a controller. It fetches pages until the limit of req is
+// reached, or all pages if req has no limit.
+func (f *Finder) findOnController(ctx context.Context, req *fleetv1.FindRequest) (result *fleetv1.FindResponse, _ error) {
+	if f.summaries == nil && f.agentless == nil && f.controllerErr != nil { // a controller has failed to answer before, so do not wait again
+		return nil, f.explainControllerErr(needsController)
 	}
+
 	req = proto.CloneOf(req)
 	for {
 		var page *fleetv1.FindResponse
-		f.ask(ctx, true, func(ctx context.Context) (err error) {
+		f.callController(ctx, true, func(ctx context.Context) (err error) {
 			page, err = f.catalog.Find(ctx, req)
 			return err
 		})
 		switch {
-		case f.blind != nil && fault.KindOf(f.blind) == fault.Invalid:
-			return nil, f.blind
-		case f.blind != nil:
-			return nil, f.refusal(needsController)
+		case f.controllerErr != nil && fault.KindOf(f.controllerErr) == fault.Invalid:
+			return nil, f.controllerErr
+		case f.controllerErr != nil:
+			return nil, f.explainControllerErr(needsController)
 		case result == nil:
 			result = page
 		default:
 			result.Devices = append(result.Devices, page.GetDevices()...)
 		}
+
 		n := len(page.GetDevices())
 		limitReached := req.GetLimit() > 0 && uint32(n) >= req.GetLimit()
 		if !page.GetMore() || n == 0 || limitReached {
 			return result, nil
 		}
+
 		last := page.GetDevices()[n-1].GetRecord().GetName()
 		if last <= req.GetAfter() {
 			return nil, fault.New(fault.Unavailable, "a controller has listed devices out of order").Try("again")
@@ -154,9 +165,9 @@ func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (result *fl
 
 const needsController = "only controllers know the devices of brokers, clouds and hypervisors"
 
-// findNamed is like find, but returns an error if req has a name that no device has.
+// findNamed is like findOnController, but returns an error if req has a name that no device has.
 func (f *Finder) findNamed(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.FindResponse, error) {
-	found, err := f.find(ctx, req)
+	found, err := f.findOnController(ctx, req)
 	for _, word := range found.GetUnknown() {
 		if source, _ := f.setSourceOf(word, f.Sources(ctx)); source != nil {
 			return nil, fault.New(fault.NotFound, "source %s has no device %.100q", source.GetName(), word).
@@ -170,9 +181,13 @@ func (f *Finder) findNamed(ctx context.Context, req *fleetv1.FindRequest) (*flee
 // are missing, and returns nil without an error, unless req asks for devices by name.
 func (f *Finder) findOrNote(ctx context.Context, req *fleetv1.FindRequest, response *fleetv1.SearchResponse) (*fleetv1.FindResponse, error) {
 	found, err := f.findNamed(ctx, req)
-	if err == nil || fault.KindOf(err) == fault.Invalid || len(req.GetNames()) > 0 || f.blind == nil {
+	if err == nil || fault.KindOf(err) == fault.Invalid {
 		return found, err
 	}
+	if len(req.GetNames()) > 0 || f.controllerErr == nil {
+		return found, err
+	}
+
 	var names []string
 	for _, s := range f.Sources(ctx) {
 		names = append(names, s.GetName())
@@ -181,7 +196,8 @@ func (f *Finder) findOrNote(ctx context.Context, req *fleetv1.FindRequest, respo
 	if len(names) > 3 {
 		sourceNames = fmt.Sprintf("%d sources", len(names))
 	}
-	note := fmt.Sprintf("The devices of %s are missing: %s.", sourceNames, fault.Of(f.blind).Message)
+
+	note := fmt.Sprintf("The devices of %s are missing: %s.", sourceNames, fault.Of(f.controllerErr).Message)
 	response.NoAgentless = strings.TrimSpace(response.GetNoAgentless() + " " + note)
 	return nil, nil
 }
@@ -202,13 +218,15 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 	if len(selector) == 0 {
 		selector = []string{"true"}
 	}
-	if _, err := f.polled(ctx); err != nil && filter != "false" {
+	if _, err := f.agentlessSummaries(ctx); err != nil && filter != "false" {
 		return nil, nil, err
 	}
+
 	chosen, req, err := f.splitSelector(ctx, selector, devices)
 	if err != nil || req == nil {
 		return chosen, nil, err
 	}
+
 	var requests []*fleetv1.FindRequest
 	if len(req.GetNames()) > 0 {
 		requests = append(requests, &fleetv1.FindRequest{Names: req.GetNames()})
@@ -216,6 +234,7 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 	if len(req.GetGroups())+len(req.GetTerms()) > 0 && filter != "false" {
 		requests = append(requests, &fleetv1.FindRequest{Groups: req.GetGroups(), Terms: req.GetTerms(), Query: filter, Limit: MaxFromDeviceSets + 1})
 	}
+
 	total := 0
 	for _, req := range requests {
 		found, err := f.findNamed(ctx, req)
@@ -226,6 +245,7 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 		total = max(total, int(found.GetTotal()))
 		f.Undecided += found.GetUndecided()
 	}
+
 	slices.SortStableFunc(inSets, byName)
 	inSets = slices.CompactFunc(inSets, func(a, b search.Device) bool { return a.Record.GetId() == b.Record.GetId() })
 	total = max(total, len(inSets))
@@ -247,18 +267,18 @@ func (f *Finder) Records(ctx context.Context, ids []string) (out []*fleetv1.Devi
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	return f.records(ctx, &fleetv1.FindRequest{Names: ids})
+	return f.fetchRecords(ctx, &fleetv1.FindRequest{Names: ids})
 }
 
 // DeviceSetRecords returns the records of the devices in device sets that match an expression and
 // that the client c may read, sorted by name.
 func (x *Devices) DeviceSetRecords(ctx context.Context, c fleetv1connect.CatalogServiceClient, filter string) ([]*fleetv1.DeviceRecord, error) {
-	return (&Finder{devices: x, catalog: c}).records(ctx, &fleetv1.FindRequest{Query: filter})
+	return (&Finder{devices: x, catalog: c}).fetchRecords(ctx, &fleetv1.FindRequest{Query: filter})
 }
 
-func (f *Finder) records(ctx context.Context, req *fleetv1.FindRequest) (out []*fleetv1.DeviceRecord, _ error) {
+func (f *Finder) fetchRecords(ctx context.Context, req *fleetv1.FindRequest) (out []*fleetv1.DeviceRecord, _ error) {
 	req.RecordsOnly = true
-	found, err := f.find(ctx, req)
+	found, err := f.findOnController(ctx, req)
 	for _, s := range found.GetDevices() {
 		out = append(out, s.GetRecord())
 	}

@@ -17,13 +17,13 @@ import (
 	"warren/node/view"
 )
 
-// Devices finds machines for the callers of one member.
+// Devices looks up machines on behalf of this node's local callers.
 type Devices struct {
 	View      *view.Cache
 	Caller    caller.Keys
 	Peers     *presence.Tracker
 	Documents *documents.Client
-	// Controllers has the catalogue.
+	// Controllers is the transport to the controllers, which hold the catalogue of inventories.
 	Controllers rpc.HTTPClient
 
 	mirrors mirrors
@@ -35,18 +35,20 @@ type mirrors struct {
 	agentless search.AgentlessMirror
 }
 
-// log lacks the customers that are hidden here, so that no search, count or error tells of them.
-func (x *Devices) log() trust.Shown { return x.View.Shown(x.Caller.Self) }
+// visibleLog returns the trust log without the customers that are hidden from this machine, so that
+// no search, count or error reveals them.
+func (x *Devices) visibleLog() trust.Shown { return x.View.Shown(x.Caller.Self) }
 
-// Host gives the adopted host that word names, or nil.
-func (x *Devices) Host(word string) (*Host, error) { return FindHost(x.log(), word) }
+// Host returns the adopted host that word names, or nil.
+func (x *Devices) Host(word string) (*Host, error) { return FindHost(x.visibleLog(), word) }
 
-// Live finds the one live machine that word names.
+// Live is like Find, but fails if the machine was revoked or removed.
 func (x *Devices) Live(word string) (trust.Device, error) {
-	d, err := Find(x.log(), word)
+	d, err := Find(x.visibleLog(), word)
 	if err != nil {
 		return d, err
 	}
+
 	if d.Revoked {
 		return d, fault.New(fault.Denied, "device %q was revoked", d.Name).Because("revoked").Try("a new invite, to let it join again").Says(fault.DeviceRevoked, d.Name)
 	}
@@ -56,30 +58,33 @@ func (x *Devices) Live(word string) (trust.Device, error) {
 	return d, nil
 }
 
-// Find finds the one machine that word names: by name, NAME.MESH.internal,
-// overlay address, or NodeID prefix.
-// Live machines come before revoked ones of the same name.
+// Find returns the single machine that word identifies: by name, NAME.MESH.internal, overlay
+// address, or NodeID prefix. A live machine takes precedence over revoked machines of the same
+// name.
 func Find(log trust.Shown, word string) (trust.Device, error) {
 	word, _ = names.Short(log, strings.TrimSpace(word))
 	if d, ok := log.DeviceByName(word); ok {
 		return d, nil
 	}
-	if id, err := identity.ParseNodeID(word); err == nil { // as pages name them, hundreds at once
+	if id, err := identity.ParseNodeID(word); err == nil { // a fast path: the console sends hundreds of IDs at once
 		if d, ok := log.Device(id); ok {
 			return d, nil
 		}
 	}
+
 	addr, err := netip.ParseAddr(word)
 	isAddr := err == nil
+	hasAddr := func(d trust.Device) bool { return d.IPv4 == addr || log.Mesh().Address(d.ID) == addr }
 	var found []trust.Device
 	for d := range log.Devices() {
 		switch {
-		case isAddr && !d.Revoked && (d.IPv4 == addr || log.Mesh().Address(d.ID) == addr),
+		case isAddr && !d.Revoked && hasAddr(d),
 			d.ID.HasPrefix(word),
 			d.Name == word:
 			found = append(found, d)
 		}
 	}
+
 	switch len(found) {
 	case 0:
 		if h, err := FindHost(log, word); err != nil {
@@ -87,9 +92,10 @@ func Find(log trust.Shown, word string) (trust.Device, error) {
 		} else if h != nil {
 			return trust.Device{}, NotForHosts(h)
 		}
-		if d, ok := withCode(log, word); ok {
+		if d, ok := findWithCustomerSuffix(log, word); ok {
 			return d, nil
 		}
+
 		err := fault.New(fault.NotFound, "no device %q in this mesh", word).Says(fault.NoDevice, word)
 		if d, ok := log.FormerlyNamed(word); ok {
 			return trust.Device{}, err.Try("%s, which is its new name", d.Name)
@@ -104,6 +110,7 @@ func Find(log trust.Shown, word string) (trust.Device, error) {
 	case 1:
 		return found[0], nil
 	}
+
 	for _, d := range found {
 		if d.Name == word && !d.Revoked {
 			return d, nil
@@ -112,12 +119,13 @@ func Find(log trust.Shown, word string) (trust.Device, error) {
 	return trust.Device{}, fault.New(fault.Conflict, "%q matches %d devices", word, len(found)).Try("warren devices, then use more of the ID").Says(fault.ManyDevices, word, strconv.Itoa(len(found)))
 }
 
-// withCode finds the one machine that is called name followed by its customer's code, as it is
-// where a hidden customer has taken name.
-func withCode(log trust.Shown, name string) (found trust.Device, ok bool) {
+// findWithCustomerSuffix finds the single machine that is called name followed by its customer's
+// code. A machine gets that suffix if a hidden customer has already taken the name.
+func findWithCustomerSuffix(log trust.Shown, name string) (found trust.Device, ok bool) {
 	if !log.Hides() {
 		return found, false
 	}
+
 	for d := range log.Devices() {
 		if !d.Revoked && d.Customer != "" && d.Name == name+"-"+identity.CustomerCode(d.Customer) {
 			if ok {
@@ -130,9 +138,9 @@ func withCode(log trust.Shown, name string) (found trust.Device, ok bool) {
 	return found, ok
 }
 
-// NameOf is what a machine is called, even one that has no record.
+// NameOf returns a machine's name, or a label with its short ID if it has no record.
 func (x *Devices) NameOf(id identity.NodeID) string {
-	if d, ok := x.log().Device(id); ok {
+	if d, ok := x.visibleLog().Device(id); ok {
 		return d.Name
 	}
 	return "node " + id.Short()

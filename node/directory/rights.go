@@ -11,8 +11,8 @@ import (
 	"warren/node/fault"
 )
 
-// CheckPrivate refuses what no policy can allow: a private machine's user can be
-// asked to show the screen, and for nothing else.
+// CheckPrivate returns an error if d is privately owned and verb is anything but screen sharing,
+// which its user can be asked for. No policy can override this.
 func CheckPrivate(d trust.Device, verb string) error {
 	if d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD || policy.Verb(verb).Watches() {
 		return nil
@@ -21,8 +21,8 @@ func CheckPrivate(d trust.Device, verb string) error {
 		Try("warren desktop %s", d.Name).Because("private").Says(fault.PrivateDevice, d.Name)
 }
 
-// once is list without what it has had before.
-func once(list []string) (out []string) {
+// deduplicate returns list without repeated elements, in the original order.
+func deduplicate(list []string) (out []string) {
 	for _, s := range list {
 		if !slices.Contains(out, s) {
 			out = append(out, s)
@@ -31,11 +31,13 @@ func once(list []string) (out []string) {
 	return out
 }
 
-// Places are the machines on which a technician has any verb, by name.
+// Places returns the machines on which the policy grants a technician any verb, such as "shell",
+// sorted by name.
 func (x *Devices) Places(t trust.Technician) (out []*warrenv1.Place) {
 	now := x.View.Now()
 	members, _ := policy.Members(now.Log, time.Now())
 	compiled := policy.Compile(now.Policy, members)
+
 	for _, d := range members.Devices {
 		place := &warrenv1.Place{Device: d.ID.String(), Name: d.Name}
 		for _, g := range compiled.Sessions(d.ID) {
@@ -51,11 +53,14 @@ func (x *Devices) Places(t trust.Technician) (out []*warrenv1.Place) {
 			}
 			place.Users = append(place.Users, g.Users...)
 		}
+
 		if len(place.GetVerbs()) > 0 {
-			place.Verbs, place.Users = once(place.GetVerbs()), once(place.GetUsers())
+			place.Verbs = deduplicate(place.GetVerbs())
+			place.Users = deduplicate(place.GetUsers())
 			out = append(out, place)
 		}
 	}
+
 	slices.SortFunc(out, func(a, b *warrenv1.Place) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return out
 }

@@ -18,88 +18,103 @@ import (
 	"warren/node/presence"
 )
 
-// How long a controller may take where an answer can do without it, and where not.
-const OptionalWait, RequiredWait = 3 * time.Second, 15 * time.Second
+// Timeouts of requests to a controller.
+const (
+	// OptionalWait applies if a search can do without the response.
+	OptionalWait = 3 * time.Second
+	// RequiredWait applies if a search needs the response.
+	RequiredWait = 15 * time.Second
+)
 
-// Finder answers one request. It asks controllers only for what that needs.
+// Finder searches for devices on behalf of one request. It fetches from the controllers only what
+// that request needs.
 type Finder struct {
 	devices *Devices
 	catalog fleetv1connect.CatalogServiceClient
 	mirrors *mirrors
-	// ExpectsDevices makes an unknown word a missing device even where no controller
-	// tells whether it is a saved search.
+	// ExpectsDevices makes an unknown word count as a missing device even if no controller can say
+	// whether it is a saved search.
 	ExpectsDevices bool
-	// OptionalWait, unless 0, replaces the constant.
+	// OptionalWait, unless 0, overrides the constant OptionalWait.
 	OptionalWait time.Duration
 	// Saved are the queries of the saved searches by name; nil until they are read.
 	Saved map[string]string
 	// Undecided counts the machines that were left out because a field is unknown.
 	Undecided uint32
 
-	// blind is why controllers cannot be asked: the caller may not, or none answered.
-	blind error
-	// hurried tells that blind comes from a short wait, so that a longer one may help.
-	hurried bool
-	asked   bool
-	// summaries are those of all devices, and agentless has at least those without an agent.
+	// controllerErr is why the controllers cannot be queried: the caller may not, or none
+	// responded.
+	controllerErr error
+	// optionalTimedOut is true if controllerErr comes from the short timeout, so that the long one
+	// may help.
+	optionalTimedOut bool
+	// neededController is true once the request has needed a response from a controller.
+	neededController bool
+	// summaries covers all devices, and agentless covers at least the devices without an agent.
 	summaries, agentless *search.Summaries
 }
 
-// Finder searches for the local caller of ctx.
+// Finder returns a Finder for the local caller in ctx.
 func (x *Devices) Finder(ctx context.Context) *Finder {
 	f := &Finder{devices: x, mirrors: &x.mirrors}
-	f.catalog, f.blind = controller.ClientFor(ctx, x.Caller, x.Controllers, fleetv1connect.NewCatalogServiceClient)
+	f.catalog, f.controllerErr = controller.ClientFor(ctx, x.Caller, x.Controllers, fleetv1connect.NewCatalogServiceClient)
 	return f
 }
 
-// Search searches the members, with what the local caller of ctx may read of them.
+// Search searches the members, using the data that the local caller in ctx may read.
 func (x *Devices) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return x.Finder(ctx).search(ctx, req, false)
+	return x.Finder(ctx).runSearch(ctx, req, false)
 }
 
-// SearchAll is Search with the devices without an agent, unless the request leaves them out.
+// SearchAll is like Search, but includes the devices without an agent unless the request excludes
+// them.
 func (x *Devices) SearchAll(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return x.Finder(ctx).search(ctx, req, !req.GetMembersOnly())
+	return x.Finder(ctx).runSearch(ctx, req, !req.GetMembersOnly())
 }
 
-// SearchThrough is Search with what c may read, where no local person asks.
+// SearchThrough is like Search, but uses the data that the client c may read. It is for requests
+// that have no local caller.
 func (x *Devices) SearchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}}).search(ctx, req, false)
+	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}}).runSearch(ctx, req, false)
 }
 
-// SearchAllThrough is SearchThrough with the devices without an agent.
+// SearchAllThrough is like SearchThrough, but includes the devices without an agent.
 func (x *Devices) SearchAllThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}, OptionalWait: RequiredWait}).search(ctx, req, true)
+	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}, OptionalWait: RequiredWait}).runSearch(ctx, req, true)
 }
 
-// ask puts a question to a controller, unless one has failed already.
-func (f *Finder) ask(ctx context.Context, required bool, question func(context.Context) error) {
-	f.asked = true
-	if f.blind != nil && (!required || !f.hurried) {
+// callController runs call with a timeout, and stores its error in f.controllerErr. After a failure
+// it does nothing, unless an optional call has timed out and this call is required.
+func (f *Finder) callController(ctx context.Context, required bool, call func(context.Context) error) {
+	f.neededController = true
+	if f.controllerErr != nil && (!required || !f.optionalTimedOut) {
 		return
 	}
-	wait := cmp.Or(f.OptionalWait, OptionalWait)
+
+	timeout := cmp.Or(f.OptionalWait, OptionalWait)
 	if required {
-		wait = RequiredWait
+		timeout = RequiredWait
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	f.blind = question(ctx)
-	f.hurried = false
-	if f.blind != nil && ctx.Err() != nil {
-		f.hurried = !required
-		f.blind = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
+
+	f.controllerErr = call(ctx)
+	f.optionalTimedOut = false
+	if f.controllerErr != nil && ctx.Err() != nil {
+		f.optionalTimedOut = !required
+		f.controllerErr = fault.New(fault.Unavailable, "no controller answered within %s", timeout).Try("warren status")
 	}
 }
 
-// summarise gives devices their summaries. Having none is an error only if required.
-func (f *Finder) summarise(ctx context.Context, devices []search.Device, required bool) error {
+// attachSummaries sets each device's Summary. A failure to fetch them is an error only if required.
+func (f *Finder) attachSummaries(ctx context.Context, devices []search.Device, required bool) error {
 	if f.summaries == nil {
-		f.ask(ctx, required, func(ctx context.Context) (err error) {
+		f.callController(ctx, required, func(ctx context.Context) (err error) {
 			f.summaries, err = f.mirrors.all.Fetch(ctx, f.catalog)
 			return err
 		})
 	}
+
 	switch {
 	case f.summaries != nil:
 		for i := range devices {
@@ -108,26 +123,27 @@ func (f *Finder) summarise(ctx context.Context, devices []search.Device, require
 			}
 		}
 	case required:
-		return f.refusal("this search needs the machines' inventories")
+		return f.explainControllerErr("this search needs the machines' inventories")
 	}
 	return nil
 }
 
-// refusal says what f.blind prevents.
-func (f *Finder) refusal(need string) error {
-	why := fault.Of(f.blind)
+// explainControllerErr returns f.controllerErr prefixed with need, which says why a controller is
+// needed.
+func (f *Finder) explainControllerErr(need string) error {
+	why := fault.Of(f.controllerErr)
 	return fault.New(why.Kind, "%s, but %s", need, why.Message).Try("%s", why.Hint).Because(why.Reason)
 }
 
-// All are the machines of the mesh by name, the revoked included.
+// All returns the machines of the mesh sorted by name, including revoked machines.
 func (f *Finder) All(ctx context.Context) []search.Device {
 	f.devices.Peers.LookFirst(ctx)
 	return f.Known()
 }
 
-// Known is All without asking anybody who is online.
+// Known is like All, but does not first ask other machines who is online.
 func (f *Finder) Known() []search.Device {
-	log := f.devices.log()
+	log := f.devices.visibleLog()
 	seen := f.devices.Peers.Sight()
 	var out []search.Device
 	for d := range log.Devices() {
@@ -140,38 +156,43 @@ func searchRecord(log trust.Shown, d trust.Device, seen presence.Sight) *fleetv1
 	return client.DeviceRecord(Describe(log, d, seen))
 }
 
-// judge gives the verdict of an expression or free text on each device.
-func (f *Finder) judge(ctx context.Context, text string, devices []search.Device) ([]search.Verdict, error) {
+// matchQuery evaluates an expression or free text, and returns a verdict for each device.
+func (f *Finder) matchQuery(ctx context.Context, text string, devices []search.Device) ([]search.Verdict, error) {
 	q, err := search.Compile(text)
 	if err != nil {
 		return nil, err
 	}
+
 	if q.Reads >= search.Summary {
-		if err := f.summarise(ctx, devices, q.Needs >= search.Summary); err != nil {
+		if err := f.attachSummaries(ctx, devices, q.Needs >= search.Summary); err != nil {
 			return nil, err
 		}
 	}
+
 	if q.Needs > search.Summary {
-		return f.judgeOnController(ctx, text, devices)
+		return f.matchOnController(ctx, text, devices)
 	}
 	return q.Match(ctx, devices...)
 }
 
-func (f *Finder) judgeOnController(ctx context.Context, text string, devices []search.Device) ([]search.Verdict, error) {
+// matchOnController has a controller evaluate an expression that needs more than the summaries.
+func (f *Finder) matchOnController(ctx context.Context, text string, devices []search.Device) ([]search.Verdict, error) {
 	var out []search.Verdict
 	for part := range slices.Chunk(devices, catalog.MaxMatch) {
 		req := &fleetv1.MatchRequest{Expression: text}
 		for _, d := range part {
 			req.Records = append(req.Records, d.Record)
 		}
+
 		var res *fleetv1.MatchResponse
-		f.ask(ctx, true, func(ctx context.Context) (err error) {
+		f.callController(ctx, true, func(ctx context.Context) (err error) {
 			res, err = f.catalog.Match(ctx, req)
 			return err
 		})
-		if f.blind != nil {
-			return nil, f.blind
+		if f.controllerErr != nil {
+			return nil, f.controllerErr
 		}
+
 		for _, d := range part {
 			switch id := d.Record.GetId(); {
 			case slices.Contains(res.GetMatching(), id):
@@ -186,14 +207,14 @@ func (f *Finder) judgeOnController(ctx context.Context, text string, devices []s
 	return out, nil
 }
 
-// keep gives the devices that match, and counts the undecided.
-func (f *Finder) keep(devices []search.Device, verdicts []search.Verdict) []search.Device {
+// keepMatching returns the devices that match, and counts the undecided devices in f.Undecided.
+func (f *Finder) keepMatching(devices []search.Device, verdicts []search.Verdict) []search.Device {
 	var out []search.Device
 	for i, d := range devices {
 		switch {
 		case verdicts[i] == search.Yes:
 			out = append(out, d)
-		case d.Agentless() && d.Summary.GetInventory() != nil: // it has told all it can, so the field does not apply
+		case d.Agentless() && d.Summary.GetInventory() != nil: // its inventory is complete, so the field does not apply
 		case verdicts[i] == search.Undecided && !d.Record.GetRevoked() && d.Record.GetRole() != client.RoleClient:
 			f.Undecided++
 		}
@@ -207,25 +228,32 @@ func (f *Finder) Filter(ctx context.Context, query string, devices []search.Devi
 	if err != nil {
 		return nil, err
 	}
+
 	query = cmp.Or(saved, query)
-	verdicts, err := f.judge(ctx, query, devices)
+	verdicts, err := f.matchQuery(ctx, query, devices)
 	if err != nil {
 		return nil, err
 	}
-	devices = f.keep(devices, verdicts)
-	if len(devices) == 0 && query != "" && !search.IsExpression(query) && fault.KindOf(f.blind) == fault.Unavailable {
-		return nil, f.refusal("no machine's record matches; an inventory or a saved search might")
+
+	devices = f.keepMatching(devices, verdicts)
+	isEmptyTextSearch := len(devices) == 0 && query != "" && !search.IsExpression(query)
+	if isEmptyTextSearch && fault.KindOf(f.controllerErr) == fault.Unavailable {
+		return nil, f.explainControllerErr("no machine's record matches; an inventory or a saved search might")
 	}
 	return devices, nil
 }
 
-func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentless bool) (_ *fleetv1.SearchResponse, err error) {
+// runSearch applies the request's selector and query, and returns counts or a page of hits. With
+// agentless it includes the devices without an agent, and merges in a controller's results for
+// device sets (the sensors or virtual machines behind one broker or account).
+func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, agentless bool) (_ *fleetv1.SearchResponse, err error) {
 	var counter *search.Counter
 	if req.GetCountBy() != "" {
 		if counter, err = search.NewCounter(req.GetCountBy()); err != nil {
 			return nil, err
 		}
 	}
+
 	out := &fleetv1.SearchResponse{}
 	devices := f.All(ctx)
 	setQuery := (*fleetv1.FindRequest)(nil)
@@ -241,6 +269,7 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 	if err != nil {
 		return nil, err
 	}
+
 	if req.GetOnlyMany() {
 		devices = nil
 		f.Undecided = 0
@@ -248,6 +277,7 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 	if devices, err = f.Filter(ctx, req.GetQuery(), devices); err != nil {
 		return nil, err
 	}
+
 	out.Total = uint32(len(devices))
 	out.Undecided = f.Undecided
 	skip := int(req.GetOffset())
@@ -262,14 +292,16 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 		if req.GetLimit() > 0 {
 			setQuery.Limit = uint32(min(int64(skip)+int64(req.GetLimit()), math.MaxUint32))
 		}
+
 		if found, err = f.findOrNote(ctx, setQuery, out); err != nil {
 			return nil, err
 		}
 		out.Total = out.GetTotal() + found.GetTotal()
 		out.Undecided = out.GetUndecided() + found.GetUndecided()
 	}
+
 	if counter != nil {
-		out.Counts, err = f.counts(ctx, counter, devices)
+		out.Counts, err = f.countDevices(ctx, counter, devices)
 		out.Counts = search.MergeCounts(out.GetCounts(), found.GetCounts())
 	} else {
 		if len(found.GetDevices()) > 0 {
@@ -277,39 +309,43 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 			slices.SortStableFunc(devices, byName)
 		}
 		devices = devices[min(skip, len(devices)):]
-		out.Hits, err = f.hits(ctx, req, devices[:min(uint32(len(devices)), cmp.Or(req.GetLimit(), math.MaxUint32))])
+		out.Hits, err = f.buildHits(ctx, req, devices[:min(uint32(len(devices)), cmp.Or(req.GetLimit(), math.MaxUint32))])
 	}
+
 	if f.summaries == nil && (f.agentless == nil || !req.GetRecordsOnly()) {
-		out.NoInventory = f.noInventory()
+		out.NoInventory = f.noInventoryReason()
 	}
 	return out, err
 }
 
-func (f *Finder) counts(ctx context.Context, counter *search.Counter, devices []search.Device) ([]*fleetv1.SearchCount, error) {
+func (f *Finder) countDevices(ctx context.Context, counter *search.Counter, devices []search.Device) ([]*fleetv1.SearchCount, error) {
 	if counter.Needs() > search.Record {
-		if err := f.summarise(ctx, devices, true); err != nil {
+		if err := f.attachSummaries(ctx, devices, true); err != nil {
 			return nil, err
 		}
 	}
+
 	for i := range devices {
 		counter.Add(&devices[i])
 	}
 	return counter.Counts(), nil
 }
 
-func (f *Finder) hits(ctx context.Context, req *fleetv1.SearchRequest, devices []search.Device) (out []*fleetv1.SearchHit, err error) {
+func (f *Finder) buildHits(ctx context.Context, req *fleetv1.SearchRequest, devices []search.Device) (out []*fleetv1.SearchHit, err error) {
 	if req.GetRecordsOnly() {
 		for _, d := range devices {
 			out = append(out, &fleetv1.SearchHit{Record: d.Record})
 		}
 		return out, nil
 	}
-	if err := f.summarise(ctx, devices, false); err != nil {
+
+	if err := f.attachSummaries(ctx, devices, false); err != nil {
 		return nil, err
 	}
+
 	encoder := search.NewEncoder(search.Summary)
 	for _, d := range devices {
-		hit := f.hit(d, f.summaries != nil && f.summaries.All)
+		hit := f.buildHit(d, f.summaries != nil && f.summaries.All)
 		if req.GetJson() && hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 			if hit.InventoryJson, err = encoder.Encode(&d); err != nil {
 				return nil, err
@@ -320,13 +356,14 @@ func (f *Finder) hits(ctx context.Context, req *fleetv1.SearchRequest, devices [
 	return out, nil
 }
 
-// hit says what there is of d, which the caller may read if it has a summary or is readable.
-func (f *Finder) hit(d search.Device, readable bool) *fleetv1.SearchHit {
+// buildHit returns the search hit for d, with the state of its inventory. The caller has access to
+// d if d has a summary or readable is true.
+func (f *Finder) buildHit(d search.Device, readable bool) *fleetv1.SearchHit {
 	out := &fleetv1.SearchHit{Record: d.Record, Summary: d.Summary}
 	switch inv := d.Summary.GetInventory(); {
 	case d.Record.GetRole() == client.RoleClient:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT
-	case f.summaries == nil && f.blind != nil && fault.KindOf(f.blind) != fault.Denied:
+	case f.summaries == nil && f.controllerErr != nil && fault.KindOf(f.controllerErr) != fault.Denied:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER
 	case d.Record.GetRevoked(), d.Summary == nil && !readable:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS
@@ -343,22 +380,22 @@ func (f *Finder) hit(d search.Device, readable bool) *fleetv1.SearchHit {
 	return out
 }
 
-// Hit says what there is of a machine that Summarised has given.
-func (f *Finder) Hit(d search.Device) *fleetv1.SearchHit { return f.hit(d, f.summaries.All) }
+// Hit returns the search hit for a machine that Summarised has returned.
+func (f *Finder) Hit(d search.Device) *fleetv1.SearchHit { return f.buildHit(d, f.summaries.All) }
 
 // Inventory asks a controller for one machine's inventory.
 func (f *Finder) Inventory(ctx context.Context, req *fleetv1.InventoryRequest) (res *fleetv1.InventoryResponse, _ error) {
-	f.ask(ctx, true, func(ctx context.Context) (err error) {
+	f.callController(ctx, true, func(ctx context.Context) (err error) {
 		res, err = f.catalog.Inventory(ctx, req)
 		return err
 	})
-	return res, f.blind
+	return res, f.controllerErr
 }
 
-// noInventory is why a question to the controllers went unanswered, if one did.
-func (f *Finder) noInventory() string {
-	if !f.asked || f.blind == nil {
+// noInventoryReason returns the reason why a request to the controllers failed, or "" if none did.
+func (f *Finder) noInventoryReason() string {
+	if !f.neededController || f.controllerErr == nil {
 		return ""
 	}
-	return fault.Of(f.blind).Message
+	return fault.Of(f.controllerErr).Message
 }

@@ -15,12 +15,12 @@ import (
 	"warren/node/fault"
 )
 
-// MaxSelector bounds the words of a selector.
+// MaxSelector is the maximum number of words in a selector.
 const MaxSelector = 1000
 
-// Select gives, by name, the machines that any word of a selector stands for:
-// a device, tag:T, site:S, customer:C, a saved search or an expression. No words
-// stand for all. Revoked machines are left out.
+// Select returns the machines that match any word of a selector, sorted by name. A word is a
+// device, tag:T, site:S, customer:C, a saved search or an expression. An empty selector matches all
+// machines. Revoked machines are left out.
 func (x *Devices) Select(ctx context.Context, selector []string) ([]trust.Device, error) {
 	f := x.Finder(ctx)
 	devices, err := f.Selected(ctx, selector, f.All(ctx))
@@ -30,18 +30,18 @@ func (x *Devices) Select(ctx context.Context, selector []string) ([]trust.Device
 	return f.Trusted(devices)
 }
 
-// Trusted are the entries of devices in the trust log.
+// Trusted returns the trust log's records of the devices.
 func (f *Finder) Trusted(devices []search.Device) (out []trust.Device, err error) {
 	out = make([]trust.Device, len(devices))
 	for i, d := range devices {
-		if out[i], err = Find(f.devices.log(), d.Record.GetId()); err != nil {
+		if out[i], err = Find(f.devices.visibleLog(), d.Record.GetId()); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// Selected are those of devices that any word of a selector stands for.
+// Selected returns the devices that are not revoked and match any word of a selector.
 func (f *Finder) Selected(ctx context.Context, selector []string, devices []search.Device) ([]search.Device, error) {
 	devices = slices.DeleteFunc(devices, func(d search.Device) bool { return d.Record.GetRevoked() })
 	switch n := len(selector); {
@@ -50,9 +50,10 @@ func (f *Finder) Selected(ctx context.Context, selector []string, devices []sear
 	case n > MaxSelector:
 		return nil, fault.New(fault.Invalid, "the selector has %d words, but may have at most %d", n, MaxSelector).Try("a tag or an expression")
 	}
+
 	union := make([]search.Verdict, len(devices))
 	for _, word := range selector {
-		verdicts, err := f.judgeWord(ctx, strings.TrimSpace(word), devices)
+		verdicts, err := f.matchWord(ctx, strings.TrimSpace(word), devices)
 		if err != nil {
 			return nil, err
 		}
@@ -60,57 +61,60 @@ func (f *Finder) Selected(ctx context.Context, selector []string, devices []sear
 			union[i] = max(union[i], v)
 		}
 	}
-	return f.keep(devices, union), nil
+	return f.keepMatching(devices, union), nil
 }
 
-// judgeWord never takes a word for free text: a mistyped name must select nothing.
-func (f *Finder) judgeWord(ctx context.Context, word string, devices []search.Device) ([]search.Verdict, error) {
-	if in := search.Group(word); in != nil {
-		if strings.Index(word, ":") == len(word)-1 { // as from "site:$UNSET"
+// matchWord returns each device's verdict for one word of a selector. It never treats the word as
+// free text, because a mistyped name must select nothing.
+func (f *Finder) matchWord(ctx context.Context, word string, devices []search.Device) ([]search.Verdict, error) {
+	if inGroup := search.Group(word); inGroup != nil {
+		if strings.Index(word, ":") == len(word)-1 { // for example from "site:$UNSET"
 			return nil, fault.New(fault.Invalid, "the name after %q is missing", word).Try("%sNAME", word)
 		}
-		return judgeRecords(devices, in), nil
+		return matchRecords(devices, inGroup), nil
 	}
 	if search.IsExpression(word) {
-		return f.judge(ctx, word, devices)
+		return f.matchQuery(ctx, word, devices)
 	}
-	named, noDevice := f.devices.Live(word)
+
+	named, lookupErr := f.devices.Live(word)
 	id := named.ID.String()
-	polled, isPolled := f.named(word, devices)
+	polled, isPolled := f.agentlessByName(word, devices)
 	if isPolled {
 		id = polled.GetId()
-		noDevice = nil
+		lookupErr = nil
 	}
-	if fault.KindOf(noDevice) == fault.NotFound {
-		if hint := likelyMeant(word, devices); hint != "" {
-			noDevice = fault.Of(noDevice).Try("%s", hint)
+	if fault.KindOf(lookupErr) == fault.NotFound {
+		if hint := suggestSelector(word, devices); hint != "" {
+			lookupErr = fault.Of(lookupErr).Try("%s", hint)
 		}
 	}
-	switch saved, err := f.savedQuery(ctx, word, noDevice != nil); {
+
+	switch saved, err := f.savedQuery(ctx, word, lookupErr != nil); {
 	case err != nil:
 		return nil, err
 	case saved != "" && isPolled:
-		return nil, ambiguous(word, id)
+		return nil, ambiguousNameError(word, id)
 	case saved != "":
-		if err := f.summarise(ctx, devices, true); err != nil { // free text would find fewer without
+		if err := f.attachSummaries(ctx, devices, true); err != nil { // free text would match fewer devices without summaries
 			return nil, err
 		}
-		return f.judge(ctx, saved, devices)
-	case fault.KindOf(noDevice) == fault.NotFound && isSearchName(word) && fault.KindOf(f.blind) == fault.Unavailable:
+		return f.matchQuery(ctx, saved, devices)
+	case fault.KindOf(lookupErr) == fault.NotFound && isSearchName(word) && fault.KindOf(f.controllerErr) == fault.Unavailable:
 		if f.ExpectsDevices {
-			why := fault.Of(noDevice)
+			why := fault.Of(lookupErr)
 			return nil, fault.New(fault.NotFound, "%s, and no controller could be asked for saved searches", why.Message).Try("%s", why.Hint).Because(why.Reason)
 		}
-		return nil, f.refusal(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
-	case noDevice != nil:
-		return nil, noDevice
+		return nil, f.explainControllerErr(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
+	case lookupErr != nil:
+		return nil, lookupErr
 	}
-	return judgeRecords(devices, func(r *fleetv1.DeviceRecord) bool { return r.GetId() == id }), nil
+	return matchRecords(devices, func(r *fleetv1.DeviceRecord) bool { return r.GetId() == id }), nil
 }
 
-// likelyMeant is how to write what a word that names no device seems to stand for;
-// empty if there is no telling.
-func likelyMeant(word string, devices []search.Device) string {
+// suggestSelector returns a hint at what the user probably meant by a word that names no device, or
+// "" if there is no good guess.
+func suggestSelector(word string, devices []search.Device) string {
 	prefix, starred := strings.CutSuffix(word, "*")
 	switch {
 	case word == "all" || word == "*":
@@ -122,40 +126,43 @@ func likelyMeant(word string, devices []search.Device) string {
 	case !identity.ValidName(strings.ToLower(word)):
 		return ""
 	}
+
 	for _, kind := range []string{"tag:", "site:", "customer:"} {
-		if slices.Contains(judgeRecords(devices, search.Group(kind+word)), search.Yes) {
+		if slices.Contains(matchRecords(devices, search.Group(kind+word)), search.Yes) {
 			return kind + word
 		}
 	}
 	return ""
 }
 
-func judgeRecords(devices []search.Device, in func(*fleetv1.DeviceRecord) bool) []search.Verdict {
+func matchRecords(devices []search.Device, matches func(*fleetv1.DeviceRecord) bool) []search.Verdict {
 	out := make([]search.Verdict, len(devices))
 	for i, d := range devices {
-		if in(d.Record) {
+		if matches(d.Record) {
 			out[i] = search.Yes
 		}
 	}
 	return out
 }
 
-// isSearchName tells whether a search can be saved under word. A NodeID, by which
-// pages name machines, is never ambiguous.
+// isSearchName reports whether a search can be saved under word. It excludes NodeIDs, so that the
+// IDs by which the console names machines are never ambiguous.
 func isSearchName(word string) bool {
-	_, noID := identity.ParseNodeID(word)
-	return noID != nil && fleet.SourceOf(word) == "" && identity.ValidName(word) && !search.IsExpression(word)
+	_, err := identity.ParseNodeID(word)
+	isDeviceID := err == nil || fleet.SourceOf(word) != ""
+	return !isDeviceID && identity.ValidName(word) && !search.IsExpression(word)
 }
 
-// savedQuery is the query saved under the name word; empty where there is none, or
-// no controller tells.
+// savedQuery returns the query saved under the name word. It returns "" if there is none, or if no
+// controller responds.
 func (f *Finder) savedQuery(ctx context.Context, word string, required bool) (string, error) {
 	if !isSearchName(word) {
 		return "", nil
 	}
+
 	if f.Saved == nil {
 		f.Saved = map[string]string{}
-		f.ask(ctx, required, func(ctx context.Context) error {
+		f.callController(ctx, required, func(ctx context.Context) error {
 			stored, err := f.devices.Documents.ReadAsMachine(ctx, fleet.SearchDocument, nil)
 			for _, v := range stored.Versions {
 				f.Saved[v.GetName()] = string(v.GetBody())
@@ -163,17 +170,18 @@ func (f *Finder) savedQuery(ctx context.Context, word string, required bool) (st
 			return err
 		})
 	}
+
 	if d, err := f.devices.Live(word); err == nil && f.Saved[word] != "" {
-		return "", ambiguous(word, d.ID.String())
+		return "", ambiguousNameError(word, d.ID.String())
 	}
 	return f.Saved[word], nil
 }
 
-func ambiguous(word, id string) error {
+func ambiguousNameError(word, id string) error {
 	return fault.New(fault.Invalid, "%q is both a device and a saved search", word).Try("%s for the device, or save the search under another name", id)
 }
 
-// NoMatch is the error for a selector that stands for no machine.
+// NoMatch returns the error for a selector that matches no machine.
 func (f *Finder) NoMatch(selector []string) error {
 	message := fmt.Sprintf("no machine matches %.200s", strings.Join(selector, " "))
 	if f.Undecided > 0 {
@@ -182,12 +190,13 @@ func (f *Finder) NoMatch(selector []string) error {
 	return fault.New(fault.NotFound, "%s", message).Try("warren devices")
 }
 
-// Summarised gives all machines in force that run warren, and those of them that a
-// selector stands for, each with its summary. need says why a controller has to answer.
+// Summarised returns all unrevoked machines that run warren, and the subset that a selector
+// matches, each with its summary. need explains, for the error message, why a controller has to
+// respond.
 func (f *Finder) Summarised(ctx context.Context, selector []string, need string) (all, chosen []search.Device, err error) {
 	all = slices.DeleteFunc(f.All(ctx), func(d search.Device) bool { return d.Record.GetRevoked() || d.Record.GetRole() == client.RoleClient })
-	if f.summarise(ctx, all, true) != nil {
-		return nil, nil, f.refusal(need)
+	if f.attachSummaries(ctx, all, true) != nil {
+		return nil, nil, f.explainControllerErr(need)
 	}
 	chosen, err = f.Selected(ctx, selector, all)
 	return all, chosen, err

@@ -13,7 +13,7 @@ import (
 	"warren/node/fault"
 )
 
-// Service finds and describes machines.
+// Service implements SearchService, which finds and describes devices and manages saved searches.
 type Service struct {
 	// Devices is called with the context of each request, except for Fields.
 	Devices func(context.Context) *Devices
@@ -33,17 +33,19 @@ func (Service) Fields(context.Context, *fleetv1.SearchFieldsRequest) (*fleetv1.S
 func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error) {
 	x := s.Devices(ctx)
 	f := x.Finder(ctx)
-	record, err := f.record(ctx, req.GetDevice())
+	record, err := f.findRecord(ctx, req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
+
 	d := search.Device{Record: record}
 	out := &fleetv1.DescribeResponse{}
 	if record.GetAgentless() != nil {
 		_, out.IsSource = f.setSourceOf(record.GetId(), f.Sources(ctx))
 	}
+
 	if !record.GetRevoked() && record.GetRole() != client.RoleClient {
-		f.ask(ctx, false, func(ctx context.Context) error {
+		f.callController(ctx, false, func(ctx context.Context) error {
 			res, err := f.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId()})
 			d.Summary = res.GetSummary()
 			d.Inventory = res.GetInventory()
@@ -51,16 +53,20 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 			return err
 		})
 	}
+
 	if id, err := identity.ParseNodeID(record.GetAgentless().GetMember()); err == nil {
-		if member, ok := x.log().Device(id); ok {
+		if member, ok := x.visibleLog().Device(id); ok {
 			x.Peers.LookFirst(ctx)
-			out.Linked = searchRecord(x.log(), member, x.Peers.Sight())
+			out.Linked = searchRecord(x.visibleLog(), member, x.Peers.Sight())
 		}
 	}
-	out.Hit, out.NoInventory = f.hit(d, f.blind == nil), f.noInventory()
+
+	out.Hit = f.buildHit(d, f.controllerErr == nil)
+	out.NoInventory = f.noInventoryReason()
 	if out.GetHit().GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 		return out, nil
 	}
+
 	out.Inventory = d.Inventory
 	if req.GetJson() {
 		out.Hit.InventoryJson, err = search.NewEncoder(search.Packages).Encode(&d)
@@ -71,11 +77,11 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 // Events implements SearchService.
 func (s Service) Events(ctx context.Context, req *fleetv1.EventsRequest) (out *fleetv1.EventsResponse, _ error) {
 	f := s.Devices(ctx).Finder(ctx)
-	f.ask(ctx, true, func(ctx context.Context) (err error) {
+	f.callController(ctx, true, func(ctx context.Context) (err error) {
 		out, err = f.catalog.Events(ctx, req)
 		return err
 	})
-	return out, f.blind
+	return out, f.controllerErr
 }
 
 // SavedSearches implements SearchService.
@@ -95,29 +101,33 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 	f := x.Finder(ctx)
 	name := req.GetName()
 	query := strings.TrimSpace(req.GetQuery())
-	switch _, noDevice := f.devices.Live(name); {
+
+	switch _, lookupErr := f.devices.Live(name); {
 	case !isSearchName(name):
 		return nil, fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)
-	case noDevice == nil:
+	case lookupErr == nil:
 		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
 	case query == "":
 		return nil, fault.New(fault.Invalid, "the search is empty").Try("true, to match every machine")
 	}
+
 	all, _ := f.WithAgentless(ctx, f.All(ctx))
-	if _, ok := f.named(name, all); ok {
+	if _, ok := f.agentlessByName(name, all); ok {
 		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
 	}
 	if source, _ := f.setSourceOf(name, f.Sources(ctx)); source != nil {
 		return nil, fault.New(fault.Invalid, "%q is a source", name).Try("another name for the search")
 	}
-	if _, err := f.judge(ctx, query, all); err != nil {
+
+	if _, err := f.matchQuery(ctx, query, all); err != nil {
 		return nil, err
 	}
 	if len(f.Sources(ctx)) > 0 {
-		if _, err := f.find(ctx, &fleetv1.FindRequest{Query: query, RecordsOnly: true, Limit: 1}); err != nil {
+		if _, err := f.findOnController(ctx, &fleetv1.FindRequest{Query: query, RecordsOnly: true, Limit: 1}); err != nil {
 			return nil, err
 		}
 	}
+
 	stored, err := x.Documents.Read(ctx, fleet.SearchDocument, &name)
 	if err != nil {
 		return nil, x.Documents.Refused(err)
@@ -126,6 +136,7 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 	if draft.Customer, err = x.Documents.CustomerFor(ctx, req.Customer, stored.InForce()); err != nil {
 		return nil, err
 	}
+
 	v, err := x.Documents.Write(ctx, draft)
 	return savedSearch(v), err
 }
