@@ -21,8 +21,8 @@ import (
 	"warren/node/view"
 )
 
-// Client reads and writes documents from any member, through the controllers. It
-// verifies all that it reads.
+// Client lets any member read and write signed documents, such as alert rules, silences and saved
+// searches, through the controllers. It verifies everything that it reads.
 type Client struct {
 	Caller      caller.Keys
 	View        *view.Cache
@@ -31,34 +31,38 @@ type Client struct {
 	Log         *slog.Logger
 }
 
-// Stored is a controller's answer, verified.
+// Stored is a controller's response to a read, with its versions verified.
 type Stored struct {
 	Versions []*fleetv1.DocumentVersion
-	// TakenNames are those of sources that are hidden from a manager. Nothing verifies them.
+	// TakenNames lists the names of sources that are hidden from a manager. They are not verified.
 	TakenNames []string
 	sequence   uint64
 	Now        time.Time // the controller's clock
 }
 
-// InForce is the version of one document's history that counts, or nil.
+// InForce returns the current version in one document's history. It returns nil if there is none,
+// or if the document was deleted or has expired.
 func (s Stored) InForce() *fleetv1.DocumentVersion {
 	if len(s.Versions) == 0 {
 		return nil
 	}
+
 	v := s.Versions[0]
-	if v.GetDeleted() || v.GetExpires() != 0 && v.GetExpires() <= s.Now.UnixMilli() {
+	isExpired := v.GetExpires() != 0 && v.GetExpires() <= s.Now.UnixMilli()
+	if v.GetDeleted() || isExpired {
 		return nil
 	}
 	return v
 }
 
-// Store is the controllers' service. Unlike the other methods, it verifies nothing.
+// Store returns a client of the controllers' document service. Unlike the other methods, that
+// client verifies nothing.
 func (c *Client) Store() fleetv1connect.DocumentStoreServiceClient {
 	return controller.Client(c.Controllers, fleetv1connect.NewDocumentStoreServiceClient)
 }
 
-// Read gives the local caller of ctx the history of the document with a name or, where
-// name is nil, all of the kind that are in force.
+// Read returns the history of the named document, on behalf of the local caller in ctx. If name is
+// nil, it returns all documents of the kind that are in force.
 func (c *Client) Read(ctx context.Context, kind string, name *string) (Stored, error) {
 	if err := c.Caller.Reader(ctx); err != nil {
 		return Stored{}, err
@@ -66,16 +70,18 @@ func (c *Client) Read(ctx context.Context, kind string, name *string) (Stored, e
 	return c.ReadAsMachine(ctx, kind, name)
 }
 
-// ReadAsMachine is Read without the check of the local caller.
+// ReadAsMachine is like Read, but does not check the local caller.
 func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (Stored, error) {
 	r, err := c.Store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
 	if err != nil {
 		return Stored{}, err
 	}
+
 	out := Stored{TakenNames: r.GetTakenNames(), sequence: r.GetSequence(), Now: time.UnixMilli(r.GetNow())}
 	for _, raw := range r.GetVersions() {
 		v, err := openVersion(raw, c.View.Now().Log)
-		if err == nil && (v.GetKind() != kind || name != nil && v.GetName() != *name) {
+		hasOtherName := name != nil && v.GetName() != *name
+		if err == nil && (v.GetKind() != kind || hasOtherName) {
 			err = document.ErrInvalid
 		}
 		if err != nil {
@@ -87,6 +93,7 @@ func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (
 	return out, nil
 }
 
+// openVersion decodes a stored version, and verifies it against the trust log.
 func openVersion(raw []byte, log *trust.Log) (*fleetv1.DocumentVersion, error) {
 	var stored warrenv1.StoredDocument
 	if err := proto.Unmarshal(raw, &stored); err != nil {
@@ -96,6 +103,7 @@ func openVersion(raw []byte, log *trust.Log) (*fleetv1.DocumentVersion, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	author, _ := log.Technician(v.Signer())
 	return &fleetv1.DocumentVersion{
 		Kind: v.Kind, Name: v.Name, Revision: v.Revision, Author: v.Author, Time: v.Time.UnixMilli(),
@@ -104,13 +112,13 @@ func openVersion(raw []byte, log *trust.Log) (*fleetv1.DocumentVersion, error) {
 	}, nil
 }
 
-// List gives the documents of a kind that are in force, by name.
+// List returns the documents of a kind that are in force, sorted by name.
 func (c *Client) List(ctx context.Context, kind string) ([]*fleetv1.DocumentVersion, error) {
 	stored, err := c.Read(ctx, kind, nil)
 	return stored.Versions, err
 }
 
-// Get gives the version of a document that is in force.
+// Get returns the version of a document that is in force.
 func (c *Client) Get(ctx context.Context, kind, name string) (*fleetv1.DocumentVersion, error) {
 	stored, err := c.Read(ctx, kind, &name)
 	if err == nil && stored.InForce() == nil {

@@ -24,54 +24,57 @@ import (
 // retryAfter is how long Run waits after a failure.
 const retryAfter = 5 * time.Second
 
-// Config of a Keeper.
+// Config configures a Keeper.
 type Config struct {
-	// State is the replica's.
+	// State returns the state of this controller's Raft replica.
 	State func() *state.State
-	// Trust is the trust log of this machine's View; nil while it has none.
+	// Trust returns the trust log of this machine's View, or nil if there is none yet.
 	Trust func() *trust.Log
 	Key   identity.NodeKey
-	// File is where the copy is kept.
+	// File is the path of the copy on disk.
 	File    string
 	Propose func(context.Context, proto.Message) (uint64, error)
 	Log     *slog.Logger
 }
 
-// Keeper holds the newest documents that this controller has seen.
+// Keeper holds the newest signed documents that this controller has seen. It keeps a copy on disk,
+// which serves after a restart until the replica has caught up.
 type Keeper struct {
 	cfg Config
 
-	mu   sync.Mutex
-	held held
+	mu     sync.Mutex
+	newest unsealedSet
 }
 
-// held is a set with its documents unsealed. It is immutable.
-type held struct {
+// unsealedSet is a set of documents together with their decrypted bodies. It is immutable.
+type unsealedSet struct {
 	document.Set
-	// opened has those newest versions that this controller can read, by hash.
+	// opened maps the hash of each newest version to its document, if this controller can decrypt
+	// it.
 	opened map[[32]byte]*fleetv1.Document
-	// sealed are the newest versions that have secrets.
+	// sealed lists the newest versions that have secrets.
 	sealed []*document.Version
 }
 
-// New reads the copy, and does without one that it cannot use.
+// New returns a Keeper that starts from the copy on disk. It logs and ignores an unusable copy.
 func New(cfg Config) *Keeper {
 	cfg.Log = cfg.Log.With("part", "documents")
 	k := &Keeper{cfg: cfg}
-	set, err := k.load()
+	set, err := k.loadCopy()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cfg.Log.Warn("copy of the documents was not used", "err", err)
 	}
-	k.advance(set)
+	k.adoptIfNewer(set)
 	return k
 }
 
-func (k *Keeper) load() (document.Set, error) {
+func (k *Keeper) loadCopy() (document.Set, error) {
 	raw, _, err := platform.ReadFile(k.cfg.File)
 	log := k.cfg.Trust()
 	if err != nil || log == nil {
 		return document.Set{}, err
 	}
+
 	var m warrenv1.DocumentSnapshot
 	if err := proto.Unmarshal(raw, &m); err != nil {
 		return document.Set{}, err
@@ -79,19 +82,23 @@ func (k *Keeper) load() (document.Set, error) {
 	return document.Restore(&m, log)
 }
 
-func (k *Keeper) now() held { return k.advance(k.cfg.State().Snapshot().Documents()) }
+func (k *Keeper) currentSet() unsealedSet {
+	return k.adoptIfNewer(k.cfg.State().Snapshot().Documents())
+}
 
-// Set is the newest that this controller has seen.
-func (k *Keeper) Set() document.Set { return k.now().Set }
+// Set returns the newest documents that this controller has seen.
+func (k *Keeper) Set() document.Set { return k.currentSet().Set }
 
-// advance takes set over if it is newer than the one held.
-func (k *Keeper) advance(set document.Set) held {
+// adoptIfNewer replaces the Keeper's documents by set if set is newer, and returns the newest
+// documents.
+func (k *Keeper) adoptIfNewer(set document.Set) unsealedSet {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if set.Sequence() <= k.held.Sequence() {
-		return k.held
+	if set.Sequence() <= k.newest.Sequence() {
+		return k.newest
 	}
-	next := held{Set: set, opened: map[[32]byte]*fleetv1.Document{}}
+
+	next := unsealedSet{Set: set, opened: map[[32]byte]*fleetv1.Document{}}
 	for v := range set.Newest() {
 		if kind, _ := document.KindOf(v.Kind); !kind.InRoster {
 			continue
@@ -99,68 +106,73 @@ func (k *Keeper) advance(set document.Set) held {
 		if v.Sealed() {
 			next.sealed = append(next.sealed, v)
 		}
-		if d := k.held.opened[v.Hash]; d != nil {
+		if d := k.newest.opened[v.Hash]; d != nil {
 			next.opened[v.Hash] = d
-		} else if body, err := v.Unseal(k.cfg.Key); err == nil { // else Problems tells
+		} else if body, err := v.Unseal(k.cfg.Key); err == nil { // Problems reports a failure
 			next.opened[v.Hash] = &fleetv1.Document{
 				Kind: v.Kind, Name: v.Name, Revision: v.Revision, Author: v.Author, Time: v.Time.UnixMilli(), Body: body,
 				Customer: v.Customer,
 			}
 		}
 	}
-	k.held = next
+
+	k.newest = next
 	return next
 }
 
-// InForce lists the documents that count at that time, unsealed, by kind and name,
-// of the kinds that rosters have. They are shared: an unchanged document is the same
-// pointer in every call.
+// InForce returns the decrypted documents that are in force at now, sorted by kind and name. It
+// includes only the kinds that rosters carry. The documents are shared: an unchanged document is
+// the same pointer in every call.
 func (k *Keeper) InForce(now time.Time) []*fleetv1.Document {
 	var out []*fleetv1.Document
-	h := k.now()
-	for v := range h.Newest() {
-		if d := h.opened[v.Hash]; d != nil && v.InForce(now) {
+	current := k.currentSet()
+	for v := range current.Newest() {
+		if d := current.opened[v.Hash]; d != nil && v.InForce(now) {
 			out = append(out, d)
 		}
 	}
 	return out
 }
 
-// Run keeps the copy current and seals secrets to new controllers, until ctx ends.
+// Run keeps the copy on disk current and seals secrets to new controllers, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	var saved uint64
 	save := func(context.Context) error {
-		set := k.now().Set
+		set := k.currentSet().Set
 		if set.Sequence() == saved {
 			return nil
 		}
-		err := k.save(set)
+		err := k.saveCopy(set)
 		if err == nil {
 			saved = set.Sequence()
 		}
 		return err
 	}
-	// Apart, because sealing waits for a leader.
+
+	// Saving has its own goroutine, because sealing waits for a leader.
 	var wait sync.WaitGroup
-	wait.Go(func() { k.follow(ctx, save) })
-	k.follow(ctx, k.reseal)
+	wait.Go(func() { k.runOnChange(ctx, save) })
+	k.runOnChange(ctx, k.sealToNewControllers)
 	wait.Wait()
 	return nil
 }
 
-// follow calls step after every change of the state, and again while it fails.
-func (k *Keeper) follow(ctx context.Context, step func(context.Context) error) {
+// runOnChange calls step after every change of the state, and retries while it fails.
+func (k *Keeper) runOnChange(ctx context.Context, step func(context.Context) error) {
 	for failing := false; ; {
 		changed := k.cfg.State().Watch()
 		err := step(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			k.cfg.Log.Warn("documents were not saved or passed on", "err", err)
 		}
+
 		var retry <-chan time.Time
-		if failing = err != nil; failing {
+		failing = err != nil
+		if failing {
 			changed = nil
 			retry = time.After(retryAfter)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -170,7 +182,7 @@ func (k *Keeper) follow(ctx context.Context, step func(context.Context) error) {
 	}
 }
 
-func (k *Keeper) save(set document.Set) error {
+func (k *Keeper) saveCopy(set document.Set) error {
 	raw, err := proto.Marshal(set.Snapshot())
 	if err != nil {
 		return err
@@ -181,19 +193,22 @@ func (k *Keeper) save(set document.Set) error {
 	return platform.WriteFile(k.cfg.File, raw, 0o600)
 }
 
-func (k *Keeper) reseal(ctx context.Context) error {
-	h := k.now()
+// sealToNewControllers encrypts the keys of sealed documents for the controllers that lack them.
+func (k *Keeper) sealToNewControllers(ctx context.Context) error {
+	current := k.currentSet()
 	log := k.cfg.State().Log()
 	newest := k.cfg.Trust()
 	if log == nil || newest == nil {
 		return nil
 	}
-	// A replica that reads its log anew still lists controllers that were removed.
+
+	// A replica that is replaying its log still lists controllers that were removed.
 	if newest.Len() >= log.Len() {
 		log = newest
 	}
-	for _, v := range h.sealed {
-		if h.opened[v.Hash] == nil || !log.IsController(k.cfg.Key.ID()) {
+
+	for _, v := range current.sealed {
+		if current.opened[v.Hash] == nil || !log.IsController(k.cfg.Key.ID()) {
 			continue
 		}
 		keys, err := v.Reseal(k.cfg.Key, log)

@@ -9,8 +9,8 @@ import (
 	"warren/node/fault"
 )
 
-// ListIfSupported is List, but gives nothing while a controller is too old for the kind, since no
-// such document can have been stored then.
+// ListIfSupported is like List, but returns nothing while any controller is too old for the kind,
+// since no such document can have been stored then.
 func (c *Client) ListIfSupported(ctx context.Context, kind string) ([]*fleetv1.DocumentVersion, error) {
 	rules, _ := document.KindOf(kind)
 	if len(c.View.ControllersBefore(rules.Since)) > 0 {
@@ -19,7 +19,7 @@ func (c *Client) ListIfSupported(ctx context.Context, kind string) ([]*fleetv1.D
 	return c.List(ctx, kind)
 }
 
-// Deleting gives a function that deletes a document, unless that is gone by then.
+// Deleting returns a function that deletes a document, and that succeeds if it is already gone.
 func (c *Client) Deleting(v *fleetv1.DocumentVersion) func(context.Context) error {
 	return func(ctx context.Context) error {
 		_, err := c.Delete(ctx, v.GetKind(), v.GetName())
@@ -30,12 +30,14 @@ func (c *Client) Deleting(v *fleetv1.DocumentVersion) func(context.Context) erro
 	}
 }
 
-// SignAnew makes the local caller the author of a document, unless it has changed since it was read.
+// SignAnew signs a document again, which makes the local caller its author. It fails if the
+// document has changed since it was read.
 func (c *Client) SignAnew(ctx context.Context, v *fleetv1.DocumentVersion) error {
 	d := document.Draft{Kind: v.GetKind(), Name: v.GetName(), Customer: v.GetCustomer(), Body: v.GetBody()}
 	if v.GetExpires() != 0 {
 		d.Expires = time.UnixMilli(v.GetExpires())
 	}
+
 	w, err := c.NewWriter(ctx, d)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"warren/node/problem"
 )
 
-// ExposedTo names the former controllers that could read a version's secrets.
+// ExposedTo returns the names of the former controllers that could read a version's secrets.
 func ExposedTo(v *document.Version, log *trust.Log) []string {
 	var names []string
 	for _, id := range v.Holders() {
@@ -21,27 +21,31 @@ func ExposedTo(v *document.Version, log *trust.Log) []string {
 	return names
 }
 
-// Problems tells of secrets that this controller cannot read, or that a former one can.
+// Problems returns warnings about secrets that this controller cannot read, or that a former
+// controller can.
 func (k *Keeper) Problems() []problem.Problem {
-	h := k.now()
+	current := k.currentSet()
 	log := k.cfg.Trust()
 	if log == nil {
 		return nil
 	}
+
 	var out []problem.Problem
-	add := func(p problem.Problem) { // the receivers are many documents
-		if !slices.ContainsFunc(out, func(said problem.Problem) bool { return said.Summary == p.Summary }) {
+	add := func(p problem.Problem) { // the receivers span many documents, so skip duplicates
+		if !slices.ContainsFunc(out, func(other problem.Problem) bool { return other.Summary == p.Summary }) {
 			out = append(out, p)
 		}
 	}
-	for _, v := range h.sealed {
+
+	for _, v := range current.sealed {
 		what := "alert receivers"
 		apply := "warren alerts notify apply FILE"
 		if v.Kind == fleet.StorageDocument {
 			what = "storage settings"
 			apply = "warren storage apply FILE"
 		}
-		if h.opened[v.Hash] == nil {
+
+		if current.opened[v.Hash] == nil {
 			add(problem.Problem{
 				Code: problem.SecretsUnreadable, Severity: problem.Warning, Args: []string{apply},
 				Summary: "this controller cannot read the " + what + " until another controller passes it their key",

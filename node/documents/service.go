@@ -17,7 +17,8 @@ import (
 // maxAwait bounds how long a caller may wait for this controller to catch up.
 const maxAwait = 10 * time.Second
 
-// Service answers technicians' machines. Its errors need fault.Interceptor.
+// Service serves a controller's signed documents to technicians' machines. Its errors need
+// fault.Conversion.
 type Service struct {
 	Keeper *Keeper
 	Roster func() *fleet.Roster
@@ -27,39 +28,47 @@ type Service struct {
 func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
 	roster := s.Roster()
 	scope := roster.Scope(rpc.RequestHeader(ctx))
-	own := req.GetKind() == document.KeyProtection && scope.Name != "" && req.GetName() == scope.Name // to write the next
-	if err := mayRead(scope, req.GetKind()); err != nil && !own {
+	// Technicians may read their own key protection document, in order to write its next version.
+	isOwn := req.GetKind() == document.KeyProtection && scope.Name != "" && req.GetName() == scope.Name
+	if err := checkMayRead(scope, req.GetKind()); err != nil && !isOwn {
 		return nil, err
 	}
-	set := s.Keeper.now().Set
+
+	set := s.Keeper.currentSet().Set
 	now := time.Now()
 	if kind, _ := document.KindOf(req.GetKind()); kind.Job {
 		set = s.Keeper.cfg.State().Snapshot().Jobs()
 		job := set.History(document.Job, req.GetName())
-		if len(job) > 0 && hidden(job[0], scope) {
+		if len(job) > 0 && isHiddenFrom(job[0], scope) {
 			return &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}, nil
 		}
-		if err := mayChangeJob(scope, job, req.Name != nil); err != nil {
+		if err := checkMayChangeJob(scope, job, req.Name != nil); err != nil {
 			return nil, err
 		}
 	}
+
 	versions := set.History(req.GetKind(), req.GetName())
 	if req.Name == nil {
 		versions = slices.DeleteFunc(slices.Collect(set.Newest()), func(v *document.Version) bool {
 			return v.Kind != req.GetKind() || !v.InForce(now)
 		})
 	}
+
 	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
 	for i, v := range versions {
-		if hidden(v, scope) && (i == 0 || req.Name == nil) && v.InForce(now) && takesManagedName(v, scope) {
+		isHidden := isHiddenFrom(v, scope)
+		isNewest := i == 0 || req.Name == nil
+		isCurrent := isNewest && v.InForce(now)
+		if isHidden && isCurrent && takesManagedName(v, scope) {
 			out.TakenNames = append(out.TakenNames, v.Name)
 		}
-		if hidden(v, scope) || v.Kind == fleet.SilenceDocument && !concerns(v, scope, roster) {
-			if i == 0 && req.Name != nil { // an earlier version would pass for the one in force
+		if isHidden || (v.Kind == fleet.SilenceDocument && !silenceConcernsReader(v, scope, roster)) {
+			if i == 0 && req.Name != nil { // an earlier version would be mistaken for the current version
 				break
 			}
 			continue
 		}
+
 		stored := v.Public()
 		if req.GetSealed() && scope.Admin && v.Kind == fleet.ReceiversDocument {
 			stored = v.Whole()
@@ -73,20 +82,22 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	return out, nil
 }
 
-// forEveryTechnician tells that a kind's one document says nothing about any customer.
+// forEveryTechnician reports whether the kind's single document reveals nothing about any customer.
 func forEveryTechnician(kind string) bool {
 	return kind == document.Provider || kind == document.Packages
 }
 
-// mayRead refuses a caller who is not among the Readers of the kind.
-func mayRead(scope fleet.Scope, kind string) error {
+// checkMayRead returns an error unless the caller is among the Readers of the kind.
+func checkMayRead(scope fleet.Scope, kind string) error {
 	rules, known := document.KindOf(kind)
+	isNonAdmin := scope.Name != "" && !scope.Admin
+	readsAsManager := rules.Delegable && len(scope.Manages) > 0
 	switch {
 	case !known:
 		return fault.New(fault.Invalid, "there are no documents of kind %.40q", kind).Try("rules, receivers, storage, silence, search or report")
 	case scope.Name == "" && !scope.All:
 		return fault.New(fault.Denied, "no technician works from this machine").Try("again on a technician's machine").Says(fault.NoTechnician)
-	case scope.Name != "" && !scope.Admin && rules.Readers == document.Admins && (!rules.Delegable || len(scope.Manages) == 0):
+	case rules.Readers == document.Admins && isNonAdmin && !readsAsManager:
 		return fault.New(fault.Denied, "technician %q is not an admin", scope.Name).
 			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
 	case scope.Confined() && !rules.Named && !forEveryTechnician(kind):
@@ -95,9 +106,9 @@ func mayRead(scope fleet.Scope, kind string) error {
 	return nil
 }
 
-// mayChangeJob keeps a job's documents to those who read them in order to write the
-// next one. Everybody else asks JobStoreService.
-func mayChangeJob(scope fleet.Scope, job []*document.Version, named bool) error {
+// checkMayChangeJob restricts a job's documents to its author and admins, who read them in order to
+// write the next version. Everybody else uses JobStoreService.
+func checkMayChangeJob(scope fleet.Scope, job []*document.Version, named bool) error {
 	switch {
 	case !named:
 		return fault.New(fault.Invalid, "jobs are not listed among the documents").Try("warren job list")
@@ -107,12 +118,14 @@ func mayChangeJob(scope fleet.Scope, job []*document.Version, named bool) error 
 	return nil
 }
 
-// concerns tells whether a silence is the reader's own, or covers a machine that
+// silenceConcernsReader reports whether a silence is the reader's own, or covers a machine that
 // both its author and the reader may read.
-func concerns(v *document.Version, reader fleet.Scope, roster *fleet.Roster) bool {
-	if reader.Admin || reader.All && reader.Name == "" || reader.Name == v.Author || v.Deleted {
+func silenceConcernsReader(v *document.Version, reader fleet.Scope, roster *fleet.Roster) bool {
+	readsEverything := reader.Admin || (reader.All && reader.Name == "")
+	if readsEverything || reader.Name == v.Author || v.Deleted {
 		return true
 	}
+
 	var s fleetv1.Silence
 	if proto.Unmarshal(v.Body, &s) != nil {
 		return reader.All && !reader.Confined()
@@ -120,11 +133,13 @@ func concerns(v *document.Version, reader fleet.Scope, roster *fleet.Roster) boo
 	if hidden := roster.HiddenSilence(reader, &s, v.Author, v.Time.UnixMilli()); hidden || s.Register != nil {
 		return !hidden
 	}
-	// Reading every member gives no sight of the devices without an agent.
+
+	// Access to every member does not include the devices without an agent.
 	ofMember := func(id string) bool { return fleet.SourceOf(id) == "" }
 	if reader.All && (len(s.GetMachines()) == 0 || slices.ContainsFunc(s.GetMachines(), ofMember)) {
 		return true
 	}
+
 	author := roster.ScopeOf(v.Author)
 	shared := func(id string) bool { return reader.Has(id) && author.Has(id) }
 	if slices.ContainsFunc(s.GetMachines(), shared) {
@@ -145,6 +160,7 @@ func (s Service) Await(ctx context.Context, req *fleetv1.AwaitDocumentsRequest) 
 		if replica.Revision() >= req.GetRevision() {
 			return &fleetv1.AwaitDocumentsResponse{}, nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -21,7 +21,7 @@ import (
 	"warren/node/proposer"
 )
 
-// Writer signs one draft as this machine's technician.
+// Writer signs and stores one draft of a document as this machine's technician.
 type Writer struct {
 	client *Client
 	Author trust.Technician
@@ -35,8 +35,8 @@ type Writer struct {
 	// attempt a call.
 	Known *Stored
 
-	// unread tells that the last attempt was given no version.
-	unread bool
+	// sawNoVersion is true if the last attempt read an empty history.
+	sawNoVersion bool
 }
 
 // Put creates or replaces a document whose body the caller has checked.
@@ -58,7 +58,7 @@ func (c *Client) Write(ctx context.Context, d document.Draft) (*fleetv1.Document
 	return w.Write(ctx)
 }
 
-// NewWriter refuses what can be refused without asking a controller.
+// NewWriter returns a Writer for a draft, after making the checks that need no controller.
 func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, error) {
 	kind, known := document.KindOf(d.Kind)
 	signer := c.Caller.Person
@@ -67,6 +67,7 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 	} else if kind.Admin {
 		signer = c.Caller.Admin
 	}
+
 	author, key, err := signer(ctx)
 	switch {
 	case err != nil:
@@ -83,62 +84,72 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 	return &Writer{client: c, Author: author, key: key, Kind: kind, Draft: d}, nil
 }
 
-// unreadPause is the pause from which a controller that is behind no longer explains a refusal.
-const unreadPause = time.Second / 2
+// hiddenNamePause is the retry pause from which a lagging controller no longer explains why a draft
+// with an empty history is refused as stale.
+const hiddenNamePause = time.Second / 2
 
-// Write orders the draft as the next revision. It signs anew where somebody else
-// came first, or the controller that it read from was behind.
+// Write commits the draft as the next revision. It signs again and retries if somebody else wrote
+// first, or if the controller that it read from was lagging.
 func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	patience := time.After(proposer.Patience)
+	timeout := time.After(proposer.Patience)
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		v, err := w.attempt(ctx)
+		v, err := w.tryWrite(ctx)
 		if !errors.Is(err, state.ErrStale) {
-			return v, w.refused(err)
+			return v, w.explainRefusal(err)
 		}
-		// All customers share the names, and a hidden document has revisions that nobody tells.
-		if c := w.client; w.unread && pause >= unreadPause && c.View.Shown(c.Caller.Self).Hides() {
+
+		// All customers share one namespace, so a document hidden from this machine may have the
+		// name.
+		if c := w.client; w.sawNoVersion && pause >= hiddenNamePause && c.View.Shown(c.Caller.Self).Hides() {
 			return nil, fault.New(fault.Conflict, "the name %q is not available", w.Draft.Name).Try("another name, such as one with your customer's code")
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-patience:
+		case <-timeout:
 			return nil, fault.New(fault.Unavailable, "the document keeps changing, or a controller is behind the others").Try("again, then warren controllers")
 		case <-time.After(pause):
 		}
 	}
 }
 
-func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+// tryWrite reads the document's history, and signs and proposes the next revision once.
+func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error) {
 	d := w.Draft
 	c := w.client
-	stored, err := w.history(ctx)
+	stored, err := w.readHistory(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	old := stored.InForce()
-	if err := w.mayReplace(old); err != nil {
+	if err := w.checkMayReplace(old); err != nil {
 		return nil, err
 	}
 	if w.DryRun {
 		return old, nil
 	}
+
 	if d.Deleted {
 		d.Customer = old.GetCustomer()
 	}
 	d.Revision = 1
 	d.Seen = stored.sequence
-	w.unread = len(stored.Versions) == 0
+	w.sawNoVersion = len(stored.Versions) == 0
 	if len(stored.Versions) > 0 {
 		d.Revision = stored.Versions[0].GetRevision() + 1
 	}
-	if w.repeats(old) {
-		// It does only if the controller that said so is not behind the leader.
-		if err := w.confirm(ctx, old); err != nil {
+
+	if w.isUnchanged(old) {
+		// The write may be skipped only if the controller that returned old is not behind the
+		// leader.
+		if err := w.confirmWithLeader(ctx, old); err != nil {
 			return nil, err
 		}
 		return old, nil
 	}
+
 	signed, err := d.Sign(c.View.Now().Log, w.key)
 	if err != nil {
 		return nil, err
@@ -147,6 +158,7 @@ func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := c.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: revision}); err != nil {
 		c.Log.Warn("change was ordered but has not come back yet", "revision", revision)
 	}
@@ -156,7 +168,7 @@ func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) 
 	}, nil
 }
 
-func (w *Writer) history(ctx context.Context) (Stored, error) {
+func (w *Writer) readHistory(ctx context.Context) (Stored, error) {
 	if known := w.Known; known != nil {
 		w.Known = nil
 		return *known, nil
@@ -164,34 +176,40 @@ func (w *Writer) history(ctx context.Context) (Stored, error) {
 	return w.client.Read(ctx, w.Draft.Kind, &w.Draft.Name)
 }
 
-// mayReplace judges the draft by the version in force, which may be nil.
-func (w *Writer) mayReplace(old *fleetv1.DocumentVersion) error {
+// checkMayReplace returns an error if the draft may not replace old, the version in force or nil.
+func (w *Writer) checkMayReplace(old *fleetv1.DocumentVersion) error {
+	mustBeAuthor := w.Kind.Of == "" && !w.Author.Admin && !w.Kind.Delegable
 	switch d := w.Draft; {
 	case w.IfRevision != nil && *w.IfRevision != old.GetRevision():
 		return OtherRevision(old.GetRevision(), *w.IfRevision)
 	case old == nil && d.Deleted:
 		return noDocument(d.Kind, d.Name)
-	case old != nil && w.Kind.Of == "" && !w.Author.Admin && !w.Kind.Delegable && old.GetAuthor() != w.Author.Name:
+	case old != nil && mustBeAuthor && old.GetAuthor() != w.Author.Name:
 		return fault.New(fault.Denied, "%s %q belongs to %s", d.Kind, d.Name, old.GetAuthor()).Try("ask %s or an admin", old.GetAuthor())
 	}
 	return nil
 }
 
-// OtherRevision is the error for a document that has changed since the caller read it.
+// OtherRevision returns the error for a document that has changed since the caller read it.
 func OtherRevision(inForce, expected uint64) error {
 	return fault.New(fault.Conflict, "revision %d is in force, not %d", inForce, expected).Try("again after looking at what has changed")
 }
 
-// repeats tells whether the draft would add nothing but a line to the history. Of
-// secrets that cannot be known. The hashes of restic and of packages count only while their author
-// is an admin, so signing the same ones anew is a change.
-func (w *Writer) repeats(old *fleetv1.DocumentVersion) bool {
-	return old != nil && !w.Kind.Sealed && !w.Kind.Named && !w.Draft.Deleted && w.Draft.Kind != document.BackupProgram &&
-		w.Draft.Kind != document.Packages && bytes.Equal(old.GetBody(), w.Draft.Body)
+// isUnchanged reports whether the draft would only repeat old in the history. This cannot be known
+// for documents with secrets. The hashes of restic and of packages count only while their author is
+// an admin, so signing the same hashes again is a change.
+func (w *Writer) isUnchanged(old *fleetv1.DocumentVersion) bool {
+	if old == nil || w.Draft.Deleted {
+		return false
+	}
+
+	isComparable := !w.Kind.Sealed && !w.Kind.Named
+	dependsOnAuthor := w.Draft.Kind == document.BackupProgram || w.Draft.Kind == document.Packages
+	return isComparable && !dependsOnAuthor && bytes.Equal(old.GetBody(), w.Draft.Body)
 }
 
-// confirm is state.ErrStale unless the leader has old in force too.
-func (w *Writer) confirm(ctx context.Context, old *fleetv1.DocumentVersion) error {
+// confirmWithLeader returns state.ErrStale unless old is also in force on the leader.
+func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVersion) error {
 	ledger, err := w.client.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return err
@@ -199,6 +217,7 @@ func (w *Writer) confirm(ctx context.Context, old *fleetv1.DocumentVersion) erro
 	if _, err := w.client.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
 		return err
 	}
+
 	stored, err := w.client.Read(ctx, old.GetKind(), &old.Name)
 	if err == nil && stored.InForce().GetRevision() != old.GetRevision() {
 		return state.ErrStale
@@ -206,8 +225,8 @@ func (w *Writer) confirm(ctx context.Context, old *fleetv1.DocumentVersion) erro
 	return err
 }
 
-// refused says for people why the draft was not written.
-func (w *Writer) refused(err error) error {
+// explainRefusal turns the reason why the draft was not written into an error for the user.
+func (w *Writer) explainRefusal(err error) error {
 	switch {
 	case w.Kind.Since == 0:
 		return w.client.Refused(err)
@@ -226,10 +245,11 @@ func (w *Writer) refused(err error) error {
 	return err
 }
 
-// NeedsJobs is NeedsDocuments for jobs.
+// NeedsJobs begins the message that names the controllers that are too old to store jobs.
 const NeedsJobs = "jobs and scripts can be stored once every controller has this version of warren"
 
-// HeldBack says that a controller is too old for a kind, which came with the format since.
+// HeldBack returns the error for a kind of document that some controller is too old to store. since
+// is the format version that introduced the kind.
 func (c *Client) HeldBack(kind string, since uint32) error {
 	needs := fmt.Sprintf("documents of kind %q can be stored once every controller has this version of warren", kind)
 	meanwhile := ""
@@ -237,22 +257,24 @@ func (c *Client) HeldBack(kind string, since uint32) error {
 		needs = NeedsJobs
 		meanwhile = "; warren run works without"
 	}
+
 	if older := c.View.ControllersBefore(since); len(older) > 0 {
 		return fault.New(fault.Unavailable, "%s, but %s", needs, fault.RunOlder(older)).Because("early").Try("upgrade %s%s", older[0], meanwhile)
 	}
 	return fault.New(fault.Unavailable, "%s", needs).Because("early").Try("again in a moment; warren controllers lists them")
 }
 
-// NeedsDocuments begins the sentence that names controllers which are too old.
+// NeedsDocuments begins the message that names the controllers that are too old to store documents.
 const NeedsDocuments = "alert rules, receivers, silences and other monitoring settings can be changed once every controller has this version of warren"
 
-// Refused says for people why a document was not written.
+// Refused turns the reason why a document was not written into an error for the user.
 func (c *Client) Refused(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	older := c.View.ControllersBefore(command.DocumentChanged.Format())
-	early := errors.Is(err, state.ErrEarly) || strings.Contains(err.Error(), command.ErrUnknownKind.Error()) // the latter by an older controller
+	early := errors.Is(err, state.ErrEarly) || strings.Contains(err.Error(), command.ErrUnknownKind.Error()) // older controllers send the latter
 	switch {
 	case len(older) > 0 && (early || fault.KindOf(err) == fault.Unavailable):
 		return fault.New(fault.Unavailable, "%s, but %s", NeedsDocuments, fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
