@@ -11,13 +11,15 @@ import (
 	"warren/node/statedir"
 )
 
-// LearnAddresses stores those addresses of a link that are new to the member of h, and at which a
-// verified controller answers. unproven are the other new ones. The invite is not used.
-func LearnAddresses(ctx context.Context, h statedir.Files, via *webproxy.Proxy, link invite.Link) (added, unproven []string, _ error) {
-	m, key, cache, ok := openStored(h)
+// LearnAddresses lets a member learn new controller addresses from an invite link, without using
+// the invite. It stores the new addresses at which a verified controller responds and returns them
+// as added. unproven holds the other new addresses.
+func LearnAddresses(ctx context.Context, files statedir.Files, via *webproxy.Proxy, link invite.Link) (added, unproven []string, _ error) {
+	m, key, cache, ok := openStored(files)
 	if !ok {
 		return nil, nil, nil
 	}
+
 	for _, c := range link.Controllers {
 		if c.Node != key.ID() && !slices.Contains(locate.AddressesOf(c.Node, cache, m.Controllers), c.Address) {
 			unproven = append(unproven, c.Address)
@@ -29,12 +31,13 @@ func LearnAddresses(ctx context.Context, h statedir.Files, via *webproxy.Proxy, 
 		added = append(added, c.Address)
 	}
 	unproven = slices.DeleteFunc(unproven, func(address string) bool { return slices.Contains(added, address) })
-	return added, unproven, h.AddControllers(found)
+	return added, unproven, files.AddControllers(found)
 }
 
-// LearnAddress is LearnAddresses without a link, which only an admin could make.
-func LearnAddress(ctx context.Context, h statedir.Files, via *webproxy.Proxy, address string) error {
-	_, key, cache, ok := openStored(h)
+// LearnAddress is like LearnAddresses for a single address. It needs no link, which only an admin
+// could create.
+func LearnAddress(ctx context.Context, files statedir.Files, via *webproxy.Proxy, address string) error {
+	_, key, cache, ok := openStored(files)
 	if !ok {
 		return fault.New(fault.Conflict, "this machine is not a member of a mesh").Try("warren join LINK")
 	}
@@ -46,5 +49,5 @@ func LearnAddress(ctx context.Context, h statedir.Files, via *webproxy.Proxy, ad
 	case len(found) == 0:
 		return fault.New(fault.Unavailable, "no controller answers at %s", address).Try("warren status on the controller, and check that its TCP port is open")
 	}
-	return h.AddControllers(found)
+	return files.AddControllers(found)
 }

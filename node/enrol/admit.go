@@ -10,20 +10,22 @@ import (
 	"warren/consensus/trust"
 )
 
-// Admit signs the records that a claim leads to, as entries that follow log:
-// a technician's own record, the machine's, and a controller's.
+// Admit approves a claim, which is a machine's request to join with an invite. It returns signed
+// entries that continue log: the machine's record and, depending on the invite's role, a
+// technician's or a controller's record.
 func Admit(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
 	return AdmitFor(log, inv, claim, approver, now, 0)
 }
 
-// AdmitFor is Admit with records that end for good after stay, unless that is 0.
-func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time, stay time.Duration) ([]*warrenv1.Statement, error) {
+// AdmitFor is like Admit, but the records end permanently after lifetime, unless lifetime is 0.
+func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time, lifetime time.Duration) ([]*warrenv1.Statement, error) {
 	var end int64
-	if stay > 0 {
-		end = now.Add(stay).Round(time.Second).Unix()
+	if lifetime > 0 {
+		end = now.Add(lifetime).Round(time.Second).Unix()
 	}
+
 	var entries []*warrenv1.Statement
-	for _, body := range records(inv, claim, now) {
+	for _, body := range recordsFor(inv, claim, now) {
 		switch record := body.(type) {
 		case *warrenv1.DeviceRecord:
 			ipv4, err := log.FreeIPv4(claim.Node)
@@ -39,9 +41,10 @@ func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed
 			record.Name = log.FreeTechnicianName(claim.Person())
 			record.NotAfter = end
 		}
+
 		draft := log.Draft(now, body)
 		if signer, _ := approver.Public().(ed25519.PublicKey); len(log.Mandates(signer)) > 0 {
-			draft.Revocations = nil // a manager folds none
+			draft.Revocations = nil // a manager's entries carry no revocations
 		}
 		entry, err := trust.SignEntry(draft, approver)
 		if err != nil {
@@ -55,7 +58,8 @@ func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed
 	return entries, nil
 }
 
-func records(inv invite.Invite, claim invite.Claim, now time.Time) []any {
+// recordsFor returns the unsigned records that admit a claim.
+func recordsFor(inv invite.Invite, claim invite.Claim, now time.Time) []any {
 	device := &warrenv1.DeviceRecord{
 		Key: claim.NodeKey, Name: claim.Name, Roles: []string{inv.Role}, Tags: slices.Clone(inv.Tags),
 		Site: inv.Site, Customer: inv.Customer, Ownership: inv.Ownership, Support: inv.Support,
@@ -67,6 +71,7 @@ func records(inv invite.Invite, claim invite.Claim, now time.Time) []any {
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		device.Owner = claim.Facts["user"]
 	}
+
 	bodies := []any{device}
 	switch inv.Role {
 	case invite.RoleTechnician:

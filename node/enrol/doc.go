@@ -1,17 +1,18 @@
-// Package enrol brings machines into a mesh: an invite goes in, an admitted
-// machine comes out. It holds every side of it.
+// Package enrol founds meshes, and admits machines to them by invite. It implements every party's
+// side.
 //
 //	founder     Found: genesis, first controller, owner, default policy
-//	newcomer    Greet -> judge the invite -> Claim -> Await
+//	newcomer    Greet -> review the invite -> Claim -> Await
 //	            offline: Keep, and later its node's Finish
-//	controller  Server: answers newcomers, orders claims, can sign for nobody
-//	technician  Admit: the records that let a claim in, signed
+//	controller  Server: serves newcomers, commits claims, can sign for nobody
+//	technician  Admit: signs the records that approve a claim
 //
-// Everything a newcomer is told is verified against the mesh id in the link
-// before a word of it is shown. Whoever runs Server can delay a newcomer or turn
-// them away, but neither let them in nor widen what they get.
+// A newcomer is a machine that is joining, and a claim is its signed request to join with an
+// invite. Everything that a newcomer receives is verified against the mesh ID in the link before
+// any of it is shown. The operator of a Server can delay or reject a newcomer, but can neither
+// admit it nor widen its rights.
 //
-// Promises: each step may be repeated after a crash with the same result, and
-// the folder says it belongs to a mesh only when it does. It draws nothing and
-// asks nobody; the verbs do.
+// Guarantees: each step may be repeated after a crash with the same result, and the state directory
+// records membership of a mesh only once that is true. The package does not print or prompt; the
+// CLI commands do.
 package enrol

@@ -23,25 +23,24 @@ import (
 // Owner is the name of a mesh's first technician.
 const Owner = "owner"
 
-// Founding says what mesh to found.
+// Founding holds the parameters of a new mesh.
 type Founding struct {
-	Mesh string // its name
-	Node string // this machine's name in it
+	Mesh string // the mesh's name
+	Node string // this machine's name in the mesh
 	UID  int    // local user who may use the owner's key
-	// Range of overlay IPv4 addresses; the zero value picks one that no route
-	// of this machine meets.
+	// Range is the range of overlay IPv4 addresses. The zero value picks a range that overlaps no
+	// route of this machine.
 	Range netip.Prefix
 	Now   time.Time
 }
 
-// Found makes a mesh of one machine in the folder h: keys, genesis, records,
-// default policy and recovery key. It is a conflict where the folder already
-// belongs to a mesh.
-func Found(h statedir.Files, f Founding) (statedir.Member, error) {
-	if err := h.Dir().Create(); err != nil {
+// Found creates a mesh of one machine in a state directory: keys, genesis entry, records, default
+// policy and recovery key. It returns a conflict if the directory already belongs to a mesh.
+func Found(files statedir.Files, f Founding) (statedir.Member, error) {
+	if err := files.Dir().Create(); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := Unclaimed(h); err != nil {
+	if err := Unclaimed(files); err != nil {
 		return statedir.Member{}, err
 	}
 	if err := checkName("mesh name", f.Mesh, "--name NAME"); err != nil {
@@ -50,6 +49,7 @@ func Found(h statedir.Files, f Founding) (statedir.Member, error) {
 	if err := checkName("node name", f.Node, "--node NAME"); err != nil {
 		return statedir.Member{}, err
 	}
+
 	if !f.Range.IsValid() {
 		picked, err := freeRange()
 		if err != nil {
@@ -57,13 +57,15 @@ func Found(h statedir.Files, f Founding) (statedir.Member, error) {
 		}
 		f.Range = picked
 	}
-	key, err := h.EnsureNodeKey()
+
+	key, err := files.EnsureNodeKey()
 	if err != nil {
 		return statedir.Member{}, err
 	}
-	if _, err := h.EnsureTunnel(); err != nil {
+	if _, err := files.EnsureTunnel(); err != nil {
 		return statedir.Member{}, err
 	}
+
 	_, owner, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("make technician key: %w", err)
@@ -72,25 +74,29 @@ func Found(h statedir.Files, f Founding) (statedir.Member, error) {
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("make recovery key: %w", err)
 	}
-	log, text, err := found(f, key, owner, recovery)
+
+	log, text, err := signFirstEntries(f, key, owner, recovery)
 	if err != nil {
 		return statedir.Member{}, err
 	}
-	if err := h.SaveTechnician(statedir.Technician{Seed: owner.Seed(), UID: f.UID}); err != nil {
+
+	if err := files.SaveTechnician(statedir.Technician{Seed: owner.Seed(), UID: f.UID}); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := platform.WriteSecret(h.Dir().Recovery(), statedir.RecoveryText(f.Mesh, log.Mesh().String(), recoveryKey)); err != nil {
+	if err := platform.WriteSecret(files.Dir().Recovery(), statedir.RecoveryText(f.Mesh, log.Mesh().String(), recoveryKey)); err != nil {
 		return statedir.Member{}, err
 	}
-	cache, err := view.Open(log.Mesh(), emptied{h.View()})
+
+	cache, err := view.Open(log.Mesh(), emptyViewFile{files.View()})
 	if err != nil {
 		return statedir.Member{}, err
 	}
 	if _, err := cache.Merge(&warrenv1.View{Entries: log.Entries(0), Policy: text}); err != nil {
 		return statedir.Member{}, err
 	}
+
 	m := statedir.Member{Mesh: log.Mesh().String(), MeshName: f.Mesh, Name: f.Node, Role: "controller", Founder: true}
-	return m, h.SaveMember(m)
+	return m, files.SaveMember(m)
 }
 
 func checkName(what, name, hint string) error {
@@ -101,9 +107,9 @@ func checkName(what, name, hint string) error {
 		Try("%s", hint).Says(fault.BadName, name)
 }
 
-// Unclaimed refuses a folder that belongs to a mesh.
-func Unclaimed(h statedir.Files) error {
-	m, err := h.Member()
+// Unclaimed returns an error if the state directory belongs to a mesh or is waiting for approval.
+func Unclaimed(files statedir.Files) error {
+	m, err := files.Member()
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && m.KeepsLink():
 		return nil
@@ -116,12 +122,13 @@ func Unclaimed(h statedir.Files) error {
 	return fault.New(fault.Conflict, "this machine is already in mesh %q", m.MeshName).Try("warren up, to run it; to create another mesh here, warren leave first")
 }
 
-// found is the pure part: the first entries of a mesh and its policy.
-func found(f Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery ed25519.PublicKey) (*trust.Log, []byte, error) {
+// signFirstEntries returns a new mesh's trust log and the text of its policy. It writes no files.
+func signFirstEntries(f Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery ed25519.PublicKey) (*trust.Log, []byte, error) {
 	nonce := make([]byte, 16)
 	if _, err := rand.Read(nonce); err != nil {
 		return nil, nil, fmt.Errorf("make nonce: %w", err)
 	}
+
 	id := node.ID()
 	ownerKey, _ := owner.Public().(ed25519.PublicKey)
 	genesis, err := trust.SignEntry(trust.Genesis(f.Now, &warrenv1.Genesis{
@@ -141,10 +148,12 @@ func found(f Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ipv4, err := log.FreeIPv4(id)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	text := policy.Default(Owner)
 	hash := sha256.Sum256(text)
 	for _, body := range []any{
@@ -166,7 +175,8 @@ func found(f Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery
 	return log, text, nil
 }
 
-// emptied forgets what a founding that did not finish left behind.
-type emptied struct{ statedir.ViewFile }
+// emptyViewFile is a view file that loads as empty, ignoring what an unfinished attempt left
+// behind.
+type emptyViewFile struct{ statedir.ViewFile }
 
-func (emptied) Load() ([]byte, error) { return nil, nil }
+func (emptyViewFile) Load() ([]byte, error) { return nil, nil }

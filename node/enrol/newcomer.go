@@ -30,31 +30,33 @@ import (
 	"warren/node/view"
 )
 
-// Application is a newcomer's way through one invite. Greet begins it.
+// Application is a machine's attempt to join a mesh with one invite. Greet fetches the invite,
+// Claim sends the signed join request, and Await waits for the decision.
 type Application struct {
-	// Invite as its technician signed it, Mesh as far as a stranger may know.
+	// Invite is the invite as its technician signed it. Mesh is the verified part of the trust log
+	// that a non-member may see.
 	Invite invite.Invite
 	Mesh   *trust.Vouched
-	// AnyName lets Claim take the next free name where another machine has this.
+	// AnyName lets Claim take the next free name if another machine has the requested name.
 	AnyName bool
-	// Renamed is set by Claim where the name was changed for a reason that is none of this machine's.
+	// Renamed is set by Claim if the name was changed for a reason that this machine is not told.
 	Renamed bool
-	// Sharing is the answer of a private machine's owner to whether it may report
-	// its inventory; nil where they were not asked.
+	// Sharing says whether a private machine's owner lets it report its inventory. It is nil if
+	// they were not asked.
 	Sharing *bool
 
-	files  statedir.Files
-	via    *webproxy.Proxy
-	link   invite.Link
-	key    identity.NodeKey
-	nonce  []byte
-	ipv4   []byte // a free address
-	offer  *warrenv1.Statement
-	server *client.Enrol
+	files        statedir.Files
+	via          *webproxy.Proxy
+	link         invite.Link
+	key          identity.NodeKey
+	nonce        []byte
+	ipv4         []byte // a free overlay address, offered by the controller
+	signedInvite *warrenv1.Statement
+	server       *client.Enrol
 }
 
-// ParseLink reads an invite link as it was copied. Nonsense is invalid; a link
-// that was cut, altered or replaced on its way is denied.
+// ParseLink parses an invite link as the user pasted it. Text that is not a link is fault.Invalid,
+// and a link that was truncated, altered or replaced in transit is fault.Denied.
 func ParseLink(text string) (invite.Link, error) {
 	link, err := invite.ParseLink(text)
 	switch {
@@ -70,23 +72,25 @@ func ParseLink(text string) (invite.Link, error) {
 		Try("copy it again, whole and in quotes; if that does not help, ask for a new link")
 }
 
-// Claimed tells whether the machine has used the link and waits for the answer.
+// Claimed reports whether the machine has used the link and is waiting for the decision.
 func Claimed(m statedir.Member, link invite.Link) bool {
 	return Holds(m, link) && !m.KeepsLink()
 }
 
-// Holds tells whether the machine has claimed the link's invite, or keeps the link for later.
+// Holds reports whether the machine has claimed the link's invite, or has stored the link for
+// later.
 func Holds(m statedir.Member, link invite.Link) bool {
 	return m.Pending != nil && m.Mesh == link.Mesh.String() && string(m.Pending.Invite) == string(link.ID[:])
 }
 
-// PageOf is the address of the page behind an invite link, for a machine that
-// only has a browser; empty where no other machine could open it.
+// PageOf returns the URL of an invite link's landing page, for a machine that only has a browser.
+// It returns "" if no other machine could open the page.
 func PageOf(text string) (string, error) {
 	link, err := ParseLink(text)
 	if err != nil || strings.HasPrefix(text, "https://") {
 		return text, err
 	}
+
 	for _, c := range link.Controllers {
 		if at, err := netip.ParseAddrPort(c.Address); err == nil && !at.Addr().IsLoopback() {
 			return link.String(c.Address), nil
@@ -95,39 +99,41 @@ func PageOf(text string) (string, error) {
 	return "", nil
 }
 
-// Greet asks a controller of the link for the invite, and verifies the answer
-// against the mesh id in the link. It waits for controllers that are busy with other
-// newcomers. via is the web proxy, or nil.
-func Greet(ctx context.Context, h statedir.Files, via *webproxy.Proxy, link invite.Link) (*Application, error) {
-	if err := h.Dir().Create(); err != nil {
+// Greet fetches the invite from one of the link's controllers, and verifies it against the mesh ID
+// in the link. It waits for controllers that are busy with other joining machines. via is the web
+// proxy, or nil.
+func Greet(ctx context.Context, files statedir.Files, via *webproxy.Proxy, link invite.Link) (*Application, error) {
+	if err := files.Dir().Create(); err != nil {
 		return nil, err
 	}
-	if err := Unclaimed(h); err != nil {
+	if err := Unclaimed(files); err != nil {
 		return nil, err
 	}
-	key, err := h.NodeKey()
+
+	key, err := files.NodeKey()
 	if errors.Is(err, fs.ErrNotExist) {
 		key, err = identity.NewNodeKey() // Claim saves it, so that copies of the folder share no key until then
 	}
 	if err != nil {
 		return nil, err
 	}
-	a := &Application{files: h, via: via, link: link, key: key}
+
+	a := &Application{files: files, via: via, link: link, key: key}
 	if err := a.greetAny(ctx); err != nil {
 		return nil, err
 	}
 	return a, nil
 }
 
-// greetAny stays connected to the first controller that answers.
+// greetAny fetches the invite from the first controller that responds, and keeps that connection.
 func (a *Application) greetAny(ctx context.Context) error {
 	began := time.Now()
-	patience := time.Duration(0)
+	timeout := time.Duration(0)
 	for backoff := (retry.Backoff{First: 300 * time.Millisecond, Max: 5 * time.Second}); ; {
 		err := fault.New(fault.Denied, "the link names no controller").Because("altered").Try("ask for a new link")
-		for node, addresses := range byNode(a.link.Controllers) {
+		for node, addresses := range addressesByNode(a.link.Controllers) {
 			a.server = client.NewEnrol(a.via, a.key, node, addresses)
-			failed := a.greet(ctx)
+			failed := a.fetchInvite(ctx)
 			if failed == nil {
 				return nil
 			}
@@ -135,18 +141,19 @@ func (a *Application) greetAny(ctx context.Context) error {
 			if err = fault.Of(failed); err.Kind != fault.Unavailable {
 				return failed
 			}
-			patience = max(patience, patienceAfter(failed))
+			timeout = max(timeout, retryTimeoutAfter(failed))
 		}
-		if time.Since(began) >= patience || !backoff.Wait(ctx) {
+
+		if time.Since(began) >= timeout || !backoff.Wait(ctx) {
 			return err
 		}
 	}
 }
 
-// patienceAfter is how long a newcomer keeps trying after an error. A controller closes the
-// connections that are too many for it: during the handshake, which a firewall may do too, or
-// after it, while others are being admitted.
-func patienceAfter(err error) time.Duration {
+// retryTimeoutAfter returns how long to keep retrying after an error. An overloaded controller
+// closes excess connections, either during the handshake, which a firewall may do too, or after it,
+// while other machines are being admitted.
+func retryTimeoutAfter(err error) time.Duration {
 	switch {
 	case peertls.Busy(err):
 		return 2 * time.Minute
@@ -156,15 +163,15 @@ func patienceAfter(err error) time.Duration {
 	return 0
 }
 
-func (a *Application) greet(ctx context.Context) error {
+func (a *Application) fetchInvite(ctx context.Context) error {
 	r, err := a.server.Greet(ctx, &warrenv1.GreetRequest{Mesh: a.link.Mesh[:], Invite: a.link.ID[:], Format: command.Newest})
 	if err != nil {
 		return err
 	}
-	return a.judge(r)
+	return a.verifyGreeting(r)
 }
 
-func byNode(list []invite.Endpoint) map[identity.NodeID][]string {
+func addressesByNode(list []invite.Endpoint) map[identity.NodeID][]string {
 	out := map[identity.NodeID][]string{}
 	for _, e := range list {
 		out[e.Node] = append(out[e.Node], e.Address)
@@ -172,8 +179,8 @@ func byNode(list []invite.Endpoint) map[identity.NodeID][]string {
 	return out
 }
 
-// judge believes nothing of the answer that does not follow from the link.
-func (a *Application) judge(r *warrenv1.GreetResponse) error {
+// verifyGreeting verifies a controller's response against the link, and stores its contents in a.
+func (a *Application) verifyGreeting(r *warrenv1.GreetResponse) error {
 	mesh, err := trust.OpenVouchers(a.link.Mesh, r.GetVouchers())
 	if err != nil {
 		return fault.New(fault.Denied, "the controller's answer does not match the link: %w", err).Try("ask for a new link")
@@ -188,7 +195,8 @@ func (a *Application) judge(r *warrenv1.GreetResponse) error {
 	if len(r.GetIpv4()) != 4 || !mesh.Holds([4]byte(r.GetIpv4())) {
 		return fault.New(fault.Denied, "the controller did not assign an address").Try("ask for a new link")
 	}
-	a.offer = r.GetInvite()
+
+	a.signedInvite = r.GetInvite()
 	a.Mesh = mesh
 	a.Invite = inv
 	a.nonce = r.GetNonce()
@@ -196,7 +204,7 @@ func (a *Application) judge(r *warrenv1.GreetResponse) error {
 	return nil
 }
 
-// Support is the invite's level of support as a word; empty where it has none.
+// Support returns the name of the invite's support level, or "" if it has none.
 func (a *Application) Support() string { return invite.SupportWord(a.Invite.Support) }
 
 // Close drops the connection to the controller.
@@ -212,9 +220,9 @@ func AsPerson(facts map[string]string, name string) error {
 	return checkName("person's name", name, "--person NAME")
 }
 
-// Claim uses the invite for this machine under name, or under the next one that
-// is free where name is kept for a machine that left. It answers with the six
-// words to compare; the claim is on disk and Await finishes it.
+// Claim uses the invite to ask for admission under name. If name is reserved for a machine that
+// left, it takes the next free name. The result has the six words that people compare. The claim is
+// stored on disk, and Await finishes it.
 func (a *Application) Claim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
 	if err := checkName("name", name, "--name NAME"); err != nil {
 		return statedir.Member{}, err
@@ -222,36 +230,51 @@ func (a *Application) Claim(ctx context.Context, name string, facts map[string]s
 	if err := a.files.SaveNodeKey(a.key); err != nil {
 		return statedir.Member{}, err
 	}
-	const tries = 5 // others may take the free one meanwhile
+
+	const tries = 5 // other machines may take the free name meanwhile
 	for try := 1; ; try++ {
-		m, err := a.claim(ctx, name, facts, uid, now)
+		m, err := a.submitClaim(ctx, name, facts, uid, now)
 		if err == nil {
 			return m, nil
 		}
-		if try < tries && worthRepeating(err) {
+		if try < tries && isRetryable(err) {
 			a.Close()
 			if err := a.greetAny(ctx); err != nil {
 				return m, err
 			}
 			continue
 		}
-		said := fault.Of(err).Said
-		another := said.Code == fault.NameHeld || said.Code == fault.NameTaken && a.AnyName
-		if try == tries || !another || len(said.Args) != 2 || !identity.ValidName(said.Args[1]) {
+
+		freeName, ok := a.offeredName(err)
+		if try == tries || !ok {
 			return m, err
 		}
-		name, a.Renamed = said.Args[1], fault.Of(err).Reason == Renamed
+		name = freeName
+		a.Renamed = fault.Of(err).Reason == Renamed
 	}
 }
 
-// worthRepeating is true of a claim whose address another machine has taken, which a controller was
-// too busy to take, or whose outcome is unknown. A claim counts once, however often it is made.
-func worthRepeating(err error) bool {
-	f := fault.Of(err)
-	return f.Reason == addressTaken || peertls.Busy(err) || f.Kind == fault.Unavailable && slices.Contains([]string{"", "broken", "late"}, f.Reason)
+// offeredName returns the free name that a controller's refusal offers, if Claim may take it.
+func (a *Application) offeredName(refusal error) (name string, ok bool) {
+	message := fault.Of(refusal).Said
+	mayRename := message.Code == fault.NameHeld || (message.Code == fault.NameTaken && a.AnyName)
+	if !mayRename || len(message.Args) != 2 || !identity.ValidName(message.Args[1]) {
+		return "", false
+	}
+	return message.Args[1], true
 }
 
-func (a *Application) claim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
+// isRetryable reports whether a claim failed because another machine took its address or the
+// controller was busy, or whether its outcome is unknown. A claim counts once, however often it is
+// made.
+func isRetryable(err error) bool {
+	f := fault.Of(err)
+	isTransient := f.Kind == fault.Unavailable && slices.Contains([]string{"", "broken", "late"}, f.Reason)
+	return f.Reason == addressTaken || peertls.Busy(err) || isTransient
+}
+
+// submitClaim signs and sends one claim, and stores it as the pending membership.
+func (a *Application) submitClaim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
 	tunnel, err := a.files.EnsureTunnel()
 	if err != nil {
 		return statedir.Member{}, err
@@ -264,25 +287,27 @@ func (a *Application) claim(ctx context.Context, name string, facts map[string]s
 	if err != nil {
 		return statedir.Member{}, err
 	}
-	said := map[string]string{invite.FactFormat: strconv.Itoa(command.Newest)}
-	maps.Copy(said, facts)
+
+	allFacts := map[string]string{invite.FactFormat: strconv.Itoa(command.Newest)}
+	maps.Copy(allFacts, facts)
 	claim := &warrenv1.Claim{
 		Mesh: a.link.Mesh[:], Invite: a.link.ID[:], Name: name, Keys: keys,
-		Facts: said, Nonce: a.nonce, Time: now.UnixMilli(),
+		Facts: allFacts, Nonce: a.nonce, Time: now.UnixMilli(),
 	}
-	var person ed25519.PrivateKey
+	var technicianKey ed25519.PrivateKey
 	if a.Invite.Role == invite.RoleTechnician {
-		if person, err = a.technician(uid); err != nil {
+		if technicianKey, err = a.ensureTechnicianKey(uid); err != nil {
 			return statedir.Member{}, err
 		}
 	}
 	if !a.Invite.Approval {
 		claim.Ipv4 = a.ipv4
 	}
-	statement, err := invite.SignClaim(claim, a.link.Secret, a.key, person)
+	statement, err := invite.SignClaim(claim, a.link.Secret, a.key, technicianKey)
 	if err != nil {
 		return statedir.Member{}, err
 	}
+
 	if a.Sharing != nil {
 		if err := a.files.SaveSharing(*a.Sharing, now); err != nil {
 			return statedir.Member{}, err
@@ -291,14 +316,16 @@ func (a *Application) claim(ctx context.Context, name string, facts map[string]s
 	if _, err := a.server.Claim(ctx, &warrenv1.ClaimRequest{Claim: statement}); err != nil {
 		return statedir.Member{}, err
 	}
+
 	stored, err := proto.Marshal(statement)
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("encode claim: %w", err)
 	}
-	offer, err := proto.Marshal(a.offer)
+	offer, err := proto.Marshal(a.signedInvite)
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("encode invite: %w", err)
 	}
+
 	m := statedir.Member{
 		Mesh: a.link.Mesh.String(), MeshName: a.Mesh.Name(), Name: name, Role: a.Invite.Role,
 		Pending: &statedir.Pending{
@@ -320,8 +347,8 @@ func controllersOf(link invite.Link) (out []statedir.Controller) {
 	return out
 }
 
-// technician reads or makes the joining person's key.
-func (a *Application) technician(uid int) (ed25519.PrivateKey, error) {
+// ensureTechnicianKey reads the joining technician's key, or creates it.
+func (a *Application) ensureTechnicianKey(uid int) (ed25519.PrivateKey, error) {
 	t, err := a.files.Technician()
 	if errors.Is(err, fs.ErrNotExist) {
 		t = statedir.Technician{Seed: make([]byte, ed25519.SeedSize), UID: uid}
@@ -333,32 +360,35 @@ func (a *Application) technician(uid int) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if t.Sealed != nil {
 		return nil, fault.New(fault.Conflict, "the state folder still has the locked key of a former technician").Try("delete technician.key and technician.key.prev there")
 	}
 	return ed25519.NewKeyFromSeed(t.Seed), nil
 }
 
-// Await waits until the claim in h is decided. Admitted, the folder belongs
-// to the mesh when it returns; rejected, it belongs to none. It retries as
-// long as ctx lives while no controller answers.
-func Await(ctx context.Context, h statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
-	return await(ctx, h, via, false, func(error) {})
+// Await waits until the stored claim is decided. When it returns, the state directory belongs to
+// the mesh if the machine was admitted, and to no mesh if it was rejected. While no controller
+// responds, it retries until ctx ends.
+func Await(ctx context.Context, files statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
+	return awaitDecision(ctx, files, via, false, func(error) {})
 }
 
-// Ask is Await for who does not wait: the member is still pending where nobody
-// has decided.
-func Ask(ctx context.Context, h statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
-	return await(ctx, h, via, true, func(error) {})
+// Ask is like Await, but does not wait for a decision. If there is none yet, the returned member is
+// still pending.
+func Ask(ctx context.Context, files statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
+	return awaitDecision(ctx, files, via, true, func(error) {})
 }
 
-// await tells stalled why no controller answers, and nil once one does.
-func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool, stalled func(error)) (statedir.Member, error) {
-	m, err := h.Member()
+// awaitDecision polls the controllers for the decision on the stored claim. After each round it
+// calls stalled with the reason why no controller responded, or with nil if one did.
+func awaitDecision(ctx context.Context, files statedir.Files, via *webproxy.Proxy, noWait bool, stalled func(error)) (statedir.Member, error) {
+	m, err := files.Member()
 	if err != nil || m.Pending == nil {
 		return m, err
 	}
-	key, err := h.NodeKey()
+
+	key, err := files.NodeKey()
 	if err != nil {
 		return m, err
 	}
@@ -371,17 +401,18 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 	if err != nil {
 		return m, err
 	}
-	cache, err := view.Open(meshID, emptied{h.View()})
+	cache, err := view.Open(meshID, emptyViewFile{files.View()})
 	if err != nil {
 		return m, err
 	}
+
 	wait := 200 * time.Millisecond
-	var silence error // why nobody answered in the last round
+	var outageErr error // why no controller responded in the last round
 	for {
 		var failed error
 		for node, addresses := range controllers {
-			// After a silence the answer comes at once, so that its end is told at once.
-			state, err := awaitAt(ctx, client.NewEnrol(via, key, node, addresses), cache, &warrenv1.AwaitRequest{Invite: m.Pending.Invite, Node: id[:], Now: now || silence != nil})
+			// After an outage, ask for an immediate response, so that its end is reported at once.
+			state, err := awaitAt(ctx, client.NewEnrol(via, key, node, addresses), cache, &warrenv1.AwaitRequest{Invite: m.Pending.Invite, Node: id[:], Now: noWait || outageErr != nil})
 			switch {
 			case ctx.Err() != nil:
 				return m, ctx.Err()
@@ -391,26 +422,29 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 			case err != nil:
 				return m, err
 			}
+
 			switch state {
 			case warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
-				return admitted(h, m, id, cache.Now().Log)
+				return completeAdmission(files, m, id, cache.Now().Log)
 			case warrenv1.ClaimState_CLAIM_STATE_PENDING, warrenv1.ClaimState_CLAIM_STATE_UNSPECIFIED:
 			case warrenv1.ClaimState_CLAIM_STATE_REJECTED:
-				if err := h.Leave(); err != nil {
+				if err := files.Leave(); err != nil {
 					return m, err
 				}
-				return m, rejected(m.MeshName)
+				return m, rejectedError(m.MeshName)
 			}
-			if now {
+			if noWait {
 				return m, nil
 			}
 			wait = 0
 		}
-		silence = failed
+
+		outageErr = failed
 		if wait == 0 {
-			silence = nil
+			outageErr = nil
 		}
-		stalled(silence)
+		stalled(outageErr)
+
 		if !retry.Pause(ctx, retry.Jitter(wait)) {
 			return m, ctx.Err()
 		}
@@ -418,26 +452,27 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 	}
 }
 
-// awaitAt asks one controller, and closes the connection. If the machine is admitted, cache has
-// taken all parts of the View.
+// awaitAt asks one controller for the decision, and closes the connection. If the machine is
+// admitted, it merges all parts of the View into cache.
 func awaitAt(ctx context.Context, server *client.Enrol, cache *view.Cache, req *warrenv1.AwaitRequest) (warrenv1.ClaimState, error) {
 	defer server.Close()
 	for {
-		held, _ := cache.Verified()
-		req.Entries = &held
-		ask, cancel := context.WithTimeout(ctx, AwaitTime+10*time.Second)
-		r, err := server.Await(ask, req)
+		verified, _ := cache.Verified()
+		req.Entries = &verified
+		callCtx, cancel := context.WithTimeout(ctx, AwaitTime+10*time.Second)
+		r, err := server.Await(callCtx, req)
 		cancel()
 		if err != nil || r.GetState() != warrenv1.ClaimState_CLAIM_STATE_ADMITTED {
 			return r.GetState(), err
 		}
+
 		if _, err := cache.Merge(r.GetView()); err != nil {
 			return 0, fault.New(fault.Denied, "the controller's data cannot be verified: %w", err)
 		}
 		if !r.GetView().GetMore() {
 			return r.GetState(), nil
 		}
-		if now, _ := cache.Verified(); now <= held {
+		if now, _ := cache.Verified(); now <= verified {
 			return 0, fault.New(fault.Unavailable, "the controller announces more of the trust log, and sends none")
 		}
 	}
@@ -455,8 +490,9 @@ func parseControllers(list []statedir.Controller) (map[identity.NodeID][]string,
 	return out, nil
 }
 
-// admitted checks that the View really holds this machine's record.
-func admitted(h statedir.Files, m statedir.Member, id identity.NodeID, log *trust.Log) (statedir.Member, error) {
+// completeAdmission checks that the trust log really has this machine's record, and stores the
+// membership.
+func completeAdmission(files statedir.Files, m statedir.Member, id identity.NodeID, log *trust.Log) (statedir.Member, error) {
 	if log == nil {
 		return m, fault.New(fault.Denied, "the controller sent no trust log")
 	}
@@ -464,19 +500,20 @@ func admitted(h statedir.Files, m statedir.Member, id identity.NodeID, log *trus
 	if !ok {
 		return m, fault.New(fault.Denied, "the controller claims that this machine was approved, but there is no signed record of it")
 	}
-	if err := asInvited(log, m.Pending, d); err != nil {
+	if err := checkMatchesInvite(log, m.Pending, d); err != nil {
 		return m, err
 	}
+
 	m.Name = d.Name
 	m.Role = d.Role()
 	m.Pending = nil
-	return m, h.SaveMember(m)
+	return m, files.SaveMember(m)
 }
 
-// asInvited holds the record that was signed for this machine against what it
-// was invited to be, and the log against the one the inviter knew: neither a
-// controller nor an admission makes more of a machine than its owner agreed to.
-func asInvited(log *trust.Log, p *statedir.Pending, d trust.Device) error {
+// checkMatchesInvite compares the record that was signed for this machine with the invite, and
+// checks that log includes the log that the inviter knew. Neither a controller nor an approver can
+// thus admit a machine on other terms than its owner agreed to.
+func checkMatchesInvite(log *trust.Log, p *statedir.Pending, d trust.Device) error {
 	var offer, claim warrenv1.Statement
 	if err := errors.Join(proto.Unmarshal(p.Offer, &offer), proto.Unmarshal(p.Claim, &claim)); err != nil {
 		return fault.New(fault.Invalid, "stored claim: %w", err)
@@ -489,16 +526,21 @@ func asInvited(log *trust.Log, p *statedir.Pending, d trust.Device) error {
 	if err != nil {
 		return fault.New(fault.Invalid, "stored claim: %w", err)
 	}
+
 	if !log.Contains(inv.Head, inv.HeadSequence) {
 		return fault.New(fault.Denied, "the controller's data is older than the invite").Because("stale")
 	}
-	extra := func(role string) bool { return role != inv.Role && role != invite.RoleDevice }
-	same := func(a, b []string) bool {
+
+	isExtraRole := func(role string) bool { return role != inv.Role && role != invite.RoleDevice }
+	sameElements := func(a, b []string) bool {
 		a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 		return slices.Equal(a, b)
 	}
-	if !madeFrom(d.Name, asked.Name) || d.Ownership != inv.Ownership || d.Support != inv.Support || !slices.Contains(d.Roles, inv.Role) ||
-		slices.ContainsFunc(d.Roles, extra) || !same(d.Tags, inv.Tags) || d.Site != inv.Site || d.Customer != inv.Customer {
+
+	sameRoles := slices.Contains(d.Roles, inv.Role) && !slices.ContainsFunc(d.Roles, isExtraRole)
+	sameTerms := d.Ownership == inv.Ownership && d.Support == inv.Support && sameRoles
+	sameGroups := sameElements(d.Tags, inv.Tags) && d.Site == inv.Site && d.Customer == inv.Customer
+	if !isDerivedName(d.Name, asked.Name) || !sameTerms || !sameGroups {
 		return fault.New(fault.Denied, "the record signed for this machine differs from the invite").
 			Because("record").Try("warren leave, then talk to whoever approved it")
 	}

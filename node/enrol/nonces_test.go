@@ -18,7 +18,7 @@ func TestTheOldestNonceMakesRoom(t *testing.T) {
 	for n := range uint32(maxNonces + joining) {
 		var id identity.NodeID
 		binary.BigEndian.PutUint32(id[:], n)
-		nonce, err := s.issue(id)
+		nonce, err := s.issueNonce(id)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -27,7 +27,7 @@ func TestTheOldestNonceMakesRoom(t *testing.T) {
 		}
 	}
 	for id, nonce := range issued {
-		if !s.redeem(id, nonce) {
+		if !s.isValidNonce(id, nonce) {
 			t.Fatalf("%s has lost its nonce", id.Short())
 		}
 	}

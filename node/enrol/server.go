@@ -28,63 +28,66 @@ import (
 // AwaitTime is how long Await holds a request open.
 const AwaitTime = 20 * time.Second
 
-// Bounds of what strangers can make a Server remember.
+// Limits on the memory and work that non-members can demand of a Server.
 const (
 	nonceTime  = 10 * time.Minute
 	maxNonces  = 4096
 	maxSources = 4096
-	// claimTries: each takes as long as controllers need for a leader.
+	// claimTries bounds the proposals of one claim. Each may take as long as a leader election.
 	claimTries = 2
 	// claimsAtOnce keeps each claim's wait for the leader short. The others wait for their turn.
 	claimsAtOnce = 32
-	// So many newcomers are sent the trust log at a time. One that is slow to read counts for sendTime.
+	// sendsAtOnce newcomers are sent the trust log at a time. A slow reader holds its slot for at
+	// most sendTime.
 	sendsAtOnce = 16
 	sendTime    = 5 * time.Second
 )
 
-// addressTaken is the reason on which a newcomer asks for another address and claims again.
+// addressTaken is the error reason that makes a newcomer ask for another address and claim again.
 const addressTaken = "address-taken"
 
-// wrongClock is the reason of a refusal that ends once a clock is set.
+// wrongClock is the error reason for a refusal that setting a clock would fix.
 const wrongClock = "clock"
 
-// Ledger is the controller's replica as a Server needs it.
+// Ledger is the part of the controller's Raft replica that a Server needs.
 type Ledger interface {
 	State() *state.State
-	// Current returns when State holds all that was ordered before.
+	// Current waits until State has everything that was committed before the call.
 	Current(ctx context.Context) error
 	Propose(ctx context.Context, body proto.Message) (revision uint64, err error)
-	// Enter appends an entry that a controller signs, for its place and time
-	// alone, unless it is done already.
+	// Enter appends an entry to the trust log, unless done reports that it is already there. The
+	// controller's signature vouches only for the entry's position and time.
 	Enter(ctx context.Context, body any, done func(*trust.Log) bool) error
-	// Learn keeps a member's statement of itself.
+	// Learn stores a statement that a member has signed about itself.
 	Learn(*warrenv1.Statement)
-	// Heard notes the newest format that a newcomer reads.
+	// Heard records the newest format version that a newcomer can read.
 	Heard(node identity.NodeID, format uint32)
-	// Needs is the oldest format with which a machine can be a member.
+	// Needs returns the oldest format version with which a machine can be a member.
 	Needs() uint32
-	// AllRead tells that no member would be locked out by a statement of that format.
+	// AllRead reports whether every member can read a statement of that format, so that none is
+	// locked out.
 	AllRead(format uint32) bool
-	// First is the View a newly admitted machine starts with: all of it where from is
-	// nil, else the part that begins with that entry.
+	// First returns the View that a newly admitted machine starts with: all of it if from is nil,
+	// and otherwise the part that begins with that entry.
 	First(from *uint64) *warrenv1.View
 }
 
-// Server answers newcomers on a controller.
+// Server runs on a controller, and serves newcomers: machines that want to join with an invite. A
+// claim is a newcomer's signed join request.
 type Server struct {
 	mesh   identity.MeshID
 	ledger Ledger
 	log    *slog.Logger
 	now    func() time.Time
-	claims chan struct{} // holds one for each claim that is being ordered
-	sends  chan struct{} // holds one for each View that is being sent
+	claims chan struct{} // semaphore for the claims that are being committed
+	sends  chan struct{} // semaphore for the Views that are being sent
 
 	mu     sync.Mutex
-	nonces map[identity.NodeID]issued
-	failed map[string]*rate.Limiter
+	nonces map[identity.NodeID]issuedNonce
+	failed map[string]*rate.Limiter // limits failed attempts, by source address
 }
 
-type issued struct {
+type issuedNonce struct {
 	nonce [32]byte
 	at    time.Time
 }
@@ -93,34 +96,37 @@ type issued struct {
 func NewServer(mesh identity.MeshID, ledger Ledger, log *slog.Logger) *Server {
 	return &Server{
 		mesh: mesh, ledger: ledger, log: log, now: time.Now, claims: make(chan struct{}, claimsAtOnce), sends: make(chan struct{}, sendsAtOnce),
-		nonces: map[identity.NodeID]issued{}, failed: map[string]*rate.Limiter{},
+		nonces: map[identity.NodeID]issuedNonce{}, failed: map[string]*rate.Limiter{},
 	}
 }
 
 // Greet implements EnrolService.
 func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warrenv1.GreetResponse, error) {
-	peer, err := s.caller(ctx)
+	peer, err := s.acceptCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if string(req.GetMesh()) != string(s.mesh[:]) {
-		return nil, s.refuse(peer, fault.New(fault.Denied, "the invite is for another mesh").Because("foreign"))
+		return nil, s.countFailure(peer, fault.New(fault.Denied, "the invite is for another mesh").Because("foreign"))
 	}
-	row, err := s.invite(req.GetInvite())
+
+	row, err := s.findInvite(req.GetInvite())
 	if err != nil {
-		return nil, s.refuse(peer, err)
+		return nil, s.countFailure(peer, err)
 	}
-	if err := s.usable(row, peer.ID); err != nil {
+	if err := s.checkInviteUsable(row, peer.ID); err != nil {
 		return nil, err
 	}
 	if req.GetFormat() < max(s.ledger.Needs(), state.FormatOf(row.Invite)) {
 		return nil, TooOld("this machine")
 	}
-	nonce, err := s.issue(peer.ID)
+
+	nonce, err := s.issueNonce(peer.ID)
 	if err != nil {
 		return nil, err
 	}
-	log := s.view().Log()
+
+	log := s.stateSnapshot().Log()
 	vouchers, err := log.Vouchers(row.Invite.Signer)
 	if err != nil {
 		return nil, fault.New(fault.Internal, "vouch for the inviter: %w", err)
@@ -141,43 +147,49 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	peer, err := s.caller(ctx)
+
+	peer, err := s.acceptCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	row, claim, err := s.open(req.GetClaim(), peer)
+	row, claim, err := s.verifyClaim(req.GetClaim(), peer)
 	if err != nil {
-		return nil, s.refuse(peer, err)
+		return nil, s.countFailure(peer, err)
 	}
-	if err := s.usable(row, peer.ID); err != nil {
+
+	if err := s.checkInviteUsable(row, peer.ID); err != nil {
 		return nil, err
 	}
 	if err := s.checkClock(row.Invite, claim); err != nil { // before the claim uses the invite up
 		return nil, err
 	}
+
 	// An older machine may have joined since the link was made, and could not read this admission.
 	if row.Invite.Long() && !s.ledger.AllRead(command.ProvidersSince) {
 		return nil, fault.New(fault.Unavailable, "a link of over seven days works only while every member of the mesh runs a version of warren that knows such links").
 			Because("early").Try("ask an admin to upgrade the older members, or for a shorter link")
 	}
-	if err := s.checkName(row, claim); err != nil { // before it is ordered, or it would wait for good
+	if err := s.checkName(row, claim); err != nil { // a committed claim with a taken name would wait for ever
 		return nil, err
 	}
-	if err := s.claim(ctx, &warrenv1.InviteClaimed{Claim: req.GetClaim(), From: peer.Address.String()}); err != nil {
-		if errors.Is(err, state.ErrUsed) && s.turnedAway(row.Invite.ID) {
-			return nil, rejected(s.view().Log().Name())
+
+	if err := s.commitClaim(ctx, &warrenv1.InviteClaimed{Claim: req.GetClaim(), From: peer.Address.String()}); err != nil {
+		if errors.Is(err, state.ErrUsed) && s.usedOnlyByRejected(row.Invite.ID) {
+			return nil, rejectedError(s.stateSnapshot().Log().Name())
 		}
-		return nil, explain(err)
+		return nil, explainRefusal(err)
 	}
+
 	if claim.Format() != 0 {
 		s.ledger.Heard(claim.Node, claim.Format())
 	}
 	if !row.Invite.Approval {
-		if err := s.admit(ctx, row, req.GetClaim(), claim); err != nil {
+		if err := s.admitWithoutApproval(ctx, row, req.GetClaim(), claim); err != nil {
 			return nil, err
 		}
 	}
-	c, ok := s.view().Claim(claim.Invite, claim.Node)
+
+	c, ok := s.stateSnapshot().Claim(claim.Invite, claim.Node)
 	if !ok {
 		return nil, fault.New(fault.Internal, "the join request was recorded but cannot be found")
 	}
@@ -185,9 +197,9 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 	return &warrenv1.ClaimResponse{State: c.State}, nil
 }
 
-// claim has a claim ordered. Where a leader died over it, it is proposed again:
-// the same claim counts once, and the newcomer is told how it ended.
-func (s *Server) claim(ctx context.Context, m *warrenv1.InviteClaimed) error {
+// commitClaim proposes a claim, and retries if the leader failed meanwhile. A repeated claim counts
+// once, and the retry lets the newcomer learn the outcome.
+func (s *Server) commitClaim(ctx context.Context, m *warrenv1.InviteClaimed) error {
 	for tries := 1; ; tries++ {
 		_, err := s.ledger.Propose(ctx, m)
 		if !errors.Is(err, store.ErrUnknownOutcome) || tries == claimTries || ctx.Err() != nil {
@@ -196,13 +208,15 @@ func (s *Server) claim(ctx context.Context, m *warrenv1.InviteClaimed) error {
 	}
 }
 
-// open verifies a claim: by the machine that calls, with the nonce it got.
-func (s *Server) open(stmt *warrenv1.Statement, peer peertls.Peer) (state.InviteRow, invite.Claim, error) {
+// verifyClaim checks that a claim is valid, comes from the calling machine, and has that machine's
+// nonce.
+func (s *Server) verifyClaim(stmt *warrenv1.Statement, peer peertls.Peer) (state.InviteRow, invite.Claim, error) {
 	var m warrenv1.Claim
 	if _, err := identity.Open(stmt, identity.TypeClaim, &m); err != nil {
 		return state.InviteRow{}, invite.Claim{}, fault.New(fault.Invalid, "the join request is not valid: %w", err)
 	}
-	row, err := s.invite(m.GetInvite())
+
+	row, err := s.findInvite(m.GetInvite())
 	if err != nil {
 		return row, invite.Claim{}, err
 	}
@@ -210,19 +224,20 @@ func (s *Server) open(stmt *warrenv1.Statement, peer peertls.Peer) (state.Invite
 	if err != nil {
 		return row, claim, fault.New(fault.Denied, "the join request is not valid: %w", err)
 	}
+
 	if claim.Node != peer.ID {
 		return row, claim, fault.New(fault.Denied, "the join request is for another machine")
 	}
-	if !s.redeem(peer.ID, claim.Nonce) {
+	if !s.isValidNonce(peer.ID, claim.Nonce) {
 		return row, claim, fault.New(fault.Unavailable, "the join request arrived too late").Try("join again")
 	}
 	return row, claim, nil
 }
 
-// turnedAway tells that an invite was used by machines that were rejected, and by
-// no other. A rejected machine forgets its key, and comes back as a stranger.
-func (s *Server) turnedAway(id invite.ID) bool {
-	view := s.view()
+// usedOnlyByRejected reports whether an invite was used, and only by machines that were rejected. A
+// rejected machine deletes its key, so it is not recognised when it tries again.
+func (s *Server) usedOnlyByRejected(id invite.ID) bool {
+	view := s.stateSnapshot()
 	row, _ := view.Invite(id)
 	return len(row.Nodes) > 0 && !slices.ContainsFunc(row.Nodes, func(node identity.NodeID) bool {
 		c, ok := view.Claim(id, node)
@@ -230,33 +245,37 @@ func (s *Server) turnedAway(id invite.ID) bool {
 	})
 }
 
-// taken refuses a name that another machine or person has, and names a free one.
-func (s *Server) taken(row state.InviteRow, claim invite.Claim) error {
-	log := s.view().Log()
+// checkNameNotTaken refuses a name that another machine or a technician has, and suggests a free
+// name.
+func (s *Server) checkNameNotTaken(row state.InviteRow, claim invite.Claim) error {
+	log := s.stateSnapshot().Log()
 	if dev, ok := log.DeviceByName(claim.Name); ok && !dev.Revoked && dev.ID != claim.Node {
 		return fault.New(fault.Conflict, "the mesh already has a machine named %q", claim.Name).
 			Try("--name NAME; if this machine takes its place, then run on an admin's machine: warren approve NAME --replaces %s", claim.Name).
 			Says(fault.NameTaken, claim.Name, log.FreeName(claim.Name, row.Invite.Approval))
 	}
+
 	t, known := log.TechnicianByName(claim.Name)
-	if known && !t.Revoked && row.Invite.Long() { // whoever revokes a stranger by name would revoke the technician too
+	isTechnicianName := known && !t.Revoked
+	if isTechnicianName && row.Invite.Long() { // revoking the newcomer by name would revoke the technician too
 		free := log.FreeName(identity.Suffixed(claim.Name, "-2"), false)
 		return fault.New(fault.Conflict, "this machine can join as %s", free).Because(Renamed).Try("--name %s", free).Says(fault.NameHeld, claim.Name, free)
 	}
-	if known && !t.Revoked && claim.Technician != nil && claim.Person() == claim.Name {
+	if isTechnicianName && claim.Technician != nil && claim.Person() == claim.Name {
 		return fault.New(fault.Conflict, "the mesh already has a technician named %q", claim.Name).Try("--name NAME")
 	}
 	return nil
 }
 
-// held refuses a name that the trust log keeps, and names a free one: for a
-// machine that joined under it and is called something else, or for one that
-// left. An admin's approval frees the latter; an admission cannot.
-func (s *Server) held(row state.InviteRow, claim invite.Claim) error {
-	log := s.view().Log()
-	if _, in := log.Device(claim.Node); in {
+// checkNameNotReserved refuses a name that the trust log reserves, and suggests a free name. A name
+// is reserved for a machine that joined under it and was renamed, or for a machine that left. An
+// admin's approval frees the latter; an admission without approval cannot.
+func (s *Server) checkNameNotReserved(row state.InviteRow, claim invite.Claim) error {
+	log := s.stateSnapshot().Log()
+	if _, isMember := log.Device(claim.Node); isMember {
 		return nil
 	}
+
 	free := log.FreeName(claim.Name, row.Invite.Approval)
 	if free == claim.Name {
 		return nil
@@ -269,54 +288,56 @@ func (s *Server) held(row state.InviteRow, claim invite.Claim) error {
 		Because("name-held").Try("--name %s", free).Says(fault.NameHeld, claim.Name, free)
 }
 
-// admit orders the record of a machine whose invite asks for no approval. The
-// right flows from the two statements inside.
-func (s *Server) admit(ctx context.Context, row state.InviteRow, statement *warrenv1.Statement, claim invite.Claim) error {
+// admitWithoutApproval commits the admission of a machine whose invite needs no approval. The
+// entry's authority comes from the signed invite and claim inside it.
+func (s *Server) admitWithoutApproval(ctx context.Context, row state.InviteRow, statement *warrenv1.Statement, claim invite.Claim) error {
 	err := s.ledger.Enter(ctx, &warrenv1.Admission{Invite: row.Statement, Claim: statement}, func(log *trust.Log) bool {
-		_, in := log.Device(claim.Node)
-		return in
+		_, isMember := log.Device(claim.Node)
+		return isMember
 	})
-	if errors.Is(err, trust.ErrDuplicate) || errors.Is(err, state.ErrTaken) { // somebody else came in meanwhile
+	if errors.Is(err, trust.ErrDuplicate) || errors.Is(err, state.ErrTaken) { // another machine has joined meanwhile
 		if taken := s.checkName(row, claim); taken != nil {
 			return taken
 		}
 		return fault.New(fault.Unavailable, "another machine got the address meant for this one").Because(addressTaken).Try("again")
 	}
-	return explain(err)
+	return explainRefusal(err)
 }
 
 // Await implements EnrolService.
 func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warrenv1.AwaitResponse, error) {
-	peer, err := s.caller(ctx)
+	peer, err := s.acceptCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if string(req.GetNode()) != string(peer.ID[:]) || len(req.GetInvite()) != len(invite.ID{}) {
-		return nil, s.refuse(peer, fault.New(fault.Denied, "a machine may only ask for its own join request"))
+		return nil, s.countFailure(peer, fault.New(fault.Denied, "a machine may only ask for its own join request"))
 	}
+
 	id := invite.ID(req.GetInvite())
 	timeout := time.NewTimer(AwaitTime)
 	defer timeout.Stop()
 	for {
 		watch := s.ledger.State().Watch()
-		c, ok := s.view().Claim(id, peer.ID)
+		c, ok := s.stateSnapshot().Claim(id, peer.ID)
 		switch {
 		case !ok:
-			return nil, s.refuse(peer, fault.New(fault.Denied, "there is no such join request").Because("unknown"))
+			return nil, s.countFailure(peer, fault.New(fault.Denied, "there is no such join request").Because("unknown"))
 		case c.State == warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
-			if dev, ok := s.view().Log().Device(peer.ID); !ok || dev.Gone() {
+			if dev, ok := s.stateSnapshot().Log().Device(peer.ID); !ok || dev.Gone() {
 				return nil, fault.New(fault.Denied, "this machine's key was revoked").Because("revoked").Try("warren leave, then join with a new link")
 			}
-			if err := s.awaitTurn(ctx); err != nil {
+			if err := s.acquireSendSlot(ctx); err != nil {
 				return nil, err
 			}
 			s.ledger.Learn(c.Claim.KeysStatement)
 			return &warrenv1.AwaitResponse{State: c.State, View: s.ledger.First(req.Entries)}, nil
-		case c.State == warrenv1.ClaimState_CLAIM_STATE_PENDING && s.withdrawn(id):
-			return nil, fault.Of(explain(state.ErrRevoked)).Try("warren leave, then join with a new link")
+		case c.State == warrenv1.ClaimState_CLAIM_STATE_PENDING && s.isWithdrawn(id):
+			return nil, fault.Of(explainRefusal(state.ErrRevoked)).Try("warren leave, then join with a new link")
 		case c.State != warrenv1.ClaimState_CLAIM_STATE_PENDING, req.GetNow():
 			return &warrenv1.AwaitResponse{State: c.State}, nil
 		}
+
 		select {
 		case <-watch:
 		case <-timeout.C:
@@ -327,9 +348,9 @@ func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warren
 	}
 }
 
-// awaitTurn keeps a thousand newcomers from having a copy of the log in memory each. The turn lasts
-// until the answer is sent, which ends ctx.
-func (s *Server) awaitTurn(ctx context.Context) error {
+// acquireSendSlot keeps a thousand newcomers from each having a copy of the log in memory. The slot
+// is released when the response is sent, which ends ctx, or after sendTime.
+func (s *Server) acquireSendSlot(ctx context.Context) error {
 	select {
 	case s.sends <- struct{}{}:
 	case <-ctx.Done():
@@ -337,6 +358,7 @@ func (s *Server) awaitTurn(ctx context.Context) error {
 	case <-time.After(AwaitTime):
 		return fault.New(fault.Unavailable, "this controller is busy with other newcomers").Try("again in a moment")
 	}
+
 	turn, end := context.WithTimeout(ctx, sendTime)
 	context.AfterFunc(turn, func() {
 		end()
@@ -345,38 +367,41 @@ func (s *Server) awaitTurn(ctx context.Context) error {
 	return nil
 }
 
-func (s *Server) view() state.View { return s.ledger.State().Snapshot() }
+func (s *Server) stateSnapshot() state.View { return s.ledger.State().Snapshot() }
 
-func (s *Server) invite(id []byte) (state.InviteRow, error) {
+func (s *Server) findInvite(id []byte) (state.InviteRow, error) {
 	if len(id) == len(invite.ID{}) {
-		if row, ok := s.view().Invite(invite.ID(id)); ok {
+		if row, ok := s.stateSnapshot().Invite(invite.ID(id)); ok {
 			return row, nil
 		}
 	}
 	return state.InviteRow{}, fault.New(fault.Denied, "the mesh does not know this invite").Because("unknown").Try("ask for a new link")
 }
 
-// usable says early, and in plain words, what the order would refuse anyway.
-func (s *Server) usable(row state.InviteRow, node identity.NodeID) error {
+// checkInviteUsable refuses early, and with a clear message, a claim that would fail to commit
+// anyway.
+func (s *Server) checkInviteUsable(row state.InviteRow, node identity.NodeID) error {
 	inv := row.Invite
-	switch log := s.view().Log(); {
+	switch log := s.stateSnapshot().Log(); {
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, node[:]):
 		return fault.New(fault.Denied, "this machine's key was revoked").Because("revoked").Try("warren leave, then join with a new link")
-	case s.withdrawn(inv.ID):
-		return explain(state.ErrRevoked)
+	case s.isWithdrawn(inv.ID):
+		return explainRefusal(state.ErrRevoked)
 	}
-	if c, ok := s.view().Claim(inv.ID, node); ok {
+
+	if c, ok := s.stateSnapshot().Claim(inv.ID, node); ok {
 		if c.State == warrenv1.ClaimState_CLAIM_STATE_REJECTED {
-			return rejected(s.view().Log().Name())
+			return rejectedError(s.stateSnapshot().Log().Name())
 		}
 		return nil // the same machine again
 	}
+
 	switch err := inv.At(s.now()); {
 	case errors.Is(err, invite.ErrNotYet):
 		return fault.New(fault.Denied, "the invite was made at %s, but the controller's clock shows %s", fault.ClockReading(inv.NotBefore), fault.ClockReading(s.now())).
 			Because(wrongClock).Try(fault.SetClock)
 	case err != nil:
-		return fault.Of(explain(state.ErrExpired)).Try("ask for a new link; the controller's clock shows %s", fault.ClockReading(s.now()))
+		return fault.Of(explainRefusal(state.ErrExpired)).Try("ask for a new link; the controller's clock shows %s", fault.ClockReading(s.now()))
 	}
 	return nil
 }
@@ -391,26 +416,27 @@ func (s *Server) checkClock(inv invite.Invite, claim invite.Claim) error {
 		Because(wrongClock).Try(fault.SetClock)
 }
 
-// TooOld refuses a machine that could not read the policy or the trust log.
+// TooOld returns the error for a machine whose version could not read the policy or the trust log.
 func TooOld(machine string) *fault.Error {
 	return fault.New(fault.Conflict, "%s runs a version of warren that is too old for this mesh or this invite", machine).
 		Because("too-old").Try("install the version that the mesh runs, then join again")
 }
 
-// withdrawn tells that an invite or its inviter was revoked, so that nobody can approve its claims.
-func (s *Server) withdrawn(id invite.ID) bool {
-	view := s.view()
+// isWithdrawn reports whether an invite or its inviter was revoked, so that nobody can approve its
+// claims.
+func (s *Server) isWithdrawn(id invite.ID) bool {
+	view := s.stateSnapshot()
 	row, _ := view.Invite(id)
 	return row.Revoked || view.Log().Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.Invite.Signer)
 }
 
-// rejected tells a machine that it was turned away, for good with this link.
-func rejected(mesh string) error {
+// rejectedError returns the error for a rejected machine, which cannot use the same link again.
+func rejectedError(mesh string) error {
 	return fault.New(fault.Denied, "the mesh %q turned this machine away", mesh).Because("rejected").Try("ask for a new link")
 }
 
-// explain turns what ordering refused into words for the newcomer.
-func explain(err error) error {
+// explainRefusal turns an error of the replicated state into a message for the newcomer.
+func explainRefusal(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -428,58 +454,60 @@ func explain(err error) error {
 	return err
 }
 
-// caller is the newcomer, once this controller may answer him: he was not
-// refused too often, and what it knows is current.
-func (s *Server) caller(ctx context.Context) (peertls.Peer, error) {
+// acceptCaller returns the newcomer that made the request. It refuses an address with too many
+// failed attempts, and waits until this controller's state is current.
+func (s *Server) acceptCaller(ctx context.Context) (peertls.Peer, error) {
 	peer, ok := peertls.PeerFrom(ctx)
 	if !ok {
 		return peer, fault.New(fault.Denied, "the caller did not prove its key")
 	}
-	if s.tired(peer) && !s.knows(peer.ID) {
+	if s.isThrottled(peer) && !s.isKnownMachine(peer.ID) {
 		return peer, fault.New(fault.Unavailable, "too many failed attempts from %s", peer.Address.Addr()).Try("again in a minute")
 	}
 	return peer, s.ledger.Current(ctx)
 }
 
-// knows reports whether a machine is a member, or has claimed an invite and
-// waits: what others do behind its address does not concern it.
-func (s *Server) knows(id identity.NodeID) bool {
-	if dev, ok := s.view().Log().Device(id); ok && !dev.Gone() {
+// isKnownMachine reports whether a machine is a member or has a pending claim. Such a machine is
+// not throttled for the failures of other machines behind its address.
+func (s *Server) isKnownMachine(id identity.NodeID) bool {
+	if dev, ok := s.stateSnapshot().Log().Device(id); ok && !dev.Gone() {
 		return true
 	}
-	return slices.ContainsFunc(s.view().Pending(), func(c state.ClaimRow) bool { return c.Claim.Node == id })
+	return slices.ContainsFunc(s.stateSnapshot().Pending(), func(c state.ClaimRow) bool { return c.Claim.Node == id })
 }
 
-func (s *Server) tired(peer peertls.Peer) bool {
+func (s *Server) isThrottled(peer peertls.Peer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.failed[peer.Address.Addr().String()]
 	return l != nil && l.Tokens() < 1
 }
 
-// refuse counts a failed attempt: five a minute from one address.
-func (s *Server) refuse(peer peertls.Peer, err error) error {
+// countFailure counts a failed attempt and returns err. Each address is allowed five a minute.
+func (s *Server) countFailure(peer peertls.Peer, err error) error {
 	from := peer.Address.Addr().String()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.failed) >= maxSources {
 		clear(s.failed)
 	}
+
 	l := s.failed[from]
 	if l == nil {
 		l = rate.NewLimiter(rate.Every(time.Minute/5), 5)
 		s.failed[from] = l
 	}
+
 	l.Allow()
 	s.log.Debug("newcomer was refused", "from", from, "err", err)
 	return err
 }
 
-func (s *Server) issue(node identity.NodeID) ([32]byte, error) {
+func (s *Server) issueNonce(node identity.NodeID) ([32]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.now()
-	if len(s.nonces) >= maxNonces { // the oldest goes, whose machine has most likely joined
+	if len(s.nonces) >= maxNonces { // evict the oldest, whose machine has most likely joined
 		oldest := node
 		at := now
 		for id, n := range s.nonces {
@@ -490,7 +518,8 @@ func (s *Server) issue(node identity.NodeID) ([32]byte, error) {
 		}
 		delete(s.nonces, oldest)
 	}
-	n := issued{at: now}
+
+	n := issuedNonce{at: now}
 	if _, err := rand.Read(n.nonce[:]); err != nil {
 		return n.nonce, fmt.Errorf("make nonce: %w", err)
 	}
@@ -498,8 +527,9 @@ func (s *Server) issue(node identity.NodeID) ([32]byte, error) {
 	return n.nonce, nil
 }
 
-// redeem takes a nonce back. It stays good for the same machine's retry.
-func (s *Server) redeem(node identity.NodeID, nonce [32]byte) bool {
+// isValidNonce reports whether nonce was recently issued to node. It stays valid for that machine's
+// retry.
+func (s *Server) isValidNonce(node identity.NodeID, nonce [32]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, ok := s.nonces[node]

@@ -5,7 +5,8 @@ import (
 	"warren/node/fault"
 )
 
-// MayBeFirstController refuses the small build, which would have nobody to fetch its programs from.
+// MayBeFirstController returns an error in the small build of warren. That build lacks the helper
+// programs, and the first controller would have nobody to fetch them from.
 func MayBeFirstController() error {
 	if !small.Build() {
 		return nil
