@@ -7,7 +7,7 @@ import (
 	"connectrpc.com/connect/v2"
 )
 
-// Kind says what an error means to whoever asked. Its number is the exit code.
+// Kind classifies an error by what it means to the caller. Its number is the CLI's exit code.
 type Kind int
 
 // The closed list of kinds.
@@ -20,7 +20,7 @@ const (
 	Unavailable Kind = 6 // may work later or elsewhere
 )
 
-// String gives the kind's word, as the API carries it.
+// String returns the kind's name, as the API carries it.
 func (k Kind) String() string {
 	switch k {
 	case Internal:
@@ -48,15 +48,14 @@ func kindNamed(word string) (Kind, bool) {
 	return 0, false
 }
 
-// Error is an error a person can act on. New makes one; it is not changed
-// afterwards.
+// Error is a fault: an error that a user can act on. It is created by New, and is immutable.
 type Error struct {
 	Kind    Kind
 	Message string // what happened: lower case, no full stop, causes included
 	Hint    string // what to do; follows "try: "
 	Reason  string // a stable word for programs, e.g. "expired"; often empty
-	ID      string // under which the log of the node that told it has it; often empty
-	Said    Said   // message and hint, for a page; often none
+	ID      string // identifies the error in the log of the node that returned it; often empty
+	Said    Said   // message and hint as a code that the web console translates; often zero
 	Err     error  // for errors.Is and As; Message has its text already
 }
 
@@ -81,7 +80,7 @@ func (e *Error) Because(reason string) *Error {
 	return &c
 }
 
-// Error gives the message without the hint.
+// Error returns the message without the hint.
 func (e *Error) Error() string {
 	if e.Message == "" && e.Err != nil {
 		return e.Err.Error()
@@ -89,44 +88,47 @@ func (e *Error) Error() string {
 	return e.Message
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Of gives err as a fault: the whole text of err, the kind of the outermost
-// fault or Connect error in its chain, and the first hint, reason, id and said
-// found there. What libraries say of connections is put into plain words. It is
-// nil for nil.
+// Of converts err into a fault. The fault has the whole text of err, the kind of the outermost
+// fault or Connect error in its chain, and the first Hint, Reason, ID and Said in the chain.
+// Libraries' messages about connections are put into plain words. Of returns nil for nil.
 func Of(err error) *Error {
 	if err == nil {
 		return nil
 	}
+
 	out := &Error{Err: err, Message: err.Error(), Kind: Internal}
 	var c *connect.Error
 	switch {
 	case errors.As(err, &c):
 		out.readWire(c)
-	case lost(err):
+	case isConnectionError(err):
 		out.Kind = Unavailable
 	}
-	out.Message = plain(out.Message)
+	out.Message = plainText(out.Message)
+
 	var f *Error
 	if !errors.As(err, &f) {
 		return out
 	}
 	out.Kind = f.Kind
+
 	var hint, reason, id string
 	var said Said
 	for found := true; found; found = errors.As(f.Err, &f) {
-		hint = first(hint, f.Hint)
-		reason = first(reason, f.Reason)
-		id = first(id, f.ID)
+		hint = firstNonEmpty(hint, f.Hint)
+		reason = firstNonEmpty(reason, f.Reason)
+		id = firstNonEmpty(id, f.ID)
 		if said.Code == "" {
 			said = f.Said
 		}
 	}
-	out.Hint = first(hint, out.Hint)
-	out.Reason = first(reason, out.Reason)
-	out.ID = first(id, out.ID)
+
+	out.Hint = firstNonEmpty(hint, out.Hint)
+	out.Reason = firstNonEmpty(reason, out.Reason)
+	out.ID = firstNonEmpty(id, out.ID)
 	if said.Code != "" {
 		out.Said = said
 	}
@@ -136,14 +138,14 @@ func Of(err error) *Error {
 	return out
 }
 
-func first(a, b string) string {
+func firstNonEmpty(a, b string) string {
 	if a != "" {
 		return a
 	}
 	return b
 }
 
-// KindOf gives the kind of err; 0 for nil.
+// KindOf returns the kind of err, or 0 for nil.
 func KindOf(err error) Kind {
 	if err == nil {
 		return 0
@@ -151,5 +153,5 @@ func KindOf(err error) Kind {
 	return Of(err).Kind
 }
 
-// ExitCode gives the exit code of err: 0 for nil, else 1 to 6.
+// ExitCode returns the exit code for err: 0 for nil, and otherwise 1 to 6.
 func ExitCode(err error) int { return int(KindOf(err)) }

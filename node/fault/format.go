@@ -5,22 +5,23 @@ import (
 	"unicode"
 )
 
-// maxText bounds what one error may print, in runes: a remote machine wrote
-// some of it.
+// maxText bounds the printed text of an error, in runes, because part of it may come from a remote
+// machine.
 const maxText = 2000
 
-// Format gives err as the one line a person reads:
+// Format returns err as one line for the user:
 //
 //	warren: what happened; try: what to do
 //
-// An internal error also tells its id, by which the node's log has more.
-// Line breaks become "; " and other control characters U+FFFD, so that no
-// error can move a terminal's cursor. It is empty for nil.
+// An internal error also shows its ID, under which the node's log has details. Line breaks become
+// "; " and other control characters U+FFFD, so that no error can move a terminal's cursor. Format
+// returns "" for nil.
 func Format(err error) string {
 	f := Of(err)
 	if f == nil {
 		return ""
 	}
+
 	line := "warren: " + oneLine(f.Error())
 	if f.ID != "" && f.Kind == Internal {
 		line += " (error " + oneLine(f.ID) + ")"

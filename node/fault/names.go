@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// RunOlder says of some machines that they run an older version.
+// RunOlder returns the end of an error message about versions, such as "hub runs an older one".
 func RunOlder(names []string) string {
 	if len(names) == 1 {
 		return names[0] + " runs an older one"
@@ -13,11 +13,11 @@ func RunOlder(names []string) string {
 	return FirstNames(names) + " run an older one"
 }
 
-// FirstNames lists a few names and counts the rest.
+// FirstNames joins the first few names for a message, and counts the rest.
 func FirstNames(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	const limit = 5
+	if len(names) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 	}
 	return strings.Join(names, ", ")
 }

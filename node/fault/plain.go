@@ -11,10 +11,10 @@ import (
 	"syscall"
 )
 
-// What libraries say of connections and deadlines is written for who programs
-// with them, and crosses the wire as text. People read what it means. A phrase
-// that stands within another comes after it.
-var phrases = strings.NewReplacer( //nolint:gochecknoglobals // a list of words
+// plainPhrases replaces libraries' messages about connections and deadlines, which are written for
+// programmers, by wording for users. It matches text, because errors cross the wire as text. A
+// phrase that is contained in another must be listed after the longer phrase.
+var plainPhrases = strings.NewReplacer( //nolint:gochecknoglobals // a list of words
 	// context, net, os
 	context.DeadlineExceeded.Error(), noAnswer,
 	context.Canceled.Error(), "it was ended before it was done",
@@ -48,25 +48,25 @@ const (
 )
 
 var (
-	// operation is how net names what it did before it says what went wrong: the
-	// address at the far end is all that helps.
-	operation = regexp.MustCompile(`\b(?:dial|read|write|accept) (?:tcp|udp|unix|ip|pipe)[46]? (?:[^ ]+->)?([^ ]+): (?:connect: |read: |write: |connectex: |wsarecv: |wsasend: |i/o )?`)
-	// request is how net/http does.
-	request = regexp.MustCompile(`\b(?:Get|Post|Put|Head) "[^"]*": `)
-	// ended is a bare io.EOF at the end of what is said.
-	ended = regexp.MustCompile(`(^|: )EOF$`)
+	// netOpPrefix matches the operation that package net puts before an error. It captures the
+	// remote address, which is the only helpful part.
+	netOpPrefix = regexp.MustCompile(`\b(?:dial|read|write|accept) (?:tcp|udp|unix|ip|pipe)[46]? (?:[^ ]+->)?([^ ]+): (?:connect: |read: |write: |connectex: |wsarecv: |wsasend: |i/o )?`)
+	// httpRequestPrefix matches the method and URL that net/http puts before an error.
+	httpRequestPrefix = regexp.MustCompile(`\b(?:Get|Post|Put|Head) "[^"]*": `)
+	// trailingEOF matches a bare io.EOF at the end of a message.
+	trailingEOF = regexp.MustCompile(`(^|: )EOF$`)
 )
 
-// plain gives an error's text without the libraries' own words.
-func plain(text string) string {
-	text = phrases.Replace(request.ReplaceAllString(text, ""))
-	text = operation.ReplaceAllString(text, "$1: ")
-	return ended.ReplaceAllString(text, "${1}"+brokeOff)
+// plainText returns an error's text with the libraries' jargon replaced.
+func plainText(text string) string {
+	text = plainPhrases.Replace(httpRequestPrefix.ReplaceAllString(text, ""))
+	text = netOpPrefix.ReplaceAllString(text, "$1: ")
+	return trailingEOF.ReplaceAllString(text, "${1}"+brokeOff)
 }
 
-// lost tells whether err is of a connection or a deadline, so that the same may
-// work later.
-func lost(err error) bool {
+// isConnectionError reports whether err comes from a connection or a deadline, so that a retry may
+// work.
+func isConnectionError(err error) bool {
 	var op *net.OpError
 	for _, known := range []error{
 		context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, net.ErrClosed,
@@ -76,5 +76,5 @@ func lost(err error) bool {
 			return true
 		}
 	}
-	return errors.As(err, &op) && op.Op != "listen" // that one is this machine's own
+	return errors.As(err, &op) && op.Op != "listen" // a failure to listen is a local problem
 }

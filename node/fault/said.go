@@ -2,20 +2,21 @@ package fault
 
 import warrenv1 "warren/api/warren/v1"
 
-// Code names a sentence that a page says in its own language. The list only
-// grows, and what each says stays; a test of the pages reads it here.
+// Code identifies a message that the web console translates into the user's language. Codes are
+// only ever added, and keep their meaning. A code's trailing comment lists its arguments, separated
+// by commas; a test of the console parses these comments.
 type Code string
 
-// Why no session is opened, or one ends.
+// Reasons why a session cannot be opened, or has ended.
 const (
 	NoMesh            Code = "no-mesh"
-	Waiting           Code = "waiting" // six words
+	Waiting           Code = "waiting" // the six words to compare
 	Starting          Code = "starting"
-	NoDevice          Code = "no-device"        // what was asked for
-	ManyDevices       Code = "many-devices"     // what was asked for, how many
+	NoDevice          Code = "no-device"        // requested name
+	ManyDevices       Code = "many-devices"     // requested name, number of matches
 	StockClient       Code = "stock-client"     // name
 	DeviceRevoked     Code = "device-revoked"   // name
-	DeviceOffline     Code = "device-offline"   // name, then code and words of why
+	DeviceOffline     Code = "device-offline"   // name, the cause's code and arguments
 	DeviceSilent      Code = "device-silent"    // name
 	WrongClock        Code = "wrong-clock"      // name, its time, this machine's time
 	NotMet            Code = "not-met"          // name
@@ -36,8 +37,8 @@ const (
 	NotOffered      Code = "not-offered"   // verb
 	NoUser          Code = "no-user"       // user
 	NoLogin         Code = "no-login"      // user
-	NotLoggedIn     Code = "not-logged-in" // user asked for, user there is
-	OwnUserOnly     Code = "own-user-only" // user there is, user asked for
+	NotLoggedIn     Code = "not-logged-in" // requested user, logged-in user
+	OwnUserOnly     Code = "own-user-only" // available user, requested user
 	ChooseUser      Code = "choose-user"
 	NotSupported    Code = "not-supported" // verb
 	OfferRefused    Code = "offer-refused"
@@ -56,30 +57,30 @@ const (
 	TerminalHanded  Code = "terminal-handed-over" // the new owner's name
 	ConsoleOver     Code = "console-over"
 	NotLetIn        Code = "not-let-in"
-	TooManyOpen     Code = "too-many-open" // how many are
+	TooManyOpen     Code = "too-many-open" // number that are open
 	TooManyRequests Code = "too-many-requests"
 )
 
-// Why a device does not forward a port.
+// Reasons why a device does not forward a port.
 const (
 	PortClosed     Code = "port-closed"      // name, address
 	PortNotGranted Code = "port-not-granted" // name, address
 )
 
-// What is to be known of a machine that waits.
+// Notes about a machine that is waiting for approval.
 const (
 	MakesAdmin   Code = "makes-admin"
 	LeftToAdmins Code = "left-to-admins"
-	NameTaken    Code = "name-taken" // to a newcomer: name, a free one
+	NameTaken    Code = "name-taken" // when sent to a joining machine: name, a free name
 )
 
-// What somebody typed that cannot be taken.
+// Invalid input.
 const (
 	BadName Code = "bad-name" // name
 	BadTag  Code = "bad-tag"  // tag
 )
 
-// Why the file panel cannot do something.
+// Errors of the console's file panel.
 const (
 	FileMissing     Code = "file-missing"   // name
 	FileDenied      Code = "file-denied"    // name
@@ -93,10 +94,10 @@ const (
 	DownloadStopped Code = "download-stopped"
 )
 
-// NameHeld tells a newcomer of a name that cannot be had yet.
-const NameHeld Code = "name-held" // name, a free one
+// NameHeld tells a joining machine that the name it asked for is still reserved.
+const NameHeld Code = "name-held" // name, a free name
 
-// Why there is no path to a machine.
+// Reasons why there is no network path to a machine.
 const (
 	NotUp           Code = "not-up"
 	Asleep          Code = "asleep"
@@ -108,31 +109,32 @@ const (
 	NoPongNorMember Code = "no-pong-nor-member" // addresses
 	NoPongNorThere  Code = "no-pong-nor-there"  // addresses, member
 	NoPongNorHome   Code = "no-pong-nor-home"   // addresses
-	// To a stock WireGuard client.
+	// These apply to a stock WireGuard client.
 	ClientSilent        Code = "client-silent"         // gateway
 	ClientGatewaySilent Code = "client-gateway-silent" // gateway
 )
 
-// Said is a sentence by its code; the zero value is none.
+// Said is a translatable message: a code and its arguments. The zero value means no message.
 type Said struct {
 	Code Code
 	Args []string
 }
 
-// Wire gives s the form in which it crosses the API; nil for none.
+// Wire returns s in the form in which it crosses the API, or nil if s has no code.
 func (s Said) Wire() *warrenv1.Said {
 	if s.Code == "" {
 		return nil
 	}
+
 	out := &warrenv1.Said{Code: string(s.Code)}
 	for _, a := range s.Args {
-		out.Args = append(out.Args, valid(a))
+		out.Args = append(out.Args, validUTF8(a))
 	}
 	return out
 }
 
-// Says returns a copy of e whose message and hint a page says in its own
-// language, by code.
+// Says returns a copy of e with a code, by which the console shows the message and hint in the
+// user's language.
 func (e *Error) Says(code Code, args ...string) *Error {
 	c := *e
 	c.Said = Said{code, args}

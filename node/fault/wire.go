@@ -16,24 +16,25 @@ import (
 	"warren/internal/rpc"
 )
 
-// Wire gives err the form in which it crosses the API: a *connect.Error with
-// the kind's code, the message, and a detail that carries kind, hint, reason
-// and id. It is nil for nil.
+// Wire converts err into the form in which it crosses the API: a *connect.Error with the kind's
+// code, the message, and a detail that carries the kind, hint, reason and ID. It returns nil for
+// nil.
 func Wire(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	f := Of(err)
-	out := connect.NewError(code(f.Kind), valid(f.Error()))
-	detail, derr := connectproto.NewErrorDetail(f.detail())
+	out := connect.NewError(connectCodeOf(f.Kind), validUTF8(f.Error()))
+	detail, derr := connectproto.NewErrorDetail(f.wireDetail())
 	if derr != nil {
 		return errors.Join(out, derr)
 	}
 	return out.WithDetail(detail)
 }
 
-func (e *Error) detail() *warrenv1.Fault {
-	return &warrenv1.Fault{Kind: e.Kind.String(), Hint: valid(e.Hint), Reason: valid(e.Reason), Id: valid(e.ID), Said: e.Said.Wire()}
+func (e *Error) wireDetail() *warrenv1.Fault {
+	return &warrenv1.Fault{Kind: e.Kind.String(), Hint: validUTF8(e.Hint), Reason: validUTF8(e.Reason), Id: validUTF8(e.ID), Said: e.Said.Wire()}
 }
 
 func (e *Error) readDetail(f *warrenv1.Fault) {
@@ -46,38 +47,39 @@ func (e *Error) readDetail(f *warrenv1.Fault) {
 	e.Said = Said{Code(f.GetSaid().GetCode()), f.GetSaid().GetArgs()}
 }
 
-// Marshal gives err the form in which it crosses a plain connection.
+// Marshal encodes err for a raw connection, which does not use Connect.
 func Marshal(err error) []byte {
 	f := Of(err)
-	detail := f.detail()
-	detail.Message = valid(f.Error())
-	b, _ := proto.Marshal(detail) // all its text is valid
+	detail := f.wireDetail()
+	detail.Message = validUTF8(f.Error())
+	b, _ := proto.Marshal(detail) // cannot fail, since all its text is valid UTF-8
 	return b
 }
 
-// Unmarshal gives the error that Marshal was given.
+// Unmarshal decodes an error that Marshal has encoded.
 func Unmarshal(b []byte) error {
 	var detail warrenv1.Fault
 	if err := proto.Unmarshal(b, &detail); err != nil {
 		return New(Internal, "the answer cannot be read: %w", err)
 	}
+
 	out := New(Internal, "%s", detail.GetMessage())
 	out.readDetail(&detail)
 	return out
 }
 
-// valid is s as protobuf takes it: UTF-8.
-func valid(s string) string { return strings.ToValidUTF8(s, string(unicode.ReplacementChar)) }
+// validUTF8 replaces invalid UTF-8 in s, which protobuf would refuse.
+func validUTF8(s string) string { return strings.ToValidUTF8(s, string(unicode.ReplacementChar)) }
 
-// FromWire undoes Wire on the calling side. Errors that never crossed the API
-// come back as they are, but for a connection that broke off, of which the
-// libraries speak in their own words.
+// FromWire undoes Wire on the calling side. Errors that never crossed the API are returned
+// unchanged, except that a broken connection gets a plain message in place of the library's.
 func FromWire(err error) error {
 	var c *connect.Error
 	if !errors.As(err, &c) {
 		return err
 	}
-	if broke(c) {
+
+	if isBrokenConnection(c) {
 		out := New(Unavailable, "the connection broke off before the answer came").
 			Try("check whether it took effect, then again if needed").Because("broken")
 		out.Err = err
@@ -86,33 +88,40 @@ func FromWire(err error) error {
 	return Of(err)
 }
 
-// broke tells whether c says that the connection ended under a call.
-func broke(c *connect.Error) bool {
+// isBrokenConnection reports whether c means that the connection ended during a call.
+func isBrokenConnection(c *connect.Error) bool {
 	var f *Error
-	if c.IsRemote() || errors.As(c, &f) || errors.Is(c, context.Canceled) || errors.Is(c, context.DeadlineExceeded) {
+	if c.IsRemote() || errors.As(c, &f) {
 		return false
 	}
+	if errors.Is(c, context.Canceled) || errors.Is(c, context.DeadlineExceeded) {
+		return false
+	}
+
 	var op *net.OpError
 	cause := c.Message()
 	switch {
 	case errors.As(c, &op), errors.Is(c, io.EOF), errors.Is(c, io.ErrUnexpectedEOF):
 		return true
-	default: // net/http keeps the types of its HTTP/2 errors to itself
+	default: // net/http does not export the types of its HTTP/2 errors
 		return strings.Contains(cause, "http2: ") || strings.Contains(cause, "unexpected EOF") || strings.HasPrefix(cause, "stream error: ")
 	}
 }
 
-// readWire fills in what c, which stands somewhere in e's chain, tells.
+// readWire fills in e from c, a Connect error in e's chain.
 func (e *Error) readWire(c *connect.Error) {
-	if broke(c) {
+	if isBrokenConnection(c) {
 		e.Kind = Unavailable
 		e.Reason = "broken"
 		e.Message = strings.Replace(e.Message, c.Error(), "the connection broke off", 1)
 		return
 	}
-	e.Kind, e.Hint = kind(c.Code()), rpc.Hint(c)
-	// The code's word is for programs; the kind says the same.
-	e.Message = strings.Replace(e.Message, c.Error(), first(c.Message(), e.Kind.String()), 1)
+
+	e.Kind = kindOfCode(c.Code())
+	e.Hint = rpc.Hint(c)
+	// Drop the name of the Connect code from the message, since the kind says the same.
+	e.Message = strings.Replace(e.Message, c.Error(), firstNonEmpty(c.Message(), e.Kind.String()), 1)
+
 	for _, d := range c.Details() {
 		v, err := connectproto.UnmarshalErrorDetail(d)
 		if err != nil {
@@ -125,7 +134,7 @@ func (e *Error) readWire(c *connect.Error) {
 	}
 }
 
-func code(k Kind) connect.Code {
+func connectCodeOf(k Kind) connect.Code {
 	switch k {
 	case Invalid:
 		return connect.CodeInvalidArgument
@@ -142,7 +151,7 @@ func code(k Kind) connect.Code {
 	return connect.CodeInternal
 }
 
-func kind(c connect.Code) Kind {
+func kindOfCode(c connect.Code) Kind {
 	switch c {
 	case connect.CodeInvalidArgument, connect.CodeOutOfRange:
 		return Invalid
