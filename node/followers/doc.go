@@ -1,8 +1,8 @@
-// Package followers sends a controller's news to the members that follow it.
+// Package followers streams a controller's updates to the members that follow it.
 //
-//	view, facts, presence --+--> technicians, relays, older members: all of it, at once
+//	view, facts, presence --+--> technicians, relays, older members: everything, at once
 //	                        '--> Hub.Run --> the devices that a change concerns, at once
-//	                                    a timer (the beat) --> every other device: the accumulated changes
+//	                             a periodic flush --> every other device: the accumulated changes
 //
 // A device of a large mesh names the machines that concern it. Revocations, policies, and changes
 // of technicians, controllers and sites concern everybody. So a join, a rename or a new address

@@ -11,25 +11,30 @@ import (
 // move to another controller, would keep the controllers busy.
 const LeaderSettles = 10 * time.Second
 
-// settledLeader is the leader as devices know it. The zero NodeID means that there is none.
+// settledLeader debounces changes of the leader. announced is the leader as devices know it, and
+// latest has been the real leader since the time in since. The zero NodeID means that there is no
+// leader.
 type settledLeader struct {
-	told, latest identity.NodeID
-	since        time.Time
+	announced, latest identity.NodeID
+	since             time.Time
 }
 
-// note takes the present leader. It tells whether devices now know another one, and when to call
-// again. Devices that know of none hear of a new one at once, or they would leave.
-func (l *settledLeader) note(leader identity.NodeID) (changed bool, again <-chan time.Time) {
+// observeLeader records the current leader, and reports whether the announced leader has changed.
+// If recheck is not nil, it fires when the call should be repeated. Devices that know of no leader
+// hear of a new leader at once, or they would leave this controller.
+func (l *settledLeader) observeLeader(leader identity.NodeID) (changed bool, recheck <-chan time.Time) {
 	if leader != l.latest {
 		l.latest = leader
 		l.since = time.Now()
 	}
-	if leader == l.told {
+
+	if leader == l.announced {
 		return false, nil
 	}
-	if wait := LeaderSettles - time.Since(l.since); wait > 0 && !l.told.IsZero() {
+	if wait := LeaderSettles - time.Since(l.since); wait > 0 && !l.announced.IsZero() {
 		return false, time.After(wait)
 	}
-	l.told = leader
+
+	l.announced = leader
 	return true, nil
 }
