@@ -11,35 +11,39 @@ import (
 	"warren/consensus/invite"
 )
 
-// admission lets a machine in by its invite alone. The right flows from the
-// two statements inside. A controller signs for the place in the chain, or
-// else whoever has a link could hand a machine a chain of his own making.
-func (w *writer) admission(m *warrenv1.Admission) error {
-	if err := w.byController(); err != nil {
+// applyAdmission admits a machine on its invite alone, without an admin's approval. The authority
+// comes from the signed invite and claim inside m. A controller must sign the entry's place in the
+// chain, because otherwise anybody with an invite link could hand a machine a forged chain.
+func (w *writer) applyAdmission(m *warrenv1.Admission) error {
+	if err := w.checkSignedByController(); err != nil {
 		return fmt.Errorf("admission: %w", err)
 	}
+
 	inv, err := invite.Open(m.GetInvite(), w.mesh, w)
 	if err != nil {
-		return errors.Join(kindOf(err), err)
+		return errors.Join(sentinelForInviteError(err), err)
 	}
 	if inv.Approval {
 		return fmt.Errorf("%w: the invite asks for approval", ErrUnauthorised)
 	}
+
 	claim, err := invite.OpenClaim(m.GetClaim(), inv)
 	if err != nil {
 		return errors.Join(ErrInvalid, err)
 	}
-	// The machine's clock and that of who orders: the holder of a link can set
-	// his own back.
-	for _, at := range []time.Time{claim.Time, w.decoded.time()} {
+
+	// The invite must be valid by both the machine's clock and the controller's, because the holder
+	// of a link can set their own clock back.
+	for _, at := range []time.Time{claim.Time, w.decodedEntry.signedAt()} {
 		if err := inv.At(at); err != nil {
 			return errors.Join(ErrUnauthorised, err)
 		}
 	}
-	if used, _ := w.used.get(inv.ID[:]); used >= inv.Uses {
+	if used, _ := w.inviteUseCounts.get(inv.ID[:]); used >= inv.Uses {
 		return fmt.Errorf("%w: %d of %d", ErrUsed, used, inv.Uses)
 	}
-	return w.device(Device{
+
+	return w.addDevice(Device{
 		ID: claim.Node, Key: claim.NodeKey, Name: claim.Name, Roles: []string{inv.Role}, Tags: inv.Tags,
 		Site: inv.Site, Customer: inv.Customer, Ownership: inv.Ownership, IPv4: claim.IPv4,
 		NotBefore: claim.Time, NotAfter: claim.Time.Add(ManagedLifetime), Invite: inv.ID[:], Approver: inv.Inviter,
@@ -47,7 +51,8 @@ func (w *writer) admission(m *warrenv1.Admission) error {
 	})
 }
 
-func kindOf(err error) error {
+// sentinelForInviteError maps an error of package invite to a sentinel error of this package.
+func sentinelForInviteError(err error) error {
 	switch {
 	case errors.Is(err, invite.ErrUnauthorised):
 		return ErrUnauthorised
@@ -58,13 +63,14 @@ func kindOf(err error) error {
 	}
 }
 
-// Admission gives the invite and the claim by which a machine has come in without approval.
+// Admission returns the invite and the claim by which a machine joined without approval.
 func (l *Log) Admission(d Device) (invite.Invite, invite.Claim, error) {
-	stored, _ := l.entries.get(ordinal(d.Sequence))
+	stored, _ := l.entries.get(sequenceKey(d.Sequence))
 	var e warrenv1.Entry
 	if err := proto.Unmarshal(stored.statement.GetPayload(), &e); err != nil {
 		return invite.Invite{}, invite.Claim{}, err
 	}
+
 	inv, err := invite.Read(e.GetAdmission().GetInvite(), l.mesh)
 	if err != nil {
 		return inv, invite.Claim{}, err

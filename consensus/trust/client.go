@@ -11,19 +11,22 @@ import (
 
 // Client marks a device as a stock WireGuard client.
 type Client struct {
-	// Gateway is where its tunnel ends. It was a gateway when the client was added.
+	// Gateway is the machine at which the client's tunnel ends. It was a gateway when the client
+	// was added.
 	Gateway   identity.NodeID
 	WireGuard [32]byte
-	// Expires is zero for never.
+	// Expires is zero if the client never expires.
 	Expires time.Time
 }
 
-// client checks a record that makes d a client, or changes when it expires.
-func (p past) client(d Device, m *warrenv1.ClientRecord) (*Client, error) {
-	c := &Client{Expires: unix(m.GetExpires())}
+// registerClient checks a record that makes d a client or changes its expiry, and returns the
+// client. It reserves the WireGuard key of a new client.
+func (l logAt) registerClient(d Device, m *warrenv1.ClientRecord) (*Client, error) {
+	c := &Client{Expires: timeFromUnix(m.GetExpires())}
 	copy(c.Gateway[:], m.GetGateway())
 	copy(c.WireGuard[:], m.GetWireguard())
-	gateway, live := p.live(c.Gateway[:])
+
+	gateway, live := l.findMember(c.Gateway[:])
 	switch {
 	case len(m.GetGateway()) != len(c.Gateway) || len(m.GetWireguard()) != len(c.WireGuard) || c.WireGuard == [32]byte{}:
 		return nil, fmt.Errorf("%w: client %s lacks a gateway or a WireGuard key", ErrInvalid, d.Name)
@@ -33,13 +36,14 @@ func (p past) client(d Device, m *warrenv1.ClientRecord) (*Client, error) {
 		return nil, fmt.Errorf("%w: the gateway and key of client %s cannot be changed", ErrInvalid, d.Name)
 	case d.Client != nil:
 		return c, nil
-	case !slices.Equal(d.Roles, []string{RoleDevice}) || p.anyTechnician(func(t Technician) bool { return t.Node == d.ID }):
+	case !slices.Equal(d.Roles, []string{RoleDevice}) || l.anyTechnician(func(t Technician) bool { return t.Node == d.ID }):
 		return nil, fmt.Errorf("%w: %s has another role, so it cannot be a WireGuard client", ErrInvalid, d.Name)
-	case !live || !p.amended(gateway).IsGateway():
+	case !live || !l.applyChanges(gateway).IsGateway():
 		return nil, fmt.Errorf("%w: machine %s is not a gateway", ErrInvalid, c.Gateway.Short())
-	case p.changes.clientKeys.has(c.WireGuard[:]):
+	case l.changes.clientKeys.has(c.WireGuard[:]):
 		return nil, fmt.Errorf("%w: the WireGuard key of client %s", ErrDuplicate, d.Name)
 	}
-	p.changes.clientKeys = p.changes.clientKeys.with(c.WireGuard[:], struct{}{})
+
+	l.changes.clientKeys = l.changes.clientKeys.with(c.WireGuard[:], struct{}{})
 	return c, nil
 }

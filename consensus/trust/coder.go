@@ -13,176 +13,183 @@ import (
 	"warren/mesh/identity"
 )
 
-// coder either reads values from in or appends them to out, so that one function for each type
-// describes both ways. While it writes, it changes no value. The bytes never leave this
-// machine; whoever changes their layout raises packFormat.
+// coder encodes and decodes the records in a packed log's files. It either reads values from in or
+// appends them to out, so that one function for each type serves both directions. Encoding modifies
+// no value. The bytes never leave this machine. A change of their layout must raise packFormat.
 type coder struct {
 	reading bool
 	in      string
 	out     []byte
-	bad     bool
+	failed  bool
 }
 
+// unpackValue decodes one record of t. If that fails, it marks the log as damaged.
 func unpackValue[V any](t *table, raw string) (v V, ok bool) {
 	c := coder{reading: true, in: raw}
-	code(&c, &v)
-	if c.bad || c.in != "" {
-		t.damage.note(errors.New("a record cannot be decoded"))
+	codeValue(&c, &v)
+	if c.failed || c.in != "" {
+		t.damage.recordFailure(errors.New("a record cannot be decoded"))
 		return *new(V), false
 	}
 	return v, true
 }
 
-// code handles every type that a tree of a Log or a list in one holds.
-func code[V any](c *coder, value *V) {
+// codeValue encodes or decodes any type that a Log stores in a tree, or in a list inside one.
+func codeValue[V any](c *coder, value *V) {
 	switch v := any(value).(type) {
 	case *struct{}:
 	case *int:
-		number(c, v)
+		codeNumbers(c, v)
 	case *string:
-		c.text(v)
+		c.codeStrings(v)
 	case *identity.NodeID:
-		c.fixed(v[:])
+		c.codeFixed(v[:])
 	case *netip.Addr:
-		c.address(v)
+		c.codeAddress(v)
 	case *netip.Prefix:
-		c.prefix(v)
+		c.codePrefix(v)
 	case *block:
-		c.text(&v.first)
-		number(c, &v.offset)
-		number(c, &v.size, &v.sum)
-		c.bad = c.bad || v.size > maxBlock || v.offset < 0
-	case *link:
-		c.fixed(v.hash[:])
-		c.statement(&v.statement)
+		c.codeStrings(&v.firstKey)
+		codeNumbers(c, &v.offset)
+		codeNumbers(c, &v.size, &v.sum)
+		c.failed = c.failed || v.size > maxBlockSize || v.offset < 0
+	case *chainLink:
+		c.codeFixed(v.hash[:])
+		c.codeStatement(&v.statement)
 	case *replacedKey:
-		c.bytes(&v.key)
-		number(c, &v.entry)
+		c.codeBytes(&v.key)
+		codeNumbers(c, &v.entry)
 	case *Device:
-		c.device(v)
+		c.codeDevice(v)
 	case *Technician:
-		c.text(&v.Name)
-		c.bytes((*[]byte)(&v.Key), &v.Invite)
-		c.flag(&v.Admin)
-		c.fixed(v.Node[:])
-		c.time(&v.NotBefore, &v.NotAfter)
-		number(c, &v.Sequence)
+		c.codeStrings(&v.Name)
+		c.codeBytes((*[]byte)(&v.Key), &v.Invite)
+		c.codeFlags(&v.Admin)
+		c.codeFixed(v.Node[:])
+		c.codeTimes(&v.NotBefore, &v.NotAfter)
+		codeNumbers(c, &v.Sequence)
 	case *Mandate:
-		c.text(&v.Customer)
-		list(c, &v.Tags)
-		list(c, &v.Sites)
-		list(c, &v.LongerCodes)
-		number(c, &v.Sequence)
-		number(c, &v.approvals)
-		c.flag(&v.withdrawn)
+		c.codeStrings(&v.Customer)
+		codeList(c, &v.Tags)
+		codeList(c, &v.Sites)
+		codeList(c, &v.LongerCodes)
+		codeNumbers(c, &v.Sequence)
+		codeNumbers(c, &v.approvals)
+		c.codeFlags(&v.withdrawn)
 	case *revocation:
-		c.statement(&v.statement)
-		c.fixed(v.hash[:])
-		number(c, &v.kind)
-		c.bytes(&v.target, (*[]byte)(&v.signer))
-		c.time(&v.time)
-		number(c, &v.entry)
-	case *edit:
+		c.codeStatement(&v.statement)
+		c.codeFixed(v.hash[:])
+		codeNumbers(c, &v.kind)
+		c.codeBytes(&v.target, (*[]byte)(&v.signer))
+		c.codeTimes(&v.time)
+		codeNumbers(c, &v.entry)
+	case *recordEdit:
 		if c.reading {
 			v.MemberChange = &warrenv1.MemberChange{}
 		}
-		c.message(v.MemberChange)
-		list(c, &v.routes)
-		if optional(c, &v.client) {
-			c.fixed(v.client.Gateway[:])
-			c.fixed(v.client.WireGuard[:])
-			c.time(&v.client.Expires)
+		c.codeMessage(v.MemberChange)
+		codeList(c, &v.routes)
+		if codeOptional(c, &v.client) {
+			c.codeFixed(v.client.Gateway[:])
+			c.codeFixed(v.client.WireGuard[:])
+			c.codeTimes(&v.client.Expires)
 		}
 	default:
-		codeOfSites(c, value)
+		codeSiteValue(c, value)
 	}
 }
 
-func codeOfSites[V any](c *coder, value *V) {
+// codeSiteValue continues codeValue for the types that describe sites.
+func codeSiteValue[V any](c *coder, value *V) {
 	switch v := any(value).(type) {
-	case *site:
-		c.text(&v.Name, &v.Label)
-		list(c, &v.Routes)
-		list(c, &v.Hosts)
-		list(c, &v.prefixes)
-		if optional(c, &v.Exit) {
-			c.text(&v.Exit.Name)
-			list(c, &v.Exit.Tags)
+	case *storedSite:
+		c.codeStrings(&v.Name, &v.Label)
+		codeList(c, &v.Routes)
+		codeList(c, &v.Hosts)
+		codeList(c, &v.prefixes)
+		if codeOptional(c, &v.Exit) {
+			c.codeStrings(&v.Exit.Name)
+			codeList(c, &v.Exit.Tags)
 		}
 	case *Route:
-		c.prefix(&v.Prefix)
-		c.prefix(&v.Virtual)
-		c.text(&v.Name)
-		list(c, &v.Tags)
-		list(c, &v.Probes)
+		c.codePrefix(&v.Prefix)
+		c.codePrefix(&v.Virtual)
+		c.codeStrings(&v.Name)
+		codeList(c, &v.Tags)
+		codeList(c, &v.Probes)
 	case *Host:
-		c.text(&v.Name)
-		c.address(&v.Address)
-		list(c, &v.Tags)
-		c.fixed(v.MAC[:])
-		number(c, &v.SSH, &v.Web, &v.VNC)
+		c.codeStrings(&v.Name)
+		c.codeAddress(&v.Address)
+		codeList(c, &v.Tags)
+		c.codeFixed(v.MAC[:])
+		codeNumbers(c, &v.SSH, &v.Web, &v.VNC)
 	case *nameUse:
-		c.text(&v.kind)
-		number(c, &v.count)
+		c.codeStrings(&v.kind)
+		codeNumbers(c, &v.count)
 	case *prefixUse:
-		c.prefix(&v.prefix)
-		number(c, &v.count)
+		c.codePrefix(&v.prefix)
+		codeNumbers(c, &v.count)
 	default:
 		panic(fmt.Sprintf("no layout for %T", (*V)(nil)))
 	}
 }
 
-// device codes a first record, which lacks what revocations and changes add.
-func (c *coder) device(d *Device) {
-	c.fixed(d.ID[:])
-	c.bytes((*[]byte)(&d.Key), &d.Invite)
-	c.text(&d.Name, &d.Site, &d.Customer, &d.Owner, &d.Approver)
-	list(c, &d.Roles)
-	list(c, &d.Tags)
-	list(c, &d.Routes)
-	c.address(&d.IPv4)
-	c.time(&d.NotBefore, &d.NotAfter)
-	c.flag(&d.Final, &d.Unconfirmed)
-	number(c, &d.Ownership)
-	number(c, &d.Support)
-	number(c, &d.Epoch, &d.Sequence)
+// codeDevice codes a machine's original record, without the fields that revocations and changes
+// set.
+func (c *coder) codeDevice(d *Device) {
+	c.codeFixed(d.ID[:])
+	c.codeBytes((*[]byte)(&d.Key), &d.Invite)
+	c.codeStrings(&d.Name, &d.Site, &d.Customer, &d.Owner, &d.Approver)
+	codeList(c, &d.Roles)
+	codeList(c, &d.Tags)
+	codeList(c, &d.Routes)
+	c.codeAddress(&d.IPv4)
+	c.codeTimes(&d.NotBefore, &d.NotAfter)
+	c.codeFlags(&d.Final, &d.Unconfirmed)
+	codeNumbers(c, &d.Ownership)
+	codeNumbers(c, &d.Support)
+	codeNumbers(c, &d.Epoch, &d.Sequence)
 }
 
-// take reads n bytes.
-func (c *coder) take(n int) (s string) {
+// readBytes consumes n bytes of the input. It fails the coder if n is negative or too large.
+func (c *coder) readBytes(n int) (s string) {
 	if n < 0 || n > len(c.in) {
-		c.bad = true
+		c.failed = true
 		c.in = ""
 		return ""
 	}
+
 	s = c.in[:n]
 	c.in = c.in[n:]
 	return s
 }
 
-func number[N ~int | ~int32 | ~int64 | ~uint16 | ~uint32 | ~uint64](c *coder, values ...*N) {
+func codeNumbers[N ~int | ~int32 | ~int64 | ~uint16 | ~uint32 | ~uint64](c *coder, values ...*N) {
 	for _, v := range values {
 		if !c.reading {
 			c.out = binary.AppendUvarint(c.out, uint64(*v))
 			continue
 		}
+
 		var b [binary.MaxVarintLen64]byte
 		u, n := binary.Uvarint(b[:copy(b[:], c.in)])
-		c.bad = c.bad || n == 0
-		c.take(n)
+		c.failed = c.failed || n == 0
+		c.readBytes(n)
 		*v = N(u)
 	}
 }
 
-// flag codes its values as the bits of one number, so a further value leaves the layout as it is.
-func (c *coder) flag(values ...*bool) {
+// codeFlags codes its values as the bits of one number, so adding a flag does not change the
+// layout.
+func (c *coder) codeFlags(values ...*bool) {
 	bits := 0
 	for i, v := range values {
 		if *v {
 			bits |= 1 << i
 		}
 	}
-	number(c, &bits)
+
+	codeNumbers(c, &bits)
 	for i, v := range values {
 		if c.reading {
 			*v = bits&(1<<i) != 0
@@ -190,87 +197,90 @@ func (c *coder) flag(values ...*bool) {
 	}
 }
 
-func (c *coder) fixed(v []byte) {
+func (c *coder) codeFixed(v []byte) {
 	if c.reading {
-		copy(v, c.take(len(v)))
+		copy(v, c.readBytes(len(v)))
 	} else {
 		c.out = append(c.out, v...)
 	}
 }
 
-func (c *coder) text(values ...*string) {
+func (c *coder) codeStrings(values ...*string) {
 	for _, v := range values {
 		n := len(*v)
-		number(c, &n)
+		codeNumbers(c, &n)
 		if c.reading {
-			*v = c.take(n)
+			*v = c.readBytes(n)
 		} else {
 			c.out = append(c.out, *v...)
 		}
 	}
 }
 
-func (c *coder) bytes(values ...*[]byte) {
+func (c *coder) codeBytes(values ...*[]byte) {
 	for _, v := range values {
 		n := len(*v)
-		number(c, &n)
+		codeNumbers(c, &n)
 		if !c.reading {
 			c.out = append(c.out, *v...)
 		} else if n != 0 {
-			*v = []byte(c.take(n))
+			*v = []byte(c.readBytes(n))
 		}
 	}
 }
 
-func (c *coder) time(values ...*time.Time) {
+func (c *coder) codeTimes(values ...*time.Time) {
 	for _, v := range values {
-		set, millis := !v.IsZero(), v.UnixMilli()
-		c.flag(&set)
+		set := !v.IsZero()
+		millis := v.UnixMilli()
+		c.codeFlags(&set)
 		if !set {
 			continue
 		}
-		number(c, &millis)
+
+		codeNumbers(c, &millis)
 		if c.reading {
 			*v = time.UnixMilli(millis).UTC()
 		}
 	}
 }
 
-func (c *coder) address(v *netip.Addr) {
+func (c *coder) codeAddress(v *netip.Addr) {
 	b := v.As16()
-	four := v.Is4()
-	c.flag(&four)
-	if four {
-		c.fixed(b[12:])
+	isIPv4 := v.Is4()
+	c.codeFlags(&isIPv4)
+	if isIPv4 {
+		c.codeFixed(b[12:])
 	} else {
-		c.fixed(b[:])
+		c.codeFixed(b[:])
 	}
+
 	switch {
-	case c.reading && four:
+	case c.reading && isIPv4:
 		*v = netip.AddrFrom4([4]byte(b[12:]))
 	case c.reading:
 		*v = netip.AddrFrom16(b)
 	}
 }
 
-func (c *coder) prefix(v *netip.Prefix) {
+func (c *coder) codePrefix(v *netip.Prefix) {
 	a := v.Addr()
 	bits := v.Bits()
-	c.address(&a)
-	number(c, &bits)
+	c.codeAddress(&a)
+	codeNumbers(c, &bits)
 	if c.reading {
 		*v = netip.PrefixFrom(a, bits)
 	}
 }
 
-func (c *coder) statement(v **warrenv1.Statement) {
+func (c *coder) codeStatement(v **warrenv1.Statement) {
 	if c.reading {
 		*v = &warrenv1.Statement{}
 	}
-	c.message(*v)
+	c.codeMessage(*v)
 }
 
-func (c *coder) message(m proto.Message) {
+func (c *coder) codeMessage(m proto.Message) {
 	var (
 		raw []byte
 		err error
@@ -278,38 +288,41 @@ func (c *coder) message(m proto.Message) {
 	if !c.reading {
 		raw, err = proto.Marshal(m)
 	}
-	c.bytes(&raw)
+	c.codeBytes(&raw)
 	if c.reading {
 		err = proto.Unmarshal(raw, m)
 	}
-	c.bad = c.bad || err != nil
+
+	c.failed = c.failed || err != nil
 }
 
-// list tells a nil list from an empty one.
-func list[V any](c *coder, v *[]V) {
+// codeList codes a list. The length is stored plus one, so that 0 can stand for a nil list.
+func codeList[V any](c *coder, v *[]V) {
 	n := len(*v)
 	if *v != nil {
 		n++
 	}
-	number(c, &n)
+	codeNumbers(c, &n)
+
 	if c.reading && n != 0 {
-		if n < 0 || n-1 > len(c.in) { // each takes a byte at least
-			c.take(-1)
+		if n < 0 || n-1 > len(c.in) { // each element takes at least one byte
+			c.readBytes(-1)
 			return
 		}
 		*v = make([]V, n-1)
 	}
+
 	for i := range *v {
-		code(c, &(*v)[i])
+		codeValue(c, &(*v)[i])
 	}
 }
 
-// optional reports whether the value is there, so that its fields follow.
-func optional[V any](c *coder, v **V) bool {
-	there := *v != nil
-	c.flag(&there)
-	if there && c.reading {
+// codeOptional codes whether a pointer is set, and reports whether the value's fields follow.
+func codeOptional[V any](c *coder, v **V) bool {
+	isSet := *v != nil
+	c.codeFlags(&isSet)
+	if isSet && c.reading {
 		*v = new(V)
 	}
-	return there
+	return isSet
 }

@@ -24,7 +24,7 @@ const (
 	RoleRelay      = "rendezvous"
 )
 
-// Device is a machine's record. Its slices are shared: not to be changed.
+// Device is a machine's record in the trust log. Its slices are shared and must not be modified.
 type Device struct {
 	ID        identity.NodeID
 	Key       ed25519.PublicKey
@@ -36,35 +36,38 @@ type Device struct {
 	Ownership warrenv1.Ownership
 	Owner     string
 	IPv4      netip.Addr
-	// Routes of a gateway are the own and the virtual prefix of each route of its site.
+	// Routes has, for a gateway, the real and the virtual prefix of each route of its site.
 	Routes    []netip.Prefix
 	NotBefore time.Time
-	// NotAfter is zero for a record without end.
+	// NotAfter is zero for a record that never expires.
 	NotAfter time.Time
-	// Final says that the record ends at NotAfter to the second, and cannot be renewed.
+	// Final means that the record ends exactly at NotAfter, and cannot be renewed.
 	Final bool
-	// Removed says that a manager has ended the record. It is final then, and has ended by any clock.
+	// Removed means that a manager has ended the record. The record is then final, and counts as
+	// ended whatever the clock shows.
 	Removed bool
-	// Unconfirmed says that a long link has admitted the machine, and nobody has confirmed it.
+	// Unconfirmed means that a long-lived invite link has admitted the machine, and nobody has
+	// confirmed it yet.
 	Unconfirmed bool
-	// Support is the level of a private machine.
+	// Support is the support level of a privately owned machine.
 	Support warrenv1.Support
 	Epoch   uint64
-	// Invite is the invite that led here: 8 bytes or nil.
+	// Invite is the ID of the invite that the machine joined with: 8 bytes, or nil.
 	Invite   []byte
 	Sequence uint64
 	Revoked  bool
-	// Approver is the technician who signed or confirmed, or whose invite needed nobody.
+	// Approver is the technician who signed or confirmed the record, or whose invite needed no
+	// approval.
 	Approver string
 	// Client is nil for a machine that runs warren.
 	Client *Client
 
-	// first are the roles of the first record, by which it is renewed, where a
-	// change made others of them.
-	first []string
+	// originalRoles are the roles that the machine joined with, which determine how its record is
+	// renewed. The field is set only if a change has altered the roles.
+	originalRoles []string
 }
 
-// Role is the one that says most: controller, gateway, technician or device.
+// Role returns the machine's most significant role: controller, gateway, technician or device.
 func (d Device) Role() string {
 	for _, role := range []string{RoleController, RoleGateway, RoleTechnician} {
 		if slices.Contains(d.Roles, role) {
@@ -74,7 +77,7 @@ func (d Device) Role() string {
 	return RoleDevice
 }
 
-// IsGateway reports whether it has the role gateway, which a controller can have too.
+// IsGateway reports whether the machine has the gateway role, which a controller can have too.
 func (d Device) IsGateway() bool { return slices.Contains(d.Roles, RoleGateway) }
 
 // Technician is a person who may sign.
@@ -82,56 +85,59 @@ type Technician struct {
 	Name  string
 	Key   ed25519.PublicKey
 	Admin bool
-	// Node is the machine he works from.
+	// Node is the machine that the technician works from.
 	Node      identity.NodeID
 	NotBefore time.Time
-	// NotAfter is zero for a record without end.
+	// NotAfter is zero for a record that never expires.
 	NotAfter time.Time
 	Invite   []byte
 	Sequence uint64
 	Revoked  bool
-	// Mandates are those in force, by customer. A revoked technician has none.
+	// Mandates are the technician's current mandates, sorted by customer. A revoked technician has
+	// none.
 	Mandates []Mandate
 }
 
-// Device finds a machine, revoked or not, as its first record and all changes
-// make it. One whose right to order was revoked has no longer the role
-// controller.
+// Device finds a machine, revoked or not, and returns its record with all changes applied. The
+// record lacks the controller role if that role has been revoked.
 func (l *Log) Device(id identity.NodeID) (Device, bool) {
-	if l.whole != nil {
-		if d, ok := l.whole.Device(id); ok {
-			return l.show(d)
+	if l.unfiltered != nil {
+		if d, ok := l.unfiltered.Device(id); ok {
+			return l.filterDevice(d)
 		}
 		return Device{}, false
 	}
+
 	d, ok := l.devices.get(id[:])
 	if !ok {
 		return Device{}, false
 	}
-	return l.current(d)
+	return l.currentDevice(d)
 }
 
-// current is a first record as it is now.
-func (l *Log) current(d Device) (Device, bool) {
-	d = l.amended(d)
+// currentDevice applies changes and revocations to an original record. It returns false if the log
+// is damaged.
+func (l *Log) currentDevice(d Device) (Device, bool) {
+	d = l.applyChanges(d)
 	d.Revoked = l.Revoked(kindNode, d.ID[:])
 	if slices.Contains(d.Roles, RoleController) && l.Revoked(kindController, d.ID[:]) {
 		d.Roles = slices.DeleteFunc(slices.Clone(d.Roles), func(r string) bool { return r == RoleController })
 	}
+
 	if l.Err() != nil {
 		return Device{}, false
 	}
 	return d, true
 }
 
-// DevicesByID yields what Devices does in the order of NodeIDs, which is the order of a packed
-// log's file and several times as fast.
+// DevicesByID yields the same machines as Devices, sorted by NodeID. That is the order of a packed
+// log's file, so it is several times as fast.
 func (l *Log) DevicesByID() iter.Seq[Device] {
 	return func(yield func(Device) bool) {
-		for first := range l.devices.all(nil) {
-			d, ok := l.current(first)
-			if ok && l.whole != nil {
-				d, ok = l.show(d)
+		for original := range l.devices.all(nil) {
+			d, ok := l.currentDevice(original)
+			if ok && l.unfiltered != nil {
+				d, ok = l.filterDevice(d)
 			}
 			if ok && !yield(d) {
 				return
@@ -140,8 +146,8 @@ func (l *Log) DevicesByID() iter.Seq[Device] {
 	}
 }
 
-// DeviceByName finds the last machine of that name in any case; the one in
-// force, where there is one.
+// DeviceByName finds the machine that most recently had a name, ignoring case. It prefers a machine
+// that is not revoked.
 func (l *Log) DeviceByName(name string) (Device, bool) {
 	name = strings.ToLower(name)
 	id, ok := l.names.get([]byte(name))
@@ -152,6 +158,7 @@ func (l *Log) DeviceByName(name string) (Device, bool) {
 	if !ok {
 		return Device{}, false
 	}
+
 	if d, shown := l.Device(id); shown && d.Name == name {
 		return d, true
 	}
@@ -167,15 +174,21 @@ func (l *Log) DeviceByKey(key []byte) (Device, bool) {
 	return d, true
 }
 
-// Devices yields all machines by name, the revoked included.
+// Devices yields all machines sorted by name, including the revoked ones.
 func (l *Log) Devices() iter.Seq[Device] {
 	return func(yield func(Device) bool) {
-		renamed := slices.Collect(l.changes.names.all(nil)) // by name, and few
+		// l.listing is sorted by original name, so the few renamed machines are merged in from
+		// their own sorted list.
+		renamed := slices.Collect(l.changes.names.all(nil))
 		for id := range l.listing.all(nil) {
 			d, ok := l.Device(id)
-			if !ok || l.changes.names.len() != 0 && l.changes.renames(id) {
+			if !ok {
 				continue
 			}
+			if l.changes.names.len() != 0 && l.changes.isRenamed(id) {
+				continue
+			}
+
 			for len(renamed) != 0 {
 				r, shown := l.Device(renamed[0])
 				if r.Name >= d.Name {
@@ -190,6 +203,7 @@ func (l *Log) Devices() iter.Seq[Device] {
 				return
 			}
 		}
+
 		for _, id := range renamed {
 			if r, ok := l.Device(id); ok && !yield(r) {
 				return
@@ -210,19 +224,19 @@ func (l *Log) Technician(key []byte) (Technician, bool) {
 	return t, ok
 }
 
-// currentTechnician is a technician's record as it is now.
+// currentTechnician fills in whether t is revoked, and t's current mandates.
 func (l *Log) currentTechnician(t Technician) Technician {
 	t.Revoked = l.Revoked(kindTechnician, t.Key)
 	if !t.Revoked {
 		t.Mandates = l.Mandates(t.Key)
 	}
-	if l.whole != nil {
+	if l.unfiltered != nil {
 		t.Mandates = slices.DeleteFunc(t.Mandates, func(m Mandate) bool { return !l.visible.Customer(m.Customer) })
 	}
 	return t
 }
 
-// TechnicianByName finds the last technician of that name in any case.
+// TechnicianByName finds the technician who most recently had a name, ignoring case.
 func (l *Log) TechnicianByName(name string) (Technician, bool) {
 	key, ok := l.technicianNames.get([]byte(strings.ToLower(name)))
 	if !ok {
@@ -231,12 +245,13 @@ func (l *Log) TechnicianByName(name string) (Technician, bool) {
 	return l.Technician([]byte(key))
 }
 
-// HasID tells that a word is the technician's key in hex, or at least its first eight digits.
+// HasID reports whether word is the technician's key in hex, or at least its first eight digits.
 func (t Technician) HasID(word string) bool {
 	return len(word) >= 8 && strings.HasPrefix(hex.EncodeToString(t.Key), word)
 }
 
-// NameOrID is the word for a technician in a command: their name, or their ID once a namesake has joined.
+// NameOrID returns how to refer to a technician in a command: by name, or by ID once somebody else
+// has joined under that name.
 func (l *Log) NameOrID(t Technician) string {
 	if newest, _ := l.TechnicianByName(t.Name); newest.Key.Equal(t.Key) {
 		return t.Name
@@ -253,7 +268,7 @@ func (l *Log) TechnicianOfNode(id identity.NodeID) (Technician, bool) {
 	return l.Technician([]byte(key))
 }
 
-// Technicians are all technicians by name, the revoked included.
+// Technicians returns all technicians sorted by name, including the revoked ones.
 func (l *Log) Technicians() []Technician {
 	var out []Technician
 	for t := range l.technicians.all(nil) {
@@ -262,13 +277,14 @@ func (l *Log) Technicians() []Technician {
 		}
 		out = append(out, l.currentTechnician(t))
 	}
+
 	slices.SortFunc(out, func(a, b Technician) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), bytes.Compare(a.Key, b.Key))
 	})
 	return out
 }
 
-// Controllers are the machines that order what all agree on, by NodeID.
+// Controllers returns the current controllers, sorted by NodeID.
 func (l *Log) Controllers() []identity.NodeID {
 	var out []identity.NodeID
 	for id := range l.controllers.all(nil) {
@@ -279,20 +295,20 @@ func (l *Log) Controllers() []identity.NodeID {
 	return out
 }
 
-// IsController reports whether a machine is a controller and neither it nor its
-// right to order is revoked.
+// IsController reports whether a machine is a controller, and neither the machine nor its
+// controller role is revoked.
 func (l *Log) IsController(id identity.NodeID) bool {
 	return l.controllers.has(id[:]) && !l.Revoked(kindNode, id[:]) && !l.Revoked(kindController, id[:])
 }
 
-// InviteUses are the machines an invite let in, the first one first.
+// InviteUses returns the machines that joined with an invite, in the order in which they joined.
 func (l *Log) InviteUses(invite []byte) []identity.NodeID {
 	if len(invite) != inviteSize {
 		return nil
 	}
-	return slices.Collect(l.uses.all(invite))
+	return slices.Collect(l.inviteUses.all(invite))
 }
 
-// HasNewerRecords tells that some record is final or has a level of support. Versions before
+// HasNewerRecords reports whether any record is final or has a support level. Versions before
 // format 9 refuse the log from that entry on.
 func (l *Log) HasNewerRecords() bool { return l.newerRecords }

@@ -10,34 +10,32 @@
 //	                                                ^ folds
 //	                       revocation   revocation -'
 //
-// Controllers decide the order of entries and nothing else. Every machine
-// holds the chain and judges each entry by the chain before it: granting needs
-// min(k, admins) admins, revoking needs one. A machine may also come in by an
-// invite that asks for no approval: the right is in the invite and the claim,
-// and the controller signs for nothing but their place in the chain.
+// Controllers decide the order of entries and nothing else. Every machine holds the chain and
+// checks each entry against the chain before it. Granting a right needs min(threshold, number of
+// admins) admins, and revoking needs one. A machine may also join with an invite that requires no
+// approval. The authority then comes from the invite and the machine's claim of it, and the
+// controller signs only their place in the chain.
 //
-// A revocation has no parent, so that two people can revoke offline without a
-// fork. Beside the chain it only takes away: its target counts as revoked and
-// its target's signature no longer counts. Names, addresses and the number of
-// admins change when an entry folds it into the chain, because there all agree
-// on what came before it. A revoked key never returns.
+// A revocation has no parent, so that two people can revoke offline without a fork. It is pending
+// until an entry folds it into the chain by naming its hash. A pending revocation only removes
+// rights: its target counts as revoked, and the target's signature no longer counts. Names,
+// addresses and the number of admins change only when it is folded, because all machines then agree
+// on what came before it. A revoked key can never be used again.
 //
-// Name, tags, site, customer, owner, gateway role and routes of a member change by
-// a second chain of signed statements beside the log (Amend). A member of an
-// older version does without them and loses nothing else; Device gives a record as
-// it is now. The same chain holds the sites, with their routes, hosts and exits, and
-// marks devices as stock WireGuard clients.
+// A member's name, tags, site, customer, owner, gateway role and routes are changed by a second
+// chain of signed statements beside the log (Amend). A member of an older version skips these
+// changes and loses nothing else. Log.Device returns a record with all changes applied. The same
+// chain holds the sites, with their routes, hosts and exits, and marks devices as stock WireGuard
+// clients.
 //
-// A mandate makes a technician the manager of one customer. A manager signs the first
-// records and the changes of that customer's plain devices, and vouches for nothing else.
+// A mandate makes a technician the manager of one customer. A manager signs the original records
+// and the changes of that customer's plain devices, and vouches for nothing else.
 //
-// A Log is a verified value. It never changes, and copies share what is equal,
-// so that adding a machine to ten thousand costs what adding it to ten does.
-// Pack writes one to two files that the caller passes in, and gives an equal Log
-// that reads from them and keeps only later entries in memory. The package reads
-// no clock, opens no file, logs nothing and starts nothing.
+// A Log is a verified, immutable value. Copies share their unchanged parts, so that adding a
+// machine to ten thousand costs the same as adding it to ten. Pack writes a Log to two files that
+// the caller passes in, and returns an equal Log that reads from them and keeps only later entries
+// in memory. The package reads no clock, opens no file, logs nothing and starts no goroutine.
 //
-// It does not decide who sees which entry when, does not notice that entries
-// are withheld, does not end a record at its NotAfter (who uses it does), and
-// does not limit how much one admin revokes.
+// The package does not decide who sees which entry when, does not notice that entries are withheld,
+// does not enforce a record's NotAfter (callers do), and does not limit how much one admin revokes.
 package trust

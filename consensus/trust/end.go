@@ -11,27 +11,30 @@ import (
 	"warren/mesh/identity"
 )
 
-// Ended tells that the record is final, and that its time is up at now.
-func (d Device) Ended(now time.Time) bool { return d.Removed || d.Final && !now.Before(d.NotAfter) }
+// Ended reports whether a manager has removed the machine, or its record is final (not renewable)
+// and has run out at now.
+func (d Device) Ended(now time.Time) bool { return d.Removed || (d.Final && !now.Before(d.NotAfter)) }
 
-// Gone tells that an admin has revoked the machine, or a manager has removed it.
+// Gone reports whether an admin has revoked the machine, or a manager has removed it.
 func (d Device) Gone() bool { return d.Revoked || d.Removed }
 
-// Ended tells that the person was let in for a time, and that it is up at now.
+// Ended reports whether the technician was admitted for a limited time, which has run out at now.
 func (t Technician) Ended(now time.Time) bool { return !t.NotAfter.IsZero() && !now.Before(t.NotAfter) }
 
-// UpToRemoval gives what a machine that holds so many entries and changes needs in order to verify
-// that a manager has removed it. It gives nothing to a machine that holds its removal.
-func (l *Log) UpToRemoval(id identity.NodeID, heldEntries, heldChanges uint64) (entries, changes []*warrenv1.Statement) {
+// UpToRemoval returns the entries and changes that a machine needs in order to verify that a
+// manager has removed it. knownEntries and knownChanges are how many of each the machine already
+// has. The results are nil if the machine already has its removal.
+func (l *Log) UpToRemoval(id identity.NodeID, knownEntries, knownChanges uint64) (entries, changes []*warrenv1.Statement) {
 	removes := func(m *warrenv1.MemberChange) bool { return m.GetRemoval() != nil && bytes.Equal(m.GetNode(), id[:]) }
-	changes = l.Changes(heldChanges)
+	changes = l.Changes(knownChanges)
 	for i, s := range changes {
 		var c warrenv1.Change
 		if proto.Unmarshal(s.GetPayload(), &c) != nil || !slices.ContainsFunc(c.GetMembers(), removes) {
 			continue
 		}
-		if needed := c.GetHeadSequence() + 1; needed > heldEntries {
-			entries = l.Entries(heldEntries)[:needed-heldEntries]
+
+		if needed := c.GetHeadSequence() + 1; needed > knownEntries {
+			entries = l.Entries(knownEntries)[:needed-knownEntries]
 		}
 		return entries, changes[:i+1]
 	}

@@ -13,26 +13,26 @@ import (
 	"warren/mesh/identity"
 )
 
-// MaxFolds bounds the revocations one entry folds into the chain.
+// MaxFolds is the most pending revocations that one entry can fold, that is, make part of the
+// chain.
 const MaxFolds = 256
 
-// lastMillis is the end of the year 9999: no time is beyond it.
-const lastMillis = 253402300799999
+// maxUnixMillis is the end of the year 9999, the latest valid time.
+const maxUnixMillis = 253402300799999
 
-// clockSkew is how far before his NotBefore a technician may sign: two
-// people's clocks differ, and the chain shows that his record came first.
-const clockSkew = 10 * time.Minute
+// signerClockSkew is how long before their NotBefore a technician may sign. Two people's clocks
+// differ, and the chain already shows that the technician's record came first.
+const signerClockSkew = 10 * time.Minute
 
-// Genesis makes the first entry of a mesh, for SignEntry with the founder's
-// key.
+// Genesis returns the unsigned first entry of a mesh. Pass it to SignEntry with the founder's key.
 func Genesis(now time.Time, g *warrenv1.Genesis) *warrenv1.Entry {
 	return &warrenv1.Entry{Time: now.UnixMilli(), Body: &warrenv1.Entry_Genesis{Genesis: g}}
 }
 
-// Draft makes the entry that follows the head, with the revocations that
-// stand beside the chain folded in. Body is a *warrenv1.DeviceRecord,
-// TechnicianRecord, ControllerRecord, PolicyRecord, MandateRecord, RecoveryKeyRecord, Admission, Renewal or LateRenewal; an
-// entry with any other has no body, and no log takes it.
+// Draft returns an unsigned entry that follows the head and folds the pending revocations; an
+// admission or a renewal folds none. body is a *warrenv1.DeviceRecord, TechnicianRecord,
+// ControllerRecord, PolicyRecord, MandateRecord, RecoveryKeyRecord, Admission, Renewal or
+// LateRenewal. Any other type yields an entry without a body, which no log accepts.
 func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	e := &warrenv1.Entry{Parent: bytes.Clone(l.head[:]), Sequence: l.Len(), Time: now.UnixMilli()}
 	switch b := body.(type) {
@@ -50,7 +50,8 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 		e.Body = &warrenv1.Entry_Controller{Controller: b}
 	case *warrenv1.MandateRecord:
 		b = proto.CloneOf(b)
-		b.Changes, b.LastChange = l.Changed(), bytes.Clone(l.changes.head[:])
+		b.Changes = l.Changed()
+		b.LastChange = bytes.Clone(l.changes.head[:])
 		e.Body = &warrenv1.Entry_Mandate{Mandate: b}
 	case *warrenv1.PolicyRecord:
 		e.Body = &warrenv1.Entry_Policy{Policy: b}
@@ -59,7 +60,8 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	case *warrenv1.LateRenewal:
 		e.Body = &warrenv1.Entry_LateRenewal{LateRenewal: b}
 	}
-	seen := map[[32]byte]bool{} // two people may have signed the same words
+
+	seen := map[[32]byte]bool{} // two people may have signed the same payload
 	for _, r := range l.pending.inOrder() {
 		if !seen[r.hash] && len(seen) < MaxFolds {
 			seen[r.hash] = true
@@ -69,13 +71,13 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	return e
 }
 
-// SignEntry makes the statement of an entry, signed by admins; an admission is
-// signed by a controller's node key.
+// SignEntry signs an entry and returns the statement. It takes the keys of admins or, for an
+// admission, a controller's node key.
 func SignEntry(e *warrenv1.Entry, keys ...ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	return identity.Sign(identity.TypeEntry, e, keys...)
 }
 
-// SignedAt is the time that an entry or a change states. It verifies nothing.
+// SignedAt returns the time that an entry or a change states. It verifies nothing.
 func SignedAt(s *warrenv1.Statement) time.Time {
 	var m interface {
 		proto.Message
@@ -84,49 +86,55 @@ func SignedAt(s *warrenv1.Statement) time.Time {
 	if identity.Type(s.GetType()) == identity.TypeChange {
 		m = &warrenv1.Change{}
 	}
-	_ = proto.Unmarshal(s.GetPayload(), m) // no log takes what cannot be decoded
+
+	_ = proto.Unmarshal(s.GetPayload(), m) // no log accepts a statement that cannot be decoded
 	return time.UnixMilli(m.GetTime())
 }
 
-// decoded is an entry whose signatures hold. Whether its signers may sign it
-// is the log's question.
-type decoded struct {
+// decodedEntry is an entry with valid signatures. The log checks later whether its signers have the
+// right to sign it.
+type decodedEntry struct {
 	statement *warrenv1.Statement
 	hash      [32]byte
 	entry     *warrenv1.Entry
 	signers   identity.Signers
-	// check has passed its signatures, and is also for those of a renewal inside.
+	// check has verified the entry's signatures, and is also used for the statement in a renewal.
 	check identity.Check
 }
 
-func (d decoded) time() time.Time { return time.UnixMilli(d.entry.GetTime()).UTC() }
+func (d decodedEntry) signedAt() time.Time { return time.UnixMilli(d.entry.GetTime()).UTC() }
 
-func decode(s *warrenv1.Statement) (decoded, error) { return decodeWith(ed25519.Verify, s) }
+func decodeEntry(s *warrenv1.Statement) (decodedEntry, error) {
+	return decodeEntryWith(ed25519.Verify, s)
+}
 
-func decodeWith(check identity.Check, s *warrenv1.Statement) (decoded, error) {
+func decodeEntryWith(check identity.Check, s *warrenv1.Statement) (decodedEntry, error) {
 	e := &warrenv1.Entry{}
 	signers, err := identity.OpenWith(check, s, identity.TypeEntry, e)
 	if err != nil {
-		return decoded{}, errors.Join(ErrInvalid, err)
+		return decodedEntry{}, errors.Join(ErrInvalid, err)
 	}
+
 	if !validMillis(e.GetTime()) {
-		return decoded{}, fmt.Errorf("%w: time %d", ErrInvalid, e.GetTime())
+		return decodedEntry{}, fmt.Errorf("%w: time %d", ErrInvalid, e.GetTime())
 	}
 	if len(e.GetRevocations()) > MaxFolds {
-		return decoded{}, fmt.Errorf("%w: %d revocations folded, want at most %d", ErrInvalid, len(e.GetRevocations()), MaxFolds)
+		return decodedEntry{}, fmt.Errorf("%w: %d revocations folded, want at most %d", ErrInvalid, len(e.GetRevocations()), MaxFolds)
 	}
-	return decoded{statement: s, hash: identity.HashOf(s), entry: e, signers: signers, check: check}, nil
+	return decodedEntry{statement: s, hash: identity.HashOf(s), entry: e, signers: signers, check: check}, nil
 }
 
-func validMillis(t int64) bool { return t >= 0 && t <= lastMillis }
+func validMillis(t int64) bool { return t >= 0 && t <= maxUnixMillis }
 
-// validPeriod takes Unix seconds; an end of 0 is none.
+// validPeriod reports whether two times in Unix seconds form a valid period. An end of 0 means that
+// the period has no end.
 func validPeriod(from, to int64) bool {
-	return from >= 0 && to <= lastMillis/1000 && from <= lastMillis/1000 && (to == 0 || to > from)
+	inRange := from >= 0 && to <= maxUnixMillis/1000 && from <= maxUnixMillis/1000
+	return inRange && (to == 0 || to > from)
 }
 
-// unix is the zero Time for 0.
-func unix(seconds int64) time.Time {
+// timeFromUnix converts Unix seconds to UTC, and 0 to the zero Time.
+func timeFromUnix(seconds int64) time.Time {
 	if seconds == 0 {
 		return time.Time{}
 	}

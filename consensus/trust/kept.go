@@ -6,11 +6,11 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Keep gives a log in which the targets count as revoked, although no statement in it says so. It
-// is for revocations that this machine has verified in another history of the mesh.
+// Keep returns a log in which the targets count as revoked, although no statement in it says so.
+// These kept revocations are ones that this machine has verified in another history of the mesh.
 //
-// Only look-ups know of them. Entries, changes and revocations are judged without them, since all
-// machines have to judge those alike.
+// They affect only look-ups. Entries, changes and revocations are verified without them, since all
+// machines have to reach the same verdict.
 func (l *Log) Keep(revocations []*warrenv1.KeptRevocation) *Log {
 	for _, r := range revocations {
 		if l != nil && !l.Revoked(r.GetKind(), r.GetTarget()) {
@@ -22,7 +22,8 @@ func (l *Log) Keep(revocations []*warrenv1.KeptRevocation) *Log {
 	return l
 }
 
-// KeepFrom is Keep for all people, machines and controllers that are out of the mesh in other.
+// KeepFrom calls Keep for all technicians, machines and controllers that are revoked or removed in
+// the other log.
 func (l *Log) KeepFrom(other *Log) *Log {
 	out := other.Kept()
 	add := func(kind warrenv1.RevocationKind, target []byte) {
@@ -34,6 +35,7 @@ func (l *Log) KeepFrom(other *Log) *Log {
 			add(kindTechnician, t.Key)
 		}
 	}
+
 	for d := range other.DevicesByID() {
 		if other.Revoked(kindController, d.ID[:]) {
 			add(kindController, d.ID[:])
@@ -45,10 +47,11 @@ func (l *Log) KeepFrom(other *Log) *Log {
 			add(kindNode, d.ID[:])
 		}
 	}
+
 	return l.Keep(out)
 }
 
-// Kept lists what Keep has added and nobody has signed again. The log may be nil.
+// Kept lists the revocations that Keep has added and nobody has signed again. The log may be nil.
 func (l *Log) Kept() []*warrenv1.KeptRevocation {
 	if l == nil {
 		return nil
@@ -58,12 +61,13 @@ func (l *Log) Kept() []*warrenv1.KeptRevocation {
 	})
 }
 
-// OnlyKeeps tells that a target is revoked by Keep alone.
+// OnlyKeeps reports whether a target counts as revoked only because of Keep.
 func (l *Log) OnlyKeeps(kind warrenv1.RevocationKind, target []byte) bool {
-	return l.keeps(kind, target) && !l.withoutKept().Revoked(kind, target)
+	return l.isKept(kind, target) && !l.withoutKept().Revoked(kind, target)
 }
 
-// StillAdmits tells that the target of a kept revocation is in the mesh for the machines that do not keep it.
+// StillAdmits reports whether machines that lack a kept revocation still see its target as part of
+// the mesh.
 func (l *Log) StillAdmits(r *warrenv1.KeptRevocation) bool {
 	shared := l.withoutKept()
 	target := r.GetTarget()
@@ -80,11 +84,12 @@ func (l *Log) StillAdmits(r *warrenv1.KeptRevocation) bool {
 	}
 }
 
-func (l *Log) keeps(kind warrenv1.RevocationKind, target []byte) bool {
+func (l *Log) isKept(kind warrenv1.RevocationKind, target []byte) bool {
 	return l.kept.len() != 0 && l.kept.has(targetKey(kind, target))
 }
 
-// withoutKept is the log as all machines have it. The log may be nil.
+// withoutKept returns the log without kept revocations, as all machines have it. The log may be
+// nil.
 func (l *Log) withoutKept() *Log {
 	if l == nil || l.kept.len() == 0 {
 		return l
@@ -95,7 +100,7 @@ func (l *Log) withoutKept() *Log {
 }
 
 // carryKept puts the kept revocations of l back into next, which has grown from shared, the result
-// of l.withoutKept. If next has not grown, it gives l, since callers compare the pointers.
+// of l.withoutKept. If next has not grown, it returns l, since callers compare the pointers.
 func (l *Log) carryKept(shared, next *Log) *Log {
 	switch {
 	case next == shared:
@@ -103,6 +108,7 @@ func (l *Log) carryKept(shared, next *Log) *Log {
 	case next == nil || shared == l:
 		return next
 	}
+
 	grown := *next
 	grown.kept = l.kept
 	return &grown

@@ -18,36 +18,36 @@ import (
 )
 
 var (
-	// ErrInvalid says that a statement breaks a rule, whoever signed it.
+	// ErrInvalid means that a statement breaks a rule, regardless of its signers.
 	ErrInvalid = errors.New("not valid in the trust log")
-	// ErrParent says that an entry does not follow the log's head.
+	// ErrParent means that an entry does not follow the log's head.
 	ErrParent = errors.New("entry does not follow the head of the trust log")
-	// ErrKnown says that the log holds this very entry already.
+	// ErrKnown means that the log already has this entry.
 	ErrKnown = errors.New("entry is in the trust log already")
-	// ErrUnauthorised says that those who signed may not sign this, or are
-	// too few.
+	// ErrUnauthorised means that the signers lack the right to sign a statement, or are too few.
 	ErrUnauthorised = errors.New("not signed by those who must")
-	// ErrRevoked says that a signer, an inviter, an invite or a machine was
-	// revoked.
+	// ErrRevoked means that a signer, an inviter, an invite or a machine was revoked.
 	ErrRevoked = errors.New("revoked")
-	// ErrDuplicate says that a name, key or address is taken.
+	// ErrDuplicate means that a name, key or address is taken.
 	ErrDuplicate = errors.New("already taken")
-	// ErrOverlap says that a prefix clashes with one that a site has.
+	// ErrOverlap means that a prefix clashes with a prefix of a site.
 	ErrOverlap = errors.New("prefixes clash")
-	// ErrUsed says that an invite has no use left.
+	// ErrUsed means that an invite has no uses left.
 	ErrUsed = errors.New("invite used up")
-	// ErrMissing says that an entry folds a revocation that is not at hand.
+	// ErrMissing means that an entry folds a revocation that is not available.
 	ErrMissing = errors.New("revocation missing")
-	// ErrLastAdmin says that nobody could sign any more.
+	// ErrLastAdmin means that a revocation would leave no admin who can sign.
 	ErrLastAdmin = errors.New("the last admin can be revoked with the recovery key only")
-	// ErrFull says that the IPv4 range has no free address.
+	// ErrFull means that the IPv4 range has no free address.
 	ErrFull = errors.New("no free IPv4 address")
 )
 
-// Log is a verified trust log: the chain, the revocations and the changes of
-// records beside it, and what they come to. It never changes; Append, Extend,
-// Revoke and Amend give a new one that shares what stayed. All methods may be
-// called at the same time.
+// Log is a verified trust log: the chain of entries, the revocations, the changes of records, and
+// the indexes derived from them. A revocation is pending until an entry folds it into the chain by
+// naming its hash.
+//
+// A Log is immutable. Append, Extend, Revoke and Amend return a new Log that shares the unchanged
+// parts. All methods are safe for concurrent use.
 type Log struct {
 	mesh       identity.MeshID
 	name       string
@@ -56,82 +56,87 @@ type Log struct {
 	ipv4       netip.Prefix
 
 	head    [32]byte
-	entries tree[link] // by sequence
-	size    int        // of the entries
+	entries tree[chainLink] // by sequence
+	size    int             // of the entries, in bytes
 	signed  time.Time
 
+	// These flags mark entries that older versions refuse; see HasNewerRecords, HasProviderRecords
+	// and HasRecoveryRecords.
 	newerRecords, providerRecords, recoveryRecords bool
 	replacedKeys                                   []replacedKey
 
-	devices   tree[Device]          // by NodeID
-	listing   tree[identity.NodeID] // by name, 0, NodeID
-	names     tree[identity.NodeID] // the last to bear the name
-	addresses tree[identity.NodeID] // by IPv4, the last to have it
-	uses      tree[identity.NodeID] // by invite, sequence
-	used      tree[int]             // how many of uses an invite has
+	devices         tree[Device]          // original records, by NodeID
+	listing         tree[identity.NodeID] // keyed by original name, a zero byte and NodeID
+	names           tree[identity.NodeID] // the last machine to join under each name
+	addresses       tree[identity.NodeID] // the last machine to have each IPv4 address
+	inviteUses      tree[identity.NodeID] // keyed by invite ID and sequence
+	inviteUseCounts tree[int]             // by invite ID
 
 	technicians     tree[Technician] // by key
-	technicianNames tree[string]     // name to key, the last to bear it
-	technicianNodes tree[string]     // NodeID to key, the last to work there
-	admins          int              // not revoked by the chain
+	technicianNames tree[string]     // the key of the last technician with each name
+	technicianNodes tree[string]     // the key of the last technician to work from each NodeID
+	admins          int              // counts the admins without a folded revocation
 
-	mandates       tree[Mandate]  // by technician's key, customer, 0, sequence
+	mandates       tree[Mandate]  // keyed by technician's key, customer, a zero byte and sequence
 	vouchedChanges tree[struct{}] // the hashes of changes that mandates name
 
 	controllers tree[identity.NodeID]
 	policy      [32]byte
 	revision    uint64
 
-	folded  folded
-	pending pending
-	changes changes
+	folded  foldedSet
+	pending pendingSet
+	changes changeChain
 	kept    tree[*warrenv1.KeptRevocation] // by kind and target; see Keep
-	// unproven are the targets of pending revocations that entries from ExtendPart
-	// relied on, as targetKey has them. The chain has to fold each.
-	unproven []string
+	// mustFold has the targetKeys of pending revocations that ExtendPart has ignored in order to
+	// accept an entry. A later entry has to fold each of them.
+	mustFold []string
 	damage   *damage // nil unless the log was packed
 
-	sites    sites
-	gateways tree[identity.NodeID] // by their site's label, 0, sequence
+	sites    siteIndex
+	gateways tree[identity.NodeID] // keyed by site label, a zero byte and sequence
 
-	// These are nil but in a log that comes from Only.
-	whole   *Log
-	visible Visibility
+	// These fields are set only in a filtered log, which comes from Only.
+	unfiltered *Log
+	visible    Visibility
 }
 
-type link struct {
+// chainLink is a stored entry or change, with its hash.
+type chainLink struct {
 	statement *warrenv1.Statement
 	hash      [32]byte
 }
 
-// Found opens the log of a mesh that has its genesis only. The mesh id is the
-// hash of the genesis.
+// Found returns the log of a newly founded mesh, which has only its first entry, the genesis. The
+// mesh ID is the hash of the genesis.
 func Found(genesis *warrenv1.Statement) (*Log, error) {
-	d, err := decode(genesis)
+	d, err := decodeEntry(genesis)
 	if err != nil {
 		return nil, fmt.Errorf("genesis: %w", err)
 	}
-	l, err := found(d)
+	l, err := logFromGenesis(d)
 	if err != nil {
 		return nil, fmt.Errorf("genesis: %w", err)
 	}
 	return l, nil
 }
 
-// Open verifies a whole log of mesh: entries from the genesis on, and the
-// revocations folded into them or standing beside them, in the order that
-// Revocations gave. Every one has to be acceptable.
+// Open verifies the whole log of a mesh: the entries from the genesis on, and the folded and
+// pending revocations in the order in which Revocations returned them. It fails if any of them is
+// refused.
 func Open(mesh identity.MeshID, entries, revocations []*warrenv1.Statement) (*Log, error) {
 	return Reopen(nil, mesh, entries, revocations)
 }
 
-// sharedEntries counts how many of entries, which follow the genesis, the log has with the same signatures.
-func (l *Log) sharedEntries(entries []*warrenv1.Statement) (count int) {
+// countSharedEntries counts the leading entries that the log has too, with the same signatures.
+// entries starts after the genesis. The log may be nil.
+func (l *Log) countSharedEntries(entries []*warrenv1.Statement) (count int) {
 	if l == nil {
 		return 0
 	}
-	for held := range l.Stream(1) {
-		if count == len(entries) || !proto.Equal(held, entries[count]) {
+
+	for stored := range l.Stream(1) {
+		if count == len(entries) || !proto.Equal(stored, entries[count]) {
 			break
 		}
 		count++
@@ -139,8 +144,8 @@ func (l *Log) sharedEntries(entries []*warrenv1.Statement) (count int) {
 	return count
 }
 
-// Reopen gives the same result as Open, but does not check the signatures of the entries that known has
-// too. known may be nil.
+// Reopen returns the same result as Open, but does not check the signatures of the entries that
+// known has too. known may be nil.
 func Reopen(known *Log, mesh identity.MeshID, entries, revocations []*warrenv1.Statement) (*Log, error) {
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("%w: no genesis", ErrInvalid)
@@ -148,11 +153,13 @@ func Reopen(known *Log, mesh identity.MeshID, entries, revocations []*warrenv1.S
 	if identity.HashOf(entries[0]) != mesh {
 		return nil, fmt.Errorf("%w: the genesis is of another mesh", ErrInvalid)
 	}
+
 	l, err := Found(entries[0])
 	if err != nil {
 		return nil, err
 	}
-	l, refused, err := l.extend(entries[1:], revocations, known.sharedEntries(entries[1:]))
+
+	l, refused, err := l.extendSkippingVerified(entries[1:], revocations, known.countSharedEntries(entries[1:]))
 	if err != nil {
 		return nil, err
 	}
@@ -162,28 +169,28 @@ func Reopen(known *Log, mesh identity.MeshID, entries, revocations []*warrenv1.S
 	return l, nil
 }
 
-// Append verifies entries, the next after the head first, and gives the log
-// that has them; all or none. The revocations they fold have to be known.
+// Append verifies entries, which must follow the head in order, and returns a log that includes
+// them. It accepts all of them or none. The log must already have the revocations that they fold.
 //
-// An entry whose signer is revoked beside the chain is refused, unless a later
-// one of the same call, by others, folds that revocation: then the chain
-// itself says that the entry came first.
+// An entry whose signer has a pending revocation is refused, unless a later entry of the same call,
+// signed by others, folds that revocation. The chain itself then shows that the entry came first.
 func (l *Log) Append(entries ...*warrenv1.Statement) (*Log, error) {
 	next, _, err := l.Extend(entries, nil)
 	return next, err
 }
 
-// Extend is Append for a follower, who gets entries and revocations together:
-// entries may fold those revocations; afterwards the rest are taken as by
-// Revoke. Refused holds an error for each of the rest that could not be.
+// Extend is Append for a follower, which receives entries and revocations together. The entries may
+// fold those revocations, and the remaining revocations are then added as by Revoke. refused has an
+// error for each remaining revocation that could not be added.
 func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, refused []error, err error) {
-	return l.extend(entries, revocations, 0)
+	return l.extendSkippingVerified(entries, revocations, 0)
 }
 
-// extend does not check the signatures of the first verified entries.
-func (l *Log) extend(entries, revocations []*warrenv1.Statement, verified int) (next *Log, refused []error, err error) {
+// extendSkippingVerified implements Extend. verified is the number of leading entries whose
+// signatures are not checked again.
+func (l *Log) extendSkippingVerified(entries, revocations []*warrenv1.Statement, verified int) (next *Log, refused []error, err error) {
 	shared := l.withoutKept()
-	b, err := shared.run(entries, revocations, false, func(i int) identity.Check {
+	b, err := shared.appendEntries(entries, revocations, false, func(i int) identity.Check {
 		if i < verified {
 			return func(ed25519.PublicKey, []byte, []byte) bool { return true }
 		}
@@ -192,62 +199,65 @@ func (l *Log) extend(entries, revocations []*warrenv1.Statement, verified int) (
 	if err != nil {
 		return nil, nil, err
 	}
+
 	next = b.log
-	if len(next.unproven) != 0 {
+	if len(next.mustFold) != 0 {
 		return nil, nil, fmt.Errorf("%w: the signer or subject of an entry, and no later entry folds that", ErrRevoked)
 	}
+
 	for _, r := range b.offered {
-		grown, err := next.revoke(r)
+		grown, err := next.addPending(r)
 		if err != nil {
 			refused = append(refused, fmt.Errorf("revocation %x: %w", r.hash[:4], err))
 			continue
 		}
 		next = grown
 	}
+
 	if err := l.Err(); err != nil {
 		return nil, nil, err
 	}
 	return l.carryKept(shared, next), refused, nil
 }
 
-// ExtendPart is Extend for entries of which more follow, so that a long log is verified as a
-// stream. It takes revocations only where the entries fold them. The result is for nothing but
-// Pack, ExtendPart, and Extend with the last part, which refuses what one call for all parts
-// would have refused.
+// ExtendPart is Extend for one part of a long log, which can so be verified as a stream. It accepts
+// only the revocations that the entries fold. Use the result only for Pack, for ExtendPart, and for
+// Extend with the last part. That last call refuses anything that a single call for all parts would
+// have refused.
 func (l *Log) ExtendPart(entries, revocations []*warrenv1.Statement) (*Log, error) {
 	return l.ExtendPartWith(ed25519.Verify, entries, revocations)
 }
 
-// ExtendPartWith is ExtendPart with another check of the entries' signatures.
+// ExtendPartWith is ExtendPart with a custom check of the entries' signatures.
 func (l *Log) ExtendPartWith(check identity.Check, entries, revocations []*warrenv1.Statement) (*Log, error) {
 	shared := l.withoutKept()
-	b, err := shared.run(entries, revocations, true, func(int) identity.Check { return check })
+	b, err := shared.appendEntries(entries, revocations, true, func(int) identity.Check { return check })
 	if err != nil {
 		return nil, err
 	}
 	return l.carryKept(shared, b.log), nil
 }
 
-// Mesh is the hash of the genesis.
+// Mesh returns the mesh ID, which is the hash of the genesis.
 func (l *Log) Mesh() identity.MeshID { return l.mesh }
 
-// Name is the mesh's name.
+// Name returns the mesh's name.
 func (l *Log) Name() string { return l.name }
 
-// Head is the hash of the last entry.
+// Head returns the hash of the last entry.
 func (l *Log) Head() [32]byte { return l.head }
 
-// Signed is the time of the last entry that is not a manager's.
+// Signed returns the time of the last entry that was not signed by a manager.
 func (l *Log) Signed() time.Time { return l.signed }
 
-// Len is the number of entries; the last one's sequence is Len() - 1.
+// Len returns the number of entries. The last entry has the sequence Len() - 1.
 func (l *Log) Len() uint64 { return uint64(l.entries.len()) }
 
-// Size is how many bytes Entries, Revocations and Changes take as fields of a
+// Size returns how many bytes Entries, Revocations and Changes take as fields of a protobuf
 // message.
 func (l *Log) Size() int { return l.size + l.folded.size + l.pending.size + l.changes.size }
 
-// sizeOf a statement among others: with its number and length.
+// sizeOf returns the size of a statement as a protobuf field, including the tag and the length.
 func sizeOf(s *warrenv1.Statement) int {
 	return protowire.SizeTag(1) + protowire.SizeBytes(proto.Size(s))
 }
@@ -257,21 +267,20 @@ func (l *Log) Contains(hash [32]byte, sequence uint64) bool {
 	if sequence >= l.Len()-1 {
 		return sequence == l.Len()-1 && hash == l.head
 	}
-	e, ok := l.entries.get(ordinal(sequence))
+	e, ok := l.entries.get(sequenceKey(sequence))
 	return ok && e.hash == hash
 }
 
-// Entries are the entries from a sequence on. They are shared: not to be
-// changed.
+// Entries returns the entries from a sequence on. They are shared and must not be modified.
 func (l *Log) Entries(from uint64) []*warrenv1.Statement { return slices.Collect(l.Stream(from)) }
 
-// Stream yields what Entries lists, without having all of it in memory.
+// Stream yields the same entries as Entries, without loading them all into memory.
 func (l *Log) Stream(from uint64) iter.Seq[*warrenv1.Statement] {
 	return func(yield func(*warrenv1.Statement) bool) {
 		if from >= l.Len() {
 			return
 		}
-		for e := range l.entries.from(ordinal(from)) {
+		for e := range l.entries.valuesFrom(sequenceKey(from)) {
 			if !yield(e.statement) {
 				return
 			}
@@ -279,9 +288,9 @@ func (l *Log) Stream(from uint64) iter.Seq[*warrenv1.Statement] {
 	}
 }
 
-// Policy is the hash of the policy's text and its revision; 0 before the
-// first.
+// Policy returns the hash of the policy's text and its revision, which is 0 before the first
+// policy.
 func (l *Log) Policy() (hash [32]byte, revision uint64) { return l.policy, l.revision }
 
-// RecoveryKey is the public half of the printed recovery key.
+// RecoveryKey returns the public half of the printed recovery key.
 func (l *Log) RecoveryKey() ed25519.PublicKey { return bytes.Clone(l.recovery) }

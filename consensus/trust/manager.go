@@ -12,40 +12,42 @@ import (
 	"warren/mesh/identity"
 )
 
-// manager finds the technician who alone has signed a statement, if they had a mandate at an entry.
-// Whether they are still in force is left to the caller.
-func (l *Log) manager(signers identity.Signers, entry uint64) (Technician, bool) {
+// signingManager returns the sole signer of a statement if they were a manager at the given entry,
+// that is, had a mandate for a customer. The caller checks whether they are revoked or expired.
+func (l *Log) signingManager(signers identity.Signers, entry uint64) (Technician, bool) {
 	if len(signers) != 1 || l.mandates.len() == 0 {
 		return Technician{}, false
 	}
+
 	t, _ := l.technicians.get(signers[0])
 	t.Mandates = l.mandatesAt(t.Key, entry)
 	return t, len(t.Mandates) > 0
 }
 
-// SignedByManager tells that a statement bears a manager's key alone. It verifies nothing.
+// SignedByManager reports whether a statement's only signature has a manager's key. It verifies
+// nothing.
 func (l *Log) SignedByManager(s *warrenv1.Statement) bool {
 	return len(s.GetSignatures()) == 1 && len(l.Mandates(s.GetSignatures()[0].GetKey())) > 0
 }
 
-// MandateFor gives the mandate under which a manager handles a machine. The error is an
-// OutsideMandate unless that is a plain managed device of one of their customers.
+// MandateFor returns the mandate under which a manager handles a machine. It returns an
+// OutsideMandate error unless the machine is a plain managed device of one of their customers.
 func (t Technician) MandateFor(d Device) (Mandate, error) {
 	m, ok := t.Mandate(d.Customer)
 	if !ok {
 		return m, outsideMandate("%s belongs to no customer that %s manages", d.Name, t.Name)
 	}
 	if !slices.Equal(d.Roles, []string{RoleDevice}) || d.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED || d.Client != nil {
-		return m, notPlain(d)
+		return m, notPlainDeviceError(d)
 	}
 	return m, nil
 }
 
-func notPlain(d Device) error {
+func notPlainDeviceError(d Device) error {
 	return outsideMandate("%s is not a plain managed device, so it is left to admins", d.Name)
 }
 
-// MayApprove refuses a machine that a manager may not let in or confirm with this record.
+// MayApprove returns an error if the manager may not admit or confirm a machine with this record.
 func (t Technician) MayApprove(d Device) error {
 	m, err := t.MandateFor(d)
 	if err != nil {
@@ -54,16 +56,18 @@ func (t Technician) MayApprove(d Device) error {
 	return cmp.Or(m.CheckLabels(d.Tags, d.Site), m.CheckName(d.Name))
 }
 
-// approval enters a machine's first record that a manager has signed.
-func (w *writer) approval(t Technician, record *warrenv1.DeviceRecord) error {
-	if _, _, err := w.Inviter(t.Key, w.decoded.time()); err != nil {
+// applyManagerApproval adds a new machine whose record the manager t has signed.
+func (w *writer) applyManagerApproval(t Technician, record *warrenv1.DeviceRecord) error {
+	if _, _, err := w.Inviter(t.Key, w.decodedEntry.signedAt()); err != nil {
 		return err
 	}
-	// By folding, a manager could decide which of two admins has revoked the other.
+	// By folding revocations into the chain, a manager could decide which of two admins has revoked
+	// the other.
 	if len(w.entry.GetRevocations()) != 0 {
 		return outsideMandate("a manager's entry folds no revocations")
 	}
-	d, err := w.deviceOf(record)
+
+	d, err := w.parseDevice(record)
 	if err != nil {
 		return err
 	}
@@ -71,63 +75,71 @@ func (w *writer) approval(t Technician, record *warrenv1.DeviceRecord) error {
 		return err
 	}
 	if w.technicianNodes.has(d.ID[:]) {
-		return notPlain(d)
+		return notPlainDeviceError(d)
 	}
+
 	m, _ := t.Mandate(d.Customer)
 	if m.approvals >= MaxApprovals {
 		return outsideMandate("the mandate for %s has been used for %d approvals, and an admin has to sign it anew", m.Customer, MaxApprovals)
 	}
 	m.approvals++
 	w.putMandate(t.Key, m)
+
 	d.Approver = t.Name
-	// The record may name any invite, and must not spend another customer's link without approval.
-	used := w.used
-	err = w.device(d)
-	w.used = used
+	// The record may name any invite. Restore the use counts, so that a manager cannot use up
+	// another customer's link that needs no approval.
+	used := w.inviteUseCounts
+	err = w.addDevice(d)
+	w.inviteUseCounts = used
 	return err
 }
 
-// MayChange refuses changes of machines that a technician who is no admin may not sign now.
+// MayChange returns an error if t, who is not an admin, may not sign these changes of machines now.
 func (l *Log) MayChange(t Technician, members []*warrenv1.MemberChange) error {
-	return past{Log: l, entry: l.Len() - 1}.mayChange(t, &warrenv1.Change{Members: members})
+	return logAt{Log: l, entry: l.Len() - 1}.checkManagerChange(t, &warrenv1.Change{Members: members})
 }
 
-// mayChange judges a manager's change by the records as they were before it.
-func (p past) mayChange(t Technician, c *warrenv1.Change) error {
+// checkManagerChange checks a manager's change against the records as they were before it.
+func (l logAt) checkManagerChange(t Technician, c *warrenv1.Change) error {
 	if len(c.GetSites()) > 0 {
 		return outsideMandate("routes, hosts and exits are left to admins")
 	}
+
 	for _, change := range c.GetMembers() {
-		d, ok := p.live(change.GetNode())
+		d, ok := l.findMember(change.GetNode())
 		if !ok {
 			return fmt.Errorf("%w: no machine %.32x in the mesh", ErrUnauthorised, change.GetNode())
 		}
-		if e, edited := p.changes.edits.get(d.ID[:]); edited {
-			d = e.apply(d)
+		if e, edited := l.changes.edits.get(d.ID[:]); edited {
+			d = e.applyTo(d)
 		}
-		if err := t.mayEdit(d, change); err != nil {
+
+		if err := t.checkManagerEdit(d, change); err != nil {
 			return err
 		}
-		if p.technicianNodes.has(d.ID[:]) && p.anyTechnician(func(other Technician) bool { return other.Node == d.ID }) {
-			return notPlain(d)
+		if l.technicianNodes.has(d.ID[:]) && l.anyTechnician(func(other Technician) bool { return other.Node == d.ID }) {
+			return notPlainDeviceError(d)
 		}
 	}
 	return nil
 }
 
-func (t Technician) mayEdit(before Device, c *warrenv1.MemberChange) error {
+// checkManagerEdit checks that a change of one machine stays within the manager's mandate.
+func (t Technician) checkManagerEdit(before Device, c *warrenv1.MemberChange) error {
 	m, err := t.MandateFor(before)
 	if err != nil {
 		return err
 	}
+
 	allowed := &warrenv1.MemberChange{
 		Node: c.GetNode(), Name: c.Name, Tags: c.GetTags(), Site: c.Site, Owner: c.Owner, ConfirmedBy: c.GetConfirmedBy(), Removal: c.GetRemoval(),
 	}
 	if !proto.Equal(c, allowed) {
 		return outsideMandate("only an admin changes the customer, the role or the routes of %s", before.Name)
 	}
-	after := edit{MemberChange: c}.apply(before)
-	if c.GetConfirmedBy() != "" { // from now on its name and all its tags count
+
+	after := recordEdit{MemberChange: c}.applyTo(before)
+	if c.GetConfirmedBy() != "" { // a confirmation makes the name and all tags take effect
 		if err := t.MayApprove(after); err != nil {
 			return err
 		}
@@ -137,44 +149,49 @@ func (t Technician) mayEdit(before Device, c *warrenv1.MemberChange) error {
 			return err
 		}
 	}
+
 	addedOrRemoved := slices.DeleteFunc(slices.Concat(before.Tags, after.Tags), func(tag string) bool {
 		return slices.Contains(before.Tags, tag) && slices.Contains(after.Tags, tag)
 	})
 	return m.CheckLabels(addedOrRemoved, c.GetSite())
 }
 
-// countChange charges a manager's change to their newest mandate. Every member keeps all changes, and
-// their records push older ones out of the audit log.
+// countChange charges a manager's change to their newest mandate. Every member keeps all changes,
+// and their records push older ones out of the audit log.
 func (l *Log) countChange(c change) error {
-	t, byManager := l.manager(c.signers, c.body.GetHeadSequence())
+	t, byManager := l.signingManager(c.signers, c.body.GetHeadSequence())
 	if !byManager {
 		return nil
 	}
+
 	newest := slices.MaxFunc(t.Mandates, func(a, b Mandate) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	count, _ := l.changes.byMandate.get(ordinal(newest.Sequence))
+	count, _ := l.changes.byMandate.get(sequenceKey(newest.Sequence))
 	count += len(c.body.GetMembers())
 	if count > MaxChanges {
 		return outsideMandate("a manager can change machines %d times, and then an admin has to sign one of their mandates anew", MaxChanges)
 	}
-	l.changes.byMandate = l.changes.byMandate.with(ordinal(newest.Sequence), count)
+
+	l.changes.byMandate = l.changes.byMandate.with(sequenceKey(newest.Sequence), count)
 	return nil
 }
 
-// MandatesUsed is how much a manager has used of the approvals of one mandate or of their changes,
-// whichever is most, in percent.
+// MandatesUsed returns how close a manager is to a limit, in percent: the highest of each mandate's
+// share of MaxApprovals and the manager's share of MaxChanges.
 func (l *Log) MandatesUsed(t Technician) (percent int) {
 	var newest uint64
 	for _, m := range t.Mandates {
 		newest = max(newest, m.Sequence)
 		percent = max(percent, m.approvals*100/MaxApprovals)
 	}
-	changes, _ := l.changes.byMandate.get(ordinal(newest))
+
+	changes, _ := l.changes.byMandate.get(sequenceKey(newest))
 	return max(percent, changes*100/MaxChanges)
 }
 
-// contested tells that a change has given a machine a name like a manager's, under which another
-// machine has joined. A manager could bring that about by signing on an entry before the other's record.
-func (l *Log) contested(d Device) bool {
+// isNameContested reports whether d's changed name ends in its customer's code, as the names that
+// managers assign do, and another machine has joined under that name. A manager could cause this by
+// signing a change on an entry from before the other machine joined.
+func (l *Log) isNameContested(d Device) bool {
 	if l.mandates.len() == 0 || !strings.HasSuffix(d.Name, "-"+identity.CustomerCode(d.Customer)) {
 		return false
 	}
@@ -182,12 +199,13 @@ func (l *Log) contested(d Device) bool {
 	return ok && first != d.ID && !l.Revoked(kindNode, first[:])
 }
 
-// outdates tells that a signer of a change has been revoked, or that one of their mandates was
-// replaced or withdrawn after the entry that the change names. l may be nil.
-func (l *Log) outdates(c change) bool {
+// hasOutdatedSigner reports whether a signer of a change has been revoked, or one of their mandates
+// was replaced or withdrawn after the entry that the change names. l may be nil.
+func (l *Log) hasOutdatedSigner(c change) bool {
 	if l == nil {
 		return false
 	}
+
 	for _, key := range c.signers {
 		if l.Revoked(kindTechnician, key) {
 			return true

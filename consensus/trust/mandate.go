@@ -11,11 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of a mandate.
+// Limits of a mandate.
 const (
-	// MaxApprovals is how many machines a manager can let in before an admin has to sign anew.
+	// MaxApprovals is how many machines a manager can admit before an admin has to sign the mandate
+	// again.
 	MaxApprovals = 1000
-	// MaxChanges is the same for changes of machines, confirmations and removals included.
+	// MaxChanges is the same limit for changes of machines, including confirmations and removals.
 	MaxChanges = 10_000
 	// MaxMandateSites bounds the sites of a mandate.
 	MaxMandateSites = 256
@@ -26,13 +27,14 @@ const (
 // Mandate makes a technician the manager of one customer. Its slices are shared, and must not be
 // changed.
 type Mandate struct {
-	// Customer is a code.
+	// Customer is the customer's code.
 	Customer string
-	// Tags and Sites are those that the manager may assign.
+	// Tags and Sites list the values that the manager may assign.
 	Tags, Sites []string
-	// LongerCodes are the codes of other customers that end like the names of this one.
+	// LongerCodes are the codes of other customers that end in this customer's code, such as
+	// big-acme for acme.
 	LongerCodes []string
-	// Sequence is that of its entry.
+	// Sequence is the position of the mandate's entry in the log.
 	Sequence uint64
 
 	withdrawn bool
@@ -51,8 +53,8 @@ func outsideMandate(format string, args ...any) error {
 	return OutsideMandate(fmt.Sprintf(format, args...))
 }
 
-// CheckName refuses a name that the manager may not give. Whoever takes a free name inherits the
-// grants that mention it, so each customer has names of its own.
+// CheckName refuses a name that the manager may not assign. A machine that takes a free name
+// inherits the grants that mention it, so each customer's names end in its own code.
 func (m Mandate) CheckName(name string) error {
 	if !strings.HasSuffix(name, "-"+m.Customer) {
 		return outsideMandate("a name that a manager gives has to end in -%s, like %s", m.Customer, m.Suffixed(name))
@@ -63,7 +65,7 @@ func (m Mandate) CheckName(name string) error {
 	return nil
 }
 
-// Suffixed is name with the customer's code at its end, unless it is there already.
+// Suffixed returns name with the customer's code appended, unless it already ends in the code.
 func (m Mandate) Suffixed(name string) string {
 	return identity.Suffixed(strings.TrimSuffix(name, "-"+m.Customer), "-"+m.Customer)
 }
@@ -91,7 +93,7 @@ func (t Technician) Mandate(label string) (Mandate, bool) {
 	return Mandate{}, false
 }
 
-// Manages tells whether the technician has a mandate for the customer with a label.
+// Manages reports whether the technician has a mandate for the customer with a label.
 func (t Technician) Manages(label string) bool {
 	_, ok := t.Mandate(label)
 	return ok
@@ -105,21 +107,22 @@ func (t Technician) Managed() (codes []string) {
 	return codes
 }
 
-// Mandates are those of a technician that no admin has withdrawn or replaced, by customer. Unlike
-// Technician.Mandates, it also lists those of a revoked technician.
+// Mandates returns a technician's mandates that no admin has withdrawn or replaced, sorted by
+// customer. Unlike Technician.Mandates, it also lists the mandates of a revoked technician.
 func (l *Log) Mandates(key []byte) []Mandate { return l.mandatesAt(key, l.Len()) }
 
-// MandatesEver lists all that a technician has ever had for a customer, the oldest first.
+// MandatesEver lists all mandates that a technician has ever had for a customer, oldest first.
 func (l *Log) MandatesEver(key []byte, label string) []Mandate {
-	all := slices.Collect(l.mandates.all(mandatesOf(key, identity.CustomerCode(label))))
+	all := slices.Collect(l.mandates.all(mandateKeyPrefix(key, identity.CustomerCode(label))))
 	return slices.DeleteFunc(all, func(m Mandate) bool { return m.withdrawn })
 }
 
-// mandatesAt is Mandates as the log stood at an entry.
+// mandatesAt returns the result of Mandates as the log stood at an entry.
 func (l *Log) mandatesAt(key []byte, entry uint64) (out []Mandate) {
 	if l.mandates.len() == 0 || len(key) != ed25519.PublicKeySize {
 		return nil
 	}
+
 	for m := range l.mandates.all(key) {
 		if m.Sequence > entry {
 			continue
@@ -134,19 +137,23 @@ func (l *Log) mandatesAt(key []byte, entry uint64) (out []Mandate) {
 	return out
 }
 
-// mandatesOf is how the keys of one technician's mandates for one customer begin.
-func mandatesOf(key []byte, code string) []byte { return slices.Concat(key, []byte(code), []byte{0}) }
-
-func (w *writer) putMandate(key []byte, m Mandate) {
-	w.mandates = w.mandates.with(append(mandatesOf(key, m.Customer), ordinal(m.Sequence)...), m)
+// mandateKeyPrefix returns the prefix, in Log.mandates, of one technician's mandates for one
+// customer.
+func mandateKeyPrefix(key []byte, code string) []byte {
+	return slices.Concat(key, []byte(code), []byte{0})
 }
 
-// mandate enters a record that admins have signed.
-func (w *writer) mandate(r *warrenv1.MandateRecord) error {
+func (w *writer) putMandate(key []byte, m Mandate) {
+	w.mandates = w.mandates.with(append(mandateKeyPrefix(key, m.Customer), sequenceKey(m.Sequence)...), m)
+}
+
+// applyMandate checks and stores a mandate that admins have signed.
+func (w *writer) applyMandate(r *warrenv1.MandateRecord) error {
 	m := Mandate{
 		Customer: r.GetCustomer(), Tags: r.GetTags(), Sites: r.GetSites(), LongerCodes: r.GetLongerCodes(),
 		Sequence: w.entry.GetSequence(), withdrawn: r.GetWithdrawn(),
 	}
+
 	t, known := w.technicians.get(r.GetTechnician())
 	validSite := func(site string) bool { return site != "" && identity.ValidText(site, MaxText) }
 	switch {
@@ -160,20 +167,21 @@ func (w *writer) mandate(r *warrenv1.MandateRecord) error {
 		return fmt.Errorf("%w: technician %s", ErrRevoked, t.Name)
 	case !identity.ValidName(m.Customer) || identity.CustomerCode(m.Customer) != m.Customer || len(m.Customer) > MaxManagedCode:
 		return fmt.Errorf("%w: a manager's customer needs a code of at most %d characters", ErrInvalid, MaxManagedCode)
-	case len(m.Sites) > MaxMandateSites || !distinct(m.Sites, validSite):
+	case len(m.Sites) > MaxMandateSites || !allValidAndDistinct(m.Sites, validSite):
 		return fmt.Errorf("%w: a mandate lists at most %d different sites", ErrInvalid, MaxMandateSites)
-	case !distinct(m.LongerCodes, identity.ValidName) || len(r.GetLastChange()) != len(w.changes.head):
+	case !allValidAndDistinct(m.LongerCodes, identity.ValidName) || len(r.GetLastChange()) != len(w.changes.head):
 		return fmt.Errorf("%w: a mandate with a malformed code or hash", ErrInvalid)
 	}
 	if err := checkTags(m.Tags); err != nil {
 		return err
 	}
+
 	w.providerRecords = true
 	w.putMandate(t.Key, m)
 	w.vouchedChanges = w.vouchedChanges.with(bytes.Clone(r.GetLastChange()), struct{}{})
 	return nil
 }
 
-// HasProviderRecords tells that the log has a mandate, or a machine that a long link has admitted.
-// Versions before format 13 refuse the log from that entry on.
+// HasProviderRecords reports whether the log has a mandate, or a machine that a long-lived invite
+// link has admitted. Versions before format 13 refuse the log from that entry on.
 func (l *Log) HasProviderRecords() bool { return l.providerRecords }

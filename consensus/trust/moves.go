@@ -11,14 +11,14 @@ import (
 
 // Move is a change of a machine's customer.
 type Move struct {
-	// Time is by the signer's clock.
+	// Time is when the change was signed, by the signer's clock.
 	Time time.Time
 	// From is the code of the customer that the machine had until then; empty for none.
 	From string
 }
 
-// Moves gives the moves of each machine that has any, oldest first. Another spelling of the same
-// customer is no move. It reads all changes, so keep the result until LastChange differs.
+// Moves returns the moves of each machine that has any, oldest first. Another spelling of the same
+// customer is not a move. Moves reads all changes, so cache the result until LastChange differs.
 func (l *Log) Moves() map[identity.NodeID][]Move {
 	moves := map[identity.NodeID][]Move{}
 	labels := map[identity.NodeID]string{}
@@ -27,18 +27,20 @@ func (l *Log) Moves() map[identity.NodeID][]Move {
 		if proto.Unmarshal(s.GetPayload(), &change) != nil {
 			continue // a verified change always decodes
 		}
+
 		for _, member := range change.GetMembers() {
-			first, known := l.devices.get(member.GetNode())
+			original, known := l.devices.get(member.GetNode())
 			if member.Customer == nil || !known {
 				continue
 			}
-			before, changed := labels[first.ID]
+
+			before, changed := labels[original.ID]
 			if !changed {
-				before = first.Customer
+				before = original.Customer
 			}
-			labels[first.ID] = member.GetCustomer()
+			labels[original.ID] = member.GetCustomer()
 			if from := identity.CustomerCode(before); from != identity.CustomerCode(member.GetCustomer()) {
-				moves[first.ID] = append(moves[first.ID], Move{Time: time.UnixMilli(change.GetTime()), From: from})
+				moves[original.ID] = append(moves[original.ID], Move{Time: time.UnixMilli(change.GetTime()), From: from})
 			}
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// ErrDamaged says that the files of a packed log do not hold what was written to them.
+// ErrDamaged means that the files of a packed log do not hold what was written to them.
 var ErrDamaged = errors.New("the stored trust log is damaged")
 
-// packFormat is the layout of packed files. Files of another count as damaged.
+// packFormat is the version of the packed files' layout. Files of another version count as damaged.
 const packFormat = 1
 
 // File is one file of a packed log. Only Pack writes to it.
@@ -24,45 +24,46 @@ type File interface {
 	io.WriterAt
 }
 
-// Files hold a packed log. They have to stay readable as long as any Log is in use that came
-// from them.
+// Files hold a packed log: a Log that reads its records from disk. They have to stay readable as
+// long as any Log that came from them is in use.
 type Files struct {
-	// Entries only grows, and may serve several packings. Its size is EntriesEnd.
+	// Entries is append-only, and can be reused by several calls of Pack. Its size is EntriesEnd.
 	Entries    File
 	EntriesEnd int64
-	// Tables has all that the entries come to, and an index of both files. Each packing needs
-	// an empty one.
+	// Tables holds the tables derived from the entries, and an index of both files. Each call of
+	// Pack needs an empty file.
 	Tables File
-	// Resident keeps all but the entries in memory, for a machine that lists the mesh often.
+	// Resident keeps everything except the entries in memory, for a machine that lists the mesh
+	// often.
 	Resident bool
 	// Failed, unless nil, is called once when Log.Err ceases to be nil. It must not use the log.
 	Failed func()
 }
 
-// seal says where the index is in the file of tables, and what it hashes to.
+// seal holds the position and the hash of the index in Files.Tables.
 type seal struct {
 	format       int
 	offset, size int64
 	sum          [sha256.Size]byte
 }
 
-func (s *seal) code(c *coder) {
-	number(c, &s.format)
-	number(c, &s.offset, &s.size)
-	c.fixed(s.sum[:])
+func (s *seal) codeFields(c *coder) {
+	codeNumbers(c, &s.format)
+	codeNumbers(c, &s.offset, &s.size)
+	c.codeFixed(s.sum[:])
 }
 
 // packable is a tree of any type.
 type packable interface {
-	pack(w *tableWriter, from []byte) (count int)
-	unpack(t *table, count int, resident bool)
+	writeTable(w *tableWriter, from []byte) (count int)
+	loadTable(t *table, count int, resident bool)
 }
 
-// trees are those of a log but for its entries and the revocations beside the chain. The large
-// ones grow with the number of machines. The small ones always stay in memory.
-func (l *Log) trees() (large, small []packable) {
+// packedTrees returns the log's trees, except for the entries and the pending revocations. The
+// large trees grow with the number of machines. The small trees always stay in memory.
+func (l *Log) packedTrees() (large, small []packable) {
 	large = []packable{
-		&l.devices, &l.listing, &l.names, &l.addresses, &l.uses, &l.used,
+		&l.devices, &l.listing, &l.names, &l.addresses, &l.inviteUses, &l.inviteUseCounts,
 		&l.folded.targets, &l.folded.hashes, &l.folded.order,
 		&l.changes.list, &l.changes.edits, &l.changes.names, &l.changes.clientKeys,
 	}
@@ -76,73 +77,80 @@ func (l *Log) trees() (large, small []packable) {
 	return large, small
 }
 
-// code handles what a log has beside its trees.
-func (l *Log) code(c *coder) {
+// codeFields encodes or decodes the fields of a log that are not trees.
+func (l *Log) codeFields(c *coder) {
 	for _, hash := range [][]byte{l.mesh[:], l.head[:], l.policy[:], l.changes.head[:]} {
-		c.fixed(hash)
+		c.codeFixed(hash)
 	}
-	c.text(&l.name)
-	c.bytes((*[]byte)(&l.recovery))
-	c.prefix(&l.ipv4)
-	c.time(&l.signed)
-	c.flag(&l.newerRecords, &l.providerRecords, &l.recoveryRecords)
+	c.codeStrings(&l.name)
+	c.codeBytes((*[]byte)(&l.recovery))
+	c.codePrefix(&l.ipv4)
+	c.codeTimes(&l.signed)
+	c.codeFlags(&l.newerRecords, &l.providerRecords, &l.recoveryRecords)
 	if l.recoveryRecords { // other logs keep the layout that older versions read
-		list(c, &l.replacedKeys)
+		codeList(c, &l.replacedKeys)
 	}
+
 	t := &l.thresholds
-	number(c, &t.admin, &t.controller, &t.device, &t.gateway, &t.policy)
-	number(c, &l.size, &l.admins, &l.folded.size, &l.changes.size)
-	number(c, &l.revision, &l.changes.on, &l.changes.beforeSites)
+	codeNumbers(c, &t.admin, &t.controller, &t.device, &t.gateway, &t.policy)
+	codeNumbers(c, &l.size, &l.admins, &l.folded.size, &l.changes.size)
+	codeNumbers(c, &l.revision, &l.changes.signedOn, &l.changes.beforeSites)
 }
 
-func (t *tree[V]) pack(w *tableWriter, from []byte) int {
+// writeTable writes the tree's records from a key on, and returns how many the whole tree has.
+func (t *tree[V]) writeTable(w *tableWriter, from []byte) int {
 	var c coder
 	t.walk(from, nil, func(key []byte, v V) bool {
 		c.out = c.out[:0]
-		code(&c, &v)
+		codeValue(&c, &v)
 		return w.add(key, c.out)
 	}, w.add)
-	if c.bad {
+	if c.failed {
 		w.err = cmp.Or(w.err, errors.New("a record cannot be encoded"))
 	}
 	return t.count
 }
 
-func (t *tree[V]) unpack(packed *table, count int, resident bool) {
+// loadTable makes the tree read from a table or, if resident is set, loads the table into memory.
+func (t *tree[V]) loadTable(packed *table, count int, resident bool) {
 	if !resident && count > 0 {
 		t.packed = packed
 		t.count = count
 		return
 	}
-	for key, raw := range packed.from(nil) {
+
+	for key, raw := range packed.recordsFrom(nil) {
 		if v, ok := unpackValue[V](packed, string(raw)); ok {
 			*t = t.with(bytes.Clone(key), v)
 		}
 	}
 }
 
-// Pack writes the log to f, and gives an equal one that reads from there, with the seal that
-// Unpack needs. earlier is nil, or a log that Pack or Unpack gave for the same f.Entries and
-// that l descends from; its entries are not written again.
+// Pack writes the log to f. It returns an equal log that reads from f, and the seal that Unpack
+// needs. earlier is nil, or a log that Pack or Unpack returned for the same f.Entries and that l
+// descends from; its entries are not written again.
 //
-// Kept revocations and those beside the chain are in the log that Pack gives, but not in the files.
+// Kept and pending revocations are in the returned log, but not in the files.
 func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error) {
 	var index coder
-	l.code(&index)
-	entries := &tableWriter{file: f.Entries, offset: f.EntriesEnd, blockSize: entryBlock}
+	l.codeFields(&index)
+
+	entries := &tableWriter{file: f.Entries, offset: f.EntriesEnd, blockSize: entryBlockSize}
 	var from []byte
 	if earlier != nil {
-		entries.blocks, from = slices.Clip(earlier.entries.packed.blocks), ordinal(earlier.Len())
+		entries.blocks = slices.Clip(earlier.entries.packed.blocks)
+		from = sequenceKey(earlier.Len())
 	}
+
 	add := func(t packable, w *tableWriter, from []byte) {
-		count := t.pack(w, from)
-		blocks := w.end()
-		number(&index, &count)
-		list(&index, &blocks)
+		count := t.writeTable(w, from)
+		blocks := w.finishTable()
+		codeNumbers(&index, &count)
+		codeList(&index, &blocks)
 	}
 	add(&l.entries, entries, from)
-	tables := &tableWriter{file: f.Tables, blockSize: recordBlock}
-	for _, t := range slices.Concat(l.trees()) {
+	tables := &tableWriter{file: f.Tables, blockSize: recordBlockSize}
+	for _, t := range slices.Concat(l.packedTrees()) {
 		add(t, tables, nil)
 	}
 	if err := cmp.Or(l.Err(), entries.err, tables.err); err != nil {
@@ -151,70 +159,79 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 	if _, err := f.Tables.WriteAt(index.out, tables.offset); err != nil {
 		return nil, nil, err
 	}
-	if packed, err = indexed(f, index.out, false); err != nil {
+
+	if packed, err = openTables(f, index.out, false); err != nil {
 		return nil, nil, err
 	}
 	packed.pending = l.pending
-	packed.unproven = l.unproven
+	packed.mustFold = l.mustFold
 	packed.kept = l.kept
+
 	var c coder
-	(&seal{packFormat, tables.offset, int64(len(index.out)), sha256.Sum256(index.out)}).code(&c)
+	(&seal{packFormat, tables.offset, int64(len(index.out)), sha256.Sum256(index.out)}).codeFields(&c)
 	return packed, c.out, nil
 }
 
-// Unpack gives the log that Pack wrote. It reads both files once for their checksums, and
+// Unpack opens the log that Pack wrote. It reads both files once for their checksums, and
 // verifies no signature, so the seal and the files must come from this machine's own Pack.
 // The error is ErrDamaged.
 func Unpack(f Files, sealed []byte) (*Log, error) {
 	var s seal
 	c := coder{reading: true, in: string(sealed)}
-	s.code(&c)
-	if c.bad || s.format != packFormat || s.offset < 0 || s.size < 0 || s.size > maxBlock {
+	s.codeFields(&c)
+	outOfRange := s.offset < 0 || s.size < 0 || s.size > maxBlockSize
+	if c.failed || s.format != packFormat || outOfRange {
 		return nil, fmt.Errorf("%w: its seal is not of format %d", ErrDamaged, packFormat)
 	}
+
 	index, err := io.ReadAll(io.NewSectionReader(f.Tables, s.offset, s.size))
 	if err != nil || sha256.Sum256(index) != s.sum {
 		return nil, errors.Join(fmt.Errorf("%w: the checksum of its index differs", ErrDamaged), err)
 	}
-	return indexed(f, index, true)
+	return openTables(f, index, true)
 }
 
-// indexed opens the tables that an index lists. With check it reads each block.
-func indexed(f Files, index []byte, check bool) (*Log, error) {
+// openTables opens the tables that an index lists. If check is set, it verifies each block's
+// checksum.
+func openTables(f Files, index []byte, check bool) (*Log, error) {
 	l := &Log{damage: &damage{}}
 	c := &coder{reading: true, in: string(index)}
-	l.code(c)
+	l.codeFields(c)
+
 	var buffer []byte
 	open := func(t packable, file File, resident bool) {
 		var count int
 		packed := &table{file: file, damage: l.damage}
-		number(c, &count)
-		list(c, &packed.blocks)
-		if c.bad {
+		codeNumbers(c, &count)
+		codeList(c, &packed.blocks)
+		if c.failed {
 			return
 		}
 		for i := 0; check && i < len(packed.blocks) && l.Err() == nil; i++ {
-			buffer = packed.read(&packed.blocks[i], buffer)
+			buffer = packed.readBlock(&packed.blocks[i], buffer)
 		}
-		t.unpack(packed, count, resident)
+		t.loadTable(packed, count, resident)
 	}
+
 	open(&l.entries, f.Entries, false)
-	large, small := l.trees()
+	large, small := l.packedTrees()
 	for i, t := range slices.Concat(large, small) {
 		open(t, f.Tables, f.Resident || i >= len(large))
 	}
-	if c.bad || c.in != "" || l.entries.packed == nil {
+
+	if c.failed || c.in != "" || l.entries.packed == nil {
 		return nil, fmt.Errorf("%w: its index cannot be decoded", ErrDamaged)
 	}
 	if err := l.Err(); err != nil {
 		return nil, err
 	}
+
 	l.damage.notify = f.Failed
 	return l, nil
 }
 
-// Err is ErrDamaged once a read from the files of a packed log has failed. From then on the log
-// knows no machine, counts everybody as revoked and takes no statement.
+// Err returns ErrDamaged once a read from the files of a packed log has failed. From then on the
+// log finds no machine, counts everybody as revoked and accepts no statement.
 func (l *Log) Err() error {
 	if l.damage != nil {
 		if err := l.damage.err.Load(); err != nil {
@@ -229,19 +246,22 @@ func (l *Log) Descends(earlier *Log) bool {
 	return l.Contains(earlier.head, earlier.Len()-1) && (earlier.Changed() == 0 || l.ContainsChange(earlier.changes.head, earlier.Changed()-1))
 }
 
-// RevocationsSince are the Revocations of l that are not in the chain of a log that it descends from.
+// RevocationsSince returns the revocations of l that are not folded into the chain of earlier, a
+// log that l descends from.
 func (l *Log) RevocationsSince(earlier *Log) []*warrenv1.Statement {
-	return l.revocations(earlier.folded.order.len())
+	return l.revocationsAfter(earlier.folded.order.len())
 }
 
-// ChainSize is Size without the revocations beside the chain: what Pack writes.
+// ChainSize returns Size without the pending revocations, which Pack does not write.
 func (l *Log) ChainSize() int { return l.Size() - l.pending.size }
 
-// TakesNothing reports whether l, which descends from earlier, has the same revocations,
-// changes, mandates and policy: its further entries only add or renew members.
+// TakesNothing reports whether l takes no right away compared with earlier, which it descends from:
+// it has the same revocations, changes, mandates and policy, and only adds or renews members.
 func (l *Log) TakesNothing(earlier *Log) bool {
-	return l.revision == earlier.revision && l.folded.size == earlier.folded.size && l.pending.size == earlier.pending.size && l.changes.size == earlier.changes.size &&
-		l.SameMandates(earlier)
+	samePolicy := l.revision == earlier.revision
+	sameRevocations := l.folded.size == earlier.folded.size && l.pending.size == earlier.pending.size
+	sameChanges := l.changes.size == earlier.changes.size
+	return samePolicy && sameRevocations && sameChanges && l.SameMandates(earlier)
 }
 
 // SameMandates reports whether l, which descends from earlier, has no further entry with a mandate.

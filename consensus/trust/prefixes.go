@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// A route is no wider than these, which keeps out default routes and their halves.
+// A route's prefix has at least this many bits, which excludes default routes and their halves.
 const (
 	minRouteBits4 = 8
 	minRouteBits6 = 32
 )
 
-// prefixes is an immutable multiset. Its keys have a byte for each bit, so that two
-// prefixes overlap where one key begins with the other.
-type prefixes struct{ tree[prefixUse] }
+// prefixSet is an immutable multiset of IP prefixes. Its keys have a byte for each bit, so that two
+// prefixes overlap if one key begins with the other.
+type prefixSet struct{ tree[prefixUse] }
 
 type prefixUse struct {
 	prefix netip.Prefix
@@ -30,8 +30,8 @@ func prefixKey(p netip.Prefix) []byte {
 	return key
 }
 
-// add changes how often the set has p.
-func (s *prefixes) add(p netip.Prefix, n int) {
+// add adds n, which may be negative, to the count of p.
+func (s *prefixSet) add(p netip.Prefix, n int) {
 	key := prefixKey(p)
 	if use, _ := s.get(key); use.count+n > 0 {
 		s.tree = s.with(key, prefixUse{p, use.count + n})
@@ -40,8 +40,8 @@ func (s *prefixes) add(p netip.Prefix, n int) {
 	}
 }
 
-// overlap finds a prefix that holds p, or else one that p holds.
-func (s *prefixes) overlap(p netip.Prefix) (netip.Prefix, bool) {
+// findOverlap finds a prefix in the set that contains p, or else one that p contains.
+func (s *prefixSet) findOverlap(p netip.Prefix) (netip.Prefix, bool) {
 	key := prefixKey(p)
 	if use, ok := s.longestPrefix(key); ok {
 		return use.prefix, true
@@ -52,10 +52,10 @@ func (s *prefixes) overlap(p netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
+func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
-// CheckPrefix reports whether a LAN may have a prefix, whatever the sites have: nil, or
-// an ErrInvalid that tells the rule.
+// CheckPrefix checks that a prefix is allowed for a LAN, regardless of existing sites. It returns
+// nil, or an ErrInvalid that states the rule.
 func (l *Log) CheckPrefix(p netip.Prefix) error {
 	widest := minRouteBits6
 	if p.Addr().Is4() {
@@ -67,6 +67,7 @@ func (l *Log) CheckPrefix(p netip.Prefix) error {
 	case p.Bits() < widest:
 		return fmt.Errorf("%w: %s is too wide: a route is at most a /%d", ErrInvalid, p, widest)
 	}
+
 	for _, block := range []struct {
 		netip.Prefix
 		what string
@@ -89,41 +90,44 @@ func (l *Log) CheckPrefix(p netip.Prefix) error {
 	return nil
 }
 
-// pools are the blocks that virtual prefixes come from, in order of preference. The
-// first is reserved for benchmarks (RFC 2544), so LANs seldom use it.
-func (l *Log) pools() []netip.Prefix {
+// allPools returns the blocks that virtual prefixes come from, in order of preference. A virtual
+// prefix is a LAN's alias that is unique in the mesh. The first block is reserved for benchmarks
+// (RFC 2544), so LANs seldom use it.
+func (l *Log) allPools() []netip.Prefix {
 	v4 := []netip.Prefix{netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("10.160.0.0/12")}
 	ula := l.mesh.Prefix().Addr().As16()
-	ula[3] ^= 1 // next to the /32 that holds the mesh's own
+	ula[3] ^= 1 // next to the /32 that holds the mesh's own prefix
 	return append(slices.DeleteFunc(v4, l.ipv4.Overlaps), netip.PrefixFrom(netip.AddrFrom16(ula), minRouteBits6).Masked())
 }
 
-// VirtualPools are the blocks that FreeVirtual takes from, IPv4 first. The second IPv4
+// VirtualPools returns the blocks that FreeVirtual allocates from, IPv4 first. The second IPv4
 // block is listed only while it is in use. An admin can sign prefixes outside of them.
 func (l *Log) VirtualPools() []netip.Prefix {
 	var out []netip.Prefix
-	for i, pool := range l.pools() {
-		if _, used := l.sites.virtual.overlap(pool); used || i == 0 || pool.Addr().Is6() {
+	for i, pool := range l.allPools() {
+		if _, used := l.sites.virtual.findOverlap(pool); used || i == 0 || pool.Addr().Is6() {
 			out = append(out, pool)
 		}
 	}
 	return out
 }
 
-// FreeVirtual proposes a virtual prefix for a LAN of the site with that label: the one
-// it had before, or else the lowest free one of the pools, which leaves the widest
-// blocks whole. Those of other removed routes come last, since bookmarks may hold them.
+// FreeVirtual proposes a virtual prefix for the LAN own of the site with that label. It prefers the
+// virtual prefix that the LAN had before, and then the lowest free prefix of the pools, which
+// leaves the widest blocks whole. The prefixes of other removed routes come last, since bookmarks
+// may still point to them.
 func (l *Log) FreeVirtual(label string, own netip.Prefix) (netip.Prefix, bool) {
 	s := l.sites
 	s.own.add(own, 1)
-	inUse := []prefixes{s.virtual, s.own}
+	inUse := []prefixSet{s.virtual, s.own}
 	if former, ok := s.removed.get(removedKey(label, own)); ok {
 		if p, ok := lowestFree(former.Virtual, own.Bits(), inUse); ok {
 			return p, true
 		}
 	}
-	for _, avoid := range [][]prefixes{{s.virtual, s.own, s.retired}, inUse} {
-		for _, pool := range l.pools() {
+
+	for _, avoid := range [][]prefixSet{{s.virtual, s.own, s.retired}, inUse} {
+		for _, pool := range l.allPools() {
 			if pool.Addr().Is4() != own.Addr().Is4() || pool.Bits() > own.Bits() {
 				continue
 			}
@@ -135,14 +139,17 @@ func (l *Log) FreeVirtual(label string, own netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-func lowestFree(block netip.Prefix, bits int, avoid []prefixes) (netip.Prefix, bool) {
+// lowestFree returns the lowest prefix of the given length within block that overlaps none of the
+// sets. It searches the lower half of the block, and then the upper half.
+func lowestFree(block netip.Prefix, bits int, avoid []prefixSet) (netip.Prefix, bool) {
 	var other netip.Prefix
 	var taken bool
 	for _, set := range avoid {
-		if other, taken = set.overlap(block); taken {
+		if other, taken = set.findOverlap(block); taken {
 			break
 		}
 	}
+
 	n := block.Bits()
 	switch {
 	case !taken:
@@ -150,9 +157,11 @@ func lowestFree(block netip.Prefix, bits int, avoid []prefixes) (netip.Prefix, b
 	case other.Bits() <= n || n == bits:
 		return netip.Prefix{}, false
 	}
+
 	if p, ok := lowestFree(netip.PrefixFrom(block.Addr(), n+1), bits, avoid); ok {
 		return p, true
 	}
+
 	a := block.Addr().AsSlice()
 	a[n/8] |= 0x80 >> (n % 8)
 	upper, _ := netip.AddrFromSlice(a)

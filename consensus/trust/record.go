@@ -11,21 +11,21 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of a record.
+// Limits of the records of machines and technicians, and of the genesis.
 const (
 	MaxTags   = 32
 	MaxRoutes = 8
 	// MaxText bounds site, customer and owner, in bytes.
 	MaxText = 128
-	// An IPv4 range is no wider and no narrower than these.
+	// The prefix length of a mesh's IPv4 range lies between these limits.
 	minRangeBits = 8
 	maxRangeBits = 28
 
 	nonceSize = 16
 )
 
-// CheckName reports whether a mesh, machine or technician may be called so:
-// nil, or an ErrInvalid that tells the rule.
+// CheckName checks the name of a mesh, machine or technician. It returns nil, or an ErrInvalid that
+// states the rule.
 func CheckName(name string) error {
 	if !identity.ValidName(name) {
 		return fmt.Errorf("%w: name %.80q, want 1 to 63 of a-z, 0-9 and '-', with no '-' at either end", ErrInvalid, name)
@@ -33,7 +33,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-func found(d decoded) (*Log, error) {
+// logFromGenesis checks the first entry of a mesh, and returns a log with only that entry.
+func logFromGenesis(d decodedEntry) (*Log, error) {
 	g := d.entry.GetGenesis()
 	switch {
 	case g == nil:
@@ -47,6 +48,7 @@ func found(d decoded) (*Log, error) {
 	case len(g.GetRecoveryKey()) != ed25519.PublicKeySize:
 		return nil, fmt.Errorf("%w: a recovery key of %d bytes", ErrInvalid, len(g.GetRecoveryKey()))
 	}
+
 	t := g.GetThresholds()
 	l := &Log{
 		mesh: d.hash, name: g.GetName(), recovery: g.GetRecoveryKey(),
@@ -57,31 +59,40 @@ func found(d decoded) (*Log, error) {
 			return nil, fmt.Errorf("%w: a threshold of %d, want 1 to %d", ErrInvalid, k, identity.MaxSignatures)
 		}
 	}
+
 	var err error
-	if l.ipv4, err = netip.ParsePrefix(g.GetIpv4Range()); err != nil || !l.ipv4.Addr().Is4() || l.ipv4 != l.ipv4.Masked() ||
-		l.ipv4.Bits() < minRangeBits || l.ipv4.Bits() > maxRangeBits {
+	if l.ipv4, err = netip.ParsePrefix(g.GetIpv4Range()); err != nil || !validIPv4Range(l.ipv4) {
 		return nil, fmt.Errorf("%w: IPv4 range %.40q, want a /%d to /%d", ErrInvalid, g.GetIpv4Range(), minRangeBits, maxRangeBits)
 	}
 	if !g.GetFounder().GetAdmin() || len(d.signers) != 1 || !d.signers.Has(g.GetFounder().GetKey()) {
 		return nil, fmt.Errorf("%w: the founder, an admin, signs the genesis, and nobody else", ErrUnauthorised)
 	}
-	w := writer{Log: l, batch: &batch{}, decoded: d}
-	if err := w.technician(g.GetFounder()); err != nil {
+
+	w := writer{Log: l, batch: &batch{}, decodedEntry: d}
+	if err := w.addTechnician(g.GetFounder()); err != nil {
 		return nil, err
 	}
 	founder, _ := l.technicians.get(g.GetFounder().GetKey())
-	if err := founder.validAt(d.time()); err != nil {
+	if err := founder.checkValidAt(d.signedAt()); err != nil {
 		return nil, err
 	}
-	l.head, l.signed = d.hash, d.time()
-	l.entries, l.size = l.entries.with(ordinal(0), link{d.statement, d.hash}), sizeOf(d.statement)
+
+	l.head = d.hash
+	l.signed = d.signedAt()
+	l.entries = l.entries.with(sequenceKey(0), chainLink{d.statement, d.hash})
+	l.size = sizeOf(d.statement)
 	return l, nil
 }
 
-// technicianOf is a record that is well-formed by itself.
-func technicianOf(m *warrenv1.TechnicianRecord) (Technician, error) {
+func validIPv4Range(p netip.Prefix) bool {
+	validLength := p.Bits() >= minRangeBits && p.Bits() <= maxRangeBits
+	return p.Addr().Is4() && p == p.Masked() && validLength
+}
+
+// parseTechnician converts a record and checks that it is well-formed, without consulting the log.
+func parseTechnician(m *warrenv1.TechnicianRecord) (Technician, error) {
 	t := Technician{
-		Name: m.GetName(), Key: m.GetKey(), Admin: m.GetAdmin(), NotBefore: unix(m.GetNotBefore()), NotAfter: unix(m.GetNotAfter()),
+		Name: m.GetName(), Key: m.GetKey(), Admin: m.GetAdmin(), NotBefore: timeFromUnix(m.GetNotBefore()), NotAfter: timeFromUnix(m.GetNotAfter()),
 		Invite: m.GetInvite(),
 	}
 	switch {
@@ -94,16 +105,20 @@ func technicianOf(m *warrenv1.TechnicianRecord) (Technician, error) {
 	case !validPeriod(m.GetNotBefore(), m.GetNotAfter()):
 		return t, fmt.Errorf("%w: technician %s ends before he begins", ErrInvalid, t.Name)
 	}
+
 	copy(t.Node[:], m.GetNode())
 	return t, nil
 }
 
-func (w *writer) technician(m *warrenv1.TechnicianRecord) error {
-	t, err := technicianOf(m)
+// addTechnician adds a technician, unless the key, the name or the machine is taken. A revoked
+// technician's name and machine are free once the revocation is folded into the chain.
+func (w *writer) addTechnician(m *warrenv1.TechnicianRecord) error {
+	t, err := parseTechnician(m)
 	if err != nil {
 		return err
 	}
 	t.Sequence = w.entry.GetSequence()
+
 	switch {
 	case w.folded.has(kindTechnician, t.Key):
 		return fmt.Errorf("%w: the key of technician %s; a new one is needed", ErrRevoked, t.Name)
@@ -116,6 +131,7 @@ func (w *writer) technician(m *warrenv1.TechnicianRecord) error {
 	if key, ok := w.technicianNodes.get(t.Node[:]); ok && !w.folded.has(kindTechnician, []byte(key)) {
 		return fmt.Errorf("%w: another technician works from machine %s", ErrDuplicate, t.Node.Short())
 	}
+
 	w.technicians = w.technicians.with(t.Key, t)
 	w.technicianNames = w.technicianNames.with([]byte(t.Name), string(t.Key))
 	w.technicianNodes = w.technicianNodes.with(t.Node[:], string(t.Key))
@@ -130,7 +146,7 @@ func (l *Log) isNodeKey(key ed25519.PublicKey) bool {
 	return l.devices.has(id[:])
 }
 
-func (w *writer) controller(m *warrenv1.ControllerRecord) error {
+func (w *writer) addController(m *warrenv1.ControllerRecord) error {
 	id := identity.NodeIDOf(m.GetKey())
 	d, ok := w.devices.get(id[:])
 	switch {
@@ -141,6 +157,7 @@ func (w *writer) controller(m *warrenv1.ControllerRecord) error {
 	case w.controllers.has(id[:]):
 		return fmt.Errorf("%w: controller %s", ErrDuplicate, d.Name)
 	}
+
 	w.controllers = w.controllers.with(id[:], id)
 	return nil
 }
@@ -152,13 +169,14 @@ func (w *writer) replacePolicy(m *warrenv1.PolicyRecord) error {
 	if m.GetRevision() != w.revision+1 {
 		return fmt.Errorf("%w: policy revision %d after %d", ErrInvalid, m.GetRevision(), w.revision)
 	}
+
 	w.policy = [32]byte(m.GetHash())
 	w.revision = m.GetRevision()
 	return nil
 }
 
-// deviceThreshold is the highest of what a record's roles ask for. Only a
-// gateway has routes.
+// deviceThreshold returns how many admins must sign a record with these roles: the highest
+// threshold of any of them. The gateway threshold also covers routes, which only a gateway has.
 func (l *Log) deviceThreshold(roles []string) uint32 {
 	k := l.thresholds.device
 	if slices.Contains(roles, RoleController) {
@@ -170,11 +188,12 @@ func (l *Log) deviceThreshold(roles []string) uint32 {
 	return k
 }
 
-func (w *writer) deviceOf(m *warrenv1.DeviceRecord) (Device, error) {
+// parseDevice converts a machine's record and checks that it is well-formed.
+func (w *writer) parseDevice(m *warrenv1.DeviceRecord) (Device, error) {
 	d := Device{
 		ID: identity.NodeIDOf(m.GetKey()), Key: m.GetKey(), Name: m.GetName(), Roles: m.GetRoles(), Tags: m.GetTags(),
 		Site: m.GetSite(), Customer: m.GetCustomer(), Ownership: m.GetOwnership(), Owner: m.GetOwner(),
-		NotBefore: unix(m.GetNotBefore()), NotAfter: unix(m.GetNotAfter()), Epoch: m.GetEpoch(), Invite: m.GetInvite(),
+		NotBefore: timeFromUnix(m.GetNotBefore()), NotAfter: timeFromUnix(m.GetNotAfter()), Epoch: m.GetEpoch(), Invite: m.GetInvite(),
 		Final: m.GetFinal(), Support: m.GetSupport(),
 	}
 	switch {
@@ -188,22 +207,23 @@ func (w *writer) deviceOf(m *warrenv1.DeviceRecord) (Device, error) {
 		return Device{}, fmt.Errorf("%w: device %.80q ends before it begins", ErrInvalid, d.Name)
 	case d.Final && (d.NotAfter.IsZero() || slices.Contains(d.Roles, RoleController)):
 		return Device{}, fmt.Errorf("%w: a final record needs an end, and is no controller's", ErrInvalid)
-	case len(d.Roles) == 0 || !distinct(d.Roles, validRole):
+	case len(d.Roles) == 0 || !allValidAndDistinct(d.Roles, validRole):
 		return Device{}, fmt.Errorf("%w: roles %.200q", ErrInvalid, d.Roles)
 	}
-	if err := d.words(); err != nil {
+	if err := d.checkLabels(); err != nil {
 		return Device{}, err
 	}
+
 	d.IPv4 = netip.AddrFrom4([4]byte(m.GetIpv4()))
 	var err error
-	if d.Routes, err = w.routes(m.GetRoutes(), m.GetRoles()); err != nil {
+	if d.Routes, err = w.parseRoutes(m.GetRoutes(), m.GetRoles()); err != nil {
 		return Device{}, err
 	}
 	return d, nil
 }
 
-// words checks what people write into a record, but for the name.
-func (d Device) words() error {
+// checkLabels checks a record's site, customer, owner and tags.
+func (d Device) checkLabels() error {
 	if !identity.ValidText(d.Site, MaxText) || !identity.ValidText(d.Customer, MaxText) || !identity.ValidText(d.Owner, MaxText) {
 		return fmt.Errorf("%w: site, customer or owner not printable or over %d bytes", ErrInvalid, MaxText)
 	}
@@ -211,23 +231,23 @@ func (d Device) words() error {
 }
 
 func checkTags(tags []string) error {
-	if len(tags) > MaxTags || !distinct(tags, identity.ValidName) {
+	if len(tags) > MaxTags || !allValidAndDistinct(tags, identity.ValidName) {
 		return fmt.Errorf("%w: tags %.200q, want at most %d different ones", ErrInvalid, tags, MaxTags)
 	}
 	return nil
 }
 
-// routes are those of a record with these roles.
-func (l *Log) routes(texts, roles []string) ([]netip.Prefix, error) {
-	if len(texts) > MaxRoutes || len(texts) != 0 && !slices.Contains(roles, RoleGateway) {
+// parseRoutes parses and checks the routes of a record with these roles.
+func (l *Log) parseRoutes(texts, roles []string) ([]netip.Prefix, error) {
+	onNonGateway := len(texts) != 0 && !slices.Contains(roles, RoleGateway)
+	if len(texts) > MaxRoutes || onNonGateway {
 		return nil, fmt.Errorf("%w: %d routes, want at most %d and on a gateway", ErrInvalid, len(texts), MaxRoutes)
 	}
+
 	var out []netip.Prefix
 	for _, text := range texts {
 		p, err := netip.ParsePrefix(text)
-		// Neither everything nor the overlay itself.
-		if err != nil || p != p.Masked() || p.Addr().Is4In6() || p.Bits() == 0 ||
-			p.Overlaps(l.ipv4) || p.Overlaps(l.mesh.Prefix()) || slices.Contains(out, p) {
+		if err != nil || !l.validRoute(p) || slices.Contains(out, p) {
 			return nil, fmt.Errorf("%w: route %.60q", ErrInvalid, text)
 		}
 		out = append(out, p)
@@ -235,8 +255,17 @@ func (l *Log) routes(texts, roles []string) ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// device adds a record that is well-formed, if nothing of it is taken.
-func (w *writer) device(d Device) error {
+// validRoute reports whether p is canonical, is not a default route, and avoids the overlay's
+// ranges.
+func (l *Log) validRoute(p netip.Prefix) bool {
+	if p != p.Masked() || p.Addr().Is4In6() || p.Bits() == 0 {
+		return false
+	}
+	return !p.Overlaps(l.ipv4) && !p.Overlaps(l.mesh.Prefix())
+}
+
+// addDevice adds a well-formed record, unless its key, address or name is taken.
+func (w *writer) addDevice(d Device) error {
 	d.Sequence = w.entry.GetSequence()
 	switch {
 	case CheckName(d.Name) != nil:
@@ -245,7 +274,7 @@ func (w *writer) device(d Device) error {
 		return fmt.Errorf("%w: machine %s; it needs a new key", ErrRevoked, d.ID.Short())
 	case w.devices.has(d.ID[:]) || w.technicians.has(d.Key) || w.WasRecoveryKey(d.Key):
 		return fmt.Errorf("%w: the key of device %s", ErrDuplicate, d.Name)
-	case !w.hostAddress(d.IPv4):
+	case !w.isHostAddress(d.IPv4):
 		return fmt.Errorf("%w: IPv4 address %s is none of %s", ErrInvalid, d.IPv4, w.ipv4)
 	case w.addressTaken(d.IPv4.As4()):
 		return fmt.Errorf("%w: IPv4 address %s", ErrDuplicate, d.IPv4)
@@ -253,17 +282,20 @@ func (w *writer) device(d Device) error {
 	if holder, ok := w.names.get([]byte(d.Name)); ok && !w.folded.has(kindNode, holder[:]) {
 		return fmt.Errorf("%w: device name %s", ErrDuplicate, d.Name)
 	}
+
 	w.newerRecords = w.newerRecords || d.Final || d.Support != warrenv1.Support_SUPPORT_UNSPECIFIED
 	w.providerRecords = w.providerRecords || d.Unconfirmed
+
 	w.devices = w.devices.with(d.ID[:], d)
 	w.listing = w.listing.with(append([]byte(d.Name+"\x00"), d.ID[:]...), d.ID)
 	w.indexGateway(Device{}, d)
 	w.names = w.names.with([]byte(d.Name), d.ID)
 	w.addresses = w.addresses.with(d.IPv4.AsSlice(), d.ID)
+
 	if len(d.Invite) != 0 {
-		w.uses = w.uses.with(append(bytes.Clone(d.Invite), ordinal(d.Sequence)...), d.ID)
-		used, _ := w.used.get(d.Invite)
-		w.used = w.used.with(d.Invite, used+1)
+		w.inviteUses = w.inviteUses.with(append(bytes.Clone(d.Invite), sequenceKey(d.Sequence)...), d.ID)
+		used, _ := w.inviteUseCounts.get(d.Invite)
+		w.inviteUseCounts = w.inviteUseCounts.with(d.Invite, used+1)
 	}
 	return nil
 }
@@ -272,7 +304,7 @@ func validRole(s string) bool {
 	return slices.Contains([]string{RoleDevice, RoleGateway, RoleController, RoleTechnician, RoleRelay}, s)
 }
 
-func distinct(list []string, valid func(string) bool) bool {
+func allValidAndDistinct(list []string, valid func(string) bool) bool {
 	for i, s := range list {
 		if !valid(s) || slices.Contains(list[:i], s) {
 			return false

@@ -17,14 +17,15 @@ type replacedKey struct {
 	entry uint64
 }
 
-// replaceRecoveryKey needs the old key and the admins. Either alone could take the mesh from the other for good.
+// replaceRecoveryKey applies an entry that replaces the recovery key. Both the old key and the
+// admins must sign, since either alone could take the mesh from the other for good.
 func (w *writer) replaceRecoveryKey(m *warrenv1.RecoveryKeyRecord) error {
 	admins := *w
 	admins.signers = slices.DeleteFunc(slices.Clone(w.signers), func(key ed25519.PublicKey) bool { return key.Equal(w.recovery) })
 	if len(admins.signers) == 0 || !w.signers.Has(w.recovery) {
 		return fmt.Errorf("%w: the old recovery key and an admin have to sign", ErrUnauthorised)
 	}
-	if _, err := admins.authorise(w.thresholds.admin, false); err != nil {
+	if _, err := admins.checkSigners(w.thresholds.admin, false); err != nil {
 		return err
 	}
 
@@ -42,7 +43,8 @@ func (w *writer) replaceRecoveryKey(m *warrenv1.RecoveryKeyRecord) error {
 	return nil
 }
 
-// recoveryGeneration counts the recovery keys before key. It is -1 for a key that has never been one.
+// recoveryGeneration returns how many recovery keys came before key, or -1 if key has never been
+// the recovery key.
 func (l *Log) recoveryGeneration(key ed25519.PublicKey) int {
 	if key.Equal(l.recovery) {
 		return len(l.replacedKeys)
@@ -50,10 +52,11 @@ func (l *Log) recoveryGeneration(key ed25519.PublicKey) int {
 	return slices.IndexFunc(l.replacedKeys, func(r replacedKey) bool { return key.Equal(ed25519.PublicKey(r.key)) })
 }
 
-// WasRecoveryKey tells that a key is the recovery key, or was until it was replaced.
+// WasRecoveryKey reports whether a key is the recovery key, or was until it was replaced.
 func (l *Log) WasRecoveryKey(key []byte) bool { return l.recoveryGeneration(key) >= 0 }
 
-// CheckRecoveryKey says why a key is not the valid recovery key of this mesh.
+// CheckRecoveryKey returns an error that explains why a key is not the mesh's current recovery key,
+// or nil if it is.
 func (l *Log) CheckRecoveryKey(key ed25519.PrivateKey) error {
 	public, _ := key.Public().(ed25519.PublicKey)
 	switch generation := l.recoveryGeneration(public); {
@@ -66,8 +69,9 @@ func (l *Log) CheckRecoveryKey(key ed25519.PrivateKey) error {
 	return nil
 }
 
-// RecoveredAt tells whether a recovery key has appointed a technician, and when. Controllers refuse
-// an entry that is dated back, and one that gets through counts from the entry before it.
+// RecoveredAt reports whether a recovery key has appointed a technician, and when. Controllers
+// refuse a backdated entry. If one gets through anyway, the time of the entry before it is
+// returned.
 func (l *Log) RecoveredAt(t Technician) (time.Time, bool) {
 	entry := l.entryAt(t.Sequence)
 	if !slices.ContainsFunc(entry.GetSignatures(), func(s *warrenv1.Signature) bool { return l.WasRecoveryKey(s.GetKey()) }) {
@@ -76,11 +80,12 @@ func (l *Log) RecoveredAt(t Technician) (time.Time, bool) {
 	return slices.MaxFunc([]time.Time{SignedAt(entry), SignedAt(l.entryAt(t.Sequence - 1))}, time.Time.Compare), true
 }
 
-// entryAt is nil for a sequence that the log lacks.
+// entryAt returns the entry with a sequence, or nil if the log lacks it.
 func (l *Log) entryAt(sequence uint64) *warrenv1.Statement {
-	e, _ := l.entries.get(ordinal(sequence))
+	e, _ := l.entries.get(sequenceKey(sequence))
 	return e.statement
 }
 
-// HasRecoveryRecords tells that the log has an entry which members before format 14 refuse.
+// HasRecoveryRecords reports whether the log has an entry that members before format 14 refuse: a
+// new recovery key or a late renewal.
 func (l *Log) HasRecoveryRecords() bool { return l.recoveryRecords }

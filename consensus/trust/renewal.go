@@ -10,8 +10,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Lifetimes of records, from the day they are signed or renewed. A controller's
-// record does not end: a mesh must not lose its voters to a date.
+// Lifetimes of machines' records, from the day they are signed or renewed. A controller's record
+// never expires, so that a mesh cannot lose its Raft voters through expiry.
 const (
 	ManagedLifetime = 90 * 24 * time.Hour
 	GatewayLifetime = 30 * 24 * time.Hour
@@ -25,13 +25,14 @@ const RenewalGrace = 7 * 24 * time.Hour
 // ExpiryNotice is how long before the end of a record people are warned.
 const ExpiryNotice = 14 * 24 * time.Hour
 
-// Expired tells that a record was not renewed in time, so that only admins can renew it.
+// Expired reports whether a record was not renewed in time, so that only admins can renew it.
 func (d Device) Expired(now time.Time) bool {
-	return !d.Gone() && !d.Final && !d.NotAfter.IsZero() && !now.Before(d.NotAfter.Add(RenewalGrace))
+	isRenewable := !d.Gone() && !d.Final && !d.NotAfter.IsZero()
+	return isRenewable && !now.Before(d.NotAfter.Add(RenewalGrace))
 }
 
-// Lifetime is how long a record of these roles and ownership lasts; 0 is
-// without end.
+// Lifetime returns how long a record with these roles and this ownership lasts, or 0 if it never
+// expires.
 func Lifetime(roles []string, ownership warrenv1.Ownership) time.Duration {
 	switch {
 	case slices.Contains(roles, RoleController):
@@ -45,27 +46,28 @@ func Lifetime(roles []string, ownership warrenv1.Ownership) time.Duration {
 	}
 }
 
-// RenewAt is when a machine begins to renew its record: a third of a lifetime
-// after it was signed or renewed. It is zero for a record without end.
+// RenewAt returns when a machine begins to renew its record: a third of a lifetime after it was
+// signed or renewed. The result is zero for a record that never expires.
 func (d Device) RenewAt() time.Time {
 	if d.NotAfter.IsZero() {
 		return time.Time{}
 	}
-	return d.NotAfter.Add(-d.lifetime() * 2 / 3)
+	return d.NotAfter.Add(-d.recordLifetime() * 2 / 3)
 }
 
-// LifeBegan is when a record was signed or last renewed. It is zero for one that is never renewed.
+// LifeBegan returns when a record was signed or last renewed, or zero if it is never renewed.
 func (d Device) LifeBegan() time.Time {
 	if d.NotAfter.IsZero() || d.Final {
 		return time.Time{}
 	}
-	return d.NotAfter.Add(-d.lifetime())
+	return d.NotAfter.Add(-d.recordLifetime())
 }
 
-// lifetime goes by the roles of the chain, since changes beside it do not move a record's end.
-func (d Device) lifetime() time.Duration {
-	if d.first != nil {
-		return Lifetime(d.first, d.Ownership)
+// recordLifetime returns the lifetime for the roles that the machine joined with, since later
+// changes of roles do not move a record's expiry.
+func (d Device) recordLifetime() time.Duration {
+	if d.originalRoles != nil {
+		return Lifetime(d.originalRoles, d.Ownership)
 	}
 	return Lifetime(d.Roles, d.Ownership)
 }
@@ -74,35 +76,37 @@ func (d Device) lifetime() time.Duration {
 // renews its record.
 const ClockSkew = 24 * time.Hour
 
-// SignStillHere makes the statement by which d asks for another lifetime.
+// SignStillHere signs the statement by which d requests the renewal of its record.
 func (d Device) SignStillHere(mesh identity.MeshID, now time.Time, key identity.NodeKey) (*warrenv1.Statement, error) {
 	return identity.Sign(identity.TypeStillHere, &warrenv1.StillHere{
 		Mesh: mesh[:], Key: key.Public(), Epoch: d.Epoch + 1, Time: now.UnixMilli(),
 	}, key.Signer())
 }
 
-// renewal lengthens a record's life and changes nothing else of it, so that no
-// admin has to sign: the machine proves that it is alive and has its key, and
-// whoever wants it out revokes it. As with an admission a controller signs for
-// place and time, or else a machine could make itself a chain of renewals into
-// the far future and lead others astray with it. It comes neither early, so
-// that it cannot fill the chain, nor after RenewalGrace.
-func (w *writer) renewal(m *warrenv1.Renewal) error {
-	if err := w.byController(); err != nil {
+// applyRenewal extends a record's lifetime. It changes nothing else, so no admin has to sign: the
+// machine proves that it is alive and has its key, and an unwanted machine can be revoked.
+//
+// As with an admission, a controller signs the entry's place and time. Otherwise a machine could
+// forge a chain of renewals into the far future and mislead other machines with it. A renewal is
+// refused before RenewAt, so that renewals cannot fill the chain, and after RenewalGrace.
+func (w *writer) applyRenewal(m *warrenv1.Renewal) error {
+	if err := w.checkSignedByController(); err != nil {
 		return fmt.Errorf("renewal: %w", err)
 	}
-	var here warrenv1.StillHere
-	signers, err := identity.OpenWith(w.decoded.check, m.GetStatement(), identity.TypeStillHere, &here)
+
+	var request warrenv1.StillHere
+	signers, err := identity.OpenWith(w.decodedEntry.check, m.GetStatement(), identity.TypeStillHere, &request)
 	if err != nil {
 		return errors.Join(ErrInvalid, err)
 	}
-	id := identity.NodeIDOf(here.GetKey())
+
+	id := identity.NodeIDOf(request.GetKey())
 	d, ok := w.devices.get(id[:])
-	at := w.decoded.time()
+	at := w.decodedEntry.signedAt()
 	switch {
-	case string(here.GetMesh()) != string(w.mesh[:]):
+	case string(request.GetMesh()) != string(w.mesh[:]):
 		return fmt.Errorf("%w: a renewal for another mesh", ErrInvalid)
-	case len(signers) != 1 || !signers.Has(here.GetKey()):
+	case len(signers) != 1 || !signers.Has(request.GetKey()):
 		return fmt.Errorf("%w: a renewal is asked for by its own machine", ErrUnauthorised)
 	case !ok:
 		return fmt.Errorf("%w: no machine %s", ErrUnauthorised, id.Short())
@@ -112,28 +116,30 @@ func (w *writer) renewal(m *warrenv1.Renewal) error {
 		return fmt.Errorf("%w: the record of %s has no end", ErrInvalid, d.Name)
 	case d.Final:
 		return fmt.Errorf("%w: the record of %s is final; it has to join anew", ErrUnauthorised, d.Name)
-	case here.GetEpoch() != d.Epoch+1:
-		return fmt.Errorf("%w: epoch %d of %s after %d", ErrInvalid, here.GetEpoch(), d.Name, d.Epoch)
-	case !validMillis(here.GetTime()) || at.Sub(time.UnixMilli(here.GetTime())).Abs() > ClockSkew:
+	case request.GetEpoch() != d.Epoch+1:
+		return fmt.Errorf("%w: epoch %d of %s after %d", ErrInvalid, request.GetEpoch(), d.Name, d.Epoch)
+	case !validMillis(request.GetTime()) || at.Sub(time.UnixMilli(request.GetTime())).Abs() > ClockSkew:
 		return fmt.Errorf("%w: the clock of %s is over %s off", ErrInvalid, d.Name, ClockSkew)
 	case at.Before(d.RenewAt()):
 		return fmt.Errorf("%w: the record of %s can be renewed from %s on", ErrInvalid, d.Name, d.RenewAt().Format(time.RFC3339))
 	case at.After(d.NotAfter.Add(RenewalGrace)):
 		return fmt.Errorf("%w: the record of %s ended at %s; an admin has to renew it", ErrUnauthorised, d.Name, d.NotAfter.Format(time.RFC3339))
 	}
+
 	w.extendLife(d)
 	return nil
 }
 
-// lateRenewal needs no statement of the machine, which proves its key whenever it connects. So it
-// also works for a machine that is still off, or whose clock is wrong.
-func (w *writer) lateRenewal(m *warrenv1.LateRenewal) error {
+// applyLateRenewal renews an expired record on the admins' signatures. It needs no statement from
+// the machine, which proves its key whenever it connects. So it also works for a machine that is
+// still off, or whose clock is wrong.
+func (w *writer) applyLateRenewal(m *warrenv1.LateRenewal) error {
 	d, known := w.devices.get(m.GetNode())
-	if _, err := w.authorise(w.deviceThreshold(d.Roles), false); err != nil {
+	if _, err := w.checkSigners(w.deviceThreshold(d.Roles), false); err != nil {
 		return err
 	}
 	switch {
-	case !known || !d.Expired(w.decoded.time()):
+	case !known || !d.Expired(w.decodedEntry.signedAt()):
 		return fmt.Errorf("%w: machine %.32x has no expired record that can be renewed", ErrInvalid, m.GetNode())
 	case w.Revoked(kindNode, d.ID[:]):
 		return fmt.Errorf("%w: machine %s", ErrRevoked, d.Name)
@@ -145,17 +151,19 @@ func (w *writer) lateRenewal(m *warrenv1.LateRenewal) error {
 }
 
 func (w *writer) extendLife(d Device) {
-	// Whole seconds, as records have.
-	d.NotAfter = unix(w.decoded.time().Add(Lifetime(d.Roles, d.Ownership)).Unix())
+	// Records store whole seconds.
+	d.NotAfter = timeFromUnix(w.decodedEntry.signedAt().Add(Lifetime(d.Roles, d.Ownership)).Unix())
 	d.Epoch++
 	w.devices = w.devices.with(d.ID[:], d)
 }
 
-// byController asks that one live controller alone has signed an entry that no
-// admin has to sign, and that it folds nothing: no admin signed for the order.
-func (w *writer) byController() error {
+// checkSignedByController checks an entry that needs no admin's signature. Exactly one controller
+// that is not revoked must have signed it. It must not fold revocations into the chain, because no
+// admin has signed for their order.
+func (w *writer) checkSignedByController() error {
 	id := identity.NodeIDOf(w.signers[0])
-	if len(w.signers) != 1 || !w.controllers.has(id[:]) || w.Revoked(kindNode, id[:]) || w.Revoked(kindController, id[:]) {
+	byOneController := len(w.signers) == 1 && w.controllers.has(id[:])
+	if !byOneController || w.Revoked(kindNode, id[:]) || w.Revoked(kindController, id[:]) {
 		return fmt.Errorf("%w: a live controller has to sign", ErrUnauthorised)
 	}
 	if len(w.entry.GetRevocations()) != 0 {

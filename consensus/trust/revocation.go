@@ -26,8 +26,8 @@ const (
 // MaxReason bounds a revocation's reason, in bytes.
 const MaxReason = 256
 
-// revocation is a decoded one whose signature holds. Whether its signer may
-// revoke is the log's question.
+// revocation is a decoded revocation with a valid signature. The log checks later whether its
+// signer has the right to revoke.
 type revocation struct {
 	statement *warrenv1.Statement
 	hash      [32]byte
@@ -36,21 +36,22 @@ type revocation struct {
 	signer    ed25519.PublicKey
 	time      time.Time
 	arrival   uint64
-	// entry is the sequence of the one that folds it.
+	// entry is the sequence of the entry that folds the revocation into the chain.
 	entry uint64
 }
 
-// folded are the revocations in the chain. They free names and addresses.
-type folded struct {
-	targets tree[revocation] // by kind and target: the first
+// foldedSet holds the revocations that entries have folded into the chain by naming their hashes.
+// They free their targets' names and addresses.
+type foldedSet struct {
+	targets tree[revocation] // the first revocation of each kind and target
 	hashes  tree[struct{}]
 	order   tree[revocation] // by the order of folding
 	size    int
 }
 
-// pending are those beside the chain. They take away and free nothing, so
-// that two logs of one chain agree on what the chain allows.
-type pending struct {
+// pendingSet holds the revocations that no entry has folded yet. They remove rights, but free no
+// name or address, so that two logs with the same chain agree on what the chain allows.
+type pendingSet struct {
 	targets  tree[revocation] // by kind, target and signer
 	arrivals uint64
 	size     int
@@ -60,16 +61,17 @@ func targetKey(kind warrenv1.RevocationKind, target []byte) []byte {
 	return append([]byte{byte(kind)}, target...)
 }
 
-func (f folded) has(kind warrenv1.RevocationKind, target []byte) bool {
+func (f foldedSet) has(kind warrenv1.RevocationKind, target []byte) bool {
 	return f.targets.len() != 0 && f.targets.has(targetKey(kind, target))
 }
 
-func (f folded) with(r revocation) folded {
+func (f foldedSet) with(r revocation) foldedSet {
 	key := targetKey(r.kind, r.target)
 	if !f.targets.has(key) {
 		f.targets = f.targets.with(key, r)
 	}
-	f.order = f.order.with(ordinal(uint64(f.order.len())), r)
+
+	f.order = f.order.with(sequenceKey(uint64(f.order.len())), r)
 	f.hashes = f.hashes.with(r.hash[:], struct{}{})
 	f.size += sizeOf(r.statement)
 	return f
@@ -79,7 +81,7 @@ func (r revocation) pendingKey() []byte {
 	return append(targetKey(r.kind, r.target), r.signer...)
 }
 
-func (p pending) with(r revocation) pending {
+func (p pendingSet) with(r revocation) pendingSet {
 	r.arrival = p.arrivals
 	p.arrivals++
 	p.targets = p.targets.with(r.pendingKey(), r)
@@ -87,13 +89,13 @@ func (p pending) with(r revocation) pending {
 	return p
 }
 
-func (p pending) without(r revocation) pending {
+func (p pendingSet) without(r revocation) pendingSet {
 	p.targets = p.targets.without(r.pendingKey())
 	p.size -= sizeOf(r.statement)
 	return p
 }
 
-func (p pending) has(kind warrenv1.RevocationKind, target []byte) bool {
+func (p pendingSet) has(kind warrenv1.RevocationKind, target []byte) bool {
 	if p.targets.len() == 0 {
 		return false
 	}
@@ -103,20 +105,19 @@ func (p pending) has(kind warrenv1.RevocationKind, target []byte) bool {
 	return false
 }
 
-// inOrder are the pending ones as they arrived.
-func (p pending) inOrder() []revocation {
+// inOrder returns the pending revocations in the order of their arrival.
+func (p pendingSet) inOrder() []revocation {
 	return slices.SortedFunc(p.targets.all(nil), func(a, b revocation) int {
 		return int(a.arrival) - int(b.arrival)
 	})
 }
 
-// SignRevocation makes the statement of a revocation: with an admin's key, the
-// recovery key, or, for a machine that leaves or orders no more, its own node
-// key. Reason is
-// printable text of at most MaxReason bytes.
+// SignRevocation signs a revocation. key is an admin's key, the recovery key, or the node key of a
+// machine that leaves the mesh or gives up its controller role. reason is printable text of at most
+// MaxReason bytes.
 func SignRevocation(mesh identity.MeshID, kind warrenv1.RevocationKind, target []byte, reason string, now time.Time, key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	m := &warrenv1.Revocation{Mesh: mesh[:], Kind: kind, Target: target, Reason: reason, Time: now.UnixMilli()}
-	if err := revocationShape(m); err != nil {
+	if err := checkRevocationFields(m); err != nil {
 		return nil, err
 	}
 	return identity.Sign(identity.TypeRevocation, m, key)
@@ -135,7 +136,7 @@ func targetSize(kind warrenv1.RevocationKind) int {
 	}
 }
 
-func revocationShape(m *warrenv1.Revocation) error {
+func checkRevocationFields(m *warrenv1.Revocation) error {
 	size := targetSize(m.GetKind())
 	switch {
 	case size == 0:
@@ -162,50 +163,59 @@ func decodeRevocation(s *warrenv1.Statement, mesh identity.MeshID) (revocation, 
 	if !bytes.Equal(m.GetMesh(), mesh[:]) {
 		return revocation{}, fmt.Errorf("%w: revocation of another mesh", ErrInvalid)
 	}
-	if err := revocationShape(&m); err != nil {
+	if err := checkRevocationFields(&m); err != nil {
 		return revocation{}, err
 	}
+
 	return revocation{
 		statement: s, hash: identity.HashOf(s), kind: m.GetKind(), target: m.GetTarget(),
 		signer: signers[0], time: time.UnixMilli(m.GetTime()).UTC(),
 	}, nil
 }
 
-// Revoke takes a revocation beside the chain. What is revoked already stays
-// so, and the same log comes back.
+// Revoke returns a log that has s as a pending revocation. If s adds nothing, because its target is
+// already revoked in the chain or by the same signer, it returns the same log.
 func (l *Log) Revoke(s *warrenv1.Statement) (*Log, error) {
 	r, err := decodeRevocation(s, l.mesh)
 	if err != nil {
 		return nil, err
 	}
+
 	shared := l.withoutKept()
-	next, err := shared.revoke(r)
+	next, err := shared.addPending(r)
 	if l.Err() != nil {
 		return nil, l.Err()
 	}
 	return l.carryKept(shared, next), err
 }
 
-func (l *Log) revoke(r revocation) (*Log, error) {
+func (l *Log) addPending(r revocation) (*Log, error) {
 	if l.folded.has(r.kind, r.target) || l.pending.targets.has(r.pendingKey()) {
 		return l, nil
 	}
-	if err := l.mayRevoke(r); err != nil {
+
+	if err := l.checkRevoker(r); err != nil {
 		return nil, err
 	}
 	if t, ok := l.Technician(r.signer); ok && t.Revoked {
 		return nil, fmt.Errorf("%w: technician %s, who signed the revocation", ErrRevoked, t.Name)
 	}
-	if t, ok := l.Technician(r.target); r.kind == kindTechnician && ok && t.Admin && !t.Revoked && l.liveAdmins() == 1 && !r.signer.Equal(l.recovery) {
-		return nil, l.lastAdmin(t)
+
+	t, ok := l.Technician(r.target)
+	revokesTechnician := r.kind == kindTechnician && ok
+	revokesLiveAdmin := revokesTechnician && t.Admin && !t.Revoked
+	if revokesLiveAdmin && l.liveAdmins() == 1 && !r.signer.Equal(l.recovery) {
+		return nil, l.lastAdminError(t)
 	}
+
 	next := *l
 	next.pending = l.pending.with(r)
 	return &next, nil
 }
 
-// mayRevoke asks the chain alone, so that all who have it answer alike.
-func (l *Log) mayRevoke(r revocation) error {
+// checkRevoker checks that the signer of r has the right to revoke. It ignores pending revocations,
+// so that all machines with the same chain agree.
+func (l *Log) checkRevoker(r revocation) error {
 	if r.signer.Equal(l.recovery) {
 		return nil
 	}
@@ -215,6 +225,7 @@ func (l *Log) mayRevoke(r revocation) error {
 			return nil
 		}
 	}
+
 	t, ok := l.technicians.get(r.signer)
 	if !ok || !t.Admin {
 		return fmt.Errorf("%w: only an admin, the recovery key or the machine itself revokes", ErrUnauthorised)
@@ -222,10 +233,10 @@ func (l *Log) mayRevoke(r revocation) error {
 	if l.folded.has(kindTechnician, r.signer) {
 		return fmt.Errorf("%w: technician %s, who signed the revocation", ErrRevoked, t.Name)
 	}
-	return t.validAt(r.time)
+	return t.checkValidAt(r.time)
 }
 
-func (l *Log) lastAdmin(t Technician) error {
+func (l *Log) lastAdminError(t Technician) error {
 	return fmt.Errorf("%w: without %s nobody could sign for mesh %s", ErrLastAdmin, t.Name, l.name)
 }
 
@@ -239,14 +250,14 @@ func (l *Log) liveAdmins() int {
 	return n
 }
 
-// Revocations are all of them: those in the chain as they were folded, then
-// those beside it as they came. They are shared: not to be changed.
-func (l *Log) Revocations() []*warrenv1.Statement { return l.revocations(0) }
+// Revocations returns the folded revocations in the order of folding, followed by the pending ones
+// in the order of arrival. They are shared and must not be modified.
+func (l *Log) Revocations() []*warrenv1.Statement { return l.revocationsAfter(0) }
 
-// revocations skips so many of those in the chain.
-func (l *Log) revocations(skip int) []*warrenv1.Statement {
+// revocationsAfter is Revocations without the first skip folded revocations.
+func (l *Log) revocationsAfter(skip int) []*warrenv1.Statement {
 	var out []*warrenv1.Statement
-	for r := range l.folded.order.from(ordinal(uint64(skip))) {
+	for r := range l.folded.order.valuesFrom(sequenceKey(uint64(skip))) {
 		out = append(out, r.statement)
 	}
 	for _, r := range l.pending.inOrder() {
@@ -255,23 +266,22 @@ func (l *Log) revocations(skip int) []*warrenv1.Statement {
 	return out
 }
 
-// Revoked reports whether a target was revoked, in the chain, beside it, or in
-// an earlier history (see Keep). A target is a NodeID, a technician's key or an invite's id.
+// Revoked reports whether a target has a folded or a pending revocation, or was revoked in an
+// earlier history (see Keep). A target is a NodeID, a technician's key or an invite's ID.
 func (l *Log) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
-	if l.folded.has(kind, target) || l.keeps(kind, target) || l.Err() != nil {
+	if l.folded.has(kind, target) || l.isKept(kind, target) || l.Err() != nil {
 		return true
 	}
-	// A shorter target would be the beginning of others.
+	// The look-up is by prefix, so a target that is too short would match other targets.
 	return len(target) == targetSize(kind) && l.pending.has(kind, target)
 }
 
 // InviteRevoked reports whether an invite was revoked.
 func (l *Log) InviteRevoked(invite []byte) bool { return l.Revoked(kindInvite, invite) }
 
-// FoldsAll reports whether an entry folds every revocation that stands beside
-// the chain, or as many as fit. Those who order entries ask for it: what a
-// revoked technician revoked is lost if the chain folds his own revocation
-// first. Admissions and renewals, which no admin signs, fold none.
+// FoldsAll reports whether an entry folds every pending revocation, or as many as fit. Controllers
+// require this, because the revocations that a technician has signed are lost if the chain folds
+// the technician's own revocation first. Admissions and renewals, which no admin signs, fold none.
 func (l *Log) FoldsAll(s *warrenv1.Statement) bool {
 	var e warrenv1.Entry
 	if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
@@ -280,6 +290,7 @@ func (l *Log) FoldsAll(s *warrenv1.Statement) bool {
 	if e.GetAdmission() != nil || e.GetRenewal() != nil || len(e.GetRevocations()) == MaxFolds {
 		return true
 	}
+
 	for r := range l.pending.targets.all(nil) {
 		if !slices.ContainsFunc(e.GetRevocations(), func(h []byte) bool { return bytes.Equal(h, r.hash[:]) }) {
 			return false
@@ -288,8 +299,8 @@ func (l *Log) FoldsAll(s *warrenv1.Statement) bool {
 	return true
 }
 
-// OpenInviteRevocation verifies the signature of a statement that revokes an invite, and gives the
-// invite's ID and the signer. Whether they may revoke it is left to the caller.
+// OpenInviteRevocation verifies the signature of a statement that revokes an invite, and returns
+// the invite's ID and the signer. Whether they may revoke it is left to the caller.
 func OpenInviteRevocation(s *warrenv1.Statement, mesh identity.MeshID) (id []byte, signer ed25519.PublicKey, ok bool) {
 	r, err := decodeRevocation(s, mesh)
 	return r.target, r.signer, err == nil && r.kind == kindInvite

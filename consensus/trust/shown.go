@@ -8,8 +8,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Records looks up machines, technicians and sites. Both a whole Log and a Shown do, so it is for
-// functions that serve either. A function whose result people get to see takes a Shown.
+// Records looks up machines, technicians and sites. Both Log and the filtered Shown implement it,
+// so it is for functions that work with either. A function whose result people see takes a Shown.
 type Records interface {
 	Mesh() identity.MeshID
 	Name() string
@@ -38,9 +38,9 @@ type Records interface {
 	Gateways(label string) []Device
 }
 
-// Shown is the records of a log that somebody may be shown. It has no statements, so nothing can
-// be verified against it or appended to it, and a whole Log cannot stand in for it by mistake.
-// Two are equal if they come from one call of Only, or from Unfiltered on one Log.
+// Shown holds the records of a log that one viewer may see. It has no statements, so nothing can be
+// verified against it or appended to it, and a whole Log cannot stand in for it by mistake. Two
+// values are equal if they come from one call of Only, or from Unfiltered on one Log.
 type Shown struct {
 	embeddedRecords
 	hides bool
@@ -49,19 +49,20 @@ type Shown struct {
 // embeddedRecords lets Shown embed Records without an exported field.
 type embeddedRecords = Records
 
-// Only is the log as somebody may be shown it. Other customers' machines, the technicians who
-// work from those, and their sites are missing from every look-up and list, as if they had never
-// been. Controllers are always there, but without what tells of a hidden customer. It costs
-// nothing to make.
+// Only returns the records that v makes visible. Other customers' machines, the technicians who
+// work from those machines, and their sites are missing from every look-up and list, as if they had
+// never existed. Controllers are always included, but without the fields that would reveal a hidden
+// customer. The call is cheap, since filtering happens at each look-up.
 func (l *Log) Only(v Visibility) Shown {
 	part := *l
-	part.whole = l
+	part.unfiltered = l
 	part.visible = v
 	return Shown{embeddedRecords: &part, hides: true}
 }
 
-// Unfiltered shows all records. It is for admins, and for those from whom no customer is hidden.
+// Unfiltered returns all records. It is for admins, and for viewers from whom no customer is
+// hidden.
 func (l *Log) Unfiltered() Shown { return Shown{embeddedRecords: l} }
 
-// Hides tells that the records come from Only.
+// Hides reports whether the records are filtered, that is, come from Only.
 func (s Shown) Hides() bool { return s.hides }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Bounds of sites.
+// Limits of sites.
 const (
 	MaxSites      = 4096
 	MaxSiteRoutes = 512
@@ -14,8 +14,8 @@ const (
 	MaxProbes     = 8
 )
 
-// Site is what the gateways of one location serve. It exists while it has a route, a
-// host or an exit. Its slices are shared: not to be changed.
+// Site holds the routes, hosts and exit that the gateways of one location serve. It exists while it
+// has any of them. Its slices are shared and must not be modified.
 type Site struct {
 	Name, Label string
 	// Routes are in the order they were added; no two overlap.
@@ -25,8 +25,8 @@ type Site struct {
 	Exit  *Exit
 }
 
-// Route is a LAN. Virtual has the family and length of Prefix, and overlaps no other
-// prefix in the mesh.
+// Route is a LAN of a site. Prefix is its real prefix. Virtual is an alias with the same family and
+// length, which overlaps no other prefix in the mesh.
 type Route struct {
 	Prefix, Virtual netip.Prefix
 	Name            string
@@ -34,12 +34,12 @@ type Route struct {
 	Probes          []netip.Addr
 }
 
-// Host is an adopted machine. No route need hold its address.
+// Host is a named address in a site's LAN that a gateway has adopted. It need not be in any route.
 type Host struct {
 	Name    string
 	Address netip.Addr
 	Tags    []string
-	// MAC is zero where none was signed.
+	// MAC is zero if the signed record has none.
 	MAC [6]byte
 	// SSH, Web and VNC are TCP ports, never 0.
 	SSH, Web, VNC uint16
@@ -51,7 +51,7 @@ type Exit struct {
 	Tags []string
 }
 
-// RouteOf finds the route whose own prefix holds an address.
+// RouteOf finds the route whose real prefix contains an address.
 func (s Site) RouteOf(own netip.Addr) (Route, bool) {
 	for _, r := range s.Routes {
 		if r.Prefix.Contains(own) {
@@ -73,32 +73,32 @@ func (s Site) hostIndex(name string) (int, bool) {
 	return slices.BinarySearchFunc(s.Hosts, name, func(h Host, name string) int { return strings.Compare(h.Name, name) })
 }
 
-// sites are all sites, indexed so that a change costs the same however many there are.
-type sites struct {
-	byLabel tree[site]
+// siteIndex holds all sites, indexed so that a change costs the same however many there are.
+type siteIndex struct {
+	byLabel tree[storedSite]
 	names   tree[nameUse]
-	own     prefixes // of routes, and the addresses of hosts
-	virtual prefixes
+	own     prefixSet // the real prefixes of routes, and the addresses of hosts
+	virtual prefixSet
 
 	// Removed routes guide FreeVirtual, and no rule depends on them.
 	removed tree[Route] // by removedKey
-	retired prefixes    // their virtual prefixes
+	retired prefixSet   // their virtual prefixes
 }
 
 func removedKey(label string, own netip.Prefix) []byte { return own.AppendTo([]byte(label + "\x00")) }
 
-type site struct {
+type storedSite struct {
 	Site
 	prefixes []netip.Prefix // Device.Routes of its gateways
 }
 
-// nameUse says how many routes, hosts or exits have a name. They are of one kind.
+// nameUse counts the routes, hosts or exits that have a name. All users of a name are of one kind.
 type nameUse struct {
 	kind  string
 	count int
 }
 
-// Sites are all sites, by label.
+// Sites returns all sites, sorted by label.
 func (l *Log) Sites() []Site {
 	var out []Site
 	for s := range l.sites.byLabel.all(nil) {
@@ -118,12 +118,12 @@ func (l *Log) Site(nameOrLabel string) (Site, bool) {
 	return s.Site, ok
 }
 
-// Gateways are the gateways of a site that are not revoked, in the order they joined.
-// Those whose records have expired are among them. The empty label has none.
+// Gateways returns a site's gateways that are not revoked, in the order they joined. It includes
+// gateways whose records have expired. The empty label has no gateways.
 func (l *Log) Gateways(label string) []Device {
 	var out []Device
 	for id := range l.gateways.all([]byte(label + "\x00")) {
-		if d, _ := l.Device(id); !d.Revoked && d.Site != "" { // a hidden one has no site
+		if d, _ := l.Device(id); !d.Revoked && d.Site != "" { // a gateway that Only hides has no site
 			out = append(out, d)
 		}
 	}
@@ -132,7 +132,7 @@ func (l *Log) Gateways(label string) []Device {
 
 // indexGateway keeps Log.gateways in step with a record.
 func (l *Log) indexGateway(before, after Device) {
-	key := func(d Device) []byte { return append([]byte(SiteLabel(d.Site)+"\x00"), ordinal(d.Sequence)...) }
+	key := func(d Device) []byte { return append([]byte(SiteLabel(d.Site)+"\x00"), sequenceKey(d.Sequence)...) }
 	if before.IsGateway() {
 		l.gateways = l.gateways.without(key(before))
 	}

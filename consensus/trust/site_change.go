@@ -13,7 +13,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// What a name in a site can stand for, as error messages say it.
+// The kinds of named things in a site, worded for error messages.
 const (
 	aRoute = "a route"
 	aHost  = "a host"
@@ -22,14 +22,14 @@ const (
 
 // siteWriter applies one SiteChange to its own copy of the site.
 type siteWriter struct {
-	past
+	logAt
 	site Site
 }
 
-// editSite makes a change of one site.
-func (p past) editSite(m *warrenv1.SiteChange) error {
+// editSite checks and applies a change of one site. A site that ends up empty is dropped.
+func (l logAt) editSite(m *warrenv1.SiteChange) error {
 	name := m.GetSite()
-	s, known := p.Site(name)
+	s, known := l.Site(name)
 	switch {
 	case checkSiteName(name) != nil:
 		return checkSiteName(name)
@@ -39,22 +39,24 @@ func (p past) editSite(m *warrenv1.SiteChange) error {
 		return fmt.Errorf("%w: a change of site %q that changes nothing", ErrInvalid, name)
 	case !known && m.Rename != nil:
 		return fmt.Errorf("%w: there is no site %q to rename", ErrInvalid, name)
-	case !known && p.sites.byLabel.len() >= MaxSites:
+	case !known && l.sites.byLabel.len() >= MaxSites:
 		return fmt.Errorf("%w: a mesh has at most %d sites", ErrInvalid, MaxSites)
 	}
-	w := &siteWriter{p, Site{Name: name, Label: SiteLabel(name), Routes: slices.Clone(s.Routes), Hosts: slices.Clone(s.Hosts), Exit: s.Exit}}
-	p.sites.byLabel = p.sites.byLabel.without([]byte(w.site.Label))
-	for _, step := range []func(*warrenv1.SiteChange) error{w.renameSite, w.remove, w.add} {
+
+	w := &siteWriter{l, Site{Name: name, Label: SiteLabel(name), Routes: slices.Clone(s.Routes), Hosts: slices.Clone(s.Hosts), Exit: s.Exit}}
+	l.sites.byLabel = l.sites.byLabel.without([]byte(w.site.Label))
+	for _, step := range []func(*warrenv1.SiteChange) error{w.renameSite, w.applyRemovals, w.applyAdditions} {
 		if err := step(m); err != nil {
 			return err
 		}
 	}
-	if s := (site{Site: w.site}); len(s.Routes)+len(s.Hosts) > 0 || s.Exit != nil {
+
+	if s := (storedSite{Site: w.site}); len(s.Routes)+len(s.Hosts) > 0 || s.Exit != nil {
 		s.prefixes = make([]netip.Prefix, 0, 2*len(s.Routes))
 		for _, r := range s.Routes {
 			s.prefixes = append(s.prefixes, r.Prefix, r.Virtual)
 		}
-		p.sites.byLabel = p.sites.byLabel.with([]byte(s.Label), s)
+		l.sites.byLabel = l.sites.byLabel.with([]byte(s.Label), s)
 	}
 	return nil
 }
@@ -73,16 +75,21 @@ func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
 	if other, taken := w.Site(m.GetRename()); taken {
 		return fmt.Errorf("%w: site %q already has the label %s", ErrDuplicate, other.Name, other.Label)
 	}
-	from, to := w.site.Label, SiteLabel(m.GetRename())
+
+	from := w.site.Label
+	to := SiteLabel(m.GetRename())
 	for r := range w.sites.removed.all([]byte(from + "\x00")) {
 		w.sites.removed = w.sites.removed.without(removedKey(from, r.Prefix)).with(removedKey(to, r.Prefix), r)
 	}
+
 	w.site.Name = m.GetRename()
 	w.site.Label = to
 	return checkSiteName(w.site.Name)
 }
 
-func (w *siteWriter) remove(m *warrenv1.SiteChange) error {
+// applyRemovals removes the routes and hosts that m lists, and the exit if m removes or replaces
+// it.
+func (w *siteWriter) applyRemovals(m *warrenv1.SiteChange) error {
 	for _, text := range m.GetRemoveRoutes() {
 		prefix, _ := netip.ParsePrefix(text)
 		i := slices.IndexFunc(w.site.Routes, func(r Route) bool { return r.Prefix == prefix })
@@ -93,6 +100,7 @@ func (w *siteWriter) remove(m *warrenv1.SiteChange) error {
 		w.sites.retired.add(w.site.Routes[i].Virtual, 1)
 		w.removeRoute(i)
 	}
+
 	for _, name := range m.GetRemoveHosts() {
 		i, ok := w.site.hostIndex(name)
 		if !ok {
@@ -100,11 +108,12 @@ func (w *siteWriter) remove(m *warrenv1.SiteChange) error {
 		}
 		w.removeHost(i)
 	}
+
 	switch {
 	case w.site.Exit == nil && m.GetRemoveExit():
 		return fmt.Errorf("%w: site %q has no exit", ErrInvalid, w.site.Name)
 	case w.site.Exit != nil && (m.GetRemoveExit() || m.GetExit() != nil):
-		w.release(w.site.Exit.Name)
+		w.releaseName(w.site.Exit.Name)
 		w.site.Exit = nil
 	}
 	return nil
@@ -112,7 +121,7 @@ func (w *siteWriter) remove(m *warrenv1.SiteChange) error {
 
 func (w *siteWriter) removeRoute(i int) {
 	r := w.site.Routes[i]
-	w.release(r.Name)
+	w.releaseName(r.Name)
 	w.sites.own.add(r.Prefix, -1)
 	w.sites.virtual.add(r.Virtual, -1)
 	w.site.Routes = slices.Delete(w.site.Routes, i, i+1)
@@ -120,12 +129,12 @@ func (w *siteWriter) removeRoute(i int) {
 
 func (w *siteWriter) removeHost(i int) {
 	h := w.site.Hosts[i]
-	w.release(h.Name)
-	w.sites.own.add(single(h.Address), -1)
+	w.releaseName(h.Name)
+	w.sites.own.add(hostPrefix(h.Address), -1)
 	w.site.Hosts = slices.Delete(w.site.Hosts, i, i+1)
 }
 
-func (w *siteWriter) add(m *warrenv1.SiteChange) error {
+func (w *siteWriter) applyAdditions(m *warrenv1.SiteChange) error {
 	for _, r := range m.GetRoutes() {
 		if err := w.addRoute(r); err != nil {
 			return err
@@ -136,15 +145,16 @@ func (w *siteWriter) add(m *warrenv1.SiteChange) error {
 			return err
 		}
 	}
+
 	if e := m.GetExit(); e != nil {
 		w.site.Exit = &Exit{Name: cmp.Or(e.GetName(), identity.Suffixed(w.site.Label, "-exit")), Tags: e.GetTags()}
-		return w.claim(anExit, w.site.Exit.Name, e.GetTags())
+		return w.reserveName(anExit, w.site.Exit.Name, e.GetTags())
 	}
 	return nil
 }
 
-// routeOf is a record that is well-formed by itself.
-func (w *siteWriter) routeOf(m *warrenv1.RouteRecord) (Route, error) {
+// parseRoute converts a record and checks that it is well-formed, regardless of other routes.
+func (w *siteWriter) parseRoute(m *warrenv1.RouteRecord) (Route, error) {
 	r := Route{Name: cmp.Or(m.GetName(), identity.Suffixed(w.site.Label, "-lan")), Tags: m.GetTags()}
 	r.Prefix, _ = netip.ParsePrefix(m.GetPrefix())
 	r.Virtual, _ = netip.ParsePrefix(m.GetVirtual())
@@ -158,6 +168,7 @@ func (w *siteWriter) routeOf(m *warrenv1.RouteRecord) (Route, error) {
 	case len(m.GetProbes()) > MaxProbes:
 		return r, fmt.Errorf("%w: a route has at most %d probes", ErrInvalid, MaxProbes)
 	}
+
 	for _, text := range m.GetProbes() {
 		a, _ := netip.ParseAddr(text)
 		if !r.Prefix.Contains(a) {
@@ -168,11 +179,13 @@ func (w *siteWriter) routeOf(m *warrenv1.RouteRecord) (Route, error) {
 	return r, cmp.Or(w.CheckPrefix(r.Prefix), w.CheckPrefix(r.Virtual))
 }
 
+// addRoute adds a route, or replaces the site's route with the same prefix.
 func (w *siteWriter) addRoute(m *warrenv1.RouteRecord) error {
-	r, err := w.routeOf(m)
+	r, err := w.parseRoute(m)
 	if err != nil {
 		return err
 	}
+
 	routes := w.site.Routes
 	i := slices.IndexFunc(routes, func(o Route) bool { return o.Prefix.Overlaps(r.Prefix) })
 	switch {
@@ -187,33 +200,36 @@ func (w *siteWriter) addRoute(m *warrenv1.RouteRecord) error {
 	default:
 		w.removeRoute(i)
 	}
-	if err := cmp.Or(w.notVirtual(r.Prefix), w.notVirtual(r.Virtual)); err != nil {
+
+	if err := cmp.Or(w.checkNoVirtualOverlap(r.Prefix), w.checkNoVirtualOverlap(r.Virtual)); err != nil {
 		return err
 	}
 	w.sites.own.add(r.Prefix, 1)
-	if other, taken := w.sites.own.overlap(r.Virtual); taken {
+	if other, taken := w.sites.own.findOverlap(r.Virtual); taken {
 		return fmt.Errorf("%w: the virtual prefix %s overlaps %s in a site's LAN", ErrOverlap, r.Virtual, other)
 	}
+
 	w.sites.virtual.add(r.Virtual, 1)
 	w.site.Routes = slices.Insert(w.site.Routes, i, r)
-	return w.claim(aRoute, r.Name, r.Tags)
+	return w.reserveName(aRoute, r.Name, r.Tags)
 }
 
-func (w *siteWriter) notVirtual(p netip.Prefix) error {
-	if other, taken := w.sites.virtual.overlap(p); taken {
+func (w *siteWriter) checkNoVirtualOverlap(p netip.Prefix) error {
+	if other, taken := w.sites.virtual.findOverlap(p); taken {
 		return fmt.Errorf("%w: %s overlaps the virtual prefix %s", ErrOverlap, p, other)
 	}
 	return nil
 }
 
-// hostOf is a record that is well-formed by itself.
-func (w *siteWriter) hostOf(m *warrenv1.HostRecord) (Host, error) {
+// parseHost converts a record and checks that it is well-formed, regardless of other hosts.
+func (w *siteWriter) parseHost(m *warrenv1.HostRecord) (Host, error) {
 	a, err := netip.ParseAddr(m.GetAddress())
 	h := Host{
 		Name: m.GetName(), Address: a, Tags: m.GetTags(),
 		SSH: uint16(cmp.Or(m.GetSshPort(), 22)), Web: uint16(cmp.Or(m.GetWebPort(), 80)), VNC: uint16(cmp.Or(m.GetVncPort(), 5900)),
 	}
 	copy(h.MAC[:], m.GetMac())
+
 	switch {
 	case err != nil || a.Zone() != "" || a.Is4In6():
 		return h, fmt.Errorf("%w: %.60q is not a host's address", ErrInvalid, m.GetAddress())
@@ -224,14 +240,15 @@ func (w *siteWriter) hostOf(m *warrenv1.HostRecord) (Host, error) {
 	case a.IsLoopback(): // only a gateway that runs on loopback dials it
 		return h, nil
 	}
-	return h, w.CheckPrefix(single(a))
+	return h, w.CheckPrefix(hostPrefix(a))
 }
 
 func (w *siteWriter) addHost(m *warrenv1.HostRecord) error {
-	h, err := w.hostOf(m)
+	h, err := w.parseHost(m)
 	if err != nil {
 		return err
 	}
+
 	i, known := w.site.hostIndex(h.Name)
 	if known {
 		w.removeHost(i)
@@ -239,34 +256,37 @@ func (w *siteWriter) addHost(m *warrenv1.HostRecord) error {
 	if len(w.site.Hosts) >= MaxSiteHosts {
 		return fmt.Errorf("%w: a site has at most %d hosts", ErrInvalid, MaxSiteHosts)
 	}
-	if err := w.notVirtual(single(h.Address)); err != nil {
+	if err := w.checkNoVirtualOverlap(hostPrefix(h.Address)); err != nil {
 		return err
 	}
-	w.sites.own.add(single(h.Address), 1)
+
+	w.sites.own.add(hostPrefix(h.Address), 1)
 	w.site.Hosts = slices.Insert(w.site.Hosts, i, h)
-	return w.claim(aHost, h.Name, h.Tags)
+	return w.reserveName(aHost, h.Name, h.Tags)
 }
 
-// claim checks the words by which the policy knows a route, host or exit, and reserves
-// the name, so that a grant never comes to mean something of another kind.
-func (w *siteWriter) claim(kind, name string, tags []string) error {
+// reserveName checks the name and tags by which the policy refers to a route, host or exit. It
+// reserves the name, so that a grant never comes to mean something of another kind.
+func (w *siteWriter) reserveName(kind, name string, tags []string) error {
 	if err := cmp.Or(CheckName(name), checkTags(tags)); err != nil {
 		return err
 	}
+
 	use, used := w.sites.names.get([]byte(name))
 	switch {
 	case used && (use.kind != kind || kind == anExit):
-		return w.unusedBySites(name)
-	case w.deviceNamed(name, identity.NodeID{}):
+		return w.checkUnusedBySites(name)
+	case w.hasDeviceNamed(name, identity.NodeID{}):
 		return fmt.Errorf("%w: %s is the name of a device", ErrDuplicate, name)
 	case w.anyTechnician(func(t Technician) bool { return t.Name == name }):
 		return fmt.Errorf("%w: %s is the name of a technician", ErrDuplicate, name)
 	}
+
 	w.sites.names = w.sites.names.with([]byte(name), nameUse{kind, use.count + 1})
 	return nil
 }
 
-func (w *siteWriter) release(name string) {
+func (w *siteWriter) releaseName(name string) {
 	if use, _ := w.sites.names.get([]byte(name)); use.count > 1 {
 		w.sites.names = w.sites.names.with([]byte(name), nameUse{use.kind, use.count - 1})
 	} else {
@@ -274,8 +294,8 @@ func (w *siteWriter) release(name string) {
 	}
 }
 
-// unusedBySites is an ErrDuplicate for the name of a route, host or exit.
-func (l *Log) unusedBySites(name string) error {
+// checkUnusedBySites returns an ErrDuplicate if a route, host or exit has the name.
+func (l *Log) checkUnusedBySites(name string) error {
 	if use, used := l.sites.names.get([]byte(name)); used {
 		return fmt.Errorf("%w: %s is the name of %s", ErrDuplicate, name, use.kind)
 	}

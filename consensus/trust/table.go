@@ -12,16 +12,17 @@ import (
 	"sync/atomic"
 )
 
-// A block ends with the first record that takes it to its size. Entries are read in long runs,
-// and other tables one record at a time. No block comes near maxBlock.
+// Block sizes in bytes. A block ends with the first record that makes it reach its size. Log
+// entries are read in long runs, and other tables one record at a time. No block comes near
+// maxBlockSize.
 const (
-	entryBlock  = 32 << 10
-	recordBlock = 2 << 10
-	maxBlock    = 16 << 20
+	entryBlockSize  = 32 << 10
+	recordBlockSize = 2 << 10
+	maxBlockSize    = 16 << 20
 )
 
-// table is a sorted run of records in a file, each a key and a value behind their lengths. Only
-// the list of its blocks and the block that was read last are in memory.
+// table is a sorted run of records in a file of a packed log. A record is a length-prefixed key and
+// a length-prefixed value. Only the list of blocks and the block that was read last are in memory.
 type table struct {
 	file   io.ReaderAt
 	damage *damage
@@ -32,57 +33,62 @@ type table struct {
 	buffer []byte
 }
 
+// block locates a run of records in the file. sum is its CRC-32C.
 type block struct {
-	first     string // key
+	firstKey  string
 	offset    int64
 	size, sum uint32
 }
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
-// damage is the first failure to read any table of a log.
+// damage records the first failure to read any table of a log.
 type damage struct {
 	err    atomic.Pointer[error]
 	notify func()
 }
 
-func (d *damage) note(err error) {
+func (d *damage) recordFailure(err error) {
 	err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	if d.err.CompareAndSwap(nil, &err) && d.notify != nil {
 		d.notify()
 	}
 }
 
-// read gives the bytes of a block, in buffer if they fit. It gives none if the block is damaged.
-func (t *table) read(b *block, buffer []byte) []byte {
+// readBlock returns the bytes of a block, in buffer if they fit. The result is empty if the block
+// is damaged.
+func (t *table) readBlock(b *block, buffer []byte) []byte {
 	buffer = slices.Grow(buffer[:0], int(b.size))[:b.size]
 	if n, err := t.file.ReadAt(buffer, b.offset); n < len(buffer) {
-		t.damage.note(fmt.Errorf("read at byte %d: %w", b.offset, err))
+		t.damage.recordFailure(fmt.Errorf("read at byte %d: %w", b.offset, err))
 		return buffer[:0]
 	}
 	if checksum(buffer) != b.sum {
-		t.damage.note(fmt.Errorf("the checksum at byte %d differs", b.offset))
+		t.damage.recordFailure(fmt.Errorf("the checksum at byte %d differs", b.offset))
 		return buffer[:0]
 	}
 	return buffer
 }
 
-// find gives the block that would hold key, or -1 for a key before the first.
-func (t *table) find(key []byte) int {
-	return sort.Search(len(t.blocks), func(i int) bool { return t.blocks[i].first > string(key) }) - 1
+// findBlock returns the index of the block that would hold key, or -1 for a key before the first.
+func (t *table) findBlock(key []byte) int {
+	return sort.Search(len(t.blocks), func(i int) bool { return t.blocks[i].firstKey > string(key) }) - 1
 }
 
 func (t *table) get(key []byte) (value string, ok bool) {
-	i := t.find(key)
+	i := t.findBlock(key)
 	if i < 0 {
 		return "", false
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if b := &t.blocks[i]; t.cached != b {
-		t.cached, t.buffer = b, t.read(b, t.buffer)
+		t.buffer = t.readBlock(b, t.buffer)
+		t.cached = b
 	}
-	for k, v := range records(t.buffer) {
+
+	for k, v := range parseRecords(t.buffer) {
 		if string(k) == string(key) {
 			return string(v), true
 		}
@@ -90,18 +96,20 @@ func (t *table) get(key []byte) (value string, ok bool) {
 	return "", false
 }
 
-// from yields the records from a key on, each valid until the next. A nil table has none.
-func (t *table) from(key []byte) iter.Seq2[[]byte, []byte] {
+// recordsFrom yields the records from a key on. Each is valid until the next is yielded. A nil
+// table has no records.
+func (t *table) recordsFrom(key []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		if t == nil {
 			return
 		}
+
 		var buffer []byte
-		for i := max(t.find(key), 0); i < len(t.blocks); i++ {
-			if buffer = t.read(&t.blocks[i], buffer); len(buffer) == 0 {
+		for i := max(t.findBlock(key), 0); i < len(t.blocks); i++ {
+			if buffer = t.readBlock(&t.blocks[i], buffer); len(buffer) == 0 {
 				return
 			}
-			for k, v := range records(buffer) {
+			for k, v := range parseRecords(buffer) {
 				if string(k) >= string(key) && !yield(k, v) {
 					return
 				}
@@ -110,7 +118,7 @@ func (t *table) from(key []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-func records(b []byte) iter.Seq2[[]byte, []byte] {
+func parseRecords(b []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		for len(b) > 0 {
 			var key, value []byte
@@ -123,7 +131,7 @@ func records(b []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// cutField gives nil twice for bytes that begin with no whole field.
+// cutField splits a length-prefixed field off b. Both results are nil if the field is incomplete.
 func cutField(b []byte) (field, rest []byte) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b[n:])) {
@@ -138,19 +146,20 @@ type tableWriter struct {
 	offset    int64
 	blockSize int
 
-	blocks []block
-	first  string
-	buffer []byte
-	err    error
+	blocks   []block
+	firstKey string
+	buffer   []byte
+	err      error
 }
 
 func (w *tableWriter) add(key, value []byte) bool {
 	if len(w.buffer) == 0 {
-		w.first = string(key)
+		w.firstKey = string(key)
 	}
 	for _, field := range [][]byte{key, value} {
 		w.buffer = append(binary.AppendUvarint(w.buffer, uint64(len(field))), field...)
 	}
+
 	if len(w.buffer) >= w.blockSize {
 		w.flush()
 	}
@@ -161,14 +170,15 @@ func (w *tableWriter) flush() {
 	if len(w.buffer) == 0 || w.err != nil {
 		return
 	}
+
 	_, w.err = w.file.WriteAt(w.buffer, w.offset)
-	w.blocks = append(w.blocks, block{w.first, w.offset, uint32(len(w.buffer)), checksum(w.buffer)})
+	w.blocks = append(w.blocks, block{w.firstKey, w.offset, uint32(len(w.buffer)), checksum(w.buffer)})
 	w.offset += int64(len(w.buffer))
 	w.buffer = w.buffer[:0]
 }
 
-// end finishes a table, and gives its blocks.
-func (w *tableWriter) end() []block {
+// finishTable ends the current table, and returns its blocks.
+func (w *tableWriter) finishTable() []block {
 	w.flush()
 	blocks := w.blocks
 	w.blocks = nil

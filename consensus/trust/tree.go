@@ -8,17 +8,17 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix"
 )
 
-// tree is an immutable map of bytes with values of one type, in the order of
-// its keys. Its zero value is empty; a change copies O(log n) of it. A tree that
-// was packed reads from a table, and keeps only later changes in memory.
+// tree is an immutable map from byte strings to values, sorted by key. Its zero value is empty, and
+// a change copies O(log n) of it. A tree that was packed reads from a table on disk, and keeps only
+// later changes in memory.
 type tree[V any] struct {
 	root   *iradix.Tree
 	packed *table
 	count  int
 }
 
-// removed stands in root for a key that only the table still has.
-type removed struct{}
+// tombstone marks, in root, a deleted key that the table still has.
+type tombstone struct{}
 
 func (t tree[V]) get(key []byte) (v V, ok bool) {
 	if t.root != nil {
@@ -27,6 +27,7 @@ func (t tree[V]) get(key []byte) (v V, ok bool) {
 			return v, ok
 		}
 	}
+
 	if t.packed == nil {
 		return v, false
 	}
@@ -73,9 +74,10 @@ func (t tree[V]) without(key []byte) tree[V] {
 	if !t.has(key) {
 		return t
 	}
+
 	t.count--
 	if t.packed != nil {
-		return t.put(key, removed{})
+		return t.put(key, tombstone{})
 	}
 	t.root, _, _ = t.root.Delete(key)
 	return t
@@ -86,8 +88,8 @@ func (t tree[V]) len() int { return t.count }
 // all yields the values whose key begins with prefix.
 func (t tree[V]) all(prefix []byte) iter.Seq[V] { return t.values(prefix, prefix) }
 
-// from yields the values whose key is key or beyond.
-func (t tree[V]) from(key []byte) iter.Seq[V] { return t.values(key, nil) }
+// valuesFrom yields the values whose key is equal to or greater than key.
+func (t tree[V]) valuesFrom(key []byte) iter.Seq[V] { return t.values(key, nil) }
 
 func (t tree[V]) values(from, prefix []byte) iter.Seq[V] {
 	return func(yield func(V) bool) {
@@ -98,8 +100,9 @@ func (t tree[V]) values(from, prefix []byte) iter.Seq[V] {
 	}
 }
 
-// walk merges memory and table from a key on, which is prefix unless that is nil. It passes each
-// value to one of the two functions, until that returns false.
+// walk visits the records in memory and in the table in key order, starting at the key from. If
+// prefix is not nil, it must equal from, and only keys that begin with it are visited. Each record
+// goes to inMemory or to inTable, and the walk stops when either returns false.
 func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, inTable func(key, raw []byte) bool) {
 	var (
 		it   *iradix.Iterator
@@ -116,6 +119,7 @@ func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, 
 		}
 		next, got, more = it.Next()
 	}
+
 	advance := func() bool {
 		if v, ok := got.(V); ok && !inMemory(next, v) {
 			return false
@@ -123,7 +127,8 @@ func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, 
 		next, got, more = it.Next()
 		return true
 	}
-	for key, raw := range t.packed.from(from) {
+
+	for key, raw := range t.packed.recordsFrom(from) {
 		if !bytes.HasPrefix(key, prefix) {
 			break
 		}
@@ -136,9 +141,10 @@ func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, 
 			return
 		}
 	}
+
 	for more && advance() {
 	}
 }
 
-// ordinal is n as a key that sorts like n.
-func ordinal(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+// sequenceKey encodes n as a key that sorts in numeric order.
+func sequenceKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }

@@ -9,59 +9,61 @@ import (
 	"warren/mesh/identity"
 )
 
-// thresholds say how many admins must sign what. Each means
+// thresholds say how many admins must sign each kind of entry. The effective number is
 // min(threshold, number of admins), and never less than one.
 type thresholds struct{ admin, controller, device, gateway, policy uint32 }
 
-// writer writes one entry into Log, which nobody else has yet.
+// writer checks one entry and applies it in place to Log, a copy that is not shared yet.
 type writer struct {
 	*Log
 	batch *batch
-	decoded
+	decodedEntry
 }
 
-func (w *writer) write() error {
+// applyEntry checks the signers that the entry's body requires, and applies the body.
+func (w *writer) applyEntry() error {
 	switch body := w.entry.GetBody().(type) {
 	case *warrenv1.Entry_Technician:
-		if _, err := w.authorise(w.thresholds.admin, true); err != nil {
+		if _, err := w.checkSigners(w.thresholds.admin, true); err != nil {
 			return err
 		}
-		return w.technician(body.Technician)
+		return w.addTechnician(body.Technician)
 	case *warrenv1.Entry_Controller:
-		if _, err := w.authorise(w.thresholds.controller, false); err != nil {
+		if _, err := w.checkSigners(w.thresholds.controller, false); err != nil {
 			return err
 		}
-		return w.controller(body.Controller)
+		return w.addController(body.Controller)
 	case *warrenv1.Entry_Mandate:
-		if _, err := w.authorise(max(w.thresholds.admin, w.thresholds.device), false); err != nil {
+		if _, err := w.checkSigners(max(w.thresholds.admin, w.thresholds.device), false); err != nil {
 			return err
 		}
-		return w.mandate(body.Mandate)
+		return w.applyMandate(body.Mandate)
 	case *warrenv1.Entry_Device:
-		if t, ok := w.manager(w.signers, w.Len()); ok {
-			return w.approval(t, body.Device)
+		if t, ok := w.signingManager(w.signers, w.Len()); ok {
+			return w.applyManagerApproval(t, body.Device)
 		}
-		approver, err := w.authorise(w.deviceThreshold(body.Device.GetRoles()), false)
+		approver, err := w.checkSigners(w.deviceThreshold(body.Device.GetRoles()), false)
 		if err != nil {
 			return err
 		}
-		d, err := w.deviceOf(body.Device)
+
+		d, err := w.parseDevice(body.Device)
 		if err != nil {
 			return err
 		}
 		d.Approver = approver
-		return w.device(d)
+		return w.addDevice(d)
 	case *warrenv1.Entry_Policy:
-		if _, err := w.authorise(w.thresholds.policy, false); err != nil {
+		if _, err := w.checkSigners(w.thresholds.policy, false); err != nil {
 			return err
 		}
 		return w.replacePolicy(body.Policy)
 	case *warrenv1.Entry_Admission:
-		return w.admission(body.Admission)
+		return w.applyAdmission(body.Admission)
 	case *warrenv1.Entry_Renewal:
-		return w.renewal(body.Renewal)
+		return w.applyRenewal(body.Renewal)
 	case *warrenv1.Entry_LateRenewal:
-		return w.lateRenewal(body.LateRenewal)
+		return w.applyLateRenewal(body.LateRenewal)
 	case *warrenv1.Entry_RecoveryKey:
 		return w.replaceRecoveryKey(body.RecoveryKey)
 	case *warrenv1.Entry_Genesis:
@@ -71,63 +73,71 @@ func (w *writer) write() error {
 	}
 }
 
-// authorise asks for min(k, admins) admins, each in force, and gives the first
-// one's name. One signer who may not sign spoils the whole. The admins are
-// those before this entry: else one could revoke the others, fold that, and be
-// all there are.
-func (w *writer) authorise(k uint32, recovery bool) (approver string, err error) {
+// checkSigners requires the signatures of min(threshold, number of admins) valid admins, and
+// returns the first admin's name. If allowRecovery is set, the recovery key is enough. A single
+// signer without the right to sign invalidates the entry. Admins are counted as they were before
+// this entry. Otherwise one admin could revoke the others, fold those revocations into the chain,
+// and rule alone.
+func (w *writer) checkSigners(threshold uint32, allowRecovery bool) (approver string, err error) {
 	var signed, byRecovery int
 	for _, key := range w.signers {
-		if recovery && key.Equal(w.recovery) {
+		if allowRecovery && key.Equal(w.recovery) {
 			byRecovery++
 			continue
 		}
-		name, admin, err := w.Inviter(key, w.decoded.time())
+
+		name, admin, err := w.Inviter(key, w.decodedEntry.signedAt())
 		if err != nil {
 			return "", err
 		}
 		if !admin {
 			return "", fmt.Errorf("%w: %s is no admin", ErrUnauthorised, name)
 		}
-		if signed++; signed == 1 {
+		signed++
+		if signed == 1 {
 			approver = name
 		}
 	}
-	need := min(int(k), w.batch.log.admins) // 0 only if no signer could pass above
+
+	need := min(int(threshold), w.batch.log.admins) // 0 only if no signer could pass above
 	if byRecovery == 0 && signed < need {
 		return "", fmt.Errorf("%w: %d admins signed, %d must", ErrUnauthorised, signed, need)
 	}
 	return approver, nil
 }
 
-// Inviter is Log.Inviter, but for whom a later entry of the batch revokes.
+// Inviter is like Log.Inviter, but uses writer.Revoked.
 func (w *writer) Inviter(key []byte, at time.Time) (name string, admin bool, err error) {
-	return w.inviter(key, at, w.Revoked)
+	return w.findSigner(key, at, w.Revoked)
 }
 
-// Revoked is Log.Revoked, but for what a later entry of the batch revokes.
+// Revoked is like Log.Revoked, but ignores a pending revocation that a later entry of the batch
+// folds into the chain, since this entry came first. In a partial batch it ignores every pending
+// revocation, and notes in mustFold that a later part has to fold it.
 func (w *writer) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
 	key := string(targetKey(kind, target))
-	if _, later := w.batch.settled[key]; later {
+	if _, later := w.batch.foldedTargets[key]; later {
 		return w.folded.has(kind, target)
 	}
+
 	revoked := w.Log.Revoked(kind, target)
-	if !revoked || !w.batch.more || w.folded.has(kind, target) {
+	if !revoked || !w.batch.isPartial || w.folded.has(kind, target) {
 		return revoked
 	}
-	if !slices.Contains(w.unproven, key) {
-		w.unproven = append(slices.Clip(w.unproven), key)
+
+	if !slices.Contains(w.mustFold, key) {
+		w.mustFold = append(slices.Clip(w.mustFold), key)
 	}
 	return false
 }
 
-// Inviter names the technician whose key is given, if he may sign at that time
-// and is not revoked.
+// Inviter returns the name of the technician with a key, and whether they are an admin. It fails if
+// they are revoked or may not sign at that time.
 func (l *Log) Inviter(key []byte, at time.Time) (name string, admin bool, err error) {
-	return l.inviter(key, at, l.Revoked)
+	return l.findSigner(key, at, l.Revoked)
 }
 
-func (l *Log) inviter(key []byte, at time.Time, revoked func(warrenv1.RevocationKind, []byte) bool) (string, bool, error) {
+func (l *Log) findSigner(key []byte, at time.Time, revoked func(warrenv1.RevocationKind, []byte) bool) (string, bool, error) {
 	t, ok := l.technicians.get(key)
 	if !ok {
 		return "", false, fmt.Errorf("%w: key %s is no technician's", ErrUnauthorised, identity.NodeIDOf(key).Short())
@@ -135,14 +145,14 @@ func (l *Log) inviter(key []byte, at time.Time, revoked func(warrenv1.Revocation
 	if revoked(kindTechnician, key) {
 		return "", false, fmt.Errorf("%w: technician %s", ErrRevoked, t.Name)
 	}
-	if err := t.validAt(at); err != nil {
+	if err := t.checkValidAt(at); err != nil {
 		return "", false, err
 	}
 	return t.Name, t.Admin, nil
 }
 
-func (t Technician) validAt(at time.Time) error {
-	if at.Before(t.NotBefore.Add(-clockSkew)) {
+func (t Technician) checkValidAt(at time.Time) error {
+	if at.Before(t.NotBefore.Add(-signerClockSkew)) {
 		return fmt.Errorf("%w: technician %s is in force from %s on, but the signer's or the controller's clock shows %s",
 			ErrUnauthorised, t.Name, t.NotBefore.Format(time.RFC3339), at.UTC().Format(time.RFC3339))
 	}
