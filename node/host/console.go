@@ -7,10 +7,11 @@ import (
 	"warren/node/caller"
 )
 
-// Console serves pages under the public name of a technician's node.
+// Console serves web pages under the public name of a technician's node.
 type Console interface {
-	// Outside returns the guest's page, and a small part of the console for those who have signed
-	// in. The caller has ended TLS, and checked the request's host.
+	// Outside returns the handler for browsers outside the mesh. It serves the guest's page, and a
+	// small part of the console for users who have signed in. The caller must have terminated TLS
+	// and checked the request's host.
 	Outside(SignIns) http.Handler
 }
 
@@ -18,13 +19,15 @@ type Console interface {
 type SignIns interface {
 	// Offered reports whether anybody could sign in or pair a passkey now.
 	Offered() bool
-	Check(bearer string) (_ SignIn, ok bool)
+	// Check returns the sign-in that a bearer token belongs to. ok is false if the token is not
+	// valid.
+	Check(token string) (_ SignIn, ok bool)
 }
 
-// SignIn is what a valid bearer from outside stands for.
+// SignIn describes a user who has signed in from outside with a passkey.
 type SignIn struct {
 	Passkey caller.Passkey
-	// UID is the local user for whom it acts.
+	// UID is the local user on whose behalf the requests are made.
 	UID     int
 	Expires time.Time
 }

@@ -1,13 +1,13 @@
-// Package host is the contract between the kernel and the features.
+// Package host is the contract between the node's core and its features.
 //
-//	feature --- Feature: parts, routes, lanes, actions, session kinds ---> kernel
-//	feature <-- Host: caller, devices, peers, documents, controllers ----- kernel
+//	feature --- Feature: parts, routes, lanes, actions, session kinds ---> core
+//	feature <-- Host: caller, devices, peers, documents, controllers ----- core
 //
-// A node calls a Feature in this order. Local comes at the start, when the machine may
-// be in no mesh yet. Open comes once it is a member, before the tunnels run. Parts and
-// then Peer and Controller come when the overlay has its addresses. No part runs, and
-// no handler gets past Joined, until all that has been done for every feature.
+// A node calls a Feature's functions in this order. Local is called at startup, when the machine
+// may be in no mesh yet. Open is called once the machine is a member, before the tunnels run.
+// Parts, and then Peer and Controller, are called when the overlay has its addresses. No part runs,
+// and Local.Joined refuses every handler, until this has been done for every feature.
 //
-// Only Open sees the Host. A feature keeps the few values that it needs, and gets
-// other features in feature/all.go, through an interface of its own.
+// Only Open sees the Host. A feature keeps the few values that it needs. To use another feature, it
+// declares an interface, which feature/all.go fills.
 package host

@@ -19,50 +19,53 @@ import (
 	"warren/session"
 )
 
-// Feature is all that one capability adds to a node. It serves one node, and every
-// field may be left out.
+// Feature declares everything that one capability adds to a node. A Feature value serves a single
+// node, and every field is optional.
 type Feature struct {
 	// Open takes what the feature needs from the Host. It starts nothing.
 	Open func(Host)
-	// Parts are what it runs. An error ends the node.
+	// Parts returns the components that the node runs for the feature. An error stops the node.
 	Parts func() ([]Part, error)
 
-	// Local answers programs and pages on this machine, Peer answers members inside the
-	// overlay, and Controller answers them where this machine is a controller.
+	// These return the feature's HTTP routes. Local serves programs and web pages on this machine,
+	// Peer serves members inside the overlay, and Controller serves members if this machine is a
+	// controller.
 	Local      func(Local) []Route
 	Peer       func() []Route
 	Controller func() []controller.Route
-	// Lanes carry what machines report to the controllers.
+	// Lanes are the kinds of reports that machines send to the controllers.
 	Lanes []controller.Lane
-	// Actions are built-in work for jobs. It is also called in a job's helper process,
-	// where Open is not.
+	// Actions returns the built-in actions that jobs can run. It is also called in a job's helper
+	// process, in which Open is not called.
 	Actions func() []job.Action
-	// Sessions are the kinds of session that it serves on this machine, and as a gateway
-	// on adopted hosts.
+	// Sessions returns the kinds of session that the feature serves on this machine, and the kinds
+	// that it serves as a gateway on adopted hosts.
 	Sessions func() (own, onHosts []session.Kind)
-	// Helper is main where the feature has started this program anew; else ours is
-	// false. actions are those of all features.
+	// Helper acts as main if the feature has started this binary as a helper process. Otherwise it
+	// returns false for ours. actions returns the actions of all features.
 	Helper func(args []string, actions func() []job.Action) (code int, ours bool)
 	// Documents has the kinds of document that DocumentService leaves to this feature.
 	Documents map[string]DocumentKind
-	// Offboarding is its part when a customer or a technician leaves.
+	// Offboarding is what the feature does when a customer or a technician leaves.
 	Offboarding Offboarding
-	// Examine adds checks to warren doctor, within five seconds.
+	// Examine adds checks to warren doctor. It must return within five seconds.
 	Examine func(context.Context) []*warrenv1.Finding
-	// Relaying reports whether it passes on packets that each leave garbage. A busy node then
-	// collects that sooner.
+	// Relaying reports whether the feature is forwarding packets, each of which leaves garbage. A
+	// busy node then runs the garbage collector sooner.
 	Relaying func() bool
 
-	// The kernel asks one feature each for the following.
+	// The core takes each of the following fields from a single feature.
 
-	// Wants adds to what this machine asks of its plan.
+	// Wants adds to the inputs from which this machine's plan, its desired configuration, is
+	// computed.
 	Wants func(*plan.Self)
-	// LastSeen is when a machine last reported to this controller; zero is never.
+	// LastSeen returns when a machine last reported to this controller, or zero if it never has.
 	LastSeen func(node string) time.Time
-	// Chassis is the one that a machine has reported to this controller; empty for none.
+	// Chassis returns the chassis type that a machine has reported to this controller, or "".
 	Chassis func(node string) string
-	// Agentless gives, on a controller, the devices without an agent that go with the members
-	// of a roster. It is called for every question, and gives the same pointer until they change.
+	// Agentless returns, on a controller, the devices without an agent that belong in a roster
+	// beside its members. It is called for every request, and returns the same pointer until the
+	// devices change.
 	Agentless func(*fleet.Roster) *fleet.Agentless
 	// Download opens a published package on a controller, as landing.NewDownloads describes.
 	Download func(sum string) (fs.File, error)
@@ -73,8 +76,8 @@ type Feature struct {
 	localAPI *LocalAPI
 }
 
-// DocumentKind answers DocumentService for a kind that has one document, which cannot be read or
-// written as it is. The functions act for the local caller, and are called after Open.
+// DocumentKind implements DocumentService for a kind that has a single document, which cannot be
+// read or written verbatim. The functions act for the local caller, and are called after Open.
 type DocumentKind struct {
 	// Get returns the version in force.
 	Get func(context.Context) (*fleetv1.DocumentVersion, error)
@@ -83,10 +86,10 @@ type DocumentKind struct {
 	Delete func(context.Context) (*fleetv1.DocumentVersion, error)
 }
 
-// Features are those of one node, in the order in which a new plan reaches them.
+// Features lists a node's features, in the order in which a new plan is applied to them.
 type Features []Feature
 
-// Actions are those of all features.
+// Actions returns the actions of all features.
 func (all Features) Actions() (out []job.Action) {
 	for _, f := range all {
 		if f.Actions != nil {
@@ -96,7 +99,7 @@ func (all Features) Actions() (out []job.Action) {
 	return out
 }
 
-// Lanes are those of all features.
+// Lanes returns the lanes of all features.
 func (all Features) Lanes() (out []controller.Lane) {
 	for _, f := range all {
 		out = append(out, f.Lanes...)
@@ -104,13 +107,13 @@ func (all Features) Lanes() (out []controller.Lane) {
 	return out
 }
 
-// Sessions are the kinds of all features.
+// Sessions returns the session kinds of all features.
 func (all Features) Sessions() (own, onHosts []session.Kind) {
 	for _, f := range all {
 		if f.Sessions != nil {
-			here, there := f.Sessions()
-			own = append(own, here...)
-			onHosts = append(onHosts, there...)
+			featureOwn, featureOnHosts := f.Sessions()
+			own = append(own, featureOwn...)
+			onHosts = append(onHosts, featureOnHosts...)
 		}
 	}
 	return own, onHosts
@@ -141,7 +144,7 @@ func (all Features) DocumentKind(kind string) (_ DocumentKind, ok bool) {
 	return DocumentKind{}, false
 }
 
-// Gateways is nil where no feature has them.
+// Gateways returns the first Gateways that a feature provides, or nil.
 func (all Features) Gateways() Gateways {
 	for _, f := range all {
 		if f.Gateways != nil {
@@ -151,7 +154,7 @@ func (all Features) Gateways() Gateways {
 	return nil
 }
 
-// Agentless is nil where no feature has such devices.
+// Agentless returns the first Agentless function that a feature provides, or nil.
 func (all Features) Agentless() func(*fleet.Roster) *fleet.Agentless {
 	for _, f := range all {
 		if f.Agentless != nil {
@@ -171,7 +174,7 @@ func (all Features) Download(sum string) (fs.File, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// Opener is nil where no feature opens sessions.
+// Opener returns the first Opener that a feature provides, or nil.
 func (all Features) Opener() Opener {
 	for _, f := range all {
 		if f.Opener != nil {
@@ -181,8 +184,8 @@ func (all Features) Opener() Opener {
 	return nil
 }
 
-// RunHelper is main for what a feature or the service manager has started this program
-// anew for; else ours is false. Call it first.
+// RunHelper acts as main if a feature or the service manager has started this binary as a helper
+// process. Otherwise it returns false for ours. Call it first.
 func (all Features) RunHelper(args []string) (code int, ours bool) {
 	for _, f := range all {
 		if f.Helper == nil {
@@ -195,12 +198,12 @@ func (all Features) RunHelper(args []string) (code int, ours bool) {
 	return 0, false
 }
 
-// Gateways reach what runs no node: stock WireGuard clients and adopted hosts.
+// Gateways reaches the devices that run no node: stock WireGuard clients and adopted hosts.
 type Gateways interface {
-	// AskAbout asks the gateways of some clients how those are.
+	// AskAbout asks the clients' gateways for the clients' status.
 	AskAbout(ctx context.Context, clients []trust.Device) presence.ClientReports
 	// PingClient returns when the client has answered, or ctx ends.
 	PingClient(ctx context.Context, d trust.Device) (presence.Path, error)
-	// PingHost sends up to count replies.
+	// PingHost pings a host, and passes up to count replies to send.
 	PingHost(ctx context.Context, h *directory.Host, count uint32, send func(*warrenv1.PingResponse) error) error
 }

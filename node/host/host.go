@@ -29,7 +29,7 @@ import (
 	"warren/session/detach"
 )
 
-// Host is what a feature may use of the kernel.
+// Host holds the services of the node's core that a feature may use.
 type Host struct {
 	Machine Machine
 
@@ -39,7 +39,7 @@ type Host struct {
 	Documents   *documents.Client
 	Records     *records.Editor
 	Controllers *controller.Links
-	// Controller is nil but on controllers.
+	// Controller is nil unless this machine is a controller.
 	Controller Controller
 
 	Tunnel   Tunnel
@@ -47,67 +47,71 @@ type Host struct {
 	Firewall Firewall
 	Outbox   fleet.Outbox
 	Activity Activity
-	// Passed delivers browsers' connections where this machine is an ingress.
+	// Passed delivers browsers' connections if this machine is an ingress, which passes them on to
+	// a technician's public name.
 	Passed <-chan peertls.Passed
 	// Console is nil on a node that serves no pages.
 	Console Console
-	// Replan returns when a plan with what features want now is in force.
+	// Replan recomputes this machine's plan from the features' current needs, and returns once it
+	// is in force.
 	Replan func() error
-	// Features are all of them, for one that carries out what others declare.
+	// Features lists all features, for a feature that carries out what the others declare.
 	Features Features
 }
 
-// Machine is this member: who it is, how it was started, and what it knows.
+// Machine describes this member: its identity, its startup options, and its view of the mesh.
 type Machine struct {
 	ID       identity.NodeID
 	Key      identity.NodeKey
 	Mesh     identity.MeshID
 	MeshName string
-	// OwnerUID is the local user who has joined a private machine.
+	// OwnerUID is the local user who joined this machine to the mesh, if it is privately owned.
 	OwnerUID int
 	Files    statedir.Files
 
-	// Options, Version, Helper and SessionChanges are those of node.Config.
+	// Options, Version, Helper and SessionChanges are copied from node.Config.
 	Options        platform.Config
 	Version        string
 	Helper         []string
 	SessionChanges <-chan struct{}
 	Started        time.Time
-	// Proxy is the web proxy for hosts outside the mesh; nil is none.
+	// Proxy is the web proxy for hosts outside the mesh, or nil.
 	Proxy *webproxy.Proxy
 
 	View *view.Cache
-	// Plan is the one in force. It is empty during Open.
+	// Plan returns the plan in force, which is this machine's desired configuration. It is empty
+	// during Open.
 	Plan func() plan.Plan
-	// Restored is when an admin last had the controllers go on from an older state, in Unix
-	// milliseconds; 0 is never.
+	// Restored returns when an admin last restored the controllers to an older state, in Unix
+	// milliseconds, or 0 if that has never happened.
 	Restored func() int64
 	// Retention is the clock by which old data is deleted.
 	Retention *steady.Clock
 	Log       *slog.Logger
 }
 
-// Trust is the whole trust log in force, for verifying and authorising.
+// Trust returns the whole current trust log, for verifying and authorising.
 func (m *Machine) Trust() *trust.Log { return m.View.Now().Log }
 
-// Shown is Trust without the customers that are hidden here, for all that people get to see.
+// Shown returns the trust log without the customers that are hidden from this machine. Use it for
+// everything that users see.
 func (m *Machine) Shown() trust.Shown { return m.View.Shown(m.ID) }
 
-// Name is what this machine is called in the mesh.
+// Name returns this machine's name in the mesh.
 func (m *Machine) Name() string {
 	d, _ := m.Trust().Device(m.ID)
 	return d.Name
 }
 
-// Private tells that this machine is a person's own.
+// Private reports whether this machine is privately owned (BYOD).
 func (m *Machine) Private() bool {
 	d, _ := m.Trust().Device(m.ID)
 	return d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
-// WithHostFiles calls f in the host's view of the files, where a service manager confines the node.
-// Every path that a person has named needs it. The view extends to the programs that f starts, but
-// not to its goroutines. A file that f opens can be used anywhere.
+// WithHostFiles calls f in the host's view of the file system, if a service manager confines the
+// node. It is needed for every path that a user has named. The view extends to the programs that f
+// starts, but not to its goroutines. A file that f opens can be used anywhere.
 func (m *Machine) WithHostFiles(f func() error) error {
 	if m.Options.HostFiles {
 		return detach.Files(f)
@@ -115,26 +119,27 @@ func (m *Machine) WithHostFiles(f func() error) error {
 	return f()
 }
 
-// Controller is this machine as a controller.
+// Controller holds the services that are available only on a controller.
 type Controller interface {
-	// Roster is the newest one, and Refresh brings it up to date first.
+	// Roster returns the newest list of the machines and their readers. Refresh updates it first.
 	Roster() *fleet.Roster
 	Refresh() *fleet.Roster
 	// Guard applies an access rule to a handler that is served on another port.
 	Guard(controller.Access, http.Handler) http.Handler
-	// Unguarded asks this controller's own routes without access checks.
+	// Unguarded returns a client that calls this controller's own routes without access checks.
 	Unguarded() *http.Client
-	// State is the replicated state; an empty one until the log is open.
+	// State returns the replicated state, which is empty until the Raft log is open.
 	State() *state.State
-	// Documents are the newest that it has seen, also where it has restarted without a quorum.
+	// Documents returns the newest documents that this controller has seen, even after a restart
+	// without a quorum.
 	Documents() document.Set
-	// Backup is this controller's part of a backup, for recovery.Complete.
+	// Backup returns this controller's part of a backup, for recovery.Complete.
 	Backup(context.Context) ([]byte, error)
 }
 
-// Activity is told of what people do on this machine.
+// Activity is how features report what people do on this machine.
 type Activity interface {
-	// Note adds to the audit log, and does not block.
+	// Note adds an event to the audit log, and does not block.
 	Note(auditqueue.Event)
 	// Hold keeps the machine awake until Release is called with the same key.
 	Hold(key any)

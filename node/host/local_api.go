@@ -20,17 +20,18 @@ import (
 // value is ready.
 type LocalAPI struct{ services atomic.Pointer[http.Handler] }
 
-// Feature has to be among the node's features, so that the kernel connects a to its services.
+// Feature returns a Feature that must be among the node's features, so that the core connects a to
+// its services.
 func (a *LocalAPI) Feature() Feature { return Feature{localAPI: a} }
 
-// Client returns what the generated clients are made of. It may be called before a is connected.
-// The messages of a stream arrive when the stream has ended.
+// Client returns the Connect client from which generated service clients are built. It may be
+// called before a is connected. The messages of a stream arrive only when the stream has ended.
 func (a *LocalAPI) Client() *connect.Client {
 	return rpc.Client(inProcess{a}, "http://localhost", fault.Conversion())
 }
 
 // ConnectLocalAPI makes services answer the calls of the features' LocalAPI, if they have one. The
-// kernel calls it before any part runs.
+// core calls it before any part runs.
 func (all Features) ConnectLocalAPI(services http.Handler) {
 	for _, f := range all {
 		if f.localAPI != nil {
@@ -51,6 +52,7 @@ func (p inProcess) Do(req *http.Request) (*http.Response, error) {
 	if req.Body == nil {
 		req.Body = http.NoBody
 	}
+
 	w := &responseBuffer{header: http.Header{}, status: http.StatusOK}
 	(*services).ServeHTTP(w, req)
 	return &http.Response{StatusCode: w.status, Header: w.header, Body: io.NopCloser(&w.Buffer)}, nil

@@ -13,36 +13,36 @@ import (
 	"warren/mesh/identity"
 )
 
-// Offboarding is a feature's part when a customer, a technician or a replaced machine leaves. Every
-// field may be left out.
+// Offboarding holds a feature's hooks for when a customer, a technician or a replaced machine
+// leaves. Every field is optional.
 //
 // The functions run on an admin's machine, after Open, and that admin is the local caller of each
 // context. They change nothing, and are called again for every preview and step, since nothing
 // records how far an offboarding has come. An error stops the offboarding.
 type Offboarding struct {
-	// Stage says when the items of Left end.
+	// Stage says when the items that Left lists are ended.
 	Stage Stage
-	// Left lists what the feature still has of a customer. An item that has ended must not be
-	// listed again.
+	// Left lists the customer's items that remain in the feature. An item that has ended must not
+	// be listed again.
 	Left func(context.Context, Customer) ([]Item, error)
-	// Export adds files to the export, before anything ends. The export may go to the customer,
-	// so the files must hold no secrets and nothing of others.
+	// Export adds files to the export, before any item is ended. The export may go to the customer,
+	// so the files must hold no secrets and no data of other customers.
 	Export func(context.Context, Customer, Archive) error
-	// Signed lists what stops without the signature of the technician with that name. The End of
-	// an item takes it over, and its Id names the version that was shown.
+	// Signed lists the items that stop working without the named technician's signature. An item's
+	// End makes the admin take it over, and its Id names the version that was shown.
 	Signed func(ctx context.Context, technician string) ([]Item, error)
-	// Replaced lists what still names an old machine in place of its successor, which belongs to the
-	// same customer. The End of an item hands it over, and is called once the successor is a member.
-	// Each Note is a sentence that follows the item's name.
+	// Replaced lists the items that still refer to an old machine instead of its successor, which
+	// belongs to the same customer. An item's End moves it to the successor, and is called once the
+	// successor is a member. Each Note is a sentence that follows the item's name.
 	Replaced func(ctx context.Context, old trust.Device, successor identity.NodeID) ([]Item, error)
 }
 
-// Stage is a place in the order in which a customer's things end. All stages come after the
-// customer's jobs and before their machines. Within a stage, the order is that of Features.
+// Stage is a position in the order in which a customer's items are ended. All stages come after the
+// customer's jobs and before their machines. Within a stage, items follow the order of Features.
 type Stage int
 
 const (
-	// WithLibrary is for what people have stored for the customer, like scripts.
+	// WithLibrary is for items that people have stored for the customer, such as scripts.
 	WithLibrary Stage = iota
 	// BeforePolicy is for settings that act on the customer's machines.
 	BeforePolicy
@@ -52,20 +52,22 @@ const (
 
 // Customer is a customer who is being offboarded.
 type Customer struct {
-	// Code may be one that the policy no longer declares.
+	// Code is the customer's code. The policy may no longer declare it.
 	Code string
-	// HasDevice tells whether an ID is that of a member of theirs, revoked or not, or of one of
-	// their devices without an agent.
+	// HasDevice reports whether an ID belongs to one of the customer's members, revoked or not, or
+	// to one of their devices without an agent.
 	HasDevice func(id string) bool
-	// SelectsOwnSite tells whether a site's name selects a site of theirs, and no other.
+	// SelectsOwnSite reports whether a site's name selects one of the customer's sites, and no
+	// other site.
 	SelectsOwnSite func(name string) bool
-	// Erase is the End of what controllers keep outside Raft. It signs the present time into the
-	// customer's profile as Erased, which the feature has to follow on every controller. The end
-	// of the offboarding does the same, for what only a controller that is down has.
+	// Erase serves as Item.End for data that controllers keep outside Raft. It signs the current
+	// time into the customer's profile as Erased, and the feature has to act on that on every
+	// controller. The last step of the offboarding does the same, for data that exists only on a
+	// controller that is down.
 	Erase func(context.Context) error
 }
 
-// Erasures gives, by customer, the time in Unix milliseconds that Customer.Erase has signed.
+// Erasures returns, by customer, the time in Unix milliseconds that Customer.Erase has signed.
 func Erasures(documents document.Set) map[string]int64 {
 	erasures := map[string]int64{}
 	for v := range documents.Newest() {
@@ -80,13 +82,16 @@ func Erasures(documents document.Set) map[string]int64 {
 	return erasures
 }
 
-// Item is one thing of a customer or a technician.
+// Item is something that belongs to a departing customer or technician, such as a script.
 type Item struct {
-	// Shown is what people see. The commands and the console need words for its Kind and Note.
+	// Shown describes the item to the user. The CLI and the console need wording for its Kind and
+	// Note.
 	Shown *customerv1.OffboardingItem
-	// End is nil for a thing that stays, and the Note of Shown then says why.
+	// End removes or transfers the item. It is nil for an item that stays, and Shown.Note then says
+	// why.
 	End func(context.Context) error
-	// Signer is the key that has signed an item of Signed. It is nil for what belongs to a name, as a ticket does.
+	// Signer is the key that signed an item listed by Offboarding.Signed. It is nil for an item
+	// that is tied only to a name, such as a ticket.
 	Signer []byte
 }
 
@@ -103,6 +108,7 @@ func WriteJSON[M proto.Message](archive Archive, name string, messages []M) erro
 		}
 		array[i] = encoded
 	}
+
 	text, err := json.MarshalIndent(array, "", "  ")
 	if err != nil {
 		return err

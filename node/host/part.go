@@ -9,10 +9,11 @@ import (
 	"warren/node/view"
 )
 
-// Part is one entry of what a member runs. What is nil does not concern it.
+// Part is a component that a member's node runs, described by its lifecycle hooks. Any hook may be
+// nil.
 type Part struct {
 	Name string
-	// On says where it runs.
+	// On says on which members the part runs.
 	On Place
 	// Run works until ctx ends. A part that ends without an error has nothing to
 	// do on this machine.
@@ -20,29 +21,31 @@ type Part struct {
 	// BeforeStop is called when the node is told to stop, while all parts still run. It
 	// returns within a few seconds.
 	BeforeStop func(ctx context.Context)
-	// Apply gives it its share of a new plan: quick, and harmless when repeated.
-	// A part that cannot take it keeps what it had.
+	// Apply is called with each new view of the mesh and the plan (desired configuration) derived
+	// from it. It must be quick and idempotent. A part that cannot apply a plan keeps its previous
+	// configuration.
 	Apply func(view.Now, plan.Plan) error
-	// Roster gives it a controller's new roster, and does not block.
+	// Roster is called on a controller with each new list of machines. It must not block.
 	Roster func(*fleet.Roster)
-	// Problems is what it finds wrong when it is asked.
+	// Problems returns the part's current problems.
 	Problems func() []problem.Problem
-	// Optional is a part that the machine can do without: where it fails, that is
-	// logged and shown, and it starts again. The failure of any other ends the
-	// node, which the service manager starts anew from what is on disk: half a
-	// node is harder to see than none.
+	// Optional marks a part that the machine can do without. If it fails, the failure is logged and
+	// shown, and the part is restarted. The failure of any other part stops the node, which the
+	// service manager restarts from the state on disk: a half-working node is harder to notice than
+	// a stopped node.
 	Optional bool
 }
 
-// Place is where a part runs. There is none for gateways, since any member can become
-// one while it runs: such a part runs everywhere, and follows the plan.
+// Place says on which members a part runs. There is no Place for gateways, since any member can
+// become a gateway while it runs. A gateway's part runs everywhere, and follows the plan.
 type Place int
 
 const (
-	// Everywhere is every member.
+	// Everywhere runs a part on every member.
 	Everywhere Place = iota
-	// OnController is a controller, until its right is revoked.
+	// OnController runs a part on a controller, until that role is revoked.
 	OnController
-	// OnLeader is the leader, once for each term and with its state current.
+	// OnLeader runs a part on the Raft leader, once for each term and with the leader's state
+	// current.
 	OnLeader
 )

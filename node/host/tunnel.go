@@ -13,17 +13,19 @@ import (
 
 // Tunnel opens sockets inside the overlay. Any goroutine may call it.
 //
-// mesh/engine implements Tunnel and Router, and describes each method. A package that
-// names the engine's own type compiles the tunnel library's generic types again.
+// mesh/engine implements Tunnel and Router, and describes each method. They are interfaces because
+// a package that names the engine's own type compiles the tunnel library's generic types again.
 type Tunnel interface {
 	Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
 	Listen(ctx context.Context, at netip.AddrPort) (net.Listener, error)
 	ListenPacket(at netip.AddrPort) (net.PacketConn, error)
-	// Routed reports whether an address is for Dial, rather than for the system.
+	// Routed reports whether an address is reached with Dial, rather than through the system's
+	// network.
 	Routed(netip.Addr) bool
 }
 
-// Router is the tunnel's part in reaching what lies behind gateways. Any goroutine may call it.
+// Router is the part of the tunnel that reaches the networks behind gateways. Any goroutine may
+// call it.
 type Router interface {
 	// InKernel reports whether packets pass through the TUN device that Device names.
 	InKernel() bool
@@ -31,7 +33,7 @@ type Router interface {
 	Endpoints() ([]netip.AddrPort, <-chan struct{})
 	Unrouted() (hidden []netip.Prefix, refused error)
 
-	// Ping asks a member for a sign of life, and Echo asks any other host.
+	// Ping pings a member, and Echo pings any other host.
 	Ping(context.Context, identity.NodeID) (mesh.Pong, error)
 	Echo(context.Context, netip.Addr) (time.Duration, error)
 
