@@ -8,87 +8,110 @@ import (
 	"warren/mesh/identity"
 )
 
-// Around is Members for questions about one machine: whom it meets, who may do what on it, and
-// what it is shown. For a plain device it leaves out the plain devices with which no grant can
-// connect it, so that the Directory does not grow with the mesh. also, unless nil, is called for
-// every machine in force, and keeps those of which it is true. p may be nil.
+// Around is like Members, but lists only the members that matter to the machine self: for its
+// peers, the rights on it, and what it may see. If self is a plain device, Around leaves out the
+// plain devices with which no grant can connect it, so that the Directory does not grow with the
+// mesh. also, unless nil, is called for every current member, and keeps it if it returns true. p
+// may be nil.
 func (p *Policy) Around(self identity.NodeID, log *trust.Log, now time.Time, also func(trust.Device) bool) (Directory, time.Time) {
 	own, _ := log.Device(self)
-	concerns := p.concerning(own, log)
-	dir, until := members(log, now, func(d trust.Device) bool { return also != nil && also(d) || concerns(d) })
-	return dir, sooner(until, p.NextChange(log, now))
+	isRelevant := p.relevanceFilter(own, log)
+	keep := func(d trust.Device) bool { return (also != nil && also(d)) || isRelevant(d) }
+
+	dir, until := filteredMembers(log, now, keep)
+	return dir, earlierOf(until, p.NextChange(log, now))
 }
 
-// concerning gives a function that tells whether a machine can matter to own.
-func (p *Policy) concerning(own trust.Device, log *trust.Log) func(trust.Device) bool {
-	plain := func(d trust.Device) bool {
+// relevanceFilter returns a function that reports whether a machine can matter to own.
+func (p *Policy) relevanceFilter(own trust.Device, log *trust.Log) func(trust.Device) bool {
+	isPlain := func(d trust.Device) bool {
 		return len(d.Roles) == 1 && d.Roles[0] == trust.RoleDevice && d.Client == nil
 	}
-	if _, works := log.TechnicianOfNode(own.ID); works || !plain(own) {
+	if _, hasTechnician := log.TechnicianOfNode(own.ID); hasTechnician || !isPlain(own) {
 		return func(trust.Device) bool { return true }
 	}
-	works := map[identity.NodeID]bool{}
+
+	technicianNodes := map[identity.NodeID]bool{}
 	for _, t := range log.Technicians() {
-		works[t.Node] = true
+		technicianNodes[t.Node] = true
 	}
-	near := &neighbours{known: map[[2]string]placed{}}
-	near.find(p, own)
-	return func(d trust.Device) bool { return !plain(d) || works[d.ID] || d.ID == own.ID || near.has(d) }
+
+	near := &neighbours{locations: map[[2]string]location{}}
+	near.collectSelectors(p, own)
+	return func(d trust.Device) bool {
+		alwaysMatters := !isPlain(d) || technicianNodes[d.ID] || d.ID == own.ID
+		return alwaysMatters || near.has(d)
+	}
 }
 
-// neighbours are the plain devices that may have an "ip" grant with one of them. They can be
-// more than Compile finds, but never fewer.
+// neighbours matches the plain devices that may share an "ip" grant with one given plain device. It
+// can match more devices than Compile would, but never fewer.
 type neighbours struct {
 	customer string
-	// anywhere select across customers, and inside only where no boundary lies between.
+	// The selectors in anywhere apply across customers. The selectors in inside apply only if no
+	// customer boundary separates the two devices.
 	anywhere, inside []Selector
-	known            map[[2]string]placed
+	locations        map[[2]string]location
 }
 
-// placed is a site and customer as selectors spell them.
-type placed struct {
+// location is a machine's site labels and customer code, as selectors spell them.
+type location struct {
 	sites []string
 	code  string
 }
 
-func (n *neighbours) find(p *Policy, own trust.Device) {
+// collectSelectors collects the other end of each "ip" grant that selects own.
+func (n *neighbours) collectSelectors(p *Policy, own trust.Device) {
 	if p == nil {
 		return
 	}
-	n.customer = n.place(own).code
+
+	n.customer = n.locationOf(own).code
 	for i := range p.Grants {
 		g := &p.Grants[i]
 		into := &n.anywhere
 		if g.IP == nil {
 			continue
 		}
-		if g.Within.confines() || p.boundaries && !g.Across && (len(customersIn(g.Src)) == 0 || len(customersIn(g.Dst)) == 0) {
+
+		isBounded := p.boundaries && !g.Across
+		if g.Within.isSet() || (isBounded && !g.namesCustomersAtBothEnds()) {
 			into = &n.inside
 		}
-		if n.selects(g.Src, own) {
+
+		if n.anySelects(g.Src, own) {
 			*into = append(*into, g.Dst...)
 		}
-		if n.selects(g.Dst, own) {
+		if n.anySelects(g.Dst, own) {
 			*into = append(*into, g.Src...)
 		}
 	}
 }
 
-func (n *neighbours) has(d trust.Device) bool {
-	return n.selects(n.anywhere, d) || len(n.inside) > 0 && !apart(n.customer, n.place(d).code) && n.selects(n.inside, d)
+func (g *Grant) namesCustomersAtBothEnds() bool {
+	return len(customersIn(g.Src)) != 0 && len(customersIn(g.Dst)) != 0
 }
 
-func (n *neighbours) place(d trust.Device) placed {
-	at, ok := n.known[[2]string{d.Site, d.Customer}]
+// has reports whether d is a neighbour.
+func (n *neighbours) has(d trust.Device) bool {
+	if n.anySelects(n.anywhere, d) {
+		return true
+	}
+	return len(n.inside) > 0 && !boundaryBetween(n.customer, n.locationOf(d).code) && n.anySelects(n.inside, d)
+}
+
+func (n *neighbours) locationOf(d trust.Device) location {
+	at, ok := n.locations[[2]string{d.Site, d.Customer}]
 	if !ok {
-		at = placed{siteLabels(d.Site, d.Customer), identity.CustomerCode(d.Customer)}
-		n.known[[2]string{d.Site, d.Customer}] = at
+		at = location{siteLabels(d.Site, d.Customer), identity.CustomerCode(d.Customer)}
+		n.locations[[2]string{d.Site, d.Customer}] = at
 	}
 	return at
 }
 
-// selects is index.targets for one plain device, which as a source is selected by no more.
-func (n *neighbours) selects(list []Selector, d trust.Device) bool {
+// anySelects reports whether any selector matches the plain device d, as index.selectTargets would.
+// It also serves for sources, since a selector matches no further plain devices as a source.
+func (n *neighbours) anySelects(list []Selector, d trust.Device) bool {
 	return slices.ContainsFunc(list, func(s Selector) bool {
 		switch s.Kind {
 		case Everyone:
@@ -98,9 +121,9 @@ func (n *neighbours) selects(list []Selector, d trust.Device) bool {
 		case InRole:
 			return s.Name == trust.RoleDevice
 		case OfCustomer:
-			return s.Name == n.place(d).code
+			return s.Name == n.locationOf(d).code
 		case AtSite:
-			return slices.Contains(n.place(d).sites, s.Name)
+			return slices.Contains(n.locationOf(d).sites, s.Name)
 		case Name:
 			return s.Name == d.Name
 		case InGroup:
@@ -109,7 +132,7 @@ func (n *neighbours) selects(list []Selector, d trust.Device) bool {
 	})
 }
 
-// MemberOf is a record as a Directory has it.
+// MemberOf converts a record of the trust log to a Device of a Directory.
 func MemberOf(log *trust.Log, d trust.Device) Device {
-	return member(log.Mesh().Prefix(), d, log.IsController(d.ID))
+	return deviceFromRecord(log.Mesh().Prefix(), d, log.IsController(d.ID))
 }

@@ -8,74 +8,82 @@ import (
 	"warren/mesh/identity"
 )
 
-// Check runs the policy's own tests against the members in dir. The error is
-// of type Errors: each expectation that does not hold, at its place.
+// Check runs the policy's own tests against the members in dir. The error is of type Errors, and
+// has each failed expectation with its place in the text.
 //
-// A policy may be written before the machines join: where no member has a tag
-// or role, or members of a group are no technicians yet, the test is run for
-// imagined ones that have nothing else. Any other name that nobody has fails
-// its test: nothing is known of who will bear it, and it may be misspelt.
+// A policy may be written before the machines join. If no member has a tag or role, or a group has
+// no technician yet, the test runs for imagined members that have only that property. Any other
+// unknown name fails its test, because nothing is known about its future holder, and it may be
+// misspelt.
 func (p *Policy) Check(dir Directory) error {
 	t := &tester{devices: len(dir.Devices), technicians: len(dir.Technicians)}
-	always := compileOn(p, newIndex(dir.imagine(p)))
+	allGrants := compileOn(p, newIndex(dir.withImaginedMembers(p)))
 	// A clock that is behind fails no test, since a change of the policy may be its remedy.
-	now := always.without(func(g compiled) bool { return !dir.Clock.in(g.Period) })
-	for _, one := range p.Tests {
-		t.c = now
-		if !one.At.IsZero() {
-			t.c = always.at(Clock{Now: one.At})
+	activeGrants := allGrants.withoutGrants(func(g compiledGrant) bool { return !dir.Clock.inPeriod(g.Period) })
+
+	for _, test := range p.Tests {
+		t.compiled = activeGrants
+		if !test.At.IsZero() {
+			t.compiled = allGrants.activeAt(Clock{Now: test.At})
 		}
-		t.run(one)
+		t.runTest(test)
 		if len(t.errs) >= MaxErrors {
 			break
 		}
 	}
-	return t.errs.sorted()
+	return t.errs.sortAndLimit()
 }
 
-// imagine gives the directory with what the tests name and nobody has yet.
-func (d Directory) imagine(p *Policy) Directory {
+// withImaginedMembers returns d with a made-up member for each selector of p's tests that matches
+// nobody yet.
+func (d Directory) withImaginedMembers(p *Policy) Directory {
 	x := newIndex(d)
 	out := Directory{Devices: slices.Clone(d.Devices), Technicians: slices.Clone(d.Technicians), Resources: d.Resources, Clock: d.Clock}
 	done := map[string]bool{}
-	device := func(s Selector, dev Device) {
+	addDevice := func(s Selector, dev Device) {
 		if !done[s.String()] {
 			done[s.String()] = true
 			sum := sha256.Sum256([]byte("imagined " + s.String()))
-			dev.ID, dev.Name = identity.NodeID(sum[:16]), "a machine with "+s.String()
+			dev.ID = identity.NodeID(sum[:16])
+			dev.Name = "a machine with " + s.String()
 			out.Devices = append(out.Devices, dev)
 		}
 	}
+	mayBeCustomer := func(code string) bool { return !p.boundaries || p.Declares(code) }
+
 	for _, t := range p.Tests {
 		for _, s := range slices.Concat([]Selector{t.Src}, t.Allow, t.Deny) {
 			switch {
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
-				device(s, Device{Tags: []string{s.Name}, Roles: []string{"device"}})
-			case s.Kind == OfCustomer && x.customers[s.Name] == nil && (!p.boundaries || p.Declares(s.Name)):
-				device(s, Device{Customer: s.Name, Roles: []string{"device"}})
-			case s.Kind == AtSite && x.sites[s.Name] == nil && p.grantsName(s):
-				device(s, Device{Site: s.Name, Roles: []string{"device"}})
+				addDevice(s, Device{Tags: []string{s.Name}, Roles: []string{"device"}})
+			case s.Kind == OfCustomer && x.customers[s.Name] == nil && mayBeCustomer(s.Name):
+				addDevice(s, Device{Customer: s.Name, Roles: []string{"device"}})
+			case s.Kind == AtSite && x.sites[s.Name] == nil && p.anyGrantUses(s):
+				addDevice(s, Device{Site: s.Name, Roles: []string{"device"}})
 			case s.Kind == InRole && s.Name != "admin" && x.roles[s.Name] == nil:
-				device(s, Device{Roles: []string{s.Name}})
-			case s.Kind == InGroup && x.people(p, s).empty():
-				for _, m := range p.members(s.Name) {
+				addDevice(s, Device{Roles: []string{s.Name}})
+			case s.Kind == InGroup && x.selectTechnicians(p, s).isEmpty():
+				for _, m := range p.groupMembers(s.Name) {
 					out.imagineTechnician(m.Name)
 				}
 			}
 		}
-		if p.inGroup(t.Src) && !x.isTechnician(t.Src.Name) && x.named(t.Src.Name) == nil {
+
+		if p.inGroup(t.Src) && !x.isTechnician(t.Src.Name) && x.selectByName(t.Src.Name) == nil {
 			out.imagineTechnician(t.Src.Name)
 		}
 	}
 	return out
 }
 
-// grantsName reports whether some grant has the selector.
-func (p *Policy) grantsName(s Selector) bool {
-	return slices.ContainsFunc(p.Grants, func(g Grant) bool { return slices.ContainsFunc(g.Src, s.is) || slices.ContainsFunc(g.Dst, s.is) })
+// anyGrantUses reports whether some grant has the selector.
+func (p *Policy) anyGrantUses(s Selector) bool {
+	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
+		return slices.ContainsFunc(g.Src, s.sameAs) || slices.ContainsFunc(g.Dst, s.sameAs)
+	})
 }
 
-func (s Selector) is(o Selector) bool { return s.Kind == o.Kind && s.Name == o.Name }
+func (s Selector) sameAs(o Selector) bool { return s.Kind == o.Kind && s.Name == o.Name }
 
 // inGroup reports whether s is the bare name of a member of a group.
 func (p *Policy) inGroup(s Selector) bool {
@@ -88,15 +96,18 @@ func (d *Directory) imagineTechnician(name string) {
 	if slices.ContainsFunc(d.Technicians, func(t Technician) bool { return t.Name == name }) {
 		return
 	}
+
 	sum := sha256.Sum256([]byte("imagined node of " + name))
 	node := Device{ID: identity.NodeID(sum[:16]), Name: "the node of " + name, Roles: []string{"technician"}}
 	d.Devices = append(d.Devices, node)
 	d.Technicians = append(d.Technicians, Technician{Name: name, Node: node.ID})
 }
 
+// tester runs a policy's tests, and collects the failures. It refers to technicians and machines by
+// their positions in the Directory.
 type tester struct {
-	c *Compiled
-	// How many exist; imagined ones come after them.
+	compiled *Compiled
+	// These count the real members. Imagined members have the positions after them.
 	devices, technicians int
 	errs                 Errors
 }
@@ -105,89 +116,97 @@ func (t *tester) fail(at Place, format string, args ...any) {
 	t.errs = append(t.errs, at.errorf(format, args...))
 }
 
-func (t *tester) run(test Test) {
-	sources := t.sources(test)
-	if sources.empty() {
-		t.fail(test.Src.Place, "%s", t.nobody(test))
+func (t *tester) runTest(test Test) {
+	sources := t.testSources(test)
+	if sources.isEmpty() {
+		t.fail(test.Src.Place, "%s", t.describeMissingSource(test))
 		return
 	}
+
 	for _, s := range test.Allow {
-		t.expect(test, s, sources, true)
+		t.checkExpectation(test, s, sources, true)
 	}
 	for _, s := range test.Deny {
-		t.expect(test, s, sources, false)
+		t.checkExpectation(test, s, sources, false)
 	}
 }
 
-// sources are the technicians or machines that a test speaks of.
-func (t *tester) sources(test Test) set {
+// testSources returns the technicians or machines that a test's src selects.
+func (t *tester) testSources(test Test) bitSet {
 	if test.Verb != "" {
-		return pick(test.Src, t.c.x.people(t.c.policy, test.Src), t.technicians)
+		return excludeImagined(test.Src, t.compiled.index.selectTechnicians(t.compiled.policy, test.Src), t.technicians)
 	}
-	x := t.c.x
-	return pick(test.Src, x.senders(t.c.policy, test.Src), t.devices).avoiding(x.unrouted).avoiding(x.exits).avoiding(x.closed)
+	x := t.compiled.index
+	return excludeImagined(test.Src, x.selectSenders(t.compiled.policy, test.Src), t.devices).withoutUnlessEmpty(x.unrouted).withoutUnlessEmpty(x.exits).withoutUnlessEmpty(x.closedToPackets)
 }
 
-// targets are the destinations that a test speaks of. A phone that joins, or a host
-// with the same tag, breaks no test of something that it cannot have.
-func (t *tester) targets(test Test, dst Selector) set {
-	x := t.c.x
-	found := pick(dst, x.targets(dst), t.devices)
+// testTargets returns the destinations that dst selects. It leaves out those that can never have
+// the tested right, unless none would remain. So a new phone, or a host with the same tag, breaks
+// no test.
+func (t *tester) testTargets(test Test, dst Selector) bitSet {
+	x := t.compiled.index
+	found := excludeImagined(dst, x.selectTargets(dst), t.devices)
 	if test.Verb == "" {
-		return found.avoiding(x.unrouted).avoiding(x.closed)
+		return found.withoutUnlessEmpty(x.unrouted).withoutUnlessEmpty(x.closedToPackets)
 	}
-	for _, n := range []nature{client, lan, exit, inventory} {
-		if !n.takes(test.Verb) {
-			found = found.avoiding(x.byNature[n])
+
+	for _, n := range []targetKind{kindClient, kindLAN, kindExit, kindInventory} {
+		if !n.supportsVerb(test.Verb) {
+			found = found.withoutUnlessEmpty(x.byKind[n])
 		}
 	}
 	return found
 }
 
-// pick keeps what is imagined, from position end on, out of "*".
-func pick(s Selector, found set, end int) set {
+// excludeImagined removes the imagined members, from position realCount on, from found if s is "*".
+func excludeImagined(s Selector, found bitSet, realCount int) bitSet {
 	if s.Kind != Everyone {
 		return found
 	}
+
 	out := slices.Clone(found)
 	for i := range found.all() {
-		if i >= end {
+		if i >= realCount {
 			out.remove(i)
 		}
 	}
 	return out
 }
 
-func (t *tester) nobody(test Test) string {
+// describeMissingSource explains why a test's src matches nobody.
+func (t *tester) describeMissingSource(test Test) string {
 	switch {
 	case test.Verb != "" && test.Src.Kind == Name:
 		return fmt.Sprintf("no technician is called %s", test.Src)
-	case test.Src.Kind == Name && t.c.x.isTechnician(test.Src.Name):
+	case test.Src.Kind == Name && t.compiled.index.isTechnician(test.Src.Name):
 		return fmt.Sprintf("the node of %s is no member", test.Src)
 	case test.Src.Kind == Name:
 		return fmt.Sprintf("no technician and no device is called %s", test.Src)
 	}
+
 	if test.Verb == "" {
-		return fmt.Sprintf("no machine in force belongs to %s%s", test.Src, t.c.x.nearMatch(t.c.policy, test.Src))
+		return fmt.Sprintf("no machine in force belongs to %s%s", test.Src, t.compiled.index.didYouMean(t.compiled.policy, test.Src))
 	}
 	return fmt.Sprintf("no technician in force is in %s", test.Src)
 }
 
-// expect reports the first pair that is not as it should be.
-func (t *tester) expect(test Test, dst Selector, sources set, want bool) {
-	targets := t.targets(test, dst)
-	if targets.empty() {
+// checkExpectation records a failure for the first pair of source and target whose decision is not
+// want.
+func (t *tester) checkExpectation(test Test, dst Selector, sources bitSet, want bool) {
+	targets := t.testTargets(test, dst)
+	if targets.isEmpty() {
 		if dst.Kind == Name {
 			t.fail(dst.Place, "no device is called %s", dst)
 		} else {
-			t.fail(dst.Place, "nothing belongs to %s%s", dst, t.c.x.nearMatch(t.c.policy, dst))
+			t.fail(dst.Place, "nothing belongs to %s%s", dst, t.compiled.index.didYouMean(t.compiled.policy, dst))
 		}
 		return
 	}
+
 	pairs := 0
 	for s := range sources.all() {
-		allowed := t.allowed(test, s)
-		for d := range t.beside(test, s, targets).all() {
+		allowed := t.allowedTargets(test, s)
+		for d := range t.targetsWithin(test, s, targets).all() {
 			if test.Verb == "" && s == d {
 				continue
 			}
@@ -195,42 +214,46 @@ func (t *tester) expect(test Test, dst Selector, sources set, want bool) {
 			if allowed.has(d) == want {
 				continue
 			}
+
 			verb := "denied"
 			if want {
 				verb = "allowed"
 			}
-			t.fail(dst.Place, "should be %s: %s", verb, t.decide(test, s, d).Reason)
+			t.fail(dst.Place, "should be %s: %s", verb, t.decidePair(test, s, d).Reason)
 			return
 		}
 	}
-	if pairs == 0 && !test.Within.confines() { // a template may wait for its first machines
+
+	if pairs == 0 && !test.Within.isSet() { // a test with "within" may be written before its machines join
 		t.fail(dst.Place, "%s is the source itself; the test tests nothing", dst)
 	}
 }
 
-// beside are the targets that "within" leaves to one source of a test.
-func (t *tester) beside(test Test, source int, targets set) set {
-	if !test.Within.confines() {
+// targetsWithin returns the targets that the test's "within" leaves for one source.
+func (t *tester) targetsWithin(test Test, source int, targets bitSet) bitSet {
+	if !test.Within.isSet() {
 		return targets
 	}
-	x := t.c.x
+
+	x := t.compiled.index
 	if test.Verb == "" {
 		if !test.Within.has(x.zone[source]) {
 			return nil
 		}
-		return targets.both(x.zones[x.zone[source]])
+		return targets.intersect(x.zones[x.zone[source]])
 	}
+
 	inside := x.setOf()
-	who := x.person(source)
+	who := x.personAt(source)
 	for _, code := range x.codes {
-		if test.Within.has(code) && t.c.policy.inside(code, who) {
-			inside.join(x.customers[code])
+		if test.Within.has(code) && t.compiled.policy.isStaffOf(code, who) {
+			inside.addAll(x.customers[code])
 		}
 	}
-	return targets.both(inside)
+	return targets.intersect(inside)
 }
 
-func (x *index) person(t int) person {
+func (x *index) personAt(t int) person {
 	who := person{name: x.dir.Technicians[t].Name, admin: x.dir.Technicians[t].Admin}
 	if x.nodes[t] >= 0 {
 		who.customer = x.zone[x.nodes[t]]
@@ -238,27 +261,27 @@ func (x *index) person(t int) person {
 	return who
 }
 
-func (t *tester) decide(test Test, s, d int) Decision {
+func (t *tester) decidePair(test Test, src, dst int) Decision {
 	if test.Verb == "" {
-		return t.c.ip(s, d, test.IP.Protocol, test.IP.First)
+		return t.compiled.decideIP(src, dst, test.IP.Protocol, test.IP.First)
 	}
-	return t.c.verb(s, d, test.Verb, t.user(test, s))
+	return t.compiled.decideVerb(src, dst, test.Verb, t.osUser(test, src))
 }
 
-func (t *tester) user(test Test, technician int) string {
+func (t *tester) osUser(test Test, technician int) string {
 	if test.User == "" {
-		return t.c.x.dir.Technicians[technician].Name
+		return t.compiled.index.dir.Technicians[technician].Name
 	}
 	return test.User
 }
 
-// allowed are the devices where one source of a test is let through; as sets,
+// allowedTargets returns the devices on which one source has the tested right. It works with sets,
 // because "*" to "*" at 5,000 devices would take too long pair by pair.
-func (t *tester) allowed(test Test, source int) set {
+func (t *tester) allowedTargets(test Test, source int) bitSet {
 	if test.Verb == "" {
-		return t.c.receivers(source, test.IP.Protocol, test.IP.First)
+		return t.compiled.packetTargets(source, test.IP.Protocol, test.IP.First)
 	}
-	return t.c.reach(source, test.Verb, t.user(test, source))
+	return t.compiled.verbTargets(source, test.Verb, t.osUser(test, source))
 }
 
 func (x *index) isTechnician(name string) bool {
@@ -266,14 +289,15 @@ func (x *index) isTechnician(name string) bool {
 	return ok
 }
 
-// reach are the devices on which technician t may use verb.
-func (c *Compiled) reach(t int, verb Verb, user string) set {
-	out := c.x.setOf()
+// verbTargets returns the devices on which a technician may use verb.
+func (c *Compiled) verbTargets(technician int, verb Verb, user string) bitSet {
+	out := c.index.setOf()
 	for _, g := range c.grants {
-		if g.verbs&verb.bit() != 0 && g.people.has(t) && (!verb.TakesUser() || allowsUser(g.Users, user)) {
-			for n := range natures {
+		givesVerb := g.verbs&verb.bit() != 0 && g.people.has(technician)
+		if givesVerb && (!verb.TakesUser() || allowsUser(g.Users, user)) {
+			for n := range numKinds {
 				if g.verbsOn(n)&verb.bit() != 0 {
-					out.join(g.targets.both(c.x.byNature[n]))
+					out.addAll(g.targets.intersect(c.index.byKind[n]))
 				}
 			}
 		}
@@ -281,20 +305,21 @@ func (c *Compiled) reach(t int, verb Verb, user string) set {
 	return out
 }
 
-// receivers are the devices to which device s may send.
-func (c *Compiled) receivers(s int, proto Protocol, port uint16) set {
-	out := c.x.setOf()
+// packetTargets returns the devices to which src may send.
+func (c *Compiled) packetTargets(src int, proto Protocol, port uint16) bitSet {
+	out := c.index.setOf()
 	for _, g := range c.grants {
-		if g.senders.has(s) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
-			out.join(g.receivers)
+		if g.senders.has(src) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
+			out.addAll(g.receivers)
 		}
 	}
-	if !c.x.exitUsers.has(s) {
-		out = out.without(c.x.exits)
+
+	if !c.index.exitUsers.has(src) {
+		out = out.without(c.index.exits)
 	}
 	if proto == ICMP {
-		out.join(c.pings(s))
+		out.addAll(c.pingTargets(src))
 	}
-	out.remove(s)
+	out.remove(src)
 	return out
 }

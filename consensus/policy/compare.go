@@ -8,45 +8,44 @@ import (
 	"warren/mesh/identity"
 )
 
-// Change is a right that one of two policies gives and the other does not: all
-// in Who have it on all in On. It has Verbs or IP.
+// Change is a right that only one of two policies gives: everybody in Who has it on everything in
+// On. Either Verbs or IP is set.
 type Change struct {
-	// Who are names of technicians, or with IP of machines; On are names of
-	// machines. Resources are among them as their String says. Where Later is set
-	// both are selectors as in a policy and stand for whoever joins under them.
+	// Who has names of technicians or, if IP is set, of machines. On has names of machines.
+	// Resources appear as Resource.String writes them. If Later is set, both have selectors as in a
+	// policy, which stand for members that join later.
 	Who, On []string
-	// Verbs are a policy's, and what it says of them: "view by consent", "view
-	// unattended" where only that it need no consent changes, "clipboard in",
-	// "forward tcp:80 udp:53" where it is not every port. "register:read" and "register:write"
-	// stand alone, and On then has customers as selectors, or "*".
-	// Users are as whom, where a verb takes one; "*" is any but those who must be
-	// named (package osuser) and those in Except.
-	Verbs         []string
+	// Verbs has a policy's verbs with their qualifiers: "view by consent", "view unattended" if
+	// only the need for consent changes, "clipboard in", or "forward tcp:80 udp:53" if ports are
+	// limited. "register:read" and "register:write" stand alone, and On then has customers'
+	// selectors, or "*".
+	Verbs []string
+	// Users are the OS users, for verbs that take one. "*" means any user except the users in
+	// Except and the users that must be named explicitly (see package osuser).
 	Users, Except []string
 	IP            []Ports
 	Later         bool
-	// Period is when the policies differ in this. It has no From where they do so now.
+	// Period is when the policies differ in this right. Its From is zero if they already do.
 	Period Period
 }
 
-// Comparison is how what two policies allow differs. Both lists are empty
-// where the texts differ and the meaning does not.
+// Comparison lists the differences between what two policies allow. Both lists are empty if only
+// the texts differ.
 type Comparison struct {
-	// Allowed is what the second policy allows and the first did not, Denied
-	// the other way round.
+	// Allowed has the rights that only the second policy gives, and Denied the rights that only the
+	// first gives.
 	Allowed, Denied []Change
 }
 
-// Compare evaluates both policies, of which either may be nil, over every
-// technician, machine, verb, OS user and port, and says where the answers
-// differ. It does so twice: for the members in dir, and for members there might
-// be, one for each selector in either policy. Rights only add up, so whoever
-// joins later has no more than the sum of what those have: a policy that widens
-// nothing now and for them never does. Routes are imagined only where dir has
-// resources: CompareMembers shows what the first one opens.
+// Compare evaluates both policies, of which either may be nil, over every technician, machine,
+// verb, OS user and port, and returns the differences. It does so twice: for the members in dir,
+// and for imagined members, one for each selector in either policy. Rights only add up, so a member
+// that joins later has no more than the sum of the imagined members' rights. A policy that widens
+// access for neither group therefore never does. Routes are imagined only if dir has resources;
+// CompareMembers shows what the first resource opens.
 //
-// It looks at the time from dir.Clock on, period by period. That peers may ping each other follows from other rights and is no change of
-// its own.
+// Compare covers the time from dir.Clock on, period by period. Pings between peers follow from
+// other rights, and are not listed as changes.
 func Compare(before, after *Policy, dir Directory) Comparison {
 	if before == nil {
 		before = &Policy{}
@@ -54,25 +53,28 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 	if after == nil {
 		after = &Policy{}
 	}
-	now := newProduct(before, after, dir)
-	imagined := possible(before, after)
+
+	current := newPolicyPair(before, after, dir)
+	imagined := imaginedDirectory(before, after)
 	imagined.Clock = dir.Clock
 	if len(dir.Resources) > 0 {
-		imagined = imagined.withRoutes(now.x, slices.Concat(before.Grants, after.Grants))
+		imagined = imagined.withImaginedRoutes(current.index, slices.Concat(before.Grants, after.Grants))
 	}
-	later := newProduct(before, after, imagined)
-	later.later = true
+	future := newPolicyPair(before, after, imagined)
+	future.isImagined = true
+
 	var out Comparison
-	for _, kind := range []func(*product) *table{(*product).sessions, (*product).packets} {
-		here := kind(now)
-		there := kind(later)
-		there.forget(here)
-		for _, t := range []*table{here, there} {
-			out.Allowed = append(out.Allowed, t.changes(t.added)...)
-			out.Denied = append(out.Denied, t.changes(t.removed)...)
+	for _, diff := range []func(*policyPair) *diffTable{(*policyPair).diffSessions, (*policyPair).diffPackets} {
+		currentDiff := diff(current)
+		futureDiff := diff(future)
+		futureDiff.dropRedundant(currentDiff)
+		for _, t := range []*diffTable{currentDiff, futureDiff} {
+			out.Allowed = append(out.Allowed, t.summariseCells(t.added)...)
+			out.Denied = append(out.Denied, t.summariseCells(t.removed)...)
 		}
 	}
-	out.addRegister(now, later)
+
+	out.addRegisterChanges(current, future)
 	return out
 }
 
@@ -83,62 +85,67 @@ func CompareMembers(p *Policy, before, after Directory) Comparison {
 	if p == nil {
 		return Comparison{}
 	}
-	at := make(map[identity.NodeID]int, len(after.Devices))
+
+	indexByID := make(map[identity.NodeID]int, len(after.Devices))
 	for i := range after.Devices {
-		at[after.Devices[i].ID] = i
+		indexByID[after.Devices[i].ID] = i
 	}
 	aligned := Directory{Devices: make([]Device, 0, len(before.Devices)), Technicians: before.Technicians, Clock: before.Clock}
 	for _, d := range before.Devices {
-		if i, ok := at[d.ID]; ok {
+		if i, ok := indexByID[d.ID]; ok {
 			d = after.Devices[i]
 		}
 		aligned.Devices = append(aligned.Devices, d)
 	}
+
 	all := before
 	before.Resources, aligned.Resources, all.Resources = alignResources(before.Resources, after.Resources)
-	now := productOf(newIndex(all), compileOn(p, newIndex(before)), compileOn(p, newIndex(aligned)))
+	pair := pairOf(newIndex(all), compileOn(p, newIndex(before)), compileOn(p, newIndex(aligned)))
+
 	var out Comparison
-	for _, t := range []*table{now.sessions(), now.packets()} {
-		out.Allowed = append(out.Allowed, t.changes(t.added)...)
-		out.Denied = append(out.Denied, t.changes(t.removed)...)
+	for _, t := range []*diffTable{pair.diffSessions(), pair.diffPackets()} {
+		out.Allowed = append(out.Allowed, t.summariseCells(t.added)...)
+		out.Denied = append(out.Denied, t.summariseCells(t.removed)...)
 	}
-	out.addRegister(now)
+	out.addRegisterChanges(pair)
 	return out
 }
 
-// product is two policies over one directory, or one over two of the same
-// members.
-type product struct {
-	x      *index
+// policyPair holds the two sides of a comparison: two policies over one directory, or one policy
+// over two states of the same members.
+type policyPair struct {
+	index  *index
 	before *Compiled
 	after  *Compiled
-	grants []compiled // of both, the older first
-	// edited are the grants that the other policy does not have. Only where one
-	// of them speaks can an answer differ.
-	edited set
-	later  bool
+	grants []compiledGrant // the grants of before, followed by the grants of after
+	// edited has the grants that the other policy lacks. A decision can differ only if one of them
+	// applies.
+	edited     bitSet
+	isImagined bool // the members are imagined
 }
 
-func newProduct(before, after *Policy, dir Directory) *product {
+func newPolicyPair(before, after *Policy, dir Directory) *policyPair {
 	x := newIndex(dir)
-	return productOf(x, compileOn(before, x), compileOn(after, x))
+	return pairOf(x, compileOn(before, x), compileOn(after, x))
 }
 
-func productOf(x *index, before, after *Compiled) *product {
-	p := &product{x: x, before: before, after: after}
+func pairOf(x *index, before, after *Compiled) *policyPair {
+	p := &policyPair{index: x, before: before, after: after}
 	p.grants = slices.Concat(p.before.grants, p.after.grants)
 	p.edited = newSet(len(p.grants))
+
 	split := len(p.before.grants)
 	keys := make([]string, len(p.grants))
-	sides := map[string]int{}
+	sides := map[string]int{} // 1 for before, 2 for after, 3 for both
 	for i := range p.grants {
-		keys[i] = p.grants[i].key()
+		keys[i] = p.grants[i].equalityKey()
 		if i < split {
 			sides[keys[i]] |= 1
 		} else {
 			sides[keys[i]] |= 2
 		}
 	}
+
 	for i, key := range keys {
 		if sides[key] != 3 {
 			p.edited.add(i)
@@ -147,87 +154,90 @@ func productOf(x *index, before, after *Compiled) *product {
 	return p
 }
 
-// key is equal for two grants that give the same to the same on the same, at the same time.
-func (g *compiled) key() string {
+// equalityKey is equal for two grants with the same rights, sources, targets and period.
+func (g *compiledGrant) equalityKey() string {
 	return fmt.Sprintf("%d %t %d %d %q %v %s.", g.verbs, g.Consent, g.Clipboard, g.Record, g.Users, g.IP, g.Period) +
-		g.targets.key() + g.receivers.key() + g.people.key() + g.senders.key()
+		g.targets.mapKey() + g.receivers.mapKey() + g.people.mapKey() + g.senders.mapKey()
 }
 
-// class is members whom no grant of either policy tells apart.
-type class struct {
-	in      set // the grants that speak of them, by place in product.grants
+// memberClass is a group of members that no grant of either policy distinguishes.
+type memberClass struct {
+	grants  bitSet // the grants that select them, by index in policyPair.grants
 	members []int
 }
 
-// speaking gives for each of n positions the grants that have it in one of their sets.
-func (p *product) speaking(n int, in func(g *compiled) set) []set {
-	out := make([]set, n)
+// grantsByPosition returns, for each of n positions, the grants for which setOf contains it.
+func (p *policyPair) grantsByPosition(n int, setOf func(g *compiledGrant) bitSet) []bitSet {
+	out := make([]bitSet, n)
 	for i := range out {
 		out[i] = newSet(len(p.grants))
 	}
+
 	for g := range p.grants {
-		for i := range in(&p.grants[g]).all() {
+		for i := range setOf(&p.grants[g]).all() {
 			out[i].add(g)
 		}
 	}
 	return out
 }
 
-// classes sorts positions by what speaks of them, and apart.
-func classes(positions set, speaking []set, apart func(i int) string) []class {
-	var out []class
-	at := map[string]int{}
+// groupIntoClasses groups the positions that have the same grants and the same extraKey.
+func groupIntoClasses(positions bitSet, grantsAt []bitSet, extraKey func(i int) string) []memberClass {
+	var out []memberClass
+	indexByKey := map[string]int{}
 	for i := range positions.all() {
-		speaks := speaking[i]
-		key := speaks.key() + apart(i)
-		j, known := at[key]
+		grants := grantsAt[i]
+		key := grants.mapKey() + extraKey(i)
+		j, known := indexByKey[key]
 		if !known {
 			j = len(out)
-			at[key] = j
-			out = append(out, class{in: speaks})
+			indexByKey[key] = j
+			out = append(out, memberClass{grants: grants})
 		}
 		out[j].members = append(out[j].members, i)
 	}
 	return out
 }
 
-// targets are the positions that are looked at as targets.
-func (p *product) targets() set {
-	out := fullSet(p.x.size)
-	if p.later { // the machines of imagined technicians are none
-		for _, node := range p.x.nodes {
+// targetPositions returns the positions to compare as destinations.
+func (p *policyPair) targetPositions() bitSet {
+	out := fullSet(p.index.size)
+	if p.isImagined { // the machines of imagined technicians are not destinations
+		for _, node := range p.index.nodes {
 			out.remove(node)
 		}
 	}
 	return out
 }
 
-func (p *product) nature(i int) string { return string('0' + rune(p.x.nature(i))) }
+func (p *policyPair) kindKey(i int) string { return string('0' + rune(p.index.kindAt(i))) }
 
-// meeting holds all that decides whom i meets and pings under either policy. It
-// says nothing of imagined machines: whether those met would also depend on
-// who owns them.
-func (p *product) meeting(i int, speaking ...[]set) string {
-	if p.later {
-		return p.nature(i)
+// peeringKey returns a key of everything that decides the peers of i, and whom it may ping, under
+// either policy. For an imagined machine it has only the kind, since its peers would also depend on
+// who owns it.
+func (p *policyPair) peeringKey(i int, grantsAt ...[]bitSet) string {
+	if p.isImagined {
+		return p.kindKey(i)
 	}
-	key := []byte(p.nature(i))
+
+	key := []byte(p.kindKey(i))
 	switch {
-	case p.x.clients.has(i):
-		key = append(key, p.x.dir.Devices[i].Client.Gateway[:]...)
-	case p.before.x.behind[i] != nil || p.after.x.behind[i] != nil:
+	case p.index.clients.has(i):
+		key = append(key, p.index.dir.Devices[i].Client.Gateway[:]...)
+	case p.before.index.behindGateway[i] != nil || p.after.index.behindGateway[i] != nil:
 		key = fmt.Appendf(key, " gateway %d ", i)
 	}
-	if c := p.x.roles["controller"]; c != nil && c.has(i) {
+	if c := p.index.roles["controller"]; c != nil && c.has(i) {
 		key = append(key, " controller"...)
 	}
-	for _, of := range speaking {
-		key = append(key, of[i].key()...)
+
+	for _, grants := range grantsAt {
+		key = append(key, grants[i].mapKey()...)
 	}
 	return string(key)
 }
 
-func (s set) key() string {
+func (s bitSet) mapKey() string {
 	out := make([]byte, 0, 8*len(s))
 	for _, w := range s {
 		out = binary.LittleEndian.AppendUint64(out, w)

@@ -7,52 +7,55 @@ import (
 	"warren/mesh/identity"
 )
 
-// Compiled answers questions about one Policy and one Directory. It is
-// immutable. Compiling costs a few steps for each selector and 64 devices.
+// Compiled decides access under one Policy for the members of one Directory. It is immutable.
+// Compiling costs a few steps for each selector and 64 devices. Its private methods identify
+// technicians, devices and resources by their positions in the Directory.
 type Compiled struct {
 	policy *Policy
-	x      *index
-	// grants are the parts of those that hold, in the policy's order; see confine.
-	grants []compiled
-	// whole has every grant in one piece, as if it knew neither customers nor time.
-	whole []compiled
+	index  *index
+	// grants has the parts of the active grants, in the policy's order; see splitByCustomer.
+	grants []compiledGrant
+	// unsplit has every grant in one piece, regardless of customers and time.
+	unsplit []compiledGrant
 }
 
-// compiled is a Grant, or a part of one, with its selectors looked up.
-type compiled struct {
+// compiledGrant is a Grant, or a part of one, with its selectors resolved to sets of positions.
+type compiledGrant struct {
 	*Grant
-	number    int    // place in Policy.Grants
-	customer  string // the one that "within" confines this part's verbs to
-	verbs     verbSet
-	people    set // technicians who have the verbs
-	nodes     set // their machines
-	targets   set
-	reached   set     // the targets on which some verb counts
-	senders   set     // who may send, where there is IP
-	receivers set     // the targets that they may send to
-	forward   []Ports // what Forward is limited to
+	number      int    // index in Policy.Grants
+	customer    string // the customer that "within" confines this part's verbs to
+	verbs       verbSet
+	people      bitSet // technicians who have the verbs
+	nodes       bitSet // their machines
+	targets     bitSet
+	verbTargets bitSet  // the targets on which some verb takes effect
+	senders     bitSet  // the machines that may send, if the grant has IP
+	receivers   bitSet  // the targets that they may send to
+	forward     []Ports // the ports that Forward is limited to
 }
 
-// Compile looks up every selector of the grants that hold by dir.Clock. A nil p allows nothing.
+// Compile resolves every selector of the grants that are active by dir.Clock. A nil p allows
+// nothing.
 func Compile(p *Policy, dir Directory) *Compiled {
 	if p == nil {
 		p = &Policy{}
 	}
-	return compileOn(p, newIndex(dir)).at(dir.Clock)
+	return compileOn(p, newIndex(dir)).activeAt(dir.Clock)
 }
 
-// compileOn keeps the grants of all times.
+// compileOn compiles all grants against an index, including those that are not active now.
 func compileOn(p *Policy, x *index) *Compiled {
-	c := &Compiled{policy: p, x: x, whole: make([]compiled, len(p.Grants))}
-	known := map[string]set{}
-	staff := func(code string) set {
-		if known[code] == nil {
-			known[code] = x.staff(p, code)
+	c := &Compiled{policy: p, index: x, unsplit: make([]compiledGrant, len(p.Grants))}
+	staffCache := map[string]bitSet{}
+	staff := func(code string) bitSet {
+		if staffCache[code] == nil {
+			staffCache[code] = x.staffOf(p, code)
 		}
-		return known[code]
+		return staffCache[code]
 	}
+
 	for i := range p.Grants {
-		g := compiled{
+		g := compiledGrant{
 			Grant: &p.Grants[i], number: i,
 			people:  newSet(len(x.dir.Technicians)),
 			senders: x.setOf(), targets: x.setOf(),
@@ -60,143 +63,154 @@ func compileOn(p *Policy, x *index) *Compiled {
 		for _, v := range g.Verbs {
 			g.verbs |= v.bit()
 		}
-		if g.forward = g.forwardPorts(); len(g.forward) == 0 {
+		g.forward = g.forwardPorts()
+		if len(g.forward) == 0 {
 			g.verbs &^= Forward.bit()
 		}
+
 		for _, s := range g.Src {
 			if g.verbs != 0 {
-				g.people.join(x.people(p, s))
+				g.people.addAll(x.selectTechnicians(p, s))
 			}
 			if g.IP != nil {
-				g.senders.join(x.senders(p, s))
+				g.senders.addAll(x.selectSenders(p, s))
 			}
 		}
 		for _, s := range g.Dst {
-			targets := x.targets(s)
+			targets := x.selectTargets(s)
 			if s.Kind == Name { // an unconfirmed machine has chosen its own name
-				targets = targets.without(x.byNature[unconfirmed])
+				targets = targets.without(x.byKind[kindUnconfirmed])
 			}
-			g.targets.join(targets)
+			g.targets.addAll(targets)
 		}
+
 		g.nodes = x.nodesOf(g.people)
-		g.senders.subtract(x.unrouted)
-		g.senders.subtract(x.exits)
-		g.senders.subtract(x.closed)
-		g.senders.subtract(x.byNature[unconfirmed])
-		g.receivers, g.reached = g.targets.without(x.unrouted), slices.Clone(g.targets)
-		g.receivers.subtract(x.closed)
-		for n := range natures {
+		g.senders.removeAll(x.unrouted)
+		g.senders.removeAll(x.exits)
+		g.senders.removeAll(x.closedToPackets)
+		g.senders.removeAll(x.byKind[kindUnconfirmed])
+
+		g.receivers = g.targets.without(x.unrouted)
+		g.verbTargets = slices.Clone(g.targets)
+		g.receivers.removeAll(x.closedToPackets)
+		for n := range numKinds {
 			if g.verbsOn(n) == 0 {
-				g.reached.subtract(x.byNature[n])
+				g.verbTargets.removeAll(x.byKind[n])
 			}
 		}
-		c.whole[i] = g
-		c.grants = append(c.grants, c.confine(g, staff)...)
+
+		c.unsplit[i] = g
+		c.grants = append(c.grants, c.splitByCustomer(g, staff)...)
 	}
 	return c
 }
 
 // Has reports whether device is in the Directory.
 func (c *Compiled) Has(device identity.NodeID) bool {
-	_, ok := c.x.byID[device]
+	_, ok := c.index.byID[device]
 	return ok
 }
 
-// Decision is an answer and why.
+// Decision says whether an access is allowed, and why.
 type Decision struct {
 	Allowed bool
-	// Grant is the place in Policy.Grants of the first grant that allows, or
-	// -1 where none does.
+	// Grant is the index in Policy.Grants of the first grant that allows the access, or -1.
 	Grant int
-	// Consent says that whoever is at the machine is asked first.
+	// Consent means that the person at the machine is asked first.
 	Consent bool
 	// Reason is a sentence for people, without a full stop.
 	Reason string
 }
 
-func denied(format string, args ...any) Decision {
+func denyWithReason(format string, args ...any) Decision {
 	return Decision{Grant: -1, Reason: fmt.Sprintf(format, args...)}
 }
 
-// Verb says whether the technician of that name may use verb on device as the
-// OS user. user is ignored for verbs that take none.
+// Verb decides whether the named technician may use verb on device as the OS user. user is ignored
+// for verbs that take none.
 func (c *Compiled) Verb(technician string, device identity.NodeID, verb Verb, user string) Decision {
-	t, ok := c.x.technicians[technician]
+	t, ok := c.index.technicians[technician]
 	if !ok {
-		return denied("no technician in force is called %s", technician)
+		return denyWithReason("no technician in force is called %s", technician)
 	}
-	d, ok := c.x.byID[device]
+	d, ok := c.index.byID[device]
 	if !ok {
-		return denied("no device in force has the id %s", device)
+		return denyWithReason("no device in force has the id %s", device)
 	}
-	return c.verb(t, d, verb, user)
+	return c.decideVerb(t, d, verb, user)
 }
 
-func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
-	who, where := c.x.dir.Technicians[t].Name, c.x.name(d)
+// decideVerb implements Verb. It prefers a grant that needs no consent.
+func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) Decision {
+	who := c.index.dir.Technicians[technician].Name
+	where := c.index.nameAt(device)
 	bit := verb.bit()
 	if bit == 0 {
-		return denied("%q is not a verb", string(verb))
+		return denyWithReason("%q is not a verb", string(verb))
 	}
-	n := c.x.nature(d)
-	if !n.takes(verb) {
-		return denied("%s", n.refusal(where, verb))
+	kind := c.index.kindAt(device)
+	if !kind.supportsVerb(verb) {
+		return denyWithReason("%s", kind.refusalReason(where, verb))
 	}
-	otherUser := -1
-	asked := -1
+
+	otherUserGrant := -1
+	consentGrant := -1
 	for at := range c.grants {
 		g := &c.grants[at]
-		if g.verbs&bit == 0 || !g.people.has(t) || !g.targets.has(d) {
+		if g.verbs&bit == 0 || !g.people.has(technician) || !g.targets.has(device) {
 			continue
 		}
+
 		i := g.number
 		if verb.TakesUser() && !allowsUser(g.Users, user) {
-			otherUser = i
+			otherUserGrant = i
 			continue
 		}
-		if verb.Watches() && (g.Consent || n == byod) {
-			if asked < 0 {
-				asked = i
+		if verb.Watches() && (g.Consent || kind == kindBYOD) {
+			if consentGrant < 0 {
+				consentGrant = i
 			}
 			continue
 		}
-		limits := c.clipboardWords(t, d, verb) + c.forwardWords(t, d, verb) + c.recordWords(t, d, verb, user)
-		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.name(i), who, verb, where) + limits}
+
+		limits := c.describeClipboard(technician, device, verb) + c.describeForward(technician, device, verb) + c.describeRecording(technician, device, verb, user)
+		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.grantName(i), who, verb, where) + limits}
 	}
-	if asked >= 0 && n == lan {
-		return denied("%s needs consent, and nobody can be asked at %s", c.name(asked), where)
+
+	if consentGrant >= 0 && kind == kindLAN {
+		return denyWithReason("%s needs consent, and nobody can be asked at %s", c.grantName(consentGrant), where)
 	}
-	if asked >= 0 {
+	if consentGrant >= 0 {
 		return Decision{
-			Allowed: true, Grant: asked, Consent: true,
-			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.name(asked), who, verb, where) +
-				c.clipboardWords(t, d, verb) + c.recordWords(t, d, verb, user),
+			Allowed: true, Grant: consentGrant, Consent: true,
+			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.grantName(consentGrant), who, verb, where) +
+				c.describeClipboard(technician, device, verb) + c.describeRecording(technician, device, verb, user),
 		}
 	}
-	if otherUser >= 0 {
-		return denied("%s lets %s use %s on %s, but not as %s", c.name(otherUser), who, verb, where, userWord(user))
+	if otherUserGrant >= 0 {
+		return denyWithReason("%s lets %s use %s on %s, but not as %s", c.grantName(otherUserGrant), who, verb, where, describeUser(user))
 	}
-	return denied("no grant lets %s use %s on %s", who, verb, where)
+	return denyWithReason("no grant lets %s use %s on %s", who, verb, where)
 }
 
-// clipboard is in which directions copies travel between the two: what any
-// grant of Control gives.
-func (c *Compiled) clipboard(t, d int) Clipboard {
+// clipboardDirections returns the clipboard directions that all grants of Control together give a
+// technician on a device.
+func (c *Compiled) clipboardDirections(technician, device int) Clipboard {
 	var out Clipboard
 	for _, g := range c.grants {
-		if g.verbsOn(c.x.nature(d))&Control.bit() != 0 && g.people.has(t) && g.targets.has(d) {
+		if g.verbsOn(c.index.kindAt(device))&Control.bit() != 0 && g.people.has(technician) && g.targets.has(device) {
 			out |= g.Clipboard
 		}
 	}
 	return out
 }
 
-// clipboardWords tell what is not as people expect.
-func (c *Compiled) clipboardWords(t, d int, verb Verb) string {
+// describeClipboard returns the end of a reason if the clipboard is restricted, and "" otherwise.
+func (c *Compiled) describeClipboard(technician, device int, verb Verb) string {
 	if verb != Control {
 		return ""
 	}
-	switch c.clipboard(t, d) {
+	switch c.clipboardDirections(technician, device) {
 	case ClipboardIn:
 		return ", copying to it only"
 	case ClipboardOut:
@@ -207,65 +221,68 @@ func (c *Compiled) clipboardWords(t, d int, verb Verb) string {
 	return ""
 }
 
-// name is how messages call a grant: people find it by its line.
-func (c *Compiled) name(grant int) string {
+// grantName returns how messages refer to a grant. It includes the line, by which people find it.
+func (c *Compiled) grantName(grant int) string {
 	g := &c.policy.Grants[grant]
-	if g.timed() {
+	if g.isLimited() {
 		return fmt.Sprintf("grant %d (line %d, %s)", grant+1, g.Line, g.Period)
 	}
 	return fmt.Sprintf("grant %d (line %d)", grant+1, g.Line)
 }
 
-func userWord(user string) string {
+func describeUser(user string) string {
 	if user == "" {
 		return "a user without a name"
 	}
 	return user
 }
 
-// IP says whether src may send packets of proto (not Any) to port on dst. For
-// ICMP the port is ignored, and it is enough that the two may meet.
+// IP decides whether src may send packets of proto (not Any) to port on dst. For ICMP the port is
+// ignored, and it is enough that the two machines are peers.
 func (c *Compiled) IP(src, dst identity.NodeID, proto Protocol, port uint16) Decision {
-	s, ok := c.x.byID[src]
+	s, ok := c.index.byID[src]
 	if !ok {
-		return denied("no device in force has the id %s", src)
+		return denyWithReason("no device in force has the id %s", src)
 	}
-	d, ok := c.x.byID[dst]
+	d, ok := c.index.byID[dst]
 	if !ok {
-		return denied("no device in force has the id %s", dst)
+		return denyWithReason("no device in force has the id %s", dst)
 	}
-	return c.ip(s, d, proto, port)
+	return c.decideIP(s, d, proto, port)
 }
 
-func (c *Compiled) ip(s, d int, proto Protocol, port uint16) Decision {
-	from := c.x.name(s)
-	to := c.x.name(d)
-	what := Ports{Protocol: proto, First: port, Last: port}
+func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision {
+	from := c.index.nameAt(src)
+	to := c.index.nameAt(dst)
+	ports := Ports{Protocol: proto, First: port, Last: port}
 	switch {
-	case s == d:
-		return denied("%s is one machine; its packets to itself pass no filter", from)
+	case src == dst:
+		return denyWithReason("%s is one machine; its packets to itself pass no filter", from)
 	case proto != TCP && proto != UDP && proto != ICMP:
-		return denied("packets are tcp, udp or icmp")
+		return denyWithReason("packets are tcp, udp or icmp")
 	}
-	if why := c.x.noPackets(s, d); why != "" {
-		return denied("%s", why)
+	if why := c.index.noPacketsReason(src, dst); why != "" {
+		return denyWithReason("%s", why)
 	}
+
 	for _, g := range c.grants {
-		if g.senders.has(s) && g.receivers.has(d) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
-			return Decision{Allowed: true, Grant: g.number, Reason: fmt.Sprintf("%s lets %s send %s to %s", c.name(g.number), from, what, to)}
+		if g.senders.has(src) && g.receivers.has(dst) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
+			return Decision{Allowed: true, Grant: g.number, Reason: fmt.Sprintf("%s lets %s send %s to %s", c.grantName(g.number), from, ports, to)}
 		}
 	}
-	if proto == ICMP && c.pings(s).has(d) {
-		if !c.x.agents.has(s) || !c.x.agents.has(d) {
+
+	if proto == ICMP && c.pingTargets(src).has(dst) {
+		if !c.index.agents.has(src) || !c.index.agents.has(dst) {
 			return Decision{Allowed: true, Grant: -1, Reason: fmt.Sprintf("other access between %s and %s includes ping", from, to)}
 		}
 		return Decision{Allowed: true, Grant: -1, Reason: fmt.Sprintf("%s and %s may meet, and peers may ping each other", from, to)}
 	}
-	if why := c.x.closedEnd(s, d); why != "" {
-		return denied("%s", why)
+
+	if why := c.index.closedEndReason(src, dst); why != "" {
+		return denyWithReason("%s", why)
 	}
-	if c.policy.boundaries && apart(c.x.zone[s], c.x.zone[d]) {
-		return denied("no grant lets %s send %s to %s across customers: %s %s, and %s %s", from, what, to, from, c.x.whose(s), to, c.x.whose(d))
+	if c.policy.boundaries && boundaryBetween(c.index.zone[src], c.index.zone[dst]) {
+		return denyWithReason("no grant lets %s send %s to %s across customers: %s %s, and %s %s", from, ports, to, from, c.index.describeOwner(src), to, c.index.describeOwner(dst))
 	}
-	return denied("no grant lets %s send %s to %s", from, what, to)
+	return denyWithReason("no grant lets %s send %s to %s", from, ports, to)
 }

@@ -9,75 +9,79 @@ import (
 	"warren/mesh/identity"
 )
 
-// Customer is a declared customer.
+// Customer is a customer that the policy declares under the key "customers".
 type Customer struct {
 	Code string
-	// Technicians are the names and groups of those who are inside it.
+	// Technicians has the names and groups of the customer's staff.
 	Technicians []Selector
 	Place
 }
 
-// Within confines a grant or a test to each customer, or to each of some. The zero value
-// confines nothing.
+// Within makes a grant or a test apply inside each customer separately: in all customers, or in the
+// listed ones. The zero value restricts nothing.
 type Within struct {
 	Each  bool
 	Codes []string
 }
 
-func (w Within) confines() bool { return w.Each || w.Codes != nil }
+func (w Within) isSet() bool { return w.Each || w.Codes != nil }
 
 func (w Within) has(code string) bool {
 	return code != "" && (w.Each || slices.Contains(w.Codes, code))
 }
 
-// String is "each customer", or the list of them.
+// String returns "each customer", or the list of customers.
 func (w Within) String() string {
 	if w.Each {
 		return "each customer"
 	}
-	return join(w.Codes, func(code string) string { return "customer:" + code })
+	return joinWithCommas(w.Codes, func(code string) string { return "customer:" + code })
 }
 
 func validCode(code string) bool {
 	return identity.ValidName(code) && identity.CustomerCode(code) == code
 }
 
-func (r *reader) customers(v *hujson.Value) {
+func (r *reader) readCustomers(v *hujson.Value) {
 	r.out.boundaries = true
 	r.out.byCode = map[string]int{}
-	r.members(v, `"customers"`, func(at Place, code string, value *hujson.Value) {
+	r.readMembers(v, `"customers"`, func(at Place, code string, value *hujson.Value) {
 		if !validCode(code) {
 			r.fail(at, "%s is not a customer's code: %s", quote(code), nameRule)
 			return
 		}
+
 		c := Customer{Code: code, Place: at}
-		r.object(value, "a customer", field{"technicians", func(v *hujson.Value) {
-			r.list(v, `"technicians"`, true, r.selector(&c.Technicians, source()))
+		r.readObject(value, "a customer", field{"technicians", func(v *hujson.Value) {
+			r.readList(v, `"technicians"`, true, r.selectorReader(&c.Technicians, sourceSide()))
 		}})
 		for _, s := range c.Technicians {
 			if s.Kind != Name && s.Kind != InGroup {
 				r.fail(s.Place, `%s cannot stand in "technicians": write NAME or group:NAME`, s)
 			}
 		}
+
 		r.out.byCode[code] = len(r.out.Customers)
 		r.out.Customers = append(r.out.Customers, c)
 	})
 }
 
-func (r *reader) within(into *Within) func(*hujson.Value) {
+func (r *reader) withinReader(into *Within) func(*hujson.Value) {
 	return func(v *hujson.Value) {
 		if word, ok := v.Value.(hujson.Literal); ok {
-			if into.Each = word.Kind() == '"' && word.String() == "each"; !into.Each {
-				r.fail(r.place(v), `"within" is "each", or a list of customers such as ["acme"]`)
+			into.Each = word.Kind() == '"' && word.String() == "each"
+			if !into.Each {
+				r.fail(r.placeOf(v), `"within" is "each", or a list of customers such as ["acme"]`)
 			}
 			return
 		}
-		r.list(v, `"within"`, false, func(v *hujson.Value) {
-			word, ok := r.word(v, "a customer")
+
+		r.readList(v, `"within"`, false, func(v *hujson.Value) {
+			word, ok := r.readWord(v, "a customer")
 			switch code := strings.TrimPrefix(word, "customer:"); {
 			case !ok:
 			case !validCode(code):
-				r.fail(r.place(v), "%s is not a customer's code: %s", quote(word), nameRule)
+				r.fail(r.placeOf(v), "%s is not a customer's code: %s", quote(word), nameRule)
 			case !slices.Contains(into.Codes, code):
 				into.Codes = append(into.Codes, code)
 			}
@@ -85,11 +89,11 @@ func (r *reader) within(into *Within) func(*hujson.Value) {
 	}
 }
 
-// HasBoundaries tells that the policy has the key "customers", which makes every customer's
+// HasBoundaries reports whether the policy has the key "customers", which makes every customer's
 // label a boundary of access and of data. A nil p has none.
 func (p *Policy) HasBoundaries() bool { return p != nil && p.boundaries }
 
-// Declares tells whether "customers" has a code.
+// Declares reports whether "customers" has a code.
 func (p *Policy) Declares(code string) bool {
 	if p == nil {
 		return false
@@ -98,7 +102,7 @@ func (p *Policy) Declares(code string) bool {
 	return ok
 }
 
-// Codes are those of the declared customers, in the order of the text. A nil p has none.
+// Codes returns the codes of the declared customers, in the order of the text. A nil p has none.
 func (p *Policy) Codes() (out []string) {
 	if p == nil {
 		return nil
@@ -109,14 +113,14 @@ func (p *Policy) Codes() (out []string) {
 	return out
 }
 
-// listed are the technicians that a customer lists.
-func (p *Policy) listed(code string) []Selector {
+// listedStaff returns the selectors in a customer's "technicians".
+func (p *Policy) listedStaff(code string) []Selector {
 	if i, ok := p.byCode[code]; ok {
 		return p.Customers[i].Technicians
 	}
 	return nil
 }
 
-// HasNewerWords tells that versions before format 9 cannot read the policy, and would allow
-// nothing.
-func (p *Policy) HasNewerWords() bool { return p != nil && p.newer }
+// HasNewerWords reports whether the policy uses syntax that versions before format 9 cannot read.
+// Those versions would then allow nothing.
+func (p *Policy) HasNewerWords() bool { return p != nil && p.hasNewerWords }

@@ -2,9 +2,9 @@ package policy
 
 import "strings"
 
-// Default is the text of the policy that a new mesh begins with: admins may do
-// everything everywhere, and nothing else is allowed. owner is the founder's
-// name as a technician; it stands in the comments only.
+// Default returns the text of the policy that a new mesh begins with: admins may do everything
+// everywhere, and nothing else is allowed. owner is the founder's name as a technician, and appears
+// only in the comments.
 func Default(owner string) []byte {
 	return []byte(strings.ReplaceAll(defaultText, "OWNER", owner))
 }

@@ -11,15 +11,15 @@ import (
 	"warren/mesh/identity"
 )
 
-// Directory is who and what a policy speaks about: the members in force. Names
-// are unique among devices and among technicians. It is read only once it has
-// been given to Compile or Check.
+// Directory lists the current members and resources that a policy is evaluated for. Names are
+// unique among devices and among technicians. It must not be modified after it has been passed to
+// Compile or Check.
 type Directory struct {
 	Devices     []Device
 	Technicians []Technician
-	// Resources are by site, its routes before its hosts.
+	// Resources are grouped by site, with a site's routes before its hosts.
 	Resources []Resource
-	// Clock decides which grants hold.
+	// Clock decides which grants are active.
 	Clock Clock
 }
 
@@ -36,13 +36,13 @@ type Device struct {
 	Site, Customer string
 	// Addresses are the overlay addresses, IPv6 first.
 	Addresses []netip.Addr
-	// Sequence is the place of the record in the trust log.
+	// Sequence is the position of the record in the trust log.
 	Sequence uint64
 	// Client is set for a stock WireGuard client.
 	Client *trust.Client
 	// Unconfirmed machines match no name or tag of a grant, send no packets and run no jobs.
 	Unconfirmed bool
-	// Approver is the name of the technician who has let the machine in.
+	// Approver is the name of the technician who has admitted the machine.
 	Approver string
 }
 
@@ -59,7 +59,8 @@ type Technician struct {
 	Manages []string
 }
 
-// index finds positions in a Directory. Those of resources follow the devices'.
+// index resolves selectors to positions in a Directory. A device's position is its index in
+// Devices, and resources follow after the devices. Technicians have positions of their own.
 type index struct {
 	dir              Directory
 	size             int // devices and resources
@@ -68,45 +69,48 @@ type index struct {
 	resources        map[string][]int // by the names that select them
 	technicians      map[string]int
 	nodes            []int         // position of each technician's node, or -1
-	behind           map[int][]int // clients and resources, by gateway
-	tags, roles      map[string]set
-	customers, sites map[string]set // by code, and by label
-	codes            []string       // of customers, sorted
-	// A zone is a customer as packets go: its code, empty for what is neutral, or mixed.
+	behindGateway    map[int][]int // clients and resources, by gateway
+	tags, roles      map[string]bitSet
+	customers, sites map[string]bitSet // by code, and by label
+	codes            []string          // of customers, sorted
+	// A zone is the customer that a position belongs to as far as packets are concerned: a code, ""
+	// for no customer, or mixedZone. zone is by position, and zones is the reverse mapping.
 	zone  []string
-	zones map[string]set
-	// namesakes are the imagined technicians that a name selects beside its bearer.
+	zones map[string]bitSet
+	// namesakes has the further technicians that a name selects. They are the imagined ones that
+	// Compare makes up, such as "ann in customer:acme".
 	namesakes map[string][]int
-	byNature  [natures]set
+	byKind    [numKinds]bitSet
 	// Every device is an agent, which runs warren, or a client.
-	everyDevice, agents, clients set
-	exits, exitUsers             set
-	unrouted                     set // hosts outside their site's routes
-	closed                       set // private machines whose level of support allows no packets
+	everyDevice, agents, clients bitSet
+	exits, exitUsers             bitSet
+	unrouted                     bitSet // hosts outside their site's routes
+	closedToPackets              bitSet // private machines whose level of support allows no packets
 }
 
 func newIndex(dir Directory) *index {
 	x := &index{
-		dir:         dir,
-		size:        len(dir.Devices) + len(dir.Resources),
-		byID:        make(map[identity.NodeID]int, len(dir.Devices)),
-		byName:      make(map[string]int, len(dir.Devices)),
-		resources:   map[string][]int{},
-		technicians: make(map[string]int, len(dir.Technicians)),
-		nodes:       make([]int, len(dir.Technicians)),
-		behind:      map[int][]int{},
-		tags:        map[string]set{},
-		roles:       map[string]set{},
-		customers:   map[string]set{},
-		sites:       map[string]set{},
-		zones:       map[string]set{},
-		namesakes:   map[string][]int{},
+		dir:           dir,
+		size:          len(dir.Devices) + len(dir.Resources),
+		byID:          make(map[identity.NodeID]int, len(dir.Devices)),
+		byName:        make(map[string]int, len(dir.Devices)),
+		resources:     map[string][]int{},
+		technicians:   make(map[string]int, len(dir.Technicians)),
+		nodes:         make([]int, len(dir.Technicians)),
+		behindGateway: map[int][]int{},
+		tags:          map[string]bitSet{},
+		roles:         map[string]bitSet{},
+		customers:     map[string]bitSet{},
+		sites:         map[string]bitSet{},
+		zones:         map[string]bitSet{},
+		namesakes:     map[string][]int{},
 	}
 	x.everyDevice = x.setOf()
 	x.clients = x.setOf()
 	x.exits = x.setOf()
 	x.unrouted = x.setOf()
-	x.closed = x.setOf()
+	x.closedToPackets = x.setOf()
+
 	for i := range dir.Devices {
 		d := &dir.Devices[i]
 		x.byID[d.ID] = i
@@ -116,21 +120,23 @@ func newIndex(dir Directory) *index {
 			x.clients.add(i)
 		}
 		if !d.Unconfirmed {
-			x.mark(x.tags, d.Tags, i)
+			x.addToSets(x.tags, d.Tags, i)
 		}
-		x.mark(x.roles, d.Roles, i)
+		x.addToSets(x.roles, d.Roles, i)
 		if d.Support == warrenv1.Support_SUPPORT_INVENTORY || d.Support == warrenv1.Support_SUPPORT_SCREEN {
-			x.closed.add(i)
+			x.closedToPackets.add(i)
 		}
 		if name, _, ok := strings.Cut(d.Name, imaginedIn); ok {
 			x.resources[name] = append(x.resources[name], i)
 		}
 	}
+
 	for i := len(dir.Devices); i < x.size; i++ {
 		x.addResource(i)
 	}
-	x.classify()
-	x.place()
+	x.groupByKindAndGateway()
+	x.assignZones()
+
 	for i, t := range dir.Technicians {
 		x.technicians[t.Name] = i
 		if name, _, ok := strings.Cut(t.Name, imaginedIn); ok {
@@ -147,9 +153,10 @@ func newIndex(dir Directory) *index {
 func (x *index) addResource(i int) {
 	selectedBy := func(name string, tags []string) {
 		x.resources[name] = append(x.resources[name], i)
-		x.mark(x.tags, tags, i)
+		x.addToSets(x.tags, tags, i)
 	}
-	r := x.resource(i)
+
+	r := x.resourceAt(i)
 	selectedBy(r.Name, r.Tags)
 	switch {
 	case r.Kind == Exit:
@@ -161,26 +168,28 @@ func (x *index) addResource(i int) {
 	}
 }
 
-// classify sorts all positions by nature and by gateway.
-func (x *index) classify() {
+// groupByKindAndGateway indexes all positions by their kind and by their gateways.
+func (x *index) groupByKindAndGateway() {
 	x.agents = x.everyDevice.without(x.clients)
-	for n := range natures {
-		x.byNature[n] = x.setOf()
+	for n := range numKinds {
+		x.byKind[n] = x.setOf()
 	}
+
 	for i := range x.size {
-		x.byNature[x.nature(i)].add(i)
+		x.byKind[x.kindAt(i)].add(i)
 		if x.agents.has(i) {
 			continue
 		}
-		for g := range x.gateways(i) {
-			x.behind[g] = append(x.behind[g], i)
+		for g := range x.gatewaysOf(i) {
+			x.behindGateway[g] = append(x.behindGateway[g], i)
 		}
 	}
-	x.exitUsers = x.everyDevice.without(x.byNature[byod]).without(x.closed)
+
+	x.exitUsers = x.everyDevice.without(x.byKind[kindBYOD]).without(x.closedToPackets)
 }
 
 // setOf makes a set of devices and resources.
-func (x *index) setOf(positions ...int) set {
+func (x *index) setOf(positions ...int) bitSet {
 	out := newSet(x.size)
 	for _, i := range positions {
 		out.add(i)
@@ -188,43 +197,44 @@ func (x *index) setOf(positions ...int) set {
 	return out
 }
 
-// resource is the one at position i, or nil where that is a device.
-func (x *index) resource(i int) *Resource {
+// resourceAt returns the resource at position i, or nil if that is a device.
+func (x *index) resourceAt(i int) *Resource {
 	if i < len(x.dir.Devices) {
 		return nil
 	}
 	return &x.dir.Resources[i-len(x.dir.Devices)]
 }
 
-func (x *index) name(i int) string {
-	if r := x.resource(i); r != nil {
+func (x *index) nameAt(i int) string {
+	if r := x.resourceAt(i); r != nil {
 		return r.String()
 	}
 	return x.dir.Devices[i].Name
 }
 
-func (x *index) host(site, name string) (int, bool) {
+func (x *index) findHost(site, name string) (int, bool) {
 	for _, i := range x.resources[name] {
-		if r := x.resource(i); r.Kind == Host && r.Site == site && r.Name == name {
+		if r := x.resourceAt(i); r.Kind == Host && r.Site == site && r.Name == name {
 			return i, true
 		}
 	}
 	return 0, false
 }
 
-func (x *index) mark(sets map[string]set, words []string, device int) {
-	for _, w := range words {
+// addToSets adds a position to the set of each key, and creates the sets that are missing.
+func (x *index) addToSets(sets map[string]bitSet, keys []string, position int) {
+	for _, w := range keys {
 		s, ok := sets[w]
 		if !ok {
 			s = x.setOf()
 			sets[w] = s
 		}
-		s.add(device)
+		s.add(position)
 	}
 }
 
-// people are the technicians that s means as a source.
-func (x *index) people(p *Policy, s Selector) set {
+// selectTechnicians returns the technicians that s selects as a source.
+func (x *index) selectTechnicians(p *Policy, s Selector) bitSet {
 	out := newSet(len(x.dir.Technicians))
 	add := func(name string) {
 		if i, ok := x.technicians[name]; ok {
@@ -234,6 +244,7 @@ func (x *index) people(p *Policy, s Selector) set {
 			out.add(i)
 		}
 	}
+
 	switch s.Kind {
 	case Everyone:
 		for i := range x.dir.Technicians {
@@ -242,7 +253,7 @@ func (x *index) people(p *Policy, s Selector) set {
 	case Name:
 		add(s.Name)
 	case InGroup:
-		for _, m := range p.members(s.Name) {
+		for _, m := range p.groupMembers(s.Name) {
 			add(m.Name)
 		}
 	case InRole:
@@ -252,32 +263,32 @@ func (x *index) people(p *Policy, s Selector) set {
 			}
 		}
 	case OfCustomer:
-		return x.staff(p, s.Name)
+		return x.staffOf(p, s.Name)
 	case WithTag, AtSite:
 	}
 	return out
 }
 
-// senders are the machines that s means as a source of packets. A technician
-// stands for their node, and hides a machine of the same name: whoever joins
-// under a technician's name must not inherit what the technician may.
-func (x *index) senders(p *Policy, s Selector) set {
+// selectSenders returns the machines that s selects as a source of packets. A technician stands for
+// their node, and hides a machine of the same name: a machine that joins under a technician's name
+// must not inherit the technician's rights.
+func (x *index) selectSenders(p *Policy, s Selector) bitSet {
 	switch s.Kind {
 	case Everyone, WithTag, OfCustomer, AtSite:
-		return x.targets(s)
+		return x.selectTargets(s)
 	case Name:
 		if _, ok := x.technicians[s.Name]; !ok {
-			return x.named(s.Name)
+			return x.selectByName(s.Name)
 		}
-		out := x.nodesOf(x.people(p, s))
-		out.join(x.setOf(x.resources[s.Name]...)) // only imagined ones share a technician's name
+		out := x.nodesOf(x.selectTechnicians(p, s))
+		out.addAll(x.setOf(x.resources[s.Name]...)) // only imagined members share a technician's name
 		return out
 	case InGroup, InRole:
 	}
-	return x.nodesOf(x.people(p, s))
+	return x.nodesOf(x.selectTechnicians(p, s))
 }
 
-func (x *index) nodesOf(people set) set {
+func (x *index) nodesOf(people bitSet) bitSet {
 	out := x.setOf()
 	for i := range people.all() {
 		if x.nodes[i] >= 0 {
@@ -287,8 +298,8 @@ func (x *index) nodesOf(people set) set {
 	return out
 }
 
-// targets are the machines that s means as a destination.
-func (x *index) targets(s Selector) set {
+// selectTargets returns the machines and resources that s selects as a destination.
+func (x *index) selectTargets(s Selector) bitSet {
 	switch s.Kind {
 	case Everyone:
 		return x.everyDevice
@@ -301,41 +312,43 @@ func (x *index) targets(s Selector) set {
 	case AtSite:
 		return x.withoutExits(x.sites[s.Name])
 	case Name:
-		return x.named(s.Name)
+		return x.selectByName(s.Name)
 	case InGroup:
 	}
 	return nil
 }
 
-// withoutExits copies s only if that is needed.
-func (x *index) withoutExits(s set) set {
-	if s.meets(x.exits) {
+// withoutExits returns s without the exits. It copies s only if it has any.
+func (x *index) withoutExits(s bitSet) bitSet {
+	if s.overlaps(x.exits) {
 		return s.without(x.exits)
 	}
 	return s
 }
 
-// named is what a name selects, or nil. In a Question it may be "HOST.SITE" or an address.
-func (x *index) named(name string) set {
+// selectByName returns the positions that a name selects, or nil. In a Question, the name may also
+// be "HOST.SITE" or an address.
+func (x *index) selectByName(name string) bitSet {
 	found := slices.Clone(x.resources[name])
 	if i, ok := x.byName[name]; ok {
 		found = append(found, i)
 	} else if a, err := netip.ParseAddr(name); err == nil {
-		for _, i := range x.dir.at(a) {
+		for _, i := range x.dir.resourceIndexesAt(a) {
 			found = append(found, len(x.dir.Devices)+i)
 		}
 	} else if host, site, ok := strings.Cut(name, "."); ok {
-		if i, ok := x.host(site, host); ok {
+		if i, ok := x.findHost(site, host); ok {
 			found = append(found, i)
 		}
 	}
+
 	if len(found) == 0 {
 		return nil
 	}
 	return x.setOf(found...)
 }
 
-func (p *Policy) members(group string) []Member {
+func (p *Policy) groupMembers(group string) []Member {
 	i := slices.IndexFunc(p.Groups, func(g Group) bool { return g.Name == group })
 	if i < 0 {
 		return nil

@@ -11,8 +11,8 @@ import (
 // MaxErrors is how many mistakes one Parse or Check reports.
 const MaxErrors = 20
 
-// Error is a mistake at a place of the text. Line and Column count from 1, the
-// column in characters (runes), not bytes.
+// Error is a mistake at a place in a policy's text. Line and Column count from 1, the column in
+// characters (runes), not bytes.
 type Error struct {
 	Line, Column int
 	Msg          string
@@ -20,8 +20,8 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%d:%d: %s", e.Line, e.Column, e.Msg) }
 
-// Errors are the mistakes of a text in its order: at least one, at most
-// MaxErrors. errors.As finds the first as *Error.
+// Errors lists a text's mistakes in the order of the text: at least one, and at most MaxErrors.
+// errors.As finds the first as an *Error.
 type Errors []*Error
 
 func (e Errors) Error() string {
@@ -32,7 +32,7 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Unwrap lets errors.As and errors.Is look at each.
+// Unwrap lets errors.As and errors.Is inspect each error.
 func (e Errors) Unwrap() []error {
 	out := make([]error, len(e))
 	for i, one := range e {
@@ -41,8 +41,8 @@ func (e Errors) Unwrap() []error {
 	return out
 }
 
-// sorted gives the first MaxErrors in the order of the text, or a nil error.
-func (e Errors) sorted() error {
+// sortAndLimit returns the first MaxErrors in the order of the text, or nil if there are none.
+func (e Errors) sortAndLimit() error {
 	if len(e) == 0 {
 		return nil
 	}
@@ -52,25 +52,25 @@ func (e Errors) sorted() error {
 	return e[:min(len(e), MaxErrors)]
 }
 
-// Place is where something stands in the text, from 1; see Error.
+// Place is a position in a policy's text, counted as in Error.
 type Place struct{ Line, Column int }
 
 func (p Place) errorf(format string, args ...any) *Error {
 	return &Error{Line: p.Line, Column: p.Column, Msg: fmt.Sprintf(format, args...)}
 }
 
-// places turns byte offsets into places. It remembers the last answer and
-// counts on from there: a text may be one line of 256 KiB.
-type places struct {
+// placeFinder converts byte offsets to places. It remembers the last result and counts on from
+// there, because a text may be a single line of 256 KiB.
+type placeFinder struct {
 	text  string
 	lines []int // offset of each line's first byte
 
-	last   int // offset
-	answer Place
+	lastOffset int
+	lastPlace  Place
 }
 
-func newPlaces(text string) *places {
-	p := &places{text: text, lines: []int{0}, answer: Place{1, 1}}
+func newPlaceFinder(text string) *placeFinder {
+	p := &placeFinder{text: text, lines: []int{0}, lastPlace: Place{1, 1}}
 	for i := range len(text) {
 		if text[i] == '\n' {
 			p.lines = append(p.lines, i+1)
@@ -79,25 +79,27 @@ func newPlaces(text string) *places {
 	return p
 }
 
-func (p *places) at(offset int) Place {
+func (p *placeFinder) placeAt(offset int) Place {
 	offset = min(max(offset, 0), len(p.text))
-	line, _ := slices.BinarySearch(p.lines, offset+1) // how many begin at offset or before
+	line, _ := slices.BinarySearch(p.lines, offset+1) // counts the lines that begin at or before offset
 	from := p.lines[line-1]
 	column := 1
-	if line == p.answer.Line && offset >= p.last {
-		from = p.last
-		column = p.answer.Column
+	if line == p.lastPlace.Line && offset >= p.lastOffset {
+		from = p.lastOffset
+		column = p.lastPlace.Column
 	}
-	p.last, p.answer = offset, Place{line, column + utf8.RuneCountInString(p.text[from:offset])}
-	return p.answer
+
+	p.lastOffset = offset
+	p.lastPlace = Place{line, column + utf8.RuneCountInString(p.text[from:offset])}
+	return p.lastPlace
 }
 
-// quote shows a piece of the text, shortened: it may be long and hostile.
-func quote(s string) string { return fmt.Sprintf("%q", shortened(s, 60)) }
+// quote quotes a piece of the text for a message. It shortens it, since it may be long and hostile.
+func quote(s string) string { return fmt.Sprintf("%q", truncateText(s, 60)) }
 
-func shortened(s string, most int) string {
-	if utf8.RuneCountInString(s) > most {
-		return string([]rune(s)[:most]) + "..."
+func truncateText(s string, limit int) string {
+	if utf8.RuneCountInString(s) > limit {
+		return string([]rune(s)[:limit]) + "..."
 	}
 	return s
 }

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// allPorts is every port of TCP and UDP.
+// allPorts returns every port of TCP and UDP.
 func allPorts() []Ports { return []Ports{{TCP, 0, math.MaxUint16}, {UDP, 0, math.MaxUint16}} }
 
-// forwardPorts are the ports that the grant lets technicians forward: those of
-// TCP and UDP in its IP, or all if it has no IP.
+// forwardPorts returns the ports that the grant lets technicians forward: the TCP and UDP ports in
+// its IP, or all ports if it has no IP.
 func (g *Grant) forwardPorts() []Ports {
 	switch {
 	case !slices.Contains(g.Verbs, Forward):
@@ -22,25 +22,27 @@ func (g *Grant) forwardPorts() []Ports {
 	return slices.DeleteFunc(slices.Clone(g.IP), func(p Ports) bool { return p.Protocol == ICMP })
 }
 
-// forwardWords name the ports that all grants together let technician t forward
-// on device d, unless that is every port.
-func (c *Compiled) forwardWords(t, d int, verb Verb) string {
+// describeForward returns the end of a decision's reason that lists the ports which all grants
+// together let a technician forward on a device. It returns "" if that is every port.
+func (c *Compiled) describeForward(technician, device int, verb Verb) string {
 	if verb != Forward {
 		return ""
 	}
+
 	var ports []Ports
 	for _, g := range c.grants {
-		if g.people.has(t) && g.targets.has(d) {
+		if g.people.has(technician) && g.targets.has(device) {
 			ports = append(ports, g.forward...)
 		}
 	}
+
 	if ports = mergePorts(ports); slices.Equal(ports, allPorts()) {
 		return ""
 	}
-	return "; the policy limits it to " + join(ports, Ports.String)
+	return "; the policy limits it to " + joinWithCommas(ports, Ports.String)
 }
 
-// forwardRight is what a Change calls the right to forward these ports.
+// forwardRight returns the name that a Change uses for the right to forward these ports.
 func forwardRight(ports []Ports) string {
 	words := []string{string(Forward)}
 	if !slices.Equal(ports, allPorts()) {

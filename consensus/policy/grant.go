@@ -9,26 +9,28 @@ import (
 	"warren/consensus/trust"
 )
 
-// Gives reports whether some grant lets a technician do more than see that
-// machines are there, now or later.
+// Gives reports whether some grant gives a technician a verb other than ping, now or later.
 func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) bool {
 	who := personOf(log, t)
 	clock := ClockOf(log, now)
 	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
-		inside := func(code string) bool { return g.Within.has(code) && p.inside(code, who) }
-		return slices.ContainsFunc(g.Verbs, func(v Verb) bool { return v != Ping }) && p.names(g.Src, who) && !clock.Ended(g.Until) &&
-			(!g.Within.confines() || inside(who.customer) || slices.ContainsFunc(p.Codes(), inside))
+		hasVerbs := slices.ContainsFunc(g.Verbs, func(v Verb) bool { return v != Ping })
+		if !hasVerbs || !p.selectsPerson(g.Src, who) || clock.Ended(g.Until) {
+			return false
+		}
+
+		appliesAt := func(code string) bool { return g.Within.has(code) && p.isStaffOf(code, who) }
+		return !g.Within.isSet() || appliesAt(who.customer) || slices.ContainsFunc(p.Codes(), appliesAt)
 	})
 }
 
-// NewGrant writes a grant as policies have it, on one line; without users where
-// none are given.
+// NewGrant returns a grant in policy syntax, on one line. It omits "users" if users is empty.
 func NewGrant(src, dst, verbs, users []string) string {
 	return Period{}.NewGrant(src, dst, verbs, users, "")
 }
 
-// NewGrant is the function NewGrant for a grant that holds in p. With a word for "register" it
-// needs no verbs.
+// NewGrant is like the function NewGrant, for a grant that is limited to the period p. If register
+// is not empty, it becomes the value of "register", and verbs may be empty.
 func (p Period) NewGrant(src, dst, verbs, users []string, register string) string {
 	text := `{"src": ` + quotedList(src) + `, "dst": ` + quotedList(dst)
 	if len(verbs) > 0 {
@@ -40,11 +42,11 @@ func (p Period) NewGrant(src, dst, verbs, users []string, register string) strin
 	if register != "" {
 		text += `, "register": ` + string(hujson.String(register))
 	}
-	return text + p.keys() + "}"
+	return text + p.formatKeys() + "}"
 }
 
-// keys are a grant's for p, each after a comma.
-func (p Period) keys() (text string) {
+// formatKeys returns the "from" and "until" keys of a grant for p, each preceded by a comma.
+func (p Period) formatKeys() (text string) {
 	if !p.From.IsZero() {
 		text += `, "from": "` + FormatTime(p.From) + `"`
 	}
@@ -55,5 +57,5 @@ func (p Period) keys() (text string) {
 }
 
 func quotedList(words []string) string {
-	return "[" + join(words, func(w string) string { return string(hujson.String(w)) }) + "]"
+	return "[" + joinWithCommas(words, func(w string) string { return string(hujson.String(w)) }) + "]"
 }

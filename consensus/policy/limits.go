@@ -6,117 +6,121 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// nature is what limits rights on a destination, whatever a grant says.
-type nature uint8
+// targetKind classifies a destination by the limits that apply to it, whatever a grant says.
+type targetKind uint8
 
 const (
-	managed nature = iota
-	unconfirmed
-	byod
-	inventory // a private machine that only reports its inventory
-	client
-	lan // a route or a host
-	exit
-	natures
+	kindManaged targetKind = iota
+	kindUnconfirmed
+	kindBYOD
+	kindInventory // a private machine that only reports its inventory
+	kindClient
+	kindLAN // a route or a host
+	kindExit
+	numKinds
 )
 
-func (x *index) nature(i int) nature {
+// kindAt returns the kind of the device or resource at a position in the Directory.
+func (x *index) kindAt(i int) targetKind {
 	switch {
 	case x.exits.has(i):
-		return exit
+		return kindExit
 	case i >= len(x.dir.Devices):
-		return lan
+		return kindLAN
 	case x.clients.has(i):
-		return client
+		return kindClient
 	case x.dir.Devices[i].Support == warrenv1.Support_SUPPORT_INVENTORY:
-		return inventory
+		return kindInventory
 	case x.dir.Devices[i].BYOD():
-		return byod
+		return kindBYOD
 	case x.dir.Devices[i].Unconfirmed:
-		return unconfirmed
+		return kindUnconfirmed
 	}
-	return managed
+	return kindManaged
 }
 
-// verbs are all that can be granted there.
-func (n nature) verbs() verbSet {
-	switch n {
-	case managed:
+// possibleVerbs returns the verbs that can be granted on this kind of destination.
+func (k targetKind) possibleVerbs() verbSet {
+	switch k {
+	case kindManaged:
 		return ^verbSet(0)
-	case unconfirmed:
+	case kindUnconfirmed:
 		return ^Run.bit()
-	case byod:
+	case kindBYOD:
 		return Ping.bit() | View.bit() | Control.bit()
-	case client, inventory:
+	case kindClient, kindInventory:
 		return Ping.bit()
-	case lan:
+	case kindLAN:
 		return ^(Files.bit() | Run.bit())
 	default:
 		return 0
 	}
 }
 
-func (n nature) takes(v Verb) bool { return n.verbs()&v.bit() != 0 }
+func (k targetKind) supportsVerb(v Verb) bool { return k.possibleVerbs()&v.bit() != 0 }
 
-// refusal says why a destination called where does not take a verb.
-func (n nature) refusal(where string, v Verb) string {
-	switch n {
-	case unconfirmed:
-		return fmt.Sprintf("%s is unconfirmed, and runs no jobs until warren approve confirms it", where)
-	case byod:
-		return fmt.Sprintf("%s belongs to its user, who can be asked for %s and %s alone, not for %s", where, View, Control, v)
-	case inventory:
-		return fmt.Sprintf("%s belongs to its user, and its level of support is inventory only, which allows no %s", where, v)
-	case client:
-		return fmt.Sprintf("%s is a stock WireGuard client, which has no %s", where, v)
-	case exit:
-		return fmt.Sprintf(`%s is an exit, which takes "ip" and no verbs`, where)
+// refusalReason explains why the named destination does not support a verb.
+func (k targetKind) refusalReason(name string, v Verb) string {
+	switch k {
+	case kindUnconfirmed:
+		return fmt.Sprintf("%s is unconfirmed, and runs no jobs until warren approve confirms it", name)
+	case kindBYOD:
+		return fmt.Sprintf("%s belongs to its user, who can be asked for %s and %s alone, not for %s", name, View, Control, v)
+	case kindInventory:
+		return fmt.Sprintf("%s belongs to its user, and its level of support is inventory only, which allows no %s", name, v)
+	case kindClient:
+		return fmt.Sprintf("%s is a stock WireGuard client, which has no %s", name, v)
+	case kindExit:
+		return fmt.Sprintf(`%s is an exit, which takes "ip" and no verbs`, name)
 	default:
-		return fmt.Sprintf("%s does not run warren, which %s needs", where, v)
+		return fmt.Sprintf("%s does not run warren, which %s needs", name, v)
 	}
 }
 
-// verbsOn are the grant's verbs that count on a destination. At a LAN host nobody
-// can be asked, so what needs consent is denied.
-func (g *compiled) verbsOn(n nature) verbSet {
-	if n == lan && g.Consent {
-		return g.verbs & n.verbs() &^ (View.bit() | Control.bit())
+// verbsOn returns the grant's verbs that take effect on a kind of destination. Nobody can be asked
+// at a LAN host, so verbs that need consent are denied there.
+func (g *compiledGrant) verbsOn(k targetKind) verbSet {
+	if k == kindLAN && g.Consent {
+		return g.verbs & k.possibleVerbs() &^ (View.bit() | Control.bit())
 	}
-	return g.verbs & n.verbs()
+	return g.verbs & k.possibleVerbs()
 }
 
-// closedEnd says that s is unconfirmed, or that the level of support of s or d allows no packets,
-// or is empty. Such a machine still answers the pings of those that it meets.
-func (x *index) closedEnd(s, d int) string {
-	if x.byNature[unconfirmed].has(s) {
-		return fmt.Sprintf("%s is unconfirmed, and opens no connections until warren approve confirms it", x.name(s))
+// closedEndReason returns the reason for a denial if src is unconfirmed, or if the support level of
+// src or dst allows no packets. Otherwise it returns "". Such a machine still answers its peers'
+// pings.
+func (x *index) closedEndReason(src, dst int) string {
+	if x.byKind[kindUnconfirmed].has(src) {
+		return fmt.Sprintf("%s is unconfirmed, and opens no connections until warren approve confirms it", x.nameAt(src))
 	}
-	for _, i := range []int{s, d} {
-		if x.closed.has(i) {
+
+	for _, i := range []int{src, dst} {
+		if x.closedToPackets.has(i) {
 			level := "screen sharing"
-			if x.nature(i) == inventory {
+			if x.kindAt(i) == kindInventory {
 				level = "inventory only"
 			}
-			return fmt.Sprintf("%s belongs to its user, and its level of support is %s, which allows no packets", x.name(i), level)
+			return fmt.Sprintf("%s belongs to its user, and its level of support is %s, which allows no packets", x.nameAt(i), level)
 		}
 	}
 	return ""
 }
 
-// noPackets says why no grant can let s send to d; it is empty where one can.
-func (x *index) noPackets(s, d int) string {
-	for _, i := range []int{s, d} {
+// noPacketsReason explains why no grant can let src send to dst, or returns "" if a grant can.
+func (x *index) noPacketsReason(src, dst int) string {
+	for _, i := range []int{src, dst} {
 		if x.unrouted.has(i) {
-			return fmt.Sprintf("%s is in no route of its site, so only sessions reach it", x.name(i))
+			return fmt.Sprintf("%s is in no route of its site, so only sessions reach it", x.nameAt(i))
 		}
 	}
+
 	switch {
-	case x.exits.has(s):
-		return fmt.Sprintf("%s is an exit, and nothing comes in through an exit", x.name(s))
-	case !x.exits.has(d) || x.exitUsers.has(s):
+	case x.exits.has(src):
+		return fmt.Sprintf("%s is an exit, and nothing comes in through an exit", x.nameAt(src))
+	case !x.exits.has(dst) || x.exitUsers.has(src):
 		return ""
-	case x.nature(s) == byod:
-		return fmt.Sprintf("%s belongs to its user, and never uses an exit", x.name(s))
+	case x.kindAt(src) == kindBYOD:
+		return fmt.Sprintf("%s belongs to its user, and never uses an exit", x.nameAt(src))
 	}
-	return fmt.Sprintf("%s is not a member, and only members use an exit", x.name(s))
+	return fmt.Sprintf("%s is not a member, and only members use an exit", x.nameAt(src))
 }

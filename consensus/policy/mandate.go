@@ -10,13 +10,15 @@ import (
 	"warren/mesh/identity"
 )
 
-// Opens says, a line each, what a machine of a mandate's customer gains by each tag and site of the
-// mandate, and which names in the policy its manager could give. p may be nil.
+// Opens describes the access that a mandate lets a customer's manager open. It returns a line for
+// each right that arises when a machine gets one of the mandate's tags or sites, and for each name
+// in the policy that the manager could give to a machine. p may be nil.
 func (p *Policy) Opens(m trust.Mandate, dir Directory) (lines []string) {
 	if p == nil {
 		return nil
 	}
-	with := func(tags []string, site string) Directory {
+
+	withMachine := func(tags []string, site string) Directory {
 		out := dir
 		out.Devices = append(slices.Clip(dir.Devices), Device{
 			Name: "the machine", Roles: []string{trust.RoleDevice}, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
@@ -25,19 +27,21 @@ func (p *Policy) Opens(m trust.Mandate, dir Directory) (lines []string) {
 		return out
 	}
 	add := func(word string, after Directory) {
-		for _, c := range CompareMembers(p, with(nil, ""), after).Allowed {
+		for _, c := range CompareMembers(p, withMachine(nil, ""), after).Allowed {
 			lines = append(lines, fmt.Sprintf("%s lets %s use %s on %s", word, firstFew(c.Who), c.Right(), firstFew(c.On)))
 		}
 	}
+
 	for _, tag := range m.Tags {
-		add("tag:"+tag, with([]string{tag}, ""))
+		add("tag:"+tag, withMachine([]string{tag}, ""))
 	}
 	for _, site := range m.Sites {
-		add("site:"+identity.Label(site), with(nil, site))
+		add("site:"+identity.Label(site), withMachine(nil, site))
 	}
+
 	for _, g := range p.Grants {
 		for _, s := range slices.Concat(g.Src, g.Dst) {
-			if s.Kind == Name && assignable(m, s) {
+			if s.Kind == Name && canAssign(m, s) {
 				lines = append(lines, fmt.Sprintf("the grant in line %d names %s, which the manager can call a machine while the name is free", g.Line, s.Name))
 			}
 		}
@@ -46,20 +50,20 @@ func (p *Policy) Opens(m trust.Mandate, dir Directory) (lines []string) {
 }
 
 func firstFew(names []string) string {
-	const most = 5
-	if len(names) <= most {
+	const limit = 5
+	if len(names) <= limit {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 }
 
-// Assignable warns of each selector in a grant that one of the technicians, as a manager, can make
-// a machine match.
+// Assignable returns a warning for each selector of the grant that one of the technicians, as a
+// manager, could make a machine match.
 func (g *Grant) Assignable(technicians []trust.Technician) (warnings []string) {
 	for _, s := range slices.Concat(g.Src, g.Dst) {
 		var managers []string
 		for _, t := range technicians {
-			if slices.ContainsFunc(t.Mandates, func(m trust.Mandate) bool { return assignable(m, s) }) {
+			if slices.ContainsFunc(t.Mandates, func(m trust.Mandate) bool { return canAssign(m, s) }) {
 				managers = append(managers, t.Name)
 			}
 		}
@@ -70,7 +74,7 @@ func (g *Grant) Assignable(technicians []trust.Technician) (warnings []string) {
 	return warnings
 }
 
-func assignable(m trust.Mandate, s Selector) bool {
+func canAssign(m trust.Mandate, s Selector) bool {
 	switch s.Kind {
 	case Name:
 		return m.CheckName(s.Name) == nil

@@ -10,22 +10,23 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
-// Level is a set of rights that a form can offer in one word. A higher one includes the lower.
+// Level is a set of rights that the access matrix, a form of technicians by customers, offers as
+// one choice. A higher level includes the lower ones.
 type Level uint8
 
 // The levels.
 const (
 	NoAccess Level = iota
-	// Look is monitoring, and the screen when whoever is there agrees.
+	// Look allows monitoring, and viewing the screen if the person at the machine agrees.
 	Look
-	// Support is terminals and screens, but not as root.
+	// Support allows terminals and screens, but not as root.
 	Support
-	// Full is every verb, also as root.
+	// Full allows every verb, also as root.
 	Full
 )
 
-// grant is the level as a grant without selectors, as Parse would give it.
-func (l Level) grant() Grant {
+// asGrant returns the level as a grant without selectors, as Parse would return it.
+func (l Level) asGrant() Grant {
 	const both = ClipboardIn | ClipboardOut
 	switch l {
 	case Look:
@@ -39,102 +40,113 @@ func (l Level) grant() Grant {
 	return Grant{}
 }
 
-// level is the one that a grant gives to one technician by name. It is NoAccess where the
-// grant says anything else, so that a form has to leave it alone.
-func (g *Grant) level() Level {
-	if !g.plain() || g.Register != NoRows || g.Record != RecordNothing {
+// exactLevel returns the level that a grant gives to one named technician. It returns NoAccess if
+// the grant says anything else, in which case a form must not edit it.
+func (g *Grant) exactLevel() Level {
+	if !g.isSimple() || g.Register != NoRows || g.Record != RecordNothing {
 		return NoAccess
 	}
+
 	for l := Look; l <= Full; l++ {
-		if o := l.grant(); slices.Equal(g.Verbs, o.Verbs) && slices.Equal(g.Users, o.Users) && g.Consent == o.Consent && g.Clipboard == o.Clipboard {
+		o := l.asGrant()
+		sameVerbsAndUsers := slices.Equal(g.Verbs, o.Verbs) && slices.Equal(g.Users, o.Users)
+		if sameVerbsAndUsers && g.Consent == o.Consent && g.Clipboard == o.Clipboard {
 			return l
 		}
 	}
 	return NoAccess
 }
 
-// Includes returns the highest level of which a grant gives all verbs and users, ignoring src and dst.
+// Includes returns the highest level of which a grant gives all verbs and users, ignoring src and
+// dst.
 func (g *Grant) Includes() Level {
 	for l := Full; l > NoAccess; l-- {
-		wanted := l.grant()
+		wanted := l.asGrant()
 		lacksVerb := slices.ContainsFunc(wanted.Verbs, func(v Verb) bool { return v != Ping && !slices.Contains(g.Verbs, v) })
 		lacksUser := slices.ContainsFunc(wanted.Users, func(user string) bool { return !slices.Contains(g.Users, user) })
-		if !lacksVerb && !lacksUser && (wanted.Consent || !g.Consent) {
+		needsExtraConsent := g.Consent && !wanted.Consent
+		if !lacksVerb && !lacksUser && !needsExtraConsent {
 			return l
 		}
 	}
 	return NoAccess
 }
 
-// ClosedHosts names the adopted hosts of a customer on which a technician may open nothing.
+// ClosedHosts returns the names of a customer's adopted hosts on which a technician has no verb
+// other than ping.
 func (c *Compiled) ClosedHosts(technician, code string) (names []string) {
 	opens := func(v Verb) bool { return v != Ping }
-	for i := range c.x.customers[code].all() {
-		if r := c.x.resource(i); r != nil && r.Kind == Host && !slices.ContainsFunc(c.HostVerbs(technician, r.Site, r.Name), opens) {
+	for i := range c.index.customers[code].all() {
+		if r := c.index.resourceAt(i); r != nil && r.Kind == Host && !slices.ContainsFunc(c.HostVerbs(technician, r.Site, r.Name), opens) {
 			names = append(names, r.Name)
 		}
 	}
 	return names
 }
 
-// access is level for the register, which a form gives by a grant of its own.
-func (g *Grant) access() Access {
-	if !g.plain() || g.Verbs != nil {
+// exactAccess is exactLevel for access to the register, which a form gives by a separate grant.
+func (g *Grant) exactAccess() Access {
+	if !g.isSimple() || g.Verbs != nil {
 		return NoRows
 	}
 	return g.Register
 }
 
-// plain tells that a grant is for one technician by name, without packets, "within" or a start.
-func (g *Grant) plain() bool {
-	return len(g.Src) == 1 && g.Src[0].Kind == Name && g.IP == nil && !g.Within.confines() && g.From.IsZero()
+// isSimple reports whether a grant is for one named technician, without "ip", "within" or "from".
+func (g *Grant) isSimple() bool {
+	if len(g.Src) != 1 || g.Src[0].Kind != Name {
+		return false
+	}
+	return g.IP == nil && !g.Within.isSet() && g.From.IsZero()
 }
 
-// Everywhere tells that a grant is on every machine, of whichever customer.
+// Everywhere reports whether a grant covers every machine of every customer.
 func (g *Grant) Everywhere() bool {
-	return !g.Within.confines() && slices.ContainsFunc(g.Dst, Selector{Kind: Everyone}.is)
+	return !g.Within.isSet() && slices.ContainsFunc(g.Dst, Selector{Kind: Everyone}.sameAs)
 }
 
-// Cell is what one technician may do at one customer.
+// Cell is a cell of the access matrix: the rights of one technician at one customer.
 type Cell struct {
 	Technician string
-	// Customer is a code, or empty for "*": every machine, of whichever customer.
+	// Customer is a code, or empty for "*", which is every machine of every customer.
 	Customer string
-	// Level and Until are what SetCells can change. A zero Until is no end.
+	// Level and Until can be changed with SetCells. A zero Until means no end.
 	Level Level
 	Until time.Time
 	// Register and RegisterUntil are the same for the customer's rows.
 	Register      Access
 	RegisterUntil time.Time
-	// Others are the places in Policy.Grants of further grants that give the technician verbs
-	// on some of it or its register, now or later. Those on "*" and on what belongs to no
-	// customer stand in the cell without a customer.
+	// Others has the indexes in Policy.Grants of further grants that give the technician rights on
+	// some of the customer's machines or on its register, now or later. Grants on "*", and on
+	// things that belong to no customer, are listed in the cell without a customer.
 	Others []int
 }
 
-func (c Cell) selector() Selector {
+func (c Cell) dstSelector() Selector {
 	if c.Customer == "" {
 		return Selector{Kind: Everyone}
 	}
 	return Selector{Kind: OfCustomer, Name: c.Customer}
 }
 
-// Cells gives those that are not empty, by technician as in dir, then by customer. A nil p
-// has none.
+// Cells returns the cells that are not empty, ordered by technician as in dir, then by customer. A
+// nil p has none.
 func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 	if p == nil {
 		return nil
 	}
+
 	c := compileOn(p, newIndex(dir))
-	codes := append([]string{""}, c.within(Within{Each: true})...)
+	codes := append([]string{""}, c.codesWithin(Within{Each: true})...)
 	grants := make([]map[string][]int, len(dir.Technicians))
 	labels := labelsOfAll(sources)
 	for i := range c.grants {
 		g := &c.grants[i]
-		if g.people.empty() || dir.Clock.Ended(g.Until) {
+		if g.people.isEmpty() || dir.Clock.Ended(g.Until) {
 			continue
 		}
-		touched := c.touched(g, codes, labels)
+
+		touched := c.affectedCustomers(g, codes, labels)
 		for t := range g.people.all() {
 			if grants[t] == nil {
 				grants[t] = map[string][]int{}
@@ -144,24 +156,25 @@ func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 			}
 		}
 	}
+
 	for t, person := range dir.Technicians {
-		rows := p.registerCells(c.x.person(t), dir.Clock)
+		rows := p.registerCells(c.index.personAt(t), dir.Clock)
 		for _, code := range codes {
 			if list := slices.Concat(grants[t][code], rows[code]); list != nil {
 				slices.Sort(list)
-				out = append(out, p.cell(Cell{Technician: person.Name, Customer: code}, slices.Compact(list)))
+				out = append(out, p.fillCell(Cell{Technician: person.Name, Customer: code}, slices.Compact(list)))
 			}
 		}
 	}
 	return out
 }
 
-// registerCells gives the grants of the register that belong in each of a technician's cells.
+// registerCells returns the indexes of a technician's grants of the register, by customer code.
 func (p *Policy) registerCells(who person, clock Clock) map[string][]int {
 	out := map[string][]int{}
 	for i := range p.Grants {
 		if g := &p.Grants[i]; !clock.Ended(g.Until) {
-			rows := p.rows(g, who)
+			rows := p.grantedOwners(g, who)
 			if rows.All {
 				rows.Codes = []string{""}
 			}
@@ -173,70 +186,80 @@ func (p *Policy) registerCells(who person, clock Clock) map[string][]int {
 	return out
 }
 
-// touched are the cells of a technician that a part of a grant belongs in.
-func (c *Compiled) touched(g *compiled, codes []string, sources []labelled) (out []string) {
+// affectedCustomers returns the customer codes of the cells that a part of a grant belongs in.
+// codes has "" followed by all customers' codes.
+func (c *Compiled) affectedCustomers(g *compiledGrant, codes []string, sources []labelledSource) (out []string) {
 	named := customersIn(g.Dst)
 	for _, l := range sources {
 		named[l.code] = named[l.code] || slices.ContainsFunc(g.Dst, l.selectedBy)
 	}
-	everything := slices.ContainsFunc(g.Dst, Selector{Kind: Everyone}.is)
+
+	everything := slices.ContainsFunc(g.Dst, Selector{Kind: Everyone}.sameAs)
 	if g.customer != "" {
-		if everything || named[g.customer] || !g.targets.empty() {
+		if everything || named[g.customer] || !g.targets.isEmpty() {
 			return []string{g.customer}
 		}
 		return nil
 	}
-	beyond := g.targets
+
+	specificTargets := g.targets
 	if everything {
-		beyond = beyond.without(c.x.everyDevice)
+		specificTargets = specificTargets.without(c.index.everyDevice)
 	}
 	for _, code := range codes[1:] {
-		if named[code] || beyond.meets(c.x.customers[code]) {
+		if named[code] || specificTargets.overlaps(c.index.customers[code]) {
 			out = append(out, code)
 		}
 	}
-	if everything || out == nil || named[""] || g.targets.meets(c.x.zones[""]) {
+
+	isGeneral := everything || out == nil
+	if isGeneral || named[""] || g.targets.overlaps(c.index.zones[""]) {
 		out = append(out, "")
 	}
 	return out
 }
 
-// cell takes the level from the strongest of grants that a form can edit.
-func (p *Policy) cell(c Cell, grants []int) Cell {
-	own := -1
-	register := -1
+// fillCell takes the cell's level and access from the strongest grants that a form can edit, and
+// lists the remaining grants in Others.
+func (p *Policy) fillCell(c Cell, grants []int) Cell {
+	levelGrant := -1
+	accessGrant := -1
 	for _, i := range grants {
 		g := &p.Grants[i]
-		if l := g.level(); l > c.Level && slices.ContainsFunc(g.Dst, c.selector().is) {
-			own = i
+		if l := g.exactLevel(); l > c.Level && slices.ContainsFunc(g.Dst, c.dstSelector().sameAs) {
+			levelGrant = i
 			c.Level = l
 			c.Until = g.Until
 		}
-		if a := g.access(); a > c.Register && slices.ContainsFunc(g.Dst, c.selector().is) {
-			register = i
+		if a := g.exactAccess(); a > c.Register && slices.ContainsFunc(g.Dst, c.dstSelector().sameAs) {
+			accessGrant = i
 			c.Register = a
 			c.RegisterUntil = g.Until
 		}
 	}
-	c.Others = slices.DeleteFunc(grants, func(i int) bool { return i == own || i == register })
+
+	c.Others = slices.DeleteFunc(grants, func(i int) bool { return i == levelGrant || i == accessGrant })
 	return c
 }
 
-// SetCells gives a policy's text in which each cell has its Level and Register with their ends,
-// in place of all that it had. A technician's customers of one level and end share a grant.
+// SetCells returns a policy's text in which each cell has the given Level and Register, with their
+// end times, instead of its previous ones. A technician's customers with the same level and end
+// share a grant.
 func SetCells(text []byte, cells ...Cell) ([]byte, error) {
 	p, err := Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	return edit(text, func(root *hujson.Object) error {
-		// What each element of "grants" means but for its dst, which changes here.
-		meaning := map[hujson.ValueTrimmed]*Grant{}
+
+	return editText(text, func(root *hujson.Object) error {
+		// parsed maps each element of "grants" to its Grant. Dst is not updated as the text
+		// changes.
+		parsed := map[hujson.ValueTrimmed]*Grant{}
 		for i := range p.Grants {
-			meaning[asList(valueOf(root, "grants")).Elements[i].Value] = &p.Grants[i]
+			parsed[asList(valueOf(root, "grants")).Elements[i].Value] = &p.Grants[i]
 		}
 		for _, c := range cells {
-			if err := c.set(root, meaning); err != nil {
+			if err := c.writeGrants(root, parsed); err != nil {
 				return err
 			}
 		}
@@ -244,28 +267,32 @@ func SetCells(text []byte, cells ...Cell) ([]byte, error) {
 	})
 }
 
-func (c Cell) set(root *hujson.Object, meaning map[hujson.ValueTrimmed]*Grant) error {
+func (c Cell) writeGrants(root *hujson.Object, parsed map[hujson.ValueTrimmed]*Grant) error {
 	if c.Level > Full {
 		return fmt.Errorf("there is no level %d", c.Level)
 	}
 	if c.Register > WriteRows {
 		return fmt.Errorf("there is no access %d to the register", c.Register)
 	}
-	g := c.Level.grant()
+
+	g := c.Level.asGrant()
 	g.Until = c.Until
-	if err := c.give(root, meaning, g, func(g *Grant) uint8 { return uint8(g.level()) }); err != nil {
+	if err := c.replaceGrants(root, parsed, g, func(g *Grant) uint8 { return uint8(g.exactLevel()) }); err != nil {
 		return err
 	}
-	return c.give(root, meaning, Grant{Register: c.Register, Period: Period{Until: c.RegisterUntil}}, func(g *Grant) uint8 { return uint8(g.access()) })
+	return c.replaceGrants(root, parsed, Grant{Register: c.Register, Period: Period{Until: c.RegisterUntil}}, func(g *Grant) uint8 { return uint8(g.exactAccess()) })
 }
 
-// give puts g in place of the cell's grants of its kind. rank tells those apart, and is 0 for
-// other grants and for one that gives nothing.
-func (c Cell) give(root *hujson.Object, meaning map[hujson.ValueTrimmed]*Grant, g Grant, rank func(*Grant) uint8) error {
-	g.Src, g.Dst = []Selector{{Name: c.Technician}}, []Selector{c.selector()}
+// replaceGrants replaces the cell's grants of one kind with g. rank returns the level or access of
+// a grant of that kind, and 0 for other grants and for a grant that gives nothing.
+func (c Cell) replaceGrants(root *hujson.Object, parsed map[hujson.ValueTrimmed]*Grant, g Grant, rank func(*Grant) uint8) error {
+	g.Src = []Selector{{Name: c.Technician}}
+	g.Dst = []Selector{c.dstSelector()}
+
 	var shared *hujson.Array
 	dropElements(asList(valueOf(root, "grants")), func(v hujson.ValueTrimmed) bool {
-		old, dst := meaning[v], asList(valueOf(asObject(v), "dst"))
+		old := parsed[v]
+		dst := asList(valueOf(asObject(v), "dst"))
 		if rank(old) == 0 || old.Src[0].Name != c.Technician {
 			return false
 		}
@@ -275,6 +302,7 @@ func (c Cell) give(root *hujson.Object, meaning map[hujson.ValueTrimmed]*Grant, 
 		}
 		return dropElements(dst, c.isNamedBy)
 	})
+
 	switch {
 	case rank(&g) == 0:
 	case shared == nil:
@@ -282,25 +310,26 @@ func (c Cell) give(root *hujson.Object, meaning map[hujson.ValueTrimmed]*Grant, 
 			return err
 		}
 		list := asList(valueOf(root, "grants")).Elements
-		meaning[list[len(list)-1].Value] = &g
+		parsed[list[len(list)-1].Value] = &g
 	case !slices.ContainsFunc(shared.Elements, func(v hujson.Value) bool { return c.isNamedBy(v.Value) }):
-		shared.Elements = append(shared.Elements, hujson.Value{BeforeExtra: hujson.Extra(" "), Value: hujson.String(c.selector().String())})
+		shared.Elements = append(shared.Elements, hujson.Value{BeforeExtra: hujson.Extra(" "), Value: hujson.String(c.dstSelector().String())})
 	}
 	return nil
 }
 
 func (c Cell) isNamedBy(v hujson.ValueTrimmed) bool {
-	s, ok := readSelector(wordOf(v), destination())
-	return ok && s.is(c.selector())
+	s, ok := readSelector(asString(v), destinationSide())
+	return ok && s.sameAs(c.dstSelector())
 }
 
-// CustomersOf gives the codes of the customers of whom a destination selects something.
+// CustomersOf returns the codes of the customers that own anything that a destination selects.
 func (d Directory) CustomersOf(dst string) []string {
-	s, ok := readSelector(dst, destination())
+	s, ok := readSelector(dst, destinationSide())
 	if !ok {
 		return nil
 	}
+
 	x := newIndex(d)
-	targets := x.targets(s)
-	return slices.DeleteFunc(x.codes, func(code string) bool { return !targets.meets(x.customers[code]) })
+	targets := x.selectTargets(s)
+	return slices.DeleteFunc(x.codes, func(code string) bool { return !targets.overlaps(x.customers[code]) })
 }

@@ -11,56 +11,57 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// Parse reads a policy text. The error is of type Errors. Names are not looked
-// up here: groups and declared tags must be defined in the text itself, while
-// technicians and devices are the Directory's.
+// Parse reads a policy text. The error is of type Errors. Groups and declared tags must be defined
+// in the text itself. Names of technicians and devices are not checked here, since they come from a
+// Directory.
 func Parse(text []byte) (*Policy, error) {
-	r := &reader{places: newPlaces(string(text[:min(len(text), MaxText)]))}
-	root, ok := r.syntax(text)
+	r := &reader{places: newPlaceFinder(string(text[:min(len(text), MaxText)]))}
+	root, ok := r.parseSyntax(text)
 	if ok {
-		r.policy(root)
-		r.references()
+		r.readPolicy(root)
+		r.checkReferences()
 	}
-	if err := r.errs.sorted(); err != nil {
+
+	if err := r.errs.sortAndLimit(); err != nil {
 		return nil, err
 	}
 	return &r.out, nil
 }
 
-// reader walks the syntax tree, fills out and collects mistakes.
+// reader walks the syntax tree, builds the Policy in out, and collects mistakes.
 type reader struct {
-	places *places
+	places *placeFinder
 	out    Policy
 	errs   Errors
 }
 
 func (r *reader) fail(at Place, format string, args ...any) {
-	// Beyond the limit errors are dropped anyway, but those found late may
-	// stand early in the text.
+	// Collect more than MaxErrors, because an error that is found late may be early in the text.
 	if len(r.errs) < 8*MaxErrors {
 		r.errs = append(r.errs, at.errorf(format, args...))
 	}
 }
 
-func (r *reader) place(v *hujson.Value) Place { return r.places.at(v.StartOffset) }
+func (r *reader) placeOf(v *hujson.Value) Place { return r.places.placeAt(v.StartOffset) }
 
-func (r *reader) syntax(text []byte) (*hujson.Value, bool) {
+func (r *reader) parseSyntax(text []byte) (*hujson.Value, bool) {
 	if len(text) > MaxText {
 		r.fail(Place{1, 1}, "the policy has %d bytes; at most %d are read", len(text), MaxText)
 		return nil, false
 	}
 	if i := invalidUTF8(text); i >= 0 {
-		r.fail(r.places.at(i), "not UTF-8 text; save the file with the encoding UTF-8")
+		r.fail(r.places.placeAt(i), "not UTF-8 text; save the file with the encoding UTF-8")
 		return nil, false
 	}
-	if i := tooDeep(text); i >= 0 {
-		r.fail(r.places.at(i), "nested deeper than %d", maxDepth)
+	if i := findTooDeep(text); i >= 0 {
+		r.fail(r.places.placeAt(i), "nested deeper than %d", maxDepth)
 		return nil, false
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
 		r.fail(Place{1, 1}, "the policy is empty")
 		return nil, false
 	}
+
 	v, err := hujson.Parse(text)
 	if err != nil {
 		r.fail(r.syntaxPlace(err), "%s", syntaxMessage(err))
@@ -69,35 +70,39 @@ func (r *reader) syntax(text []byte) (*hujson.Value, bool) {
 	return &v, true
 }
 
-// syntaxPlace takes the place out of the library's message, which alone has
-// it, and turns its column of bytes into one of characters.
+// syntaxPlace extracts the place from hujson's error message, the only source of it, and converts
+// the column from bytes to characters.
 func (r *reader) syntaxPlace(err error) Place {
 	var line, column int
 	if _, e := fmt.Sscanf(err.Error(), "hujson: line %d, column %d:", &line, &column); e != nil ||
 		line < 1 || line > len(r.places.lines) {
 		return Place{1, 1}
 	}
-	return r.places.at(r.places.lines[line-1] + column - 1)
+	return r.places.placeAt(r.places.lines[line-1] + column - 1)
 }
 
+// syntaxMessage rewords an error of hujson for people.
 func syntaxMessage(err error) string {
 	if inner := errors.Unwrap(err); inner != nil {
 		err = inner
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return cutShort(err.Error())
+		return unexpectedEndMessage(err.Error())
 	}
+
 	control := func(c rune) bool { return c < ' ' }
 	literal, ok := strings.CutPrefix(err.Error(), "invalid literal: ")
-	if ok && strings.HasPrefix(literal, `"`) && strings.Contains(literal, `\`) && !strings.ContainsFunc(literal, control) {
-		return backslash(literal)
+	isString := ok && strings.HasPrefix(literal, `"`)
+	if isString && strings.Contains(literal, `\`) && !strings.ContainsFunc(literal, control) {
+		return backslashHint(literal)
 	}
 	if rest, ok := strings.CutPrefix(err.Error(), "invalid character '"); ok {
-		if hint := embellished(rest); hint != "" {
+		if hint := typographyHint(rest); hint != "" {
 			return hint
 		}
 	}
-	return shortened(strings.Map(func(c rune) rune {
+
+	return truncateText(strings.Map(func(c rune) rune {
 		if control(c) {
 			return ' '
 		}
@@ -105,9 +110,9 @@ func syntaxMessage(err error) string {
 	}, err.Error()), 100)
 }
 
-// cutShort says what is open where the text ends. The library's own words are
-// those for a connection that was lost.
-func cutShort(message string) string {
+// unexpectedEndMessage names the construct that is still open at the end of the text. The library's
+// own message sounds like a lost connection.
+func unexpectedEndMessage(message string) string {
 	switch {
 	case strings.HasPrefix(message, "parsing string"):
 		return `the text ends within a string: a closing " is missing`
@@ -117,6 +122,7 @@ func cutShort(message string) string {
 	return "the text ends too early: a closing } or ] is missing"
 }
 
+// invalidUTF8 returns the offset of the first invalid byte, or -1.
 func invalidUTF8(text []byte) int {
 	for i := 0; i < len(text); {
 		c, n := utf8.DecodeRune(text[i:])
@@ -128,14 +134,15 @@ func invalidUTF8(text []byte) int {
 	return -1
 }
 
-// tooDeep finds the first bracket nested deeper than maxDepth. The syntax
-// parser is recursive, so this must be known before it runs.
-func tooDeep(text []byte) int {
+// findTooDeep returns the offset of the first bracket nested deeper than maxDepth, or -1. The
+// syntax parser is recursive, so this must be known before it runs.
+func findTooDeep(text []byte) int {
 	depth := 0
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '{', '[':
-			if depth++; depth > maxDepth {
+			depth++
+			if depth > maxDepth {
 				return i
 			}
 		case '}', ']':
@@ -153,7 +160,8 @@ func tooDeep(text []byte) int {
 	return -1
 }
 
-// skipComment gives the index of the last byte of the comment at i, or i.
+// skipComment returns the index of the last byte of the comment at i, or i if no comment starts
+// there.
 func skipComment(text []byte, i int) int {
 	end := ""
 	switch {
@@ -164,6 +172,7 @@ func skipComment(text []byte, i int) int {
 	default:
 		return i
 	}
+
 	n := bytes.Index(text[i+2:], []byte(end))
 	if n < 0 {
 		return len(text)
@@ -171,17 +180,17 @@ func skipComment(text []byte, i int) int {
 	return i + 2 + n + len(end) - 1
 }
 
-// field reads one member of an object.
+// field is a key of an object, with the function that reads its value.
 type field struct {
 	key  string
 	read func(*hujson.Value)
 }
 
-// object calls the fields' readers for the members of v. what names v in
+// readObject calls the fields' readers for the members of v. what names v in
 // messages, as in "a grant".
-func (r *reader) object(v *hujson.Value, what string, fields ...field) bool {
-	keys := join(fields, func(f field) string { return f.key })
-	return r.members(v, what, func(at Place, key string, value *hujson.Value) {
+func (r *reader) readObject(v *hujson.Value, what string, fields ...field) bool {
+	keys := joinWithCommas(fields, func(f field) string { return f.key })
+	return r.readMembers(v, what, func(at Place, key string, value *hujson.Value) {
 		for _, f := range fields {
 			if f.key == key {
 				f.read(value)
@@ -192,18 +201,21 @@ func (r *reader) object(v *hujson.Value, what string, fields ...field) bool {
 	})
 }
 
-func (r *reader) members(v *hujson.Value, what string, each func(at Place, key string, value *hujson.Value)) bool {
+// readMembers calls each for the members of v, and reports whether v is an object. A duplicate key
+// is a mistake.
+func (r *reader) readMembers(v *hujson.Value, what string, each func(at Place, key string, value *hujson.Value)) bool {
 	obj, ok := v.Value.(*hujson.Object)
 	if !ok {
-		r.fail(r.place(v), "%s must be an object {...}, not %s", what, kindOf(v))
+		r.fail(r.placeOf(v), "%s must be an object {...}, not %s", what, describeJSONType(v))
 		return false
 	}
+
 	seen := make(map[string]bool, len(obj.Members))
 	for i := range obj.Members {
 		m := &obj.Members[i]
 		name, _ := m.Name.Value.(hujson.Literal)
 		key := name.String()
-		at := r.place(&m.Name)
+		at := r.placeOf(&m.Name)
 		if seen[key] {
 			r.fail(at, "key %s stands here a second time", quote(key))
 			continue
@@ -214,41 +226,42 @@ func (r *reader) members(v *hujson.Value, what string, each func(at Place, key s
 	return true
 }
 
-// list calls each for the elements of v. An empty list is a mistake unless
-// empty says otherwise.
-func (r *reader) list(v *hujson.Value, what string, empty bool, each func(*hujson.Value)) {
+// readList calls each for the elements of v. An empty list is a mistake unless allowEmpty is set.
+func (r *reader) readList(v *hujson.Value, what string, allowEmpty bool, each func(*hujson.Value)) {
 	arr, ok := v.Value.(*hujson.Array)
 	if !ok {
-		r.fail(r.place(v), "%s must be a list [...], not %s", what, kindOf(v))
+		r.fail(r.placeOf(v), "%s must be a list [...], not %s", what, describeJSONType(v))
 		return
 	}
-	if len(arr.Elements) == 0 && !empty {
-		r.fail(r.place(v), "%s is empty; leave it out or name something", what)
+	if len(arr.Elements) == 0 && !allowEmpty {
+		r.fail(r.placeOf(v), "%s is empty; leave it out or name something", what)
 	}
+
 	for i := range arr.Elements {
 		each(&arr.Elements[i])
 	}
 }
 
-func (r *reader) text(v *hujson.Value, what string) (string, bool) {
+func (r *reader) readString(v *hujson.Value, what string) (string, bool) {
 	lit, ok := v.Value.(hujson.Literal)
 	if !ok || lit.Kind() != '"' {
-		r.fail(r.place(v), "%s must be a text in quotes, not %s", what, kindOf(v))
+		r.fail(r.placeOf(v), "%s must be a text in quotes, not %s", what, describeJSONType(v))
 		return "", false
 	}
 	return lit.String(), true
 }
 
-func (r *reader) truth(v *hujson.Value, what string) bool {
+func (r *reader) readBool(v *hujson.Value, what string) bool {
 	lit, ok := v.Value.(hujson.Literal)
-	if !ok || lit.Kind() != 't' && lit.Kind() != 'f' {
-		r.fail(r.place(v), "%s must be true or false, not %s", what, kindOf(v))
+	isBool := ok && (lit.Kind() == 't' || lit.Kind() == 'f')
+	if !isBool {
+		r.fail(r.placeOf(v), "%s must be true or false, not %s", what, describeJSONType(v))
 		return false
 	}
 	return lit.Bool()
 }
 
-func kindOf(v *hujson.Value) string {
+func describeJSONType(v *hujson.Value) string {
 	switch v.Value.Kind() {
 	case '{':
 		return "an object"

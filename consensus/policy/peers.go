@@ -6,39 +6,40 @@ import (
 	"warren/mesh/identity"
 )
 
-// Peers gives the machines that device may meet at all, in the order of the
-// Directory: a controller meets everyone, a technician's node every machine on
-// which the technician has a verb, and two machines meet where either may send
-// to the other. A gateway meets in place of its clients and its site's resources.
-// It is symmetric.
+// Peers yields the machines to which device may have a tunnel, in the order of the Directory. A
+// controller is a peer of every machine. A technician's node is a peer of every machine on which
+// the technician has a verb. Two machines are also peers if either may send to the other. A gateway
+// stands in for its clients and its site's resources. The relation is symmetric.
 func (c *Compiled) Peers(device identity.NodeID) iter.Seq[*Device] {
 	return func(yield func(*Device) bool) {
-		d, ok := c.x.byID[device]
-		if !ok || c.x.clients.has(d) {
+		d, ok := c.index.byID[device]
+		if !ok || c.index.clients.has(d) {
 			return
 		}
-		for i := range c.peers(d).all() {
-			if !yield(&c.x.dir.Devices[i]) {
+		for i := range c.peersOf(d).all() {
+			if !yield(&c.index.dir.Devices[i]) {
 				return
 			}
 		}
 	}
 }
 
-// Remote gives the clients and resources of other gateways that device, or anything
+// Remote returns the clients and resources of other gateways that device, or anything
 // behind it, has a grant with, in either direction.
 func (c *Compiled) Remote(device identity.NodeID) Parties {
-	d, ok := c.x.byID[device]
-	if !ok || c.x.clients.empty() && len(c.x.dir.Resources) == 0 {
+	d, ok := c.index.byID[device]
+	onlyAgents := c.index.clients.isEmpty() && len(c.index.dir.Resources) == 0
+	if !ok || onlyAgents {
 		return Parties{}
 	}
-	here := c.x.servedBy(d)
-	return c.x.parties(c.partners(here).without(c.x.agents).without(here))
+
+	local := c.index.servedBy(d)
+	return c.index.partiesOf(c.partnersOf(local).without(c.index.agents).without(local))
 }
 
 // MaySend reports whether device is a source of any "ip" grant.
 func (c *Compiled) MaySend(device identity.NodeID) bool {
-	d, ok := c.x.byID[device]
+	d, ok := c.index.byID[device]
 	for i := range c.grants {
 		if ok && c.grants[i].senders.has(d) {
 			return true
@@ -49,105 +50,111 @@ func (c *Compiled) MaySend(device identity.NodeID) bool {
 
 // MayExit reports whether device may send anything through the exit of that name.
 func (c *Compiled) MayExit(device identity.NodeID, exit string) bool {
-	d, ok := c.x.byID[device]
-	return ok && c.x.named(exit).both(c.x.exits).meets(c.destinations(c.x.setOf(d)))
+	d, ok := c.index.byID[device]
+	return ok && c.index.selectByName(exit).intersect(c.index.exits).overlaps(c.destinationsOf(c.index.setOf(d)))
 }
 
-func (c *Compiled) peers(d int) set {
-	controllers := c.x.roles["controller"]
-	out := c.x.setOf()
+// peersOf implements Peers for a position in the Directory.
+func (c *Compiled) peersOf(d int) bitSet {
+	controllers := c.index.roles["controller"]
+	out := c.index.setOf()
 	if controllers != nil && controllers.has(d) {
-		out.join(c.x.agents)
+		out.addAll(c.index.agents)
 	} else {
-		out.join(controllers)
-		out.join(c.x.serving(c.partners(c.x.servedBy(d))))
+		out.addAll(controllers)
+		out.addAll(c.index.servingAgents(c.partnersOf(c.index.servedBy(d))))
 	}
 	out.remove(d)
 	return out
 }
 
-// partners are those that any of here has a grant with, in either direction.
-func (c *Compiled) partners(here set) set {
-	out := c.destinations(here)
-	exits, others := here.both(c.x.exits), here.without(c.x.exits)
+// partnersOf returns the positions that share a grant with any position in local, in either
+// direction.
+func (c *Compiled) partnersOf(local bitSet) bitSet {
+	out := c.destinationsOf(local)
+	exits := local.intersect(c.index.exits)
+	others := local.without(c.index.exits)
+
 	for i := range c.grants {
 		g := &c.grants[i]
-		if g.receivers.meets(others) {
-			out.join(g.senders)
-		} else if g.receivers.meets(exits) {
-			out.join(g.senders.both(c.x.exitUsers))
+		if g.receivers.overlaps(others) {
+			out.addAll(g.senders)
+		} else if g.receivers.overlaps(exits) {
+			out.addAll(g.senders.intersect(c.index.exitUsers))
 		}
-		if g.reached.meets(here) {
-			out.join(g.nodes)
+		if g.verbTargets.overlaps(local) {
+			out.addAll(g.nodes)
 		}
 	}
 	return out
 }
 
-// destinations are those to which any of from may send, or on which its technician
-// has a verb.
-func (c *Compiled) destinations(from set) set {
-	out := c.x.setOf()
-	exitUsers := from.both(c.x.exitUsers)
+// destinationsOf returns the positions to which any machine in from may send, or on which that
+// machine's technician has a verb.
+func (c *Compiled) destinationsOf(from bitSet) bitSet {
+	out := c.index.setOf()
+	exitUsers := from.intersect(c.index.exitUsers)
 	for i := range c.grants {
 		g := &c.grants[i]
-		if g.senders.meets(exitUsers) {
-			out.join(g.receivers)
-		} else if g.senders.meets(from) {
-			out.join(g.receivers.without(c.x.exits))
+		if g.senders.overlaps(exitUsers) {
+			out.addAll(g.receivers)
+		} else if g.senders.overlaps(from) {
+			out.addAll(g.receivers.without(c.index.exits))
 		}
-		if g.nodes.meets(from) {
-			out.join(g.reached)
+		if g.nodes.overlaps(from) {
+			out.addAll(g.verbTargets)
 		}
 	}
 	return out
 }
 
-// pings are those that s may ping without a grant of ICMP: what it has any other
-// right on, and the machines that take its overlay address from a tunnel. A gateway
-// and its clients ping each other.
-func (c *Compiled) pings(s int) set {
-	self := c.x.setOf(s)
-	out := c.destinations(self)
+// pingTargets returns the positions that src may ping without a grant of ICMP: everything on which
+// it has another right, and the machines that accept its overlay address from a tunnel. A gateway
+// and its clients may ping each other.
+func (c *Compiled) pingTargets(src int) bitSet {
+	self := c.index.setOf(src)
+	out := c.destinationsOf(self)
 	switch {
-	case c.x.agents.has(s):
-		out.join(c.peers(s))
-		out.join(c.x.servedBy(s).both(c.x.clients))
-	case c.x.clients.has(s):
-		out.join(c.x.serving(c.partners(self)))
-		out.join(c.x.serving(self))
+	case c.index.agents.has(src):
+		out.addAll(c.peersOf(src))
+		out.addAll(c.index.servedBy(src).intersect(c.index.clients))
+	case c.index.clients.has(src):
+		out.addAll(c.index.servingAgents(c.partnersOf(self)))
+		out.addAll(c.index.servingAgents(self))
 	}
-	out.remove(s)
-	return out.without(c.x.unrouted)
+
+	out.remove(src)
+	return out.without(c.index.unrouted)
 }
 
-// servedBy is machine d with the clients and resources behind it.
-func (x *index) servedBy(d int) set {
-	out := x.setOf(x.behind[d]...)
+// servedBy returns machine d and the clients and resources behind it.
+func (x *index) servedBy(d int) bitSet {
+	out := x.setOf(x.behindGateway[d]...)
 	out.add(d)
 	return out
 }
 
-// serving is s with gateways in place of clients and resources.
-func (x *index) serving(s set) set {
-	out := s.both(x.agents)
+// servingAgents returns s with each client and resource replaced by its gateways.
+func (x *index) servingAgents(s bitSet) bitSet {
+	out := s.intersect(x.agents)
 	for i := range s.without(x.agents).all() {
-		for g := range x.gateways(i) {
+		for g := range x.gatewaysOf(i) {
 			out.add(g)
 		}
 	}
 	return out
 }
 
-// gateways yields those of a client or resource.
-func (x *index) gateways(i int) iter.Seq[int] {
+// gatewaysOf yields the gateways of a client or resource.
+func (x *index) gatewaysOf(i int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		var ids []identity.NodeID
-		if r := x.resource(i); r != nil {
+		if r := x.resourceAt(i); r != nil {
 			ids = r.Gateways
 		} else {
 			ids = []identity.NodeID{x.dir.Devices[i].Client.Gateway}
 		}
+
 		for _, id := range ids {
 			if g, ok := x.byID[id]; ok && !yield(g) {
 				return

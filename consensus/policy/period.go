@@ -26,7 +26,7 @@ func (p Period) String() string {
 	return strings.Join(words, " ")
 }
 
-func (p Period) timed() bool { return p != Period{} }
+func (p Period) isLimited() bool { return p != Period{} }
 
 // ParseTime reads a time as policies write it: a date, which is midnight UTC, or RFC 3339.
 func ParseTime(word string) (time.Time, bool) {
@@ -38,39 +38,39 @@ func ParseTime(word string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// FormatTime writes what ParseTime reads.
+// FormatTime formats a time in the way that ParseTime reads.
 func FormatTime(t time.Time) string {
 	return strings.TrimSuffix(t.UTC().Format(time.RFC3339Nano), "T00:00:00Z")
 }
 
-func (r *reader) time(into *time.Time, what string) func(*hujson.Value) {
+func (r *reader) timeReader(into *time.Time, what string) func(*hujson.Value) {
 	return func(v *hujson.Value) {
-		word, ok := r.word(v, what)
+		word, ok := r.readWord(v, what)
 		if !ok {
 			return
 		}
 		if *into, ok = ParseTime(word); !ok {
-			r.fail(r.place(v), "%s is not a time: write 2026-11-01, or 2026-11-01T18:00:00+01:00", quote(word))
+			r.fail(r.placeOf(v), "%s is not a time: write 2026-11-01, or 2026-11-01T18:00:00+01:00", quote(word))
 		}
 	}
 }
 
-// Clock is what a machine knows of the time.
+// Clock holds the two sources from which a machine knows the time.
 type Clock struct {
-	// Now is by its own clock.
+	// Now is the time on the machine's own clock.
 	Now time.Time
-	// Signed is the time of the trust log's newest entry. What had ended by then stays ended
-	// when the machine's clock is set back. No grant begins by it, so that a signer whose clock
-	// is ahead opens nothing early.
+	// Signed is the time of the trust log's newest entry. Anything that had ended by then stays
+	// ended when the machine's clock is set back. It never makes a grant begin, so that a signer
+	// whose clock is ahead opens nothing early.
 	Signed time.Time
 }
 
-// ClockOf returns what a machine with that log knows of the time.
+// ClockOf returns the Clock of a machine with that log.
 func ClockOf(log trust.Records, now time.Time) Clock {
 	return Clock{Now: now, Signed: log.Signed()}
 }
 
-// Ended tells whether an end has come. The zero time never does.
+// Ended reports whether end has been reached by either time. A zero end is never reached.
 func (c Clock) Ended(end time.Time) bool {
 	return !end.IsZero() && (!c.Now.Before(end) || !c.Signed.Before(end))
 }
@@ -78,94 +78,100 @@ func (c Clock) Ended(end time.Time) bool {
 // Tolerance is how far two clocks may differ before one of them counts as wrong.
 const Tolerance = 10 * time.Minute
 
-// Behind tells that the machine's clock is before its log. It cannot know then whether an end has
-// come, and allows nothing that has one.
+// Behind reports whether the machine's clock is more than Tolerance before its log's time. The
+// machine then cannot know whether an end has been reached, and allows nothing that has an end.
 func (c Clock) Behind() bool { return c.Now.Before(c.caughtUp()) }
 
 // endUnknown says why a grant does not hold while the clock is Behind.
 const endUnknown = "has an end, and this machine's clock is before its trust log"
 
-// caughtUp is when the clock stops being behind.
+// caughtUp returns the time at which the clock stops being Behind.
 func (c Clock) caughtUp() time.Time { return c.Signed.Add(-Tolerance) }
 
-// lasts tells that an end is known not to have come.
-func (c Clock) lasts(end time.Time) bool { return end.IsZero() || !c.Behind() && !c.Ended(end) }
-
-// in tells whether a period has begun and not ended. Previews go by it, so that a wrong clock hides
-// no grant from its signer.
-func (c Clock) in(p Period) bool { return !c.Now.Before(p.From) && !c.Ended(p.Until) }
-
-// admits is in, for decisions about access.
-func (c Clock) admits(p Period) bool { return c.in(p) && c.lasts(p.Until) }
-
-// Members is the function Members for whoever keeps the answers of p: until is also when the
-// next grant begins or ends. p may be nil.
-func (p *Policy) Members(log trust.Records, now time.Time) (dir Directory, until time.Time) {
-	dir, until = Members(log, now)
-	return dir, sooner(until, p.NextChange(log, now))
+// surelyBefore reports whether end is known not to have been reached. A zero end is never reached.
+func (c Clock) surelyBefore(end time.Time) bool {
+	return end.IsZero() || (!c.Behind() && !c.Ended(end))
 }
 
-// NextChange is when the next grant begins or ends; zero is never. p may be nil.
+// inPeriod reports whether a period has begun and not ended. Previews use it, so that a wrong clock
+// hides no grant from its signer.
+func (c Clock) inPeriod(p Period) bool { return !c.Now.Before(p.From) && !c.Ended(p.Until) }
+
+// surelyInPeriod is the stricter inPeriod for access decisions. It is false for a period with an
+// end while the clock is Behind.
+func (c Clock) surelyInPeriod(p Period) bool { return c.inPeriod(p) && c.surelyBefore(p.Until) }
+
+// Members is like the function Members, for callers that cache the decisions of p: until also
+// covers when the next grant begins or ends. p may be nil.
+func (p *Policy) Members(log trust.Records, now time.Time) (dir Directory, until time.Time) {
+	dir, until = Members(log, now)
+	return dir, earlierOf(until, p.NextChange(log, now))
+}
+
+// NextChange returns when the next grant begins or ends, or zero for never. p may be nil.
 func (p *Policy) NextChange(log trust.Records, now time.Time) (next time.Time) {
 	if !p.HasNewerWords() {
 		return next
 	}
+
 	clock := ClockOf(log, now)
 	for i := range p.Grants {
 		switch g := &p.Grants[i]; {
 		case clock.Ended(g.Until):
 		case clock.Behind() && !g.Until.IsZero():
-			next = sooner(next, clock.caughtUp())
+			next = earlierOf(next, clock.caughtUp())
 		case now.Before(g.From):
-			next = sooner(next, g.From)
+			next = earlierOf(next, g.From)
 		default:
-			next = sooner(next, g.Until)
+			next = earlierOf(next, g.Until)
 		}
 	}
 	return next
 }
 
-// sooner is the earlier of two times, where zero is never.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+// earlierOf returns the earlier of two times. The zero time means never.
+func earlierOf(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a
 }
 
-// at leaves the grants that hold by a clock.
-func (c *Compiled) at(clock Clock) *Compiled {
-	return c.without(func(g compiled) bool { return !clock.admits(g.Period) })
+// activeAt returns c with only the grants that are active by a clock.
+func (c *Compiled) activeAt(clock Clock) *Compiled {
+	return c.withoutGrants(func(g compiledGrant) bool { return !clock.surelyInPeriod(g.Period) })
 }
 
-// throughout leaves the grants that hold from start until end, where zero is for ever.
-func (c *Compiled) throughout(start Clock, end time.Time) *Compiled {
-	return c.without(func(g compiled) bool { return !start.in(g.Period) || !sooner(g.Until, end).Equal(end) })
+// activeThroughout returns c with only the grants that are active from start until end. A zero end
+// means for ever.
+func (c *Compiled) activeThroughout(start Clock, end time.Time) *Compiled {
+	return c.withoutGrants(func(g compiledGrant) bool { return !start.inPeriod(g.Period) || !earlierOf(g.Until, end).Equal(end) })
 }
 
-func (c *Compiled) without(idle func(compiled) bool) *Compiled {
-	if !slices.ContainsFunc(c.grants, idle) {
+func (c *Compiled) withoutGrants(shouldDrop func(compiledGrant) bool) *Compiled {
+	if !slices.ContainsFunc(c.grants, shouldDrop) {
 		return c
 	}
+
 	out := *c
-	out.grants = slices.DeleteFunc(slices.Clone(c.grants), idle)
+	out.grants = slices.DeleteFunc(slices.Clone(c.grants), shouldDrop)
 	return &out
 }
 
-// periods cuts the time from now on where any of the grants begins or ends. The first has no
-// From, and the last no Until.
-func (p *product) periods(grants set) []Period {
+// periodsOf splits the time from now on wherever one of the grants begins or ends.
+func (p *policyPair) periodsOf(grants bitSet) []Period {
 	var list []Period
 	for i := range grants.all() {
-		if g := &p.grants[i]; g.timed() {
+		if g := &p.grants[i]; g.isLimited() {
 			list = append(list, g.Period)
 		}
 	}
-	return p.x.dir.Clock.cut(list)
+	return p.index.dir.Clock.splitFuture(list)
 }
 
-// cut is periods for a list of them.
-func (c Clock) cut(list []Period) []Period {
+// splitFuture splits the time from now on wherever a period in list begins or ends. The first
+// result has no From, and the last no Until.
+func (c Clock) splitFuture(list []Period) []Period {
 	var cuts []time.Time
 	for _, g := range list {
 		for _, t := range []time.Time{g.From, g.Until} {
@@ -175,6 +181,7 @@ func (c Clock) cut(list []Period) []Period {
 		}
 	}
 	slices.SortFunc(cuts, time.Time.Compare)
+
 	out := []Period{{}}
 	for _, t := range slices.Compact(cuts) {
 		out[len(out)-1].Until = t
@@ -183,11 +190,11 @@ func (c Clock) cut(list []Period) []Period {
 	return out
 }
 
-// start is the clock at the beginning of one of the periods.
-func (p *product) start(of Period) Clock {
-	clock := p.x.dir.Clock
-	if !of.From.IsZero() {
-		clock.Now = of.From
+// clockAtStart returns the clock at the beginning of a period.
+func (p *policyPair) clockAtStart(period Period) Clock {
+	clock := p.index.dir.Clock
+	if !period.From.IsZero() {
+		clock.Now = period.From
 	}
 	return clock
 }

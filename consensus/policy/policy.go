@@ -9,7 +9,7 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
-// Bounds of a text. A policy of 1,000 grants is about 150 KiB.
+// Limits of a policy's text. A policy of 1,000 grants is about 150 KiB.
 const (
 	MaxText   = 256 << 10 // bytes
 	MaxGrants = 1000
@@ -17,7 +17,7 @@ const (
 	maxDepth  = 16
 )
 
-// Policy is a parsed text. It is immutable: read only.
+// Policy is a parsed policy text. It must not be modified.
 type Policy struct {
 	// Groups and Tags are in the order of the text.
 	Groups []Group
@@ -27,11 +27,11 @@ type Policy struct {
 	// Customers are in the order of the text.
 	Customers []Customer
 
-	boundaries bool           // "customers" is present
-	declared   bool           // "tags" is present
-	newer      bool           // see HasNewerWords
-	recording  bool           // see HasRecord
-	byCode     map[string]int // places in Customers
+	boundaries    bool           // "customers" is present
+	declaresTags  bool           // "tags" is present
+	hasNewerWords bool           // see HasNewerWords
+	recording     bool           // see HasRecord
+	byCode        map[string]int // indexes in Customers
 }
 
 // Group is a set of technicians under one name, written without "group:".
@@ -53,30 +53,30 @@ type Tag struct {
 	Place
 }
 
-// Grant allows. It has at least one of Verbs, IP and Register.
+// Grant gives the sources in Src rights on the destinations in Dst. It has at least one of Verbs,
+// IP and Register.
 type Grant struct {
 	Src, Dst []Selector
-	// Verbs is what technicians in Src may do on machines in Dst, and Users as
-	// whom.
+	// Verbs lists what technicians in Src may do on machines in Dst, and Users as which OS users.
 	Verbs []Verb
 	Users []string
-	// Consent says that whoever is at the machine is asked first, each time, for
-	// the verbs that Watches.
+	// Consent means that the person at the machine is asked before each View or Control session.
 	Consent bool
-	// Clipboard is in which directions copies travel while Control is used.
+	// Clipboard has the directions in which the clipboard is shared during Control.
 	Clipboard Clipboard
-	// Record says whether the sessions of the verbs that are Recorded are recorded.
+	// Record says whether Shell, View and Control sessions are recorded.
 	Record Record
-	// IP is what machines in Src may send to machines in Dst. It also limits
-	// Forward to its ports.
+	// IP lists the packets that machines in Src may send to machines in Dst. It also limits Forward
+	// to its ports.
 	IP []Ports
-	// Register is what technicians in Src may do with the rows of the customers in Dst.
+	// Register is the access of technicians in Src to the register's rows of the customers in Dst.
 	Register Access
-	// Within makes it hold for each of these customers separately, with both ends inside.
+	// Within makes the grant apply to each of these customers separately, with both source and
+	// destination inside the customer.
 	Within Within
-	// Across lets its packets pass between customers.
+	// Across lets the grant's packets pass between customers.
 	Across bool
-	// Period is when it holds.
+	// Period is when the grant is active.
 	Period
 	Place
 }
@@ -85,8 +85,8 @@ type Grant struct {
 type Test struct {
 	Src  Selector
 	Verb Verb
-	// User is empty where the technician's own name is meant, the OS user that
-	// sessions ask for when nobody says otherwise.
+	// User is the OS user. If it is empty, the technician's own name is used, as sessions do by
+	// default.
 	User string
 	IP   Ports
 	// Allow and Deny are destinations: every pair must be allowed, or denied.
@@ -98,7 +98,7 @@ type Test struct {
 	Place
 }
 
-// Kind tells what a Selector's Name names.
+// Kind is the type of a Selector, which determines what its Name refers to.
 type Kind uint8
 
 const (
@@ -123,7 +123,7 @@ type Selector struct {
 	Place
 }
 
-// String writes the selector as policies do.
+// String returns the selector in policy syntax.
 func (s Selector) String() string {
 	switch s.Kind {
 	case Everyone:
@@ -143,7 +143,7 @@ func (s Selector) String() string {
 	return s.Name
 }
 
-// machinesOnly tells that the selector never means a technician.
+// machinesOnly reports whether the selector can never match a technician.
 func (s Selector) machinesOnly() bool { return s.Kind == WithTag || s.Kind == AtSite }
 
 // Verb is something a technician does on a machine.
@@ -157,10 +157,10 @@ const (
 	Files   Verb = "files"   // read and write files, as an OS user
 	Forward Verb = "forward" // connections through the machine
 	Run     Verb = "run"     // jobs, as an OS user
-	Ping    Verb = "ping"    // see that it is there
+	Ping    Verb = "ping"    // see that the machine is reachable
 )
 
-// Verbs is every verb, in the order policies list them.
+// Verbs returns every verb, in the order policies list them.
 func Verbs() []Verb { return []Verb{Shell, View, Control, Files, Forward, Run, Ping} }
 
 // TakesUser reports whether the verb acts as an OS user of the machine, so
@@ -174,7 +174,7 @@ func (v Verb) bit() verbSet {
 	return 0
 }
 
-// verbSet holds verbs as bits, by their place in Verbs.
+// verbSet holds verbs as bits, by their index in Verbs.
 type verbSet uint8
 
 func (s verbSet) list() []Verb {
@@ -187,8 +187,7 @@ func (s verbSet) list() []Verb {
 	return out
 }
 
-// Watches reports whether the verb shows a screen, so that the person at it can
-// be asked: a grant's consent matters.
+// Watches reports whether the verb shows a screen. A grant's consent applies only to such verbs.
 func (v Verb) Watches() bool { return v == View || v == Control }
 
 // Clipboard is a set of directions.
@@ -201,18 +200,18 @@ const (
 	ClipboardOut
 )
 
-// clipboards are the words of a policy, by Clipboard.
-func clipboards() []string { return []string{"none", "in", "out", "both"} }
+// clipboardKeywords returns the values of a policy's "clipboard", indexed by Clipboard.
+func clipboardKeywords() []string { return []string{"none", "in", "out", "both"} }
 
-// String gives the word that policies use.
-func (c Clipboard) String() string { return clipboards()[c&(ClipboardIn|ClipboardOut)] }
+// String returns the keyword that policies use.
+func (c Clipboard) String() string { return clipboardKeywords()[c&(ClipboardIn|ClipboardOut)] }
 
-// allowsUser reports whether users, of a grant, cover user.
+// allowsUser reports whether a grant's users include user, by name or by "*".
 func allowsUser(users []string, user string) bool {
-	return slices.Contains(users, user) || osuser.CoveredByAny(user) && slices.Contains(users, "*")
+	return slices.Contains(users, user) || (osuser.CoveredByAny(user) && slices.Contains(users, "*"))
 }
 
-// Protocol is what Ports speak about.
+// Protocol is the IP protocol of a packet rule.
 type Protocol uint8
 
 const (
@@ -223,7 +222,7 @@ const (
 	ICMP
 )
 
-// String gives the word policies use; Any is "*".
+// String returns the keyword that policies use; Any is "*".
 func (p Protocol) String() string {
 	switch p {
 	case Any:
@@ -238,14 +237,14 @@ func (p Protocol) String() string {
 	return "?"
 }
 
-// Ports is an inclusive range of a protocol. Any and ICMP have no ports: First
-// and Last are 0 there, and for all ports of TCP or UDP they are 0 and 65535.
+// Ports is an inclusive port range of a protocol. Any and ICMP have no ports, so First and Last are
+// 0. For all ports of TCP or UDP they are 0 and 65535.
 type Ports struct {
 	Protocol    Protocol
 	First, Last uint16
 }
 
-// String writes the ports as policies do.
+// String returns the ports in policy syntax.
 func (p Ports) String() string {
 	switch {
 	case p.Protocol == Any || p.Protocol == ICMP:
@@ -262,10 +261,11 @@ func (p Ports) contains(proto Protocol, port uint16) bool {
 	if p.Protocol == Any {
 		return true
 	}
-	return p.Protocol == proto && (proto == ICMP || p.First <= port && port <= p.Last)
+	inRange := p.First <= port && port <= p.Last
+	return p.Protocol == proto && (proto == ICMP || inRange)
 }
 
-func join[T any](list []T, word func(T) string) string {
+func joinWithCommas[T any](list []T, word func(T) string) string {
 	words := make([]string, len(list))
 	for i, one := range list {
 		words[i] = word(one)

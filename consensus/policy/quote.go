@@ -7,7 +7,7 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// GrantText is the i-th of GrantTexts. It is empty where there is none.
+// GrantText returns the i-th result of GrantTexts, or "" if there is none.
 func GrantText(text []byte, i int) string {
 	if all := GrantTexts(text); i >= 0 && i < len(all) {
 		return all[i]
@@ -15,24 +15,25 @@ func GrantText(text []byte, i int) string {
 	return ""
 }
 
-// GrantTexts are the grants of a policy's text, each in its own words on one line, without
-// comments.
+// GrantTexts returns the grants of a policy's text as they were written, each on one line and
+// without comments.
 func GrantTexts(text []byte) (out []string) {
 	root, err := hujson.Parse(bytes.Clone(text))
 	if err != nil {
 		return nil
 	}
+
 	if list := asList(valueOf(asObject(root.Value), "grants")); list != nil {
 		for _, grant := range list.Elements {
 			grant.Minimize()
-			out = append(out, spaced(grant.String()))
+			out = append(out, addSpaces(grant.String()))
 		}
 	}
 	return out
 }
 
-// spaced puts a blank behind each colon and comma outside of strings.
-func spaced(json string) string {
+// addSpaces puts a space after each colon and comma outside strings.
+func addSpaces(json string) string {
 	var b strings.Builder
 	quoted := false
 	escaped := false

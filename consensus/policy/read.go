@@ -9,114 +9,123 @@ import (
 	"warren/mesh/identity"
 )
 
-func (r *reader) policy(v *hujson.Value) {
-	r.object(v, "a policy",
-		r.newer("customers", r.customers),
-		field{"groups", r.groups},
-		field{"tags", r.tags},
-		field{"grants", func(v *hujson.Value) { r.list(v, `"grants"`, true, r.grant) }},
-		field{"tests", func(v *hujson.Value) { r.list(v, `"tests"`, true, r.test) }},
+// readPolicy reads a policy's outer object into r.out. Like all of the reader's methods, it
+// collects mistakes in r.errs and carries on.
+func (r *reader) readPolicy(v *hujson.Value) {
+	r.readObject(v, "a policy",
+		r.newerField("customers", r.readCustomers),
+		field{"groups", r.readGroups},
+		field{"tags", r.readTags},
+		field{"grants", func(v *hujson.Value) { r.readList(v, `"grants"`, true, r.readGrant) }},
+		field{"tests", func(v *hujson.Value) { r.readList(v, `"tests"`, true, r.readTest) }},
 	)
 }
 
-// newer is a field that versions before format 9 cannot read.
-func (r *reader) newer(key string, read func(*hujson.Value)) field {
+// newerField returns a field that versions before format 9 cannot read, and notes if the policy
+// uses it.
+func (r *reader) newerField(key string, read func(*hujson.Value)) field {
 	return field{key, func(v *hujson.Value) {
-		r.out.newer = true
+		r.out.hasNewerWords = true
 		read(v)
 	}}
 }
 
-func (r *reader) groups(v *hujson.Value) {
-	r.members(v, `"groups"`, func(at Place, key string, value *hujson.Value) {
+func (r *reader) readGroups(v *hujson.Value) {
+	r.readMembers(v, `"groups"`, func(at Place, key string, value *hujson.Value) {
 		name, ok := strings.CutPrefix(key, "group:")
 		if !ok || !identity.ValidName(name) {
 			r.fail(at, "group %s: write group:NAME, %s", quote(key), nameRule)
 			return
 		}
+
 		g := Group{Name: name, Place: at}
-		r.list(value, quote(key), false, func(v *hujson.Value) {
-			member, ok := r.word(v, "a member of a group")
+		r.readList(value, quote(key), false, func(v *hujson.Value) {
+			member, ok := r.readWord(v, "a member of a group")
 			if !ok {
 				return
 			}
 			if !identity.ValidName(member) {
-				r.fail(r.place(v), "%s is not a technician's name: %s", quote(member), nameRule)
+				r.fail(r.placeOf(v), "%s is not a technician's name: %s", quote(member), nameRule)
 				return
 			}
-			g.Members = append(g.Members, Member{member, r.place(v)})
+			g.Members = append(g.Members, Member{member, r.placeOf(v)})
 		})
 		r.out.Groups = append(r.out.Groups, g)
 	})
 }
 
-func (r *reader) tags(v *hujson.Value) {
-	r.out.declared = true
-	r.members(v, `"tags"`, func(at Place, key string, value *hujson.Value) {
+func (r *reader) readTags(v *hujson.Value) {
+	r.out.declaresTags = true
+	r.readMembers(v, `"tags"`, func(at Place, key string, value *hujson.Value) {
 		name, ok := strings.CutPrefix(key, "tag:")
 		if !ok || !identity.ValidName(name) {
 			r.fail(at, "tag %s: write tag:NAME, %s", quote(key), nameRule)
 			return
 		}
+
 		t := Tag{Name: name, Place: at}
-		r.object(value, "a tag", field{"description", func(v *hujson.Value) {
-			t.Description, _ = r.text(v, `"description"`)
+		r.readObject(value, "a tag", field{"description", func(v *hujson.Value) {
+			t.Description, _ = r.readString(v, `"description"`)
 		}})
 		r.out.Tags = append(r.out.Tags, t)
 	})
 }
 
-func (r *reader) grant(v *hujson.Value) {
+func (r *reader) readGrant(v *hujson.Value) {
 	if len(r.out.Grants) == MaxGrants {
-		r.fail(r.place(v), "more than %d grants", MaxGrants)
+		r.fail(r.placeOf(v), "more than %d grants", MaxGrants)
 	}
 	if len(r.out.Grants) >= MaxGrants {
 		return
 	}
-	before := len(r.errs)
-	g := Grant{Place: r.place(v)}
+
+	errorsBefore := len(r.errs)
+	g := Grant{Place: r.placeOf(v)}
 	var users, consent, clipboard, record *hujson.Value
-	if !r.object(v, "a grant",
-		field{"src", func(v *hujson.Value) { r.list(v, `"src"`, false, r.selector(&g.Src, source())) }},
-		field{"dst", func(v *hujson.Value) { r.list(v, `"dst"`, false, r.selector(&g.Dst, destination())) }},
-		field{"verbs", func(v *hujson.Value) { r.list(v, `"verbs"`, false, r.verb(&g.Verbs)) }},
+	if !r.readObject(v, "a grant",
+		field{"src", func(v *hujson.Value) { r.readList(v, `"src"`, false, r.selectorReader(&g.Src, sourceSide())) }},
+		field{"dst", func(v *hujson.Value) { r.readList(v, `"dst"`, false, r.selectorReader(&g.Dst, destinationSide())) }},
+		field{"verbs", func(v *hujson.Value) { r.readList(v, `"verbs"`, false, r.verbReader(&g.Verbs)) }},
 		field{"users", func(v *hujson.Value) {
 			users = v
-			r.list(v, `"users"`, false, r.user(&g.Users))
+			r.readList(v, `"users"`, false, r.userReader(&g.Users))
 		}},
 		field{"consent", func(v *hujson.Value) {
 			consent = v
-			g.Consent = r.truth(v, `"consent"`)
+			g.Consent = r.readBool(v, `"consent"`)
 		}},
 		field{"clipboard", func(v *hujson.Value) {
 			clipboard = v
-			g.Clipboard = r.clipboard(v)
+			g.Clipboard = r.readClipboard(v)
 		}},
-		field{"ip", func(v *hujson.Value) { r.list(v, `"ip"`, false, r.ports(&g.IP)) }},
-		r.newer("record", func(v *hujson.Value) {
+		field{"ip", func(v *hujson.Value) { r.readList(v, `"ip"`, false, r.portsReader(&g.IP)) }},
+		r.newerField("record", func(v *hujson.Value) {
 			record = v
-			g.Record = r.record(v)
+			g.Record = r.readRecord(v)
 		}),
-		r.newer("register", func(v *hujson.Value) { g.Register = r.access(v) }),
-		r.newer("within", r.within(&g.Within)),
-		r.newer("across", func(v *hujson.Value) { g.Across = r.truth(v, `"across"`) }),
-		r.newer("from", r.time(&g.From, `"from"`)),
-		r.newer("until", r.time(&g.Until, `"until"`)),
+		r.newerField("register", func(v *hujson.Value) { g.Register = r.readAccess(v) }),
+		r.newerField("within", r.withinReader(&g.Within)),
+		r.newerField("across", func(v *hujson.Value) { g.Across = r.readBool(v, `"across"`) }),
+		r.newerField("from", r.timeReader(&g.From, `"from"`)),
+		r.newerField("until", r.timeReader(&g.Until, `"until"`)),
 	) {
 		return
 	}
-	if len(r.errs) == before { // otherwise what seems to lack may just be misspelt
-		r.registerGrant(&g)
-		r.wholeGrant(&g, users)
-		r.watching(&g, consent, clipboard)
+
+	if len(r.errs) == errorsBefore { // otherwise a key that seems to be missing may just be misspelt
+		r.checkRegisterGrant(&g)
+		r.checkGrantKeys(&g, users)
+		r.checkScreenKeys(&g, consent, clipboard)
 		if record != nil && !slices.ContainsFunc(g.Verbs, Verb.Recorded) {
-			r.fail(r.place(record), `"record" goes with shell, view and control`)
+			r.fail(r.placeOf(record), `"record" goes with shell, view and control`)
 		}
 	}
 	r.out.Grants = append(r.out.Grants, g)
 }
 
-func (r *reader) wholeGrant(g *Grant, users *hujson.Value) {
+// checkGrantKeys checks that a grant's keys fit together, and sets the default for Users. users is
+// the value of "users", or nil.
+func (r *reader) checkGrantKeys(g *Grant, users *hujson.Value) {
 	switch {
 	case g.Src == nil:
 		r.fail(g.Place, `the grant has no "src"`)
@@ -126,17 +135,19 @@ func (r *reader) wholeGrant(g *Grant, users *hujson.Value) {
 		r.fail(g.Place, `the grant allows nothing: it has neither "verbs" nor "ip"`)
 	case g.Across && g.IP == nil:
 		r.fail(g.Place, `"across" goes with "ip"; verbs need no such word`)
-	case g.Across && g.Within.confines():
+	case g.Across && g.Within.isSet():
 		r.fail(g.Place, `a grant holds "within" customers or "across" them, not both`)
 	case !g.Until.IsZero() && !g.From.Before(g.Until):
 		r.fail(g.Place, `the grant never holds: "until" is not after "from"`)
 	}
+
 	switch {
 	case users != nil && g.Verbs == nil:
-		r.fail(r.place(users), `"users" goes with "verbs"; packets have no user`)
+		r.fail(r.placeOf(users), `"users" goes with "verbs"; packets have no user`)
 	case users == nil && slices.ContainsFunc(g.Verbs, Verb.TakesUser):
 		g.Users = []string{"*"}
 	}
+
 	for _, s := range g.Src {
 		if g.Verbs != nil && s.machinesOnly() {
 			r.fail(s.Place, "%s names machines, and only technicians use verbs; give them a grant of their own with \"ip\"", s)
@@ -144,45 +155,47 @@ func (r *reader) wholeGrant(g *Grant, users *hujson.Value) {
 	}
 }
 
-// watching checks what a grant says of screens. Who may use the keyboard may
-// copy and paste, unless the grant says otherwise.
-func (r *reader) watching(g *Grant, consent, clipboard *hujson.Value) {
+// checkScreenKeys checks a grant's "consent" and "clipboard". By default, a grant of control shares
+// the clipboard in both directions.
+func (r *reader) checkScreenKeys(g *Grant, consent, clipboard *hujson.Value) {
 	control := slices.Contains(g.Verbs, Control)
 	switch {
 	case consent != nil && !slices.ContainsFunc(g.Verbs, Verb.Watches):
-		r.fail(r.place(consent), `"consent" goes with view and control`)
+		r.fail(r.placeOf(consent), `"consent" goes with view and control`)
 	case clipboard != nil && !control:
-		r.fail(r.place(clipboard), `"clipboard" goes with control`)
+		r.fail(r.placeOf(clipboard), `"clipboard" goes with control`)
 	case clipboard == nil && control:
 		g.Clipboard = ClipboardIn | ClipboardOut
 	}
 }
 
-func (r *reader) test(v *hujson.Value) {
+func (r *reader) readTest(v *hujson.Value) {
 	if len(r.out.Tests) == MaxTests {
-		r.fail(r.place(v), "more than %d tests", MaxTests)
+		r.fail(r.placeOf(v), "more than %d tests", MaxTests)
 	}
 	if len(r.out.Tests) >= MaxTests {
 		return
 	}
-	before := len(r.errs)
-	t := Test{Place: r.place(v)}
+
+	errorsBefore := len(r.errs)
+	t := Test{Place: r.placeOf(v)}
 	var src []Selector
 	var verbs []Verb
 	var users []string
 	var ports []Ports
-	if !r.object(v, "a test",
-		field{"src", func(v *hujson.Value) { r.selector(&src, source())(v) }},
-		field{"verb", func(v *hujson.Value) { r.verb(&verbs)(v) }},
-		field{"user", func(v *hujson.Value) { r.user(&users)(v) }},
-		field{"ip", func(v *hujson.Value) { r.ports(&ports)(v) }},
-		field{"allow", func(v *hujson.Value) { r.list(v, `"allow"`, false, r.selector(&t.Allow, destination())) }},
-		field{"deny", func(v *hujson.Value) { r.list(v, `"deny"`, false, r.selector(&t.Deny, destination())) }},
-		r.newer("within", r.within(&t.Within)),
-		r.newer("at", r.time(&t.At, `"at"`)),
-	) || len(r.errs) > before {
+	if !r.readObject(v, "a test",
+		field{"src", func(v *hujson.Value) { r.selectorReader(&src, sourceSide())(v) }},
+		field{"verb", func(v *hujson.Value) { r.verbReader(&verbs)(v) }},
+		field{"user", func(v *hujson.Value) { r.userReader(&users)(v) }},
+		field{"ip", func(v *hujson.Value) { r.portsReader(&ports)(v) }},
+		field{"allow", func(v *hujson.Value) { r.readList(v, `"allow"`, false, r.selectorReader(&t.Allow, destinationSide())) }},
+		field{"deny", func(v *hujson.Value) { r.readList(v, `"deny"`, false, r.selectorReader(&t.Deny, destinationSide())) }},
+		r.newerField("within", r.withinReader(&t.Within)),
+		r.newerField("at", r.timeReader(&t.At, `"at"`)),
+	) || len(r.errs) > errorsBefore {
 		return
 	}
+
 	switch {
 	case src == nil:
 		r.fail(t.Place, `the test has no "src"`)

@@ -2,26 +2,27 @@ package policy
 
 import "github.com/tailscale/hujson"
 
-// Record is a grant's "record". The higher value is the stricter one.
+// Record is the value of a grant's "record", which says whether sessions are recorded. A higher
+// value is stricter.
 type Record uint8
 
 const (
-	// RecordNothing is false, and the default.
+	// RecordNothing is written false, and is the default.
 	RecordNothing Record = iota
-	// RecordIfPossible is true: a session goes on when its recording fails.
+	// RecordIfPossible is written true. A session continues when its recording fails.
 	RecordIfPossible
-	// RecordRequired is "required": a session is refused or ended when its recording fails.
+	// RecordRequired is written "required". A session is refused or ended when its recording fails.
 	RecordRequired
 )
 
 // Recorded reports whether the verb's sessions can be recorded, so that a grant's record matters.
 func (v Verb) Recorded() bool { return v == Shell || v.Watches() }
 
-// HasRecord tells that a grant has the word "record", which versions before format 12 cannot read.
-// p may be nil.
+// HasRecord reports whether any grant has the key "record", which versions before format 12 cannot
+// read. p may be nil.
 func (p *Policy) HasRecord() bool { return p != nil && p.recording }
 
-func (r *reader) record(v *hujson.Value) Record {
+func (r *reader) readRecord(v *hujson.Value) Record {
 	r.out.recording = true
 	literal, _ := v.Value.(hujson.Literal)
 	switch {
@@ -30,17 +31,18 @@ func (r *reader) record(v *hujson.Value) Record {
 	case literal.Kind() == '"' && literal.String() == "required":
 		return RecordRequired
 	case literal.Kind() != 'f':
-		r.fail(r.place(v), `"record" is true, false or "required"`)
+		r.fail(r.placeOf(v), `"record" is true, false or "required"`)
 	}
 	return RecordNothing
 }
 
-// suffix is what a comparison of policies writes behind a verb.
-func (r Record) suffix() string {
+// verbSuffix returns the text that a comparison of policies appends to a verb.
+func (r Record) verbSuffix() string {
 	return [...]string{"", " recorded", " only if recorded"}[r]
 }
 
-// recordRights are the ways in which the plain rights in list can be recorded.
+// recordRights returns a variant for each recording mode of each right in list that can be recorded
+// and has only a verb and a user.
 func recordRights(list []right) (out []right) {
 	for record := RecordIfPossible; record <= RecordRequired; record++ {
 		for _, one := range list {
@@ -53,15 +55,17 @@ func recordRights(list []right) (out []right) {
 	return out
 }
 
-// recordWords ends the reason of a decision with what the strictest matching grant says of recording.
-func (c *Compiled) recordWords(t, d int, verb Verb, user string) string {
+// describeRecording returns the end of a decision's reason, with the recording mode of the
+// strictest matching grant.
+func (c *Compiled) describeRecording(technician, device int, verb Verb, user string) string {
 	if !verb.Recorded() {
 		return ""
 	}
+
 	strictest := RecordNothing
 	for i := range c.grants {
 		g := &c.grants[i]
-		matches := g.verbsOn(c.x.nature(d))&verb.bit() != 0 && g.people.has(t) && g.targets.has(d)
+		matches := g.verbsOn(c.index.kindAt(device))&verb.bit() != 0 && g.people.has(technician) && g.targets.has(device)
 		if matches && (!verb.TakesUser() || allowsUser(g.Users, user)) {
 			strictest = max(strictest, g.Record)
 		}

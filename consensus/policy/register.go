@@ -9,7 +9,8 @@ import (
 	"warren/consensus/trust"
 )
 
-// Access is what a grant's "register" allows. The higher includes the lower.
+// Access is the value of a grant's "register": the access to the register, which lists hardware,
+// software and services. A higher value includes the lower ones.
 type Access uint8
 
 // The kinds of access.
@@ -21,27 +22,27 @@ const (
 
 func accessWords() []string { return []string{"", "read", "write"} }
 
-// String gives the word that policies use, which is empty for NoRows.
+// String returns the keyword that policies use, which is empty for NoRows.
 func (a Access) String() string { return accessWords()[min(a, WriteRows)] }
 
-// Right is what questions and changes call it: "register:read".
+// Right returns the name of the access in a Question or a Change, such as "register:read".
 func (a Access) Right() string { return "register:" + a.String() }
 
-// RegisterRights are whose rows of the register a technician may read and write. Whoever may
-// write may read.
+// RegisterRights says whose rows of the register a technician may read and write. Read includes
+// Write.
 type RegisterRights struct{ Read, Write Owners }
 
-// Owners are customers by their codes, where "" is the provider. The zero value has none.
+// Owners is a set of customers by code, in which "" is the provider. The zero value is empty.
 type Owners struct {
 	All bool
 	// Codes are sorted.
 	Codes []string
 }
 
-// Has tells whether the rows of a customer are among them.
+// Has reports whether the set includes a customer.
 func (o Owners) Has(code string) bool { return o.All || slices.Contains(o.Codes, code) }
 
-// None tells that there are none.
+// None reports whether the set is empty.
 func (o Owners) None() bool { return !o.All && len(o.Codes) == 0 }
 
 func (o *Owners) add(more Owners) {
@@ -49,34 +50,39 @@ func (o *Owners) add(more Owners) {
 		*o = Owners{All: true}
 		return
 	}
+
 	o.Codes = append(o.Codes, more.Codes...)
 	slices.Sort(o.Codes)
 	o.Codes = slices.Compact(o.Codes)
 }
 
-func (r RegisterRights) of(a Access) Owners {
+func (r RegisterRights) ownersFor(a Access) Owners {
 	if a == WriteRows {
 		return r.Write
 	}
 	return r.Read
 }
 
-// RegisterRights are those of a technician of log at now. Admins have all, also where p is nil.
+// RegisterRights returns a technician's rights at now. Admins have all rights, even if p is nil.
 // It costs one pass over the grants, and nothing for each device.
 func (p *Policy) RegisterRights(log *trust.Log, t trust.Technician, now time.Time) RegisterRights {
-	if t.Revoked || !t.NotAfter.IsZero() && !ClockOf(log, now).lasts(t.NotAfter) {
+	if t.Revoked {
 		return RegisterRights{}
 	}
-	return p.registerRights(personOf(log, t), func(of Period) bool { return !of.timed() || ClockOf(log, now).admits(of) })
+	if !t.NotAfter.IsZero() && !ClockOf(log, now).surelyBefore(t.NotAfter) {
+		return RegisterRights{}
+	}
+	return p.registerRights(personOf(log, t), func(period Period) bool { return !period.isLimited() || ClockOf(log, now).surelyInPeriod(period) })
 }
 
-func (p *Policy) registerRights(who person, holds func(Period) bool) (out RegisterRights) {
+func (p *Policy) registerRights(who person, isActive func(Period) bool) (out RegisterRights) {
 	if who.admin {
 		return RegisterRights{Owners{All: true}, Owners{All: true}}
 	}
+
 	for i := 0; p != nil && i < len(p.Grants); i++ {
 		g := &p.Grants[i]
-		if rows := p.rows(g, who); !rows.None() && holds(g.Period) {
+		if rows := p.grantedOwners(g, who); !rows.None() && isActive(g.Period) {
 			out.Read.add(rows)
 			if g.Register == WriteRows {
 				out.Write.add(rows)
@@ -86,14 +92,15 @@ func (p *Policy) registerRights(who person, holds func(Period) bool) (out Regist
 	return out
 }
 
-// rows are those on which a grant gives a person its Register while it holds.
-func (p *Policy) rows(g *Grant, who person) (out Owners) {
-	if g.Register == NoRows || !p.names(g.Src, who) {
+// grantedOwners returns the customers whose rows a grant opens to a person while it is active.
+func (p *Policy) grantedOwners(g *Grant, who person) (out Owners) {
+	if g.Register == NoRows || !p.selectsPerson(g.Src, who) {
 		return out
 	}
 	if g.Everywhere() {
 		return Owners{All: true}
 	}
+
 	var codes []string
 	for _, s := range g.Dst {
 		if s.Kind == Everyone {
@@ -102,48 +109,52 @@ func (p *Policy) rows(g *Grant, who person) (out Owners) {
 		}
 		codes = append(codes, s.Name)
 	}
+
 	out.add(Owners{Codes: slices.DeleteFunc(codes, func(code string) bool {
-		return g.Within.confines() && (!g.Within.has(code) || !p.inside(code, who))
+		return g.Within.isSet() && (!g.Within.has(code) || !p.isStaffOf(code, who))
 	})})
 	return out
 }
 
-func (r *reader) access(v *hujson.Value) Access {
-	word, ok := r.word(v, `"register"`)
+func (r *reader) readAccess(v *hujson.Value) Access {
+	word, ok := r.readWord(v, `"register"`)
 	for a := ReadRows; a <= WriteRows; a++ {
 		if word == a.String() {
 			return a
 		}
 	}
 	if ok {
-		r.fail(r.place(v), `"register" is "read" or "write", not %s`, quote(word))
+		r.fail(r.placeOf(v), `"register" is "read" or "write", not %s`, quote(word))
 	}
 	return NoRows
 }
 
-// registerGrant checks the selectors of a grant that has "register". A template that gives
-// nothing else needs no "dst".
-func (r *reader) registerGrant(g *Grant) {
+// checkRegisterGrant checks the selectors of a grant that has "register". A grant with "within"
+// that gives nothing else needs no "dst".
+func (r *reader) checkRegisterGrant(g *Grant) {
 	if g.Register == NoRows {
 		return
 	}
-	if g.Dst == nil && g.Within.confines() && g.Verbs == nil && g.IP == nil {
+
+	onlyRegister := g.Verbs == nil && g.IP == nil
+	if g.Dst == nil && g.Within.isSet() && onlyRegister {
 		g.Dst = []Selector{{Kind: Everyone, Place: g.Place}}
 	}
+
 	for _, s := range g.Src {
-		if s.machinesOnly() && g.Verbs == nil { // wholeGrant reports it for verbs
+		if s.machinesOnly() && g.Verbs == nil { // checkGrantKeys reports it for verbs
 			r.fail(s.Place, "%s names machines, and only technicians use the register", s)
 		}
 	}
 	for _, s := range g.Dst {
 		if !s.ownsRows() {
-			r.fail(s.Place, `%s; give "register" a grant of its own`, s.ownsNoRows())
+			r.fail(s.Place, `%s; give "register" a grant of its own`, s.ownsNoRowsMessage())
 		}
 	}
 }
 
 func (s Selector) ownsRows() bool { return s.Kind == Everyone || s.Kind == OfCustomer }
 
-func (s Selector) ownsNoRows() string {
+func (s Selector) ownsNoRowsMessage() string {
 	return "the register is granted on customer:CODE or on *, not on " + s.String()
 }

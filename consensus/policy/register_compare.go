@@ -8,17 +8,17 @@ import (
 	"warren/mesh/identity"
 )
 
-// OfRegister tells that a change is about the register, so that On are customers or "*".
+// OfRegister reports whether a change is about the register. On then has customers or "*".
 func (c Change) OfRegister() bool {
 	return len(c.Verbs) == 1 && (c.Verbs[0] == ReadRows.Right() || c.Verbs[0] == WriteRows.Right())
 }
 
-// addRegister adds how the rights on the register differ: for the members, and then for
-// imagined ones.
-func (c *Comparison) addRegister(products ...*product) {
+// addRegisterChanges adds the differences in access to the register. The first pair is for the real
+// members, and the second, if any, for the imagined members that stand for future ones.
+func (c *Comparison) addRegisterChanges(pairs ...*policyPair) {
 	gained := map[gain]bool{}
 	lost := map[gain]bool{}
-	for _, p := range products {
+	for _, p := range pairs {
 		c.Allowed = append(c.Allowed, p.registerGains(p.before, p.after, gained)...)
 		c.Denied = append(c.Denied, p.registerGains(p.after, p.before, lost)...)
 	}
@@ -31,9 +31,10 @@ type gain struct {
 	during  Period
 }
 
-// registerGains gives what technicians have under to and not under from. It leaves out what told
-// has for the same name or for a more general selector, and adds the rest to told.
-func (p *product) registerGains(from, to *Compiled, told map[gain]bool) (out []Change) {
+// registerGains returns the access that technicians have under to but not under from. It skips
+// gains that are in reported, for the same name or a more general selector, and adds the others to
+// reported.
+func (p *policyPair) registerGains(from, to *Compiled, reported map[gain]bool) (out []Change) {
 	var times []Period
 	for _, g := range slices.Concat(from.policy.Grants, to.policy.Grants) {
 		if g.Register != NoRows {
@@ -43,58 +44,66 @@ func (p *product) registerGains(from, to *Compiled, told map[gain]bool) (out []C
 	if times == nil {
 		return nil
 	}
-	periods := p.x.dir.Clock.cut(times)
-	at := map[string]int{}
-	for t := range p.x.dir.Technicians {
-		who := p.technician(t)
+
+	periods := p.index.dir.Clock.splitFuture(times)
+	indexByKey := map[string]int{}
+	for t := range p.index.dir.Technicians {
+		who := p.technicianName(t)
 		var own []Change
 		for _, during := range periods {
-			holds := p.start(during).in
-			old := from.policy.registerRights(from.x.person(t), holds)
-			now := to.policy.registerRights(to.x.person(t), holds)
+			isActive := p.clockAtStart(during).inPeriod
+			old := from.policy.registerRights(from.index.personAt(t), isActive)
+			now := to.policy.registerRights(to.index.personAt(t), isActive)
 			for access := ReadRows; access <= WriteRows; access++ {
-				list := slices.DeleteFunc(now.of(access).beyond(old.of(access)), func(on string) bool { return !(gain{who, on, access, during}).isNews(told) })
-				own = appendChange(own, Change{On: list, Verbs: []string{access.Right()}, Later: p.later, Period: during})
+				list := slices.DeleteFunc(now.ownersFor(access).selectorsNotIn(old.ownersFor(access)), func(on string) bool { return !(gain{who, on, access, during}).markIfNew(reported) })
+				own = appendChange(own, Change{On: list, Verbs: []string{access.Right()}, Later: p.isImagined, Period: during})
 			}
 		}
+
+		// Technicians with equal changes share one Change.
 		for _, c := range own {
 			key := fmt.Sprint(c)
-			if _, known := at[key]; !known {
-				at[key] = len(out)
+			if _, known := indexByKey[key]; !known {
+				indexByKey[key] = len(out)
 				out = append(out, c)
 			}
-			out[at[key]].Who = append(out[at[key]].Who, who)
+			out[indexByKey[key]].Who = append(out[indexByKey[key]].Who, who)
 		}
 	}
+
 	for _, c := range out {
 		slices.Sort(c.Who)
 	}
 	return out
 }
 
-// isNews tells whether told lacks the gain, also for the selectors that include its technician,
-// and then adds it.
-func (g gain) isNews(told map[gain]bool) bool {
+// markIfNew adds the gain to reported and returns true, unless it is already there, either for its
+// technician or for a selector that includes them.
+func (g gain) markIfNew(reported map[gain]bool) bool {
 	name, _, _ := strings.Cut(g.who, imaginedIn)
 	for _, who := range []string{g.who, name, "*"} {
-		if told[gain{who, g.on, g.access, g.during}] {
+		if reported[gain{who, g.on, g.access, g.during}] {
 			return false
 		}
 	}
-	if g.on == anyCustomer && told[gain{"*" + imaginedIn + anyCustomer, g.on, g.access, g.during}] {
+	if g.on == anyCustomer && reported[gain{"*" + imaginedIn + anyCustomer, g.on, g.access, g.during}] {
 		return false
 	}
-	told[g] = true
+
+	reported[g] = true
 	return true
 }
 
-// appendChange adds c unless it is on nothing. Where it continues an earlier one, that grows instead.
+// appendChange adds c unless c.On is empty. If c continues an earlier change, it extends that
+// change's period instead.
 func appendChange(list []Change, c Change) []Change {
 	if len(c.On) == 0 {
 		return list
 	}
+
 	for i, o := range list {
-		if o.Period.Until.Equal(c.Period.From) && !c.Period.From.IsZero() && slices.Equal(o.Verbs, c.Verbs) && slices.Equal(o.On, c.On) {
+		isAdjacent := o.Period.Until.Equal(c.Period.From) && !c.Period.From.IsZero()
+		if isAdjacent && slices.Equal(o.Verbs, c.Verbs) && slices.Equal(o.On, c.On) {
 			list[i].Period.Until = c.Period.Until
 			return list
 		}
@@ -102,17 +111,18 @@ func appendChange(list []Change, c Change) []Change {
 	return append(list, c)
 }
 
-// beyond gives as selectors the owners that o has and other lacks.
-func (o Owners) beyond(other Owners) (out []string) {
+// selectorsNotIn returns, as selectors, the owners that o has and other lacks.
+func (o Owners) selectorsNotIn(other Owners) (out []string) {
 	if o.All && !other.All {
 		return []string{"*"}
 	}
+
 	for _, code := range o.Codes {
 		switch {
 		case other.Has(code):
-		case code == identity.CustomerCode(imagined(anyCustomer).String()):
+		case code == identity.CustomerCode(imaginedID(anyCustomer).String()):
 			out = append(out, anyCustomer)
-		case code == identity.CustomerCode(imagined(anotherCustomer).String()):
+		case code == identity.CustomerCode(imaginedID(anotherCustomer).String()):
 			out = append(out, anotherCustomer)
 		default:
 			out = append(out, "customer:"+code)

@@ -6,106 +6,109 @@ import (
 	"warren/mesh/identity"
 )
 
-// SessionGrant is what one technician may do on one device.
+// SessionGrant holds the rights that one grant gives one technician on one device.
 type SessionGrant struct {
-	Grant      int // place in Policy.Grants
+	Grant      int // index in Policy.Grants
 	Technician *Technician
-	// Verbs are in the order of Verbs.
+	// Verbs are in the order of the function Verbs.
 	Verbs []Verb
-	// Users are as in the policy; empty where no verb takes one.
+	// Users are the grant's OS users; empty if no verb takes one.
 	Users []string
-	// Consent and Clipboard are the grant's; where the machine belongs to its
-	// user, that user is always asked.
+	// Consent and Clipboard come from the grant. Consent is always set if the machine belongs to
+	// its user.
 	Consent   bool
 	Clipboard Clipboard
 	Record    Record
-	// Forward are the ports of TCP and UDP to which that verb is limited.
+	// Forward has the TCP and UDP ports to which the verb forward is limited.
 	Forward []Ports
 }
 
-// Sessions gives what technicians may do on device, by technician as in the
-// Directory, then by grant. What the ownership of the device forbids is left
-// out already.
+// Sessions returns the technicians' rights on device, ordered by technician as in the Directory,
+// then by grant. Verbs that the device's ownership forbids are already left out.
 func (c *Compiled) Sessions(device identity.NodeID) []SessionGrant {
-	d, ok := c.x.byID[device]
+	d, ok := c.index.byID[device]
 	if !ok {
 		return nil
 	}
-	return c.sessions(d)
+	return c.sessionsOn(d)
 }
 
 // HostSessions is Sessions for an adopted host of the site with that label.
 func (c *Compiled) HostSessions(site, host string) []SessionGrant {
-	d, ok := c.x.host(site, host)
+	d, ok := c.index.findHost(site, host)
 	if !ok {
 		return nil
 	}
-	return c.sessions(d)
+	return c.sessionsOn(d)
 }
 
-// HostVerbs are the verbs of the technician of that name on an adopted host. Whoever
-// has one may wake the host.
+// HostVerbs returns the named technician's verbs on an adopted host. Any verb lets the technician
+// wake the host.
 func (c *Compiled) HostVerbs(technician, site, host string) []Verb {
-	t, known := c.x.technicians[technician]
-	d, ok := c.x.host(site, host)
+	t, known := c.index.technicians[technician]
+	d, ok := c.index.findHost(site, host)
 	if !known || !ok {
 		return nil
 	}
+
 	var verbs verbSet
 	for i := range c.grants {
 		if g := &c.grants[i]; g.people.has(t) && g.targets.has(d) {
-			verbs |= g.verbsOn(lan)
+			verbs |= g.verbsOn(kindLAN)
 		}
 	}
 	return verbs.list()
 }
 
-func (c *Compiled) sessions(d int) []SessionGrant {
+func (c *Compiled) sessionsOn(d int) []SessionGrant {
 	var out []SessionGrant
-	n := c.x.nature(d)
+	kind := c.index.kindAt(d)
 	for i := range c.grants {
 		g := &c.grants[i]
-		if !g.reached.has(d) {
+		if !g.verbTargets.has(d) {
 			continue
 		}
-		list := g.verbsOn(n).list()
+
+		list := g.verbsOn(kind).list()
 		users := g.Users
 		if !slices.ContainsFunc(list, Verb.TakesUser) {
 			users = nil
 		}
 		for t := range g.people.all() {
-			out = append(out, SessionGrant{g.number, &c.x.dir.Technicians[t], list, users, g.Consent || n == byod, g.Clipboard, g.Record, g.forward})
+			out = append(out, SessionGrant{g.number, &c.index.dir.Technicians[t], list, users, g.Consent || kind == kindBYOD, g.Clipboard, g.Record, g.forward})
 		}
 	}
-	at := func(g SessionGrant) int { return c.x.technicians[g.Technician.Name] }
+
+	at := func(g SessionGrant) int { return c.index.technicians[g.Technician.Name] }
 	slices.SortStableFunc(out, func(a, b SessionGrant) int { return at(a) - at(b) })
 	return out
 }
 
-// Readable gives the machines whose reports a technician may read, in the order of the
-// Directory: those on which they have any verb but ping. One that only reports its inventory
-// is read by whoever could otherwise ask for its screen.
+// Readable returns the machines whose reports a technician may read, in the order of the Directory.
+// Any verb except ping allows that. For a machine that only reports its inventory, it takes a grant
+// that would otherwise let the technician request its screen.
 func (c *Compiled) Readable(technician string) []*Device {
-	t, ok := c.x.technicians[technician]
+	t, ok := c.index.technicians[technician]
 	if !ok {
 		return nil
 	}
-	out := c.x.setOf()
+
+	out := c.index.setOf()
 	for i := range c.grants {
 		g := &c.grants[i]
 		if !g.people.has(t) {
 			continue
 		}
-		if g.verbsOn(managed)&^Ping.bit() != 0 {
-			out.join(g.targets.both(c.x.byNature[managed]))
-			out.join(g.targets.both(c.x.byNature[unconfirmed]))
+		if g.verbsOn(kindManaged)&^Ping.bit() != 0 {
+			out.addAll(g.targets.intersect(c.index.byKind[kindManaged]))
+			out.addAll(g.targets.intersect(c.index.byKind[kindUnconfirmed]))
 		}
-		if g.verbsOn(byod)&^Ping.bit() != 0 {
-			out.join(g.targets.both(c.x.byNature[byod]))
-			out.join(g.targets.both(c.x.byNature[inventory]))
+		if g.verbsOn(kindBYOD)&^Ping.bit() != 0 {
+			out.addAll(g.targets.intersect(c.index.byKind[kindBYOD]))
+			out.addAll(g.targets.intersect(c.index.byKind[kindInventory]))
 		}
 	}
-	return c.x.parties(out).Devices
+	return c.index.partiesOf(out).Devices
 }
 
 // Parties are senders or receivers of packets, in the order of the Directory.
@@ -114,9 +117,9 @@ type Parties struct {
 	Resources []*Resource
 }
 
-func (x *index) parties(s set) (out Parties) {
+func (x *index) partiesOf(s bitSet) (out Parties) {
 	for i := range s.all() {
-		if r := x.resource(i); r != nil {
+		if r := x.resourceAt(i); r != nil {
 			out.Resources = append(out.Resources, r)
 		} else {
 			out.Devices = append(out.Devices, &x.dir.Devices[i])
@@ -125,21 +128,22 @@ func (x *index) parties(s set) (out Parties) {
 	return out
 }
 
-// PacketGrant lets all in From send to all in To. Neither is empty.
+// PacketGrant lets every party in From send to every party in To. Neither is empty.
 type PacketGrant struct {
-	Grant    int // place in Policy.Grants
+	Grant    int // index in Policy.Grants
 	From, To Parties
 	IP       []Ports
 }
 
-// Packets gives what others may send to device, by grant.
+// Packets returns the packets that others may send to device, by grant.
 func (c *Compiled) Packets(device identity.NodeID) []PacketGrant {
-	d, ok := c.x.byID[device]
+	d, ok := c.index.byID[device]
 	if !ok {
 		return nil
 	}
+
 	var out []PacketGrant
-	self := c.x.setOf(d)
+	self := c.index.setOf(d)
 	for _, g := range c.grants {
 		if g.receivers.has(d) {
 			out = c.appendPackets(out, g.number, g.senders.without(self), self, g.IP)
@@ -148,30 +152,33 @@ func (c *Compiled) Packets(device identity.NodeID) []PacketGrant {
 	return out
 }
 
-// Forwarded gives what may be sent to the clients and resources behind a gateway, by
-// grant, with the pings that follow from verbs.
+// Forwarded returns the packets that may be sent to the clients and resources behind a gateway, by
+// grant. It includes the pings that verbs imply.
 func (c *Compiled) Forwarded(gateway identity.NodeID) []PacketGrant {
-	d, ok := c.x.byID[gateway]
-	if !ok || c.x.behind[d] == nil {
+	d, ok := c.index.byID[gateway]
+	if !ok || c.index.behindGateway[d] == nil {
 		return nil
 	}
+
 	var out []PacketGrant
-	behind := c.x.setOf(c.x.behind[d]...)
+	behind := c.index.setOf(c.index.behindGateway[d]...)
 	for _, g := range c.grants {
-		if !g.receivers.meets(behind) && !g.reached.meets(behind) {
+		if !g.receivers.overlaps(behind) && !g.verbTargets.overlaps(behind) {
 			continue
 		}
-		i, to := g.number, g.receivers.both(behind)
-		out = c.appendPackets(out, i, g.senders, to.without(c.x.exits), g.IP)
-		out = c.appendPackets(out, i, g.senders.both(c.x.exitUsers), to.both(c.x.exits), g.IP)
-		out = c.appendPackets(out, i, g.nodes.without(g.senders), g.reached.both(behind).without(c.x.unrouted), []Ports{{Protocol: ICMP}})
+
+		i := g.number
+		to := g.receivers.intersect(behind)
+		out = c.appendPackets(out, i, g.senders, to.without(c.index.exits), g.IP)
+		out = c.appendPackets(out, i, g.senders.intersect(c.index.exitUsers), to.intersect(c.index.exits), g.IP)
+		out = c.appendPackets(out, i, g.nodes.without(g.senders), g.verbTargets.intersect(behind).without(c.index.unrouted), []Ports{{Protocol: ICMP}})
 	}
 	return out
 }
 
-func (c *Compiled) appendPackets(list []PacketGrant, grant int, from, to set, ip []Ports) []PacketGrant {
-	if from.empty() || to.empty() {
+func (c *Compiled) appendPackets(list []PacketGrant, grant int, from, to bitSet, ip []Ports) []PacketGrant {
+	if from.isEmpty() || to.isEmpty() {
 		return list
 	}
-	return append(list, PacketGrant{grant, c.x.parties(from), c.x.parties(to), ip})
+	return append(list, PacketGrant{grant, c.index.partiesOf(from), c.index.partiesOf(to), ip})
 }

@@ -8,25 +8,25 @@ import (
 	"warren/mesh/identity"
 )
 
-// Resource is what the gateways of a site lead to. Its name and its tags select
-// it, and a host is also selected by those of its route; "*" and roles never do. Its site and
-// the customer of its gateways select it unless it is an exit.
+// Resource is a route, host or exit behind a site's gateways. Its name and tags select it, and a
+// host is also selected by its route's name and tags. "*" and roles never select a resource. Its
+// site and its gateways' customer select it unless it is an exit.
 type Resource struct {
 	Kind ResourceKind
 	Name string
 	Tags []string
 	// Site is the site's label.
 	Site string
-	// Route is the route itself, or the one that holds a host. It is nil for an exit,
+	// Route is the route itself, or the route that contains a host. It is nil for an exit,
 	// and for a host that only sessions reach.
 	Route *trust.Route
-	// Address is a host's own.
+	// Address is a host's real address in its LAN.
 	Address netip.Addr
-	// Gateways are those in force, in the order they joined.
+	// Gateways are the site's current gateways, in the order they joined.
 	Gateways []identity.NodeID
 }
 
-// ResourceKind tells routes, hosts and exits apart.
+// ResourceKind distinguishes routes, hosts and exits.
 type ResourceKind uint8
 
 // The kinds of Resource.
@@ -36,7 +36,7 @@ const (
 	Exit
 )
 
-// String is what messages call it, which no machine can be called.
+// String returns the resource's name for messages, which can never be a machine's name.
 func (r *Resource) String() string {
 	switch {
 	case r.Kind == Host:
@@ -46,11 +46,12 @@ func (r *Resource) String() string {
 	case r.Route.Prefix.IsValid():
 		return r.Name + " (" + r.Route.Prefix.String() + ")"
 	}
-	return r.Name + " (LAN)" // imagined
+	return r.Name + " (LAN)" // a route that Compare has made up
 }
 
-// resources lists what sites have, each site's routes first. gateways are by label.
-func resources(sites []trust.Site, gateways map[string][]identity.NodeID) []Resource {
+// resourcesOf lists the sites' resources, each site's routes first. gateways is keyed by site
+// label.
+func resourcesOf(sites []trust.Site, gateways map[string][]identity.NodeID) []Resource {
 	var out []Resource
 	for _, s := range sites {
 		add := func(r Resource) {
@@ -58,6 +59,7 @@ func resources(sites []trust.Site, gateways map[string][]identity.NodeID) []Reso
 			r.Gateways = gateways[s.Label]
 			out = append(out, r)
 		}
+
 		for i, r := range s.Routes {
 			add(Resource{Kind: Route, Name: r.Name, Tags: r.Tags, Route: &s.Routes[i]})
 		}
@@ -75,32 +77,32 @@ func resources(sites []trust.Site, gateways map[string][]identity.NodeID) []Reso
 	return out
 }
 
-// At finds what has the address a, be it virtual or its own: in each such site the
-// adopted host, or else the route.
+// At finds the resources with the real or virtual address a. For each site that has the address, it
+// returns the adopted host, or else the route.
 func (d Directory) At(a netip.Addr) []*Resource {
 	var out []*Resource
-	for _, i := range d.at(a) {
+	for _, i := range d.resourceIndexesAt(a) {
 		out = append(out, &d.Resources[i])
 	}
 	return out
 }
 
-func (d Directory) at(a netip.Addr) []int {
+func (d Directory) resourceIndexesAt(a netip.Addr) []int {
 	var out []int
 	for i := range d.Resources {
 		r := &d.Resources[i]
-		if !r.has(a) {
+		if !r.hasAddress(a) {
 			continue
 		}
 		if last := len(out) - 1; last >= 0 && d.Resources[out[last]].Site == r.Site {
-			out = out[:last]
+			out = out[:last] // a host comes after its route, and replaces it
 		}
 		out = append(out, i)
 	}
 	return out
 }
 
-func (r *Resource) has(a netip.Addr) bool {
+func (r *Resource) hasAddress(a netip.Addr) bool {
 	switch {
 	case r.Route == nil:
 		return r.Address == a
@@ -109,6 +111,8 @@ func (r *Resource) has(a netip.Addr) bool {
 	case r.Kind == Route:
 		return true
 	}
+
+	// A host's real and virtual addresses have the same host bits.
 	x := a.AsSlice()
 	y := r.Address.AsSlice()
 	for bit := r.Route.Prefix.Bits(); bit < a.BitLen(); bit++ {
@@ -122,13 +126,14 @@ func (r *Resource) has(a netip.Addr) bool {
 // Granted reports whether some grant that has not ended selects the route, host or exit of that
 // name in the site with that label.
 func (c *Compiled) Granted(site, name string) bool {
-	for _, i := range c.x.resources[name] {
-		if r := c.x.resource(i); r == nil || r.Site != site || r.Name != name {
+	for _, i := range c.index.resources[name] {
+		if r := c.index.resourceAt(i); r == nil || r.Site != site || r.Name != name {
 			continue
 		}
-		for _, g := range c.whole {
+		for _, g := range c.unsplit {
 			selected := g.targets.has(i) || g.senders.has(i)
-			if selected && (!g.Within.confines() || g.Within.has(c.x.zone[i])) && !c.x.dir.Clock.Ended(g.Until) {
+			applies := selected && (!g.Within.isSet() || g.Within.has(c.index.zone[i]))
+			if applies && !c.index.dir.Clock.Ended(g.Until) {
 				return true
 			}
 		}
@@ -136,9 +141,10 @@ func (c *Compiled) Granted(site, name string) bool {
 	return false
 }
 
-// alignResources gives two lists that have the same resource at the same place, and
-// a third with all of them. What a list lacked is a host there that nothing selects.
-func alignResources(before, after []Resource) (was, is, all []Resource) {
+// alignResources returns before and after with the same resource at the same index, and a third
+// list with all resources. A resource that a list lacks is represented there by a host that nothing
+// selects.
+func alignResources(before, after []Resource) (alignedBefore, alignedAfter, all []Resource) {
 	type key struct {
 		kind       ResourceKind
 		site, host string
@@ -153,29 +159,32 @@ func alignResources(before, after []Resource) (was, is, all []Resource) {
 		}
 		return k
 	}
+
 	absent := Resource{Kind: Host}
-	was, all = slices.Clone(before), slices.Clone(before)
-	at := make(map[key]int, len(before))
+	alignedBefore = slices.Clone(before)
+	all = slices.Clone(before)
+	indexByKey := make(map[key]int, len(before))
 	for i, r := range before {
-		at[keyOf(r)] = i
-		is = append(is, absent)
+		indexByKey[keyOf(r)] = i
+		alignedAfter = append(alignedAfter, absent)
 	}
-	gone := sitesOnlyIn(before, after)
-	come := sitesOnlyIn(after, before)
+
+	removedSites := sitesOnlyIn(before, after)
+	addedSites := sitesOnlyIn(after, before)
 	for _, r := range after {
 		k := keyOf(r)
-		if len(gone) == 1 && len(come) == 1 && k.site == come[0] { // renamed
-			k.site = gone[0]
+		if len(removedSites) == 1 && len(addedSites) == 1 && k.site == addedSites[0] { // the site was renamed
+			k.site = removedSites[0]
 		}
-		if i, ok := at[k]; ok {
-			is[i] = r
+		if i, ok := indexByKey[k]; ok {
+			alignedAfter[i] = r
 		} else {
-			was = append(was, absent)
-			is = append(is, r)
+			alignedBefore = append(alignedBefore, absent)
+			alignedAfter = append(alignedAfter, r)
 			all = append(all, r)
 		}
 	}
-	return was, is, all
+	return alignedBefore, alignedAfter, all
 }
 
 func sitesOnlyIn(list, other []Resource) (out []string) {
@@ -183,6 +192,7 @@ func sitesOnlyIn(list, other []Resource) (out []string) {
 	for _, r := range other {
 		known[r.Site] = true
 	}
+
 	for _, r := range list {
 		if !known[r.Site] {
 			known[r.Site] = true

@@ -8,44 +8,45 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
-// right is the smallest thing that two policies can differ in: a verb as one
-// user, or ports that every rule names whole or not at all.
+// right is the smallest unit in which two policies can differ: a verb as one user, or a range of
+// ports that every rule covers either fully or not at all.
 type right struct {
 	verb Verb   // empty for packets
-	user string // empty for verbs without one; otherUser is whom no grant names
-	ip   Ports  // of packets, and of Forward
-	// Of a verb that Watches: that nobody is asked.
+	user string // empty for verbs that take no user; see otherUser
+	ip   Ports  // for packets, and for Forward
+	// unattended marks the right to use View or Control without consent.
 	unattended bool
-	// Of Control: one direction.
+	// clipboard is one direction of the clipboard, for Control.
 	clipboard Clipboard
-	// Of a verb that is Recorded: that it is, in this way. It adds up as a right does.
+	// record is the recording mode of a verb. It adds up over grants as a right does.
 	record Record
 }
 
-// otherUser stands for every OS user that neither policy names. It cannot be
-// one.
+// otherUser stands for every OS user that neither policy names. No real user can have this name.
 const otherUser = "*"
 
-// rights are all there are of one kind, and which each grant gives.
-type rights struct {
-	list  []right
-	gives []set // by place in product.grants
+// rightCatalog lists all rights of one kind (sessions or packets), and which of them each grant
+// gives. A set of rights holds indexes in list.
+type rightCatalog struct {
+	list    []right
+	byGrant []bitSet // by index in policyPair.grants
 }
 
-func newRights(list []right, grants []compiled, given func(g *compiled, one right) bool) rights {
-	r := rights{list: list, gives: make([]set, len(grants))}
+func newRightCatalog(list []right, grants []compiledGrant, given func(g *compiledGrant, one right) bool) rightCatalog {
+	r := rightCatalog{list: list, byGrant: make([]bitSet, len(grants))}
 	for i := range grants {
-		r.gives[i] = newSet(len(list))
+		r.byGrant[i] = newSet(len(list))
 		for n, one := range list {
 			if given(&grants[i], one) {
-				r.gives[i].add(n)
+				r.byGrant[i].add(n)
 			}
 		}
 	}
 	return r
 }
 
-func sessionRights(grants []compiled) rights {
+// sessionRights lists the rights to verbs. An unattended right directly follows its plain verb.
+func sessionRights(grants []compiledGrant) rightCatalog {
 	named := []string{osuser.Root}
 	for _, g := range grants {
 		for _, u := range g.Users {
@@ -55,10 +56,11 @@ func sessionRights(grants []compiled) rights {
 		}
 	}
 	slices.Sort(named[1:])
+
 	var list []right
 	for _, v := range Verbs() {
 		if v == Forward {
-			list = append(list, portRights(v, grants, func(g compiled) []Ports { return g.forward })...)
+			list = append(list, portRights(v, grants, func(g compiledGrant) []Ports { return g.forward })...)
 			continue
 		}
 		if !v.TakesUser() {
@@ -76,21 +78,31 @@ func sessionRights(grants []compiled) rights {
 			list = append(list, right{verb: v, user: u})
 		}
 	}
-	if slices.ContainsFunc(grants, func(g compiled) bool { return g.Record != RecordNothing }) {
+	if slices.ContainsFunc(grants, func(g compiledGrant) bool { return g.Record != RecordNothing }) {
 		list = append(list, recordRights(list)...)
 	}
-	return newRights(list, grants, func(g *compiled, one right) bool {
+
+	return newRightCatalog(list, grants, func(g *compiledGrant, one right) bool {
 		if one.verb == Forward {
-			return one.among(g.forward)
+			return one.coveredBy(g.forward)
 		}
-		// allowsUser takes otherUser for what it is: any user that need not be named.
-		return slices.Contains(g.Verbs, one.verb) && (one.user == "" || allowsUser(g.Users, one.user)) &&
-			(!one.unattended || !g.Consent) && g.Clipboard&one.clipboard == one.clipboard && g.Record >= one.record
+		if !slices.Contains(g.Verbs, one.verb) {
+			return false
+		}
+		// allowsUser rightly treats otherUser as a user who need not be named.
+		if one.user != "" && !allowsUser(g.Users, one.user) {
+			return false
+		}
+		if one.unattended && g.Consent {
+			return false
+		}
+		return g.Clipboard&one.clipboard == one.clipboard && g.Record >= one.record
 	})
 }
 
-// portRights cuts the ports where any rule begins or ends.
-func portRights(verb Verb, grants []compiled, rules func(compiled) []Ports) []right {
+// portRights splits the ports into ranges wherever a rule begins or ends, and returns a right for
+// each.
+func portRights(verb Verb, grants []compiledGrant, rules func(compiledGrant) []Ports) []right {
 	var list []right
 	for _, proto := range []Protocol{TCP, UDP} {
 		starts := []int{0}
@@ -103,6 +115,7 @@ func portRights(verb Verb, grants []compiled, rules func(compiled) []Ports) []ri
 		}
 		slices.Sort(starts)
 		starts = slices.Compact(starts)
+
 		for i, first := range starts {
 			last := 65535
 			if i+1 < len(starts) {
@@ -116,19 +129,19 @@ func portRights(verb Verb, grants []compiled, rules func(compiled) []Ports) []ri
 	return list
 }
 
-func packetRights(grants []compiled) rights {
-	list := portRights("", grants, func(g compiled) []Ports { return g.IP })
+func packetRights(grants []compiledGrant) rightCatalog {
+	list := portRights("", grants, func(g compiledGrant) []Ports { return g.IP })
 	list = append(list, right{ip: Ports{Protocol: ICMP}})
-	return newRights(list, grants, func(g *compiled, one right) bool { return one.among(g.IP) })
+	return newRightCatalog(list, grants, func(g *compiledGrant, one right) bool { return one.coveredBy(g.IP) })
 }
 
-// among reports whether one of the rules has the right's ports.
-func (r right) among(rules []Ports) bool {
+// coveredBy reports whether one of the rules includes the right's ports.
+func (r right) coveredBy(rules []Ports) bool {
 	return slices.ContainsFunc(rules, func(p Ports) bool { return p.contains(r.ip.Protocol, r.ip.First) })
 }
 
-// keep removes from s what does not fit.
-func (r rights) keep(s set, fits func(right) bool) {
+// keepOnly removes from s the rights for which fits returns false.
+func (r rightCatalog) keepOnly(s bitSet, fits func(right) bool) {
 	for i := range s.all() {
 		if !fits(r.list[i]) {
 			s.remove(i)
@@ -136,8 +149,8 @@ func (r rights) keep(s set, fits func(right) bool) {
 	}
 }
 
-// words tells a set of rights of one kind as changes without Who and On.
-func (r rights) words(s set) []Change {
+// asChanges describes a set of rights as changes without Who and On.
+func (r rightCatalog) asChanges(s bitSet) []Change {
 	var forward []Ports
 	var out []Change
 	users := map[right][]string{} // by the right without its user
@@ -145,33 +158,34 @@ func (r rights) words(s set) []Change {
 		one := r.list[i]
 		switch {
 		case one.verb == "":
-			return []Change{{IP: wholePorts(r.ports(s, ""))}}
+			return []Change{{IP: collapseAllPorts(r.portsOf(s, ""))}}
 		case one.verb == Forward:
 			if forward == nil {
-				forward = r.ports(s, Forward)
+				forward = r.portsOf(s, Forward)
 				out = joinVerb(out, forwardRight(forward), nil, nil)
 			}
-		case one.unattended && s.has(i-1): // told with the verb itself
+		case one.unattended && s.has(i-1): // reported together with the plain verb
 		case one.user == "":
-			out = joinVerb(out, r.word(s, i), nil, nil)
+			out = joinVerb(out, r.describeRight(s, i), nil, nil)
 		default:
 			key := right{verb: one.verb, record: one.record}
 			users[key] = append(users[key], one.user)
 		}
 	}
+
 	for record := RecordNothing; record <= RecordRequired; record++ {
 		for _, v := range Verbs() {
 			key := right{verb: v, record: record}
-			if as, ok := users[key]; ok {
-				out = joinVerb(out, string(v)+record.suffix(), as, r.except(key, as))
+			if names, ok := users[key]; ok {
+				out = joinVerb(out, string(v)+record.verbSuffix(), names, r.exceptedUsers(key, names))
 			}
 		}
 	}
 	return out
 }
 
-// ports are those of the rights in s that have the verb.
-func (r rights) ports(s set, verb Verb) (out []Ports) {
+// portsOf returns the ports of the rights in s that have the verb.
+func (r rightCatalog) portsOf(s bitSet, verb Verb) (out []Ports) {
 	for i := range s.all() {
 		if r.list[i].verb == verb {
 			out = appendPorts(out, r.list[i].ip)
@@ -180,12 +194,12 @@ func (r rights) ports(s set, verb Verb) (out []Ports) {
 	return out
 }
 
-// word is what a policy calls the right at i of s, which takes no user.
-func (r rights) word(s set, i int) string {
+// describeRight returns the name of the right i of the set s. The right must take no user.
+func (r rightCatalog) describeRight(s bitSet, i int) string {
 	one := r.list[i]
 	switch {
 	case one.record != RecordNothing:
-		return string(one.verb) + one.record.suffix()
+		return string(one.verb) + one.record.verbSuffix()
 	case one.unattended:
 		return string(one.verb) + " unattended"
 	case one.clipboard != 0:
@@ -196,25 +210,29 @@ func (r rights) word(s set, i int) string {
 	return string(one.verb)
 }
 
-// except are the users that "*" would mean and that are not among as.
-func (r rights) except(of right, as []string) []string {
-	if !slices.Contains(as, otherUser) {
+// exceptedUsers returns the named users that "*" would cover but that are missing from users. It
+// returns nil if users lacks "*".
+func (r rightCatalog) exceptedUsers(base right, users []string) []string {
+	if !slices.Contains(users, otherUser) {
 		return nil
 	}
+
 	var out []string
 	for _, one := range r.list {
-		if one.verb == of.verb && one.record == of.record && osuser.CoveredByAny(one.user) && !slices.Contains(as, one.user) {
+		sameRight := one.verb == base.verb && one.record == base.record
+		if sameRight && osuser.CoveredByAny(one.user) && !slices.Contains(users, one.user) {
 			out = append(out, one.user)
 		}
 	}
 	return out
 }
 
-// joinVerb adds a verb to the change that has the same users.
+// joinVerb adds a verb to the change that has the same users, or else appends a new change.
 func joinVerb(list []Change, v string, users, except []string) []Change {
-	if slices.Contains(users, otherUser) { // it means the named ones too, if it covers them
+	if slices.Contains(users, otherUser) { // the users that "*" covers need not be listed
 		users = slices.DeleteFunc(users, func(u string) bool { return u != otherUser && osuser.CoveredByAny(u) })
 	}
+
 	for i, c := range list {
 		if slices.Equal(c.Users, users) && slices.Equal(c.Except, except) {
 			list[i].Verbs = append(c.Verbs, v)
@@ -224,7 +242,7 @@ func joinVerb(list []Change, v string, users, except []string) []Change {
 	return append(list, Change{Verbs: []string{v}, Users: users, Except: except})
 }
 
-// appendPorts adds ports that come in rising order, joined where they touch.
+// appendPorts appends ranges that come in ascending order, and merges those that touch.
 func appendPorts(list []Ports, p Ports) []Ports {
 	if n := len(list) - 1; n >= 0 && list[n].Protocol == p.Protocol && int(p.First) <= int(list[n].Last)+1 {
 		list[n].Last = max(list[n].Last, p.Last)
@@ -233,25 +251,26 @@ func appendPorts(list []Ports, p Ports) []Ports {
 	return append(list, p)
 }
 
-// wholePorts says "*" where that is what the ports are.
-func wholePorts(list []Ports) []Ports {
+// collapseAllPorts returns the single rule "*" if list covers all ports and ICMP, and list
+// otherwise.
+func collapseAllPorts(list []Ports) []Ports {
 	if slices.Equal(list, append(allPorts(), Ports{Protocol: ICMP})) {
 		return []Ports{{Protocol: Any}}
 	}
 	return list
 }
 
-// Right tells what a change is about, without who and where: "shell, files as
-// support", "tcp:22".
+// Right describes the right of a change, without Who and On: "shell, files as support" or "tcp:22".
 func (c Change) Right() string {
 	if c.IP != nil {
-		return join(c.IP, Ports.String)
+		return joinWithCommas(c.IP, Ports.String)
 	}
+
 	out := strings.Join(c.Verbs, ", ")
 	if len(c.Users) == 0 {
 		return out
 	}
-	out += " as " + join(c.Users, userPhrase)
+	out += " as " + joinWithCommas(c.Users, userPhrase)
 	if len(c.Except) > 0 {
 		out += " except " + strings.Join(c.Except, ", ")
 	}

@@ -5,14 +5,14 @@ import (
 	"math/bits"
 )
 
-// set holds positions in a Directory, one bit each: at 5,000 devices a set is
-// 632 bytes, and joining two takes 79 steps.
-type set []uint64
+// bitSet holds positions in a Directory, or other small indexes, one bit each. At 5,000 devices a
+// set takes 632 bytes, and the union of two takes 79 steps.
+type bitSet []uint64
 
-func newSet(n int) set { return make(set, (n+63)/64) }
+func newSet(n int) bitSet { return make(bitSet, (n+63)/64) }
 
-// fullSet holds all positions below n.
-func fullSet(n int) set {
+// fullSet returns the set of all positions below n.
+func fullSet(n int) bitSet {
 	out := newSet(n)
 	for i := range n {
 		out.add(i)
@@ -20,25 +20,25 @@ func fullSet(n int) set {
 	return out
 }
 
-func (s set) add(i int)      { s[i/64] |= 1 << (i % 64) }
-func (s set) remove(i int)   { s[i/64] &^= 1 << (i % 64) }
-func (s set) has(i int) bool { return s[i/64]&(1<<(i%64)) != 0 }
+func (s bitSet) add(i int)      { s[i/64] |= 1 << (i % 64) }
+func (s bitSet) remove(i int)   { s[i/64] &^= 1 << (i % 64) }
+func (s bitSet) has(i int) bool { return s[i/64]&(1<<(i%64)) != 0 }
 
-func (s set) join(o set) {
+func (s bitSet) addAll(o bitSet) {
 	for i := range o {
 		s[i] |= o[i]
 	}
 }
 
-func (s set) subtract(o set) {
+func (s bitSet) removeAll(o bitSet) {
 	for i := range o {
 		s[i] &^= o[i]
 	}
 }
 
-// without gives what is in s and not in o, which may be nil.
-func (s set) without(o set) set {
-	out := make(set, len(s))
+// without returns the elements of s that are not in o, which may be nil.
+func (s bitSet) without(o bitSet) bitSet {
+	out := make(bitSet, len(s))
 	for i := range s {
 		out[i] = s[i]
 		if i < len(o) {
@@ -48,15 +48,15 @@ func (s set) without(o set) set {
 	return out
 }
 
-// avoiding is without, unless that leaves nothing.
-func (s set) avoiding(o set) set {
-	if rest := s.without(o); !rest.empty() {
+// withoutUnlessEmpty returns s.without(o), or s itself if that would be empty.
+func (s bitSet) withoutUnlessEmpty(o bitSet) bitSet {
+	if rest := s.without(o); !rest.isEmpty() {
 		return rest
 	}
 	return s
 }
 
-func (s set) empty() bool {
+func (s bitSet) isEmpty() bool {
 	for _, w := range s {
 		if w != 0 {
 			return false
@@ -65,8 +65,8 @@ func (s set) empty() bool {
 	return true
 }
 
-// all gives the members in rising order.
-func (s set) all() iter.Seq[int] {
+// all yields the elements in ascending order.
+func (s bitSet) all() iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for i, w := range s {
 			for ; w != 0; w &= w - 1 {
@@ -78,17 +78,17 @@ func (s set) all() iter.Seq[int] {
 	}
 }
 
-// both gives what is in s and in o, which may be nil.
-func (s set) both(o set) set {
-	out := make(set, len(s))
+// intersect returns the elements that are in both s and o. o may be nil.
+func (s bitSet) intersect(o bitSet) bitSet {
+	out := make(bitSet, len(s))
 	for i := range min(len(s), len(o)) {
 		out[i] = s[i] & o[i]
 	}
 	return out
 }
 
-// meets reports whether s and o have something in common. Either may be nil.
-func (s set) meets(o set) bool {
+// overlaps reports whether s and o have something in common. Either may be nil.
+func (s bitSet) overlaps(o bitSet) bool {
 	for i := range min(len(s), len(o)) {
 		if s[i]&o[i] != 0 {
 			return true

@@ -8,8 +8,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Source is a source of devices without an agent. Its name, tags, site and customer select it,
-// as with adopted hosts: "*" and roles do not.
+// Source is something that warren polls for devices without an agent. Its name, tags, site and
+// customer select it, as with adopted hosts; "*" and roles do not.
 type Source interface {
 	GetName() string
 	GetTags() []string
@@ -17,33 +17,33 @@ type Source interface {
 	GetCustomer() string
 }
 
-// labelled is a Source with its labels as selectors have them.
-type labelled struct {
+// labelledSource is a Source with its customer code and site labels as selectors spell them.
+type labelledSource struct {
 	Source
 	code  string
 	sites []string
 }
 
-func labelsOf(s Source) labelled {
-	return labelled{s, identity.CustomerCode(s.GetCustomer()), siteLabels(s.GetSite(), s.GetCustomer())}
+func labelsOf(s Source) labelledSource {
+	return labelledSource{s, identity.CustomerCode(s.GetCustomer()), siteLabels(s.GetSite(), s.GetCustomer())}
 }
 
-func labelsOfAll(sources []Source) (out []labelled) {
+func labelsOfAll(sources []Source) (out []labelledSource) {
 	for _, s := range sources {
 		out = append(out, labelsOf(s))
 	}
 	return out
 }
 
-// selectingAny gives a function that tells whether a selector has one of the sources.
+// selectingAny returns a function that reports whether a selector matches any of the sources.
 func selectingAny(sources []Source) func(Selector) bool {
 	labels := labelsOfAll(sources)
 	return func(s Selector) bool {
-		return slices.ContainsFunc(labels, func(l labelled) bool { return l.selectedBy(s) })
+		return slices.ContainsFunc(labels, func(l labelledSource) bool { return l.selectedBy(s) })
 	}
 }
 
-func (l labelled) selectedBy(s Selector) bool {
+func (l labelledSource) selectedBy(s Selector) bool {
 	switch s.Kind {
 	case Name:
 		return s.Name == l.GetName()
@@ -58,8 +58,7 @@ func (l labelled) selectedBy(s Selector) bool {
 	return false
 }
 
-// OnSource gives the verbs that grants give a technician of log on a source at now. A nil p
-// gives none.
+// OnSource returns the verbs that a technician has on a source at now. A nil p gives none.
 func (p *Policy) OnSource(log trust.Records, t trust.Technician, source Source, now time.Time) (verbs []Verb) {
 	for _, i := range p.GrantsOnSource(log, t, source, now) {
 		verbs = append(verbs, p.Grants[i].Verbs...)
@@ -67,19 +66,21 @@ func (p *Policy) OnSource(log trust.Records, t trust.Technician, source Source, 
 	return verbs
 }
 
-// GrantsOnSource are the places in p.Grants of those that OnSource follows from.
+// GrantsOnSource returns the indexes in p.Grants of the grants that apply to a technician and a
+// source.
 func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source Source, now time.Time) (out []int) {
 	if p == nil {
 		return nil
 	}
+
 	l := labelsOf(source)
 	who := personOf(log, t)
 	for i := range p.Grants {
 		g := &p.Grants[i]
 		switch {
-		case !slices.ContainsFunc(g.Dst, l.selectedBy) || !p.names(g.Src, who):
-		case g.Within.confines() && (!g.Within.has(l.code) || !p.inside(l.code, who)):
-		case g.timed() && !ClockOf(log, now).admits(g.Period):
+		case !slices.ContainsFunc(g.Dst, l.selectedBy) || !p.selectsPerson(g.Src, who):
+		case g.Within.isSet() && (!g.Within.has(l.code) || !p.isStaffOf(l.code, who)):
+		case g.isLimited() && !ClockOf(log, now).surelyInPeriod(g.Period):
 		default:
 			out = append(out, i)
 		}
@@ -87,11 +88,11 @@ func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source So
 	return out
 }
 
-// person is a technician where there is no Directory.
+// person describes a technician for decisions that are made without a Directory.
 type person struct {
 	name  string
 	admin bool
-	// customer is the code of their machine's.
+	// customer is the code of the customer that the technician's machine belongs to.
 	customer string
 }
 
@@ -100,8 +101,8 @@ func personOf(log trust.Records, t trust.Technician) person {
 	return person{t.Name, t.Admin, identity.CustomerCode(node.Customer)}
 }
 
-// names tells whether the src of a grant has a technician.
-func (p *Policy) names(src []Selector, who person) bool {
+// selectsPerson reports whether any selector in src matches a technician.
+func (p *Policy) selectsPerson(src []Selector, who person) bool {
 	return slices.ContainsFunc(src, func(s Selector) bool {
 		switch s.Kind {
 		case Everyone:
@@ -111,16 +112,17 @@ func (p *Policy) names(src []Selector, who person) bool {
 		case InRole:
 			return who.admin
 		case InGroup:
-			return slices.ContainsFunc(p.members(s.Name), func(m Member) bool { return m.Name == who.name })
+			return slices.ContainsFunc(p.groupMembers(s.Name), func(m Member) bool { return m.Name == who.name })
 		case OfCustomer:
-			return p.inside(s.Name, who)
+			return p.isStaffOf(s.Name, who)
 		case WithTag, AtSite:
 		}
 		return false
 	})
 }
 
-// inside is index.staff for one person.
-func (p *Policy) inside(code string, who person) bool {
-	return code == who.customer || p.names(p.listed(code), who)
+// isStaffOf reports whether a customer owns the technician's machine, or lists the technician. It
+// is index.staffOf for one person.
+func (p *Policy) isStaffOf(code string, who person) bool {
+	return code == who.customer || p.selectsPerson(p.listedStaff(code), who)
 }

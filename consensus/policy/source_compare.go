@@ -7,27 +7,29 @@ import (
 	"warren/consensus/trust"
 )
 
-// CompareSources is Compare for the sources that there are, at one moment. A source has no
-// sessions, so only two rights can differ: "read", which any verb but ping gives, and run. Admins
-// have both without a grant.
+// CompareSources compares two policies for the existing sources of agentless devices, at one
+// moment. A source has no sessions, so only two rights can differ: "read", which any verb except
+// ping gives, and run. Admins have both without a grant.
 func CompareSources(before, after *Policy, log trust.Records, sources []Source, now time.Time) (c Comparison) {
 	for _, t := range log.Technicians() {
 		if t.Admin || !InForce(t, now) {
 			continue
 		}
+
 		gained := map[string][]string{}
 		lost := map[string][]string{}
 		for _, source := range sources {
-			was := sourceRights(before.OnSource(log, t, source, now))
-			is := sourceRights(after.OnSource(log, t, source, now))
+			oldRights := sourceRights(before.OnSource(log, t, source, now))
+			newRights := sourceRights(after.OnSource(log, t, source, now))
 			name := source.GetName() + " (source)"
-			for _, right := range is[min(len(was), len(is)):] {
+			for _, right := range newRights[min(len(oldRights), len(newRights)):] {
 				gained[right] = append(gained[right], name)
 			}
-			for _, right := range was[min(len(was), len(is)):] {
+			for _, right := range oldRights[min(len(oldRights), len(newRights)):] {
 				lost[right] = append(lost[right], name)
 			}
 		}
+
 		c.Allowed = append(c.Allowed, sourceChanges(t.Name, gained)...)
 		c.Denied = append(c.Denied, sourceChanges(t.Name, lost)...)
 	}

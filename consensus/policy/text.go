@@ -11,17 +11,19 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// Text is the text of a policy file as it is signed, stored and read everywhere:
-// UTF-8 without a byte-order mark. Editors on Windows put one there, or save
-// UTF-16. What is in another encoding comes back as it is, and Parse says where.
+// Text converts a policy file to the form in which it is signed and stored: UTF-8 without a
+// byte-order mark. Editors on Windows add such a mark, or save UTF-16. A file in another encoding
+// is returned unchanged, and Parse reports the first invalid byte.
 func Text(file []byte) []byte {
 	if rest, ok := bytes.CutPrefix(file, []byte("\xef\xbb\xbf")); ok {
 		return rest
 	}
-	order, marked := utf16Of(file)
+
+	order, marked := detectUTF16(file)
 	if order == nil {
 		return file
 	}
+
 	units := make([]uint16, 0, len(file)/2)
 	for pair := range slices.Chunk(file, 2) {
 		if len(pair) < 2 {
@@ -35,9 +37,9 @@ func Text(file []byte) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// utf16Of tells which UTF-16 a file is in, by its mark, or by its first
-// character: no other text has a zero byte there.
-func utf16Of(file []byte) (order binary.ByteOrder, marked bool) {
+// detectUTF16 returns the byte order of a UTF-16 file, or nil for another file. Without a
+// byte-order mark it checks the first character, since no other text has a zero byte there.
+func detectUTF16(file []byte) (order binary.ByteOrder, marked bool) {
 	switch {
 	case bytes.HasPrefix(file, []byte("\xff\xfe")):
 		return binary.LittleEndian, true
@@ -51,27 +53,27 @@ func utf16Of(file []byte) (order binary.ByteOrder, marked bool) {
 	return binary.LittleEndian, false
 }
 
-// word is text that holds no control characters. Where it does, somebody wrote
-// DOMAIN\user with one backslash, which makes the next letter another.
-func (r *reader) word(v *hujson.Value, what string) (string, bool) {
-	s, ok := r.text(v, what)
+// readWord reads a string without control characters. Such a character means that somebody wrote
+// DOMAIN\user with a single backslash, which starts an escape sequence.
+func (r *reader) readWord(v *hujson.Value, what string) (string, bool) {
+	s, ok := r.readString(v, what)
 	if ok && strings.ContainsAny(s, "\b\f\n\r\t") {
 		lit, _ := v.Value.(hujson.Literal)
-		r.fail(r.place(v), "%s", backslash(string(lit)))
+		r.fail(r.placeOf(v), "%s", backslashHint(string(lit)))
 		return "", false
 	}
 	return s, ok
 }
 
-// backslash says how a text in quotes is written that has a single one.
-func backslash(literal string) string {
+// backslashHint returns a message that shows a string literal with its single backslashes doubled.
+func backslashHint(literal string) string {
 	twice := strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `\`, `\\`).Replace(literal)
-	return "a single backslash changes the letter after it; write two backslashes: " + shortened(twice, 60)
+	return "a single backslash changes the letter after it; write two backslashes: " + truncateText(twice, 60)
 }
 
-// embellished says what to type where text begins with a character that word
-// processors, chats and web pages put in the place of a plain one.
-func embellished(text string) string {
+// typographyHint returns advice if text begins with a typographic character that word processors,
+// chats and web pages substitute for a plain one. Otherwise it returns "".
+func typographyHint(text string) string {
 	switch c, _ := utf8.DecodeRuneInString(text); {
 	case strings.ContainsRune("“”„‟‘’‚«»", c):
 		return "the quotation mark " + string(c) + ` was changed on its way here; type a plain " in its place`

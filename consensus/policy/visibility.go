@@ -7,18 +7,18 @@ import (
 	"warren/mesh/identity"
 )
 
-// Visibility is whose things somebody may be shown. What belongs to no customer is the
+// Visibility says which customers a viewer may see. Anything that belongs to no customer is the
 // provider's own, and is shown to everybody. The zero value shows no customer.
 type Visibility struct {
-	// All says that nothing is hidden.
+	// All means that nothing is hidden.
 	All bool
-	// Customers are the codes of those that are shown, sorted.
+	// Customers has the sorted codes of the visible customers.
 	Customers []string
-	// peers are the machines of other customers that the policy lets the machine meet.
+	// peers has the peers of the viewer's machine, which are visible even in other customers.
 	peers map[identity.NodeID]bool
 }
 
-// Customer tells whether what bears a customer's label may be shown.
+// Customer reports whether things with a customer's label may be shown.
 func (v Visibility) Customer(label string) bool {
 	if v.All || label == "" {
 		return true
@@ -27,51 +27,55 @@ func (v Visibility) Customer(label string) bool {
 	return found
 }
 
-// Device tells whether a member may be shown.
+// Device reports whether a member may be shown.
 func (v Visibility) Device(d trust.Device) bool { return v.Customer(d.Customer) || v.peers[d.ID] }
 
-// VisibleOn is what programs on a machine are shown: its own customer, and the machines that it
-// may meet. A controller is shown everything.
+// VisibleOn returns what programs on a machine may see: the machine's own customer, and its peers.
+// A controller sees everything.
 func (c *Compiled) VisibleOn(node identity.NodeID) Visibility {
-	d, ok := c.x.byID[node]
-	if !c.policy.boundaries || ok && slices.Contains(c.x.dir.Devices[d].Roles, trust.RoleController) {
+	d, ok := c.index.byID[node]
+	isController := ok && slices.Contains(c.index.dir.Devices[d].Roles, trust.RoleController)
+	if !c.policy.boundaries || isController {
 		return Visibility{All: true}
 	}
 	if !ok {
 		return Visibility{}
 	}
+
 	v := Visibility{peers: map[identity.NodeID]bool{}}
-	if code := identity.CustomerCode(c.x.dir.Devices[d].Customer); code != "" {
+	if code := identity.CustomerCode(c.index.dir.Devices[d].Customer); code != "" {
 		v.Customers = []string{code}
 	}
-	for i := range c.peers(d).all() {
-		v.peers[c.x.dir.Devices[i].ID] = true
+	for i := range c.peersOf(d).all() {
+		v.peers[c.index.dir.Devices[i].ID] = true
 	}
 	return v
 }
 
-// VisibleTo is what a technician is shown: what their machine is, and every customer on which,
-// or on one of whose things, they have a verb, whose register they may read, or that they manage.
-// Admins are shown everything, and so is whoever has a verb or the register on "*" by a grant
-// without "within".
+// VisibleTo returns what a technician may see. That is everything that is visible on their machine,
+// and each customer that they manage, whose register they may read, or on which (or on any of whose
+// machines and resources) they have a verb. Admins see everything, and so does a technician who has
+// a verb or the register on "*" from a grant without "within".
 func (c *Compiled) VisibleTo(technician string) Visibility {
-	t, ok := c.x.technicians[technician]
+	t, ok := c.index.technicians[technician]
 	if !ok {
 		return Visibility{All: !c.policy.boundaries}
 	}
-	v := c.VisibleOn(c.x.dir.Technicians[t].Node)
-	rows := c.policy.registerRights(c.x.person(t), c.x.dir.Clock.admits).Read
+
+	v := c.VisibleOn(c.index.dir.Technicians[t].Node)
+	rows := c.policy.registerRights(c.index.personAt(t), c.index.dir.Clock.surelyInPeriod).Read
 	if v.All || rows.All { // admins read all rows
 		return Visibility{All: true}
 	}
-	v.Customers = slices.Concat(v.Customers, rows.Codes, c.x.dir.Technicians[t].Manages)
-	reached := c.x.setOf()
+	v.Customers = slices.Concat(v.Customers, rows.Codes, c.index.dir.Technicians[t].Manages)
+
+	reached := c.index.setOf()
 	for i := range c.grants {
 		g := &c.grants[i]
 		if !g.people.has(t) {
 			continue
 		}
-		reached.join(g.targets)
+		reached.addAll(g.targets)
 		for _, s := range g.Dst {
 			switch {
 			case s.Kind == Everyone && g.customer == "":
@@ -83,11 +87,13 @@ func (c *Compiled) VisibleTo(technician string) Visibility {
 			}
 		}
 	}
-	for code, things := range c.x.customers {
-		if things.meets(reached) {
+
+	for code, things := range c.index.customers {
+		if things.overlaps(reached) {
 			v.Customers = append(v.Customers, code)
 		}
 	}
+
 	slices.Sort(v.Customers)
 	v.Customers = slices.Compact(v.Customers)
 	return v

@@ -12,45 +12,50 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file parses the single strings of a policy: selectors, verbs, users and ports.
+
 const nameRule = "a name is 1 to 63 of a-z, 0-9 and -, without - at its ends"
 
-// side tells sources from destinations: other selectors fit.
-type side struct {
-	what   string
-	groups bool
-	roles  []string
-	hint   string
+// selectorSide describes which selectors are valid as a source, or as a destination.
+type selectorSide struct {
+	description  string
+	allowsGroups bool
+	roles        []string
+	hint         string
 }
 
-func source() side {
-	return side{"a source", true, []string{"admin"}, ", group:NAME, role:admin"}
+func sourceSide() selectorSide {
+	return selectorSide{"a source", true, []string{"admin"}, ", group:NAME, role:admin"}
 }
 
-func destination() side {
+func destinationSide() selectorSide {
 	roles := []string{"controller", "gateway", "device", "technician"}
-	return side{"a destination", false, roles, ", role:" + strings.Join(roles, "|")}
+	return selectorSide{"a destination", false, roles, ", role:" + strings.Join(roles, "|")}
 }
 
-func (r *reader) selector(into *[]Selector, side side) func(*hujson.Value) {
+func (r *reader) selectorReader(into *[]Selector, side selectorSide) func(*hujson.Value) {
 	return func(v *hujson.Value) {
-		word, ok := r.word(v, side.what)
+		word, ok := r.readWord(v, side.description)
 		if !ok {
 			return
 		}
-		s, fits := readSelector(word, side)
-		s.Place = r.place(v)
-		if !fits {
-			r.fail(s.Place, "%s", side.mistake(word))
+
+		s, valid := readSelector(word, side)
+		s.Place = r.placeOf(v)
+		if !valid {
+			r.fail(s.Place, "%s", side.describeMistake(word))
 			return
 		}
-		r.out.newer = r.out.newer || s.Kind == OfCustomer || s.Kind == AtSite
+
+		r.out.hasNewerWords = r.out.hasNewerWords || s.Kind == OfCustomer || s.Kind == AtSite
 		*into = append(*into, s)
 	}
 }
 
-// readSelector reads one word; fits is false where it is none.
-func readSelector(word string, side side) (s Selector, fits bool) {
+// readSelector parses one selector, and reports whether it is valid on that side.
+func readSelector(word string, side selectorSide) (s Selector, valid bool) {
 	prefix, rest, colon := strings.Cut(word, ":")
+	isGroup := colon && prefix == "group"
 	switch {
 	case word == "*":
 		s.Kind = Everyone
@@ -61,10 +66,12 @@ func readSelector(word string, side side) (s Selector, fits bool) {
 		s.Kind = WithTag
 		s.Name = rest
 	case colon && prefix == "customer" && isLabel(rest):
-		s.Kind, s.Name = OfCustomer, identity.CustomerCode(rest)
+		s.Kind = OfCustomer
+		s.Name = identity.CustomerCode(rest)
 	case colon && prefix == "site" && isLabel(rest):
-		s.Kind, s.Name = AtSite, identity.Label(rest)
-	case colon && prefix == "group" && identity.ValidName(rest) && side.groups:
+		s.Kind = AtSite
+		s.Name = identity.Label(rest)
+	case isGroup && identity.ValidName(rest) && side.allowsGroups:
 		s.Kind = InGroup
 		s.Name = rest
 	case colon && prefix == "role" && slices.Contains(side.roles, rest):
@@ -76,18 +83,18 @@ func readSelector(word string, side side) (s Selector, fits bool) {
 	return s, true
 }
 
-// isLabel tells whether text can be what records call a site or a customer. Patterns are not.
+// isLabel reports whether text can be a site or a customer in a record. A pattern with "*" cannot.
 func isLabel(text string) bool {
 	return strings.TrimSpace(text) != "" && !strings.ContainsFunc(text, func(c rune) bool { return c == '*' || unicode.IsControl(c) })
 }
 
-func (s side) mistake(word string) string {
-	return fmt.Sprintf("%s is not %s: write *, NAME, tag:NAME, customer:CODE, site:NAME%s; %s", quote(word), s.what, s.hint, nameRule)
+func (s selectorSide) describeMistake(word string) string {
+	return fmt.Sprintf("%s is not %s: write *, NAME, tag:NAME, customer:CODE, site:NAME%s; %s", quote(word), s.description, s.hint, nameRule)
 }
 
-func (r *reader) verb(into *[]Verb) func(*hujson.Value) {
+func (r *reader) verbReader(into *[]Verb) func(*hujson.Value) {
 	return func(v *hujson.Value) {
-		word, ok := r.word(v, "a verb")
+		word, ok := r.readWord(v, "a verb")
 		switch {
 		case !ok:
 		case word == "*":
@@ -95,61 +102,65 @@ func (r *reader) verb(into *[]Verb) func(*hujson.Value) {
 		case slices.Contains(Verbs(), Verb(word)):
 			*into = append(*into, Verb(word))
 		default:
-			r.fail(r.place(v), "unknown verb %s; verbs are %s and *", quote(word),
-				join(Verbs(), func(v Verb) string { return string(v) }))
+			r.fail(r.placeOf(v), "unknown verb %s; verbs are %s and *", quote(word),
+				joinWithCommas(Verbs(), func(v Verb) string { return string(v) }))
 		}
 	}
 }
 
-func (r *reader) clipboard(v *hujson.Value) Clipboard {
-	word, ok := r.word(v, `"clipboard"`)
+func (r *reader) readClipboard(v *hujson.Value) Clipboard {
+	word, ok := r.readWord(v, `"clipboard"`)
 	if !ok {
 		return 0
 	}
-	at := slices.Index(clipboards(), word)
+
+	at := slices.Index(clipboardKeywords(), word)
 	if at < 0 {
-		r.fail(r.place(v), "unknown clipboard %s; it is both, in, out or none", quote(word))
+		r.fail(r.placeOf(v), "unknown clipboard %s; it is both, in, out or none", quote(word))
 		return 0
 	}
 	return Clipboard(at)
 }
 
-// user reads an OS user's name. Systems differ in what they allow (Windows has
-// spaces and backslashes), so only what cannot be one is refused.
-func (r *reader) user(into *[]string) func(*hujson.Value) {
+// userReader returns a function that reads an OS user's name. Systems differ in what they allow
+// (Windows has spaces and backslashes), so it refuses only names that are impossible everywhere.
+func (r *reader) userReader(into *[]string) func(*hujson.Value) {
 	return func(v *hujson.Value) {
-		name, ok := r.word(v, "an OS user")
+		name, ok := r.readWord(v, "an OS user")
 		if !ok {
 			return
 		}
-		odd := func(c rune) bool { return !unicode.IsPrint(c) || c == ':' || c == '/' }
+
+		isForbidden := func(c rune) bool { return !unicode.IsPrint(c) || c == ':' || c == '/' }
+		badLength := name == "" || len(name) > 256
 		switch {
-		case name == "" || len(name) > 256 || strings.ContainsFunc(name, odd) || name != strings.TrimSpace(name):
-			r.fail(r.place(v), "%s cannot be an OS user", quote(name))
+		case badLength || strings.ContainsFunc(name, isForbidden) || name != strings.TrimSpace(name):
+			r.fail(r.placeOf(v), "%s cannot be an OS user", quote(name))
 		case name != "*" && strings.Contains(name, "*"):
-			r.fail(r.place(v), "%s: patterns are not understood; * alone is any user but root", quote(name))
+			r.fail(r.placeOf(v), "%s: patterns are not understood; * alone is any user but root", quote(name))
 		default:
 			*into = append(*into, name)
 		}
 	}
 }
 
-func (r *reader) ports(into *[]Ports) func(*hujson.Value) {
+func (r *reader) portsReader(into *[]Ports) func(*hujson.Value) {
 	return func(v *hujson.Value) {
-		word, ok := r.word(v, "an ip rule")
+		word, ok := r.readWord(v, "an ip rule")
 		if !ok {
 			return
 		}
+
 		p, why := parsePorts(word)
 		if why != "" {
-			r.fail(r.place(v), "%s: %s", quote(word), why)
+			r.fail(r.placeOf(v), "%s: %s", quote(word), why)
 			return
 		}
 		*into = append(*into, p)
 	}
 }
 
-// parsePorts reads one word of "ip"; why is empty where it could.
+// parsePorts parses one element of "ip". why describes the mistake, and is empty on success.
 func parsePorts(word string) (p Ports, why string) {
 	switch word {
 	case "*":
@@ -157,6 +168,7 @@ func parsePorts(word string) (p Ports, why string) {
 	case "icmp":
 		return Ports{Protocol: ICMP}, ""
 	}
+
 	name, ports, colon := strings.Cut(word, ":")
 	switch {
 	case colon && name == "tcp":
@@ -171,6 +183,7 @@ func parsePorts(word string) (p Ports, why string) {
 		p.Last = 65535
 		return p, ""
 	}
+
 	first, last, isRange := strings.Cut(ports, "-")
 	if !isRange {
 		last = first
@@ -195,8 +208,8 @@ func parsePort(s string) (uint16, bool) {
 	return uint16(n), err == nil
 }
 
-// references checks what must be defined in the text itself.
-func (r *reader) references() {
+// checkReferences checks that the groups and tags in selectors are defined in the text.
+func (r *reader) checkReferences() {
 	groups := map[string]bool{}
 	for _, g := range r.out.Groups {
 		groups[g.Name] = true
@@ -205,18 +218,19 @@ func (r *reader) references() {
 	for _, t := range r.out.Tags {
 		tags[t.Name] = true
 	}
-	for s := range r.out.selectors() {
+
+	for s := range r.out.allSelectors() {
 		switch {
 		case s.Kind == InGroup && !groups[s.Name]:
 			r.fail(s.Place, "%s is not defined in \"groups\"", s)
-		case s.Kind == WithTag && r.out.declared && !tags[s.Name]:
+		case s.Kind == WithTag && r.out.declaresTags && !tags[s.Name]:
 			r.fail(s.Place, "%s is not declared; a policy with \"tags\" declares every tag it uses", s)
 		}
 	}
 }
 
-// selectors goes through all there are, in the order of the text.
-func (p *Policy) selectors() func(yield func(Selector) bool) {
+// allSelectors yields the selectors of all customers, grants and tests, in the order of the text.
+func (p *Policy) allSelectors() func(yield func(Selector) bool) {
 	return func(yield func(Selector) bool) {
 		for _, c := range p.Customers {
 			for _, s := range c.Technicians {
