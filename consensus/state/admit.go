@@ -13,23 +13,24 @@ import (
 	"warren/mesh/identity"
 )
 
-// admit compares every record that names an invite with the claim it answers,
-// and marks the claim as admitted. A record whose scope is not the invite's is
-// refused, so that what the inviter signed and what the approver signed are
-// one thing; an invite cannot be stretched by a slip or a trick at approval.
-func (ch *change) admit(log *trust.Log, entries []*warrenv1.Statement) error {
+// admitClaims checks every new record that names an invite against that invite and the machine's
+// claim on it, and marks the claim as admitted. A record whose scope differs from the invite's is
+// refused. So the inviter and the approver have signed the same thing, and an approval cannot widen
+// an invite by mistake or by a trick.
+func (ch *change) admitClaims(log *trust.Log, entries []*warrenv1.Statement) error {
 	for _, s := range entries {
-		e, err := entryIn(s)
+		e, err := decodeEntry(s)
 		if err != nil {
 			return err
 		}
+
 		switch body := e.GetBody().(type) {
 		case *warrenv1.Entry_Device:
 			err = ch.admitDevice(log, body.Device)
 		case *warrenv1.Entry_Technician:
 			err = ch.admitTechnician(log, body.Technician)
 		case *warrenv1.Entry_Admission:
-			err = ch.admitAlone(log, body.Admission)
+			err = ch.admitWithoutApproval(log, body.Admission)
 		}
 		if err != nil {
 			return err
@@ -42,14 +43,16 @@ func (ch *change) admitDevice(log *trust.Log, m *warrenv1.DeviceRecord) error {
 	if len(m.GetInvite()) == 0 {
 		return nil
 	}
-	row, claim, err := ch.answered(log, m.GetInvite(), identity.NodeIDOf(m.GetKey()))
+
+	row, claim, err := ch.findClaimToAdmit(log, m.GetInvite(), identity.NodeIDOf(m.GetKey()))
 	if err != nil {
 		return err
 	}
+
 	inv := row.invite
-	role := func(r string) bool { return r != inv.Role && r != invite.RoleDevice }
+	isExtraRole := func(r string) bool { return r != inv.Role && r != invite.RoleDevice }
 	switch {
-	case !slices.Contains(m.GetRoles(), inv.Role) || slices.ContainsFunc(m.GetRoles(), role):
+	case !slices.Contains(m.GetRoles(), inv.Role) || slices.ContainsFunc(m.GetRoles(), isExtraRole):
 		return fmt.Errorf("%w: roles %q where the invite gives %s", ErrDenied, m.GetRoles(), inv.Role)
 	case !sameSet(m.GetTags(), inv.Tags):
 		return fmt.Errorf("%w: tags %q where the invite gives %q", ErrDenied, m.GetTags(), inv.Tags)
@@ -61,7 +64,8 @@ func (ch *change) admitDevice(log *trust.Log, m *warrenv1.DeviceRecord) error {
 	case m.GetSupport() != inv.Support:
 		return fmt.Errorf("%w: another level of support than the invite's", ErrDenied)
 	}
-	ch.decide(claim, admitted, nil)
+
+	ch.setClaimState(claim, claimAdmitted, nil)
 	return nil
 }
 
@@ -69,9 +73,10 @@ func (ch *change) admitTechnician(log *trust.Log, m *warrenv1.TechnicianRecord) 
 	if len(m.GetInvite()) == 0 {
 		return nil
 	}
+
 	var node identity.NodeID
 	copy(node[:], m.GetNode())
-	row, claim, err := ch.answered(log, m.GetInvite(), node)
+	row, claim, err := ch.findClaimToAdmit(log, m.GetInvite(), node)
 	if err != nil {
 		return err
 	}
@@ -83,60 +88,66 @@ func (ch *change) admitTechnician(log *trust.Log, m *warrenv1.TechnicianRecord) 
 	case m.GetAdmin() && !row.invite.Admin:
 		return fmt.Errorf("%w: the invite makes no admin", ErrDenied)
 	}
-	ch.decide(claim, admitted, nil)
+
+	ch.setClaimState(claim, claimAdmitted, nil)
 	return nil
 }
 
-func (ch *change) admitAlone(log *trust.Log, m *warrenv1.Admission) error {
+func (ch *change) admitWithoutApproval(log *trust.Log, m *warrenv1.Admission) error {
 	var c warrenv1.Claim
 	if err := proto.Unmarshal(m.GetClaim().GetPayload(), &c); err != nil {
 		return fmt.Errorf("%w: decode claim: %w", ErrInvalid, err)
 	}
-	row, claim, err := ch.answered(log, c.GetInvite(), identity.NodeIDOf(c.GetNode()))
+
+	row, claim, err := ch.findClaimToAdmit(log, c.GetInvite(), identity.NodeIDOf(c.GetNode()))
 	if err != nil {
 		return err
 	}
 	if identity.HashOf(m.GetInvite()) != identity.HashOf(row.statement) {
 		return fmt.Errorf("%w: another invite under the same number", ErrDenied)
 	}
-	ch.decide(claim, admitted, nil)
+
+	ch.setClaimState(claim, claimAdmitted, nil)
 	return nil
 }
 
-// answered finds the invite and the open claim of node that a record names. A
-// technician's machine and person are two records of one claim.
-func (ch *change) answered(log *trust.Log, id []byte, node identity.NodeID) (*inviteRow, *claimRow, error) {
+// findClaimToAdmit finds the invite that a record names, and node's claim on it. The claim may
+// already be admitted, because a technician and their machine are two records for one claim.
+func (ch *change) findClaimToAdmit(log *trust.Log, id []byte, node identity.NodeID) (*inviteRow, *claimRow, error) {
 	var inviteID invite.ID
 	if copy(inviteID[:], id) != len(id) {
 		return nil, nil, fmt.Errorf("%w: an invite id of %d bytes", ErrInvalid, len(id))
 	}
-	row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(inviteID))
-	claim := get[claimRow](ch.txn, tableClaims, byID, claimKey(inviteID, node))
+
+	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(inviteID))
+	claim := getRow[claimRow](ch.txn, tableClaims, byID, claimKey(inviteID, node))
 	switch {
 	case row == nil:
 		return nil, nil, fmt.Errorf("%w: no invite %s", ErrUnknown, inviteKey(inviteID))
 	case claim == nil:
 		return nil, nil, fmt.Errorf("%w: machine %s claimed no use of invite %s", ErrUnknown, node.Short(), inviteKey(inviteID))
-	case claim.State == rejected:
+	case claim.State == claimRejected:
 		return nil, nil, fmt.Errorf("%w: machine %s was turned down", ErrDenied, node.Short())
-	case row.revoked(log):
+	case row.isRevoked(log):
 		return nil, nil, fmt.Errorf("%w: invite %s", ErrRevoked, inviteKey(inviteID))
 	}
 	return row, claim, nil
 }
 
-func (ch *change) decide(claim *claimRow, state int, rejection *warrenv1.Statement) {
-	if claim.State == pending {
+func (ch *change) setClaimState(claim *claimRow, state int, rejection *warrenv1.Statement) {
+	if claim.State == claimPending {
 		ch.meta.pending--
 	}
+
 	next := *claim
 	next.State = state
 	next.rejection = rejection
-	ch.put(tableClaims, &next)
+	ch.putRow(tableClaims, &next)
 }
 
 func sameSet(a, b []string) bool {
-	a, b = slices.Clone(a), slices.Clone(b)
+	a = slices.Clone(a)
+	b = slices.Clone(b)
 	slices.Sort(a)
 	slices.Sort(b)
 	return slices.Equal(a, b)

@@ -13,8 +13,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// record keeps what the audit log gains if the command goes through.
-func (ch *change) record(r *warrenv1.AuditRecord) { ch.records = append(ch.records, r) }
+// queueRecord queues a record, which is added to the audit log if the command succeeds.
+func (ch *change) queueRecord(r *warrenv1.AuditRecord) { ch.records = append(ch.records, r) }
 
 // recordEntries records each entry of next from a sequence on.
 func (ch *change) recordEntries(next *trust.Log, from uint64) error {
@@ -23,18 +23,18 @@ func (ch *change) recordEntries(next *trust.Log, from uint64) error {
 		if err != nil {
 			return fmt.Errorf("%w: record entry: %w", ErrInvalid, err)
 		}
-		ch.record(r)
+		ch.queueRecord(r)
 	}
 	return nil
 }
 
-// seal gives the records their numbers and puts them into the log.
-func (ch *change) seal() {
+// appendAuditRecords numbers and timestamps the queued records, and appends them to the audit log.
+func (ch *change) appendAuditRecords() {
 	for _, r := range ch.records {
 		r.Sequence = ch.meta.audit.Size()
 		r.Time = ch.now.UnixMilli()
 		r.Revision = ch.meta.revision
-		if ch.meta.commands() < command.RecoverySince {
+		if ch.meta.commandFormat() < command.RecoverySince {
 			ch.meta.audit = ch.meta.audit.Append(audit.Encode(r))
 		} else {
 			ch.meta.audit = ch.meta.audit.AppendRetaining(audit.Encode(r), ch.now)
@@ -42,25 +42,27 @@ func (ch *change) seal() {
 	}
 }
 
-// withinSince is the first format in which devices note what happens within a
-// session: who knows none of that kind would refuse what others take.
-const withinSince = 3
+// sessionNotesSince is the first format in which devices note events within a session. A controller
+// that does not know such notes would refuse a command that the others accept.
+const sessionNotesSince = 3
 
-// takeNotes records what one device noted, each note once. Notes that are
-// there already, all of them, are a success that changes nothing.
-func (ch *change) takeNotes(m *warrenv1.AuditNoted) error {
+// recordNotes adds one device's signed notes to the audit log, each note once. If the log already
+// has all of them, it succeeds and changes nothing.
+func (ch *change) recordNotes(m *warrenv1.AuditNoted) error {
 	if n := len(m.GetNotes()); n == 0 || n > audit.MaxNotes {
 		return fmt.Errorf("%w: %d notes, want 1 to %d", ErrInvalid, n, audit.MaxNotes)
 	}
+
 	var row chainRow
 	for i, s := range m.GetNotes() {
 		n, err := audit.OpenNote(s, ch.meta.log.Mesh())
 		if err != nil {
 			return err
 		}
-		if n.Act == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && ch.meta.commands() < withinSince {
-			return fmt.Errorf("%w: a note of what happened within a session is of format %d", ErrEarly, withinSince)
+		if n.Act == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && ch.meta.commandFormat() < sessionNotesSince {
+			return fmt.Errorf("%w: a note of what happened within a session is of format %d", ErrEarly, sessionNotesSince)
 		}
+
 		if i == 0 {
 			if row, err = ch.chainOf(n.Device); err != nil {
 				return err
@@ -69,28 +71,32 @@ func (ch *change) takeNotes(m *warrenv1.AuditNoted) error {
 		if n.Device != row.node {
 			return fmt.Errorf("%w: notes of two devices", ErrInvalid)
 		}
-		next, known, missing, anew, err := row.chain.Next(n)
+
+		next, known, missing, restarted, err := row.chain.Next(n)
 		if err != nil {
 			return err
 		}
 		if known {
 			continue
 		}
+
 		next.Record = ch.meta.audit.Size() + uint64(len(ch.records))
 		row.chain = next
-		ch.record(audit.Noted(ch.meta.log, n, missing, anew))
+		ch.queueRecord(audit.Noted(ch.meta.log, n, missing, restarted))
 	}
+
 	if len(ch.records) == 0 {
 		return nil
 	}
-	if err := ch.noteAllowance(&row, len(ch.records)); err != nil {
+	if err := ch.chargeNotes(&row, len(ch.records)); err != nil {
 		return err
 	}
-	ch.put(tableChains, &row)
+	ch.putRow(tableChains, &row)
 	return nil
 }
 
-// chainOf finds the chain of a device that may note.
+// chainOf returns the position of a member's chain of notes, or a new chain. It refuses a revoked
+// member.
 func (ch *change) chainOf(id identity.NodeID) (chainRow, error) {
 	d, ok := ch.meta.log.Device(id)
 	switch {
@@ -99,9 +105,11 @@ func (ch *change) chainOf(id identity.NodeID) (chainRow, error) {
 	case d.Revoked:
 		return chainRow{}, fmt.Errorf("%w: machine %s", ErrRevoked, d.Name)
 	}
-	if row := get[chainRow](ch.txn, tableChains, byID, id.String()); row != nil {
+
+	if row := getRow[chainRow](ch.txn, tableChains, byID, id.String()); row != nil {
 		return *row, nil
 	}
+
 	if ch.meta.chains >= MaxChains {
 		return chainRow{}, fmt.Errorf("%w: chains of %d devices", ErrFull, ch.meta.chains)
 	}
@@ -114,8 +122,9 @@ func (v View) marshalAudit(txn *memdb.Txn) *warrenv1.AuditSnapshot {
 	if log.Size() == 0 {
 		return nil
 	}
+
 	m := log.Snapshot()
-	for _, row := range all[chainRow](txn, tableChains, byID) {
+	for _, row := range listRows[chainRow](txn, tableChains, byID) {
 		c := ChainMessage(row.node, row.chain)
 		if !row.due.IsZero() {
 			c.Due = row.due.UnixMilli()
@@ -125,20 +134,21 @@ func (v View) marshalAudit(txn *memdb.Txn) *warrenv1.AuditSnapshot {
 	return m
 }
 
-// ChainMessage is a device's chain as it travels and is stored.
+// ChainMessage converts a device's chain of notes to the message in which it is sent and stored.
 func ChainMessage(device identity.NodeID, c audit.Chain) *warrenv1.NoteChain {
 	return &warrenv1.NoteChain{
 		Device: device[:], Chain: c.Number, Sequence: c.Sequence, Head: c.Head[:], Record: c.Record,
 	}
 }
 
-// restoreAudit takes over the log of a snapshot. One of format 1 has none: the
-// log then begins with what comes next.
+// restoreAudit restores the audit log from a snapshot. A snapshot of format 1 has none, and the log
+// then begins with the next command.
 func (ch *change) restoreAudit(m *warrenv1.AuditSnapshot) error {
 	log, err := audit.FromSnapshot(m)
 	if err != nil {
 		return err
 	}
+
 	ch.meta.audit = log
 	for _, c := range m.GetChains() {
 		if err := ch.restoreChain(c); err != nil {
@@ -150,22 +160,27 @@ func (ch *change) restoreAudit(m *warrenv1.AuditSnapshot) error {
 
 func (ch *change) restoreChain(m *warrenv1.NoteChain) error {
 	row := chainRow{chain: audit.Chain{Number: m.GetChain(), Sequence: m.GetSequence(), Record: m.GetRecord()}}
-	if len(m.GetDevice()) != len(row.node) || len(m.GetHead()) != len(row.chain.Head) || m.GetChain() == 0 ||
-		m.GetSequence() == 0 || m.GetRecord() >= ch.meta.audit.Size() || !validTime(m.GetDue()) {
+	validSizes := len(m.GetDevice()) == len(row.node) && len(m.GetHead()) == len(row.chain.Head)
+	validPosition := m.GetChain() != 0 && m.GetSequence() != 0 && m.GetRecord() < ch.meta.audit.Size()
+	if !validSizes || !validPosition || !validTime(m.GetDue()) {
 		return errors.New("a chain of notes that cannot be one")
 	}
+
 	copy(row.node[:], m.GetDevice())
 	copy(row.chain.Head[:], m.GetHead())
 	row.ID = row.node.String()
 	if m.GetDue() != 0 {
 		row.due = unixMilli(m.GetDue())
 	}
-	if _, ok := ch.meta.log.Device(row.node); !ok || get[chainRow](ch.txn, tableChains, byID, row.ID) != nil {
+
+	if _, ok := ch.meta.log.Device(row.node); !ok || getRow[chainRow](ch.txn, tableChains, byID, row.ID) != nil {
 		return fmt.Errorf("chain of notes of machine %s, which is not in the mesh, or twice", row.node.Short())
 	}
-	if ch.meta.chains++; ch.meta.chains > MaxChains {
+
+	ch.meta.chains++
+	if ch.meta.chains > MaxChains {
 		return fmt.Errorf("over %d chains of notes", MaxChains)
 	}
-	ch.put(tableChains, &row)
+	ch.putRow(tableChains, &row)
 	return nil
 }

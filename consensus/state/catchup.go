@@ -12,10 +12,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// CaughtUp gives the snapshot of v with all that a longer trust log has beyond v's, and with the
-// text of that log's policy. Commands cannot bring it back, because they need the invites, the
-// claims and each earlier policy's text, which only controllers had. The audit log gains a record
-// for each statement, with the time now.
+// CaughtUp returns a snapshot of v that also has the further statements of a longer trust log, and
+// the text of that log's policy. It is for a controller that has lost the end of its log. Commands
+// cannot restore that part, because they need the invites, the claims and each earlier policy's
+// text, which only controllers had. The audit log gains a record for each statement, with the time
+// now.
 //
 // No command may be applied to v's State meanwhile, since the two share the audit log's memory.
 func (v View) CaughtUp(longer *trust.Log, policy []byte, revision uint64, now time.Time) ([]byte, error) {
@@ -25,13 +26,13 @@ func (v View) CaughtUp(longer *trust.Log, policy []byte, revision uint64, now ti
 	if err := ch.catchUp(longer); err != nil {
 		return nil, err
 	}
-	if err := fits(policy, ch.meta.log); err != nil {
+	if err := checkPolicyText(policy, ch.meta.log); err != nil {
 		return nil, err
 	}
 
 	ch.meta.policy = policy
 	ch.meta.revision = revision
-	ch.seal()
+	ch.appendAuditRecords()
 	ch.txn.Commit()
 	return View{db: db, meta: ch.meta}.Marshal()
 }
@@ -62,23 +63,25 @@ func (ch *change) catchUp(longer *trust.Log) error {
 	if err := errors.Join(ch.recordEntries(extended, before.Len()), ch.recordChanges(extended, changes), ch.recordRevocations(next)); err != nil {
 		return err
 	}
-	for _, claim := range all[claimRow](ch.txn, tableClaims, byState, pending) {
+
+	for _, claim := range listRows[claimRow](ch.txn, tableClaims, byState, claimPending) {
 		if _, joined := next.Device(claim.claim.Node); joined {
-			ch.decide(claim, admitted, nil)
+			ch.setClaimState(claim, claimAdmitted, nil)
 		}
 	}
+
 	if next.HasRecoveryRecords() {
 		ch.meta.format = max(ch.meta.format, command.RecoverySince)
 	}
-	ch.grow(next)
+	ch.setLog(next)
 	return nil
 }
 
-// checkControllerTimes refuses what a controller has dated in the future, since timed grants end
-// by the time of the newest entry.
+// checkControllerTimes refuses entries that a controller has dated in the future, since timed
+// grants end by the time of the newest entry.
 func (ch *change) checkControllerTimes(entries []*warrenv1.Statement) error {
 	for _, s := range entries {
-		e, err := entryIn(s)
+		e, err := decodeEntry(s)
 		if err != nil {
 			return err
 		}
@@ -90,7 +93,7 @@ func (ch *change) checkControllerTimes(entries []*warrenv1.Statement) error {
 	return nil
 }
 
-// recordRevocations records those of next that the state's log lacks.
+// recordRevocations queues an audit record for each revocation of next that the state's log lacks.
 func (ch *change) recordRevocations(next *trust.Log) error {
 	recorded := map[[32]byte]bool{}
 	for _, s := range ch.meta.log.Revocations() {
@@ -105,7 +108,7 @@ func (ch *change) recordRevocations(next *trust.Log) error {
 		if err != nil {
 			return err
 		}
-		ch.record(r)
+		ch.queueRecord(r)
 	}
 	return nil
 }

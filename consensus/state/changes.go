@@ -12,38 +12,42 @@ import (
 	"warren/mesh/identity"
 )
 
-// amend changes members' records, all or none. Changes that are there already,
-// all of them, are a success that changes nothing.
-func (ch *change) amend(m *warrenv1.MembersChanged) error {
+// changeMembers applies signed changes of members' records, all or none. If the log already has all
+// of them, it succeeds and changes nothing.
+func (ch *change) changeMembers(m *warrenv1.MembersChanged) error {
 	log := ch.meta.log
 	if len(m.GetChanges()) == 0 || len(m.GetChanges()) > MaxEntries {
 		return fmt.Errorf("%w: %d changes, want 1 to %d", ErrInvalid, len(m.GetChanges()), MaxEntries)
 	}
-	if changed(log, m.GetChanges()) {
+	if hasAllChanges(log, m.GetChanges()) {
 		return nil
 	}
+
 	if len(m.GetEntries()) > 0 {
 		if err := ch.appendEntries(&warrenv1.EntriesAppended{Entries: m.GetEntries()}); err != nil {
 			return err
 		}
 		log = ch.meta.log
 	}
-	// Who is revoked here signs no more, on whichever entry.
+
+	// Passing log makes Amend doubt a signer who is revoked by now, whichever entry the change
+	// names.
 	next, err := log.Amend(log, m.GetChanges()...)
 	if err != nil {
 		return err
 	}
-	if ch.meta.commands() < command.SitesSince && next.HasSiteChanges() {
-		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commands())
+	if ch.meta.commandFormat() < command.SitesSince && next.HasSiteChanges() {
+		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commandFormat())
 	}
+
 	if err := ch.recordChanges(log, m.GetChanges()); err != nil {
 		return err
 	}
-	ch.grow(next)
+	ch.setLog(next)
 	return nil
 }
 
-// recordChanges records each of the changes that follow those of before.
+// recordChanges queues the audit records for changes that continue the log before.
 func (ch *change) recordChanges(before *trust.Log, changes []*warrenv1.Statement) error {
 	for _, s := range changes {
 		after, err := before.Amend(nil, s)
@@ -54,16 +58,17 @@ func (ch *change) recordChanges(before *trust.Log, changes []*warrenv1.Statement
 		if err != nil {
 			return err
 		}
+
 		for _, r := range records {
-			ch.record(r)
+			ch.queueRecord(r)
 		}
 		before = after
 	}
 	return nil
 }
 
-// changed reports whether the log has all the changes already.
-func changed(log *trust.Log, changes []*warrenv1.Statement) bool {
+// hasAllChanges reports whether the log already has all the changes.
+func hasAllChanges(log *trust.Log, changes []*warrenv1.Statement) bool {
 	for _, s := range changes {
 		var m warrenv1.Change
 		if proto.Unmarshal(s.GetPayload(), &m) != nil || !log.ContainsChange(identity.HashOf(s), m.GetSequence()) {
@@ -73,15 +78,16 @@ func changed(log *trust.Log, changes []*warrenv1.Statement) bool {
 	return true
 }
 
-// unmistaken refuses newcomers a name that a change gave to somebody. The log
-// cannot: it reads the same for who knows nothing of changes. next has the
-// entries.
-func unmistaken(next *trust.Log, entries []*warrenv1.Statement) error {
+// checkNewcomerNames refuses entries that admit a newcomer under a name that a change has assigned.
+// The trust log cannot refuse them, because it must read the same for members that do not support
+// changes. next is the log with the entries appended.
+func checkNewcomerNames(next *trust.Log, entries []*warrenv1.Statement) error {
 	if next.Changed() == 0 {
 		return nil
 	}
+
 	for _, s := range entries {
-		e, err := entryIn(s)
+		e, err := decodeEntry(s)
 		if err != nil {
 			return err
 		}
@@ -90,6 +96,7 @@ func unmistaken(next *trust.Log, entries []*warrenv1.Statement) error {
 				return err
 			}
 		}
+
 		id, ok := deviceOf(e)
 		if !ok || e.GetRenewal() != nil || e.GetLateRenewal() != nil {
 			continue

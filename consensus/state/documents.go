@@ -8,23 +8,24 @@ import (
 	"warren/consensus/document"
 )
 
-// Documents are the signed documents, apart from jobs.
+// Documents returns the signed documents, apart from jobs.
 func (v View) Documents() document.Set { return v.meta.documents }
 
-// Jobs are the documents that hold jobs.
+// Jobs returns the documents that hold jobs.
 func (v View) Jobs() document.Set { return v.meta.jobs }
 
-// changeDocument takes a document's next version, or a key for a new controller.
-// The same again is a success that changes nothing.
+// changeDocument stores a document's next version, or a sealed document's key for a new controller.
+// A repeated command succeeds and changes nothing.
 func (ch *change) changeDocument(m *warrenv1.DocumentChanged) (err error) {
 	kind := document.ClaimedKind(m.GetDocument())
 	set := &ch.meta.documents
-	if kind.Since > ch.meta.commands() {
-		return fmt.Errorf("%w: the document is of format %d, in force is %d", ErrEarly, kind.Since, ch.meta.commands())
+	if kind.Since > ch.meta.commandFormat() {
+		return fmt.Errorf("%w: the document is of format %d, in force is %d", ErrEarly, kind.Since, ch.meta.commandFormat())
 	}
 	if kind.Job {
 		set = &ch.meta.jobs
 	}
+
 	before := *set
 	var v *document.Version
 	if m.GetKey() != nil {
@@ -32,8 +33,9 @@ func (ch *change) changeDocument(m *warrenv1.DocumentChanged) (err error) {
 	} else {
 		*set, v, err = before.Put(m.GetDocument(), ch.meta.log, ch.now)
 	}
+
 	if v != nil {
-		ch.record(audit.Document(ch.meta.log, v.DocumentHeader, m.GetDocument().GetHeader()))
+		ch.queueRecord(audit.Document(ch.meta.log, v.DocumentHeader, m.GetDocument().GetHeader()))
 	}
 	ch.dirty = set.Sequence() != before.Sequence()
 	return err

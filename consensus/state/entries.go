@@ -15,9 +15,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// found founds the mesh. The same genesis again is a success that changes
-// nothing: whoever founds cannot always tell whether it took effect.
-func (ch *change) found(m *warrenv1.MeshFounded) error {
+// foundMesh creates the trust log from its first entries. Repeating the same genesis succeeds and
+// changes nothing, because the founder cannot always know whether the command took effect.
+func (ch *change) foundMesh(m *warrenv1.MeshFounded) error {
 	entries := m.GetEntries()
 	if len(entries) == 0 {
 		return fmt.Errorf("%w: no genesis", ErrInvalid)
@@ -28,43 +28,46 @@ func (ch *change) found(m *warrenv1.MeshFounded) error {
 		}
 		return nil
 	}
+
 	log, err := trust.Found(entries[0])
 	if err != nil {
 		return err
 	}
-	if err := ch.admit(log, entries[1:]); err != nil {
+	if err := ch.admitClaims(log, entries[1:]); err != nil {
 		return err
 	}
 	if log, err = log.Append(entries[1:]...); err != nil {
 		return err
 	}
-	if err := fits(m.GetPolicy(), log); err != nil {
+	if err := checkPolicyText(m.GetPolicy(), log); err != nil {
 		return err
 	}
+
 	ch.meta.policy = m.GetPolicy()
 	ch.meta.format = m.GetFormat()
 	if err := ch.recordEntries(log, 0); err != nil {
 		return err
 	}
-	ch.grow(log)
+	ch.setLog(log)
 	return nil
 }
 
-// appendEntries grows the trust log, all or none. Entries that are there
-// already, all of them, are a success that changes nothing.
 // MaxSkew is how far the clock of the controller that signs a renewal may be
 // from the leader's.
 const MaxSkew = 10 * time.Minute
 
+// appendEntries appends entries to the trust log, all or none. If the log already has all of them,
+// it succeeds and changes nothing.
 func (ch *change) appendEntries(m *warrenv1.EntriesAppended) error {
 	for _, s := range m.GetEntries() {
-		e, err := entryIn(s)
+		e, err := decodeEntry(s)
 		if err != nil {
 			return err
 		}
 		if e.GetPolicy() != nil {
 			return fmt.Errorf("%w: a policy's entry needs its text beside it", ErrInvalid)
 		}
+
 		off := ch.now.Sub(time.UnixMilli(e.GetTime())).Abs()
 		if e.GetLateRenewal() != nil && off > trust.ClockSkew {
 			return fmt.Errorf("%w: the clocks of the signer and the controller differ by %s", ErrInvalid, off.Round(time.Hour))
@@ -80,45 +83,50 @@ func (ch *change) appendAll(entries []*warrenv1.Statement) error {
 	if len(entries) == 0 || len(entries) > MaxEntries {
 		return fmt.Errorf("%w: %d entries, want 1 to %d", ErrInvalid, len(entries), MaxEntries)
 	}
+
 	log := ch.meta.log
-	if known, err := holds(log, entries); err != nil || known {
+	if known, err := hasAllEntries(log, entries); err != nil || known {
 		return err
 	}
-	if err := folds(log, entries); err != nil {
+	if err := checkFoldsPending(log, entries); err != nil {
 		return err
 	}
+
 	next, err := log.Append(entries...)
 	if err != nil {
 		return err
 	}
-	if next.HasNewerRecords() && ch.meta.commands() < command.CustomersSince {
-		return fmt.Errorf("%w: the record is of format %d, in force is %d", ErrEarly, command.CustomersSince, ch.meta.commands())
+
+	if next.HasNewerRecords() && ch.meta.commandFormat() < command.CustomersSince {
+		return fmt.Errorf("%w: the record is of format %d, in force is %d", ErrEarly, command.CustomersSince, ch.meta.commandFormat())
 	}
-	if next.HasProviderRecords() && ch.meta.commands() < command.ProvidersSince {
-		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commands())
+	if next.HasProviderRecords() && ch.meta.commandFormat() < command.ProvidersSince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commandFormat())
 	}
-	if next.HasRecoveryRecords() && ch.meta.commands() < command.RecoverySince {
-		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RecoverySince, ch.meta.commands())
+	if next.HasRecoveryRecords() && ch.meta.commandFormat() < command.RecoverySince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RecoverySince, ch.meta.commandFormat())
 	}
-	if err := vouchesForAll(log, entries); err != nil {
+
+	if err := checkMandatesCurrent(log, entries); err != nil {
 		return err
 	}
-	if err := unmistaken(next, entries); err != nil {
+	if err := checkNewcomerNames(next, entries); err != nil {
 		return err
 	}
-	if err := ch.admit(log, entries); err != nil {
+
+	if err := ch.admitClaims(log, entries); err != nil {
 		return err
 	}
 	if err := ch.recordEntries(next, log.Len()); err != nil {
 		return err
 	}
-	ch.grow(next)
+	ch.setLog(next)
 	return nil
 }
 
-// replacePolicy swaps the policy's text together with its entry.
+// replacePolicy replaces the policy's text, and appends the entry that signs its hash.
 func (ch *change) replacePolicy(m *warrenv1.PolicyReplaced) error {
-	e, err := entryIn(m.GetEntry())
+	e, err := decodeEntry(m.GetEntry())
 	if err != nil {
 		return err
 	}
@@ -132,14 +140,16 @@ func (ch *change) replacePolicy(m *warrenv1.PolicyReplaced) error {
 	if sum := sha256.Sum256(m.GetPolicy()); string(record.GetHash()) != string(sum[:]) {
 		return fmt.Errorf("%w: the text is not the one that was signed", ErrInvalid)
 	}
+
 	entries := []*warrenv1.Statement{m.GetEntry()}
-	if known, err := holds(ch.meta.log, entries); err != nil || known {
+	if known, err := hasAllEntries(ch.meta.log, entries); err != nil || known {
 		return err
 	}
 	_, revision := ch.meta.log.Policy()
 	if m.GetIfRevision() != revision || record.GetRevision() != revision+1 {
 		return fmt.Errorf("%w: the policy is at revision %d, this one replaces %d", ErrStale, revision, m.GetIfRevision())
 	}
+
 	if err := ch.appendAll(entries); err != nil {
 		return err
 	}
@@ -147,8 +157,8 @@ func (ch *change) replacePolicy(m *warrenv1.PolicyReplaced) error {
 	return nil
 }
 
-// revoke adds to the set that only grows.
-func (ch *change) revoke(m *warrenv1.Revoked) error {
+// addRevocations applies the revocations of a command. A revocation is never removed.
+func (ch *change) addRevocations(m *warrenv1.Revoked) error {
 	for _, s := range append([]*warrenv1.Statement{m.GetRevocation()}, m.GetMore()...) {
 		if err := ch.revokeOne(s); err != nil {
 			return err
@@ -161,7 +171,7 @@ func (ch *change) revokeOne(s *warrenv1.Statement) error {
 	log, err := ch.meta.log.Revoke(s)
 	if errors.Is(err, trust.ErrUnauthorised) {
 		if row := ch.ownInvite(s); row != nil {
-			return ch.withdraw(row, s)
+			return ch.withdrawInvite(row, s)
 		}
 	}
 	if err != nil {
@@ -170,21 +180,22 @@ func (ch *change) revokeOne(s *warrenv1.Statement) error {
 	if log == ch.meta.log {
 		return nil
 	}
+
 	r, err := audit.Revocation(ch.meta.log, s)
 	if err != nil {
 		return err
 	}
-	ch.record(r)
-	ch.grow(log)
+	ch.queueRecord(r)
+	ch.setLog(log)
 	return nil
 }
 
-// holds reports whether the log has all the entries already. To have some of
-// them is stale.
-func holds(log *trust.Log, entries []*warrenv1.Statement) (bool, error) {
+// hasAllEntries reports whether the log already has all the entries. If it has only some, the error
+// is ErrStale.
+func hasAllEntries(log *trust.Log, entries []*warrenv1.Statement) (bool, error) {
 	known := 0
 	for _, s := range entries {
-		e, err := entryIn(s)
+		e, err := decodeEntry(s)
 		if err != nil {
 			return false, err
 		}
@@ -192,20 +203,26 @@ func holds(log *trust.Log, entries []*warrenv1.Statement) (bool, error) {
 			known++
 		}
 	}
+
 	if known != 0 && known != len(entries) {
 		return false, fmt.Errorf("%w: %d of %d entries are there already", ErrStale, known, len(entries))
 	}
 	return known != 0, nil
 }
 
-// folds asks of the first signed entry that it folds what was revoked beside
-// the chain: else the chain would forget what a technician revoked before he
-// was revoked himself.
-func folds(log *trust.Log, entries []*warrenv1.Statement) error {
+// checkFoldsPending requires the first entry that admins have signed to fold the pending
+// revocations into the chain. Otherwise the chain could lose the revocations that a technician
+// signed before being revoked.
+func checkFoldsPending(log *trust.Log, entries []*warrenv1.Statement) error {
 	for _, s := range entries {
-		if e, err := entryIn(s); err != nil || e.GetAdmission() != nil || e.GetRenewal() != nil || log.SignedByManager(s) {
+		e, err := decodeEntry(s)
+		if err != nil {
 			continue
 		}
+		if e.GetAdmission() != nil || e.GetRenewal() != nil || log.SignedByManager(s) {
+			continue
+		}
+
 		if !log.FoldsAll(s) {
 			return fmt.Errorf("%w: something was revoked", ErrStale)
 		}
@@ -214,19 +231,19 @@ func folds(log *trust.Log, entries []*warrenv1.Statement) error {
 	return nil
 }
 
-// vouchesForAll asks of each mandate that it names the newest change. Otherwise members would
-// doubt what its manager has signed in the meantime.
-func vouchesForAll(log *trust.Log, entries []*warrenv1.Statement) error {
+// checkMandatesCurrent requires each mandate to name the newest change. Otherwise members would
+// doubt the changes that its manager has signed in the meantime.
+func checkMandatesCurrent(log *trust.Log, entries []*warrenv1.Statement) error {
 	for _, s := range entries {
-		if e, err := entryIn(s); err == nil && e.GetMandate() != nil && e.GetMandate().GetChanges() < log.Changed() {
+		if e, err := decodeEntry(s); err == nil && e.GetMandate() != nil && e.GetMandate().GetChanges() < log.Changed() {
 			return fmt.Errorf("%w: a machine was changed", ErrStale)
 		}
 	}
 	return nil
 }
 
-// fits compares a policy's text with what the chain says of it.
-func fits(text []byte, log *trust.Log) error {
+// checkPolicyText checks a policy's text against the hash in the trust log.
+func checkPolicyText(text []byte, log *trust.Log) error {
 	hash, revision := log.Policy()
 	switch {
 	case revision == 0 && len(text) == 0:
@@ -239,12 +256,12 @@ func fits(text []byte, log *trust.Log) error {
 	return nil
 }
 
-// entryIn decodes an entry. Whether its signatures hold is the trust log's
-// question.
-func entryIn(s *warrenv1.Statement) (*warrenv1.Entry, error) {
+// decodeEntry decodes an entry. The trust log verifies its signatures.
+func decodeEntry(s *warrenv1.Statement) (*warrenv1.Entry, error) {
 	if len(s.GetPayload()) > identity.MaxPayload {
 		return nil, fmt.Errorf("%w: an entry of %d bytes", ErrInvalid, len(s.GetPayload()))
 	}
+
 	e := &warrenv1.Entry{}
 	if err := proto.Unmarshal(s.GetPayload(), e); err != nil {
 		return nil, fmt.Errorf("%w: decode entry: %w", ErrInvalid, err)
@@ -252,7 +269,7 @@ func entryIn(s *warrenv1.Statement) (*warrenv1.Entry, error) {
 	return e, nil
 }
 
-// deviceOf is the machine an entry lets in.
+// deviceOf returns the machine that an entry admits or renews.
 func deviceOf(e *warrenv1.Entry) (identity.NodeID, bool) {
 	switch body := e.GetBody().(type) {
 	case *warrenv1.Entry_Device:
@@ -268,11 +285,11 @@ func deviceOf(e *warrenv1.Entry) (identity.NodeID, bool) {
 		copy(id[:], body.LateRenewal.GetNode())
 		return id, true
 	case *warrenv1.Entry_Renewal:
-		var here warrenv1.StillHere
-		if err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &here); err != nil {
+		var request warrenv1.StillHere
+		if err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &request); err != nil {
 			return identity.NodeID{}, false
 		}
-		return identity.NodeIDOf(here.GetKey()), true
+		return identity.NodeIDOf(request.GetKey()), true
 	default:
 		return identity.NodeID{}, false
 	}

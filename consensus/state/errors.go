@@ -12,37 +12,37 @@ import (
 	"warren/mesh/identity"
 )
 
-// What a refused command means to its caller. They cross the wire by name, so
-// that a follower's caller branches on the same ones.
+// The reasons why a command is refused. They are sent between controllers by name, so that a caller
+// on a follower can test for the same errors.
 var (
-	// ErrFounded: this controller belongs to another mesh already.
+	// ErrFounded means that this controller already belongs to another mesh.
 	ErrFounded = errors.New("a mesh is founded here already")
-	// ErrStale: the log's head or the policy moved since the author looked.
+	// ErrStale means that the log's head or the policy has changed since the author read it.
 	ErrStale = errors.New("changed meanwhile")
-	// ErrUsed: every use of the invite is bound to another machine.
+	// ErrUsed means that every use of the invite is bound to another machine.
 	ErrUsed = errors.New("invite already used")
-	// ErrExpired: the invite's time is over, or has not come.
+	// ErrExpired means that the invite has expired, or is not valid yet.
 	ErrExpired = errors.New("invite expired")
-	// ErrRevoked: the invite, the machine or the signer is revoked.
+	// ErrRevoked means that the invite, the machine or the signer is revoked.
 	ErrRevoked = errors.New("revoked")
-	// ErrUnknown: no such invite or claim.
+	// ErrUnknown means that there is no such invite or claim.
 	ErrUnknown = errors.New("unknown")
-	// ErrDenied: the signer may not, or the machine was turned down.
+	// ErrDenied means that the signer lacks the right, or the machine was rejected.
 	ErrDenied = errors.New("denied")
-	// ErrTaken: a name, key or address belongs to somebody else.
+	// ErrTaken means that a name, key or address belongs to somebody else.
 	ErrTaken = errors.New("taken")
-	// ErrFull: a bound is reached; room must be made first.
+	// ErrFull means that a limit is reached, and something must be removed first.
 	ErrFull = errors.New("full")
-	// ErrOften: the same author did it too many times of late.
+	// ErrOften means that the author has exceeded a rate limit.
 	ErrOften = errors.New("too often")
-	// ErrEarly: the command's kind is newer than what every controller knows.
+	// ErrEarly means that the command needs a format that not every controller supports yet.
 	ErrEarly = errors.New("not every controller knows this yet")
-	// ErrInvalid: the command breaks a rule; sending it again will not help.
+	// ErrInvalid means that the command breaks a rule. Sending it again will not help.
 	ErrInvalid = errors.New("invalid")
 )
 
-// refusal gives err one of this package's errors, and exactly one.
-func refusal(err error) error {
+// classifyRefusal returns err so that it wraps exactly one of this package's errors.
+func classifyRefusal(err error) error {
 	for _, own := range []error{
 		ErrFounded, ErrStale, ErrUsed, ErrExpired, ErrRevoked, ErrUnknown, ErrDenied, ErrTaken, ErrFull, ErrOften, ErrEarly, ErrInvalid,
 	} {
@@ -50,6 +50,7 @@ func refusal(err error) error {
 			return err
 		}
 	}
+
 	for _, pair := range []struct{ theirs, own error }{
 		{trust.ErrParent, ErrStale},
 		{trust.ErrMissing, ErrStale},
@@ -82,5 +83,6 @@ func refusal(err error) error {
 			return fmt.Errorf("%w: %w", pair.own, err)
 		}
 	}
+
 	return fmt.Errorf("%w: %w", ErrInvalid, err)
 }

@@ -17,51 +17,53 @@ import (
 )
 
 const (
-	// skew is how far the leader's clock may lag behind an inviter's.
-	skew = 10 * time.Minute
-	// forgetAfter is how long after its end an invite may make room.
+	// maxLeaderLag is how far the leader's clock may lag behind an inviter's.
+	maxLeaderLag = 10 * time.Minute
+	// forgetAfter is how long after its end an invite may be dropped to free space.
 	forgetAfter = 30 * 24 * time.Hour
-	// MaxWaiting bounds the machines that wait on one lasting invite, so that a link that has
-	// leaked cannot keep those of other links out.
+	// MaxWaiting limits the machines that wait on one lasting invite (an invite without an end), so
+	// that a leaked link cannot keep out the machines that use other links.
 	MaxWaiting = 100
 )
 
-// makeInvite stores an invite. The same one again is a success that changes
-// nothing.
+// makeInvite stores an invite. Repeating the same invite succeeds and changes nothing.
 func (ch *change) makeInvite(m *warrenv1.InviteMade) error {
 	s := m.GetInvite()
 	inv, err := invite.Open(s, ch.meta.log.Mesh(), ch.meta.log)
 	if err != nil {
 		return err
 	}
-	if needs := FormatOf(inv); ch.meta.commands() < needs {
-		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, needs, ch.meta.commands())
+	if needs := FormatOf(inv); ch.meta.commandFormat() < needs {
+		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, needs, ch.meta.commandFormat())
 	}
-	if row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(inv.ID)); row != nil {
+
+	if row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(inv.ID)); row != nil {
 		if identity.HashOf(row.statement) == identity.HashOf(s) {
 			return nil
 		}
 		return fmt.Errorf("%w: invite %s", ErrTaken, inviteKey(inv.ID))
 	}
-	if err := usable(inv, ch.now); err != nil {
+
+	if err := checkInviteTime(inv, ch.now); err != nil {
 		return err
 	}
-	if inv.NotBefore.After(ch.now.Add(skew)) {
+	if inv.NotBefore.After(ch.now.Add(maxLeaderLag)) {
 		return fmt.Errorf("%w: invite %s begins in the future, by the controller's clock", ErrInvalid, inviteKey(inv.ID))
 	}
-	if err := ch.allowance(inv); err != nil {
+	if err := ch.checkInviteLimits(inv); err != nil {
 		return err
 	}
-	if err := ch.room(); err != nil {
+	if err := ch.makeSpaceForInvite(); err != nil {
 		return err
 	}
-	ch.put(tableInvites, newInvite(inv, s, ch.now))
+
+	ch.putRow(tableInvites, newInvite(inv, s, ch.now))
 	ch.meta.invites++
-	ch.record(audit.InviteMade(ch.meta.log, inv, s))
+	ch.queueRecord(audit.InviteMade(ch.meta.log, inv, s))
 	return nil
 }
 
-// FormatOf is the oldest format that reads an invite, or 0 where any does.
+// FormatOf returns the oldest format that supports an invite, or 0 if every format does.
 func FormatOf(inv invite.Invite) uint32 {
 	switch {
 	case inv.Long():
@@ -72,110 +74,120 @@ func FormatOf(inv invite.Invite) uint32 {
 	return 0
 }
 
-// usable is Invite.At with the leader's clock, which may lag.
-func usable(inv invite.Invite, now time.Time) error {
+// checkInviteTime is Invite.At with a tolerance for a leader whose clock lags.
+func checkInviteTime(inv invite.Invite, now time.Time) error {
 	err := inv.At(now)
-	if errors.Is(err, invite.ErrNotYet) && !now.Add(skew).Before(inv.NotBefore) {
+	if errors.Is(err, invite.ErrNotYet) && !now.Add(maxLeaderLag).Before(inv.NotBefore) {
 		return nil
 	}
 	return err
 }
 
-// room fails where no further invite fits, after it forgot those that ended
-// long ago, with their claims. What they granted stands in the trust log.
-func (ch *change) room() error {
+// makeSpaceForInvite drops invites that ended long ago, with their claims, if the table is full. It
+// fails if the table is then still full. The members that those invites admitted stay in the trust
+// log.
+func (ch *change) makeSpaceForInvite() error {
 	if ch.meta.invites < MaxInvites {
 		return nil
 	}
-	ch.forget(all[inviteRow](ch.txn, tableInvites, byID), forgetAfter)
+
+	ch.forgetInvites(listRows[inviteRow](ch.txn, tableInvites, byID), forgetAfter)
 	if ch.meta.invites >= MaxInvites {
 		return fmt.Errorf("%w: %d invites", ErrFull, ch.meta.invites)
 	}
 	return nil
 }
 
-// forget drops those of rows that ended longer ago than after and that no
-// machine waits on, and lasting invites that were withdrawn, whose waiting machines
-// nobody can decide on any more.
-func (ch *change) forget(rows []*inviteRow, after time.Duration) {
+// forgetInvites drops the invites in rows that ended at least minAge ago and that no machine waits
+// on. It also drops lasting invites that were withdrawn, since nobody can approve their waiting
+// machines any more.
+func (ch *change) forgetInvites(rows []*inviteRow, minAge time.Duration) {
 	for _, row := range rows {
-		if row.invite.Lasting && !ch.withdrawn(row) || !row.invite.Lasting && ch.now.Sub(row.invite.NotAfter) < after {
+		stillLasts := row.invite.Lasting && !ch.isWithdrawn(row)
+		isRecent := !row.invite.Lasting && ch.now.Sub(row.invite.NotAfter) < minAge
+		if stillLasts || isRecent {
 			continue
 		}
-		claims := all[claimRow](ch.txn, tableClaims, byInvite, row.ID)
+
+		claims := listRows[claimRow](ch.txn, tableClaims, byInvite, row.ID)
 		waiting := countPending(claims)
 		if waiting > 0 && !row.invite.Lasting {
 			continue
 		}
+
 		for _, claim := range claims {
-			ch.drop(tableClaims, claim)
+			ch.deleteRow(tableClaims, claim)
 			ch.meta.claims--
 		}
 		ch.meta.pending -= waiting
+
 		if row.invite.Lasting && row.withdrawal != nil {
-			continue // without its withdrawal the invite could be handed in again
+			continue // keep the row with its withdrawal, or the invite could be replayed
 		}
-		ch.drop(tableInvites, row)
+		ch.deleteRow(tableInvites, row)
 		ch.meta.invites--
 	}
 }
 
-// withdrawn tells that an invite or its inviter was revoked.
-func (ch *change) withdrawn(row *inviteRow) bool {
-	return row.revoked(ch.meta.log) || ch.meta.log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer)
+// isWithdrawn reports whether an invite or its inviter was revoked.
+func (ch *change) isWithdrawn(row *inviteRow) bool {
+	return row.isRevoked(ch.meta.log) || ch.meta.log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer)
 }
 
 func countPending(claims []*claimRow) (n int) {
 	for _, c := range claims {
-		if c.State == pending {
+		if c.State == claimPending {
 			n++
 		}
 	}
 	return n
 }
 
-// claimInvite binds one use of an invite to one machine: the compare-and-set
-// that makes an invite good for as many machines as it says.
+// claimInvite binds one use of an invite to one machine. This compare-and-set is what limits an
+// invite to its number of uses.
 //
-// The machine that has a use may come again, and while it waits its newer
-// claim replaces the older. A further machine is refused, counted and shown.
+// A machine that holds a use may claim again, and while it waits, its newer claim replaces the
+// older. A machine beyond the number of uses is refused, and the attempt is counted and shown.
 func (ch *change) claimInvite(m *warrenv1.InviteClaimed) error {
 	s := m.GetClaim()
 	if !identity.ValidText(m.GetFrom(), MaxFrom) {
 		return fmt.Errorf("%w: an address that is not printable or over %d bytes", ErrInvalid, MaxFrom)
 	}
-	row, claim, err := ch.claimed(s)
+	row, claim, err := ch.verifyClaim(s)
 	if err != nil {
 		return err
 	}
-	earlier := get[claimRow](ch.txn, tableClaims, byID, claimKey(claim.Invite, claim.Node))
+
+	earlier := getRow[claimRow](ch.txn, tableClaims, byID, claimKey(claim.Invite, claim.Node))
 	switch {
 	case earlier == nil:
-	case earlier.State == rejected:
+	case earlier.State == claimRejected:
 		return fmt.Errorf("%w: machine %s was turned down", ErrDenied, claim.Node.Short())
-	case earlier.State == admitted, identity.HashOf(earlier.statement) == identity.HashOf(s):
+	case earlier.State == claimAdmitted, identity.HashOf(earlier.statement) == identity.HashOf(s):
 		return nil
 	}
-	if err := ch.open(row, claim); err != nil {
+
+	if err := ch.checkClaimable(row, claim); err != nil {
 		return err
 	}
 	if earlier == nil {
-		if err := ch.bind(row, claim, m); err != nil {
+		if err := ch.reserveUse(row, claim, m); err != nil {
 			return err
 		}
-		ch.record(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CLAIMED, row.invite, claim, m.GetFrom(), s))
+		ch.queueRecord(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CLAIMED, row.invite, claim, m.GetFrom(), s))
 	} else if claim.Time.Before(earlier.claim.Time) || claim.Keys.Counter < earlier.claim.Keys.Counter {
 		return fmt.Errorf("%w: machine %s sent a newer claim before", ErrStale, claim.Node.Short())
 	}
+
 	next := newClaim(claim, s)
 	next.from = m.GetFrom()
 	next.time = ch.now
-	ch.put(tableClaims, next)
+	ch.putRow(tableClaims, next)
 	return nil
 }
 
-// claimed verifies a claim against the invite it names.
-func (ch *change) claimed(s *warrenv1.Statement) (*inviteRow, invite.Claim, error) {
+// verifyClaim verifies a claim against the invite that it names.
+func (ch *change) verifyClaim(s *warrenv1.Statement) (*inviteRow, invite.Claim, error) {
 	var c warrenv1.Claim
 	if err := identity.Decode(s, identity.TypeClaim, &c); err != nil {
 		return nil, invite.Claim{}, err
@@ -184,7 +196,8 @@ func (ch *change) claimed(s *warrenv1.Statement) (*inviteRow, invite.Claim, erro
 	if copy(id[:], c.GetInvite()) != len(c.GetInvite()) {
 		return nil, invite.Claim{}, fmt.Errorf("%w: an invite id of %d bytes", ErrInvalid, len(c.GetInvite()))
 	}
-	row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
+
+	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
 	if row == nil {
 		return nil, invite.Claim{}, fmt.Errorf("%w: no invite %s", ErrUnknown, inviteKey(id))
 	}
@@ -192,11 +205,11 @@ func (ch *change) claimed(s *warrenv1.Statement) (*inviteRow, invite.Claim, erro
 	return row, claim, err
 }
 
-// open asks whether the invite still takes claims, and this machine's.
-func (ch *change) open(row *inviteRow, claim invite.Claim) error {
+// checkClaimable checks that the invite still accepts claims, and that this machine may claim it.
+func (ch *change) checkClaimable(row *inviteRow, claim invite.Claim) error {
 	log := ch.meta.log
 	switch {
-	case row.revoked(log):
+	case row.isRevoked(log):
 		return fmt.Errorf("%w: invite %s", ErrRevoked, row.ID)
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, claim.Node[:]):
 		return fmt.Errorf("%w: machine %s; it needs a new key", ErrRevoked, claim.Node.Short())
@@ -206,27 +219,30 @@ func (ch *change) open(row *inviteRow, claim invite.Claim) error {
 	if d, ok := log.Device(claim.Node); ok && row.invite.Role != invite.RoleTechnician {
 		return fmt.Errorf("%w: machine %s is in the mesh as %s", ErrTaken, claim.Node.Short(), d.Name)
 	}
-	return usable(row.invite, ch.now)
+	return checkInviteTime(row.invite, ch.now)
 }
 
-func (ch *change) bind(row *inviteRow, claim invite.Claim, m *warrenv1.InviteClaimed) error {
-	claims := all[claimRow](ch.txn, tableClaims, byInvite, row.ID)
-	bound := len(claims)
+// reserveUse counts a new claim against the invite's uses and the state's limits. If no use is
+// left, it records the refused attempt.
+func (ch *change) reserveUse(row *inviteRow, claim invite.Claim, m *warrenv1.InviteClaimed) error {
+	claims := listRows[claimRow](ch.txn, tableClaims, byInvite, row.ID)
+	used := len(claims)
 	if row.invite.Lasting && countPending(claims) >= MaxWaiting {
 		return fmt.Errorf("%w: %d machines wait on invite %s", ErrFull, MaxWaiting, row.ID)
 	}
-	if row.invite.Spent(bound) {
+	if row.invite.Spent(used) {
 		if row.refused.Count < MaxRefused {
 			next := *row
 			next.refused = Refused{Count: row.refused.Count + 1, Node: claim.Node, From: m.GetFrom(), Time: ch.now}
-			ch.put(tableInvites, &next)
-			ch.counted = true
-			ch.record(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_CLAIM_REFUSED, row.invite, claim, m.GetFrom(), m.GetClaim()))
+			ch.putRow(tableInvites, &next)
+			ch.commitOnError = true
+			ch.queueRecord(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_CLAIM_REFUSED, row.invite, claim, m.GetFrom(), m.GetClaim()))
 		}
-		return fmt.Errorf("%w: invite %s, %d of %d", ErrUsed, row.ID, bound, row.invite.Uses)
+		return fmt.Errorf("%w: invite %s, %d of %d", ErrUsed, row.ID, used, row.invite.Uses)
 	}
+
 	if ch.meta.pending >= MaxPending || ch.meta.claims >= MaxClaims {
-		ch.forget(slices.DeleteFunc(all[inviteRow](ch.txn, tableInvites, byID), func(r *inviteRow) bool { return !r.invite.Lasting }), 0)
+		ch.forgetInvites(slices.DeleteFunc(listRows[inviteRow](ch.txn, tableInvites, byID), func(r *inviteRow) bool { return !r.invite.Lasting }), 0)
 	}
 	if ch.meta.pending >= MaxPending {
 		return fmt.Errorf("%w: %d claims wait for a decision", ErrFull, ch.meta.pending)
@@ -234,50 +250,55 @@ func (ch *change) bind(row *inviteRow, claim invite.Claim, m *warrenv1.InviteCla
 	if ch.meta.claims >= MaxClaims {
 		return fmt.Errorf("%w: %d claims", ErrFull, ch.meta.claims)
 	}
+
 	ch.meta.claims++
 	ch.meta.pending++
 	return nil
 }
 
-// rejectClaim turns a machine down for good. The same again changes nothing.
+// rejectClaim rejects a machine's claim for good. Repeating the rejection changes nothing.
 func (ch *change) rejectClaim(m *warrenv1.ClaimRejected) error {
 	s := m.GetRejection()
 	id, node, signer, at, err := readRejection(s, ch.meta.log.Mesh())
 	if err != nil {
 		return err
 	}
+
 	name, admin, err := ch.meta.log.Inviter(signer, at)
 	if err != nil {
 		return err
 	}
-	if t, _ := ch.meta.log.Technician(signer); !admin && !t.Manages(ch.customerOfPlain(id)) {
+	if t, _ := ch.meta.log.Technician(signer); !admin && !t.Manages(ch.plainInviteCustomer(id)) {
 		return fmt.Errorf("%w: %s is no admin", ErrDenied, name)
 	}
-	claim := get[claimRow](ch.txn, tableClaims, byID, claimKey(id, node))
+
+	claim := getRow[claimRow](ch.txn, tableClaims, byID, claimKey(id, node))
 	switch {
 	case claim == nil:
 		return fmt.Errorf("%w: machine %s claimed no use of invite %s", ErrUnknown, node.Short(), inviteKey(id))
-	case claim.State == rejected:
+	case claim.State == claimRejected:
 		return nil
-	case claim.State == admitted:
+	case claim.State == claimAdmitted:
 		return fmt.Errorf("%w: machine %s is admitted; it can be revoked", ErrStale, node.Short())
 	}
-	ch.decide(claim, rejected, s)
-	ch.record(audit.Rejected(ch.meta.log, claim.claim, s))
+
+	ch.setClaimState(claim, claimRejected, s)
+	ch.queueRecord(audit.Rejected(ch.meta.log, claim.claim, s))
 	return nil
 }
 
-// customerOfPlain is the customer of an invite for plain managed devices, whose claims that
-// customer's managers may reject. It is empty for any other invite.
-func (ch *change) customerOfPlain(id invite.ID) string {
-	row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
+// plainInviteCustomer returns the customer of an invite for plain managed devices, whose claims
+// that customer's managers may reject. It returns "" for any other invite.
+func (ch *change) plainInviteCustomer(id invite.ID) string {
+	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
 	if row == nil || row.invite.Role != invite.RoleDevice || row.invite.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED {
 		return ""
 	}
 	return row.invite.Customer
 }
 
-// readRejection checks what needs no log.
+// readRejection decodes a rejection and verifies its signature and form, but not the signer's
+// rights.
 func readRejection(s *warrenv1.Statement, mesh identity.MeshID) (id invite.ID, node identity.NodeID, signer []byte, at time.Time, err error) {
 	var m warrenv1.Rejection
 	signers, err := identity.Open(s, identity.TypeRejection, &m)
@@ -294,13 +315,14 @@ func readRejection(s *warrenv1.Statement, mesh identity.MeshID) (id invite.ID, n
 	case m.GetTime() < 0 || m.GetTime() > math.MaxInt64/int64(time.Millisecond):
 		err = fmt.Errorf("%w: time %d", ErrInvalid, m.GetTime())
 	}
+
 	copy(id[:], m.GetInvite())
 	copy(node[:], m.GetNode())
 	return id, node, signers[0], time.UnixMilli(m.GetTime()), err
 }
 
-// SignRejection makes the statement that turns node's claim on an invite down,
-// with the key of an admin or a manager.
+// SignRejection signs the statement that rejects node's claim on an invite, with the key of an
+// admin or a manager.
 func SignRejection(mesh identity.MeshID, id invite.ID, node identity.NodeID, now time.Time, admin ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	return identity.Sign(identity.TypeRejection, &warrenv1.Rejection{
 		Mesh: mesh[:], Invite: id[:], Node: node[:], Time: now.UnixMilli(),

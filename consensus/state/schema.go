@@ -15,6 +15,7 @@ import (
 	"warren/mesh/identity"
 )
 
+// The tables and indexes of the state's in-memory database.
 const (
 	tableMeta    = "meta"
 	tableInvites = "invites"
@@ -27,42 +28,42 @@ const (
 	byState  = "state"
 )
 
-// Rows are immutable once they are in the database. Exported fields are those
-// that indexes read.
+// Rows are immutable once they are in the database. A field is exported if an index reads it.
 type (
-	// meta is the one row that makes a snapshot of the database whole.
+	// meta is a single row with all state outside the other tables, so that a snapshot of the
+	// database is complete.
 	meta struct {
 		ID       string
 		log      *trust.Log // nil before founding
 		policy   []byte
 		revision uint64
-		format   uint32 // of commands; 0 is 1
+		format   uint32 // the format of commands; 0 means 1
 		audit    audit.Log
 
 		documents, jobs document.Set
 		register        rows.Set
 
-		invites, claims, pending, chains int
-		rows                             int // their weight, in bytes
+		invites, claims, pending, chains int // counts of rows
+		rowBytes                         int // the sum of all rows' snapshotSize
 	}
 	inviteRow struct {
 		ID         string
 		Signer     string // hex
 		invite     invite.Invite
-		made       time.Time // the leader's clock when it was taken in
+		made       time.Time // the leader's clock when the invite was stored
 		statement  *warrenv1.Statement
 		refused    Refused
 		withdrawal *warrenv1.Statement // nil unless the inviter has revoked it
 	}
-	// chainRow is where a device's notes are.
+	// chainRow holds the position of a device's chain of audit notes.
 	chainRow struct {
-		ID    string // the node's
+		ID    string // the NodeID
 		node  identity.NodeID
 		chain audit.Chain
-		due   time.Time // see noteAllowance
+		due   time.Time // for the rate limit; see chargeNotes
 	}
 	claimRow struct {
-		ID        string // the invite's, then the node's
+		ID        string // the invite's ID followed by the NodeID
 		Invite    string
 		State     int
 		claim     invite.Claim
@@ -74,12 +75,12 @@ type (
 )
 
 const (
-	pending  = int(warrenv1.ClaimState_CLAIM_STATE_PENDING)
-	admitted = int(warrenv1.ClaimState_CLAIM_STATE_ADMITTED)
-	rejected = int(warrenv1.ClaimState_CLAIM_STATE_REJECTED)
+	claimPending  = int(warrenv1.ClaimState_CLAIM_STATE_PENDING)
+	claimAdmitted = int(warrenv1.ClaimState_CLAIM_STATE_ADMITTED)
+	claimRejected = int(warrenv1.ClaimState_CLAIM_STATE_REJECTED)
 )
 
-func schema() *memdb.DBSchema {
+func newSchema() *memdb.DBSchema {
 	id := &memdb.IndexSchema{Name: byID, Unique: true, Indexer: &memdb.StringFieldIndex{Field: "ID"}}
 	table := func(name string, more ...*memdb.IndexSchema) *memdb.TableSchema {
 		t := &memdb.TableSchema{Name: name, Indexes: map[string]*memdb.IndexSchema{byID: id}}
@@ -88,6 +89,7 @@ func schema() *memdb.DBSchema {
 		}
 		return t
 	}
+
 	return &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{
 		tableMeta: table(tableMeta),
 		tableInvites: table(tableInvites, &memdb.IndexSchema{
@@ -111,12 +113,12 @@ func claimKey(id invite.ID, node identity.NodeID) string { return inviteKey(id) 
 
 func newClaim(c invite.Claim, s *warrenv1.Statement) *claimRow {
 	return &claimRow{
-		ID: claimKey(c.Invite, c.Node), Invite: inviteKey(c.Invite), State: pending, claim: c, statement: s,
+		ID: claimKey(c.Invite, c.Node), Invite: inviteKey(c.Invite), State: claimPending, claim: c, statement: s,
 	}
 }
 
-// get finds a row by an index; nil if there is none.
-func get[R any](txn *memdb.Txn, table, index string, args ...any) *R {
+// getRow finds a row by an index. It returns nil if there is none.
+func getRow[R any](txn *memdb.Txn, table, index string, args ...any) *R {
 	got, err := txn.First(table, index, args...)
 	if err != nil {
 		panic(err) // a wrong table or index
@@ -125,13 +127,14 @@ func get[R any](txn *memdb.Txn, table, index string, args ...any) *R {
 	return row
 }
 
-// all lists the rows of an index, in its order.
-func all[R any](txn *memdb.Txn, table, index string, args ...any) []*R {
+// listRows returns the matching rows in the order of the index.
+func listRows[R any](txn *memdb.Txn, table, index string, args ...any) []*R {
 	var rows []*R
 	it, err := txn.Get(table, index, args...)
 	if err != nil {
 		panic(err)
 	}
+
 	for got := it.Next(); got != nil; got = it.Next() {
 		if row, ok := got.(*R); ok {
 			rows = append(rows, row)
@@ -141,7 +144,7 @@ func all[R any](txn *memdb.Txn, table, index string, args ...any) []*R {
 }
 
 func metaIn(txn *memdb.Txn) meta {
-	if m := get[meta](txn, tableMeta, byID, tableMeta); m != nil {
+	if m := getRow[meta](txn, tableMeta, byID, tableMeta); m != nil {
 		return *m
 	}
 	return meta{ID: tableMeta}

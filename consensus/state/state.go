@@ -11,57 +11,56 @@ import (
 	"warren/consensus/trust"
 )
 
-// Bounds of a state.
+// Limits of the state.
 const (
 	// MaxPolicy bounds the policy's text. With its signed entry it has to fit
 	// into one command.
 	MaxPolicy = command.MaxSize - 128<<10
 	// MaxEntries bounds the entries of one command.
 	MaxEntries = 2048
-	// MaxInvites and MaxClaims bound what is kept; what ended long ago makes
-	// room.
+	// MaxInvites and MaxClaims limit the stored invites and claims. Invites that ended long ago are
+	// dropped to free space.
 	MaxInvites = 10_000
 	MaxClaims  = 100_000
 	// MaxPending bounds the claims that wait for a decision.
 	MaxPending = 10_000
 	// MaxFrom bounds the address a claim came from, in bytes.
 	MaxFrom = 256
-	// MaxChains bounds the devices whose chains of notes are known.
+	// MaxChains limits the devices whose chains of audit notes are tracked.
 	MaxChains = 100_000
-	// MaxRefused is where counting of refused claims on an invite stops.
+	// MaxRefused is the highest count of refused claims on an invite.
 	MaxRefused = 255
 )
 
-// Result is what Apply answers.
+// Result is the outcome of Apply.
 type Result struct {
-	// Err wraps exactly one of this package's errors when the command was
-	// refused; then nothing changed, but that a claim on a used invite is
-	// counted.
+	// Err wraps exactly one of this package's errors if the command was refused. The state is then
+	// unchanged, except that a claim on a used invite is counted.
 	Err error
 	// Revision is the Raft index of the newest change after the command.
 	Revision uint64
 }
 
-// State is what a controller knows. Apply and Unmarshal are called by one
-// goroutine at a time; everything else by any, meanwhile.
+// State is a controller's replicated state. Only one goroutine at a time may call Apply or
+// Unmarshal. Any goroutine may call the other methods meanwhile.
 type State struct {
-	db    *memdb.MemDB
-	bound int // of a snapshot, in bytes: MaxSnapshot
+	db        *memdb.MemDB
+	sizeLimit int // of a snapshot, in bytes: MaxSnapshot
 }
 
-// New is the state before a mesh is founded.
+// New returns the empty state, before a mesh is founded.
 func New() *State {
-	db, err := memdb.NewMemDB(schema())
+	db, err := memdb.NewMemDB(newSchema())
 	if err != nil {
-		panic(err) // the schema is a constant, and wrong
+		panic(err) // the schema is constant, so this is a programming error
 	}
-	return &State{db: db, bound: MaxSnapshot}
+	return &State{db: db, sizeLimit: MaxSnapshot}
 }
 
-// Apply applies the command that Raft committed at index. It is pure and
-// total: see the package's promises.
+// Apply applies the command that Raft committed at index. It is deterministic, and returns a result
+// for every input; see the package's guarantees.
 func (s *State) Apply(index uint64, c command.Command) (result Result) {
-	ch := &change{txn: s.db.Txn(true), now: c.Time, bound: s.bound}
+	ch := &change{txn: s.db.Txn(true), now: c.Time, sizeLimit: s.sizeLimit}
 	ch.meta = metaIn(ch.txn)
 	before := ch.meta.revision
 	defer ch.txn.Abort() // does nothing after a commit
@@ -70,58 +69,63 @@ func (s *State) Apply(index uint64, c command.Command) (result Result) {
 			result = Result{Err: fmt.Errorf("%w: applying %s panicked: %v", ErrInvalid, c.Kind, p), Revision: before}
 		}
 	}()
-	err := ch.apply(c)
-	keep := ch.dirty && (err == nil || ch.counted)
-	if keep {
+
+	err := ch.applyCommand(c)
+	commit := ch.dirty && (err == nil || ch.commitOnError)
+	if commit {
 		ch.meta.revision = index
-		ch.seal()
-		if full := ch.meta.room(c.Kind, s.bound); full != nil {
-			keep = false
+		ch.appendAuditRecords()
+		if full := ch.meta.checkSize(c.Kind, s.sizeLimit); full != nil {
+			commit = false
 			if err == nil {
 				err = full
 			}
 		}
 	}
+
 	if err != nil {
-		err = refusal(fmt.Errorf("%s: %w", c.Kind, err))
+		err = classifyRefusal(fmt.Errorf("%s: %w", c.Kind, err))
 	}
-	if !keep {
+	if !commit {
 		return Result{Err: err, Revision: before}
 	}
-	ch.put(tableMeta, &ch.meta)
+
+	ch.putRow(tableMeta, &ch.meta)
 	ch.txn.Commit()
 	return Result{Err: err, Revision: index}
 }
 
-// change is one command being applied.
+// change is the transaction in which one command is applied.
 type change struct {
-	txn   *memdb.Txn
-	meta  meta
-	now   time.Time
-	bound int // of the State
-	// dirty: something was put. counted: keep it although the command was
-	// refused.
-	dirty, counted bool
-	// records are what the audit log gains when all went well.
+	txn       *memdb.Txn
+	meta      meta
+	now       time.Time
+	sizeLimit int // State.sizeLimit
+	// dirty means that something was written.
+	dirty bool
+	// commitOnError means that the writes are committed although the command was refused.
+	commitOnError bool
+	// records are added to the audit log when the transaction commits.
 	records []*warrenv1.AuditRecord
 }
 
-func (ch *change) apply(c command.Command) error {
+func (ch *change) applyCommand(c command.Command) error {
 	if c.Time.IsZero() {
 		return fmt.Errorf("%w: no leader stamped it", ErrInvalid)
 	}
 	if body, ok := c.Body.(*warrenv1.MeshFounded); ok {
-		return ch.found(body)
+		return ch.foundMesh(body)
 	}
 	if ch.meta.log == nil {
 		return fmt.Errorf("%w: no mesh is founded here", ErrInvalid)
 	}
-	if c.Format() > ch.meta.commands() {
-		return fmt.Errorf("%w: it is of format %d, in force is %d", ErrEarly, c.Format(), ch.meta.commands())
+	if c.Format() > ch.meta.commandFormat() {
+		return fmt.Errorf("%w: it is of format %d, in force is %d", ErrEarly, c.Format(), ch.meta.commandFormat())
 	}
+
 	switch body := c.Body.(type) {
 	case *warrenv1.FormatRaised:
-		return ch.raise(body)
+		return ch.raiseFormat(body)
 	case *warrenv1.EntriesAppended:
 		return ch.appendEntries(body)
 	case *warrenv1.PolicyReplaced:
@@ -133,11 +137,11 @@ func (ch *change) apply(c command.Command) error {
 	case *warrenv1.ClaimRejected:
 		return ch.rejectClaim(body)
 	case *warrenv1.Revoked:
-		return ch.revoke(body)
+		return ch.addRevocations(body)
 	case *warrenv1.AuditNoted:
-		return ch.takeNotes(body)
+		return ch.recordNotes(body)
 	case *warrenv1.MembersChanged:
-		return ch.amend(body)
+		return ch.changeMembers(body)
 	case *warrenv1.DocumentChanged:
 		return ch.changeDocument(body)
 	case *warrenv1.RowsChanged:
@@ -151,39 +155,43 @@ func (ch *change) apply(c command.Command) error {
 	}
 }
 
-// commands is the format of commands in force.
-func (m *meta) commands() uint32 { return max(m.format, 1) }
+// commandFormat returns the mesh's current format of commands.
+func (m *meta) commandFormat() uint32 { return max(m.format, 1) }
 
-// raise lets a newer format in. It never falls; the same again changes nothing.
-func (ch *change) raise(m *warrenv1.FormatRaised) error {
-	if m.GetFormat() > ch.meta.commands() {
+// raiseFormat switches to a newer format. The same or an older format changes nothing.
+func (ch *change) raiseFormat(m *warrenv1.FormatRaised) error {
+	if m.GetFormat() > ch.meta.commandFormat() {
 		ch.meta.format = m.GetFormat()
 		ch.dirty = true
 	}
 	return nil
 }
 
-// put writes a row; it fails only where schema and rows do not fit together.
-func (ch *change) put(table string, r row) {
-	ch.meta.rows += r.weight()
-	if was, err := ch.txn.First(table, byID, r.key()); err != nil {
+// putRow inserts or replaces a row. It panics only if the row does not match the schema.
+func (ch *change) putRow(table string, r row) {
+	ch.meta.rowBytes += r.snapshotSize()
+	if old, err := ch.txn.First(table, byID, r.primaryKey()); err != nil {
 		panic(err)
-	} else if was, ok := was.(row); ok {
-		ch.meta.rows -= was.weight()
+	} else if old, ok := old.(row); ok {
+		ch.meta.rowBytes -= old.snapshotSize()
 	}
+
 	if err := ch.txn.Insert(table, r); err != nil {
 		panic(err)
 	}
 	ch.dirty = true
 }
 
-func (ch *change) drop(table string, r row) {
-	ch.meta.rows -= r.weight()
+func (ch *change) deleteRow(table string, r row) {
+	ch.meta.rowBytes -= r.snapshotSize()
 	if err := ch.txn.Delete(table, r); err != nil {
 		panic(err)
 	}
 	ch.dirty = true
 }
 
-// grow replaces the trust log.
-func (ch *change) grow(log *trust.Log) { ch.meta.log, ch.dirty = log, true }
+// setLog replaces the trust log.
+func (ch *change) setLog(log *trust.Log) {
+	ch.meta.log = log
+	ch.dirty = true
+}

@@ -14,34 +14,35 @@ import (
 	"warren/mesh/identity"
 )
 
-// View is the state at one moment. It never changes, and its methods may be
-// called from any goroutine. What it returns is shared and not to be changed.
+// View is the state at one moment. It is immutable, and its methods may be called from any
+// goroutine. Their results are shared and must not be modified.
 type View struct {
 	db   *memdb.MemDB
 	meta meta
 }
 
-// InviteRow is an invite and what became of it.
+// InviteRow is an invite with its uses and its status.
 type InviteRow struct {
 	Invite    invite.Invite
 	Statement *warrenv1.Statement
-	// Nodes are the machines its uses are bound to, the first one first.
+	// Nodes are the machines that have claimed the invite's uses, oldest claim first.
 	Nodes   []identity.NodeID
 	Refused Refused
 	Revoked bool
 }
 
-// Refused tells of machines that came when every use was bound to others.
+// Refused describes the claims that were refused because other machines had taken every use of the
+// invite.
 type Refused struct {
 	// Count stops at MaxRefused.
 	Count int
-	// Node, From and Time are of the newest attempt.
+	// Node, From and Time describe the newest attempt.
 	Node identity.NodeID
 	From string
 	Time time.Time
 }
 
-// ClaimRow is a machine's claim on an invite and where it stands.
+// ClaimRow is a machine's claim on an invite, with its status.
 type ClaimRow struct {
 	Claim     invite.Claim
 	Statement *warrenv1.Statement
@@ -50,18 +51,18 @@ type ClaimRow struct {
 	// Time is the leader's clock when the claim came.
 	Time  time.Time
 	State warrenv1.ClaimState
-	// Rejection is what turned it down, else nil.
+	// Rejection is the statement that rejected the claim, or nil.
 	Rejection *warrenv1.Statement
 }
 
-// Snapshot is the view of now. It costs the same at any size.
+// Snapshot returns a view of the current state. Its cost does not depend on the state's size.
 func (s *State) Snapshot() View {
 	db := s.db.Snapshot()
 	return View{db: db, meta: metaIn(db.Txn(false))}
 }
 
-// Watch is closed at the next change. Take it before the view that it is to
-// follow.
+// Watch returns a channel that is closed at the next change. Call it before Snapshot, so that no
+// change after that view is missed.
 func (s *State) Watch() <-chan struct{} {
 	ch, _, err := s.db.Txn(false).FirstWatch(tableMeta, byID, tableMeta)
 	if err != nil {
@@ -70,117 +71,118 @@ func (s *State) Watch() <-chan struct{} {
 	return ch
 }
 
-// Log is the trust log; nil before founding.
+// Log returns the trust log, or nil before the mesh is founded.
 func (v View) Log() *trust.Log { return v.meta.log }
 
-// Policy is the policy's text. Its revision is the log's.
+// Policy returns the policy's text. Its revision is in the trust log.
 func (v View) Policy() []byte { return v.meta.policy }
 
-// Format is the format of commands in force, from 1 on: see command.Newest.
-func (v View) Format() uint32 { return v.meta.commands() }
+// Format returns the mesh's current format of commands, which is at least 1; see command.Newest.
+func (v View) Format() uint32 { return v.meta.commandFormat() }
 
-// Revision is the Raft index of the newest change; 0 before the first.
+// Revision returns the Raft index of the newest change, or 0 before the first.
 func (v View) Revision() uint64 { return v.meta.revision }
 
-// Filled is how much of MaxSnapshot the state takes, in percent.
-func (v View) Filled() int { return v.meta.total() * 100 / MaxSnapshot }
+// Filled returns how much of MaxSnapshot the state takes, in percent.
+func (v View) Filled() int { return v.meta.totalSize() * 100 / MaxSnapshot }
 
-// Size is how many bytes a snapshot takes, or a little more.
-func (v View) Size() int { return v.meta.total() }
+// Size returns how many bytes a snapshot takes, or a little more.
+func (v View) Size() int { return v.meta.totalSize() }
 
-// Audit is the audit log.
+// Audit returns the audit log.
 func (v View) Audit() audit.Log { return v.meta.audit }
 
-// Chain is where a device's notes are.
+// Chain returns the position of a device's chain of audit notes.
 func (v View) Chain(device identity.NodeID) audit.Chain {
-	if row := get[chainRow](v.db.Txn(false), tableChains, byID, device.String()); row != nil {
+	if row := getRow[chainRow](v.db.Txn(false), tableChains, byID, device.String()); row != nil {
 		return row.chain
 	}
 	return audit.Chain{}
 }
 
-// Invites lists all invites by id.
+// Invites lists all invites, sorted by ID.
 func (v View) Invites() []InviteRow {
 	txn := v.db.Txn(false)
-	rows := all[inviteRow](txn, tableInvites, byID)
+	rows := listRows[inviteRow](txn, tableInvites, byID)
 	out := make([]InviteRow, 0, len(rows))
 	for _, row := range rows {
-		out = append(out, v.invite(txn, row))
+		out = append(out, v.exportInvite(txn, row))
 	}
 	return out
 }
 
-// Invite finds one.
+// Invite finds an invite by its ID.
 func (v View) Invite(id invite.ID) (InviteRow, bool) {
 	txn := v.db.Txn(false)
-	row := get[inviteRow](txn, tableInvites, byID, inviteKey(id))
+	row := getRow[inviteRow](txn, tableInvites, byID, inviteKey(id))
 	if row == nil {
 		return InviteRow{}, false
 	}
-	return v.invite(txn, row), true
+	return v.exportInvite(txn, row), true
 }
 
-func (v View) invite(txn *memdb.Txn, row *inviteRow) InviteRow {
-	claims := all[claimRow](txn, tableClaims, byInvite, row.ID)
-	slices.SortFunc(claims, older)
+func (v View) exportInvite(txn *memdb.Txn, row *inviteRow) InviteRow {
+	claims := listRows[claimRow](txn, tableClaims, byInvite, row.ID)
+	slices.SortFunc(claims, compareClaimsByTime)
+
 	out := InviteRow{Invite: row.invite, Statement: row.statement, Refused: row.refused}
 	for _, c := range claims {
 		out.Nodes = append(out.Nodes, c.claim.Node)
 	}
-	out.Revoked = row.revoked(v.meta.log)
+	out.Revoked = row.isRevoked(v.meta.log)
 	return out
 }
 
 // Claims lists all claims, the oldest first.
 func (v View) Claims() []ClaimRow {
-	return v.claims(all[claimRow](v.db.Txn(false), tableClaims, byID))
+	return v.exportClaims(listRows[claimRow](v.db.Txn(false), tableClaims, byID))
 }
 
 // Pending lists the claims that wait for a decision, the oldest first.
 func (v View) Pending() []ClaimRow {
-	return v.claims(all[claimRow](v.db.Txn(false), tableClaims, byState, pending))
+	return v.exportClaims(listRows[claimRow](v.db.Txn(false), tableClaims, byState, claimPending))
 }
 
-func (v View) claims(rows []*claimRow) []ClaimRow {
-	slices.SortFunc(rows, older)
+func (v View) exportClaims(rows []*claimRow) []ClaimRow {
+	slices.SortFunc(rows, compareClaimsByTime)
 	out := make([]ClaimRow, 0, len(rows))
 	for _, row := range rows {
-		out = append(out, row.public())
+		out = append(out, row.exportRow())
 	}
 	return out
 }
 
 // Claim finds a machine's claim on an invite.
 func (v View) Claim(id invite.ID, node identity.NodeID) (ClaimRow, bool) {
-	row := get[claimRow](v.db.Txn(false), tableClaims, byID, claimKey(id, node))
+	row := getRow[claimRow](v.db.Txn(false), tableClaims, byID, claimKey(id, node))
 	if row == nil {
 		return ClaimRow{}, false
 	}
-	return row.public(), true
+	return row.exportRow(), true
 }
 
-func (row *claimRow) public() ClaimRow {
+func (row *claimRow) exportRow() ClaimRow {
 	return ClaimRow{
 		Claim: row.claim, Statement: row.statement, From: row.from, Time: row.time,
 		State: warrenv1.ClaimState(row.State), Rejection: row.rejection,
 	}
 }
 
-func older(a, b *claimRow) int {
+func compareClaimsByTime(a, b *claimRow) int {
 	if c := a.time.Compare(b.time); c != 0 {
 		return c
 	}
 	return bytes.Compare(a.claim.Node[:], b.claim.Node[:])
 }
 
-// Log is View.Log now.
+// Log returns the current trust log; see View.Log.
 func (s *State) Log() *trust.Log { return s.Snapshot().Log() }
 
-// Policy is View.Policy now.
+// Policy returns the current policy's text.
 func (s *State) Policy() []byte { return s.Snapshot().Policy() }
 
-// Revision is View.Revision now.
+// Revision returns the Raft index of the newest change.
 func (s *State) Revision() uint64 { return s.Snapshot().Revision() }
 
-// Marshal is View.Marshal now.
+// Marshal encodes the current state; see View.Marshal.
 func (s *State) Marshal() ([]byte, error) { return s.Snapshot().Marshal() }

@@ -10,46 +10,50 @@ import (
 	"warren/consensus/trust"
 )
 
-// The trust log does not know who has made an invite, so it takes only admins' revocations. That of
-// any other inviter is kept with the invite. Such an invite always needs approval, so a controller
-// that ignores the withdrawal admits nobody.
+// A withdrawal is the revocation of an invite by an inviter who is not an admin. The trust log
+// accepts only admins' revocations, because it does not know who has made an invite. So a
+// withdrawal is stored with the invite instead. Such an invite always needs approval, so a
+// controller that ignores the withdrawal admits nobody.
 
-// ownInvite finds the invite that a statement revokes, if its inviter has signed that.
+// ownInvite returns the invite that a statement revokes if the inviter has signed the statement,
+// and nil otherwise.
 func (ch *change) ownInvite(s *warrenv1.Statement) *inviteRow {
 	id, signer, ok := trust.OpenInviteRevocation(s, ch.meta.log.Mesh())
 	if !ok {
 		return nil
 	}
-	row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(invite.ID(id)))
+
+	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(invite.ID(id)))
 	if row == nil || !row.invite.Signer.Equal(signer) {
 		return nil
 	}
 	return row
 }
 
-// withdraw takes an inviter's revocation. A second one changes nothing.
-func (ch *change) withdraw(row *inviteRow, s *warrenv1.Statement) error {
-	if ch.meta.commands() < command.ProvidersSince {
-		return fmt.Errorf("%w: a withdrawal is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commands())
+// withdrawInvite stores an inviter's revocation. A second one changes nothing.
+func (ch *change) withdrawInvite(row *inviteRow, s *warrenv1.Statement) error {
+	if ch.meta.commandFormat() < command.ProvidersSince {
+		return fmt.Errorf("%w: a withdrawal is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commandFormat())
 	}
-	if ch.withdrawn(row) {
+	if ch.isWithdrawn(row) {
 		return nil
 	}
+
 	r, err := audit.Revocation(ch.meta.log, s)
 	if err != nil {
 		return err
 	}
-	ch.record(r)
+	ch.queueRecord(r)
 	ch.putWithdrawal(*row, s)
 	return nil
 }
 
 func (ch *change) putWithdrawal(row inviteRow, s *warrenv1.Statement) {
 	row.withdrawal = s
-	ch.put(tableInvites, &row)
+	ch.putRow(tableInvites, &row)
 }
 
-// revoked tells that an admin or the inviter has revoked the invite.
-func (r *inviteRow) revoked(log *trust.Log) bool {
+// isRevoked reports whether an admin or the inviter has revoked the invite.
+func (r *inviteRow) isRevoked(log *trust.Log) bool {
 	return r.withdrawal != nil || log.InviteRevoked(r.invite.ID[:])
 }
