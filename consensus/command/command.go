@@ -18,15 +18,14 @@ const MaxSize = 1 << 20
 const maxDepth = 16
 
 var (
-	// ErrUnknownKind says that a newer version wrote the command. Whoever
-	// applies commands must stop there.
+	// ErrUnknownKind means that a newer version wrote the command. A controller must stop applying
+	// commands at that point.
 	ErrUnknownKind = errors.New("command of a kind this version does not know")
-	// ErrMalformed says that bytes are no command at all, or too many.
+	// ErrMalformed means that the bytes are not a command, or exceed MaxSize.
 	ErrMalformed = errors.New("malformed command")
 )
 
-// Kind numbers what happened. A number is never used again for something
-// else.
+// Kind identifies the type of a command in the Raft log. A number is never reused.
 type Kind uint32
 
 // The kinds of warren.v1 (command.proto, audit.proto, document.proto, rows.proto).
@@ -46,33 +45,34 @@ const (
 	AuditShortened  Kind = 16
 )
 
-// Newest is the newest format of commands that this version knows. A format is a
-// set of kinds; it only rises, and a kind is written once the mesh has come to
-// its format, which every controller that holds the log must know.
+// Newest is the newest format of commands that this version knows. A format is a set of kinds and
+// rules. A mesh's format only rises, and every controller that holds the log must know it. A kind
+// is written only once the mesh has reached its format. Each format adds to the one before:
 //
 //	1: kinds 1 to 8
-//	2: and 12
-//	3: the same; a device's notes are counted, may tell what happened within a
-//	   session, and the state is bounded
-//	4: and 13
-//	5: and 14
-//	6: the same; a change may hold sites and WireGuard clients
-//	7: the same; a document may be a job or a script
-//	8: the same; a document may be a source or an SNMP profile
-//	9: and 15; a document may belong to a customer, and has five more kinds; a record may
+//	2: kind 12
+//	3: a device's audit notes are rate-limited, and may describe events within a session; the
+//	   state's size is limited
+//	4: kind 13
+//	5: kind 14
+//	6: a change may hold sites and WireGuard clients
+//	7: a document may be a job or a script
+//	8: a document may be a source or an SNMP profile
+//	9: kind 15; a document may belong to a customer, and has five more kinds; a record may
 //	   be final or have a level of support; an invite may have such a level, or no end
-//	10: the same; a document may be a backup plan or store, a secret, a crisis or a drill
-//	11: the same; members of a large mesh gossip in small pools
-//	12: the same; a grant may have "record"
-//	13: the same; an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
+//	10: a document may be a backup plan or store, a secret, a crisis or a drill
+//	11: members of a large mesh gossip in small pools
+//	12: a grant may have "record"
+//	13: an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
 //	   their invite, and a document may list published packages or a customer's alert settings
-//	14: and 16; a member keeps its revocations through a restore, and offers its log to a
+//	14: kind 16; a member keeps its revocations through a restore, and offers its log to a
 //	   controller that lacks some of it; an entry can replace the recovery key, or renew an
-//	   expired machine; the audit log retains what people did
+//	   expired machine; the audit log retains people's actions
 const Newest = 14
 
-// NewestWritten is the newest format that controllers write without need. A mesh goes higher only for a
-// command that requires it, because that keeps its controllers from going back to an older version.
+// NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
+// a command that requires it, because that keeps its controllers from going back to an older
+// version.
 const NewestWritten = ProvidersSince
 
 // RecoverySince is the first format whose members keep their revocations through a restore.
@@ -84,14 +84,15 @@ const ProvidersSince = 13
 // RecordingsSince is the first format whose members read "record" in a grant.
 const RecordingsSince = 12
 
-// PoolsSince is the first format whose members attend the controllers and gossip in small pools.
+// PoolsSince is the first format whose members report their presence to the controllers and gossip
+// in small pools.
 const PoolsSince = 11
 
 // BadDaysSince is the first format with backups, secrets, crises and the help desk.
 const BadDaysSince = 10
 
-// CustomersSince is the first format with customers. What members read of it may be used only
-// once each of them has said that it can: see records.Editor.Gate.
+// CustomersSince is the first format with customers. The parts of it that members read may be used
+// only once every member has announced its support; see records.Editor.Gate.
 const CustomersSince = 9
 
 // RowsSince is the first format with the register.
@@ -103,7 +104,7 @@ const SitesSince = 6
 // JobsSince is the first format with jobs and scripts.
 const JobsSince = 7
 
-// Format is the first format that has the kind.
+// Format returns the first format that has the kind.
 func (k Kind) Format() uint32 {
 	switch {
 	case k <= FormatRaised:
@@ -121,25 +122,26 @@ func (k Kind) Format() uint32 {
 	}
 }
 
-// String is the kind's name in the schema.
+// String returns the kind's name in the schema.
 func (k Kind) String() string {
-	m := k.body()
+	m := k.newBody()
 	if m == nil {
 		return fmt.Sprintf("kind %d", uint32(k))
 	}
 	return string(m.ProtoReflect().Descriptor().Name())
 }
 
-// version is the newest body version this program writes and reads; 0 for an
-// unknown kind.
-func (k Kind) version() uint32 {
-	if k.body() == nil {
+// newestVersion returns the newest version of the kind's body that this binary writes and reads, or
+// 0 for an unknown kind.
+func (k Kind) newestVersion() uint32 {
+	if k.newBody() == nil {
 		return 0
 	}
 	return 1
 }
 
-func (k Kind) body() proto.Message {
+// newBody returns an empty message for the kind, or nil for an unknown kind.
+func (k Kind) newBody() proto.Message {
 	switch k {
 	case MeshFounded:
 		return &warrenv1.MeshFounded{}
@@ -205,27 +207,27 @@ func kindOf(body proto.Message) Kind {
 	}
 }
 
-// Command is one decoded command. Body is the kind's message and is not
-// changed by anyone once the command exists.
+// Command is one decoded command. Body is the kind's message, and must not be modified once the
+// command exists.
 type Command struct {
 	Kind    Kind
 	Version uint32
-	// Time is the leader's clock, whole milliseconds; zero until stamped.
+	// Time is the leader's timestamp in whole milliseconds. It is zero until At sets it.
 	Time time.Time
 	Body proto.Message
 }
 
-// New makes the command that carries body, in its newest version and without
-// a time. A message that is no command's body is ErrUnknownKind.
+// New returns the command that carries body, in its newest version and without a time. If the
+// message is not the body of any command, the error is ErrUnknownKind.
 func New(body proto.Message) (Command, error) {
 	k := kindOf(body)
 	if k == 0 {
 		return Command{}, fmt.Errorf("%T: %w", body, ErrUnknownKind)
 	}
-	return Command{Kind: k, Version: k.version(), Body: body}, nil
+	return Command{Kind: k, Version: k.newestVersion(), Body: body}, nil
 }
 
-// Format is the first format in which every controller can decode the command.
+// Format returns the first format in which every controller can decode the command.
 func (c Command) Format() uint32 {
 	if m, ok := c.Body.(*warrenv1.MembersChanged); ok && len(m.GetEntries()) > 0 {
 		return SitesSince
@@ -236,27 +238,32 @@ func (c Command) Format() uint32 {
 	return c.Kind.Format()
 }
 
-// At is the command with the leader's time on it.
+// At returns the command stamped with the leader's time.
 func (c Command) At(now time.Time) Command {
 	c.Time = time.UnixMilli(now.UnixMilli()).UTC()
 	return c
 }
 
-// Encode gives the command's bytes. Errors are ErrUnknownKind for a body that
-// is not the kind's and ErrMalformed beyond MaxSize.
+// Encode returns the command's bytes. The error is ErrUnknownKind if the body does not match the
+// kind, and ErrMalformed if the result exceeds MaxSize.
 func (c Command) Encode() ([]byte, error) {
-	if k := kindOf(c.Body); k == 0 || k != c.Kind || c.Version == 0 || c.Version > k.version() {
+	k := kindOf(c.Body)
+	kindMatches := k != 0 && k == c.Kind
+	if !kindMatches || c.Version == 0 || c.Version > k.newestVersion() {
 		return nil, fmt.Errorf("%s version %d with %T: %w", c.Kind, c.Version, c.Body, ErrUnknownKind)
 	}
+
 	opts := proto.MarshalOptions{Deterministic: true}
 	body, err := opts.Marshal(c.Body)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", c.Kind, errors.Join(ErrMalformed, err))
 	}
+
 	env := &warrenv1.Command{Kind: uint32(c.Kind), Version: c.Version, Body: body}
 	if !c.Time.IsZero() {
 		env.Time = c.Time.UnixMilli()
 	}
+
 	raw, err := opts.Marshal(env)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", c.Kind, errors.Join(ErrMalformed, err))
@@ -267,10 +274,10 @@ func (c Command) Encode() ([]byte, error) {
 	return raw, nil
 }
 
-// Encode gives the bytes of a command that no leader has stamped yet, as one
+// Encode returns the bytes of a command that no leader has stamped yet, as one
 // controller sends it to another.
 func Encode(kind Kind, body proto.Message) ([]byte, error) {
-	return Command{Kind: kind, Version: kind.version(), Body: body}.Encode()
+	return Command{Kind: kind, Version: kind.newestVersion(), Body: body}.Encode()
 }
 
 // Decode reads what Encode wrote, of this version or an older one. Errors are
@@ -279,6 +286,7 @@ func Decode(raw []byte) (Command, error) {
 	if len(raw) > MaxSize {
 		return Command{}, fmt.Errorf("%d bytes, over %d: %w", len(raw), MaxSize, ErrMalformed)
 	}
+
 	opts := proto.UnmarshalOptions{RecursionLimit: maxDepth}
 	var env warrenv1.Command
 	if err := opts.Unmarshal(raw, &env); err != nil {
@@ -288,8 +296,9 @@ func Decode(raw []byte) (Command, error) {
 	if kind == 0 || env.GetVersion() == 0 {
 		return Command{}, fmt.Errorf("without a kind or version: %w", ErrMalformed)
 	}
-	body := kind.body()
-	if body == nil || env.GetVersion() > kind.version() || len(env.ProtoReflect().GetUnknown()) > 0 {
+
+	body := kind.newBody()
+	if body == nil || env.GetVersion() > kind.newestVersion() || len(env.ProtoReflect().GetUnknown()) > 0 {
 		return Command{}, fmt.Errorf("%s version %d: %w", kind, env.GetVersion(), ErrUnknownKind)
 	}
 	if err := opts.Unmarshal(env.GetBody(), body); err != nil {
@@ -298,9 +307,10 @@ func Decode(raw []byte) (Command, error) {
 	if HasUnknown(body) {
 		return Command{}, fmt.Errorf("%s has a field of a newer version: %w", kind, ErrUnknownKind)
 	}
-	if f := formatIn(body); f > Newest {
+	if f := requestedFormat(body); f > Newest {
 		return Command{}, fmt.Errorf("%s asks for format %d, this version knows %d: %w", kind, f, Newest, ErrUnknownKind)
 	}
+
 	c := Command{Kind: kind, Version: env.GetVersion(), Body: body}
 	if t := env.GetTime(); t != 0 {
 		c.Time = time.UnixMilli(t).UTC()
@@ -308,8 +318,8 @@ func Decode(raw []byte) (Command, error) {
 	return c, nil
 }
 
-// formatIn is the format a command would bring into force.
-func formatIn(body proto.Message) uint32 {
+// requestedFormat returns the format to which a command would switch the mesh, or 0.
+func requestedFormat(body proto.Message) uint32 {
 	switch m := body.(type) {
 	case *warrenv1.MeshFounded:
 		return m.GetFormat()
@@ -320,15 +330,15 @@ func formatIn(body proto.Message) uint32 {
 	}
 }
 
-// HasUnknown reports whether m or a message inside it has fields that this
-// version does not know. A field skipped on one controller and obeyed on
-// another would split them.
+// HasUnknown reports whether m or a message inside it has fields that this version does not know.
+// If one controller skipped a field that another applied, their states would diverge.
 func HasUnknown(m proto.Message) bool { return hasUnknown(m.ProtoReflect()) }
 
 func hasUnknown(m protoreflect.Message) bool {
 	if len(m.GetUnknown()) > 0 {
 		return true
 	}
+
 	found := false
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {

@@ -122,7 +122,7 @@ func TestOldBytesDecodeForEver(t *testing.T) {
 		seen[c.Kind] = true
 	}
 	for k := range Kind(100) {
-		if k.body() != nil && !seen[k] {
+		if k.newBody() != nil && !seen[k] {
 			t.Errorf("no golden bytes of %s", k)
 		}
 	}
