@@ -21,20 +21,21 @@ const (
 
 const (
 	managersSince = 13
-	// maxPerManager bounds the bytes that one manager takes of a quota, so that they cannot use up
-	// the room of other customers.
+	// maxPerManager limits the bytes that one manager takes of a quota, so that they cannot use up
+	// the space of other customers.
 	maxPerManager = 1 << 20
-	// maxDocumentsPerManager bounds their number in the same way.
+	// maxDocumentsPerManager limits the number of a manager's documents for the same reason.
 	maxDocumentsPerManager = 1000
 )
 
-// DelegatedTo tells whether a technician, as a manager, may write, replace or delete a version.
+// DelegatedTo reports whether a technician may write, replace or delete a version as a manager,
+// that is, under an admin's mandate for one customer.
 func (v *Version) DelegatedTo(t trust.Technician) bool {
-	return slices.ContainsFunc(t.Mandates, v.within)
+	return slices.ContainsFunc(t.Mandates, v.coveredBy)
 }
 
-// within tells whether a mandate covers the version.
-func (v *Version) within(m trust.Mandate) bool {
+// coveredBy reports whether a mandate covers the version.
+func (v *Version) coveredBy(m trust.Mandate) bool {
 	switch {
 	case !v.kind.Delegable || v.Customer != m.Customer || v.Expires != 0:
 		return false
@@ -43,6 +44,7 @@ func (v *Version) within(m trust.Mandate) bool {
 	case v.Deleted:
 		return m.CheckName(v.Name) == nil
 	}
+
 	var s agentlessv1.Source
 	return proto.Unmarshal(v.Body, &s) == nil && s.GetName() == v.Name && CheckDelegatedSource(&s, m) == nil
 }
@@ -55,18 +57,18 @@ func CheckDelegatedSource(s *agentlessv1.Source, m trust.Mandate) error {
 	return cmp.Or(m.CheckName(s.GetName()), m.CheckLabels(s.GetTags(), s.GetSite()))
 }
 
-// DelegatedSourceID is the ID of a source that a manager adds. It is a hash, because whoever could
-// choose the ID of another source would take over its devices and their history.
+// DelegatedSourceID returns the ID of a source that a manager adds. It is a hash, because a manager
+// who could choose the ID of another source would take over its devices and their history.
 func DelegatedSourceID(s *agentlessv1.Source) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "warren delegated source %q %q %d", s.GetCustomer(), s.GetName(), s.GetAdded()))
 	return hex.EncodeToString(sum[:8])
 }
 
-// admitDelegated asks whether a manager may put v in the place of the versions before it.
-func admitDelegated(v *Version, before history, log *trust.Log) error {
+// checkDelegated checks that a manager's mandates cover both v and the version that v replaces.
+func checkDelegated(v *Version, before history, log *trust.Log) error {
 	t, _ := log.Technician(v.signer)
 	replaces := len(before) > 0 && before[0].InForce(v.Time)
-	if !v.DelegatedTo(t) || replaces && !before[0].DelegatedTo(t) {
+	if !v.DelegatedTo(t) || (replaces && !before[0].DelegatedTo(t)) {
 		return fmt.Errorf("%w: %s", ErrDenied, v.Title())
 	}
 	return nil

@@ -7,8 +7,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Kind is the rules for one kind of document. Controllers have to refuse alike:
-// a new kind or another bound takes a new format of commands.
+// Kind holds the rules for one kind of document. All controllers have to refuse the same documents,
+// so a new kind or a changed limit needs a new format of commands.
 type Kind struct {
 	// MaxBody is in bytes.
 	MaxBody int
@@ -23,20 +23,19 @@ type Kind struct {
 	Delegable bool
 	// Sealed kinds hold secrets.
 	Sealed bool
-	// Since is the first format of commands with the kind, where that came after
-	// documents did.
+	// Since is the first format of commands with the kind. It is 0 for the kinds that are as old as
+	// documents.
 	Since uint32
-	// Job kinds are kept in a Set of their own. They cannot be deleted, and a name
-	// stays its author's until it is forgotten.
+	// Job kinds are kept in a Set of their own. They cannot be deleted, and a name belongs to its
+	// author until the document is dropped.
 	Job bool
-	// Of is the kind of the document, of the same name, to which this one is
-	// attached. That one's author or an admin writes it, and they are forgotten
-	// together.
+	// Of is the kind of the parent document, of the same name, to which this kind is attached. Only
+	// the parent's author or an admin writes the attachment, and both are dropped together.
 	Of string
-	// InRoster kinds are given to the features on a controller with each roster. The
-	// others are read by people alone.
+	// InRoster kinds are passed to the features on a controller with each roster, their view of the
+	// mesh. Only people read the other kinds.
 	InRoster bool
-	// Readers is who may read the kind.
+	// Readers says which technicians may read the kind.
 	Readers Readers
 
 	quota quota
@@ -48,22 +47,23 @@ type Readers int
 const (
 	// Everybody is every technician.
 	Everybody Readers = iota
-	// Admins alone read what names customers and their addresses. A manager reads the versions
-	// of Delegable kinds that belong to their customer.
+	// Admins restricts a kind to admins, since it names customers and their addresses. A manager
+	// may also read the versions of Delegable kinds that belong to their customer.
 	Admins
-	// OfCustomer is for those who may see the customer that a version belongs to.
+	// OfCustomer restricts a version to the technicians who may see its customer.
 	OfCustomer
 )
 
-// quota bounds the named kinds that share it, with their history. Sizes are in bytes.
+// quota limits the total size and number of documents, with their history. Named kinds with equal
+// quotas share one. Sizes are in bytes.
 type quota struct{ perAuthor, bytes, documents int }
 
 // The kinds that hold a job.
 const (
 	Job         = "job"
 	JobApproval = "job-approval"
-	// JobCancellation takes its job with it when it expires, unless that has a
-	// later version.
+	// When a JobCancellation expires, its job is dropped with it, unless the job has a later
+	// version.
 	JobCancellation = "job-cancellation"
 )
 
@@ -73,7 +73,7 @@ const (
 	Profile = "profile"
 )
 
-// The kinds that came with customers.
+// The kinds that need the format with customers.
 const (
 	// Customer is a customer's name and what was agreed with them, under their code.
 	Customer = "customer"
@@ -88,12 +88,12 @@ const (
 	KeyProtection = "key-protection"
 )
 
-// The kinds that prepare for bad days.
+// The kinds for backups and emergencies.
 const (
 	// BackupPlan says which machines are backed up, and BackupStore where to.
 	BackupPlan  = "backup-plan"
 	BackupStore = "backup-store"
-	// BackupProgram has the hashes of the restic that machines run.
+	// BackupProgram has the hashes of the restic binaries that machines run.
 	BackupProgram = "backup-program"
 	// Secret is a password. Its body is sealed to people, so controllers cannot read it.
 	Secret = "secret"
@@ -103,18 +103,19 @@ const (
 	Drill = "drill"
 )
 
-// Packages has the hashes of the packages of warren that controllers offer to new machines.
+// Packages is the kind with the hashes of the warren packages that controllers offer to new
+// machines.
 const Packages = "packages"
 
 // EveryCustomer stands for the customer of a document that every technician may read.
 const EveryCustomer = "*"
 
 const (
-	// MaxJobs bounds the jobs that are kept, and MaxJobBytes their size. Half of
-	// that is one technician's at most.
+	// MaxJobs limits the number of stored jobs, and MaxJobBytes their size. One technician may use
+	// at most half of MaxJobBytes.
 	MaxJobs     = 20_000
 	MaxJobBytes = 64 << 20
-	// JobsAtOnce is ChangesAtOnce for jobs.
+	// JobsAtOnce is one technician's burst limit for jobs, in place of ChangesAtOnce.
 	JobsAtOnce = 10_000
 	// JobRetention is how long a job is kept after it has expired or was cancelled.
 	JobRetention = 30 * 24 * time.Hour
@@ -132,7 +133,7 @@ const (
 	providersSince = 13
 )
 
-// KindOf looks a kind up.
+// KindOf returns the rules for a kind, and whether the kind is known.
 func KindOf(kind string) (Kind, bool) {
 	settings := quota{perAuthor: MaxPerAuthor, bytes: MaxNamed}
 	switch kind {
@@ -192,13 +193,14 @@ func KindOf(kind string) (Kind, bool) {
 	}
 }
 
-// ClaimedKind is the kind that doc says it is of; nothing is verified. It is zero
-// where there is no such kind. Its Since is the format that this very version needs.
+// ClaimedKind returns the kind that doc's header states, without verifying anything. The result is
+// zero for an unknown kind. Its Since is the format that this particular version needs.
 func ClaimedKind(doc *warrenv1.SignedDocument) Kind {
 	var h warrenv1.DocumentHeader
 	if identity.Decode(doc.GetHeader(), identity.TypeDocument, &h) != nil {
 		return Kind{}
 	}
+
 	kind, _ := KindOf(h.GetKind())
 	if h.GetCustomer() != "" {
 		kind.Since = max(kind.Since, customersSince)

@@ -17,25 +17,28 @@ import (
 const (
 	keySize      = 32
 	sealOverhead = 12 + 16 // AES-GCM's nonce and tag
-	// maxPassed bounds the keys that controllers add to one version.
-	maxPassed = 1024
+	// maxPassedKeys limits the keys that controllers add to one version.
+	maxPassedKeys = 1024
 )
 
-// ErrSealed says that a controller has not been given a version's content key.
+// ErrSealed means that a controller has not been given a version's content key.
 var ErrSealed = errors.New("not sealed to this controller")
 
-// seal encrypts text with a new content key, and enters that key into h for each
-// controller. The key's hash is signed too, because AES-GCM by itself does not
-// rule out a second key that opens the same bytes.
-func seal(h *warrenv1.DocumentHeader, text []byte, log *trust.Log) ([]byte, error) {
+// sealText encrypts text with a new content key, and adds that key to h, encrypted to each
+// controller. The key's hash is signed too, because AES-GCM by itself does not rule out a second
+// key that opens the same bytes.
+func sealText(h *warrenv1.DocumentHeader, text []byte, log *trust.Log) ([]byte, error) {
 	key := make([]byte, keySize)
 	_, _ = rand.Read(key) // never fails
 	aead, err := cipherOf(key)
 	if err != nil {
 		return nil, err
 	}
+
 	sealed := aead.Seal(nil, nil, text, nil)
-	h.SealedHash, h.KeyHash = hash(sealed), hash(key)
+	h.SealedHash = sha256Of(sealed)
+	h.KeyHash = sha256Of(key)
+
 	for _, id := range log.Controllers() {
 		k, err := sealKey(h, key, id, log)
 		if err != nil {
@@ -54,9 +57,10 @@ func cipherOf(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// purpose ties a sealed key to one text of one kind. The receivers file and its secrets count
-// as one kind, so that a secret can take over the text of a file that was sealed whole.
-func purpose(h *warrenv1.DocumentHeader) string {
+// sealingContext returns the string that binds a sealed key to one text of one kind. The receivers
+// file and its secrets count as one kind, so that a secret can take over the text of a file that
+// was sealed whole.
+func sealingContext(h *warrenv1.DocumentHeader) string {
 	kind := h.GetKind()
 	if kind == ReceiverSecret {
 		kind = "receivers"
@@ -66,17 +70,17 @@ func purpose(h *warrenv1.DocumentHeader) string {
 
 func sealKey(h *warrenv1.DocumentHeader, key []byte, to identity.NodeID, log *trust.Log) (*warrenv1.SealedKey, error) {
 	d, _ := log.Device(to)
-	sealed, err := identity.Seal(d.Key, purpose(h), key)
+	sealed, err := identity.Seal(d.Key, sealingContext(h), key)
 	return &warrenv1.SealedKey{Controller: to[:], Key: sealed}, err
 }
 
-func malformed(k *warrenv1.SealedKey) bool {
+func isMalformedKey(k *warrenv1.SealedKey) bool {
 	return len(k.GetController()) != len(identity.NodeID{}) || len(k.GetKey()) != keySize+identity.SealOverhead
 }
 
-func holder(k *warrenv1.SealedKey) identity.NodeID { return identity.NodeID(k.GetController()) }
+func recipientOf(k *warrenv1.SealedKey) identity.NodeID { return identity.NodeID(k.GetController()) }
 
-// passedKey is a verified DocumentKey.
+// passedKey is a verified DocumentKey: a content key that one controller has passed on to another.
 type passedKey struct {
 	kind     string
 	document [32]byte
@@ -90,27 +94,29 @@ func openKey(s *warrenv1.Statement) (passedKey, error) {
 	if err != nil {
 		return passedKey{}, err
 	}
-	if len(signers) != 1 || len(s.GetPayload()) > maxHeader || len(m.GetDocument()) != 32 || malformed(m.GetKey()) {
+
+	validStatement := len(signers) == 1 && len(s.GetPayload()) <= maxHeader
+	if !validStatement || len(m.GetDocument()) != 32 || isMalformedKey(m.GetKey()) {
 		return passedKey{}, fmt.Errorf("%w: malformed key", ErrInvalid)
 	}
 	return passedKey{m.GetKind(), [32]byte(m.GetDocument()), identity.NodeIDOf(signers[0]), m.GetKey()}, nil
 }
 
-// allKeys are the author's, then those that controllers passed on.
+// allKeys returns the keys that the author sealed, followed by the keys that controllers passed on.
 func (v *Version) allKeys() []*warrenv1.SealedKey {
 	keys := slices.Clone(v.Keys)
-	for _, p := range v.passed {
+	for _, p := range v.passedKeys {
 		keys = append(keys, p.key)
 	}
 	return keys
 }
 
-// Holders are the machines that the version was ever sealed to.
+// Holders returns the machines that the version was ever sealed to.
 func (v *Version) Holders() []identity.NodeID {
 	var out []identity.NodeID
 	for _, k := range v.allKeys() {
-		if !slices.Contains(out, holder(k)) {
-			out = append(out, holder(k))
+		if !slices.Contains(out, recipientOf(k)) {
+			out = append(out, recipientOf(k))
 		}
 	}
 	return out
@@ -118,21 +124,22 @@ func (v *Version) Holders() []identity.NodeID {
 
 func (v *Version) contentKey(node identity.NodeKey) ([]byte, error) {
 	for _, k := range v.allKeys() {
-		if holder(k) != node.ID() {
+		if recipientOf(k) != node.ID() {
 			continue
 		}
-		if key, err := node.Unseal(purpose(v.DocumentHeader), k.GetKey()); err == nil && bytes.Equal(hash(key), v.KeyHash) {
+		if key, err := node.Unseal(sealingContext(v.DocumentHeader), k.GetKey()); err == nil && bytes.Equal(sha256Of(key), v.KeyHash) {
 			return key, nil
 		}
 	}
 	return nil, ErrSealed
 }
 
-// Unseal gives the whole text of the newest version of a document, sealed or not.
+// Unseal returns the whole text of the newest version of a document, sealed or not.
 func (v *Version) Unseal(node identity.NodeKey) ([]byte, error) {
 	if !v.Sealed() {
 		return v.Body, nil
 	}
+
 	key, err := v.contentKey(node)
 	if err != nil {
 		return nil, err
@@ -144,23 +151,28 @@ func (v *Version) Unseal(node identity.NodeKey) ([]byte, error) {
 	return aead.Open(nil, nil, v.stored.GetDocument().GetSealed(), nil)
 }
 
-// owed tells whether one controller has yet to pass the key to another. Only the
-// receiver can tell a good key from a bad one, so each controller passes its own:
-// none can lock a newcomer out by being first.
-func (v *Version) owed(from, to identity.NodeID) bool {
-	return v.Sealed() && from != to &&
-		!slices.ContainsFunc(v.Keys, func(k *warrenv1.SealedKey) bool { return holder(k) == to }) &&
-		!slices.ContainsFunc(v.passed, func(p passedKey) bool { return p.from == from && holder(p.key) == to })
+// needsKeyPassed reports whether one controller has yet to pass the key to another. Only the
+// recipient can check a key, so every controller passes its own copy. No controller can then lock a
+// new one out by being the first to send a bad key.
+func (v *Version) needsKeyPassed(from, to identity.NodeID) bool {
+	if !v.Sealed() || from == to {
+		return false
+	}
+	if slices.ContainsFunc(v.Keys, func(k *warrenv1.SealedKey) bool { return recipientOf(k) == to }) {
+		return false
+	}
+	return !slices.ContainsFunc(v.passedKeys, func(p passedKey) bool { return p.from == from && recipientOf(p.key) == to })
 }
 
-// Reseal gives the statements, for Set.AddKey, by which a controller passes the
-// content key on to those that came after the author sealed it.
+// Reseal returns the statements, for Set.AddKey, by which a controller passes the content key on to
+// the controllers that joined after the author sealed it.
 func (v *Version) Reseal(node identity.NodeKey, log *trust.Log) ([]*warrenv1.Statement, error) {
 	var out []*warrenv1.Statement
 	for _, id := range log.Controllers() {
-		if !v.owed(node.ID(), id) {
+		if !v.needsKeyPassed(node.ID(), id) {
 			continue
 		}
+
 		key, err := v.contentKey(node)
 		if err != nil {
 			return nil, err
@@ -169,6 +181,7 @@ func (v *Version) Reseal(node identity.NodeKey, log *trust.Log) ([]*warrenv1.Sta
 		if err != nil {
 			return nil, err
 		}
+
 		s, err := identity.Sign(identity.TypeDocumentKey, &warrenv1.DocumentKey{Kind: v.Kind, Document: v.Hash[:], Key: sealed}, node.Signer())
 		if err != nil {
 			return nil, err

@@ -16,28 +16,31 @@ import (
 )
 
 const (
-	// MaxPerAuthor and MaxNamed bound the bytes that silences, searches and report
-	// schedules take with their history: one technician's, and everybody's.
+	// MaxPerAuthor and MaxNamed limit the bytes that silences, searches and report schedules take
+	// with their history: for one technician, and in total.
 	MaxPerAuthor = 1 << 20
 	MaxNamed     = 8 << 20
-	// ChangesAtOnce and ChangeEvery are how many changes one technician may make at
-	// once, and how often in the long run: each stays in the audit log.
+	// ChangesAtOnce is the burst, and ChangeEvery the sustained interval, of one technician's
+	// changes. They are limited because each change stays in the audit log.
 	ChangesAtOnce = 1000
 	ChangeEvery   = 10 * time.Second
 	// Linger is how long a named document is kept after it was deleted or expired.
 	Linger = time.Hour
 
-	// framing is what a snapshot takes around one item, at most.
+	// framing is the most bytes that a snapshot adds around one item.
 	framing = 24
-	// sourcesBucket follows an author's name where their changes of sources and secrets are counted.
+	// sourcesBucket is appended to an author's name for the separate rate limit on sources and
+	// secrets.
 	sourcesBucket = " (sources)"
 )
 
-// Set is all documents with their history. The zero value is empty.
+// Set is an immutable collection of documents with their history. The zero value is empty.
 type Set struct {
-	documents       []history // by kind and name
-	sequence, floor uint64    // see warrenv1.DocumentSnapshot
-	due             map[string]int64
+	documents []history // sorted by kind and name
+	// sequence counts the changes. A new header's Seen must be at least floor, which blocks replays
+	// of dropped documents; see warrenv1.DocumentSnapshot.
+	sequence, floor uint64
+	due             map[string]int64 // by author, in Unix milliseconds; see chargeRateLimit
 	size            int
 }
 
@@ -54,7 +57,7 @@ func (h history) size() (n int) {
 // Sequence counts the changes that led to the set.
 func (s Set) Sequence() uint64 { return s.sequence }
 
-// Size is how many bytes of a snapshot the set takes, or a little more.
+// Size returns how many bytes of a snapshot the set takes, or a little more.
 func (s Set) Size() int { return s.size }
 
 // Newest yields the newest version of each document, in force or not, by kind and name.
@@ -82,57 +85,65 @@ func (s Set) find(kind, name string) (int, bool) {
 	})
 }
 
-// Put gives the set with doc in it, and doc's version. For a version that is there
-// already it gives s and nil. now is the leader's stamp.
+// Put returns the set with doc added, and doc's version. If the set already has that version, it
+// returns s and nil. now is the leader's timestamp.
 func (s Set) Put(doc *warrenv1.SignedDocument, log *trust.Log, now time.Time) (Set, *Version, error) {
 	v, err := Open(&warrenv1.StoredDocument{Document: doc, Time: now.UnixMilli()}, log)
 	if err != nil {
 		return s, nil, err
 	}
+
 	before := s.History(v.Kind, v.Name)
 	if slices.ContainsFunc(before, func(old *Version) bool { return old.Hash == v.Hash }) {
 		return s, nil, nil
 	}
-	if err := s.admit(v, before, log); err != nil {
+	if err := s.checkNextVersion(v, before, log); err != nil {
 		return s, nil, err
 	}
+
 	h := history{v}
 	for _, old := range before[:min(len(before), v.kind.History-1)] {
-		h = append(h, old.superseded())
+		h = append(h, old.withoutSecrets())
 	}
-	next := s.with(h)
-	next.forget(now)
-	// Whoever has made too many jobs can still cancel each.
-	if first := v.Kind == JobCancellation && s.cancellation(v.Name) == nil; !first {
-		if err := next.count(v, now); err != nil {
+	next := s.withHistory(h)
+	next.dropEnded(now)
+
+	// A job's first cancellation is exempt, so that an author at the rate limit can still cancel
+	// jobs.
+	if isExempt := v.Kind == JobCancellation && s.currentCancellation(v.Name) == nil; !isExempt {
+		if err := next.chargeRateLimit(v, now); err != nil {
 			return s, nil, err
 		}
 	}
-	if err := next.room(v); err != nil {
+	if err := next.checkQuota(v); err != nil {
 		return s, nil, err
 	}
-	next.weigh()
+
+	next.updateSize()
 	return next, v, nil
 }
 
-// admit asks whether v may follow the versions before it.
-func (s Set) admit(v *Version, before history, log *trust.Log) error {
+// checkNextVersion checks that v may follow the versions before it.
+func (s Set) checkNextVersion(v *Version, before history, log *trust.Log) error {
 	_, admin, err := log.Inviter(v.signer, v.Time)
 	if err != nil {
 		return err
 	}
 	if v.byManager {
-		if err := admitDelegated(v, before, log); err != nil {
+		if err := checkDelegated(v, before, log); err != nil {
 			return err
 		}
 	}
+
 	revision := uint64(0)
 	floor := s.floor
 	if len(before) > 0 {
 		revision = before[0].Revision
 		floor = max(floor, before[0].Seen+1)
 	}
-	owner := s.owner(v, before)
+	owner := s.ownerOf(v, before)
+	mayOverrideOwner := admin || v.byManager
+
 	switch {
 	case v.Revision != revision+1 || v.Seen < floor || v.Seen > s.sequence:
 		return fmt.Errorf("%w: %s is at revision %d", ErrStale, v.Title(), revision)
@@ -142,7 +153,7 @@ func (s Set) admit(v *Version, before history, log *trust.Log) error {
 		return fmt.Errorf("%w: there is no %s %s", ErrInvalid, v.kind.Of, v.Name)
 	case v.Kind == KeyProtection && v.Name != v.Author:
 		return fmt.Errorf("%w: only %s can say that", ErrDenied, v.Name)
-	case owner != "" && !admin && !v.byManager && owner != v.Author:
+	case owner != "" && !mayOverrideOwner && owner != v.Author:
 		return fmt.Errorf("%w: %s belongs to %s", ErrDenied, v.Title(), owner)
 	case !v.Deleted && !v.InForce(v.Time):
 		return fmt.Errorf("%w: by the leader's clock %s has expired already", ErrInvalid, v.Title())
@@ -152,52 +163,63 @@ func (s Set) admit(v *Version, before history, log *trust.Log) error {
 	return nil
 }
 
-// owner is who may write v besides admins; empty for anybody.
-func (s Set) owner(v *Version, before history) string {
+// ownerOf returns the only technician besides admins who may write v, or "" if anybody may.
+func (s Set) ownerOf(v *Version, before history) string {
 	if v.kind.Of != "" {
 		before = s.History(v.kind.Of, v.Name)
 	}
-	if len(before) == 0 || !v.kind.Job && !before[0].InForce(v.Time) {
+	if len(before) == 0 || (!v.kind.Job && !before[0].InForce(v.Time)) {
 		return ""
 	}
 	return before[0].Author
 }
 
-// cancellation is the one that was written after a job's newest version, or nil.
-func (s Set) cancellation(name string) *Version {
+// currentCancellation returns the cancellation that was written after a job's newest version, or
+// nil.
+func (s Set) currentCancellation(name string) *Version {
 	job := s.History(Job, name)
 	c := s.History(JobCancellation, name)
-	if len(job) == 0 || len(c) == 0 || c[0].Seen <= job[0].Seen || c[0].Time.Before(job[0].Time) {
+	if len(job) == 0 || len(c) == 0 {
+		return nil
+	}
+	if c[0].Seen <= job[0].Seen || c[0].Time.Before(job[0].Time) {
 		return nil
 	}
 	return c[0]
 }
 
-// with is the next set: it has h, in a list of documents of its own.
-func (s Set) with(h history) Set {
+// withHistory returns the next set, which has h. Its list of documents is a copy, and may be
+// modified.
+func (s Set) withHistory(h history) Set {
 	i, found := s.find(h[0].Kind, h[0].Name)
 	rest := s.documents[i:]
 	if found {
 		rest = rest[1:]
 	}
+
 	s.documents = slices.Concat(s.documents[:i], []history{h}, rest)
 	s.sequence++
 	return s
 }
 
-// forget drops named documents that have ended. The floor rises above all their
-// headers, so that none can be handed in again.
-func (s *Set) forget(now time.Time) {
-	then := now.Add(-Linger)
-	over := func(v *Version) bool { return v.kind.Named && !v.InForce(then) && v.Time.Before(then) }
-	jobs := map[string]bool{}
+// dropEnded drops the named documents that ended at least Linger ago. It raises the floor above all
+// their headers, so that none can be replayed.
+func (s *Set) dropEnded(now time.Time) {
+	cutoff := now.Add(-Linger)
+	hasEnded := func(v *Version) bool { return v.kind.Named && !v.InForce(cutoff) && v.Time.Before(cutoff) }
+
+	endedJobs := map[string]bool{}
 	for v := range s.Newest() {
-		if v.kind.Job && over(v) && (v.Kind == Job || v == s.cancellation(v.Name)) {
-			jobs[v.Name] = true
+		if !v.kind.Job || !hasEnded(v) {
+			continue
+		}
+		if v.Kind == Job || v == s.currentCancellation(v.Name) {
+			endedJobs[v.Name] = true
 		}
 	}
+
 	s.documents = slices.DeleteFunc(s.documents, func(h history) bool {
-		ended := over(h[0]) || h[0].kind.Job && jobs[h[0].Name]
+		ended := hasEnded(h[0]) || (h[0].kind.Job && endedJobs[h[0].Name])
 		if ended {
 			s.floor = max(s.floor, h[0].Seen+1)
 		}
@@ -205,9 +227,9 @@ func (s *Set) forget(now time.Time) {
 	})
 }
 
-// count is a leaky bucket for each author, kept as the time when it is empty. One
-// that is far too full was filled under a wrong clock, and counts no longer.
-func (s *Set) count(v *Version, now time.Time) error {
+// chargeRateLimit counts v against its author's leaky bucket, which is stored as the time at which
+// it is empty. A bucket that is far too full was filled under a wrong clock, and is discarded.
+func (s *Set) chargeRateLimit(v *Version, now time.Time) error {
 	author := v.Author
 	at := now.UnixMilli()
 	burst := ChangesAtOnce * ChangeEvery.Milliseconds()
@@ -219,10 +241,13 @@ func (s *Set) count(v *Version, now time.Time) error {
 		author += sourcesBucket
 		burst = MaxSources * ChangeEvery.Milliseconds()
 	}
+
 	due := maps.Collect(maps.All(s.due))
 	maps.DeleteFunc(due, func(name string, t int64) bool {
-		return t < at || t > at+2*burst && strings.HasSuffix(name, sourcesBucket) == bulk
+		isFarTooFull := t > at+2*burst && strings.HasSuffix(name, sourcesBucket) == bulk
+		return t < at || isFarTooFull
 	})
+
 	due[author] = max(due[author], at) + ChangeEvery.Milliseconds()
 	if due[author] > at+burst {
 		return fmt.Errorf("%w by %s", ErrOften, v.Author)
@@ -231,30 +256,32 @@ func (s *Set) count(v *Version, now time.Time) error {
 	return nil
 }
 
-// room refuses a set that v has made too large. There is always room for deleting.
-func (s Set) room(v *Version) error {
+// checkQuota refuses a set that v has made too large. A deletion is always allowed.
+func (s Set) checkQuota(v *Version) error {
 	q := v.kind.quota
 	if q == (quota{}) || v.Deleted {
 		return nil
 	}
-	var own, all, documents, ownDocuments int
+
+	var ownBytes, totalBytes, documents, ownDocuments int
 	for _, h := range s.documents {
 		if h[0].kind.quota != q {
 			continue
 		}
-		all += h.size()
+		totalBytes += h.size()
 		documents++
 		if h[0].Author == v.Author {
-			own += h.size()
+			ownBytes += h.size()
 			ownDocuments++
 		}
 	}
+
 	switch {
-	case v.byManager && (own > maxPerManager || ownDocuments > maxDocumentsPerManager):
+	case v.byManager && (ownBytes > maxPerManager || ownDocuments > maxDocumentsPerManager):
 		return fmt.Errorf("%w: a manager has at most %d, of %d MiB together", ErrFull, maxDocumentsPerManager, maxPerManager>>20)
-	case own > q.perAuthor:
+	case ownBytes > q.perAuthor:
 		return fmt.Errorf("%w: those of %s take over %d MiB", ErrFull, v.Author, q.perAuthor>>20)
-	case all > q.bytes:
+	case totalBytes > q.bytes:
 		return fmt.Errorf("%w: together they take over %d MiB", ErrFull, q.bytes>>20)
 	case q.documents > 0 && documents > q.documents:
 		return fmt.Errorf("%w: there are %d already", ErrFull, q.documents)
@@ -262,7 +289,7 @@ func (s Set) room(v *Version) error {
 	return nil
 }
 
-func (s *Set) weigh() {
+func (s *Set) updateSize() {
 	s.size = 2 * framing
 	for _, h := range s.documents {
 		s.size += h.size()
@@ -272,45 +299,49 @@ func (s *Set) weigh() {
 	}
 }
 
-// AddKey gives the set with a statement of Version.Reseal in it; s, where the key
+// AddKey returns the set with the key from a statement of Version.Reseal. It returns s if the key
 // is not needed.
 func (s Set) AddKey(statement *warrenv1.Statement, log *trust.Log) (Set, error) {
 	k, err := openKey(statement)
 	if err != nil {
 		return s, err
 	}
+
 	var h history
 	if i := slices.IndexFunc(s.documents, func(h history) bool { return h[0].Kind == k.kind && h[0].Hash == k.document }); i >= 0 {
 		h = slices.Clone(s.documents[i])
 	}
 	switch {
-	case !log.IsController(k.from) || !log.IsController(holder(k.key)):
+	case !log.IsController(k.from) || !log.IsController(recipientOf(k.key)):
 		return s, fmt.Errorf("%w: keys pass between controllers only", ErrDenied)
 	case len(h) == 0:
 		return s, fmt.Errorf("%w: the key is for another version", ErrStale)
-	case !h[0].owed(k.from, holder(k.key)):
+	case !h[0].needsKeyPassed(k.from, recipientOf(k.key)):
 		return s, nil
-	case len(h[0].passed) >= maxPassed:
-		return s, fmt.Errorf("%w: it has %d keys", ErrFull, maxPassed)
+	case len(h[0].passedKeys) >= maxPassedKeys:
+		return s, fmt.Errorf("%w: it has %d keys", ErrFull, maxPassedKeys)
 	}
+
 	v := *h[0]
-	v.passed = append(slices.Clone(v.passed), k)
+	v.passedKeys = append(slices.Clone(v.passedKeys), k)
 	v.stored = &warrenv1.StoredDocument{
 		Document: v.stored.GetDocument(), Time: v.stored.GetTime(), Keys: append(slices.Clone(v.stored.GetKeys()), statement),
 	}
 	v.size = proto.Size(v.stored)
 	h[0] = &v
-	next := s.with(h)
-	next.weigh()
+
+	next := s.withHistory(h)
+	next.updateSize()
 	return next, nil
 }
 
-// Snapshot is the set as it is stored. It is nil before the first document, so
-// that older versions go on reading the state.
+// Snapshot returns the set in its stored form. The result is nil before the first document, so that
+// older versions can still read the state.
 func (s Set) Snapshot() *warrenv1.DocumentSnapshot {
 	if s.sequence == 0 {
 		return nil
 	}
+
 	m := &warrenv1.DocumentSnapshot{Sequence: s.sequence, Floor: s.floor, Due: s.due}
 	for _, h := range s.documents {
 		for _, v := range slices.Backward(h) {
@@ -320,7 +351,7 @@ func (s Set) Snapshot() *warrenv1.DocumentSnapshot {
 	return m
 }
 
-// Restore verifies what Snapshot gave.
+// Restore verifies a result of Snapshot, and returns the set.
 func Restore(m *warrenv1.DocumentSnapshot, log *trust.Log) (Set, error) {
 	if m == nil {
 		return Set{}, nil
@@ -329,6 +360,7 @@ func Restore(m *warrenv1.DocumentSnapshot, log *trust.Log) (Set, error) {
 	if s.sequence == 0 || s.floor > s.sequence {
 		return Set{}, fmt.Errorf("%w: sequence %d with floor %d", ErrInvalid, s.sequence, s.floor)
 	}
+
 	for _, stored := range m.GetVersions() {
 		v, err := Open(stored, log)
 		if err != nil {
@@ -346,6 +378,7 @@ func Restore(m *warrenv1.DocumentSnapshot, log *trust.Log) (Set, error) {
 			return Set{}, fmt.Errorf("%w: revision %d of %s is out of place", ErrInvalid, v.Revision, v.Title())
 		}
 	}
-	s.weigh()
+
+	s.updateSize()
 	return s, nil
 }

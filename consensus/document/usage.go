@@ -8,12 +8,12 @@ type Usage struct {
 	Kind string
 	// Author is empty for the quota of all authors together.
 	Author string
-	// Percent is of the bytes or of the number of documents, whichever is higher.
+	// Percent is the used share of the bytes or of the number of documents, whichever is higher.
 	Percent int
 }
 
-// Usage lists the quotas that any document counts against, in no order. Deleted documents do not count,
-// nor those that have expired by now, since they are forgotten within Linger.
+// Usage lists the quotas that any document counts against, in no order. Deleted and expired
+// documents do not count, since they are dropped within Linger.
 func (s Set) Usage(now time.Time) (all []Usage) {
 	type account struct {
 		shared quota

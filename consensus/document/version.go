@@ -17,7 +17,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// Why a document is refused. Errors of packages trust and identity pass through.
+// The reasons why a document is refused. Errors of packages trust and identity are passed through.
 var (
 	ErrInvalid = errors.New("document not acceptable")
 	ErrDenied  = errors.New("not the signer's to change")
@@ -26,7 +26,8 @@ var (
 	ErrOften   = errors.New("too many changes of documents")
 )
 
-// maxHeader bounds a header without keys, and so what a deletion can add to a set.
+// maxHeader limits the bytes of a header without keys, and so the bytes that a deletion can add to
+// a set.
 const maxHeader = 256
 
 // Draft is a document before it is signed.
@@ -34,29 +35,31 @@ type Draft struct {
 	Kind, Name string
 	// Customer is a customer's code, EveryCustomer, or empty.
 	Customer string
-	// Revision is one more than the newest, and Seen the Sequence of the set in
-	// which the author looked that up.
+	// Revision is the newest revision plus one. Seen is the Sequence of the set in which the author
+	// looked that revision up.
 	Revision, Seen uint64
 	// Expires is zero for never.
 	Expires time.Time
 	Deleted bool
 	Body    []byte
-	// Secret is the whole text of a sealed kind; Body is then what may be shown.
+	// Secret is the whole text of a sealed kind. Body is then the part that may be shown.
 	Secret []byte
-	// SecretOf, if set, is a version whose sealed text is taken over unread, in place of Secret.
+	// SecretOf, if set, is a version whose sealed text is reused without decrypting it, in place of
+	// Secret.
 	SecretOf *Version
 }
 
-// Sign signs d, and seals it to the controllers in log where its kind asks for that.
+// Sign signs d. If its kind is sealed, it also encrypts the secret text to the controllers in log.
 func (d Draft) Sign(log *trust.Log, key ed25519.PrivateKey) (*warrenv1.SignedDocument, error) {
 	mesh := log.Mesh()
 	h := &warrenv1.DocumentHeader{
-		Mesh: mesh[:], Kind: d.Kind, Name: d.Name, Revision: d.Revision, Seen: d.Seen, Deleted: d.Deleted, BodyHash: hash(d.Body),
+		Mesh: mesh[:], Kind: d.Kind, Name: d.Name, Revision: d.Revision, Seen: d.Seen, Deleted: d.Deleted, BodyHash: sha256Of(d.Body),
 		Customer: d.Customer,
 	}
 	if !d.Expires.IsZero() {
 		h.Expires = d.Expires.UnixMilli()
 	}
+
 	out := &warrenv1.SignedDocument{Body: d.Body}
 	var err error
 	if old := d.SecretOf; old != nil {
@@ -65,10 +68,11 @@ func (d Draft) Sign(log *trust.Log, key ed25519.PrivateKey) (*warrenv1.SignedDoc
 		h.Keys = old.allKeys()
 		out.Sealed = old.stored.GetDocument().GetSealed()
 	} else if kind, _ := KindOf(d.Kind); kind.Sealed && !d.Deleted {
-		if out.Sealed, err = seal(h, d.Secret, log); err != nil {
+		if out.Sealed, err = sealText(h, d.Secret, log); err != nil {
 			return nil, fmt.Errorf("seal %s: %w", d.Kind, err)
 		}
 	}
+
 	out.Header, err = identity.Sign(identity.TypeDocument, h, key)
 	return out, err
 }
@@ -76,7 +80,7 @@ func (d Draft) Sign(log *trust.Log, key ed25519.PrivateKey) (*warrenv1.SignedDoc
 // Version is one verified revision of a document. It is immutable.
 type Version struct {
 	*warrenv1.DocumentHeader
-	// Hash is that of the header's statement.
+	// Hash is the hash of the header's statement.
 	Hash [32]byte
 	// Author is the technician's name.
 	Author string
@@ -84,16 +88,16 @@ type Version struct {
 	Time time.Time
 	Body []byte
 
-	kind      Kind
-	byManager bool
-	signer    ed25519.PublicKey
-	stored    *warrenv1.StoredDocument
-	size      int // of stored
-	passed    []passedKey
+	kind       Kind
+	byManager  bool
+	signer     ed25519.PublicKey
+	stored     *warrenv1.StoredDocument
+	size       int // of stored
+	passedKeys []passedKey
 }
 
-// Open verifies what stays true of a version: its author may have been revoked
-// since, or have lost their mandate. The sealed part may be left out.
+// Open verifies a stored version. It checks only the properties that stay true, since the author
+// may have been revoked or have lost their mandate afterwards. The sealed part may be missing.
 func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 	doc := m.GetDocument()
 	h := &warrenv1.DocumentHeader{}
@@ -101,20 +105,23 @@ func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	v := &Version{
 		DocumentHeader: h, Hash: identity.HashOf(doc.GetHeader()), Time: time.UnixMilli(m.GetTime()).UTC(),
 		Body: doc.GetBody(), signer: signers[0], stored: m, size: proto.Size(m),
 	}
 	v.kind, _ = KindOf(h.GetKind())
-	if flaw := v.flaw(log.Mesh()); flaw != "" {
+	if flaw := v.findFlaw(log.Mesh()); flaw != "" {
 		return nil, fmt.Errorf("%w: %.80q %s", ErrInvalid, v.Title(), flaw)
 	}
+
 	t, ok := log.Technician(v.signer)
 	v.byManager = v.kind.Admin && !t.Admin
-	if !ok || v.byManager && !slices.ContainsFunc(log.MandatesEver(v.signer, v.Customer), v.within) {
+	if !ok || (v.byManager && !slices.ContainsFunc(log.MandatesEver(v.signer, v.Customer), v.coveredBy)) {
 		return nil, fmt.Errorf("%w: %s", ErrDenied, v.Title())
 	}
 	v.Author = t.Name
+
 	for _, s := range m.GetKeys() {
 		k, err := openKey(s)
 		if err != nil {
@@ -123,13 +130,13 @@ func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 		if _, member := log.Device(k.from); !member || k.document != v.Hash {
 			return nil, fmt.Errorf("%w: %s has a key that does not belong to it", ErrInvalid, v.Title())
 		}
-		v.passed = append(v.passed, k)
+		v.passedKeys = append(v.passedKeys, k)
 	}
 	return v, nil
 }
 
-// flaw says what is wrong with the form of v; empty is nothing.
-func (v *Version) flaw(mesh identity.MeshID) string {
+// findFlaw describes how v is malformed, or returns "" if it is well-formed.
+func (v *Version) findFlaw(mesh identity.MeshID) string {
 	doc := v.stored.GetDocument()
 	switch {
 	case v.kind == Kind{}:
@@ -152,31 +159,36 @@ func (v *Version) flaw(mesh identity.MeshID) string {
 		return "cannot be deleted"
 	case v.Deleted && len(v.Body) > 0:
 		return "is deleted but has a body"
-	case !bytes.Equal(v.BodyHash, hash(v.Body)), len(doc.GetSealed()) > 0 && !bytes.Equal(v.SealedHash, hash(doc.GetSealed())):
+	case !bytes.Equal(v.BodyHash, sha256Of(v.Body)), len(doc.GetSealed()) > 0 && !bytes.Equal(v.SealedHash, sha256Of(doc.GetSealed())):
 		return "is not what was signed"
 	case !v.Sealed() && len(v.SealedHash)+len(v.KeyHash)+len(v.Keys)+len(v.stored.GetKeys()) > 0:
 		return "cannot be sealed"
-	case v.Sealed() && (len(v.KeyHash) != sha256.Size || len(v.stored.GetKeys()) > maxPassed || slices.ContainsFunc(v.Keys, malformed)):
+	case v.Sealed() && v.hasMalformedKeys():
 		return "is not properly sealed"
 	}
 	return ""
 }
 
-// Title is the kind, followed by the name if there is one.
+func (v *Version) hasMalformedKeys() bool {
+	return len(v.KeyHash) != sha256.Size || len(v.stored.GetKeys()) > maxPassedKeys || slices.ContainsFunc(v.Keys, isMalformedKey)
+}
+
+// Title returns the kind, followed by the name if there is one.
 func (v *Version) Title() string { return strings.TrimSpace(v.Kind + " " + v.Name) }
 
-// Signer is the author's key.
+// Signer returns the author's key.
 func (v *Version) Signer() ed25519.PublicKey { return v.signer }
 
-// Sealed tells whether the version has secrets.
+// Sealed reports whether the version has secrets.
 func (v *Version) Sealed() bool { return v.kind.Sealed && !v.Deleted }
 
-// InForce tells whether the version, if it is the newest, counts at that time.
+// InForce reports whether the version is neither a deletion nor expired at now. It does not check
+// that the version is the newest.
 func (v *Version) InForce(now time.Time) bool {
 	return !v.Deleted && (v.Expires == 0 || now.UnixMilli() < v.Expires)
 }
 
-// Public is the version without its sealed part, for Open on another machine.
+// Public returns the version without its sealed part, for Open on another machine.
 func (v *Version) Public() *warrenv1.StoredDocument {
 	return &warrenv1.StoredDocument{
 		Document: &warrenv1.SignedDocument{Header: v.stored.GetDocument().GetHeader(), Body: v.Body},
@@ -184,20 +196,21 @@ func (v *Version) Public() *warrenv1.StoredDocument {
 	}
 }
 
-// Whole is the version with its sealed part.
+// Whole returns the version with its sealed part.
 func (v *Version) Whole() *warrenv1.StoredDocument { return v.stored }
 
-// superseded is v as the history keeps it: old secrets are of no use to anybody.
-func (v *Version) superseded() *Version {
+// withoutSecrets returns v as the history keeps it once it is replaced, since nobody needs old
+// secrets.
+func (v *Version) withoutSecrets() *Version {
 	old := *v
 	old.stored = v.Public()
 	old.stored.Keys = nil
-	old.passed = nil
+	old.passedKeys = nil
 	old.size = proto.Size(old.stored)
 	return &old
 }
 
-func hash(b []byte) []byte {
+func sha256Of(b []byte) []byte {
 	sum := sha256.Sum256(b)
 	return sum[:]
 }
