@@ -15,50 +15,50 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of a claim's facts.
+// Limits of a claim's facts.
 const (
 	MaxFacts = 16
 	// MaxFact bounds a fact's name and its value, in bytes.
 	MaxFact = 256
 )
 
-// Claim is a machine's answer to an invite.
+// Claim is a machine's signed request to join the mesh with an invite.
 type Claim struct {
 	Mesh    identity.MeshID
 	Invite  ID
 	Node    identity.NodeID
 	NodeKey ed25519.PublicKey
 	Name    string
-	// Keys are the node's WireGuard and disco keys, KeysStatement their proof.
+	// Keys are the node's WireGuard and disco keys, and KeysStatement is the node's signature of
+	// them.
 	Keys          identity.Keys
 	KeysStatement *warrenv1.Statement
-	// Facts are what the machine says of itself: for a person to read, never
-	// to decide by.
+	// Facts are the machine's own description of itself. They are for a person to read, never a
+	// basis for decisions.
 	Facts map[string]string
-	// Nonce is what the controller gave; the controller compares it.
+	// Nonce was issued by the controller, which also checks it.
 	Nonce [32]byte
-	// Technician is the key of a joining technician, else nil.
+	// Technician is the key of a joining technician, or nil.
 	Technician ed25519.PublicKey
-	// IPv4 is the address the machine asks for where the invite needs no
-	// approval, else the zero Addr.
+	// IPv4 is the address that the machine requests if the invite needs no approval. Otherwise it
+	// is the zero Addr.
 	IPv4 netip.Addr
 	Time time.Time
 }
 
-// FactPerson is the fact by which a joining technician gives their own name.
+// FactPerson is the key in Facts for a joining technician's own name.
 const FactPerson = "person"
 
-// FactFormat is the fact by which a machine says the newest format that it reads.
+// FactFormat is the key in Facts for the newest format that the machine reads.
 const FactFormat = "format"
 
-// Format is the newest format that the machine reads; 0 for versions before format 9.
+// Format returns the newest format that the machine reads, or 0 for versions before format 9.
 func (c Claim) Format() uint32 {
-	n, _ := strconv.ParseUint(c.Facts[FactFormat], 10, 32) // 0 where it is none
+	n, _ := strconv.ParseUint(c.Facts[FactFormat], 10, 32) // 0 if the fact is missing or not a number
 	return uint32(n)
 }
 
-// Person is what a joining technician wants to be called: like the machine where
-// they do not say.
+// Person returns the name that a joining technician requests. It defaults to the machine's name.
 func (c Claim) Person() string {
 	if name := c.Facts[FactPerson]; identity.ValidName(name) {
 		return name
@@ -66,9 +66,9 @@ func (c Claim) Person() string {
 	return c.Name
 }
 
-// SignClaim fills c's node and technician from the keys and signs it with the
-// invite key, the node key and, for the role technician, that key too; else
-// technician is nil. A claim that breaks a rule is not signed.
+// SignClaim fills in the public keys of the node and the technician, and signs the claim with the
+// invite key, the node key and the technician's key. technician is nil unless the invite is for
+// that role. A claim that breaks a rule is not signed.
 func SignClaim(c *warrenv1.Claim, secret Secret, node identity.NodeKey, technician ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	c = proto.CloneOf(c)
 	c.Node = node.Public()
@@ -78,26 +78,27 @@ func SignClaim(c *warrenv1.Claim, secret Secret, node identity.NodeKey, technici
 		c.Technician = pub
 		keys = append(keys, technician)
 	}
-	if _, err := claimShape(c); err != nil {
+
+	if _, err := parseClaim(c); err != nil {
 		return nil, err
 	}
 	return identity.Sign(identity.TypeClaim, c, keys...)
 }
 
-// OpenClaim verifies a claim on inv: signed by exactly the invite key, the
-// node key and, for the role technician, the technician's key; the node's own
-// key statement inside. It asks neither for the time nor whether the invite
-// was used before.
+// OpenClaim verifies a claim on inv. It must be signed by exactly the invite key, the node key and,
+// for the role technician, the technician's key. It must also contain the node's own key statement.
+// OpenClaim checks neither the time nor whether the invite was used before.
 func OpenClaim(s *warrenv1.Statement, inv Invite) (Claim, error) {
 	var m warrenv1.Claim
 	signers, err := identity.Open(s, identity.TypeClaim, &m)
 	if err != nil {
 		return Claim{}, errors.Join(ErrInvalid, err)
 	}
-	c, err := claimShape(&m)
+	c, err := parseClaim(&m)
 	if err != nil {
 		return Claim{}, err
 	}
+
 	if c.Mesh != inv.Mesh || c.Invite != inv.ID {
 		return Claim{}, fmt.Errorf("%w: the claim is for another invite", ErrInvalid)
 	}
@@ -109,19 +110,21 @@ func OpenClaim(s *warrenv1.Statement, inv Invite) (Claim, error) {
 	} else if !c.IPv4.IsValid() {
 		return Claim{}, fmt.Errorf("%w: a claim without approval has to name its IPv4 address", ErrInvalid)
 	}
-	due := []ed25519.PublicKey{inv.Key, c.NodeKey}
+
+	required := []ed25519.PublicKey{inv.Key, c.NodeKey}
 	if c.Technician != nil {
-		due = append(due, c.Technician)
+		required = append(required, c.Technician)
 	}
-	// Were one key to stand for two, a stranger's signature would fill the gap.
+	// If one key served in two parts, a stranger's signature could make up the count.
 	if inv.Key.Equal(c.NodeKey) || inv.Key.Equal(c.Technician) || c.NodeKey.Equal(c.Technician) {
 		return Claim{}, fmt.Errorf("%w: one key in two parts", ErrInvalid)
 	}
-	// Open has seen to it that no key signed twice.
-	if len(signers) != len(due) {
-		return Claim{}, fmt.Errorf("%w: claim with %d signatures, want %d", ErrInvalid, len(signers), len(due))
+
+	// identity.Open has checked that no key signed twice.
+	if len(signers) != len(required) {
+		return Claim{}, fmt.Errorf("%w: claim with %d signatures, want %d", ErrInvalid, len(signers), len(required))
 	}
-	for _, key := range due {
+	for _, key := range required {
 		if !signers.Has(key) {
 			return Claim{}, fmt.Errorf("%w: claim not signed by the invite's and the machine's own keys", ErrInvalid)
 		}
@@ -129,14 +132,15 @@ func OpenClaim(s *warrenv1.Statement, inv Invite) (Claim, error) {
 	return c, nil
 }
 
-func claimShape(m *warrenv1.Claim) (Claim, error) {
+// parseClaim converts a claim and checks that it is well-formed.
+func parseClaim(m *warrenv1.Claim) (Claim, error) {
 	c := Claim{
 		NodeKey: m.GetNode(), Node: identity.NodeIDOf(m.GetNode()), Name: m.GetName(), KeysStatement: m.GetKeys(),
 		Facts: maps.Clone(m.GetFacts()), Time: time.UnixMilli(m.GetTime()).UTC(),
 	}
-	fits := take(c.Mesh[:], m.GetMesh()) && take(c.Invite[:], m.GetInvite()) && take(c.Nonce[:], m.GetNonce()) &&
-		len(c.NodeKey) == ed25519.PublicKeySize
-	if !fits {
+
+	validSizes := copyExact(c.Mesh[:], m.GetMesh()) && copyExact(c.Invite[:], m.GetInvite()) && copyExact(c.Nonce[:], m.GetNonce())
+	if !validSizes || len(c.NodeKey) != ed25519.PublicKeySize {
 		return Claim{}, fmt.Errorf("%w: a mesh, invite, nonce or key of the wrong size", ErrInvalid)
 	}
 	if !identity.ValidName(c.Name) {
@@ -145,6 +149,7 @@ func claimShape(m *warrenv1.Claim) (Claim, error) {
 	if m.GetTime() < 0 {
 		return Claim{}, fmt.Errorf("%w: a time before 1970", ErrInvalid)
 	}
+
 	if len(m.GetTechnician()) != 0 {
 		if len(m.GetTechnician()) != ed25519.PublicKeySize {
 			return Claim{}, fmt.Errorf("%w: a technician's key of the wrong size", ErrInvalid)
@@ -153,11 +158,12 @@ func claimShape(m *warrenv1.Claim) (Claim, error) {
 	}
 	if len(m.GetIpv4()) != 0 {
 		var a [4]byte
-		if !take(a[:], m.GetIpv4()) {
+		if !copyExact(a[:], m.GetIpv4()) {
 			return Claim{}, fmt.Errorf("%w: an IPv4 address of the wrong size", ErrInvalid)
 		}
 		c.IPv4 = netip.AddrFrom4(a)
 	}
+
 	if len(c.Facts) > MaxFacts {
 		return Claim{}, fmt.Errorf("%w: %d facts, want at most %d", ErrInvalid, len(c.Facts), MaxFacts)
 	}
@@ -166,6 +172,7 @@ func claimShape(m *warrenv1.Claim) (Claim, error) {
 			return Claim{}, fmt.Errorf("%w: fact %.40q is not printable or over %d bytes", ErrInvalid, k, MaxFact)
 		}
 	}
+
 	keys, err := identity.OpenKeys(c.KeysStatement, c.Mesh)
 	if err != nil {
 		return Claim{}, errors.Join(ErrInvalid, err)

@@ -1,10 +1,10 @@
-// Package invite is how a machine or a person comes into a mesh: links,
-// invites, claims and the six words people compare.
+// Package invite defines how a machine or a person joins a mesh: links, invites, claims and the six
+// words that people compare.
 //
-// A technician draws a secret and signs an Invite that holds the public half
-// of a key derived from it. The link carries the secret and the mesh id. Whoever
-// has the link derives the key and signs a Claim with it and with their own node
-// key; a technician then approves the claim by an entry in the trust log.
+// A technician generates a random secret, and signs an Invite that holds the public half of a key
+// derived from it. The link carries the secret and the mesh ID. The link's holder derives the key,
+// and signs a Claim with it and with their own node key. A technician then approves the claim by an
+// entry in the trust log.
 //
 //	technician                      controller                  joiner
 //	    |-- Invite (signed) ------------>|                          |
@@ -19,10 +19,10 @@
 // words come from the joiner's key, the invite and the mesh alone.
 //
 // A lasting invite is an installer's link: it has no end and no number of uses, and always
-// needs approval. Its secret is not drawn, but derived from the technician's key.
+// needs approval. Its secret is not random, but derived from the technician's key.
 //
 // A link with one endpoint has about 150 characters, with 20 secret bytes; addresses
-// over 255 bytes are left out. Text that is no link is ErrNotLink. A four-byte
+// over 255 bytes are left out. Text without a link causes ErrNotLink. A four-byte
 // checksum detects typing damage (ErrAltered), not forgery: a forged link fails on its
 // mesh id, invite or key.
 //
@@ -32,8 +32,7 @@
 // site and customer hold no control or direction characters, since an approver reads
 // them beside the six words.
 //
-// Secret and Link print as what they are for, never as the secret; Link.String
-// is the one way to get it. The package reads no clock, does no I/O, logs
-// nothing and starts nothing. It does not count uses and does not compare the
-// nonce of a claim: who orders claims does.
+// Printing a Secret or a Link never reveals the secret; only Link.String does. The package reads no
+// clock, does no I/O, logs nothing and starts no goroutine. It leaves counting an invite's uses and
+// checking a claim's nonce to the controllers.
 package invite

@@ -4,4 +4,4 @@ package invite
 func Checksum(body []byte) []byte { return checksum(body) }
 
 // Words are the words of phrases.
-func Words() []string { return words() }
+func Words() []string { return wordList() }

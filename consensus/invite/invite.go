@@ -12,7 +12,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of an invite.
+// Limits of an invite.
 const (
 	MaxUses     = 1000
 	MaxLifetime = 7 * 24 * time.Hour
@@ -32,24 +32,24 @@ const (
 )
 
 var (
-	// ErrInvalid says that an invite or a claim breaks a rule whoever signed it.
+	// ErrInvalid means that an invite or a claim breaks a rule, regardless of its signer.
 	ErrInvalid = errors.New("invite not valid")
-	// ErrUnauthorised says that who signed may not give what the invite gives.
+	// ErrUnauthorised means that the signer lacks the right to make this invite.
 	ErrUnauthorised = errors.New("invite signed by somebody who may not give it")
-	// ErrRevoked says that the invite was taken back.
+	// ErrRevoked means that the invite was revoked.
 	ErrRevoked = errors.New("invite revoked")
-	// ErrNotYet and ErrExpired say that now is outside the invite's time.
+	// ErrNotYet and ErrExpired mean that now is outside the invite's validity.
 	ErrNotYet  = errors.New("invite not valid yet")
 	ErrExpired = errors.New("invite expired")
-	// ErrAhead says that the invite names a log head this log does not hold:
-	// the log is an old one, or another.
+	// ErrAhead means that the invite names a head that this log lacks. The log is either out of
+	// date or a different one.
 	ErrAhead = errors.New("invite is newer than this trust log")
 )
 
-// Log is what an invite is judged by. A *trust.Log is one.
+// Log is the part of a trust log that an invite is checked against. *trust.Log implements it.
 type Log interface {
-	// Inviter names the technician whose key is given, if he may sign at that
-	// time and is not revoked.
+	// Inviter returns the name of the technician with a key, and whether they are an admin. It
+	// fails if they are revoked or may not sign at that time.
 	Inviter(key []byte, at time.Time) (name string, admin bool, err error)
 	// Contains reports whether the entry of that number has that hash.
 	Contains(hash [32]byte, sequence uint64) bool
@@ -57,7 +57,8 @@ type Log interface {
 	Revoked(kind warrenv1.RevocationKind, target []byte) bool
 }
 
-// Invite is what a link's holder may become.
+// Invite is a technician's signed offer to join the mesh. It sets the role and labels that the
+// holder of its link may get.
 type Invite struct {
 	Mesh      identity.MeshID
 	ID        ID
@@ -68,35 +69,35 @@ type Invite struct {
 	Customer  string
 	Ownership warrenv1.Ownership
 	Support   warrenv1.Support
-	// Services are those that the owner of a private machine is told of, as "NAME:PORT".
+	// Services lists the services that are announced to the owner of a private machine, as
+	// "NAME:PORT".
 	Services []string
 	Admin    bool
-	// Lasting says that it works until it is revoked. Uses and NotAfter are zero then.
+	// Lasting means that the invite works until it is revoked. Uses and NotAfter are then zero.
 	Lasting   bool
 	Uses      int
 	NotBefore time.Time
 	NotAfter  time.Time
-	// Approval asks for a person's approval after the claim.
+	// Approval means that a person must approve each claim.
 	Approval bool
-	// Head and HeadSequence are the log's when the invite was made.
+	// Head and HeadSequence identify the trust log's newest entry when the invite was made.
 	Head         [32]byte
 	HeadSequence uint64
-	// Inviter is the name, Signer the key of the technician who invites.
+	// Inviter is the name of the inviting technician, and Signer is their key.
 	Inviter string
 	Signer  ed25519.PublicKey
 }
 
-// Sign makes the statement of an invite with the technician's key. An invite
-// that breaks a rule is not signed.
+// Sign signs an invite with the technician's key. An invite that breaks a rule is not signed.
 func Sign(inv *warrenv1.Invite, technician ed25519.PrivateKey) (*warrenv1.Statement, error) {
-	if _, err := shape(inv); err != nil {
+	if _, err := parseInvite(inv); err != nil {
 		return nil, err
 	}
 	return identity.Sign(identity.TypeInvite, inv, technician)
 }
 
-// Read checks what needs no log: the signature, the mesh and the rules every
-// invite keeps. A joiner, and who stored an invite that Open took, use it.
+// Read makes the checks that need no log: the signature, the mesh and the invite's form. It is for
+// a joining machine, and for a stored invite that Open has accepted before.
 func Read(s *warrenv1.Statement, mesh identity.MeshID) (Invite, error) {
 	var m warrenv1.Invite
 	signers, err := identity.Open(s, identity.TypeInvite, &m)
@@ -106,25 +107,27 @@ func Read(s *warrenv1.Statement, mesh identity.MeshID) (Invite, error) {
 	if len(signers) != 1 {
 		return Invite{}, fmt.Errorf("%w: %d signatures, want one", ErrInvalid, len(signers))
 	}
-	inv, err := shape(&m)
+
+	inv, err := parseInvite(&m)
 	if err != nil {
 		return Invite{}, err
 	}
 	if inv.Mesh != mesh {
 		return Invite{}, fmt.Errorf("%w: it belongs to another mesh", ErrInvalid)
 	}
+
 	inv.Signer = signers[0]
 	return inv, nil
 }
 
-// Open is Read and the questions to the log: may the signer give this, was
-// the invite revoked, and does the log hold the head the invite names. The
-// time is Invite.At's.
+// Open is Read plus the checks against the log: the signer may make this invite, the invite is not
+// revoked, and the log has the head that the invite names. Checking the time is left to Invite.At.
 func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) {
 	inv, err := Read(s, mesh)
 	if err != nil {
 		return Invite{}, err
 	}
+
 	name, admin, err := log.Inviter(inv.Signer, inv.NotBefore)
 	if err != nil {
 		return Invite{}, errors.Join(ErrUnauthorised, err)
@@ -138,6 +141,7 @@ func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) 
 	if !admin && !inv.Approval {
 		return Invite{}, fmt.Errorf("%w: only an admin waives approval, %q is none", ErrUnauthorised, name)
 	}
+
 	if log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_INVITE, inv.ID[:]) {
 		return Invite{}, ErrRevoked
 	}
@@ -147,14 +151,14 @@ func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) 
 	return inv, nil
 }
 
-// Newer tells that versions before format 9 refuse the invite.
+// Newer reports whether versions before format 9 refuse the invite.
 func (i Invite) Newer() bool { return i.Lasting || i.Support != warrenv1.Support_SUPPORT_UNSPECIFIED }
 
-// Long tells that the invite lasts longer than MaxLifetime, so that the machines which it admits
-// are unconfirmed. Versions before format 13 refuse it.
+// Long reports whether the invite has an end, but lasts longer than MaxLifetime. The machines that
+// it admits are then unconfirmed. Versions before format 13 refuse such an invite.
 func (i Invite) Long() bool { return !i.Lasting && i.NotAfter.Sub(i.NotBefore) > MaxLifetime }
 
-// LongestLife is how long an invite with or without approval may last.
+// LongestLife returns how long an invite with or without approval may last.
 func LongestLife(approval bool) time.Duration {
 	if approval {
 		return MaxLifetime
@@ -162,10 +166,10 @@ func LongestLife(approval bool) time.Duration {
 	return MaxLongLifetime
 }
 
-// Spent tells that no use is left after that many.
+// Spent reports whether the invite has no use left after used uses.
 func (i Invite) Spent(used int) bool { return !i.Lasting && used >= i.Uses }
 
-// At reports whether the invite can be used now: nil, ErrNotYet or ErrExpired.
+// At checks that the invite is valid at now. It returns nil, ErrNotYet or ErrExpired.
 func (i Invite) At(now time.Time) error {
 	switch {
 	case now.Before(i.NotBefore):
@@ -176,7 +180,8 @@ func (i Invite) At(now time.Time) error {
 	return nil
 }
 
-func shape(m *warrenv1.Invite) (Invite, error) {
+// parseInvite converts an invite and checks that it is well-formed.
+func parseInvite(m *warrenv1.Invite) (Invite, error) {
 	inv := Invite{
 		Key: m.GetKey(), Role: m.GetRole(), Tags: m.GetTags(), Site: m.GetSite(), Customer: m.GetCustomer(),
 		Ownership: m.GetOwnership(), Support: m.GetSupport(), Admin: m.GetAdmin(), Uses: int(m.GetUses()),
@@ -187,10 +192,10 @@ func shape(m *warrenv1.Invite) (Invite, error) {
 	if inv.Lasting {
 		inv.NotAfter = time.Time{}
 	}
-	fits := take(inv.Mesh[:], m.GetMesh()) && take(inv.ID[:], m.GetId()) && take(inv.Head[:], m.GetHead()) &&
-		len(m.GetKey()) == ed25519.PublicKeySize
+
+	validSizes := copyExact(inv.Mesh[:], m.GetMesh()) && copyExact(inv.ID[:], m.GetId()) && copyExact(inv.Head[:], m.GetHead())
 	switch {
-	case !fits:
+	case !validSizes || len(m.GetKey()) != ed25519.PublicKeySize:
 		return Invite{}, fmt.Errorf("%w: a mesh, id, key or head of the wrong size", ErrInvalid)
 	case !slices.Contains([]string{RoleDevice, RoleGateway, RoleController, RoleTechnician}, inv.Role):
 		return Invite{}, fmt.Errorf("%w: role %.40q", ErrInvalid, inv.Role)
@@ -207,28 +212,31 @@ func shape(m *warrenv1.Invite) (Invite, error) {
 	case len(inv.Tags) > MaxTags:
 		return Invite{}, fmt.Errorf("%w: %d tags, want at most %d", ErrInvalid, len(inv.Tags), MaxTags)
 	}
+
 	for i, tag := range inv.Tags {
 		if !identity.ValidName(tag) || slices.Contains(inv.Tags[:i], tag) {
 			return Invite{}, fmt.Errorf("%w: tag %.80q", ErrInvalid, tag)
 		}
 	}
-	if err := errors.Join(checkLife(m), checkSupport(inv)); err != nil {
+	if err := errors.Join(checkUsesAndLifetime(m), checkSupport(inv)); err != nil {
 		return Invite{}, err
 	}
 	return inv, nil
 }
 
-// checkLife checks for how many machines and how long an invite works.
-func checkLife(m *warrenv1.Invite) error {
+// checkUsesAndLifetime checks for how many machines, and for how long, an invite works.
+func checkUsesAndLifetime(m *warrenv1.Invite) error {
 	if m.GetLasting() {
+		isDeviceOrGateway := m.GetRole() == RoleDevice || m.GetRole() == RoleGateway
 		switch {
 		case m.GetUses() != 0 || m.GetNotAfter() != 0 || m.GetNotBefore() < 0:
 			return fmt.Errorf("%w: a lasting invite has a beginning, but no end and no number of uses", ErrInvalid)
-		case !m.GetApproval() || m.GetOwnership() != warrenv1.Ownership_OWNERSHIP_MANAGED || m.GetRole() != RoleDevice && m.GetRole() != RoleGateway:
+		case !m.GetApproval() || m.GetOwnership() != warrenv1.Ownership_OWNERSHIP_MANAGED || !isDeviceOrGateway:
 			return fmt.Errorf("%w: a lasting invite is for managed devices and gateways, with approval", ErrInvalid)
 		}
 		return nil
 	}
+
 	longest := LongestLife(m.GetApproval())
 	switch {
 	case m.GetUses() == 0 || m.GetUses() > MaxUses:
@@ -239,7 +247,7 @@ func checkLife(m *warrenv1.Invite) error {
 	return nil
 }
 
-// take copies src into dst if it is of the same size.
-func take(dst, src []byte) bool {
+// copyExact copies src into dst if both have the same length, and reports whether they do.
+func copyExact(dst, src []byte) bool {
 	return len(src) == len(dst) && copy(dst, bytes.Clone(src)) == len(dst)
 }

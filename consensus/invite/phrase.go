@@ -17,19 +17,19 @@ const (
 //go:embed words.txt
 var wordsText string
 
-// words are 2^wordBits words; the index of one is wordBits bits of a phrase.
-func words() []string { return strings.Split(strings.TrimSuffix(wordsText, "\n"), "\n") }
+// wordList returns the 2^wordBits words. Each word encodes wordBits bits of a phrase by its index.
+func wordList() []string { return strings.Split(strings.TrimSuffix(wordsText, "\n"), "\n") }
 
-// Phrase is what the joiner and the approver read to each other: six words,
-// 66 bits of SHA-256(node key || invite id || mesh id). No controller chooses
-// any of it.
+// Phrase returns the six words that the joiner and the approver read to each other. They encode 66
+// bits of SHA-256(node key || invite ID || mesh ID). No controller chooses any of these inputs.
 func Phrase(node ed25519.PublicKey, id ID, mesh identity.MeshID) string {
 	h := sha256.New()
 	h.Write(node)
 	h.Write(id[:])
 	h.Write(mesh[:])
 	sum := h.Sum(nil)
-	list := words()
+
+	list := wordList()
 	out := make([]string, phraseWords)
 	for i := range out {
 		bit := i * wordBits

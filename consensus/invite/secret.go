@@ -12,14 +12,13 @@ import (
 // SecretSize is the length of a secret in bytes: 160 bits.
 const SecretSize = 20
 
-// Secret is what a link's holder knows and nobody else. It never travels: it
-// prints as "redacted", and only a Link's String writes it.
+// Secret is the secret in an invite link, which only the link's holder knows. It prints as
+// "redacted", and only Link.String writes it out.
 type Secret [SecretSize]byte
 
 const redacted = "redacted"
 
-// NewSecret draws a secret from random, which is crypto/rand.Reader outside
-// tests.
+// NewSecret reads a secret from random, which is crypto/rand.Reader outside tests.
 func NewSecret(random io.Reader) (Secret, error) {
 	var s Secret
 	if _, err := io.ReadFull(random, s[:]); err != nil {
@@ -37,8 +36,8 @@ func (Secret) LogValue() slog.Value { return slog.StringValue(redacted) }
 // MarshalText keeps encoders from writing the secret.
 func (Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
-// Key is the invite key of a secret: Ed25519 from the first 32 bytes of
-// HKDF-SHA256 (RFC 5869) with no salt. Its public half stands in the Invite.
+// Key derives the invite key from a secret: an Ed25519 key from the first 32 bytes of HKDF-SHA256
+// (RFC 5869) with no salt. The Invite holds its public half.
 func Key(s Secret) ed25519.PrivateKey {
 	seed, err := hkdf.Key(sha256.New, s[:], nil, "warren/invite-key/v1", ed25519.SeedSize)
 	if err != nil {
@@ -47,8 +46,9 @@ func Key(s Secret) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(seed)
 }
 
-// LastingSecret is the secret of a technician's lasting invite. It follows from their key and the
-// invite's ID by HKDF-SHA256, so that they can show the link again, and nothing has to store it.
+// LastingSecret returns the secret of a lasting invite, which is an invite without an end. It is
+// derived from the technician's key and the invite's ID by HKDF-SHA256, so that they can show the
+// link again, and nothing has to store it.
 func LastingSecret(technician ed25519.PrivateKey, id ID) Secret {
 	secret, err := hkdf.Key(sha256.New, technician.Seed(), id[:], "warren/lasting-invite/v1", SecretSize)
 	if err != nil {

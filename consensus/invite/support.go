@@ -13,10 +13,11 @@ import (
 // MaxServices bounds the services of one invite.
 const MaxServices = 16
 
-// supportWords are what people call the levels, in the order of warrenv1.Support.
+// supportWords returns the names of the support levels, in the order of warrenv1.Support. The level
+// limits what technicians may do on a privately owned machine.
 func supportWords() []string { return []string{"", "inventory", "screen", "services"} }
 
-// SupportWord is "inventory", "screen" or "services", and empty for no level or an unknown one.
+// SupportWord returns "inventory", "screen" or "services", or "" for no level or an unknown one.
 func SupportWord(level warrenv1.Support) string {
 	if words := supportWords(); level >= 0 && int(level) < len(words) {
 		return words[level]
@@ -34,7 +35,8 @@ func ParseSupport(word string) (level warrenv1.Support, ok bool) {
 func ParseService(text string) (name string, port uint16, ok bool) {
 	name, digits, _ := strings.Cut(text, ":")
 	n, err := strconv.ParseUint(digits, 10, 16)
-	return name, uint16(n), err == nil && n != 0 && digits[0] != '0' && identity.ValidName(name)
+	validPort := err == nil && n != 0 && digits[0] != '0'
+	return name, uint16(n), validPort && identity.ValidName(name)
 }
 
 func checkSupport(inv Invite) error {
@@ -46,6 +48,7 @@ func checkSupport(inv Invite) error {
 	case len(inv.Services) > MaxServices:
 		return fmt.Errorf("%w: %d services, want at most %d", ErrInvalid, len(inv.Services), MaxServices)
 	}
+
 	for i, service := range inv.Services {
 		if _, _, ok := ParseService(service); !ok || slices.Contains(inv.Services[:i], service) {
 			return fmt.Errorf("%w: service %.80q", ErrInvalid, service)

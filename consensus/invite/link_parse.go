@@ -11,20 +11,20 @@ import (
 	"unicode/utf8"
 )
 
-// What mail programs, chats and link scanners do to a link on its way is undone
-// here. Guessing is safe: the checksum tells whether a reading is the link.
+// This file undoes the changes that mail programs, chats and link scanners make to an invite link.
+// Guessing is safe, because the link's checksum shows whether a guess is right.
 
-// ParseLink finds what String wrote in a text as people copy it: in brackets or
-// quotes, with a full stop after it, wrapped, quoted-printable, percent-encoded,
-// with invisible characters, or inside the address of a link scanner. It fails
-// with ErrNotLink, ErrAltered or ErrRewritten.
+// ParseLink finds a result of Link.String in a text as people copy it: in brackets or quotes, with
+// a full stop after it, wrapped, quoted-printable, percent-encoded, with invisible characters, or
+// inside the address of a link scanner. It fails with ErrNotLink, ErrAltered or ErrRewritten.
 func ParseLink(s string) (Link, error) {
 	if len(s) > maxLink {
 		return Link{}, fmt.Errorf("%w: %d characters are too many", ErrNotLink, len(s))
 	}
+
 	var altered error
-	for _, reading := range readings(s) {
-		l, err := find(reading)
+	for _, candidate := range candidateTexts(s) {
+		l, err := findLink(candidate)
 		if err == nil {
 			return l, nil
 		}
@@ -32,20 +32,21 @@ func ParseLink(s string) (Link, error) {
 			altered = err
 		}
 	}
+
 	switch lower := strings.ToLower(s); {
-	case scanned(lower):
+	case hasScannerHost(lower):
 		return Link{}, ErrRewritten
 	case altered != nil:
 		return Link{}, altered
-	case strings.HasPrefix(lower, scheme) || strings.HasPrefix(lower, "https://") && strings.Contains(s, page):
+	case strings.HasPrefix(lower, scheme), strings.HasPrefix(lower, "https://") && strings.Contains(s, pagePath):
 		return Link{}, fmt.Errorf("%w: it does not go on with %q after the '#'", ErrAltered, marker)
 	}
 	return Link{}, ErrNotLink
 }
 
-// scanned tells whether a lower-case text leads to a service that checks the
-// links in mails.
-func scanned(lower string) bool {
+// hasScannerHost reports whether a lower-case text points to a service that scans the links in
+// mails.
+func hasScannerHost(lower string) bool {
 	return slices.ContainsFunc([]string{
 		"safelinks.protection.outlook.com/", "urldefense.com/", "urldefense.proofpoint.com/", ".mimecast.com/",
 		"linkprotect.cudasvc.com/", ".protection.sophos.com/", "clicktime.symantec.com/", "secure-web.cisco.com/",
@@ -53,34 +54,38 @@ func scanned(lower string) bool {
 	}, func(host string) bool { return strings.Contains(lower, host) })
 }
 
-// readings are s and what it may have been, the likelier first.
-func readings(s string) []string {
+// candidateTexts returns s and the texts from which it may have been encoded, the likeliest first.
+func candidateTexts(s string) []string {
 	out := []string{s}
 	add := func(text string) {
 		if !slices.Contains(out, text) {
 			out = append(out, text)
 		}
 	}
+
 	unwrapped := strings.NewReplacer("=\r\n", "", "=\n", "", "= ", "").Replace(s)
-	add(unescape(unwrapped, '=')) // quoted-printable, RFC 2045, 6.7
-	whole, _ := compact(s)        // a line may have ended within an escape
-	add(whole)
+	add(unescapeHex(unwrapped, '=')) // quoted-printable, RFC 2045, 6.7
+	stripped, _ := stripFiller(s)    // a line may have ended within an escape
+	add(stripped)
+
 	for _, text := range slices.Clone(out) {
 		for range 3 { // one service's address inside another's
-			text = unescape(text, '%')
+			text = unescapeHex(text, '%')
 			add(text)
 		}
 	}
+
 	for _, text := range slices.Clone(out) {
-		add(unescape(text, '-')) // Proofpoint URL Defense v2: %23 is -23
+		add(unescapeHex(text, '-')) // Proofpoint URL Defense v2: %23 is -23
 		before, _, _ := strings.Cut(text, "__;")
-		add(before) // v3: what it replaced stands behind the address
+		add(before) // v3 appends the characters that it replaced to the address
 	}
 	return out
 }
 
-// unescape undoes lead and two hexadecimal digits, which stand for a byte.
-func unescape(s string, lead byte) string {
+// unescapeHex replaces each lead that is followed by two hexadecimal digits with the byte that they
+// encode.
+func unescapeHex(s string, lead byte) string {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
 		if s[i] == lead && i+2 < len(s) {
@@ -95,31 +100,32 @@ func unescape(s string, lead byte) string {
 	return b.String()
 }
 
-// find reads the first link in text that is whole.
-func find(text string) (Link, error) {
-	text, gaps := compact(text)
-	first := ErrNotLink
+// findLink returns the first complete link in text.
+func findLink(text string) (Link, error) {
+	text, gaps := stripFiller(text)
+	firstErr := ErrNotLink
 	for at := 0; ; at += len(marker) {
 		next := strings.Index(text[at:], marker)
 		if next < 0 {
 			break
 		}
 		at += next
-		l, err := read(text[at+len(marker):], gaps[at+len(marker):])
+
+		l, err := readLeadingLink(text[at+len(marker):], gaps[at+len(marker):])
 		if err == nil {
 			return l, nil
 		}
-		if errors.Is(first, ErrNotLink) {
-			first = err
+		if errors.Is(firstErr, ErrNotLink) {
+			firstErr = err
 		}
 	}
-	return Link{}, first
+	return Link{}, firstErr
 }
 
-// compact leaves out what wraps, quotes or hides without being seen, and turns
-// typographic hyphens into what was typed. gaps tells before which bytes
-// something was.
-func compact(s string) (text string, gaps []bool) {
+// stripFiller removes the characters that wrap or quote text or are invisible, and turns
+// typographic dashes back into hyphens. gaps[i] is true if something was removed before byte i of
+// text.
+func stripFiller(s string) (text string, gaps []bool) {
 	var b strings.Builder
 	gap := false
 	put := func(s string) {
@@ -129,16 +135,18 @@ func compact(s string) (text string, gaps []bool) {
 			gap = false
 		}
 	}
+
 	for _, r := range s {
+		isInvisible := unicode.IsSpace(r) || unicode.IsControl(r) || unicode.Is(unicode.Cf, r)
 		switch {
-		case strings.ContainsRune("=>|+", r) || unicode.IsSpace(r) || unicode.IsControl(r) || unicode.Is(unicode.Cf, r):
+		case strings.ContainsRune("=>|+", r) || isInvisible:
 			gap = true
 		case r == '\u2010' || r == '\u2011' || r == '\u2212':
 			put("-")
 		case r == '\u2013' || r == '\u2014':
 			put("--")
 		case r >= utf8.RuneSelf:
-			put("?") // no part of a link
+			put("?") // never part of a link
 		default:
 			put(string(r))
 		}
@@ -146,9 +154,9 @@ func compact(s string) (text string, gaps []bool) {
 	return b.String(), gaps
 }
 
-// read reads the link that text begins with. The link itself tells where it
-// ends: words may follow, but nothing that is joined to it.
-func read(text string, gaps []bool) (Link, error) {
+// readLeadingLink reads the link that text begins with. The link's content determines its length.
+// Other words may follow, but only after a gap.
+func readLeadingLink(text string, gaps []bool) (Link, error) {
 	end := strings.IndexFunc(text, func(r rune) bool { return !strings.ContainsRune(alphabet, r) })
 	if end < 0 {
 		end = len(text)
@@ -157,16 +165,19 @@ func read(text string, gaps []bool) (Link, error) {
 	if usable%4 == 1 {
 		usable--
 	}
+
 	body, err := base64.RawURLEncoding.DecodeString(text[:usable])
 	if err != nil {
 		return Link{}, fmt.Errorf("%w: it is no longer base64url", ErrAltered)
 	}
-	l, size, err := decode(body)
+	l, size, err := decodeLink(body)
 	if err != nil {
 		return Link{}, err
 	}
-	whole := base64.RawURLEncoding.EncodeToString(body[:size])
-	if !strings.HasPrefix(text, whole) || end > len(whole) && !gaps[len(whole)] {
+
+	encoded := base64.RawURLEncoding.EncodeToString(body[:size])
+	runsOn := end > len(encoded) && !gaps[len(encoded)]
+	if !strings.HasPrefix(text, encoded) || runsOn {
 		return Link{}, fmt.Errorf("%w: it goes on after its end", ErrAltered)
 	}
 	return l, nil
