@@ -1,7 +1,7 @@
-// Package introduction lets two members behind firewalls meet in a mesh without a relay.
+// Package introduction lets two members behind firewalls connect in a mesh without a relay.
 //
-// A firewall that lets only answers in opens for a peer once the machine has sent to that
-// peer. A relay tells a machine when to do so. Where there is none, a controller does:
+// A stateful firewall admits a peer's packets once the machine has sent a packet to that peer. A
+// relay tells a machine when to do so. If there is no relay, a controller does:
 //
 //	A -- ping ------------------------------x B
 //	A -- Introduce -> controller -- PingBack -> B

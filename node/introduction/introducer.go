@@ -26,8 +26,9 @@ const (
 	attemptTime = 2 * time.Second
 )
 
-// Introducer is an engine whose Ping and Dial ask for introductions while they wait. It also
-// implements IntroductionService. Any goroutine may call it.
+// Introducer wraps an engine so that Ping and Dial ask the controllers for introductions while they
+// wait. In an introduction a controller tells the peer to ping back, which opens the peer's
+// firewall. Introducer also implements IntroductionService. Any goroutine may call it.
 type Introducer struct {
 	Engine presence.Engine
 	// Tunnel returns the tunnel's current configuration, with all peers.
@@ -57,6 +58,7 @@ func (in Introducer) askWhileWaiting(ctx context.Context, wanted func(mesh.Peer)
 		if !retry.Pause(ctx, askAfter) {
 			return
 		}
+
 		tunnel := in.Tunnel()
 		if len(tunnel.Relays) > 0 {
 			return
@@ -73,15 +75,17 @@ func (in Introducer) askWhileWaiting(ctx context.Context, wanted func(mesh.Peer)
 			}
 		}
 	})
+
 	return func() {
 		cancel()
 		asking.Wait()
 	}
 }
 
-// askController gives up at an error, as from a controller that is down or of an older version.
+// askController repeatedly asks one controller for an introduction to peer. It gives up at the
+// first error, such as from a controller that is down or too old.
 func (in Introducer) askController(ctx context.Context, controller, peer identity.NodeID) {
-	service := in.connect(ctx, controller)
+	service := in.newClient(ctx, controller)
 	for {
 		_, err := service.Introduce(ctx, &introductionv1.IntroduceRequest{Node: peer[:]})
 		if err != nil || !retry.Pause(ctx, askAfter) {
@@ -90,8 +94,8 @@ func (in Introducer) askController(ctx context.Context, controller, peer identit
 	}
 }
 
-// connect returns a client whose connection ends with ctx, even in the middle of a call.
-func (in Introducer) connect(ctx context.Context, member identity.NodeID) introductionv1connect.IntroductionServiceClient {
+// newClient returns a client whose connection ends with ctx, even in the middle of a call.
+func (in Introducer) newClient(ctx context.Context, member identity.NodeID) introductionv1connect.IntroductionServiceClient {
 	to := netip.AddrPortFrom(in.Tunnel().Mesh.Address(member), mesh.PeerPort)
 	dial := func(context.Context) (net.Conn, error) {
 		conn, err := in.Engine.Dial(ctx, "tcp", to)
@@ -100,12 +104,13 @@ func (in Introducer) connect(ctx context.Context, member identity.NodeID) introd
 		}
 		return conn, err
 	}
+
 	service, _ := client.PeerService(dial, introductionv1connect.NewIntroductionServiceClient)
 	return service
 }
 
-// Introduce implements IntroductionService. Neither its answer nor its duration tells whether
-// the other member is up, since that may be another customer's.
+// Introduce implements IntroductionService. Neither its response nor its duration reveals whether
+// the other member is up, since that member may belong to another customer.
 func (in Introducer) Introduce(ctx context.Context, r *introductionv1.IntroduceRequest) (*introductionv1.IntroduceResponse, error) {
 	caller, known := peertls.PeerFrom(ctx)
 	if !known || !slices.Contains(in.Controllers(), in.Tunnel().Self) {
@@ -114,7 +119,7 @@ func (in Introducer) Introduce(ctx context.Context, r *introductionv1.IntroduceR
 
 	ctx, cancel := context.WithTimeout(ctx, attemptTime)
 	defer cancel()
-	service := in.connect(ctx, nodeID(r.GetNode()))
+	service := in.newClient(ctx, nodeID(r.GetNode()))
 	_, _ = service.PingBack(ctx, &introductionv1.PingBackRequest{Node: caller.ID[:]})
 	<-ctx.Done()
 	return &introductionv1.IntroduceResponse{}, nil
