@@ -1,3 +1,3 @@
-// Package trusttest makes the trust log of a large mesh with a past, for tests and
-// benchmarks. It reads no clock, so the same History gives the same bytes.
+// Package trusttest generates the trust log of a large mesh with a history of renewals, for tests
+// and benchmarks. It reads no clock, so the same History yields the same bytes.
 package trusttest

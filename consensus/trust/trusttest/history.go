@@ -21,38 +21,38 @@ type History struct {
 	Owner      ed25519.PrivateKey
 	Controller identity.NodeKey
 	Policy     []byte
-	// Machines are at most 65,000. Each is a managed device called "m-" and its index.
+	// Machines has at most 65,000 keys. Each becomes a managed device named "m-INDEX".
 	Machines []identity.NodeKey
 	// Record may change the record of a machine before it is signed; nil changes nothing.
 	Record func(i int, r *warrenv1.DeviceRecord)
-	// Renewals is how many each machine has behind it. Twelve are a year's.
+	// Renewals is how often each machine has renewed its record. Twelve renewals make a year.
 	Renewals int
 	// Now is the time of the last entry.
 	Now time.Time
 }
 
-// New is a History of so many machines, whose keys follow from name.
+// New returns a History with the given number of machines. All keys are derived from name.
 func New(name string, machines int, policy []byte, now time.Time) History {
-	h := History{Name: name, Owner: key(name, "owner"), Policy: policy, Now: now}
-	h.Controller, _ = identity.NodeKeyFromSeed(key(name, "hub").Seed()) // it fails for a seed of another size
+	h := History{Name: name, Owner: deriveKey(name, "owner"), Policy: policy, Now: now}
+	h.Controller, _ = identity.NodeKeyFromSeed(deriveKey(name, "hub").Seed()) // fails only for a seed of the wrong size
 	h.Machines = make([]identity.NodeKey, machines)
 	for i := range h.Machines {
-		h.Machines[i], _ = identity.NodeKeyFromSeed(key(name, i).Seed())
+		h.Machines[i], _ = identity.NodeKeyFromSeed(deriveKey(name, i).Seed())
 	}
 	return h
 }
 
-func key(mesh string, name any) ed25519.PrivateKey {
+func deriveKey(mesh string, name any) ed25519.PrivateKey {
 	seed := sha256.Sum256(fmt.Appendf(nil, "%s/%v", mesh, name))
 	return ed25519.NewKeyFromSeed(seed[:])
 }
 
-func public(k ed25519.PrivateKey) ed25519.PublicKey {
+func publicKey(k ed25519.PrivateKey) ed25519.PublicKey {
 	pub, _ := k.Public().(ed25519.PublicKey)
 	return pub
 }
 
-// Log is the verified log of Entries.
+// Log verifies the result of Entries and returns it as a log.
 func (h History) Log() (*trust.Log, error) {
 	entries, err := h.Entries()
 	if err != nil {
@@ -61,72 +61,76 @@ func (h History) Log() (*trust.Log, error) {
 	return trust.Open(identity.HashOf(entries[0]), entries, nil)
 }
 
-// Entries signs the log without verifying it, which takes a third of the time.
+// Entries signs the log's entries without verifying them, which takes a third of the time of Log.
 func (h History) Entries() ([]*warrenv1.Statement, error) {
 	c := &chain{now: h.Now.Add(-time.Duration(h.Renewals) * renewEvery)}
 	hub := h.Controller.ID()
 	nonce := sha256.Sum256([]byte(h.Name))
 	policy := sha256.Sum256(h.Policy)
-	c.add(h.Owner, trust.Genesis(c.now, &warrenv1.Genesis{
-		Name: h.Name, RecoveryKey: public(key(h.Name, "recovery")), Ipv4Range: "100.97.0.0/16", Nonce: nonce[:16],
+	c.addEntry(h.Owner, trust.Genesis(c.now, &warrenv1.Genesis{
+		Name: h.Name, RecoveryKey: publicKey(deriveKey(h.Name, "recovery")), Ipv4Range: "100.97.0.0/16", Nonce: nonce[:16],
 		Thresholds: &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1},
-		Founder:    &warrenv1.TechnicianRecord{Name: "owner", Key: public(h.Owner), Admin: true, Node: hub[:], NotBefore: c.now.Unix()},
+		Founder:    &warrenv1.TechnicianRecord{Name: "owner", Key: publicKey(h.Owner), Admin: true, Node: hub[:], NotBefore: c.now.Unix()},
 	}))
-	c.add(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Device{Device: c.record(h.Controller, "hub", 1, trust.RoleController, trust.RoleTechnician)}})
-	c.add(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Controller{Controller: &warrenv1.ControllerRecord{Key: h.Controller.Public()}}})
-	c.add(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Policy{Policy: &warrenv1.PolicyRecord{Hash: policy[:], Revision: 1}}})
+	c.addEntry(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Device{Device: c.deviceRecord(h.Controller, "hub", 1, trust.RoleController, trust.RoleTechnician)}})
+	c.addEntry(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Controller{Controller: &warrenv1.ControllerRecord{Key: h.Controller.Public()}}})
+	c.addEntry(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Policy{Policy: &warrenv1.PolicyRecord{Hash: policy[:], Revision: 1}}})
 	if c.err != nil {
 		return nil, c.err
 	}
-	var ending []identity.NodeKey
+
+	var expiring []identity.NodeKey
 	for i, node := range h.Machines {
-		r := c.record(node, fmt.Sprint("m-", i), i+2, trust.RoleDevice)
+		r := c.deviceRecord(node, fmt.Sprint("m-", i), i+2, trust.RoleDevice)
 		if h.Record != nil {
 			h.Record(i, r)
 		}
 		if life := trust.Lifetime(r.GetRoles(), r.GetOwnership()); life != 0 {
 			r.NotAfter = c.now.Add(life).Unix()
-			ending = append(ending, node)
+			expiring = append(expiring, node)
 		}
-		c.add(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Device{Device: r}})
+		c.addEntry(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Device{Device: r}})
 	}
+
 	mesh := identity.MeshID(identity.HashOf(c.entries[0]))
 	for epoch := range h.Renewals {
 		c.now = c.now.Add(renewEvery)
-		for _, node := range ending {
+		for _, node := range expiring {
 			s, err := trust.Device{Epoch: uint64(epoch)}.SignStillHere(mesh, c.now, node)
 			if err != nil {
 				return nil, err
 			}
-			c.add(h.Controller.Signer(), &warrenv1.Entry{Body: &warrenv1.Entry_Renewal{Renewal: &warrenv1.Renewal{Statement: s}}})
+			c.addEntry(h.Controller.Signer(), &warrenv1.Entry{Body: &warrenv1.Entry_Renewal{Renewal: &warrenv1.Renewal{Statement: s}}})
 		}
 	}
 	return c.entries, c.err
 }
 
-// chain keeps its first error.
+// chain signs and links entries, and keeps its first error.
 type chain struct {
 	now     time.Time
 	entries []*warrenv1.Statement
 	err     error
 }
 
-func (c *chain) add(key ed25519.PrivateKey, e *warrenv1.Entry) {
+func (c *chain) addEntry(key ed25519.PrivateKey, e *warrenv1.Entry) {
 	if c.err != nil {
 		return
 	}
+
 	e.Time = c.now.UnixMilli()
 	e.Sequence = uint64(len(c.entries))
 	if n := len(c.entries); n > 0 {
 		parent := identity.HashOf(c.entries[n-1])
 		e.Parent = parent[:]
 	}
+
 	var s *warrenv1.Statement
 	s, c.err = trust.SignEntry(e, key)
 	c.entries = append(c.entries, s)
 }
 
-func (c *chain) record(node identity.NodeKey, name string, host int, roles ...string) *warrenv1.DeviceRecord {
+func (c *chain) deviceRecord(node identity.NodeKey, name string, host int, roles ...string) *warrenv1.DeviceRecord {
 	return &warrenv1.DeviceRecord{
 		Key: node.Public(), Name: name, Roles: roles, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
 		Ipv4: []byte{100, 97, byte(host >> 8), byte(host)}, NotBefore: c.now.Unix(),
