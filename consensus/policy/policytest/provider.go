@@ -5,24 +5,28 @@ import (
 	"strings"
 )
 
-const customers, technicians = 200, 50
+const (
+	customers   = 200
+	technicians = 50
+)
 
-// Place is where the i-th machine stands: at one of 200 customers with two sites each, with
-// one of five tags.
+// Place returns the labels of the i-th machine: one of 200 customers, one of that customer's two
+// sites, and one of five tags.
 func Place(i int) (customer, site string, tags []string) {
 	customer = fmt.Sprint("c-", i%customers)
 	return customer, fmt.Sprintf("%s/Office %d", customer, i/customers%2), []string{fmt.Sprint("kind-", i/customers%5)}
 }
 
-// Provider is a policy for those customers and the technicians t-0 to t-49. It has three
-// templates, two grants of packets that boundaries cut, and for each technician a grant on 20
-// customers and one that ends in 2099.
+// Provider returns a policy for the customers of Place and the technicians t-0 to t-49. It has
+// three grants with "within", and two packet grants that customer boundaries cut. Each technician
+// also has a grant on 20 customers, and a grant that ends in 2099.
 func Provider() []byte {
 	var b strings.Builder
 	b.WriteString(`{"customers": {`)
 	for i := range customers {
 		fmt.Fprintf(&b, `"c-%d": {"technicians": ["t-%d", "t-%d"]},`+"\n", i, i%technicians, i/4)
 	}
+
 	b.WriteString(`}, "grants": [
 		{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
 		{"src": ["*"], "dst": ["*"], "verbs": ["shell", "view", "files"], "within": "each"},
@@ -31,6 +35,7 @@ func Provider() []byte {
 		{"src": ["tag:kind-1"], "dst": ["tag:kind-2"], "ip": ["tcp:5432"]},
 		{"src": ["*"], "dst": ["tag:kind-3", "role:controller"], "ip": ["tcp:8000"]},
 	`)
+
 	for t := range technicians {
 		var dst []string
 		for n := range 20 {
