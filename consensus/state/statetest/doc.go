@@ -1,8 +1,7 @@
-// Package statetest founds meshes for tests: real keys, real signatures, no
-// clock and no randomness, so that the same calls give the same bytes.
+// Package statetest creates meshes for tests. It uses real keys and signatures, but no clock and no
+// randomness, so that the same calls yield the same bytes.
 //
-// A Mesh plays the people: the founder who invites, approves, rejects and
-// revokes. Machines are numbered. Everything it makes is a command's body,
-// ready for command.New. It keeps no state; what depends on the chain takes
-// the log it is to be based on.
+// A Mesh acts as the founder, who invites, approves, rejects and revokes. Machines are identified
+// by number. Its methods return the bodies of commands, ready for command.New. A Mesh keeps no
+// state, so a method whose result depends on the trust log takes the log as a parameter.
 package statetest

@@ -23,10 +23,10 @@ import (
 // Epoch is the time at which every Mesh is founded.
 var Epoch = time.Date(2026, 11, 23, 8, 0, 0, 0, time.UTC)
 
-// Policy is the text the founding carries.
+// Policy is the policy text with which every Mesh is founded.
 const Policy = `{"grants": []}`
 
-// Mesh is one mesh and its founder.
+// Mesh holds the keys of a test mesh, and builds signed commands as its founder.
 type Mesh struct {
 	TB       testing.TB
 	Name     string
@@ -36,7 +36,7 @@ type Mesh struct {
 	Node identity.NodeKey
 }
 
-// New plays the mesh of that name.
+// New returns the test mesh with that name, from which all its keys are derived.
 func New(tb testing.TB, name string) *Mesh {
 	m := &Mesh{TB: tb, Name: name}
 	m.Founder = m.Key("founder")
@@ -45,13 +45,13 @@ func New(tb testing.TB, name string) *Mesh {
 	return m
 }
 
-// Key is a key by name.
+// Key derives a key from a name.
 func (m *Mesh) Key(name string) ed25519.PrivateKey {
 	seed := sha256.Sum256([]byte(m.Name + "/" + name))
 	return ed25519.NewKeyFromSeed(seed[:])
 }
 
-// Machine is the key of a machine by number.
+// Machine returns the key of machine n.
 func (m *Mesh) Machine(n int) identity.NodeKey {
 	m.TB.Helper()
 	key, err := identity.NodeKeyFromSeed(m.Key(fmt.Sprintf("machine %d", n)).Seed())
@@ -59,38 +59,40 @@ func (m *Mesh) Machine(n int) identity.NodeKey {
 	return key
 }
 
-// Founding founds the mesh: genesis, the founder's machine as a controller,
-// policy.
+// Founding returns the command that founds the mesh. It has the genesis, the founder's machine as a
+// controller, and the policy.
 func (m *Mesh) Founding() *warrenv1.MeshFounded {
 	m.TB.Helper()
 	id := m.Node.ID()
 	nonce := sha256.Sum256([]byte(m.Name))
-	genesis := m.sign(trust.Genesis(Epoch, &warrenv1.Genesis{
-		Name: m.Name, RecoveryKey: public(m.Recovery), Ipv4Range: "100.97.0.0/16", Nonce: nonce[:16],
+	genesis := m.signEntry(trust.Genesis(Epoch, &warrenv1.Genesis{
+		Name: m.Name, RecoveryKey: publicKey(m.Recovery), Ipv4Range: "100.97.0.0/16", Nonce: nonce[:16],
 		Thresholds: &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1},
 		Founder: &warrenv1.TechnicianRecord{
-			Name: "owner", Key: public(m.Founder), Admin: true, Node: id[:], NotBefore: Epoch.Unix(),
+			Name: "owner", Key: publicKey(m.Founder), Admin: true, Node: id[:], NotBefore: Epoch.Unix(),
 		},
 	}))
 	log, err := trust.Found(genesis)
 	m.must(err)
+
 	entries := []*warrenv1.Statement{genesis}
 	for _, body := range []any{
-		m.record(log, m.Node, "first", trust.RoleController),
+		m.deviceRecord(log, m.Node, "first", trust.RoleController),
 		&warrenv1.ControllerRecord{Key: m.Node.Public()},
-		&warrenv1.PolicyRecord{Hash: hash(Policy), Revision: 1},
+		&warrenv1.PolicyRecord{Hash: hashText(Policy), Revision: 1},
 	} {
-		s := m.sign(log.Draft(Epoch, body))
+		s := m.signEntry(log.Draft(Epoch, body))
 		log, err = log.Append(s)
 		m.must(err)
 		entries = append(entries, s)
 	}
+
 	return &warrenv1.MeshFounded{
 		Format: command.Newest, Entries: entries, Policy: []byte(Policy),
 	}
 }
 
-// Log is the trust log after Founding.
+// Log returns the trust log after Founding.
 func (m *Mesh) Log() *trust.Log {
 	m.TB.Helper()
 	entries := m.Founding().GetEntries()
@@ -99,27 +101,27 @@ func (m *Mesh) Log() *trust.Log {
 	return log
 }
 
-// Secret is the secret of invite n.
+// Secret returns the secret of invite n.
 func (m *Mesh) Secret(n int) invite.Secret {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/secret %d", m.Name, n))
 	return invite.Secret(sum[:invite.SecretSize])
 }
 
-// InviteID is the id of invite n.
+// InviteID returns the ID of invite n.
 func (m *Mesh) InviteID(n int) invite.ID {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/invite %d", m.Name, n))
 	return invite.ID(sum[:8])
 }
 
-// Invite makes invite n: one plain device within the hour, with approval. The
-// functions may change that.
+// Invite makes invite n, for one plain device, valid for an hour, and with approval. The change
+// functions can modify it before it is signed.
 func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *warrenv1.InviteMade {
 	m.TB.Helper()
 	id := m.InviteID(n)
 	mesh := log.Mesh()
 	head := log.Head()
 	inv := &warrenv1.Invite{
-		Mesh: mesh[:], Id: id[:], Key: public(invite.Key(m.Secret(n))), Role: invite.RoleDevice,
+		Mesh: mesh[:], Id: id[:], Key: publicKey(invite.Key(m.Secret(n))), Role: invite.RoleDevice,
 		Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Uses: 1, NotBefore: Epoch.Unix(),
 		NotAfter: Epoch.Add(time.Hour).Unix(), Approval: true, Head: head[:], HeadSequence: log.Len() - 1,
 		Inviter: "owner",
@@ -127,13 +129,14 @@ func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *
 	for _, f := range change {
 		f(inv)
 	}
+
 	s, err := invite.Sign(inv, m.Founder)
 	m.must(err)
 	return &warrenv1.InviteMade{Invite: s}
 }
 
-// Claim is machine's claim on invite n. The functions may change it; with a
-// technician the claim carries that key.
+// Claim returns a machine's claim on invite n. If technician is not nil, the claim carries that
+// key. The change functions can modify the claim before it is signed.
 func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateKey, change ...func(*warrenv1.Claim)) *warrenv1.InviteClaimed {
 	m.TB.Helper()
 	node := m.Machine(machine)
@@ -142,6 +145,7 @@ func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateK
 	ip, err := log.FreeIPv4(node.ID())
 	m.must(err)
 	keys := identitytest.Keys(m.TB, node, mesh, fmt.Sprint(machine), 1, Epoch)
+
 	c := &warrenv1.Claim{
 		Mesh: mesh[:], Invite: id[:], Name: fmt.Sprintf("machine-%d", machine), Keys: keys,
 		Facts: map[string]string{"os": "linux"}, Nonce: make([]byte, 32), Ipv4: ip.AsSlice(),
@@ -150,37 +154,38 @@ func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateK
 	for _, f := range change {
 		f(c)
 	}
+
 	s, err := invite.SignClaim(c, m.Secret(n), node, technician)
 	m.must(err)
 	return &warrenv1.InviteClaimed{Claim: s, From: "192.0.2.1:41820"}
 }
 
-// Record is the device record that answers machine's claim on invite n to the
-// letter. The functions may change it.
+// Record returns a device record for a machine that matches the invite exactly. The change
+// functions can modify it.
 func (m *Mesh) Record(log *trust.Log, inv *warrenv1.InviteMade, machine int, change ...func(*warrenv1.DeviceRecord)) *warrenv1.DeviceRecord {
 	m.TB.Helper()
-	var of warrenv1.Invite
-	m.must(proto.Unmarshal(inv.GetInvite().GetPayload(), &of))
-	r := m.record(log, m.Machine(machine), fmt.Sprintf("machine-%d", machine), of.GetRole())
-	r.Tags = of.GetTags()
-	r.Site = of.GetSite()
-	r.Customer = of.GetCustomer()
-	r.Ownership = of.GetOwnership()
-	r.Invite = of.GetId()
+	var invited warrenv1.Invite
+	m.must(proto.Unmarshal(inv.GetInvite().GetPayload(), &invited))
+
+	r := m.deviceRecord(log, m.Machine(machine), fmt.Sprintf("machine-%d", machine), invited.GetRole())
+	r.Tags = invited.GetTags()
+	r.Site = invited.GetSite()
+	r.Customer = invited.GetCustomer()
+	r.Ownership = invited.GetOwnership()
+	r.Invite = invited.GetId()
 	for _, f := range change {
 		f(r)
 	}
 	return r
 }
 
-// Append drafts, signs and wraps entries with these bodies, each on the one
-// before.
+// Append returns the command that appends signed entries with these bodies, in order.
 func (m *Mesh) Append(log *trust.Log, bodies ...any) *warrenv1.EntriesAppended {
 	m.TB.Helper()
 	out := &warrenv1.EntriesAppended{}
 	for _, body := range bodies {
 		e := log.Draft(Epoch.Add(time.Minute), body)
-		s := m.sign(e)
+		s := m.signEntry(e)
 		out.Entries = append(out.Entries, s)
 		if next, err := log.Append(s); err == nil {
 			log = next
@@ -189,15 +194,15 @@ func (m *Mesh) Append(log *trust.Log, bodies ...any) *warrenv1.EntriesAppended {
 	return out
 }
 
-// Replace is the policy's replacement by text.
+// Replace returns the command that replaces the policy with text.
 func (m *Mesh) Replace(log *trust.Log, text string) *warrenv1.PolicyReplaced {
 	m.TB.Helper()
 	_, revision := log.Policy()
-	appended := m.Append(log, &warrenv1.PolicyRecord{Hash: hash(text), Revision: revision + 1})
+	appended := m.Append(log, &warrenv1.PolicyRecord{Hash: hashText(text), Revision: revision + 1})
 	return &warrenv1.PolicyReplaced{Entry: appended.GetEntries()[0], Policy: []byte(text), IfRevision: revision}
 }
 
-// Reject turns machine's claim on invite n down.
+// Reject returns the command that rejects a machine's claim on invite n.
 func (m *Mesh) Reject(log *trust.Log, n, machine int, key ed25519.PrivateKey) *warrenv1.ClaimRejected {
 	m.TB.Helper()
 	s, err := state.SignRejection(log.Mesh(), m.InviteID(n), m.Machine(machine).ID(), Epoch.Add(time.Minute), key)
@@ -205,7 +210,7 @@ func (m *Mesh) Reject(log *trust.Log, n, machine int, key ed25519.PrivateKey) *w
 	return &warrenv1.ClaimRejected{Rejection: s}
 }
 
-// Revoke revokes a target.
+// Revoke returns the command by which the founder revokes a target.
 func (m *Mesh) Revoke(log *trust.Log, kind warrenv1.RevocationKind, target []byte) *warrenv1.Revoked {
 	m.TB.Helper()
 	s, err := trust.SignRevocation(log.Mesh(), kind, target, "test", Epoch.Add(time.Minute), m.Founder)
@@ -213,7 +218,7 @@ func (m *Mesh) Revoke(log *trust.Log, kind warrenv1.RevocationKind, target []byt
 	return &warrenv1.Revoked{Revocation: s}
 }
 
-// Change changes members' records, signed by the founder.
+// Change returns the command by which the founder changes members' records.
 func (m *Mesh) Change(log *trust.Log, members ...*warrenv1.MemberChange) *warrenv1.MembersChanged {
 	m.TB.Helper()
 	s, err := trust.SignChange(log.DraftChange(Epoch.Add(time.Minute), members...), m.Founder)
@@ -221,7 +226,7 @@ func (m *Mesh) Change(log *trust.Log, members ...*warrenv1.MemberChange) *warren
 	return &warrenv1.MembersChanged{Changes: []*warrenv1.Statement{s}}
 }
 
-// Command wraps a body as the leader would, after Epoch by that much.
+// Command wraps a body as the leader would, with the time Epoch plus after.
 func (m *Mesh) Command(body proto.Message, after time.Duration) command.Command {
 	m.TB.Helper()
 	c, err := command.New(body)
@@ -229,7 +234,7 @@ func (m *Mesh) Command(body proto.Message, after time.Duration) command.Command 
 	return c.At(Epoch.Add(after))
 }
 
-func (m *Mesh) record(log *trust.Log, node identity.NodeKey, name, role string) *warrenv1.DeviceRecord {
+func (m *Mesh) deviceRecord(log *trust.Log, node identity.NodeKey, name, role string) *warrenv1.DeviceRecord {
 	m.TB.Helper()
 	ip, err := log.FreeIPv4(node.ID())
 	m.must(err)
@@ -239,7 +244,7 @@ func (m *Mesh) record(log *trust.Log, node identity.NodeKey, name, role string) 
 	}
 }
 
-func (m *Mesh) sign(e *warrenv1.Entry) *warrenv1.Statement {
+func (m *Mesh) signEntry(e *warrenv1.Entry) *warrenv1.Statement {
 	m.TB.Helper()
 	keys := []ed25519.PrivateKey{m.Founder}
 	if e.GetAdmission() != nil {
@@ -257,17 +262,17 @@ func (m *Mesh) must(err error) {
 	}
 }
 
-func public(k ed25519.PrivateKey) ed25519.PublicKey {
+func publicKey(k ed25519.PrivateKey) ed25519.PublicKey {
 	pub, _ := k.Public().(ed25519.PublicKey)
 	return pub
 }
 
-func hash(text string) []byte {
+func hashText(text string) []byte {
 	sum := sha256.Sum256([]byte(text))
 	return sum[:]
 }
 
-// NoteChain makes the notes of machine one after the other.
+// NoteChain makes a machine's audit notes, each linked to the previous one.
 type NoteChain struct {
 	mesh     *Mesh
 	machine  int
@@ -281,38 +286,42 @@ func (m *Mesh) NoteChain(machine int, chain uint64) *NoteChain {
 	return &NoteChain{mesh: m, machine: machine, chain: chain}
 }
 
-// Note makes the next note: the founder's shell was opened. The functions may
-// change that.
-func (b *NoteChain) Note(log *trust.Log, change ...func(*warrenv1.Note)) *warrenv1.Statement {
-	b.mesh.TB.Helper()
-	b.sequence++
-	mesh, from := log.Mesh(), b.mesh.Node.ID()
-	session := sha256.Sum256(fmt.Appendf(nil, "%d/%d", b.chain, b.sequence))
+// Note makes the next note, which says that the founder has opened a shell. The change functions
+// can modify it before it is signed.
+func (c *NoteChain) Note(log *trust.Log, change ...func(*warrenv1.Note)) *warrenv1.Statement {
+	c.mesh.TB.Helper()
+	c.sequence++
+	mesh := log.Mesh()
+	from := c.mesh.Node.ID()
+	session := sha256.Sum256(fmt.Appendf(nil, "%d/%d", c.chain, c.sequence))
 	n := &warrenv1.Note{
-		Mesh: mesh[:], Chain: b.chain, Sequence: b.sequence, Previous: b.previous,
-		Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, Session: session[:16], Technician: public(b.mesh.Founder),
+		Mesh: mesh[:], Chain: c.chain, Sequence: c.sequence, Previous: c.previous,
+		Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, Session: session[:16], Technician: publicKey(c.mesh.Founder),
 		From: from[:], Verb: "shell", OsUser: "root", Reason: "ticket 7", Time: Epoch.Add(time.Minute).UnixMilli(),
 	}
 	for _, f := range change {
 		f(n)
 	}
-	s, err := audit.SignNote(n, b.mesh.Machine(b.machine))
-	b.mesh.must(err)
+
+	s, err := audit.SignNote(n, c.mesh.Machine(c.machine))
+	c.mesh.must(err)
 	hash := identity.HashOf(s)
-	b.previous = hash[:]
+	c.previous = hash[:]
 	return s
 }
 
-// Skip makes the next note one that nobody ever sees.
-func (b *NoteChain) Skip(log *trust.Log) { b.Note(log) }
+// Skip makes the next note and discards it, which leaves a gap in the chain.
+func (c *NoteChain) Skip(log *trust.Log) { c.Note(log) }
 
 // Document signs d as the next revision after those in set.
 func (m *Mesh) Document(log *trust.Log, set document.Set, d document.Draft, key ed25519.PrivateKey) *warrenv1.DocumentChanged {
 	m.TB.Helper()
-	d.Revision, d.Seen = 1, set.Sequence()
+	d.Revision = 1
+	d.Seen = set.Sequence()
 	if h := set.History(d.Kind, d.Name); len(h) > 0 {
 		d.Revision = h[0].Revision + 1
 	}
+
 	signed, err := d.Sign(log, key)
 	m.must(err)
 	return &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{Document: signed}}
@@ -322,15 +331,15 @@ func (m *Mesh) Document(log *trust.Log, set document.Set, d document.Draft, key 
 func (m *Mesh) Controller(log *trust.Log, machine int) *warrenv1.EntriesAppended {
 	m.TB.Helper()
 	node := m.Machine(machine)
-	return m.Append(log, m.record(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleController), &warrenv1.ControllerRecord{Key: node.Public()})
+	return m.Append(log, m.deviceRecord(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleController), &warrenv1.ControllerRecord{Key: node.Public()})
 }
 
-// Technician admits a machine and a technician who works from it and is no admin.
+// Technician admits a machine, and a technician who works from it and is not an admin.
 // The technician's key is Key(name).
 func (m *Mesh) Technician(log *trust.Log, name string, machine int) *warrenv1.EntriesAppended {
 	m.TB.Helper()
 	node := m.Machine(machine)
 	id := node.ID()
-	return m.Append(log, m.record(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleDevice),
-		&warrenv1.TechnicianRecord{Name: name, Key: public(m.Key(name)), Node: id[:], NotBefore: Epoch.Unix()})
+	return m.Append(log, m.deviceRecord(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleDevice),
+		&warrenv1.TechnicianRecord{Name: name, Key: publicKey(m.Key(name)), Node: id[:], NotBefore: Epoch.Unix()})
 }

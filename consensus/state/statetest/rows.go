@@ -8,12 +8,14 @@ import (
 	"warren/consensus/rows"
 )
 
-// Rows signs a batch. Without a table and a cause it is an edit of people.
+// Rows signs a batch of rows for the register. The table defaults to "people", and the cause to
+// "edit".
 func (m *Mesh) Rows(key ed25519.PrivateKey, d rows.Draft) *warrenv1.RowsChanged {
 	m.TB.Helper()
 	d.Table = cmp.Or(d.Table, "people")
 	d.Cause = cmp.Or(d.Cause, "edit")
 	d.Change = cmp.Or(d.Change, rows.NewID())
+
 	batch, err := d.Sign(m.Log().Mesh(), key)
 	if err != nil {
 		m.TB.Fatal(err)
