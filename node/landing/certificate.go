@@ -12,13 +12,14 @@ import (
 	"time"
 )
 
-// Certificate is one that browsers can read, for the hosts given; its key is
-// new and nowhere else.
+// Certificate returns a self-signed ECDSA certificate for the hosts, since browsers cannot use the
+// node's Ed25519 certificate. Its key is new, and is stored nowhere.
 func Certificate(hosts ...string) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("make key of the landing page: %w", err)
 	}
+
 	// Package x509 picks a random serial number. Firefox refuses a second certificate with
 	// the same issuer and number.
 	template := &x509.Certificate{
@@ -35,6 +36,7 @@ func Certificate(hosts ...string) (*tls.Certificate, error) {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("make certificate of the landing page: %w", err)

@@ -12,64 +12,67 @@ import (
 	"time"
 )
 
-// DownloadPath, followed by a SHA-256, is where a published package is.
+// DownloadPath, followed by a package's SHA-256, is the URL path of a published package.
 const DownloadPath = "/p/"
 
 const (
 	// One address may start downloadsAtOnce downloads, which lets an office behind one NAT install
-	// and try again, and then one in each downloadGap. It never has more than that running.
+	// and try again, and then one in each downloadGap. It never has more than downloadsAtOnce
+	// running.
 	downloadsAtOnce = 120
 	downloadGap     = 6 * time.Second
-	// maxDownloads run at a time, from all addresses.
+	// maxDownloads bounds the running downloads of all addresses together.
 	maxDownloads = 512
-	// A download ends where chunkSize bytes take longer than chunkTime.
+	// A download is aborted if chunkSize bytes take longer than chunkTime.
 	chunkSize = 256 << 10
 	chunkTime = time.Minute
 )
 
 // Downloads serves published packages to anybody.
 type Downloads struct {
-	open   func(sum string) (fs.File, error)
-	others http.Handler
-	rates  rates
+	open     func(sum string) (fs.File, error)
+	fallback http.Handler
+	limiter  addressLimiter
 
 	mu      sync.Mutex
 	running map[netip.Addr]int
 	total   int
 }
 
-// NewDownloads answers below DownloadPath, and leaves all other paths to others. open gets a
-// stranger's text. It fails unless that is the hash of a published package, and with fs.ErrNotExist
-// where this machine has no copy yet.
-func NewDownloads(open func(sum string) (fs.File, error), others http.Handler) *Downloads {
+// NewDownloads returns a handler that serves the paths below DownloadPath, and passes all other
+// paths to fallback. open receives untrusted text, and must fail unless that is the hash of a
+// published package. It fails with fs.ErrNotExist if this machine has no copy yet.
+func NewDownloads(open func(sum string) (fs.File, error), fallback http.Handler) *Downloads {
 	return &Downloads{
-		open: open, others: others,
-		rates:   rates{gap: downloadGap, burst: downloadsAtOnce},
+		open: open, fallback: fallback,
+		limiter: addressLimiter{gap: downloadGap, burst: downloadsAtOnce},
 		running: map[netip.Addr]int{},
 	}
 }
 
 func (d *Downloads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	sum, ours := strings.CutPrefix(r.RequestURI, DownloadPath)
+	sum, isDownload := strings.CutPrefix(r.RequestURI, DownloadPath)
 	switch {
-	case !ours:
-		d.others.ServeHTTP(w, r)
+	case !isDownload:
+		d.fallback.ServeHTTP(w, r)
 		return
 	case r.Method != http.MethodGet:
 		w.Header().Set("Allow", "GET")
 		http.Error(w, "packages can only be downloaded here", http.StatusMethodNotAllowed)
 		return
-	case !d.rates.allow(r.RemoteAddr):
+	case !d.limiter.allow(r.RemoteAddr):
 		w.Header().Set("Retry-After", "60")
 		http.Error(w, "too many downloads from your address; try again in a minute", http.StatusTooManyRequests)
 		return
 	}
+
 	from := sourceOf(r.RemoteAddr)
-	if !d.begin(from) {
+	if !d.acquireSlot(from) {
 		http.Error(w, "too many downloads are running; try again in a minute", http.StatusServiceUnavailable)
 		return
 	}
-	defer d.end(from)
+	defer d.releaseSlot(from)
+
 	switch file, err := d.open(sum); {
 	case errors.Is(err, fs.ErrNotExist):
 		http.Error(w, "this controller has no copy yet; try again in a minute", http.StatusServiceUnavailable)
@@ -77,23 +80,24 @@ func (d *Downloads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no such package is published; ask for a new install line", http.StatusNotFound)
 	default:
 		defer file.Close()
-		send(w, file)
+		sendFile(w, file)
 	}
 }
 
-// begin counts a download as running, and returns false if there is no room for it.
-func (d *Downloads) begin(from netip.Addr) bool {
+// acquireSlot counts a download as running. It returns false if too many are running already.
+func (d *Downloads) acquireSlot(from netip.Addr) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.total >= maxDownloads || d.running[from] >= downloadsAtOnce {
 		return false
 	}
+
 	d.total++
 	d.running[from]++
 	return true
 }
 
-func (d *Downloads) end(from netip.Addr) {
+func (d *Downloads) releaseSlot(from netip.Addr) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.total--
@@ -103,15 +107,17 @@ func (d *Downloads) end(from netip.Addr) {
 	}
 }
 
-// send replaces the server's deadline, which is for small pages, by one for each chunk.
-func send(w http.ResponseWriter, file fs.File) {
+// sendFile sends a package. It replaces the server's write deadline, which is meant for small
+// pages, by a deadline for each chunk.
+func sendFile(w http.ResponseWriter, file fs.File) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if info, err := file.Stat(); err == nil {
 		w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10))
 	}
+
 	for {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(chunkTime)) // else the server's stays
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(chunkTime)) // on failure the server's deadline stays
 		if _, err := io.CopyN(w, file, chunkSize); err != nil {
 			return
 		}

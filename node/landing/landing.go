@@ -14,37 +14,39 @@ import (
 	"time"
 )
 
-// Path is where an invite link leads, without its fragment.
+// Path is the URL path of an invite link, without its fragment.
 const Path = "/j"
 
 //go:embed pages
 var files embed.FS
 
-// languages that there are; the first is for whoever asks for none of them.
-func languages() []string { return []string{"en", "de"} }
+// supportedLanguages returns the page's languages. The first is the default.
+func supportedLanguages() []string { return []string{"en", "de"} }
 
-// Page is the handler of Path and of nothing else.
+// Page serves the static page that a browser shows for an invite link. It handles only Path.
 type Page struct {
-	pages  map[string][]byte // by language
-	policy string
-	rates  rates
+	pages          map[string][]byte // by language
+	securityPolicy string
+	limiter        addressLimiter
 }
 
-// New makes the pages for a mesh of that name; id is the beginning of the
-// mesh's id, by which people tell meshes of one name apart.
+// New renders the page in each language for the named mesh. id is a prefix of the mesh's ID, by
+// which people tell meshes of the same name apart.
 func New(mesh, id string) (*Page, error) {
 	style, err := files.ReadFile("pages/style.css")
 	if err != nil {
 		return nil, fmt.Errorf("landing page: %w", err)
 	}
+
 	hash := sha256.Sum256(style)
 	p := &Page{
-		pages: map[string][]byte{},
-		rates: rates{gap: time.Minute / perMinute, burst: atOnce},
-		policy: "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) +
+		pages:   map[string][]byte{},
+		limiter: addressLimiter{gap: time.Minute / pagesPerMinute, burst: pageBurst},
+		securityPolicy: "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) +
 			"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 	}
-	for _, language := range languages() {
+
+	for _, language := range supportedLanguages() {
 		frame, err := files.ReadFile("pages/frame.html")
 		if err != nil {
 			return nil, fmt.Errorf("landing page: %w", err)
@@ -53,43 +55,47 @@ func New(mesh, id string) (*Page, error) {
 		if err != nil {
 			return nil, fmt.Errorf("landing page: %w", err)
 		}
-		// The first line is the title. No template: with package reflect's way to
-		// methods by name the linker keeps them all.
+
+		// The first line is the title. The template packages are avoided, because they look up
+		// methods by name, which makes the linker keep all methods.
 		title, body, _ := strings.Cut(string(text), "\n")
-		ours := strings.NewReplacer("{{.Language}}", language, "{{.Style}}", string(style), "{{.Title}}", title, "{{.Body}}", body)
-		theirs := strings.NewReplacer("{{.Mesh}}", html.EscapeString(mesh), "{{.ID}}", html.EscapeString(id))
-		p.pages[language] = []byte(theirs.Replace(ours.Replace(string(frame))))
+		fillFrame := strings.NewReplacer("{{.Language}}", language, "{{.Style}}", string(style), "{{.Title}}", title, "{{.Body}}", body)
+		fillMesh := strings.NewReplacer("{{.Mesh}}", html.EscapeString(mesh), "{{.ID}}", html.EscapeString(id))
+		p.pages[language] = []byte(fillMesh.Replace(fillFrame.Replace(string(frame))))
 	}
 	return p, nil
 }
 
 func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Content-Security-Policy", p.policy)
+	h.Set("Content-Security-Policy", p.securityPolicy)
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Robots-Tag", "noindex")
 	h.Set("Cache-Control", "no-store")
+
 	switch {
-	case r.RequestURI != Path: // as it was sent: no path becomes this one
+	case r.RequestURI != Path: // compared as sent, so that no other path is normalised into it
 		http.Error(w, "there is nothing here", http.StatusNotFound)
 		return
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "this page is there to be read", http.StatusMethodNotAllowed)
 		return
-	case !p.rates.allow(r.RemoteAddr):
+	case !p.limiter.allow(r.RemoteAddr):
 		h.Set("Retry-After", "10")
 		http.Error(w, "too many requests from your address; try again in a moment", http.StatusTooManyRequests)
 		return
 	}
-	language := preferred(r.Header.Get("Accept-Language"), languages())
+
+	language := preferredLanguage(r.Header.Get("Accept-Language"), supportedLanguages())
 	page := p.pages[language]
 	if strings.Contains(r.UserAgent(), "Windows") {
 		page = windowsFirst(page)
 	}
+
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Language", language)
 	h.Set("Vary", "Accept-Language, User-Agent")
@@ -99,7 +105,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// windowsFirst is the page with the instructions for Linux and Windows swapped.
+// windowsFirst returns the page with the instructions for Linux and Windows swapped.
 func windowsFirst(page []byte) []byte {
 	at := func(system string) int { return bytes.Index(page, []byte("<h3>"+system+"</h3>")) }
 	linux := at("Linux")

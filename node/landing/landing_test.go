@@ -73,7 +73,7 @@ func TestPageInBothLanguages(t *testing.T) {
 
 func TestTheBrowsersSystemComesFirst(t *testing.T) {
 	t.Parallel()
-	for _, language := range languages() {
+	for _, language := range supportedLanguages() {
 		p, _ := serve(t, "<h3>Windows</h3>")
 		for agent, want := range map[string]string{
 			"Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 Edg/131.0.0.0": `msiexec /i warren.msi INVITE="LINK"`,
@@ -191,13 +191,13 @@ func TestOneAddressGetsSoMany(t *testing.T) {
 		return w.Code
 	}
 	served := 0
-	for range 3 * atOnce {
+	for range 3 * pageBurst {
 		if ask("[2001:db8::1]:1") == http.StatusOK {
 			served++
 		}
 	}
-	if served < atOnce || served > atOnce+5 {
-		t.Errorf("%d pages at once, want about %d", served, atOnce)
+	if served < pageBurst || served > pageBurst+5 {
+		t.Errorf("%d pages at once, want about %d", served, pageBurst)
 	}
 	if ask("[2001:db8::2]:2") != http.StatusTooManyRequests {
 		t.Error("a neighbour in the same /64 counts as another")
@@ -208,7 +208,7 @@ func TestOneAddressGetsSoMany(t *testing.T) {
 	for i := range 3 * maxSources {
 		ask(fmt.Sprintf("10.%d.%d.1:1", i>>8, i&255))
 	}
-	if n := len(p.rates.sources); n > maxSources {
+	if n := len(p.limiter.sources); n > maxSources {
 		t.Errorf("%d addresses are kept", n)
 	}
 }
@@ -220,7 +220,7 @@ func TestPreferred(t *testing.T) {
 		"de;q=2": "en", "de;q=x": "en", "de;q=NaN": "en", "de;q=-1": "en", "*": "en", ",,,": "en", "de ; Q=0.5": "de", "den": "en",
 		strings.Repeat("xx,", 16) + "de": "en", strings.Repeat("x", 600) + ",de": "en",
 	} {
-		if got := preferred(header, languages()); got != want {
+		if got := preferredLanguage(header, supportedLanguages()); got != want {
 			t.Errorf("%.40q gives %s, want %s", header, got, want)
 		}
 	}
@@ -231,7 +231,7 @@ func FuzzPreferred(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, header string) {
-		got := preferred(header, languages())
+		got := preferredLanguage(header, supportedLanguages())
 		if got != "en" && got != "de" {
 			t.Errorf("%q gives %q", header, got)
 		}

@@ -9,19 +9,20 @@ import (
 )
 
 const (
-	// Pages for one address: a person who reloads, an office behind one NAT.
-	perMinute = 60
-	atOnce    = 30
-	// maxSources are told apart; then all begin anew.
+	// The limits on page requests from one address allow for reloads, and for an office behind one
+	// NAT.
+	pagesPerMinute = 60
+	pageBurst      = 30
+	// maxSources is how many addresses are tracked. Beyond that, all counts are reset.
 	maxSources = 4096
-	// wide6 is how much of an IPv6 address counts: behind it whoever has one
-	// address has all.
-	wide6 = 64
+	// ipv6PrefixBits is the prefix length by which IPv6 callers are counted, since the owner of one
+	// address can use its whole /64.
+	ipv6PrefixBits = 64
 )
 
-// rates count what each address asks for.
-type rates struct {
-	// An address may ask burst times at once, and then once in each gap.
+// addressLimiter limits the rate of requests from each address.
+type addressLimiter struct {
+	// An address may make burst requests at once, and then one in each gap.
 	gap   time.Duration
 	burst int
 
@@ -31,26 +32,27 @@ type rates struct {
 
 // sourceOf returns the address that a caller is counted under.
 func sourceOf(remote string) netip.Addr {
-	at, _ := netip.ParseAddrPort(remote) // what is no address counts as one
+	at, _ := netip.ParseAddrPort(remote) // all invalid addresses are counted together
 	from := at.Addr().Unmap().WithZone("")
 	if from.Is6() {
-		p, _ := from.Prefix(wide6) // of an address there always is one
+		p, _ := from.Prefix(ipv6PrefixBits) // cannot fail for an IPv6 address
 		from = p.Addr()
 	}
 	return from
 }
 
-func (r *rates) allow(remote string) bool {
+func (a *addressLimiter) allow(remote string) bool {
 	from := sourceOf(remote)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l := r.sources[from]
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	l := a.sources[from]
 	if l == nil {
-		if r.sources == nil || len(r.sources) >= maxSources {
-			r.sources = map[netip.Addr]*rate.Limiter{}
+		if a.sources == nil || len(a.sources) >= maxSources {
+			a.sources = map[netip.Addr]*rate.Limiter{}
 		}
-		l = rate.NewLimiter(rate.Every(r.gap), r.burst)
-		r.sources[from] = l
+		l = rate.NewLimiter(rate.Every(a.gap), a.burst)
+		a.sources[from] = l
 	}
 	return l.Allow()
 }
