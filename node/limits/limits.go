@@ -14,35 +14,39 @@ import (
 	"warren/node/problem"
 )
 
-// FillsUp is from when on people are warned of the whole state, in percent. At 75 machines are refused,
-// and at 87 people.
+// FillsUp is the usage of the whole replicated state, in percent, from which users are warned.
+// Writes by machines are refused from 75 %, and writes by people from 87 %.
 const FillsUp = 60
 
 const refused = "new ones are refused"
 
-// OfStorage warns of the size of the whole state, in percent. outdated are the members that keep the audit
-// log from dropping old hashes.
+// OfStorage returns a warning if the whole state is filling up. filled is its usage in percent.
+// outdated names the members whose old version keeps the audit log from dropping old hashes.
 func OfStorage(filled int, outdated []string) []problem.Problem {
 	if filled < FillsUp {
 		return nil
 	}
+
 	hint := "warren register erase and warren script remove, for what you no longer need; or found a second mesh for new customers"
 	var names string
 	if len(outdated) > 0 {
 		names = fault.FirstNames(outdated)
 		hint = "upgrade or revoke " + names + ", so that the audit log can drop its old hashes"
 	}
+
 	return []problem.Problem{{
 		Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(filled), names}, Hint: hint,
 		Summary: fmt.Sprintf("the controllers' storage for this mesh is %d %% full; from 75 %% on they refuse session records and newcomers", filled),
 	}}
 }
 
-// OfState warns of each part of the state that is near its own limit. grants is the number in its policy.
+// OfState returns a warning for each part of the state that is near its own limit. grants is the
+// number of grants in the policy.
 func OfState(v state.View, grants int, now time.Time) []problem.Problem {
 	if v.Log() == nil {
 		return nil
 	}
+
 	retained := problem.Limit{
 		Word: "audit", Of: "older audit records", Then: "some go before they are a year old", Hint: "warren audit export, every month",
 	}
@@ -70,6 +74,7 @@ func OfState(v state.View, grants int, now time.Time) []problem.Problem {
 	return found
 }
 
+// ofTrustLog returns warnings about the limits on IPv4 addresses, sites and managers' mandates.
 func ofTrustLog(log *trust.Log) []problem.Problem {
 	addresses := problem.Limit{
 		Word: "addresses", Of: "IPv4 addresses", Then: "no machine can join", Hint: "warren revoke, for machines that are gone; the range of a mesh cannot be changed",
