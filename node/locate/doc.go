@@ -1,8 +1,9 @@
 // Package locate finds out whether a controller of the mesh answers at an address. A member needs
 // that when its controllers were replaced or have moved while it was away.
 //
-//	address ─> whose key answers? ─> its entries after this machine's head ─> do they name it a controller?
+//	address ─> identify the node by its key ─> fetch its newer log entries ─> check that it is a controller
 //
-// Until then the other end learns only this machine's key, mesh and position in the trust log.
-// The entries are verified on a copy of the log, so a stranger changes nothing, and no fork gets in this way.
+// Until it is verified, the node learns only this machine's key, mesh and position in the trust
+// log. The entries are verified on a copy of the log, so an unknown node changes nothing, and
+// cannot introduce a fork.
 package locate

@@ -20,10 +20,10 @@ import (
 	"warren/node/view"
 )
 
-// proofTime bounds the download of the entries that a machine has missed.
-const proofTime = 2 * time.Minute
+// fetchTimeout bounds the download of the entries that a machine has missed.
+const fetchTimeout = 2 * time.Minute
 
-// Prober probes addresses for one member.
+// Prober finds out, for one member, whether a controller of its mesh answers at an address.
 type Prober struct {
 	Key identity.NodeKey
 	// Proxy may be nil.
@@ -37,12 +37,13 @@ type Stranger struct {
 	Why     error
 }
 
-// Probe returns the verified controllers and the strangers at the addresses. Silent addresses are left out.
+// Probe returns the verified controllers and the strangers at the addresses. Silent addresses are
+// left out.
 func (p Prober) Probe(ctx context.Context, addresses []string) (found []statedir.Controller, strangers []Stranger) {
 	nodes := make([]identity.NodeID, len(addresses))
 	var dialling sync.WaitGroup
 	for i, address := range addresses {
-		dialling.Go(func() { nodes[i] = p.identify(ctx, address) })
+		dialling.Go(func() { nodes[i] = p.identifyNode(ctx, address) })
 	}
 	dialling.Wait()
 
@@ -52,7 +53,7 @@ func (p Prober) Probe(ctx context.Context, addresses []string) (found []statedir
 			continue
 		}
 		if _, asked := verdicts[node]; !asked {
-			verdicts[node] = p.verify(ctx, node, addresses[i])
+			verdicts[node] = p.verifyController(ctx, node, addresses[i])
 		}
 		if why := verdicts[node]; why != nil {
 			strangers = append(strangers, Stranger{addresses[i], why})
@@ -63,9 +64,10 @@ func (p Prober) Probe(ctx context.Context, addresses []string) (found []statedir
 	return found, strangers
 }
 
-// identify returns the other node that proves its key at an address, or zero. The first handshake
-// expects this machine's own key, and its failure tells which key to expect in the second.
-func (p Prober) identify(ctx context.Context, address string) identity.NodeID {
+// identifyNode returns the other node that proves its key at an address, or zero. The first
+// handshake expects this machine's own key, and its failure tells which key to expect in the
+// second.
+func (p Prober) identifyNode(ctx context.Context, address string) identity.NodeID {
 	handshake := func(expected identity.NodeID) error {
 		conn, err := peertls.DialVia(ctx, p.Proxy, p.Key, expected, peertls.Node, []string{address})
 		if err == nil {
@@ -81,11 +83,13 @@ func (p Prober) identify(ctx context.Context, address string) identity.NodeID {
 	return other.Node
 }
 
-// verify says why a node is no controller of the mesh.
-func (p Prober) verify(ctx context.Context, node identity.NodeID, address string) error {
+// verifyController returns an error unless the trust log, extended by the node's newer entries if
+// necessary, lists the node as a controller.
+func (p Prober) verifyController(ctx context.Context, node identity.NodeID, address string) error {
 	if p.Log.IsController(node) {
 		return nil
 	}
+
 	log, err := p.fetchLog(ctx, node, address)
 	if err != nil {
 		return fmt.Errorf("node %s has not shown a log that continues this machine's: %w", node.Short(), err)
@@ -96,16 +100,17 @@ func (p Prober) verify(ctx context.Context, node identity.NodeID, address string
 	return nil
 }
 
+// fetchLog returns this machine's trust log, extended by the verified entries that the node sends.
 func (p Prober) fetchLog(ctx context.Context, node identity.NodeID, address string) (*trust.Log, error) {
-	ctx, cancel := context.WithTimeout(ctx, proofTime)
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	c := client.NewController(p.Proxy, p.Key, node, []string{address})
 	defer c.Close()
 
 	log := p.Log
-	held := view.Now{Log: log}.Request()
+	position := view.Now{Log: log}.Request()
 	stream, err := rpc.Open(c.Follow(ctx, &warrenv1.FollowRequest{
-		Mesh: held.GetMesh(), Format: view.Format, Entries: held.GetEntries(), Head: held.GetHead(), Changes: held.GetChanges(), LastChange: held.GetLastChange(),
+		Mesh: position.GetMesh(), Format: view.Format, Entries: position.GetEntries(), Head: position.GetHead(), Changes: position.GetChanges(), LastChange: position.GetLastChange(),
 	}))
 	if err != nil {
 		return nil, err
@@ -125,7 +130,8 @@ func (p Prober) fetchLog(ctx context.Context, node identity.NodeID, address stri
 	return nil, cmp.Or(stream.Err(), errors.New("it sent nothing"))
 }
 
-// AddressesOf are a controller's underlay addresses: those that it has stated, and then the stored ones.
+// AddressesOf returns a controller's underlay addresses: first the addresses that it has announced,
+// then the stored addresses.
 func AddressesOf(id identity.NodeID, cache *view.Cache, stored []statedir.Controller) []string {
 	var out []string
 	add := func(address string) {
