@@ -9,43 +9,43 @@ import (
 	"warren/gateway"
 )
 
-// Record is a name and its addresses.
+// Record is the DNS name and the addresses of a member, or of an adopted host in a site's LAN.
 type Record struct {
 	// Name is in lower case, with the domain and without a final dot.
 	Name string
 	// Kind is "device", "client" or "host".
 	Kind string
-	// Addresses has IPv6 first. A host has its virtual address, or none if no route
-	// holds it.
+	// Addresses has IPv6 first. A host has its virtual address, or none if no route covers it.
 	Addresses []netip.Addr
 }
 
-// Domain is the mesh's domain. ICANN reserves .internal for private use.
+// Domain returns the mesh's domain. ICANN reserves .internal for private use.
 func Domain(log trust.Records) string { return log.Name() + ".internal" }
 
-// OfHost is the name of a host in the site with this label.
+// OfHost returns the full name of a host in the site with this label.
 func OfHost(log trust.Records, site, host string) string {
 	return host + "." + site + "." + Domain(log)
 }
 
-// Short gives a name in lower case, without the final dot and the mesh's domain, and
-// tells whether it had that domain.
-func Short(log trust.Records, name string) (short string, ours bool) {
+// Short returns a name in lower case, without the final dot and the mesh's domain, and reports
+// whether it had that domain.
+func Short(log trust.Records, name string) (short string, inDomain bool) {
 	return strings.CutSuffix(Canonical(name), "."+Domain(log))
 }
 
-// Canonical is a name in lower case and without the final dot.
+// Canonical returns a name in lower case and without the final dot.
 func Canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // Lookup finds a full name, in any letter case and with or without the final dot.
 func Lookup(log trust.Records, name string) (Record, bool) {
-	short, ours := Short(log, name)
-	if !ours {
+	short, inDomain := Short(log, name)
+	if !inDomain {
 		return Record{}, false
 	}
+
 	first, label, isHost := strings.Cut(short, ".")
 	if !isHost {
-		if d, ok := log.DeviceByName(first); ok && resolves(d) {
+		if d, ok := log.DeviceByName(first); ok && hasDNSName(d) {
 			return deviceRecord(log, d), true
 		}
 	} else if site, ok := log.Site(label); ok && site.Label == label {
@@ -61,14 +61,15 @@ func Reverse(log trust.Records, a netip.Addr) (Record, bool) {
 	if d, ok := log.DeviceByAddress(a); ok && !d.Revoked {
 		return deviceRecord(log, d), true
 	}
+
 	for _, site := range log.Sites() {
 		for _, route := range site.Routes {
 			if !route.Virtual.Contains(a) {
 				continue
 			}
-			own := gateway.Translate(a, route.Prefix)
+			lanAddress := gateway.Translate(a, route.Prefix)
 			for _, h := range site.Hosts {
-				if h.Address == own {
+				if h.Address == lanAddress {
 					return hostRecord(log, site, h), true
 				}
 			}
@@ -77,14 +78,15 @@ func Reverse(log trust.Records, a netip.Addr) (Record, bool) {
 	return Record{}, false
 }
 
-// All yields the members by name, then the hosts of each site.
+// All yields the members sorted by name, then the hosts of each site.
 func All(log trust.Records) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for d := range log.Devices() {
-			if resolves(d) && !yield(deviceRecord(log, d)) {
+			if hasDNSName(d) && !yield(deviceRecord(log, d)) {
 				return
 			}
 		}
+
 		for _, site := range log.Sites() {
 			for _, h := range site.Hosts {
 				if !yield(hostRecord(log, site, h)) {
@@ -111,8 +113,8 @@ func hostRecord(log trust.Records, site trust.Site, h trust.Host) Record {
 	return r
 }
 
-// Virtual is the address that a host's name resolves to, or the zero Addr if no route
-// holds the host.
+// Virtual returns the address that a host's name resolves to, or the zero Addr if no route covers
+// the host.
 func Virtual(site trust.Site, h trust.Host) netip.Addr {
 	if route, ok := site.RouteOf(h.Address); ok {
 		return gateway.Translate(h.Address, route.Virtual)
@@ -120,5 +122,6 @@ func Virtual(site trust.Site, h trust.Host) netip.Addr {
 	return netip.Addr{}
 }
 
-// resolves tells whether a member has a name in DNS. An unconfirmed one has chosen its own.
-func resolves(d trust.Device) bool { return !d.Gone() && !d.Unconfirmed }
+// hasDNSName reports whether a member has a name in DNS. An unconfirmed member has none, because it
+// chose its name itself.
+func hasDNSName(d trust.Device) bool { return !d.Gone() && !d.Unconfirmed }
