@@ -15,35 +15,38 @@ import (
 	"warren/node/statedir"
 )
 
-// maxWork bounds what a key's file can ask of this machine: 2^20 takes a gigabyte.
-const maxWork = 20
+// maxWorkFactor bounds the scrypt work factor that a key file may demand: 2^20 takes a gigabyte.
+const maxWorkFactor = 20
 
-// Seal encrypts a key's seed for a passphrase and, unless that is nil, for the recovery key.
+// Seal encrypts the seed of a technician's key with a passphrase. Unless recovery is nil, it
+// encrypts a second copy for the mesh's recovery key.
 func Seal(seed []byte, passphrase string, recovery ed25519.PublicKey) (*statedir.SealedKey, error) {
-	to, err := age.NewScryptRecipient(passphrase)
+	recipient, err := age.NewScryptRecipient(passphrase)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the passphrase: %w", err)
 	}
-	to.SetWorkFactor(work)
+	recipient.SetWorkFactor(workFactor)
+
 	out := &statedir.SealedKey{Public: statedir.Technician{Seed: seed}.Public()}
-	if out.Passphrase, err = encrypt(seed, to); err != nil || recovery == nil {
+	if out.Passphrase, err = encryptSeed(seed, recipient); err != nil || recovery == nil {
 		return out, err
 	}
+
 	public, err := ssh.NewPublicKey(recovery)
 	if err != nil {
 		return nil, err
 	}
-	spare, err := agessh.NewEd25519Recipient(public)
+	recoveryRecipient, err := agessh.NewEd25519Recipient(public)
 	if err != nil {
 		return nil, err
 	}
-	out.Recovery, err = encrypt(seed, spare)
+	out.Recovery, err = encryptSeed(seed, recoveryRecipient)
 	return out, err
 }
 
-func encrypt(seed []byte, to age.Recipient) ([]byte, error) {
+func encryptSeed(seed []byte, recipient age.Recipient) ([]byte, error) {
 	var out bytes.Buffer
-	w, err := age.Encrypt(&out, to)
+	w, err := age.Encrypt(&out, recipient)
 	if err != nil {
 		return nil, err
 	}
@@ -54,38 +57,44 @@ func encrypt(seed []byte, to age.Recipient) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Open gives the seed of a key for its passphrase.
+// Open decrypts a key's seed with its passphrase.
 func Open(k *statedir.SealedKey, passphrase string) ([]byte, error) {
-	wrong := fault.New(fault.Denied, "that is not the passphrase of the technician's key").Because("wrong-passphrase").
+	errWrongKey := fault.New(fault.Denied, "that is not the passphrase of the technician's key").Because("wrong-passphrase").
 		Try("again; if it is forgotten, see warren technicians passphrase --help").Says(fault.WrongPassphrase)
-	with, err := age.NewScryptIdentity(passphrase)
-	if err != nil { // it is empty
-		return nil, wrong
+	identity, err := age.NewScryptIdentity(passphrase)
+	if err != nil { // the passphrase is empty
+		return nil, errWrongKey
 	}
-	with.SetMaxWorkFactor(maxWork)
-	return decrypt(k.Passphrase, k.Public, with, wrong)
+
+	identity.SetMaxWorkFactor(maxWorkFactor)
+	return decryptSeed(k.Passphrase, k.Public, identity, errWrongKey)
 }
 
-// Recover gives the seed of an admin's key for the mesh's recovery key.
+// Recover decrypts the seed of an admin's key with the mesh's recovery key.
 func Recover(k *statedir.SealedKey, recovery ed25519.PrivateKey) ([]byte, error) {
 	if len(k.Recovery) == 0 {
 		return nil, fault.New(fault.Denied, "the recovery key opens only an admin's key").
 			Try("ask an admin to remove you and to invite you again, then warren leave and warren join")
 	}
-	with, err := agessh.NewEd25519Identity(recovery)
+
+	identity, err := agessh.NewEd25519Identity(recovery)
 	if err != nil {
 		return nil, err
 	}
-	wrong := fault.New(fault.Denied, "that is not this mesh's recovery key, or it is newer than the passphrase").
+
+	errWrongKey := fault.New(fault.Denied, "that is not this mesh's recovery key, or it is newer than the passphrase").
 		Try("the recovery key that was valid when the passphrase was set; or " + problem.AppointAdmin + " --revoke NAME")
-	return decrypt(k.Recovery, k.Public, with, wrong)
+	return decryptSeed(k.Recovery, k.Public, identity, errWrongKey)
 }
 
-func decrypt(file []byte, public ed25519.PublicKey, with age.Identity, wrong error) ([]byte, error) {
-	plain, err := age.Decrypt(bytes.NewReader(file), with)
-	if _, nobody := errors.AsType[*age.NoIdentityMatchError](err); nobody {
-		return nil, wrong
+// decryptSeed decrypts a seed, and checks that it belongs to the public key. It returns errWrongKey
+// if identity cannot open the file.
+func decryptSeed(file []byte, public ed25519.PublicKey, identity age.Identity, errWrongKey error) ([]byte, error) {
+	plain, err := age.Decrypt(bytes.NewReader(file), identity)
+	if _, noMatch := errors.AsType[*age.NoIdentityMatchError](err); noMatch {
+		return nil, errWrongKey
 	}
+
 	var seed []byte
 	if err == nil {
 		seed, err = io.ReadAll(plain)

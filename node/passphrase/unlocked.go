@@ -9,46 +9,52 @@ import (
 	"warren/internal/retry"
 )
 
-// Unlocked holds a key in memory for a time. The zero value holds none, and so does nil.
+// Unlocked holds a technician's decrypted key in memory for a limited time. The zero value and nil
+// hold no key.
 type Unlocked struct {
 	mu          sync.Mutex
 	seed        []byte
 	from, until time.Time // by the wall clock, which also runs while the machine sleeps
 	timer       *time.Timer
 
-	// guessing is held over a whole guess, so that guesses cannot be made side by side.
-	guessing sync.Mutex
-	wrong    int
-	next     time.Time // of the next guess
+	// guessMu is held for a whole guess of the passphrase, so that guesses cannot run in parallel.
+	guessMu      sync.Mutex
+	wrongGuesses int
+	nextGuess    time.Time // the earliest time of the next guess
 }
 
-// Hold keeps a seed for d.
+// Hold keeps a copy of a key's seed for the duration d.
 func (u *Unlocked) Hold(seed []byte, d time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.drop()
-	u.seed, u.from = bytes.Clone(seed), time.Now().Round(0)
+
+	u.wipeSeed()
+	u.seed = bytes.Clone(seed)
+	u.from = time.Now().Round(0)
 	u.until = u.from.Add(d)
-	var timer *time.Timer // ends it also where the clock has been set back a little
+
+	var timer *time.Timer // locks the key on time even if the clock is set back a little
 	timer = time.AfterFunc(d, func() {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		if u.timer == timer {
-			u.drop()
+			u.wipeSeed()
 		}
 	})
 	u.timer = timer
 }
 
-// Seed is a copy of what is held at now, and until when; nil where the key is locked.
+// Seed returns a copy of the seed and the time at which it will be locked. The seed is nil if the
+// key is locked at now.
 func (u *Unlocked) Seed(now time.Time) ([]byte, time.Time) {
 	if u == nil {
 		return nil, time.Time{}
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !now.Before(u.until) || now.Before(u.from.Add(-time.Minute)) {
-		u.drop()
+		u.wipeSeed()
 	}
 	return bytes.Clone(u.seed), u.until
 }
@@ -57,10 +63,10 @@ func (u *Unlocked) Seed(now time.Time) ([]byte, time.Time) {
 func (u *Unlocked) Lock() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.drop()
+	u.wipeSeed()
 }
 
-func (u *Unlocked) drop() {
+func (u *Unlocked) wipeSeed() {
 	if u.timer != nil {
 		u.timer.Stop()
 	}
@@ -70,22 +76,32 @@ func (u *Unlocked) drop() {
 	u.timer = nil
 }
 
-// After freeGuesses wrong ones in a row, the next waits a second, then two, up to maxPause.
-const freeGuesses, maxPause = 3, 30 * time.Second
+// After freeGuesses wrong guesses in a row, the next waits a second, then two, up to maxPause.
+const (
+	freeGuesses = 3
+	maxPause    = 30 * time.Second
+)
 
-// Guess calls open when its turn has come, and counts an error as a wrong guess.
+// Guess waits out the pause after earlier wrong guesses, and calls open. An error counts as a wrong
+// guess.
 func (u *Unlocked) Guess(ctx context.Context, open func() ([]byte, error)) ([]byte, error) {
-	u.guessing.Lock()
-	defer u.guessing.Unlock()
-	retry.Pause(ctx, time.Until(u.next))
+	u.guessMu.Lock()
+	defer u.guessMu.Unlock()
+
+	retry.Pause(ctx, time.Until(u.nextGuess))
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+
 	seed, err := open()
 	if err == nil {
-		u.wrong = 0
-	} else if u.wrong++; u.wrong >= freeGuesses {
-		u.next = time.Now().Add(min(time.Second<<min(u.wrong-freeGuesses, 5), maxPause))
+		u.wrongGuesses = 0
+		return seed, nil
+	}
+
+	u.wrongGuesses++
+	if u.wrongGuesses >= freeGuesses {
+		u.nextGuess = time.Now().Add(min(time.Second<<min(u.wrongGuesses-freeGuesses, 5), maxPause))
 	}
 	return seed, err
 }

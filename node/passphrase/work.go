@@ -2,5 +2,5 @@
 
 package passphrase
 
-// work is how hard it is to guess a passphrase, as a power of two.
-const work = 18
+// workFactor is the scrypt cost of one guess at a passphrase, as a power of two.
+const workFactor = 18

@@ -2,6 +2,6 @@
 
 package passphrase
 
-// The race detector makes the usual work take a minute on a busy machine.
-// Such builds are for tests only.
-const work = 12
+// workFactor is the scrypt cost, as a power of two. It is low here because the race detector makes
+// the usual cost take a minute on a busy machine. Such builds are for tests only.
+const workFactor = 12
