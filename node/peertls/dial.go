@@ -17,49 +17,54 @@ import (
 // DialTimeout bounds one attempt to reach one address.
 const DialTimeout = 5 * time.Second
 
-// Dial connects to address, proves key, and accepts only the node want at the
-// other end, speaking protocol.
+// Dial opens a TLS connection to address and authenticates with key. It fails unless the other end
+// is the node want and speaks protocol.
 func Dial(ctx context.Context, key identity.NodeKey, want identity.NodeID, protocol, address string) (*Conn, error) {
-	return way{address: address}.dial(ctx, key, want, protocol)
+	return dialRoute{address: address}.dialTLS(ctx, key, want, protocol)
 }
 
-// way leads to an address: through a web proxy, or directly where that is nil.
-type way struct {
+// dialRoute is an address, and the web proxy to reach it through. A nil proxy means a direct
+// connection.
+type dialRoute struct {
 	address string
 	proxy   *webproxy.Proxy
 }
 
-func (w way) connect(ctx context.Context) (net.Conn, error) {
-	if w.proxy != nil {
-		return w.proxy.Dial(ctx, w.address)
+func (r dialRoute) dialTCP(ctx context.Context) (net.Conn, error) {
+	if r.proxy != nil {
+		return r.proxy.Dial(ctx, r.address)
 	}
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", w.address)
+
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", r.address)
 	if err != nil {
-		return nil, &dialError{w.address, err}
+		return nil, &dialError{r.address, err}
 	}
 	return raw, nil
 }
 
-func (w way) dial(ctx context.Context, key identity.NodeKey, want identity.NodeID, protocol string) (*Conn, error) {
-	address := w.address
+func (r dialRoute) dialTLS(ctx context.Context, key identity.NodeKey, want identity.NodeID, protocol string) (*Conn, error) {
+	address := r.address
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
+
 	conf, err := identity.ClientConfig(key, []string{protocol}, want)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := w.connect(ctx)
+	raw, err := r.dialTCP(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	t := tls.Client(raw, conf)
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
-		if w.proxy != nil && ctx.Err() == nil {
-			return nil, w.proxy.Inspected(address, err)
+		if r.proxy != nil && ctx.Err() == nil {
+			return nil, r.proxy.Inspected(address, err)
 		}
 		return nil, &dialError{address, err}
 	}
+
 	c, err := newConn(t)
 	if err != nil {
 		_ = t.Close()
@@ -72,13 +77,15 @@ func (w way) dial(ctx context.Context, key identity.NodeKey, want identity.NodeI
 	return c, nil
 }
 
-// Busy tells that a dial got a connection, but the other end closed it during the handshake or did
-// not finish that in time, as happens to a Listener with too many under way.
+// Busy reports whether a dial connected, but the other end closed the connection during the
+// handshake or did not finish it in time. A Listener does this when it has too many handshakes
+// under way.
 func Busy(err error) bool {
 	var dial *dialError
 	if !errors.As(err, &dial) {
 		return false
 	}
+
 	var op *net.OpError
 	if errors.As(dial.err, &op) {
 		return op.Op == "read" || op.Op == "write"
@@ -86,7 +93,7 @@ func Busy(err error) bool {
 	return errors.Is(dial.err, io.EOF) || errors.Is(dial.err, context.DeadlineExceeded)
 }
 
-// dialError says in plain words why nobody was reached at an address.
+// dialError explains in plain words why an address could not be reached.
 type dialError struct {
 	address string
 	err     error
@@ -104,88 +111,93 @@ func (e *dialError) Error() string {
 	if errors.As(cause, &call) {
 		cause = call.Err
 	}
-	var late net.Error
-	if errors.Is(cause, context.DeadlineExceeded) || errors.As(cause, &late) && late.Timeout() {
+
+	var netErr net.Error
+	isTimeout := errors.As(cause, &netErr) && netErr.Timeout()
+	if isTimeout || errors.Is(cause, context.DeadlineExceeded) {
 		return fmt.Sprintf("no answer from %s within %s", e.address, DialTimeout)
 	}
 	return fmt.Sprintf("%s: %v", e.address, cause)
 }
 
-// DialAny tries the addresses in order, the next one starting when the one
-// before has failed or has been quiet for a short while; the first that
-// answers wins.
+// DialAny dials the addresses in order, and returns the first connection that succeeds. Each dial
+// starts when the previous dial has failed or has had a short head start.
 func DialAny(ctx context.Context, key identity.NodeKey, want identity.NodeID, protocol string, addresses []string) (*Conn, error) {
 	return DialVia(ctx, nil, key, want, protocol, addresses)
 }
 
-// DialVia is DialAny with a web proxy, which may be nil. Where an address can be reached in both
-// ways, the proxy is tried first. If all fail, the error is the proxy's, as far as it has one.
+// DialVia is like DialAny with a web proxy, which may be nil. If an address can be reached both
+// through the proxy and directly, the proxy is tried first. If all dials fail, it returns the most
+// informative error, preferring the proxy's error to an ordinary failure.
 func DialVia(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, want identity.NodeID, protocol string, addresses []string) (*Conn, error) {
 	const headStart = 250 * time.Millisecond
-	var ways []way
+	var routes []dialRoute
 	for _, address := range addresses {
 		proxied, direct := via.Ways(address)
 		if proxied {
-			ways = append(ways, way{address, via})
+			routes = append(routes, dialRoute{address, via})
 		}
 		if direct {
-			ways = append(ways, way{address, nil})
+			routes = append(routes, dialRoute{address, nil})
 		}
 	}
-	if len(ways) == 0 {
+	if len(routes) == 0 {
 		return nil, fmt.Errorf("no address of %s is known", want.Short())
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
 		conn *Conn
 		err  error
 	}
-	results := make(chan result, len(ways))
+	results := make(chan result, len(routes))
 	next := 0
-	open := 0
+	pending := 0
 	start := func() {
-		w := ways[next]
+		route := routes[next]
 		next++
-		open++
-		go func() { // ends with ctx; the buffer takes its result
-			c, err := w.dial(ctx, key, want, protocol)
+		pending++
+		go func() { // ends with ctx; the buffered channel never blocks it
+			c, err := route.dialTLS(ctx, key, want, protocol)
 			results <- result{c, err}
 		}()
 	}
+
 	start()
-	var last error
-	for open > 0 {
+	var bestErr error
+	for pending > 0 {
 		var timer <-chan time.Time
-		if next < len(ways) {
+		if next < len(routes) {
 			timer = time.After(headStart)
 		}
 		select {
 		case r := <-results:
-			open--
+			pending--
 			if r.err == nil {
-				go drain(results, open, func(r result) {
+				go drainResults(results, pending, func(r result) {
 					if r.conn != nil {
 						_ = r.conn.Close()
 					}
 				})
 				return r.conn, nil
 			}
-			if weight(r.err) >= weight(last) {
-				last = r.err
+
+			if errorRank(r.err) >= errorRank(bestErr) {
+				bestErr = r.err
 			}
-			if next < len(ways) {
+			if next < len(routes) {
 				start()
 			}
 		case <-timer:
 			start()
 		}
 	}
-	return nil, last
+	return nil, bestErr
 }
 
-// weight is how much an error tells about why no way led anywhere.
-func weight(err error) int {
+// errorRank ranks a dial error by how much it says about the cause. Higher is more informative.
+func errorRank(err error) int {
 	var proxy *webproxy.Error
 	var wrongNode *identity.WrongNodeError
 	switch {
@@ -199,7 +211,7 @@ func weight(err error) int {
 	return 2
 }
 
-func drain[T any](results <-chan T, n int, drop func(T)) {
+func drainResults[T any](results <-chan T, n int, drop func(T)) {
 	for range n {
 		drop(<-results)
 	}

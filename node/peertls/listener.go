@@ -23,36 +23,38 @@ const (
 	Enrol = "warren-enrol/1"
 	Node  = "warren-node/1"
 	Raft  = "warren-raft/1"
-	// Anyone stands for TLS clients that name none of these and prove nothing:
-	// other machines' DERP clients, and browsers.
+	// Anyone stands for unauthenticated TLS clients that name none of these protocols: other
+	// machines' DERP clients, and browsers.
 	Anyone = ""
 )
 
-// Bounds of what strangers can hold open.
+// Limits on the handshakes and connections that callers can hold open.
 const (
 	HandshakeTimeout = 5 * time.Second
 	MaxHandshakes    = 256
-	// From one address: a branch office behind one NAT has many machines, but
-	// they do not all greet at once. Who has proven to be a member does not count.
+	// These apply to one source address. A branch office behind one NAT has many machines, but they
+	// do not all connect at once. Authenticated members do not count.
 	MaxHandshakesPerSource = 32
 	MaxConnsPerSource      = 512
-	// HandshakesPerMember come on top for each connection of a member.
+	// HandshakesPerMember is added to an address's handshake limit for each member's connection
+	// from it.
 	HandshakesPerMember = 4
-	// MaxConnsPerMember needs a few for calls and, between controllers, for Raft.
+	// MaxConnsPerMember allows for the few connections needed for calls and, between controllers,
+	// for Raft.
 	MaxConnsPerMember = 64
 )
 
-// Config of a Listener.
+// Config configures a Listener.
 type Config struct {
 	Key identity.NodeKey
-	// Admit decides about a proven key and a protocol. It must not block.
+	// Admit decides whether an authenticated key may use a protocol. It must not block.
 	Admit func(id identity.NodeID, key ed25519.PublicKey, protocol string) error
-	// Anyone is the certificate shown to those of the protocol Anyone; nil
-	// refuses them.
+	// Anyone is the certificate for clients of the protocol Anyone. If it is nil, they are refused.
 	Anyone *tls.Certificate
-	// Browsers is shown in its place to who takes no Ed25519; nil is Anyone's.
+	// Browsers, unless nil, replaces that certificate for clients that do not accept Ed25519.
 	Browsers *tls.Certificate
-	// PassDomain, in lower case, is the domain whose subdomains go to Passed; empty for none.
+	// PassDomain is a lower-case domain, or empty. Connections for its subdomains are delivered on
+	// Listener.Passed without a handshake.
 	PassDomain string
 	Log        *slog.Logger
 }
@@ -64,21 +66,22 @@ type Listener struct {
 	queues map[string]*queue
 	passed chan Passed
 
-	sources sources
+	sources sourceLimiter
 
 	mu   sync.Mutex
 	live map[*Conn]struct{}
 }
 
-// NewListener prepares the protocols given; nothing is bound yet.
+// NewListener returns a Listener for the protocols. It binds no socket.
 func NewListener(cfg Config, protocols ...string) (*Listener, error) {
 	conf, err := identity.ServerConfig(cfg.Key, protocols, cfg.Admit)
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Listener{cfg: cfg, tls: conf, queues: map[string]*queue{}, passed: make(chan Passed), live: map[*Conn]struct{}{}}
 	if cfg.Anyone != nil {
-		conf.GetConfigForClient = forAnyone(protocols, cfg.Anyone, cfg.Browsers)
+		conf.GetConfigForClient = anonymousConfigSelector(protocols, cfg.Anyone, cfg.Browsers)
 		protocols = append(slices.Clone(protocols), Anyone)
 	}
 	for _, p := range protocols {
@@ -87,11 +90,11 @@ func NewListener(cfg Config, protocols ...string) (*Listener, error) {
 	return l, nil
 }
 
-// forAnyone picks the configuration by what the client names: with one of
-// protocols it has to prove a node key, without it gets no further than the
-// queue of Anyone.
-func forAnyone(protocols []string, anyone, browsers *tls.Certificate) func(*tls.ClientHelloInfo) (*tls.Config, error) {
-	open := &tls.Config{
+// anonymousConfigSelector returns a GetConfigForClient function. A client that names one of
+// protocols has to prove a node key. Any other client is not authenticated, and reaches only the
+// queue for Anyone.
+func anonymousConfigSelector(protocols []string, anyone, browsers *tls.Certificate) func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	tls13 := &tls.Config{
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			if browsers != nil && !slices.Contains(hello.SignatureSchemes, tls.Ed25519) {
 				return browsers, nil
@@ -100,27 +103,29 @@ func forAnyone(protocols []string, anyone, browsers *tls.Certificate) func(*tls.
 		},
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
 	}
-	// Windows 10 and Server 2019 have no TLS 1.3, and have to download packages. They never meet
-	// the node's key, only the certificate for browsers, which nothing trusts.
-	older := &tls.Config{
+
+	// Windows 10 and Server 2019 have no TLS 1.3, and have to download packages. The node's key is
+	// never used with them, only the certificate for browsers, which nothing trusts.
+	tls12 := &tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return browsers, nil },
 		CipherSuites:   []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384},
 		MinVersion:     tls.VersionTLS12, SessionTicketsDisabled: true,
 	}
+
 	return func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		for _, p := range hello.SupportedProtos {
 			if slices.Contains(protocols, p) {
-				return nil, nil // means the configuration for members
+				return nil, nil // nil selects the configuration for members
 			}
 		}
 		if browsers != nil && !slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
-			return older, nil
+			return tls12, nil
 		}
-		return open, nil
+		return tls13, nil
 	}
 }
 
-// Protocol is the net.Listener of one protocol.
+// Protocol returns the net.Listener of one protocol.
 func (l *Listener) Protocol(name string) net.Listener { return l.queues[name] }
 
 // Run accepts on every socket until ctx ends, then closes all connections.
@@ -128,8 +133,9 @@ func (l *Listener) Run(ctx context.Context, sockets ...net.Listener) error {
 	g, ctx := errgroup.WithContext(ctx)
 	slots := make(chan struct{}, MaxHandshakes)
 	for _, s := range sockets {
-		g.Go(func() error { return l.accept(ctx, g, s, slots) })
+		g.Go(func() error { return l.acceptLoop(ctx, g, s, slots) })
 	}
+
 	g.Go(func() error {
 		<-ctx.Done()
 		for _, s := range sockets {
@@ -144,7 +150,7 @@ func (l *Listener) Run(ctx context.Context, sockets ...net.Listener) error {
 	return g.Wait()
 }
 
-func (l *Listener) accept(ctx context.Context, g *errgroup.Group, s net.Listener, slots chan struct{}) error {
+func (l *Listener) acceptLoop(ctx context.Context, g *errgroup.Group, s net.Listener, slots chan struct{}) error {
 	for {
 		raw, err := s.Accept()
 		if err != nil {
@@ -154,53 +160,58 @@ func (l *Listener) accept(ctx context.Context, g *errgroup.Group, s net.Listener
 			if errors.Is(err, net.ErrClosed) {
 				return fmt.Errorf("accept on %s: %w", s.Addr(), err)
 			}
-			select { // out of files, most likely: let some close
+			select { // probably out of file descriptors: wait for some to close
 			case <-ctx.Done():
 				return nil
 			case <-time.After(100 * time.Millisecond):
 			}
 			continue
 		}
-		// What is too much is dropped, never waited for: who floods must not
-		// keep the others out.
-		from := source(raw)
-		if !l.sources.greets(from) {
+
+		// Excess connections are dropped rather than queued, so that a flood cannot keep other
+		// callers out.
+		from := connSource(raw)
+		if !l.sources.beginHandshake(from) {
 			_ = raw.Close()
 			continue
 		}
 		select {
 		case slots <- struct{}{}:
 		default:
-			l.sources.greeted(from)
+			l.sources.endHandshake(from)
 			_ = raw.Close()
 			continue
 		}
+
 		g.Go(func() error {
 			defer func() { <-slots }()
-			l.greet(ctx, raw, from)
+			l.handshakeAndQueue(ctx, raw, from)
 			return nil
 		})
 	}
 }
 
-// greet runs the handshake and queues the connection. What a stranger does
-// wrong is his trouble: debug level.
-func (l *Listener) greet(ctx context.Context, raw net.Conn, from netip.Addr) {
-	defer l.sources.greeted(from)
+// handshakeAndQueue runs the handshake and queues the connection. A failed handshake is the
+// client's problem, so it is logged at debug level.
+func (l *Listener) handshakeAndQueue(ctx context.Context, raw net.Conn, from netip.Addr) {
+	defer l.sources.endHandshake(from)
 	hctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
+
 	if l.cfg.PassDomain != "" {
-		raw = l.divert(hctx, raw, from)
+		raw = l.tryPassThrough(hctx, raw, from)
 		if raw == nil {
 			return
 		}
 	}
+
 	t := tls.Server(raw, l.tls)
 	if err := t.HandshakeContext(hctx); err != nil {
 		l.cfg.Log.Debug("handshake refused", "from", raw.RemoteAddr(), "err", err)
 		_ = raw.Close()
 		return
 	}
+
 	c, err := newConn(t)
 	if err != nil {
 		_ = t.Close()
@@ -211,13 +222,15 @@ func (l *Listener) greet(ctx context.Context, raw net.Conn, from netip.Addr) {
 		_ = t.Close()
 		return
 	}
+
 	c.from = from
 	c.sources = &l.sources
 	c.member = c.protocol != Anyone && c.protocol != Enrol
-	if !l.sources.enters(from, c.member, c.id) {
+	if !l.sources.addConn(from, c.member, c.id) {
 		_ = raw.Close()
 		return
 	}
+
 	c.onClose = func() {
 		l.mu.Lock()
 		delete(l.live, c)
@@ -226,6 +239,7 @@ func (l *Listener) greet(ctx context.Context, raw net.Conn, from netip.Addr) {
 	l.mu.Lock()
 	l.live[c] = struct{}{}
 	l.mu.Unlock()
+
 	select {
 	case q.conns <- c:
 	case <-q.closed:
@@ -242,15 +256,16 @@ func (l *Listener) Recheck() {
 	})
 }
 
-func (l *Listener) closeIf(gone func(*Conn) bool) {
+func (l *Listener) closeIf(shouldClose func(*Conn) bool) {
 	l.mu.Lock()
 	var closing []*Conn
 	for c := range l.live {
-		if gone(c) {
+		if shouldClose(c) {
 			closing = append(closing, c)
 		}
 	}
 	l.mu.Unlock()
+
 	for _, c := range closing {
 		_ = c.Close()
 	}
@@ -284,14 +299,14 @@ func (q *queue) Addr() net.Addr { return &net.TCPAddr{} }
 // a plain connection.
 type Conn struct {
 	net.Conn
-	under    net.Conn
-	id       identity.NodeID
-	key      ed25519.PublicKey
-	protocol string
-	onClose  func()
+	underlying net.Conn
+	id         identity.NodeID
+	key        ed25519.PublicKey
+	protocol   string
+	onClose    func()
 
 	from    netip.Addr
-	sources *sources // nil at the dialling end
+	sources *sourceLimiter // nil at the dialling end
 
 	mu             sync.Mutex // guards the following
 	member, closed bool
@@ -300,46 +315,49 @@ type Conn struct {
 func newConn(t *tls.Conn) (*Conn, error) {
 	state := t.ConnectionState()
 	if state.NegotiatedProtocol == Anyone {
-		return &Conn{Conn: t, under: t.NetConn(), protocol: Anyone}, nil
+		return &Conn{Conn: t, underlying: t.NetConn(), protocol: Anyone}, nil
 	}
+
 	id, key, err := identity.PeerOf(state)
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: t, under: t.NetConn(), id: id, key: key, protocol: state.NegotiatedProtocol}, nil
+	return &Conn{Conn: t, underlying: t.NetConn(), id: id, key: key, protocol: state.NegotiatedProtocol}, nil
 }
 
-// NetConn is the connection beneath TLS.
-func (c *Conn) NetConn() net.Conn { return c.under }
+// NetConn returns the connection beneath TLS.
+func (c *Conn) NetConn() net.Conn { return c.underlying }
 
-// Peer is the proven other end.
+// Peer returns the authenticated node at the other end.
 func (c *Conn) Peer() (identity.NodeID, ed25519.PublicKey) { return c.id, c.key }
 
-// Proven tells that the other end of a connection of Anyone has shown by other
-// means to be a member: it counts no more among the strangers of its address.
+// Proven records that the client of an Anyone connection has proved by other means that it is a
+// member. The connection then no longer counts against its address's limit for non-members.
 func (c *Conn) Proven() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.member || c.closed || c.sources == nil {
 		return
 	}
+
 	c.member = true
-	c.sources.left(c.from, false, c.id)
-	c.sources.enters(c.from, true, c.id)
+	c.sources.removeConn(c.from, false, c.id)
+	c.sources.addConn(c.from, true, c.id)
 }
 
 // Close closes once; later calls do nothing.
 func (c *Conn) Close() error {
 	c.mu.Lock()
-	again := c.closed
+	wasClosed := c.closed
 	c.closed = true
-	if !again && c.sources != nil {
-		c.sources.left(c.from, c.member, c.id)
+	if !wasClosed && c.sources != nil {
+		c.sources.removeConn(c.from, c.member, c.id)
 	}
 	c.mu.Unlock()
-	if again {
+	if wasClosed {
 		return nil
 	}
+
 	err := c.Conn.Close()
 	if c.onClose != nil {
 		c.onClose()

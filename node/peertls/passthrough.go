@@ -15,15 +15,17 @@ import (
 // maxHello bounds what is read of a connection to find its server name, in bytes.
 const maxHello = 32 << 10
 
-// Passed is a connection for a name below Config.PassDomain, or for TURN. It has not been
-// answered, and reading it begins with its first byte.
+// Passed is a connection that the Listener passes through without a TLS handshake, because it is
+// for a name below Config.PassDomain or for TURN. Nothing has been written to it, and reads begin
+// at its first byte.
 type Passed struct {
 	net.Conn
-	// TURN says that it begins with a STUN request instead of a ClientHello.
+	// TURN is true if the connection begins with a STUN request instead of a ClientHello.
 	TURN bool
 	// ServerName is in lower case.
 	ServerName string
-	// Source is the address that limits count by, which in IPv6 is a network.
+	// Source is the address under which limits count the caller. For IPv6 it is the caller's
+	// network.
 	Source netip.Addr
 }
 
@@ -31,10 +33,10 @@ type Passed struct {
 // closes them.
 func (l *Listener) Passed() <-chan Passed { return l.passed }
 
-// divert passes a connection on or closes it, and then returns nil. If the connection is for this
-// listener, it returns one that still has all of its bytes to be read.
-func (l *Listener) divert(ctx context.Context, raw net.Conn, from netip.Addr) net.Conn {
-	passed, err := classify(ctx, raw)
+// tryPassThrough passes a connection on or closes it, and then returns nil. If the connection is
+// for this listener instead, it returns the connection rewound to its first byte.
+func (l *Listener) tryPassThrough(ctx context.Context, raw net.Conn, from netip.Addr) net.Conn {
+	passed, err := classifyConn(ctx, raw)
 	if err != nil {
 		l.cfg.Log.Debug("handshake refused", "from", raw.RemoteAddr(), "err", err)
 		_ = raw.Close()
@@ -43,6 +45,7 @@ func (l *Listener) divert(ctx context.Context, raw net.Conn, from netip.Addr) ne
 	if !passed.TURN && !strings.HasSuffix(passed.ServerName, "."+l.cfg.PassDomain) {
 		return passed.Conn
 	}
+
 	passed.Source = from
 	select {
 	case l.passed <- passed:
@@ -52,14 +55,17 @@ func (l *Listener) divert(ctx context.Context, raw net.Conn, from netip.Addr) ne
 	return nil
 }
 
-// classify tells TURN from TLS by the first byte, which is 0 in a STUN request and 22 in a handshake.
-func classify(ctx context.Context, raw net.Conn) (Passed, error) {
+// classifyConn tells TURN from TLS by the first byte, which is 0 in a STUN request and 22 in a
+// handshake.
+func classifyConn(ctx context.Context, raw net.Conn) (Passed, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
+
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(raw, first); err != nil {
 		return Passed{}, err
 	}
+
 	conn := rewound{raw, io.MultiReader(bytes.NewReader(first), raw)}
 	if first[0] == 0 {
 		return Passed{Conn: conn, TURN: true}, nil
@@ -80,6 +86,7 @@ func peekServerName(ctx context.Context, raw net.Conn) (name string, whole net.C
 			return nil, errPeeked
 		},
 	})
+
 	if err := parser.HandshakeContext(ctx); !errors.Is(err, errPeeked) {
 		return "", nil, fmt.Errorf("read the ClientHello: %w", err)
 	}

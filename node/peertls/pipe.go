@@ -6,27 +6,27 @@ import (
 	"sync"
 )
 
-// Pipe is a listener that is dialled from within this process: a node asks itself
-// as it asks the others.
+// Pipe is an in-memory net.Listener that is dialled from within this process. It lets a node call
+// its own services in the same way as another node's.
 type Pipe struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-// NewPipe makes one.
+// NewPipe returns an open Pipe.
 func NewPipe() *Pipe { return &Pipe{conns: make(chan net.Conn), closed: make(chan struct{})} }
 
-// Dial waits until the connection is accepted.
+// Dial creates a connection, and waits until its other end is accepted.
 func (p *Pipe) Dial(ctx context.Context) (net.Conn, error) {
-	near, far := net.Pipe()
-	if err := p.Deliver(ctx, far); err != nil {
+	client, server := net.Pipe()
+	if err := p.Deliver(ctx, server); err != nil {
 		return nil, err
 	}
-	return near, nil
+	return client, nil
 }
 
-// Deliver waits until a connection that was made elsewhere is accepted.
+// Deliver hands an existing connection to Accept, and waits until it is accepted.
 func (p *Pipe) Deliver(ctx context.Context, conn net.Conn) error {
 	select {
 	case p.conns <- conn:

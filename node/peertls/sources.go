@@ -8,66 +8,69 @@ import (
 	"warren/mesh/identity"
 )
 
-// sources count what each address holds open.
-type sources struct {
-	mu   sync.Mutex
-	held map[netip.Addr]holding
-	// members are connections by proven key.
+// sourceLimiter counts and limits the handshakes and connections that each source address has open.
+type sourceLimiter struct {
+	mu        sync.Mutex
+	byAddress map[netip.Addr]sourceCounts
+	// members counts the connections of each authenticated member.
 	members map[identity.NodeID]int
 }
 
-// holding is what one address has: handshakes under way, and connections of
-// strangers and of members. Behind one address there may be an office, so that
-// only strangers are limited by it.
-type holding struct{ handshakes, strangers, members int }
+// sourceCounts holds one address's handshakes in progress, and its connections from non-members
+// (strangers) and members. A whole office may be behind one address, so only the strangers'
+// connections are limited by address.
+type sourceCounts struct{ handshakes, strangers, members int }
 
-// wide6 is how much of an IPv6 address counts: behind it whoever has one
-// address has all.
-const wide6 = 64
+// ipv6PrefixBits is the prefix length by which IPv6 callers are counted, since the owner of one
+// address can use its whole /64.
+const ipv6PrefixBits = 64
 
-// source is the address a connection comes from, or its network in IPv6.
-func source(c net.Conn) netip.Addr { return SourceOf(c.RemoteAddr().String()) }
+// connSource returns the address under which a connection is counted.
+func connSource(c net.Conn) netip.Addr { return SourceOf(c.RemoteAddr().String()) }
 
-// SourceOf returns the address by which limits count a remote IP:PORT, which in IPv6 is a network.
+// SourceOf returns the address under which limits count a remote IP:PORT. For IPv6 it is the
+// network.
 func SourceOf(remote string) netip.Addr {
 	a, err := netip.ParseAddrPort(remote)
 	if err != nil {
 		return netip.Addr{}
 	}
+
 	addr := a.Addr().Unmap()
 	if addr.Is6() {
-		p, _ := addr.Prefix(wide6) // of an address there always is one
+		p, _ := addr.Prefix(ipv6PrefixBits) // cannot fail for an IPv6 address
 		return p.Addr()
 	}
 	return addr
 }
 
-// greets counts a handshake that begins, or refuses it. Until it has ended a
-// member cannot be told from a stranger, so that an address from which members
-// have come may have more under way.
-func (s *sources) greets(from netip.Addr) bool {
-	return s.change(from, func(h *holding) bool {
-		h.handshakes++
-		return h.handshakes <= MaxHandshakesPerSource+HandshakesPerMember*h.members
+// beginHandshake counts a new handshake, or returns false if the address has too many. A member
+// cannot be told from a stranger until the handshake ends, so an address with members' connections
+// has a higher limit.
+func (s *sourceLimiter) beginHandshake(from netip.Addr) bool {
+	return s.updateCounts(from, func(counts *sourceCounts) bool {
+		counts.handshakes++
+		return counts.handshakes <= MaxHandshakesPerSource+HandshakesPerMember*counts.members
 	})
 }
 
-// greeted tells that a handshake has ended, one way or the other.
-func (s *sources) greeted(from netip.Addr) {
-	s.change(from, func(h *holding) bool {
-		h.handshakes--
+// endHandshake records that a handshake has succeeded or failed.
+func (s *sourceLimiter) endHandshake(from netip.Addr) {
+	s.updateCounts(from, func(counts *sourceCounts) bool {
+		counts.handshakes--
 		return true
 	})
 }
 
-// enters counts a connection, or refuses it: that of a member, who may be
-// named, or of a stranger.
-func (s *sources) enters(from netip.Addr, member bool, id identity.NodeID) bool {
-	return s.change(from, func(h *holding) bool {
+// addConn counts a member's or a stranger's connection, or returns false if it would exceed a
+// limit. id is zero if the member's ID is not known.
+func (s *sourceLimiter) addConn(from netip.Addr, member bool, id identity.NodeID) bool {
+	return s.updateCounts(from, func(counts *sourceCounts) bool {
 		if !member {
-			h.strangers++
-			return h.strangers <= MaxConnsPerSource
+			counts.strangers++
+			return counts.strangers <= MaxConnsPerSource
 		}
+
 		if !id.IsZero() {
 			if s.members[id] >= MaxConnsPerMember {
 				return false
@@ -77,19 +80,20 @@ func (s *sources) enters(from netip.Addr, member bool, id identity.NodeID) bool 
 			}
 			s.members[id]++
 		}
-		h.members++
+		counts.members++
 		return true
 	})
 }
 
-// left tells that a connection has closed.
-func (s *sources) left(from netip.Addr, member bool, id identity.NodeID) {
-	s.change(from, func(h *holding) bool {
+// removeConn records that a connection has closed.
+func (s *sourceLimiter) removeConn(from netip.Addr, member bool, id identity.NodeID) {
+	s.updateCounts(from, func(counts *sourceCounts) bool {
 		if !member {
-			h.strangers--
+			counts.strangers--
 			return true
 		}
-		h.members--
+
+		counts.members--
 		if s.members[id] > 1 {
 			s.members[id]--
 		} else {
@@ -99,20 +103,22 @@ func (s *sources) left(from netip.Addr, member bool, id identity.NodeID) {
 	})
 }
 
-// change keeps what do makes of an address's holding, unless it says no.
-func (s *sources) change(from netip.Addr, do func(*holding) bool) bool {
+// updateCounts calls update on a copy of an address's counts, and stores the copy if update returns
+// true.
+func (s *sourceLimiter) updateCounts(from netip.Addr, update func(*sourceCounts) bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.held[from]
+
+	counts := s.byAddress[from]
 	switch {
-	case !do(&h):
+	case !update(&counts):
 		return false
-	case h == (holding{}):
-		delete(s.held, from)
-	case s.held == nil:
-		s.held = map[netip.Addr]holding{from: h}
+	case counts == (sourceCounts{}):
+		delete(s.byAddress, from)
+	case s.byAddress == nil:
+		s.byAddress = map[netip.Addr]sourceCounts{from: counts}
 	default:
-		s.held[from] = h
+		s.byAddress[from] = counts
 	}
 	return true
 }

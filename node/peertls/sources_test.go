@@ -30,7 +30,7 @@ func TestWhoHasAnIPv6NetworkIsOneSource(t *testing.T) {
 		"IPv4, and in 6": {"192.0.2.1:1", "[::ffff:192.0.2.1]:7", true},
 		"link-local":     {"[fe80::1]:1", "[fe80::2]:1", true},
 	} {
-		if got := source(fromAddr{at: c.a}) == source(fromAddr{at: c.b}); got != c.same {
+		if got := connSource(fromAddr{at: c.a}) == connSource(fromAddr{at: c.b}); got != c.same {
 			t.Errorf("%s: %s and %s count as one: %v", name, c.a, c.b, got)
 		}
 	}
@@ -38,7 +38,7 @@ func TestWhoHasAnIPv6NetworkIsOneSource(t *testing.T) {
 
 func TestStrangersCountByAddressAndMembersDoNot(t *testing.T) {
 	t.Parallel()
-	var s sources
+	var s sourceLimiter
 	office := netip.MustParseAddr("192.0.2.1")
 	fill := func(enter func() bool) (n int) {
 		for n < 10*MaxConnsPerSource && enter() {
@@ -46,8 +46,8 @@ func TestStrangersCountByAddressAndMembersDoNot(t *testing.T) {
 		}
 		return n
 	}
-	stranger := func() bool { return s.enters(office, false, identity.NodeID{}) }
-	greets := func() bool { return s.greets(office) }
+	stranger := func() bool { return s.addConn(office, false, identity.NodeID{}) }
+	greets := func() bool { return s.beginHandshake(office) }
 	if n := fill(stranger); n != MaxConnsPerSource {
 		t.Errorf("strangers have %d connections, want %d", n, MaxConnsPerSource)
 	}
@@ -56,7 +56,7 @@ func TestStrangersCountByAddressAndMembersDoNot(t *testing.T) {
 	}
 	const members = 600
 	for i := range members {
-		if !s.enters(office, true, identity.NodeID{byte(i >> 8), byte(i), 1}) {
+		if !s.addConn(office, true, identity.NodeID{byte(i >> 8), byte(i), 1}) {
 			t.Fatalf("member %d was refused", i)
 		}
 	}
@@ -67,23 +67,23 @@ func TestStrangersCountByAddressAndMembersDoNot(t *testing.T) {
 		t.Error("members made room for strangers")
 	}
 	one := identity.NodeID{2}
-	if n := fill(func() bool { return s.enters(office, true, one) }); n != MaxConnsPerMember {
+	if n := fill(func() bool { return s.addConn(office, true, one) }); n != MaxConnsPerMember {
 		t.Errorf("one member has %d connections, want %d", n, MaxConnsPerMember)
 	}
 
 	for range MaxConnsPerMember {
-		s.left(office, true, one)
+		s.removeConn(office, true, one)
 	}
 	for i := range members {
-		s.left(office, true, identity.NodeID{byte(i >> 8), byte(i), 1})
+		s.removeConn(office, true, identity.NodeID{byte(i >> 8), byte(i), 1})
 	}
 	for range MaxConnsPerSource {
-		s.left(office, false, identity.NodeID{})
+		s.removeConn(office, false, identity.NodeID{})
 	}
 	for range MaxHandshakesPerSource + HandshakesPerMember*members {
-		s.greeted(office)
+		s.endHandshake(office)
 	}
-	if len(s.held) > 0 || len(s.members) > 0 {
-		t.Errorf("left behind: %v, %v", s.held, s.members)
+	if len(s.byAddress) > 0 || len(s.members) > 0 {
+		t.Errorf("left behind: %v, %v", s.byAddress, s.members)
 	}
 }
