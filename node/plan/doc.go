@@ -1,47 +1,44 @@
-// Package plan turns what all agree on into what one machine does: For(View,
-// Self) is a pure function, and the heart of a node.
+// Package plan derives one machine's desired configuration from the state that the whole mesh
+// agrees on. For(View, Self) is a pure function, and the heart of a node.
 //
 //	trust log --.
 //	policy    --+-- View, Self --> For --> Plan -- Mesh    --> mesh/engine
 //	facts     --'                              |-- Session --> session/broker
 //	                                           '-- Gateway --> gateway/...
 //
-// A node computes its Plan anew whenever the View changes, and when Plan.Until
-// has come, and hands each subsystem its part. Nobody tells a machine whom to trust:
-// it derives that from signed statements which it verified itself, so all
-// machines that hold the same View come to plans that fit together.
+// A node recomputes its Plan whenever the View changes and when Plan.Until is reached, and hands
+// each subsystem its part. Nobody tells a machine whom to trust: it derives that from signed
+// statements that it has verified itself, so all machines with the same View compute plans that fit
+// together.
 //
-// The rules in short. A peer is a member in force that this machine may meet:
-// controllers meet everyone, a technician's node the machines on which the
-// technician has a verb, other machines those that either may send packets to.
-// The mesh's own ports and ICMP are open to every peer, all other packets need
-// a grant. Revoked machines and technicians are in no plan. A machine whose
-// record has ended keeps only the controllers, which may renew it; the plan of
-// a revoked machine is empty and says so.
+// A peer is a current member that this machine may connect to. Controllers connect to everyone, a
+// technician's node to the machines on which the policy grants the technician a verb, and two other
+// machines connect if either may send packets to the other. The mesh's own ports and ICMP are open
+// to every peer; all other packets need a grant. Revoked machines and technicians are in no plan. A
+// machine whose record has expired keeps only the controllers as peers, since they may renew it.
+// The plan of a revoked machine is empty and has Revoked set.
 //
-// The pollers of one source meet without a grant, as limited peers. Such a peer reaches
-// the routes of the peer port that are marked for it, and nothing else: no other port, no
-// ping, no gossip and no session. Each side has to want the other.
+// The pollers of one source connect without a grant, as limited peers. A limited peer reaches the
+// routes of the peer port that are marked for it, and nothing else: no other port, no ping, no
+// gossip and no session. Each side has to list the other in Self.Limited.
 //
-// In a large mesh a machine gossips with a small pool only (pools.go). Members of its
-// pool that are no peers are limited peers too, and also reach the gossip port.
+// In a large mesh a machine gossips only with a small pool (pools.go). Members of its pool that are
+// not otherwise peers are limited peers too, and also reach the gossip port.
 //
-// A machine knows only those networks and stock WireGuard clients that it has a
-// grant with; their gateways are its peers. A gateway counts the grants of its LAN
-// and its clients as its own, and filters for them.
+// A machine knows only the networks and stock WireGuard clients that it has a grant with; their
+// gateways are its peers. A gateway counts the grants of its LAN and its clients as its own, and
+// filters for them.
 //
-// The rule for the mesh's own ports lists no peers: WireGuard already holds each to
-// its addresses, and a list would rebuild the filter at every join. Of two members
-// that state one tunnel key, the earlier to join keeps it; dropping both would let
-// anyone cut off anyone, and a winning NodeID can be searched for. Verbs without an OS
-// user get a session grant for "", "*" and "root", since session.Plan always asks for
-// a user.
+// The filter rule for the mesh's own ports lists no peers: WireGuard already restricts each peer to
+// its addresses, and a list would rebuild the filter at every join. If two members announce the
+// same tunnel key, the member that joined first keeps it. Dropping both would let anyone cut off
+// anyone, and deciding by NodeID would let an attacker search for a winning ID. Verbs without an OS
+// user get a session grant for "", "*" and "root", since session.Plan always asks for a user.
 //
-// Promises: For reads no clock and keeps nothing; equal input gives an equal
-// Plan, with peers sorted by NodeID and the rest in the policy's order. A Plan
-// shares memory with its View and is read only. At 5,000 devices and 200 grants
-// it takes less than 50 ms, see the benchmarks.
+// Guarantees: For reads no clock and keeps no state. Equal input yields an equal Plan, with peers
+// sorted by NodeID and the rest in the policy's order. A Plan shares memory with its View and is
+// read-only. At 5,000 devices and 200 grants For takes less than 50 ms; see the benchmarks.
 //
-// It does not verify statements, does not choose paths and does not know what
-// runs at the moment; each subsystem compares for itself.
+// The package does not verify statements, choose paths or know what is currently running. Each
+// subsystem compares the plan with its own state.
 package plan

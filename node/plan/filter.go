@@ -11,41 +11,45 @@ import (
 	"warren/mesh/filter"
 )
 
-// filter fills in what peers may begin here. The mesh's own ports are open to
-// the whole overlay rather than to a list of peers: WireGuard takes packets
-// from peers only, each from its own addresses, and so the rules stay as they
-// are while peers come and go.
-func (b *builder) filter() {
+// addFilter fills in the plan's packet filter, which decides what connections peers may open to or
+// through this machine. The mesh's own ports are open to the whole overlay rather than to a list of
+// peers. WireGuard accepts packets only from peers, each from its own addresses, and so the rules
+// need not change as peers come and go.
+func (b *builder) addFilter() {
 	overlay := b.plan.Mesh.Routes
-	here := b.plan.Mesh.Addresses
+	own := b.plan.Mesh.Addresses
 	rules := &filter.Rules{List: []filter.Rule{
-		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.GossipPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.GossipPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.ICMP, Ports: filter.AllPorts()},
+		{Srcs: overlay, Dsts: own, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
+		{Srcs: overlay, Dsts: own, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},
+		{Srcs: overlay, Dsts: own, Protocol: filter.TCP, Ports: filter.Port(mesh.GossipPort)},
+		{Srcs: overlay, Dsts: own, Protocol: filter.UDP, Ports: filter.Port(mesh.GossipPort)},
+		{Srcs: overlay, Dsts: own, Protocol: filter.ICMP, Ports: filter.AllPorts()},
 	}}
+
 	allow := func(from, to []netip.Prefix, ip []policy.Ports) {
 		if len(from) == 0 || len(to) == 0 {
 			return
 		}
 		for _, p := range ip {
-			rules.List = append(rules.List, filter.Rule{Srcs: from, Dsts: to, Protocol: protocol(p.Protocol), Ports: ports(p)})
+			rules.List = append(rules.List, filter.Rule{Srcs: from, Dsts: to, Protocol: filterProtocol(p.Protocol), Ports: filterPorts(p)})
 		}
 	}
+
 	// A LAN host that begins a connection appears under its virtual address.
 	virtual := func(r trust.Route) []netip.Prefix { return []netip.Prefix{r.Virtual} }
 	for _, g := range b.compiled.Packets(b.self.ID) {
-		allow(devicePrefixes(g.From), here, g.IP)
+		allow(devicePrefixes(g.From), own, g.IP)
 		if from := b.resourcePrefixes(g.From, virtual); from != nil {
-			allow(from, here, withoutMeshPorts(g.IP))
+			allow(from, own, withoutMeshPorts(g.IP))
 		}
 	}
+
 	for _, g := range b.compiled.Forwarded(b.self.ID) {
 		allow(slices.Concat(devicePrefixes(g.From), b.resourcePrefixes(g.From, virtual)),
 			slices.Concat(devicePrefixes(g.To), b.resourcePrefixes(g.To, b.lans.Routed)), g.IP)
 	}
-	allow(here, prefixes(b.plan.Mesh.Clients), []policy.Ports{{Protocol: policy.ICMP}})
+
+	allow(own, hostPrefixes(b.plan.Mesh.Clients), []policy.Ports{{Protocol: policy.ICMP}})
 	b.plan.Mesh.Filter = rules
 }
 
@@ -59,18 +63,19 @@ func devicePrefixes(p policy.Parties) []netip.Prefix {
 	return out
 }
 
-// resourcePrefixes are the addresses of resources, where under gives those of a route.
-func (b *builder) resourcePrefixes(p policy.Parties, under func(trust.Route) []netip.Prefix) (out []netip.Prefix) {
+// resourcePrefixes returns the prefixes of the exits, routes and hosts in p. routePrefixes returns
+// the prefixes under which a route is reached.
+func (b *builder) resourcePrefixes(p policy.Parties, routePrefixes func(trust.Route) []netip.Prefix) (out []netip.Prefix) {
 	whole := map[*trust.Route]bool{}
 	for _, r := range p.Resources {
 		switch {
 		case r.Kind == policy.Exit:
 			out = append(out, b.plan.Gateway.Exit...)
 		case r.Kind == policy.Route:
-			out = append(out, under(*r.Route)...)
+			out = append(out, routePrefixes(*r.Route)...)
 			whole[r.Route] = true
 		case !whole[r.Route]:
-			for _, in := range under(*r.Route) {
+			for _, in := range routePrefixes(*r.Route) {
 				out = append(out, netip.PrefixFrom(gateway.Translate(r.Address, in), r.Address.BitLen()))
 			}
 		}
@@ -78,7 +83,7 @@ func (b *builder) resourcePrefixes(p policy.Parties, under func(trust.Route) []n
 	return out
 }
 
-// withoutMeshPorts cuts the mesh's own ports out of a grant: they are for members.
+// withoutMeshPorts removes the mesh's own ports from a grant, because only members may use them.
 func withoutMeshPorts(ip []policy.Ports) []policy.Ports {
 	const (
 		first = min(mesh.PeerPort, mesh.SessionPort, mesh.GossipPort)
@@ -87,6 +92,7 @@ func withoutMeshPorts(ip []policy.Ports) []policy.Ports {
 	if slices.Contains(ip, policy.Ports{Protocol: policy.Any}) {
 		ip = []policy.Ports{{Protocol: policy.TCP, Last: 65535}, {Protocol: policy.UDP, Last: 65535}, {Protocol: policy.ICMP}}
 	}
+
 	var out []policy.Ports
 	for _, p := range ip {
 		if p.First < first {
@@ -99,7 +105,7 @@ func withoutMeshPorts(ip []policy.Ports) []policy.Ports {
 	return out
 }
 
-func protocol(p policy.Protocol) filter.Protocol {
+func filterProtocol(p policy.Protocol) filter.Protocol {
 	switch p {
 	case policy.TCP:
 		return filter.TCP
@@ -112,7 +118,7 @@ func protocol(p policy.Protocol) filter.Protocol {
 	return filter.Any
 }
 
-func ports(p policy.Ports) filter.Ports {
+func filterPorts(p policy.Ports) filter.Ports {
 	if p.Protocol == policy.TCP || p.Protocol == policy.UDP {
 		return filter.Ports{First: p.First, Last: p.Last}
 	}

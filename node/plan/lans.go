@@ -10,8 +10,8 @@ import (
 	"warren/consensus/trust"
 )
 
-// LANs knows which own prefixes of routes are ambiguous in a mesh.
-type LANs struct{ shared map[netip.Prefix]bool }
+// LANs records which sites' LAN prefixes overlap, and are therefore ambiguous in the mesh.
+type LANs struct{ overlapping map[netip.Prefix]bool }
 
 // NewLANs compares the routes of all sites.
 func NewLANs(sites []trust.Site) LANs {
@@ -21,13 +21,16 @@ func NewLANs(sites []trust.Site) LANs {
 			all = append(all, r.Prefix)
 		}
 	}
-	// Prefixes nest or lie apart, so in this order each follows the widest that holds it.
+
+	// Prefixes are either nested or disjoint, so in this order each follows the widest that
+	// contains it.
 	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) })
-	l := LANs{shared: map[netip.Prefix]bool{}}
+	l := LANs{overlapping: map[netip.Prefix]bool{}}
 	var widest netip.Prefix
 	for _, p := range all {
 		if widest.Overlaps(p) {
-			l.shared[widest], l.shared[p] = true, true
+			l.overlapping[widest] = true
+			l.overlapping[p] = true
 		} else {
 			widest = p
 		}
@@ -35,17 +38,17 @@ func NewLANs(sites []trust.Site) LANs {
 	return l
 }
 
-// Routed gives the prefixes under which members reach r: the virtual one, and then
-// its own unless that overlaps another route's or is on loopback.
+// Routed returns the prefixes under which members reach r: its virtual prefix, and then its real
+// LAN prefix unless that overlaps another route's or is on loopback.
 func (l LANs) Routed(r trust.Route) []netip.Prefix {
-	if l.shared[r.Prefix] || r.Prefix.Addr().IsLoopback() {
+	if l.overlapping[r.Prefix] || r.Prefix.Addr().IsLoopback() {
 		return []netip.Prefix{r.Virtual}
 	}
 	return []netip.Prefix{r.Virtual, r.Prefix}
 }
 
-// Internet is what an exit leads to: the public addresses that belong neither to the
-// overlay nor to a site. The ranges for documentation count as public.
+// Internet returns the prefixes that are routed to an exit gateway: the public addresses that
+// belong neither to the overlay nor to a site. The documentation ranges count as public.
 func Internet(log *trust.Log) []netip.Prefix {
 	var b netipx.IPSetBuilder
 	b.AddPrefix(netip.MustParsePrefix("0.0.0.0/0"))
@@ -57,6 +60,7 @@ func Internet(log *trust.Log) []netip.Prefix {
 	} {
 		b.RemovePrefix(netip.MustParsePrefix(special))
 	}
+
 	b.RemovePrefix(log.IPv4Range())
 	for _, s := range log.Sites() {
 		for _, r := range s.Routes {
@@ -67,6 +71,7 @@ func Internet(log *trust.Log) []netip.Prefix {
 			b.Remove(h.Address)
 		}
 	}
+
 	set, _ := b.IPSet() // it fails for invalid prefixes, which no log holds
 	return set.Prefixes()
 }

@@ -8,29 +8,38 @@ import (
 	"warren/mesh/identity"
 )
 
-// limited fills in the limited peers. None displaces a peer whose key it states.
-func (b *builder) limited() {
-	var mates []identity.NodeID
+// addLimitedPeers fills in the limited peers: members that get a tunnel without a grant, because
+// this machine asks for them or shares a gossip pool with them. A limited peer never displaces a
+// full peer whose key it announces.
+func (b *builder) addLimitedPeers() {
+	var poolMembers []identity.NodeID
 	if b.plan.Pool != nil {
-		mates = slices.DeleteFunc(slices.Clone(b.plan.Pool.Members), func(id identity.NodeID) bool { return b.findPeer(id) != nil })
+		poolMembers = slices.DeleteFunc(slices.Clone(b.plan.Pool.Members), func(id identity.NodeID) bool { return b.findPeer(id) != nil })
 	}
-	if len(b.wants.Limited)+len(mates) == 0 || !b.inForce || b.view.Keys == nil {
+	if len(b.wants.Limited)+len(poolMembers) == 0 || !b.isCurrentMember || b.view.Keys == nil {
 		return
 	}
-	owner := b.ownKeys(len(b.plan.Mesh.Peers))
+
+	owner := b.newKeyOwners(len(b.plan.Mesh.Peers))
 	for _, p := range b.plan.Mesh.Peers {
 		d, _ := b.view.Log.Device(p.ID)
-		owner[p.WireGuard], owner[p.Disco] = d.Name, d.Name
+		owner[p.WireGuard] = d.Name
+		owner[p.Disco] = d.Name
 	}
+
 	for i := range b.dir.Devices {
 		d := &b.dir.Devices[i]
-		inPool := mesh.Among(mates, d.ID)
-		if !inPool && !slices.Contains(b.wants.Limited, d.ID) || d.ID == b.self.ID || d.Client != nil || b.findPeer(d.ID) != nil {
+		inPool := mesh.Among(poolMembers, d.ID)
+		if !inPool && !slices.Contains(b.wants.Limited, d.ID) {
 			continue
 		}
+		if d.ID == b.self.ID || d.Client != nil || b.findPeer(d.ID) != nil {
+			continue
+		}
+
 		k, ok := b.view.Keys(d.ID)
-		if m := (stated{d, k.WireGuard, k.Disco}); ok && !b.claims(owner, m) {
-			p := b.peer(m)
+		if m := (keyedMember{d, k.WireGuard, k.Disco}); ok && !b.detectKeyClash(owner, m) {
+			p := b.newPeer(m)
 			p.Limited = true
 			p.InPool = inPool
 			b.plan.Limited = append(b.plan.Limited, p)
@@ -41,7 +50,7 @@ func (b *builder) limited() {
 
 func byID(a, b mesh.Peer) int { return bytes.Compare(a.ID[:], b.ID[:]) }
 
-// Tunnels is Mesh with the limited peers among the others, for the engine.
+// Tunnels returns the configuration for the tunnel engine: p.Mesh with the limited peers added.
 func (p Plan) Tunnels() mesh.Config {
 	c := p.Mesh
 	if len(p.Limited) > 0 {
@@ -51,7 +60,7 @@ func (p Plan) Tunnels() mesh.Config {
 	return c
 }
 
-// IsLimited tells whether a member is a limited peer.
+// IsLimited reports whether a member is a limited peer.
 func (p Plan) IsLimited(id identity.NodeID) bool {
 	return slices.ContainsFunc(p.Limited, func(l mesh.Peer) bool { return l.ID == id })
 }

@@ -13,43 +13,46 @@ import (
 	"warren/node/problem"
 )
 
-// network fills in addresses, routes and peers.
-func (b *builder) network() {
+// addNetwork fills in the plan's overlay addresses, routes, peers and relays.
+func (b *builder) addNetwork() {
 	c := &b.plan.Mesh
-	c.Addresses = prefixes(b.addresses())
+	c.Addresses = hostPrefixes(b.ownAddresses())
 	c.Routes = []netip.Prefix{b.view.Log.Mesh().Prefix(), b.view.Log.IPv4Range()}
-	met := b.met()
-	owner := b.ownKeys(len(met))
+
+	candidates := b.peerCandidates()
+	owner := b.newKeyOwners(len(candidates))
 	// Sorting pointers is several times faster than sorting peers.
-	taken := make([]*stated, 0, len(met))
-	for i := range met {
-		if !b.claims(owner, met[i]) {
-			taken = append(taken, &met[i])
+	accepted := make([]*keyedMember, 0, len(candidates))
+	for i := range candidates {
+		if !b.detectKeyClash(owner, candidates[i]) {
+			accepted = append(accepted, &candidates[i])
 		}
 	}
-	slices.SortFunc(taken, func(a, b *stated) int { return bytes.Compare(a.ID[:], b.ID[:]) })
-	c.Peers = make([]mesh.Peer, len(taken))
-	for i, m := range taken {
-		c.Peers[i] = b.peer(*m)
+	slices.SortFunc(accepted, func(a, b *keyedMember) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+
+	c.Peers = make([]mesh.Peer, len(accepted))
+	for i, m := range accepted {
+		c.Peers[i] = b.newPeer(*m)
 	}
-	b.relays()
+	b.addRelays()
 }
 
-// stated is a member with the keys it stated.
-type stated struct {
+// keyedMember is a member with the tunnel keys that it has announced.
+type keyedMember struct {
 	*policy.Device
 	wireguard, disco [32]byte
 }
 
-// met are the members this machine may meet and whose keys are known, in the
-// order they joined.
-func (b *builder) met() []stated {
+// peerCandidates returns the members that this machine may connect to and whose keys are known, in
+// the order in which they joined. It adds the members without known keys to Plan.Silent.
+func (b *builder) peerCandidates() []keyedMember {
 	if b.view.Keys == nil {
 		return nil
 	}
+
 	var all []*policy.Device
-	if b.inForce {
-		all = b.reachable()
+	if b.isCurrentMember {
+		all = b.reachableMembers()
 	} else {
 		for i := range b.dir.Devices {
 			if d := &b.dir.Devices[i]; b.view.Log.IsController(d.ID) {
@@ -63,10 +66,11 @@ func (b *builder) met() []stated {
 		}
 		return bytes.Compare(a.ID[:], b.ID[:])
 	})
-	out := make([]stated, 0, len(all))
+
+	out := make([]keyedMember, 0, len(all))
 	for _, d := range all {
 		if k, ok := b.view.Keys(d.ID); ok {
-			out = append(out, stated{d, k.WireGuard, k.Disco})
+			out = append(out, keyedMember{d, k.WireGuard, k.Disco})
 		} else {
 			b.plan.Silent = append(b.plan.Silent, d.ID)
 		}
@@ -75,25 +79,27 @@ func (b *builder) met() []stated {
 	return out
 }
 
-// ownKeys gives the owners of keys so far, with room for those of peers.
-func (b *builder) ownKeys(peers int) map[[32]byte]string {
+// newKeyOwners returns a map from tunnel keys to their owners' names. It holds this machine's keys,
+// and has capacity for the keys of that many peers.
+func (b *builder) newKeyOwners(peers int) map[[32]byte]string {
 	owner := make(map[[32]byte]string, 2*(peers+1))
 	if b.view.Keys != nil {
 		if k, ok := b.view.Keys(b.self.ID); ok {
-			owner[k.WireGuard], owner[k.Disco] = b.self.Name, b.self.Name
+			owner[k.WireGuard] = b.self.Name
+			owner[k.Disco] = b.self.Name
 		}
 	}
 	return owner
 }
 
-// claims reports whether a member states a key that an earlier one has, and
-// notes its keys otherwise. A key statement proves that its node holds the
-// private halves, so that only two who share them get here; WireGuard knows
-// peers by key and can take one of them.
-func (b *builder) claims(owner map[[32]byte]string, m stated) bool {
+// detectKeyClash reports whether a member announces a key that an earlier member has, and otherwise
+// records its keys in owner. A key statement proves that its node holds the private keys, so only
+// members that share them can clash. WireGuard identifies peers by key, and can accept only one of
+// the two.
+func (b *builder) detectKeyClash(owner map[[32]byte]string, m keyedMember) bool {
 	for _, k := range [][32]byte{m.wireguard, m.disco} {
 		if other, taken := owner[k]; taken {
-			b.report(problem.Problem{
+			b.addProblem(problem.Problem{
 				Code: problem.SameKey, Severity: problem.Warning, Target: m.Name, Args: []string{m.Name, other},
 				Summary: fmt.Sprintf("device %s uses a key of %s and is ignored", m.Name, other),
 				Hint:    "warren revoke " + m.Name + ", then join it again with a state folder of its own",
@@ -101,27 +107,31 @@ func (b *builder) claims(owner map[[32]byte]string, m stated) bool {
 			return true
 		}
 	}
-	owner[m.wireguard], owner[m.disco] = m.Name, m.Name
+
+	owner[m.wireguard] = m.Name
+	owner[m.disco] = m.Name
 	return false
 }
 
-func (b *builder) peer(m stated) mesh.Peer {
-	p := mesh.Peer{ID: m.ID, WireGuard: m.wireguard, Disco: m.disco, Addresses: m.Addresses, AllowedIPs: prefixes(m.Addresses)}
+func (b *builder) newPeer(m keyedMember) mesh.Peer {
+	p := mesh.Peer{ID: m.ID, WireGuard: m.wireguard, Disco: m.disco, Addresses: m.Addresses, AllowedIPs: hostPrefixes(m.Addresses)}
 	if b.view.Endpoints == nil {
 		return p
 	}
-	stated, _ := b.view.Endpoints(m.ID)
-	for _, e := range stated.Addresses {
-		if !b.overlay(e.Addr()) { // a tunnel is no path to itself
+
+	announced, _ := b.view.Endpoints(m.ID)
+	for _, e := range announced.Addresses {
+		if !b.isOverlayAddress(e.Addr()) { // a tunnel cannot run through itself
 			p.Endpoints = append(p.Endpoints, e)
 		}
 	}
-	p.Home = stated.Home
+	p.Home = announced.Home
 	return p
 }
 
-// overlay leaves out the unused addresses of the IPv4 range, which a local network may have.
-func (b *builder) overlay(a netip.Addr) bool {
+// isOverlayAddress reports whether a is inside the overlay. Unused addresses of the IPv4 range do
+// not count, since a local network may use them.
+func (b *builder) isOverlayAddress(a netip.Addr) bool {
 	if !slices.ContainsFunc(b.plan.Mesh.Routes, func(r netip.Prefix) bool { return r.Contains(a) }) {
 		return false
 	}
@@ -129,8 +139,8 @@ func (b *builder) overlay(a netip.Addr) bool {
 	return used || a.Is6()
 }
 
-// addresses are this machine's overlay addresses, IPv6 first.
-func (b *builder) addresses() []netip.Addr {
+// ownAddresses returns this machine's overlay addresses, IPv6 first.
+func (b *builder) ownAddresses() []netip.Addr {
 	out := []netip.Addr{b.view.Log.Mesh().Address(b.self.ID)}
 	if b.self.IPv4.IsValid() {
 		out = append(out, b.self.IPv4)
@@ -138,7 +148,7 @@ func (b *builder) addresses() []netip.Addr {
 	return out
 }
 
-func prefixes(addrs []netip.Addr) []netip.Prefix {
+func hostPrefixes(addrs []netip.Addr) []netip.Prefix {
 	out := make([]netip.Prefix, len(addrs))
 	for i, a := range addrs {
 		out[i] = netip.PrefixFrom(a, a.BitLen())

@@ -14,24 +14,24 @@ import (
 	"warren/session"
 )
 
-// ErrNotMember means that the trust log has no record of this machine: it is
-// not admitted yet, or the log held is too old to know.
+// ErrNotMember means that the trust log has no record of this machine: either it has not been
+// admitted yet, or this copy of the log is too old.
 var ErrNotMember = errors.New("this machine is not in the trust log")
 
-// View is what a machine knows of its mesh, verified.
+// View is a machine's verified knowledge of its mesh, from which its Plan is computed.
 type View struct {
 	Log *trust.Log
-	// Policy is the one the log names; nil where its text is not here yet,
-	// which allows nothing.
+	// Policy is the policy that the log names. It is nil if its text has not arrived yet, and then
+	// nothing is allowed.
 	Policy *policy.Policy
-	// Keys and Endpoints give what a member stated last, as mesh.Directory
-	// does; nil where nothing is known.
+	// Keys and Endpoints return a member's latest announcements, as mesh.Directory does. They are
+	// nil if nothing is known.
 	Keys      func(identity.NodeID) (identity.Keys, bool)
 	Endpoints func(identity.NodeID) (identity.Endpoints, bool)
 	Now       time.Time
 	// Vouched is the latest time that a controller has signed, unless it is far from Now.
 	Vouched time.Time
-	// Older tells that a member has said that it knows no small pools; nil is nobody.
+	// Older reports whether a member has announced a version without gossip pools. It may be nil.
 	Older func(identity.NodeID) bool
 }
 
@@ -40,32 +40,32 @@ type Self struct {
 	ID identity.NodeID
 	// RefuseRoutes keeps the networks of sites off this machine.
 	RefuseRoutes bool
-	// Exit is what the policy calls the exit that it wants to use; empty is none.
+	// Exit is the policy's name for the exit gateway that this machine wants to use, or empty.
 	Exit string
-	// Limited are members that it wants to meet on the peer port, also without a grant.
+	// Limited lists members whose peer port this machine wants to reach even without a grant.
 	Limited []identity.NodeID
 }
 
-// Plan is what one machine does.
+// Plan is the desired configuration of one machine.
 type Plan struct {
 	Mesh    mesh.Config
 	Session session.Plan
 	Gateway gateway.Plan
-	// Limited are those of Self.Limited and of the pool that the policy does not make peers;
-	// sorted. They get a tunnel, and no rights.
+	// Limited lists the members of Self.Limited and of the gossip pool that the policy does not
+	// make peers, sorted. They get a tunnel, but no rights.
 	Limited []mesh.Peer
 	// Pool is nil in a small mesh, where all peers gossip with each other.
 	Pool *Pool
-	// Silent are members this machine may meet but that have stated no keys
-	// yet; sorted.
+	// Silent lists the members that this machine may connect to, but that have announced no keys
+	// yet, sorted.
 	Silent []identity.NodeID
-	// Revoked tells that this machine itself was revoked: nothing else is set
-	// but names.
+	// Revoked is true if this machine itself was revoked. The plan then has only its IDs and a
+	// problem.
 	Revoked bool
-	// Until is when the plan changes although the View does not; zero is
-	// never. Clocks get set, so plan again every few minutes all the same.
+	// Until is when the plan changes even if the View does not, or zero for never. Clocks can be
+	// adjusted, so recompute the plan every few minutes anyway.
 	Until time.Time
-	// Problems are what the people of this machine should know.
+	// Problems are shown to this machine's users.
 	Problems []problem.Problem
 }
 
@@ -74,18 +74,20 @@ func For(view View, self Self) (Plan, error) {
 	if view.Log == nil {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
-	p, err := build(view, self)
+
+	p, err := buildPlan(view, self)
 	if damaged := view.Log.Err(); damaged != nil {
 		return Plan{}, damaged
 	}
 	return p, err
 }
 
-func build(view View, self Self) (Plan, error) {
+func buildPlan(view View, self Self) (Plan, error) {
 	record, ok := view.Log.Device(self.ID)
 	if !ok || record.Client != nil {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
+
 	p := Plan{
 		Mesh:    mesh.Config{Self: self.ID, Mesh: view.Log.Mesh()},
 		Session: session.Plan{Mesh: view.Log.Mesh(), Self: self.ID},
@@ -98,39 +100,40 @@ func build(view View, self Self) (Plan, error) {
 		}}
 		return p, nil
 	}
+
 	b := &builder{view: view, self: record, wants: self, lans: NewLANs(view.Log.Sites()), plan: &p}
-	b.dir, p.Until = view.Policy.Around(self.ID, view.Log, view.Now, b.count())
+	b.dir, p.Until = view.Policy.Around(self.ID, view.Log, view.Now, b.censusVisitor())
 	b.dropEnded()
 	b.compiled = policy.Compile(view.Policy, b.dir)
-	b.build()
+	b.fillPlan()
 	return p, nil
 }
 
 // builder fills one Plan.
 type builder struct {
-	view     View
-	self     trust.Device
-	wants    Self
-	site     trust.Site // the one that it is a gateway of
-	lans     LANs
-	dir      policy.Directory // of the machines that can concern self
-	census   census
-	inForce  bool // self is in dir
-	compiled *policy.Compiled
-	plan     *Plan
+	view            View
+	self            trust.Device
+	wants           Self
+	site            trust.Site // the site that self is a gateway of
+	lans            LANs
+	dir             policy.Directory // the machines that can concern self
+	census          census
+	isCurrentMember bool // self is a current member, and so is in dir
+	compiled        *policy.Compiled
+	plan            *Plan
 }
 
-func (b *builder) build() {
-	b.inForce = b.compiled.Has(b.self.ID)
-	b.network()
-	b.serve()
-	b.remote()
-	b.exit()
-	b.filter()
-	b.sessions()
-	b.pool()
-	b.limited()
-	b.problems()
+func (b *builder) fillPlan() {
+	b.isCurrentMember = b.compiled.Has(b.self.ID)
+	b.addNetwork()
+	b.addGateway()
+	b.addRemoteNetworks()
+	b.addExit()
+	b.addFilter()
+	b.addSessions()
+	b.addPool()
+	b.addLimitedPeers()
+	b.addProblems()
 }
 
-func (b *builder) report(p problem.Problem) { b.plan.Problems = append(b.plan.Problems, p) }
+func (b *builder) addProblem(p problem.Problem) { b.plan.Problems = append(b.plan.Problems, p) }

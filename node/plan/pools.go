@@ -14,34 +14,40 @@ import (
 const (
 	// OnePool is the size of the largest mesh in which every machine gossips with all its peers.
 	OnePool = 32
-	// A site with fewer than tinySite machines has no pool of its own, and a pool of more
-	// than largestPool is halved.
-	tinySite    = 3
+	// A site with fewer than minSitePool machines has no pool of its own, and a pool of more than
+	// largestPool is halved.
+	minSitePool = 3
 	largestPool = 24
-	// A machine with more than mostWanted peers is told of all machines, as a technician's is.
-	mostWanted = 512
+	// A machine with more than maxWanted peers gets updates about all machines, like a technician's
+	// machine.
+	maxWanted = 512
 )
 
-// Pool is a machine's place in the gossip of a large mesh. Its lists are sorted.
+// Pool describes whom a machine gossips with in a large mesh, which is divided into small pools.
+// Its lists are sorted.
 type Pool struct {
-	// Members are the other machines in its pools. Controllers, gateways, relays and technicians'
-	// machines share one pool with those of them that are their peers. Devices and gateways are in
-	// a pool of their customer.
+	// Members lists the other machines in this machine's pools. Controllers, gateways, relays and
+	// technicians' machines share one pool, as far as they are each other's peers. Devices and
+	// gateways are in a pool of their customer.
 	Members []identity.NodeID
-	// Only are the members that are peers only because of the pool.
+	// Only lists the members that are peers only because of the pool.
 	Only []identity.NodeID
-	// Older are the peers whose version knows no pools, and so gossips with all its peers.
+	// Older lists the peers whose version has no pools, and which therefore gossip with all their
+	// peers.
 	Older []identity.NodeID
-	// Unaware are the peers that follow only some machines, and so need an introduction to this one.
-	// Technicians' machines and controllers follow all machines, and all machines follow them.
+	// Unaware lists the peers that get updates about only some machines, and so need an
+	// introduction to this machine. Technicians' machines and controllers get updates about all
+	// machines, and all machines get updates about them.
 	Unaware []identity.NodeID
-	// Wanted are the machines that concern this one, itself included; nil is all.
+	// Wanted lists the machines that this machine needs updates about, including itself. Nil means
+	// all.
 	Wanted []identity.NodeID
-	// Others are the pools that a technician's machine visits, each cut down to its peers.
+	// Others lists the pools that a technician's machine visits, each reduced to that machine's
+	// peers.
 	Others [][]identity.NodeID
 }
 
-// Has tells whether a machine is in the pool, which may be nil.
+// Has reports whether a machine is in the pool, which may be nil.
 func (p *Pool) Has(id identity.NodeID) bool {
 	return p != nil && mesh.Among(p.Members, id)
 }
@@ -54,147 +60,160 @@ func (p *Pool) Concerns() []identity.NodeID {
 	return p.Wanted
 }
 
-// Covers tells whether a stream that was asked for p brings all that next needs. Either may be nil.
+// Covers reports whether an update stream that was requested for p carries everything that next
+// needs. Either may be nil.
 func (p *Pool) Covers(next *Pool) bool {
-	if p == nil || next == nil || p.Wanted == nil || next.Wanted == nil {
+	if p.Concerns() == nil || next.Concerns() == nil {
 		return (p == nil) == (next == nil) && (p.Concerns() == nil) == (next.Concerns() == nil)
 	}
 	return !slices.ContainsFunc(next.Wanted, func(id identity.NodeID) bool { return !mesh.Among(p.Wanted, id) })
 }
 
-// pool fills in the pool, unless the mesh is small or a controller's version has no pools.
-func (b *builder) pool() {
-	older := func(id identity.NodeID) bool { return b.view.Older != nil && id != b.self.ID && b.view.Older(id) }
-	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), older) {
+// addPool fills in the pool, unless the mesh is small or a controller's version has no pools.
+func (b *builder) addPool() {
+	isOlder := func(id identity.NodeID) bool { return b.view.Older != nil && id != b.self.ID && b.view.Older(id) }
+	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), isOlder) {
 		return
 	}
+
 	p := &Pool{}
-	works := map[identity.NodeID]bool{}
+	hasTechnician := map[identity.NodeID]bool{}
 	b.plan.Pool = p
 	b.plan.Mesh.Large = true
 	for _, t := range b.dir.Technicians {
-		works[t.Node] = true
+		hasTechnician[t.Node] = true
 	}
-	core := func(id identity.NodeID, roles []string) bool { return works[id] || MayRelay(roles) }
-	selfIsCore := core(b.self.ID, b.self.Roles)
+
+	isCore := func(id identity.NodeID, roles []string) bool { return hasTechnician[id] || MayRelay(roles) }
+	selfIsCore := isCore(b.self.ID, b.self.Roles)
 	for i := range b.dir.Devices {
 		switch d := &b.dir.Devices[i]; {
-		case older(d.ID) && b.findPeer(d.ID) != nil:
+		case isOlder(d.ID) && b.findPeer(d.ID) != nil:
 			p.Older = append(p.Older, d.ID)
-		case selfIsCore && core(d.ID, d.Roles) && b.findPeer(d.ID) != nil:
+		case selfIsCore && isCore(d.ID, d.Roles) && b.findPeer(d.ID) != nil:
 			p.Members = append(p.Members, d.ID)
 		}
 	}
-	for _, pool := range b.pools(works) {
+
+	for _, pool := range b.divideIntoPools(hasTechnician) {
 		if mesh.Among(pool, b.self.ID) {
 			p.Members = append(p.Members, pool...)
-		} else if works[b.self.ID] {
-			pool = slices.DeleteFunc(pool, func(id identity.NodeID) bool { return b.findPeer(id) == nil || older(id) })
+		} else if hasTechnician[b.self.ID] {
+			pool = slices.DeleteFunc(pool, func(id identity.NodeID) bool { return b.findPeer(id) == nil || isOlder(id) })
 			p.Others = append(p.Others, pool)
 		}
 	}
-	p.Members = slices.DeleteFunc(mesh.Sorted(p.Members), func(id identity.NodeID) bool { return id == b.self.ID || older(id) })
+
+	p.Members = slices.DeleteFunc(mesh.Sorted(p.Members), func(id identity.NodeID) bool { return id == b.self.ID || isOlder(id) })
 	p.Older = mesh.Sorted(p.Older)
-	b.addMates(p.Members)
+	b.addPoolToDirectory(p.Members)
 	p.Only = slices.DeleteFunc(slices.Clone(p.Members), func(id identity.NodeID) bool {
 		return b.findPeer(id) != nil || slices.Contains(b.wants.Limited, id)
 	})
-	hearsAll := func(id identity.NodeID) bool { return works[id] || b.view.Log.IsController(id) }
-	if hearsAll(b.self.ID) || slices.ContainsFunc(b.plan.Mesh.Relays, func(r mesh.Relay) bool { return r.ID == b.self.ID }) {
+
+	followsAll := func(id identity.NodeID) bool { return hasTechnician[id] || b.view.Log.IsController(id) }
+	if followsAll(b.self.ID) || slices.ContainsFunc(b.plan.Mesh.Relays, func(r mesh.Relay) bool { return r.ID == b.self.ID }) {
 		return
 	}
+
 	peers := slices.Clone(b.plan.Silent)
 	for _, peer := range b.plan.Mesh.Peers {
 		peers = append(peers, peer.ID)
 	}
-	if len(peers) <= mostWanted {
+	if len(peers) <= maxWanted {
 		p.Wanted = mesh.Sorted(slices.Concat(peers, p.Members, b.wants.Limited, b.view.Log.Controllers(), []identity.NodeID{b.self.ID}))
 	}
-	p.Unaware = mesh.Sorted(slices.DeleteFunc(peers, hearsAll))
+	p.Unaware = mesh.Sorted(slices.DeleteFunc(peers, followsAll))
 }
 
-// place is what the machines of a pool have in common. No pool spans two customers, and
-// private and unconfirmed machines keep to themselves.
-type place struct {
+// poolKey holds what the machines of a pool have in common. No pool spans two customers, and
+// private and unconfirmed machines have separate pools.
+type poolKey struct {
 	customer, site       string
 	private, unconfirmed bool
 }
 
-func placeOf(d trust.Device) place {
+func poolKeyOf(d trust.Device) poolKey {
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
-		return place{customer: d.Customer, private: true}
+		return poolKey{customer: d.Customer, private: true}
 	}
-	return place{customer: d.Customer, site: d.Site, unconfirmed: d.Unconfirmed}
+	return poolKey{customer: d.Customer, site: d.Site, unconfirmed: d.Unconfirmed}
 }
 
-// census is what pools need to know of the machines in force, most of which a device's
-// Directory lacks.
+// census counts and groups all current machines for forming pools, since a device's
+// policy.Directory lacks most of them.
 type census struct {
 	machines int
-	places   map[place][]identity.NodeID
+	groups   map[poolKey][]identity.NodeID
 }
 
-// count gives a function to call for each machine in force. The function adds the machine to the
-// census, and reports whether this machine wants it as a limited peer.
-func (b *builder) count() func(trust.Device) bool {
-	b.census.places = map[place][]identity.NodeID{}
-	_, works := b.view.Log.TechnicianOfNode(b.self.ID)
+// censusVisitor returns a function to call for each current machine. The function adds the machine
+// to the census, and reports whether this machine wants it as a limited peer.
+func (b *builder) censusVisitor() func(trust.Device) bool {
+	b.census.groups = map[poolKey][]identity.NodeID{}
+	_, hasTechnician := b.view.Log.TechnicianOfNode(b.self.ID)
 	controllers := b.view.Log.Controllers()
+
 	return func(d trust.Device) bool {
 		if d.Client != nil || d.Ended(b.view.Vouched) {
 			return false
 		}
+
 		b.census.machines++
-		if (works || d.Customer == b.self.Customer) && !slices.Contains(controllers, d.ID) {
-			at := placeOf(d)
-			b.census.places[at] = append(b.census.places[at], d.ID)
+		if (hasTechnician || d.Customer == b.self.Customer) && !slices.Contains(controllers, d.ID) {
+			key := poolKeyOf(d)
+			b.census.groups[key] = append(b.census.groups[key], d.ID)
 		}
 		return slices.Contains(b.wants.Limited, d.ID)
 	}
 }
 
-// addMates puts the pool's members into the Directory, from which limited peers are made.
-func (b *builder) addMates(mates []identity.NodeID) {
-	for _, id := range mates {
+// addPoolToDirectory puts the pool's members into the Directory, from which limited peers are made.
+func (b *builder) addPoolToDirectory(members []identity.NodeID) {
+	for _, id := range members {
 		if d, ok := b.view.Log.Device(id); ok && !b.compiled.Has(id) {
 			b.dir.Devices = append(b.dir.Devices, policy.MemberOf(b.view.Log, d))
 		}
 	}
 }
 
-// pools divides the devices and gateways: all of them for a technician's machine, else
-// those of this machine's customer.
-func (b *builder) pools(works map[identity.NodeID]bool) (out [][]identity.NodeID) {
-	places := map[place][]identity.NodeID{}
-	for at, ids := range b.census.places {
-		ids = slices.DeleteFunc(ids, func(id identity.NodeID) bool { return works[id] })
-		if len(ids) > 0 && (works[b.self.ID] || at.customer == b.self.Customer) {
-			places[at] = ids
+// divideIntoPools divides the devices and gateways into pools. A technician's machine gets all
+// pools, and any other machine only its customer's.
+func (b *builder) divideIntoPools(hasTechnician map[identity.NodeID]bool) (out [][]identity.NodeID) {
+	groups := map[poolKey][]identity.NodeID{}
+	for key, ids := range b.census.groups {
+		ids = slices.DeleteFunc(ids, func(id identity.NodeID) bool { return hasTechnician[id] })
+		if len(ids) > 0 && (hasTechnician[b.self.ID] || key.customer == b.self.Customer) {
+			groups[key] = ids
 		}
 	}
-	for at, ids := range places {
-		if at.site != "" && len(ids) < tinySite {
-			rest := place{customer: at.customer}
-			places[rest] = append(places[rest], ids...)
-			delete(places, at)
+
+	for key, ids := range groups {
+		if key.site != "" && len(ids) < minSitePool {
+			rest := poolKey{customer: key.customer}
+			groups[rest] = append(groups[rest], ids...)
+			delete(groups, key)
 		}
 	}
-	for _, ids := range places {
-		out = halve(out, mesh.Sorted(ids), 0)
+
+	for _, ids := range groups {
+		out = splitByIDBits(out, mesh.Sorted(ids), 0)
 	}
 	slices.SortFunc(out, func(a, b []identity.NodeID) int { return mesh.ByID(a[0], b[0]) })
 	return out
 }
 
-// halve splits sorted IDs, which are hashes, by one bit after the other. So a machine that
-// comes or goes changes only its own pool, which may split or merge with its other half.
-func halve(out [][]identity.NodeID, ids []identity.NodeID, bit int) [][]identity.NodeID {
+// splitByIDBits appends pools to out, splitting sorted IDs, which are hashes, by one bit after the
+// other. A machine that joins or leaves thus changes only its own pool, which may split or merge
+// with its other half.
+func splitByIDBits(out [][]identity.NodeID, ids []identity.NodeID, bit int) [][]identity.NodeID {
 	switch {
 	case len(ids) == 0:
 		return out
 	case len(ids) <= largestPool:
 		return append(out, slices.Clip(ids))
 	}
+
 	n := sort.Search(len(ids), func(i int) bool { return ids[i][bit/8]&(0x80>>(bit%8)) != 0 })
-	return halve(halve(out, ids[:n], bit+1), ids[n:], bit+1)
+	return splitByIDBits(splitByIDBits(out, ids[:n], bit+1), ids[n:], bit+1)
 }

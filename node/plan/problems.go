@@ -11,107 +11,119 @@ import (
 	"warren/node/problem"
 )
 
-// notice is how long before a record ends its machine says so.
-const notice = trust.ExpiryNotice
+// expiryNotice is how long before its membership expires a machine begins to warn about it.
+const expiryNotice = trust.ExpiryNotice
 
-func (b *builder) problems() {
-	b.clockBehind()
-	b.endOfRecord()
+// addProblems adds warnings about this machine's clock, membership and policy, and about the mesh's
+// admins, to the plan.
+func (b *builder) addProblems() {
+	b.checkClock()
+	b.checkMembershipPeriod()
 	if _, revision := b.view.Log.Policy(); revision > 0 && b.view.Policy == nil {
-		b.report(problem.Problem{
+		b.addProblem(problem.Problem{
 			Code: problem.NoPolicy, Severity: problem.Critical, Target: problem.Here, Args: []string{fmt.Sprint(revision)},
 			Summary: fmt.Sprintf("policy revision %d has not reached this machine yet; until then nothing is allowed", revision),
 			Hint:    "warren doctor, to see whether a controller answers",
 		})
 	}
-	b.admins()
+	b.checkAdminCount()
 }
 
-func (b *builder) clockBehind() {
+func (b *builder) checkClock() {
 	if !b.dir.Clock.Behind() {
 		return
 	}
+
 	signed := b.dir.Clock.Signed.UTC().Format("2006-01-02 15:04 UTC")
-	b.report(problem.Problem{
+	b.addProblem(problem.Problem{
 		Code: problem.ClockBehind, Severity: problem.Critical, Target: problem.Here, Args: []string{signed},
 		Summary: fmt.Sprintf("this machine's clock is before the newest entry of its trust log, of %s, so it refuses all access that has an end", signed),
 		Hint:    problem.ClockBehindHint,
 	})
 }
 
-func (b *builder) endOfRecord() {
+// checkMembershipPeriod warns if this machine's renewable record has not begun, expires soon or has
+// expired.
+func (b *builder) checkMembershipPeriod() {
 	end := b.self.NotAfter
 	if end.IsZero() || b.self.Final || b.view.Log.IsController(b.self.ID) {
 		return
 	}
+
 	day := func(t time.Time) string { return t.UTC().Format("2006-01-02") }
 	begin := b.self.NotBefore
 	now := b.view.Now
 	last := end.Add(policy.Grace)
+
 	switch {
 	case now.Before(begin.Add(-policy.Grace)):
-		b.report(problem.Problem{
+		b.addProblem(problem.Problem{
 			Code: problem.RecordTooEarly, Severity: problem.Critical, Target: problem.Here, Args: []string{day(begin)},
 			Summary: fmt.Sprintf("this machine's membership only begins on %s, so its clock must be behind", day(begin)),
 			Hint:    "timedatectl set-ntp true",
 		})
 	case !now.Before(last):
-		b.report(problem.Problem{
+		b.addProblem(problem.Problem{
 			Code: problem.RecordEnded, Severity: problem.Critical, Target: problem.Here, Since: last, Args: []string{day(end)},
 			Summary: fmt.Sprintf("this machine's membership expired on %s; it can only reach controllers", day(end)),
 			Hint:    problem.RenewHint(b.self.Name),
 		})
-	case !now.Before(end.Add(-notice)):
-		b.report(problem.Problem{
-			Code: problem.RecordEnds, Severity: problem.Warning, Target: problem.Here, Since: end.Add(-notice), Args: []string{day(end), day(last)},
+	case !now.Before(end.Add(-expiryNotice)):
+		b.addProblem(problem.Problem{
+			Code: problem.RecordEnds, Severity: problem.Warning, Target: problem.Here, Since: end.Add(-expiryNotice), Args: []string{day(end), day(last)},
 			Summary: fmt.Sprintf("this machine's membership expires on %s, and on %s the mesh drops it", day(end), day(last)),
 			Hint:    "warren doctor; the node renews its membership as soon as it reaches a controller",
 		})
 	default:
-		b.sooner(end.Add(-notice))
+		b.replanBy(end.Add(-expiryNotice))
 	}
 }
 
-func (b *builder) sooner(t time.Time) {
+// replanBy makes sure that the plan is recomputed no later than t.
+func (b *builder) replanBy(t time.Time) {
 	if b.plan.Until.IsZero() || t.Before(b.plan.Until) {
 		b.plan.Until = t
 	}
 }
 
-// admins tells those who can do something about it where there are too few.
-func (b *builder) admins() {
+// checkAdminCount warns if the mesh has fewer than two admins. It does so only on controllers and
+// technicians' machines, whose users can act on it.
+func (b *builder) checkAdminCount() {
 	admins := slices.DeleteFunc(slices.Clone(b.dir.Technicians), func(t policy.Technician) bool { return !t.Admin })
-	here := func(t policy.Technician) bool { return t.Node == b.self.ID }
-	concerned := b.view.Log.IsController(b.self.ID) || slices.ContainsFunc(b.dir.Technicians, here)
+	worksHere := func(t policy.Technician) bool { return t.Node == b.self.ID }
+	concerned := b.view.Log.IsController(b.self.ID) || slices.ContainsFunc(b.dir.Technicians, worksHere)
 	if !concerned || len(admins) > 1 {
 		return
 	}
-	const another = "warren invite --role technician --admin"
+
+	const inviteHint = "warren invite --role technician --admin"
 	if len(admins) == 0 {
-		b.report(problem.Problem{
+		b.addProblem(problem.Problem{
 			Code: problem.NoAdmin, Severity: problem.Critical,
 			Summary: "the mesh has no admin, so nobody can change it", Hint: problem.AppointAdmin,
 		})
 		return
 	}
+
 	only := admins[0]
 	if b.view.Log.IsController(only.Node) {
-		on := name(b.view.Log, only.Node)
-		b.report(problem.Problem{
-			Code: problem.AdminOnController, Severity: problem.Info, Args: []string{only.Name, on},
-			Summary: fmt.Sprintf("the key of %s, the only admin, is stored on controller %s", only.Name, on),
-			Hint:    another + ", and use the link on another machine",
+		controller := deviceName(b.view.Log, only.Node)
+		b.addProblem(problem.Problem{
+			Code: problem.AdminOnController, Severity: problem.Info, Args: []string{only.Name, controller},
+			Summary: fmt.Sprintf("the key of %s, the only admin, is stored on controller %s", only.Name, controller),
+			Hint:    inviteHint + ", and use the link on another machine",
 		})
 		return
 	}
-	b.report(problem.Problem{
+
+	b.addProblem(problem.Problem{
 		Code: problem.OneAdmin, Severity: problem.Info, Args: []string{only.Name},
 		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, only the recovery key can appoint another", only.Name),
-		Hint:    another,
+		Hint:    inviteHint,
 	})
 }
 
-func name(log *trust.Log, id identity.NodeID) string {
+func deviceName(log *trust.Log, id identity.NodeID) string {
 	d, _ := log.Device(id)
 	return d.Name
 }

@@ -13,17 +13,18 @@ import (
 	"warren/mesh/identity"
 )
 
-// maxRelays bounds how many members serve as one: each machine asks all of
-// them for its own address every few minutes. Controllers come first, then who
-// joined first, so that all machines pick the same.
+// maxRelays bounds how many members serve as relays, because each machine asks all of them for its
+// own address every few minutes. Controllers are preferred, then the members that joined first, so
+// that all machines pick the same relays.
 const maxRelays = 32
 
-// relayMembers are the members that state a relay and whose record lets them
-// serve as one; this machine may be among them.
+// relayMembers returns the members that announce a relay and whose roles allow one. This machine
+// may be among them.
 func (b *builder) relayMembers() []*policy.Device {
 	if b.view.Endpoints == nil {
 		return nil
 	}
+
 	var out []*policy.Device
 	for i := range b.dir.Devices {
 		d := &b.dir.Devices[i]
@@ -34,6 +35,7 @@ func (b *builder) relayMembers() []*policy.Device {
 			out = append(out, d)
 		}
 	}
+
 	slices.SortFunc(out, func(x, y *policy.Device) int {
 		return cmp.Or(-compareBool(b.view.Log.IsController(x.ID), b.view.Log.IsController(y.ID)),
 			cmp.Compare(x.Sequence, y.Sequence), bytes.Compare(x.ID[:], y.ID[:]))
@@ -49,10 +51,10 @@ func MayRelay(roles []string) bool {
 	})
 }
 
-// reachable are the machines this one may meet: those policy says, every
-// relay, and everybody where this machine is one. That two meet allows no
-// packet beyond the mesh's own ports.
-func (b *builder) reachable() []*policy.Device {
+// reachableMembers returns the machines that this machine may connect to: its peers under the
+// policy and every relay, or all machines if it is a relay itself. Being connected allows no
+// packets beyond the mesh's own ports.
+func (b *builder) reachableMembers() []*policy.Device {
 	relays := b.relayMembers()
 	if slices.ContainsFunc(relays, func(d *policy.Device) bool { return d.ID == b.self.ID }) {
 		out := make([]*policy.Device, 0, len(b.dir.Devices))
@@ -63,6 +65,7 @@ func (b *builder) reachable() []*policy.Device {
 		}
 		return out
 	}
+
 	out := slices.Collect(b.compiled.Peers(b.self.ID))
 	for _, d := range relays {
 		if !slices.Contains(out, d) {
@@ -72,11 +75,12 @@ func (b *builder) reachable() []*policy.Device {
 	return out
 }
 
-// relays fills in which of the peers are relays, and whether this machine is.
-func (b *builder) relays() {
+// addRelays fills in the relays among the peers and this machine, and this machine's home relay.
+func (b *builder) addRelays() {
 	if b.view.Endpoints == nil {
 		return
 	}
+
 	c := &b.plan.Mesh
 	for _, d := range b.relayMembers() {
 		if b.findPeer(d.ID) == nil && d.ID != b.self.ID {
@@ -88,13 +92,15 @@ func (b *builder) relays() {
 			TLS: tlsAddresses(e), STUN: e.Relay.STUN, PacketRelay: b.packetRelays(e),
 		})
 	}
+
 	if e, ok := b.view.Endpoints(b.self.ID); ok {
 		c.Home = e.Home
 	}
 	slices.SortFunc(c.Relays, func(a, b mesh.Relay) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 }
 
-// tlsAddresses are the public addresses, then the further ports on the same hosts.
+// tlsAddresses returns a relay's public addresses, followed by its additional TLS ports on the same
+// hosts.
 func tlsAddresses(e identity.Endpoints) []string {
 	var out, hosts []string
 	add := func(address string) {
@@ -102,6 +108,7 @@ func tlsAddresses(e identity.Endpoints) []string {
 			out = append(out, address)
 		}
 	}
+
 	for _, p := range e.Public {
 		if host, _, err := net.SplitHostPort(p); err == nil {
 			add(p)
@@ -111,6 +118,7 @@ func tlsAddresses(e identity.Endpoints) []string {
 	if len(e.Public) == 0 {
 		hosts = []string{"127.0.0.1"}
 	}
+
 	for _, host := range hosts {
 		for _, port := range e.Relay.TLS {
 			add(net.JoinHostPort(host, strconv.Itoa(int(port))))
@@ -119,17 +127,19 @@ func tlsAddresses(e identity.Endpoints) []string {
 	return out
 }
 
-// packetRelays are the addresses at which the packet relay may be seen.
+// packetRelays returns the addresses at which a member's packet relay may be reachable.
 func (b *builder) packetRelays(e identity.Endpoints) []netip.AddrPort {
 	if e.Relay.PacketRelay == 0 {
 		return nil
 	}
+
 	var out []netip.AddrPort
 	add := func(a netip.Addr) {
-		if at := netip.AddrPortFrom(a, e.Relay.PacketRelay); !b.overlay(a) && !slices.Contains(out, at) {
+		if at := netip.AddrPortFrom(a, e.Relay.PacketRelay); !b.isOverlayAddress(a) && !slices.Contains(out, at) {
 			out = append(out, at)
 		}
 	}
+
 	for _, a := range e.Addresses {
 		add(a.Addr())
 	}

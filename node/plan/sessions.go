@@ -7,29 +7,32 @@ import (
 	"warren/session"
 )
 
-// sessions fills in whom this machine lets in, and for what. A technician
-// whose own machine is no member in force has nowhere to come from and is left
-// out: that machine is where the key lies.
-func (b *builder) sessions() {
-	if !b.inForce {
+// addSessions fills in which technicians may open which sessions on this machine and on its adopted
+// hosts. It leaves out a technician whose own machine is not a current member, since their key is
+// on that machine.
+func (b *builder) addSessions() {
+	if !b.isCurrentMember {
 		return
 	}
+
 	for _, t := range b.dir.Technicians {
 		if b.compiled.Has(t.Node) {
 			b.plan.Session.Technicians = append(b.plan.Session.Technicians, session.Technician{Key: t.Key, Name: t.Name, Node: t.Node})
 		}
 	}
+
 	add := func(host string, all []policy.SessionGrant) {
 		for _, g := range all {
 			if !b.compiled.Has(g.Technician.Node) {
 				continue
 			}
-			for _, one := range grants(g) {
-				one.Host = host
-				b.plan.Session.Grants = append(b.plan.Session.Grants, one)
+			for _, grant := range splitGrant(g) {
+				grant.Host = host
+				b.plan.Session.Grants = append(b.plan.Session.Grants, grant)
 			}
 		}
 	}
+
 	add("", b.compiled.Sessions(b.self.ID))
 	for _, h := range b.site.Hosts {
 		b.plan.Session.Hosts = append(b.plan.Session.Hosts, session.Host{
@@ -39,43 +42,45 @@ func (b *builder) sessions() {
 	}
 }
 
-// grants splits a grant by whether its verbs act as an OS user, and show a
-// screen. Where they act as none, the user a technician asks with means
-// nothing, and any is right.
-func grants(g policy.SessionGrant) []session.Grant {
-	var as, recorded, watched, without []string
+// splitGrant converts a policy grant into session grants. It groups the verbs (kinds of session) by
+// whether they act as an OS user, are recorded, or show a screen. Verbs that do not act as an OS
+// user ignore the requested user, so any user is allowed for them.
+func splitGrant(g policy.SessionGrant) []session.Grant {
+	var userVerbs, recordedVerbs, screenVerbs, otherVerbs []string
 	for _, v := range g.Verbs {
 		switch {
 		case v == policy.Shell && g.Record != policy.RecordNothing:
-			recorded = append(recorded, string(v))
+			recordedVerbs = append(recordedVerbs, string(v))
 		case v.TakesUser():
-			as = append(as, string(v))
+			userVerbs = append(userVerbs, string(v))
 		case v.Watches():
-			watched = append(watched, string(v))
+			screenVerbs = append(screenVerbs, string(v))
 		default:
-			without = append(without, string(v))
+			otherVerbs = append(otherVerbs, string(v))
 		}
 	}
-	anybody := []string{"", session.Any, "root"}
+
+	anyUser := []string{"", session.Any, "root"}
 	record := map[policy.Record]session.Record{
 		policy.RecordIfPossible: session.RecordIfPossible,
 		policy.RecordRequired:   session.RecordRequired,
 	}[g.Record]
+
 	var out []session.Grant
-	if recorded != nil {
-		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: recorded, Users: g.Users, Rights: session.Rights{Record: record}})
+	if recordedVerbs != nil {
+		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: recordedVerbs, Users: g.Users, Rights: session.Rights{Record: record}})
 	}
-	if as != nil {
-		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: as, Users: g.Users})
+	if userVerbs != nil {
+		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: userVerbs, Users: g.Users})
 	}
-	if watched != nil {
-		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: watched, Users: anybody, Rights: session.Rights{
+	if screenVerbs != nil {
+		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: screenVerbs, Users: anyUser, Rights: session.Rights{
 			Consent: g.Consent, Record: record,
 			ClipboardIn: g.Clipboard&policy.ClipboardIn != 0, ClipboardOut: g.Clipboard&policy.ClipboardOut != 0,
 		}})
 	}
-	if without != nil {
-		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: without, Users: anybody, Rights: session.Rights{Ports: forwardPorts(g)}})
+	if otherVerbs != nil {
+		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: otherVerbs, Users: anyUser, Rights: session.Rights{Ports: forwardPorts(g)}})
 	}
 	return out
 }

@@ -13,11 +13,13 @@ import (
 	"warren/mesh/identity"
 )
 
-// serve fills in what this machine serves as a gateway.
-func (b *builder) serve() {
-	if !b.inForce || !b.self.IsGateway() {
+// addGateway fills in the routes, exit and WireGuard clients that this machine serves, if it is a
+// gateway.
+func (b *builder) addGateway() {
+	if !b.isCurrentMember || !b.self.IsGateway() {
 		return
 	}
+
 	c := &b.plan.Mesh
 	g := &b.plan.Gateway
 	g.Overlay = c.Routes
@@ -26,6 +28,7 @@ func (b *builder) serve() {
 			g.Virtual = append(g.Virtual, r.Virtual)
 		}
 	}
+
 	b.site, _ = b.view.Log.Site(b.self.Site)
 	for _, r := range b.site.Routes {
 		route := gateway.Route{Prefix: r.Prefix, Virtual: r.Virtual, Probes: r.Probes}
@@ -37,10 +40,12 @@ func (b *builder) serve() {
 		g.Routes = append(g.Routes, route)
 		c.Forwarded = append(c.Forwarded, b.lans.Routed(r)...)
 	}
+
 	if b.site.Exit != nil {
 		g.Exit = Internet(b.view.Log)
 		c.Forwarded = append(c.Forwarded, g.Exit...)
 	}
+
 	for i := range b.dir.Devices {
 		if d := &b.dir.Devices[i]; d.Client != nil && d.Client.Gateway == b.self.ID {
 			g.Clients = append(g.Clients, gateway.Client{ID: d.ID, WireGuard: d.Client.WireGuard, Addresses: d.Addresses})
@@ -49,14 +54,15 @@ func (b *builder) serve() {
 	}
 }
 
-// remote fills in the clients and networks behind other gateways.
-func (b *builder) remote() {
+// addRemoteNetworks fills in the clients and networks behind other gateways.
+func (b *builder) addRemoteNetworks() {
 	remote := b.compiled.Remote(b.self.ID)
 	for _, d := range remote.Devices {
 		if p := b.findPeer(d.Client.Gateway); p != nil {
-			p.AllowedIPs = append(p.AllowedIPs, prefixes(d.Addresses)...)
+			p.AllowedIPs = append(p.AllowedIPs, hostPrefixes(d.Addresses)...)
 		}
 	}
+
 	if b.wants.RefuseRoutes {
 		return
 	}
@@ -74,13 +80,14 @@ func (b *builder) remote() {
 	}
 }
 
-// exit adds the internet behind the chosen exit. Where that is gone or not granted the
-// network has no gateways, so that nothing leaves directly instead.
-func (b *builder) exit() {
+// addExit routes the internet through the chosen exit gateway. If that exit is gone or not granted,
+// the network is added without gateways, so that no traffic leaves directly instead.
+func (b *builder) addExit() {
 	name := b.wants.Exit
 	if name == "" || b.self.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD || b.site.Exit != nil {
 		return
 	}
+
 	n := mesh.Network{ID: mesh.ExitNetwork, Prefixes: Internet(b.view.Log)}
 	i := slices.IndexFunc(b.dir.Resources, func(r policy.Resource) bool { return r.Kind == policy.Exit && r.Name == name })
 	if i >= 0 && b.compiled.MayExit(b.self.ID, name) {
