@@ -12,59 +12,68 @@ import (
 	"warren/mesh/identity"
 )
 
-// reportFresh is how long lists of devices reuse what gateways told.
-const reportFresh = time.Second
+// reportLifetime is how long device lists reuse the gateways' reports about their stock WireGuard
+// clients, such as phones and routers.
+const reportLifetime = time.Second
 
-// ClientReports has an entry for each client whose gateway has answered; nil where the
-// gateway does not serve it.
+// ClientReports has an entry for each client whose gateway has responded. The entry is nil if the
+// gateway does not serve the client.
 type ClientReports map[identity.NodeID]*gatewayv1.ClientTunnel
 
-// clientPresence is what gateways said when somebody last listed devices.
+// clientPresence caches the gateways' reports from when devices were last listed.
 type clientPresence struct {
 	reports atomic.Pointer[ClientReports]
 
-	looking sync.Mutex // one look at a time; guards the following
-	at      time.Time
-	log     *trust.Log
+	refreshMu   sync.Mutex // serialises refreshes; guards the following
+	refreshedAt time.Time
+	log         *trust.Log
 }
 
-func (p *clientPresence) last() ClientReports {
+func (p *clientPresence) lastReports() ClientReports {
 	if reports := p.reports.Load(); reports != nil {
 		return *reports
 	}
 	return nil
 }
 
-// lookAtClients refreshes that. It does not wait for gateways that are known to be offline.
-func (t *Tracker) lookAtClients(ctx context.Context) {
-	p, log := &t.clients, t.cfg.View.Now().Log
-	p.looking.Lock()
-	defer p.looking.Unlock()
-	if t.cfg.AskGateways == nil || log == p.log && time.Since(p.at) < reportFresh {
+// refreshClients refreshes the cached reports if they are stale. It does not wait for gateways that
+// are known to be offline.
+func (t *Tracker) refreshClients(ctx context.Context) {
+	p := &t.clients
+	log := t.cfg.View.Now().Log
+	p.refreshMu.Lock()
+	defer p.refreshMu.Unlock()
+
+	isFresh := log == p.log && time.Since(p.refreshedAt) < reportLifetime
+	if t.cfg.AskGateways == nil || isFresh {
 		return
 	}
+
 	heard := t.Heard()
 	reports := t.cfg.AskGateways(context.WithoutCancel(ctx), slices.DeleteFunc(ClientsIn(log), func(d trust.Device) bool {
 		gateway := heard[d.Client.Gateway]
 		return !gateway.Online && !gateway.Since.IsZero()
 	}))
+
 	p.reports.Store(&reports)
-	p.at = time.Now()
+	p.refreshedAt = time.Now()
 	p.log = log
 }
 
-// LookAtAll is Look, and refreshes what is known of clients.
+// LookAtAll refreshes the reports about clients, and then pings the peers as Look does.
 func (t *Tracker) LookAtAll(ctx context.Context) []Path {
-	t.lookAtClients(ctx)
+	t.refreshClients(ctx)
 	return t.Look(ctx)
 }
 
-// LookFirst asks for what a list of devices needs and gossip does not bring.
+// LookFirst fetches what a device list needs beyond gossip: the first round of pings, and the
+// reports about clients.
 func (t *Tracker) LookFirst(ctx context.Context) {
-	t.first(ctx)
-	t.lookAtClients(ctx)
+	t.ensureFirstRound(ctx)
+	t.refreshClients(ctx)
 }
 
+// clientState returns the state of a client that is not online.
 func (s Sight) clientState(d trust.Device) string {
 	_, answered := s.clients[d.ID]
 	switch {
@@ -78,7 +87,7 @@ func (s Sight) clientState(d trust.Device) string {
 	return StateUnknown
 }
 
-// ClientsIn are the clients that are not revoked, by name.
+// ClientsIn returns the clients that are not revoked, sorted by name.
 func ClientsIn(log trust.Records) (out []trust.Device) {
 	for d := range log.Devices() {
 		if d.Client != nil && !d.Revoked {
@@ -88,12 +97,13 @@ func ClientsIn(log trust.Records) (out []trust.Device) {
 	return out
 }
 
-// ClientExpired tells that the time of a stock WireGuard client is up.
+// ClientExpired reports whether a stock WireGuard client or its record has expired.
 func ClientExpired(d trust.Device) bool {
-	return !d.Client.Expires.IsZero() && !time.Now().Before(d.Client.Expires) || RecordLapsed(d)
+	hasExpired := !d.Client.Expires.IsZero() && !time.Now().Before(d.Client.Expires)
+	return hasExpired || RecordLapsed(d)
 }
 
-// RecordLapsed tells that it is too late to renew a record.
+// RecordLapsed reports whether it is too late to renew a device's record.
 func RecordLapsed(d trust.Device) bool {
 	return !d.NotAfter.IsZero() && time.Since(d.NotAfter) > trust.RenewalGrace
 }

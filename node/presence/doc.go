@@ -1,13 +1,13 @@
-// Package presence tells which machines are up, and reaches them.
+// Package presence tracks which machines are online, and connects to them.
 //
 //	gossip (who is up) ------+
 //	pings (by which path) ---+--> Tracker --> Sight, Path
 //	gateways (their clients) +
 //
-// Gossip arrives by itself. Peers and gateways are asked only when somebody wants to
-// know, and callers share a recent answer. A machine that was not seen is reported as
-// unknown, not asked or out of reach, and never as online or offline.
+// Gossip arrives unasked. Peers and gateways are queried only on demand, and callers share a recent
+// result. A machine about which there is no evidence is reported as unknown, not asked or
+// inaccessible, and never as online or offline.
 //
-// It starts no goroutine that outlives a call, but for the first look at the peers,
-// which ends within seconds.
+// The package starts no goroutine that outlives a call, except for the first round of pings, which
+// ends within seconds.
 package presence

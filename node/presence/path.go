@@ -10,25 +10,26 @@ import (
 	"warren/node/fault"
 )
 
-// NotUp is why there is no path to a member that has stated no keys.
+// NotUp is the reason why there is no path to a member that has announced no keys.
 const NotUp = "it has not been online yet"
 
-// Path is how a peer is reached just now.
+// Path is the result of pinging a peer: the network path to it, or the reason why there is none.
 type Path struct {
 	ID     identity.NodeID
 	Online bool
 	Pong   mesh.Pong
-	// Since is when the path became what it is, as far as this node saw.
+	// Since is when this node saw the path last change.
 	Since time.Time
-	// Reason says why there is no path, and Said says it for a page.
+	// Reason says why there is no path. Said is the same as a code that the web console translates.
 	Reason string
 	Said   fault.Said
 }
 
-// Asked is false of a peer that was not pinged, since that would open a tunnel.
+// Asked reports whether the peer was pinged. It is false if the ping was skipped to avoid opening a
+// tunnel.
 func (p Path) Asked() bool { return p.Said.Code != fault.TunnelClosed }
 
-// Wire is the path as the API has it.
+// Wire converts the path to its API message.
 func (p Path) Wire() *warrenv1.Path {
 	out := &warrenv1.Path{Kind: string(mesh.PathNone), Reason: p.Reason, Said: p.Said.Wire()}
 	if p.Online {
@@ -39,32 +40,36 @@ func (p Path) Wire() *warrenv1.Path {
 		}
 		out.RttMs = Milliseconds(p.Pong.RTT)
 	}
+
 	if !p.Since.IsZero() {
 		out.Since = p.Since.UnixMilli()
 	}
 	return out
 }
 
-// Online joins what was heard of a peer with whether it answers us: it may be
-// up although no path leads there, and answer before anybody has told of it.
+// Online combines a ping result with the peer's gossip state. A peer may be up although this node
+// has no path to it, and may answer a ping before gossip reports it. since is in Unix milliseconds,
+// or 0.
 func Online(p Path, m gossip.Member) (online bool, since int64) {
 	at := m.Since
-	if m.Power&gossip.Suspending != 0 { // an answer may be from just before
+	if m.Power&gossip.Suspending != 0 { // the pong may be from just before the suspension
 		p.Online = false
 	}
 	if p.Online && !m.Online {
 		at = p.Since
 	}
+
 	if !at.IsZero() {
 		since = at.UnixMilli()
 	}
 	return p.Online || m.Online, since
 }
 
-// Milliseconds is a round-trip time as the API has it.
+// Milliseconds converts a round-trip time to the API's unit.
 func Milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// SameWay tells whether two paths differ in nothing but their times.
+// SameWay reports whether two paths are equal apart from their times.
 func SameWay(a, b *warrenv1.Path) bool {
-	return a.GetKind() == b.GetKind() && a.GetVia() == b.GetVia() && a.GetEndpoint() == b.GetEndpoint() && a.GetReason() == b.GetReason()
+	sameRoute := a.GetKind() == b.GetKind() && a.GetVia() == b.GetVia() && a.GetEndpoint() == b.GetEndpoint()
+	return sameRoute && a.GetReason() == b.GetReason()
 }

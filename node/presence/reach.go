@@ -19,14 +19,15 @@ import (
 	"warren/node/problem"
 )
 
-// PingLimit is when a ping ends by itself, whoever does not answer.
+// PingLimit is the timeout of a ping to a machine that does not answer.
 const PingLimit = 4500 * time.Millisecond
 
-// Reach asks d until it answers or ctx ends. A machine that was just let in,
-// or has just come up, is given the time to tell where it is.
+// Reach pings d until it answers or ctx ends. It retries, so that a machine that has just joined or
+// started has time to announce its endpoints.
 func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
-	const again = 50 * time.Millisecond
-	t.need(d.ID)
+	const retryPause = 50 * time.Millisecond
+	t.markNeeded(d.ID)
+
 	for {
 		peer, err := t.Peer(ctx, d)
 		if err != nil {
@@ -36,10 +37,12 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 		if p.Online {
 			return p, nil
 		}
-		retry.Pause(ctx, again)
+
+		retry.Pause(ctx, retryPause)
 		if ctx.Err() == nil {
 			continue
 		}
+
 		if t.Heard()[d.ID].Asleep() {
 			p.Reason = "it is asleep"
 			p.Said = fault.Said{Code: fault.Asleep}
@@ -48,14 +51,16 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 	}
 }
 
-// NotMet is the refusal of a machine that the policy keeps from this one, or where either has expired.
+// NotMet returns the error for a machine that is not a peer of this machine, because the policy
+// forbids it or the membership of either has expired.
 func (t *Tracker) NotMet(d trust.Device) error {
 	self, _ := t.cfg.View.Now().Log.Device(t.cfg.Self)
 	if err := cmp.Or(checkUnexpired(self), checkUnexpired(d)); err != nil {
 		return err
 	}
+
 	refusal := fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name)
-	return t.withOwnClock(refusal.Try("%s", t.whyNot(d, policy.Ping)).Says(fault.NotMet, d.Name))
+	return t.withOwnClock(refusal.Try("%s", t.explainCommand(d, policy.Ping)).Says(fault.NotMet, d.Name))
 }
 
 func checkUnexpired(d trust.Device) error {
@@ -65,33 +70,36 @@ func checkUnexpired(d trust.Device) error {
 	return fault.New(fault.Denied, "the membership of %s expired on %s", d.Name, d.NotAfter.UTC().Format(time.DateOnly)).Try("%s", problem.RenewHint(d.Name))
 }
 
-// whyNot is the command that says why the policy keeps this machine from d.
-func (t *Tracker) whyNot(d trust.Device, verb policy.Verb) string {
+// explainCommand returns the command line that explains why the policy keeps this machine from d.
+func (t *Tracker) explainCommand(d trust.Device, verb policy.Verb) string {
 	if person, ok := t.cfg.View.Now().Log.TechnicianOfNode(t.cfg.Self); ok && !person.Revoked && d.Client == nil {
 		return fmt.Sprintf("warren policy explain %s %s %s", person.Name, d.Name, verb)
 	}
+
 	self, _ := t.cfg.View.Now().Log.Device(t.cfg.Self)
 	return fmt.Sprintf("warren policy explain %s %s icmp", self.Name, d.Name)
 }
 
-// peerWait is how long a machine that was just let in has to show up.
+// peerWait is how long a machine that has just joined has to announce its keys.
 const peerWait = 3 * time.Second
 
-// Peer is d as the plan's peer. A member that has stated no keys yet gets a
-// moment to do so.
+// Peer returns the entry for d among this machine's planned peers. It waits briefly for a member
+// that has announced no keys yet.
 func (t *Tracker) Peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
 	if d.Client != nil {
 		return mesh.Peer{}, client.NoSessions(d.Name)
 	}
+
 	deadline := time.Now().Add(peerWait)
 	for {
-		now := t.cfg.Plan()
-		for _, p := range now.Mesh.Peers {
+		currentPlan := t.cfg.Plan()
+		for _, p := range currentPlan.Mesh.Peers {
 			if p.ID == d.ID {
 				return p, nil
 			}
 		}
-		if !slices.Contains(now.Silent, d.ID) {
+
+		if !slices.Contains(currentPlan.Silent, d.ID) {
 			return mesh.Peer{}, t.NotMet(d)
 		}
 		if time.Now().After(deadline) || ctx.Err() != nil {
@@ -104,14 +112,15 @@ func (t *Tracker) Peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
 // reachWait is how long a machine has to answer before it counts as offline.
 const reachWait = 5 * time.Second
 
-// ReachOnline is the path to another machine, or a fault where it is offline.
+// ReachOnline returns the path to another machine, or an error if that machine is offline.
 func (t *Tracker) ReachOnline(ctx context.Context, d trust.Device) (Path, error) {
-	ask, cancel := context.WithTimeout(ctx, reachWait)
+	reachCtx, cancel := context.WithTimeout(ctx, reachWait)
 	defer cancel()
-	p, err := t.Reach(ask, d)
+	p, err := t.Reach(reachCtx, d)
 	if err != nil {
 		return p, err
 	}
+
 	if !p.Online {
 		hint := "check that it is on and connected, then run warren doctor there"
 		if p.Said.Code == fault.Asleep {
@@ -129,15 +138,16 @@ func (t *Tracker) Dial(ctx context.Context, d trust.Device) (net.Conn, error) {
 	return t.cfg.Engine.Dial(ctx, "tcp", netip.AddrPortFrom(t.cfg.View.Now().Log.Mesh().Address(d.ID), mesh.PeerPort))
 }
 
-// Identify puts the peer that a connection inside the overlay comes from into its
-// context. The tunnel has proven the source address, and the address names the node.
+// Identify stores in ctx the peer that a connection inside the overlay comes from. The tunnel has
+// authenticated the source address, and the address identifies the node.
 func (t *Tracker) Identify(ctx context.Context, c net.Conn) context.Context {
 	from, err := netip.ParseAddrPort(c.RemoteAddr().String())
 	if err != nil {
 		return ctx
 	}
-	now := t.cfg.Plan()
-	for _, peers := range [][]mesh.Peer{now.Mesh.Peers, now.Limited} {
+
+	currentPlan := t.cfg.Plan()
+	for _, peers := range [][]mesh.Peer{currentPlan.Mesh.Peers, currentPlan.Limited} {
 		for _, p := range peers {
 			if slices.Contains(p.Addresses, from.Addr().Unmap()) {
 				return peertls.WithPeer(ctx, peertls.Peer{ID: p.ID, Address: from})

@@ -8,79 +8,87 @@ import (
 	"warren/mesh/identity"
 )
 
-// How a machine is, as seen from here. What was not seen is none of the first
-// two.
+// The states of a machine as this node sees it. Without evidence, a machine is neither online nor
+// offline.
 const (
 	StateOnline   = "online"
-	StateOffline  = "offline"   // it was asked, and is silent
-	StateNoAccess = "no-access" // policy does not let this node meet it
-	StateNotAsked = "not-asked" // nobody has asked since this node started
-	StateUnknown  = "unknown"   // this node reaches nobody, so silence says nothing
-	StateRevoked  = "revoked"   // it is no member any more
+	StateOffline  = "offline"   // it was pinged, and did not answer
+	StateNoAccess = "no-access" // the policy does not let this node connect to it
+	StateNotAsked = "not-asked" // it has not been pinged since this node started
+	StateUnknown  = "unknown"   // this node reaches nobody, so silence proves nothing
+	StateRevoked  = "revoked"   // it is no longer a member
 	StateExpired  = "expired"   // its time is up, or its record was not renewed
 )
 
-// Sight is what this node knows of the others at one moment, without asking.
+// Sight is a snapshot of what this node knows about the presence of the other machines.
 type Sight struct {
 	tracker *Tracker
-	heard   map[identity.NodeID]gossip.Member
-	// meets are the machines that policy lets this one meet; true where they have
-	// been up, so that there is something to ask.
-	meets map[identity.NodeID]bool
-	// alone tells that none of several machines was heard of.
+	gossip  map[identity.NodeID]gossip.Member
+	// allowedPeers has a key for each machine that the policy lets this machine connect to. The
+	// value is true if the machine has ever been up, so that it can be pinged.
+	allowedPeers map[identity.NodeID]bool
+	// alone is true if this node has several peers, and none of them appears online.
 	alone bool
-	// pooled tells that presence is the controllers' word, which may be missing.
+	// pooled is true in a large mesh, in which presence comes from the controllers and may be
+	// missing.
 	pooled  bool
 	clients ClientReports
 }
 
-// Sight gives what is known just now, and asks nobody.
+// Sight returns a snapshot of the current presence. It sends no requests.
 func (t *Tracker) Sight() Sight {
-	now := t.cfg.Plan()
-	s := Sight{tracker: t, heard: t.Heard(), clients: t.clients.last(), meets: make(map[identity.NodeID]bool, len(now.Mesh.Peers)+len(now.Silent))}
-	s.alone = len(now.Mesh.Peers) > 1
-	s.pooled = now.Pool != nil
-	for _, p := range now.Mesh.Peers {
-		s.meets[p.ID] = true
+	currentPlan := t.cfg.Plan()
+	s := Sight{tracker: t, gossip: t.Heard(), clients: t.clients.lastReports(), allowedPeers: make(map[identity.NodeID]bool, len(currentPlan.Mesh.Peers)+len(currentPlan.Silent))}
+	s.alone = len(currentPlan.Mesh.Peers) > 1
+	s.pooled = currentPlan.Pool != nil
+
+	for _, p := range currentPlan.Mesh.Peers {
+		s.allowedPeers[p.ID] = true
 		last, _ := t.Last(p.ID)
-		s.alone = s.alone && !s.heard[p.ID].Online && !last.Online
+		s.alone = s.alone && !s.gossip[p.ID].Online && !last.Online
 	}
-	for _, id := range now.Silent {
-		s.meets[id] = false
+	for _, id := range currentPlan.Silent {
+		s.allowedPeers[id] = false
 	}
 	return s
 }
 
-// Alone tells that none of several machines was heard of, so that silence says nothing.
+// Alone reports whether none of this node's several peers appears online, so that a machine's
+// silence proves nothing.
 func (s Sight) Alone() bool { return s.alone }
 
-// Meets tells that the policy lets this machine meet another, or that it is this one.
+// Meets reports whether id is this machine, or a machine that the policy lets it connect to.
 func (s Sight) Meets(id identity.NodeID) bool {
-	_, meets := s.meets[id]
-	return meets || id == s.tracker.cfg.Self
+	_, allowed := s.allowedPeers[id]
+	return allowed || id == s.tracker.cfg.Self
 }
 
-// Heard is what gossip knows of a machine.
-func (s Sight) Heard(id identity.NodeID) gossip.Member { return s.heard[id] }
+// Heard returns a machine's gossip state.
+func (s Sight) Heard(id identity.NodeID) gossip.Member { return s.gossip[id] }
 
-// Handshake is when the gateway of a stock WireGuard client last heard of it, in Unix seconds. It
-// is 0 where the gateway has not said so.
+// Handshake returns when a stock WireGuard client last made a handshake with its gateway, in Unix
+// seconds. It returns 0 if the gateway has not reported one.
 func (s Sight) Handshake(id identity.NodeID) int64 { return s.clients[id].GetLastHandshake() }
 
-// Online tells that d is up.
+// Online reports whether d is up and is still a member.
 func (s Sight) Online(d trust.Device) bool {
-	return (s.heard[d.ID].Online || s.clients[d.ID].GetConnected() || d.ID == s.tracker.cfg.Self) && !d.Revoked && !d.Ended(time.Now()) && !d.Expired(time.Now())
+	isUp := s.gossip[d.ID].Online || s.clients[d.ID].GetConnected() || d.ID == s.tracker.cfg.Self
+	if !isUp || d.Revoked {
+		return false
+	}
+	return !d.Ended(time.Now()) && !d.Expired(time.Now())
 }
 
-// Asleep tells that d has announced its sleep.
+// Asleep reports whether d has announced that it is going to sleep.
 func (s Sight) Asleep(d trust.Device) bool {
-	return s.heard[d.ID].Asleep() && !d.Revoked
+	return s.gossip[d.ID].Asleep() && !d.Revoked
 }
 
-// State is one of the constants above.
+// State returns the State constant that describes d.
 func (s Sight) State(d trust.Device) string {
-	asks, meets := s.meets[d.ID]
-	_, asked := s.tracker.Last(d.ID)
+	pingable, allowed := s.allowedPeers[d.ID]
+	_, pinged := s.tracker.Last(d.ID)
+
 	switch {
 	case d.Revoked:
 		return StateRevoked
@@ -90,13 +98,13 @@ func (s Sight) State(d trust.Device) string {
 		return StateOnline
 	case d.Client != nil:
 		return s.clientState(d)
-	case !meets:
+	case !allowed:
 		return StateNoAccess
-	case s.heard[d.ID].Asleep():
+	case s.gossip[d.ID].Asleep():
 		return StateOffline
-	case s.alone, s.pooled && asks && s.heard[d.ID].Since.IsZero():
+	case s.alone, s.pooled && pingable && s.gossip[d.ID].Since.IsZero():
 		return StateUnknown
-	case asks && !asked && s.heard[d.ID].Since.IsZero():
+	case pingable && !pinged && s.gossip[d.ID].Since.IsZero():
 		return StateNotAsked
 	}
 	return StateOffline

@@ -25,15 +25,16 @@ import (
 )
 
 const (
-	// lookFresh is how long a look at the peers is good for.
-	lookFresh = 2 * time.Second
-	// LookWait is how long a peer has to answer.
+	// pingCacheTime is how long the results of a round of pings are reused.
+	pingCacheTime = 2 * time.Second
+	// LookWait is how long a peer has to answer a ping.
 	LookWait = time.Second
-	// LookAtOnce bounds how many peers are asked at a time.
+	// LookAtOnce bounds how many peers are pinged at a time.
 	LookAtOnce = 64
-	// firstWait is how long a list of machines waits for the first look.
+	// firstWait is how long a list of machines waits for the first round of pings.
 	firstWait = 2 * time.Second
-	// neededFor is how long the path to a machine is looked after once somebody has reached for it.
+	// neededFor is how long a machine is included in the rounds after somebody has tried to reach
+	// it.
 	neededFor = 5 * time.Minute
 )
 
@@ -43,54 +44,56 @@ type Engine interface {
 	Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
 }
 
-// Config of a Tracker.
+// Config configures a Tracker.
 type Config struct {
 	Self   identity.NodeID
 	View   *view.Cache
 	Plan   func() plan.Plan
 	Engine Engine
 	Caller caller.Keys
-	// Picture is what gossip knows of every peer.
+	// Picture returns the gossip state of every peer.
 	Picture func() []gossip.Member
-	// AskGateways asks about some stock WireGuard clients; it may be nil.
+	// AskGateways asks the gateways about some of their stock WireGuard clients. It may be nil.
 	AskGateways func(ctx context.Context, clients []trust.Device) ClientReports
 }
 
-// Tracker finds out who answers, when somebody wants to know.
+// Tracker finds out on demand which peers are reachable, by pinging them, and caches the results.
 type Tracker struct {
 	cfg     Config
 	clients clientPresence
 
-	looking sync.Mutex // one look at a time; others wait and share it
+	roundMu sync.Mutex // one round of pings at a time; other callers wait and share its result
 
-	mu   sync.Mutex
-	at   time.Time
-	last map[identity.NodeID]Path
-	list []Path
-	// needed is when somebody last reached for a machine.
+	mu         sync.Mutex
+	roundAt    time.Time
+	last       map[identity.NodeID]Path // the latest result for each peer
+	roundPaths []Path
+	// needed holds when somebody last tried to reach each machine.
 	needed map[identity.NodeID]time.Time
 }
 
-// New makes a Tracker, and starts nothing.
+// New returns a Tracker. It starts no goroutine.
 func New(cfg Config) *Tracker {
 	return &Tracker{cfg: cfg, last: map[identity.NodeID]Path{}, needed: map[identity.NodeID]time.Time{}}
 }
 
-// Look tells about every peer that is not hidden here, in the order of the plan: at most
-// lookFresh old, and within little more than LookWait.
+// Look pings the peers that are not hidden from this machine, and returns their paths in the order
+// of the plan. The result is at most pingCacheTime old, and takes little more than LookWait.
 func (t *Tracker) Look(ctx context.Context) []Path {
-	t.looking.Lock()
-	defer t.looking.Unlock()
+	t.roundMu.Lock()
+	defer t.roundMu.Unlock()
+
 	t.mu.Lock()
-	if time.Since(t.at) < lookFresh {
+	if time.Since(t.roundAt) < pingCacheTime {
 		defer t.mu.Unlock()
-		return t.list
+		return t.roundPaths
 	}
 	t.mu.Unlock()
-	now := t.cfg.Plan()
-	peers := now.Mesh.Peers
-	silent := now.Silent
-	if log := t.cfg.View.Shown(t.cfg.Self); log.Hides() { // a relay meets the machines of all customers
+
+	currentPlan := t.cfg.Plan()
+	peers := currentPlan.Mesh.Peers
+	silent := currentPlan.Silent
+	if log := t.cfg.View.Shown(t.cfg.Self); log.Hides() { // a relay has the machines of all customers as peers
 		hidden := func(id identity.NodeID) bool {
 			_, shown := log.Device(id)
 			return !shown
@@ -98,12 +101,13 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 		peers = slices.DeleteFunc(slices.Clone(peers), func(p mesh.Peer) bool { return hidden(p.ID) })
 		silent = slices.DeleteFunc(slices.Clone(silent), hidden)
 	}
+
 	list := make([]Path, len(peers)+len(silent))
 	var g errgroup.Group
 	g.SetLimit(LookAtOnce)
-	asks := t.asks(now)
+	shouldPing := t.pingFilter(currentPlan)
 	for i, peer := range peers {
-		if !asks(peer.ID) {
+		if !shouldPing(peer.ID) {
 			list[i] = Path{ID: peer.ID, Reason: "no tunnel is open; one opens when it is needed", Said: fault.Said{Code: fault.TunnelClosed}}
 			continue
 		}
@@ -118,19 +122,22 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	for i, id := range silent {
 		list[len(peers)+i] = Path{ID: id, Reason: NotUp, Said: fault.Said{Code: fault.NotUp}}
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.at = time.Now()
-	t.list = list
+	t.roundAt = time.Now()
+	t.roundPaths = list
 	return list
 }
 
-// asks tells which peers a look pings. A ping opens a tunnel, so that a machine with many
-// peers in a large mesh asks only controllers, and machines that somebody has needed lately.
-func (t *Tracker) asks(p plan.Plan) func(identity.NodeID) bool {
+// pingFilter returns a function that reports whether Look should ping a peer. A ping opens a
+// tunnel, so a machine with many peers in a large mesh pings only controllers and recently needed
+// machines.
+func (t *Tracker) pingFilter(p plan.Plan) func(identity.NodeID) bool {
 	if p.Pool == nil || len(p.Mesh.Peers) < plan.OnePool {
 		return func(identity.NodeID) bool { return true }
 	}
+
 	ids := t.cfg.View.Now().Log.Controllers()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -141,23 +148,24 @@ func (t *Tracker) asks(p plan.Plan) func(identity.NodeID) bool {
 	return func(id identity.NodeID) bool { return mesh.Among(ids, id) }
 }
 
-// need notes that somebody wants to reach a machine.
-func (t *Tracker) need(id identity.NodeID) {
+// markNeeded notes that somebody wants to reach a machine.
+func (t *Tracker) markNeeded(id identity.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.needed[id] = time.Now()
 }
 
-// first looks at the peers where nobody has since this node started, so that a
-// list of machines does not say of all that they were never asked. In a large
-// mesh that is true of some, as a look at many that are off takes longer.
-func (t *Tracker) first(ctx context.Context) {
+// ensureFirstRound pings the peers if that has not happened since this node started, so that a list
+// of machines does not show them all as not asked. In a large mesh some may still be shown so,
+// because pinging many offline machines takes longer than firstWait.
+func (t *Tracker) ensureFirstRound(ctx context.Context) {
 	t.mu.Lock()
-	asked := !t.at.IsZero()
+	hasPinged := !t.roundAt.IsZero()
 	t.mu.Unlock()
-	if asked {
+	if hasPinged {
 		return
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -170,7 +178,7 @@ func (t *Tracker) first(ctx context.Context) {
 	}
 }
 
-// Last is what was heard of a peer when it was asked last, without asking it.
+// Last returns the result of the latest ping to a peer. It sends no ping.
 func (t *Tracker) Last(id identity.NodeID) (Path, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,15 +186,16 @@ func (t *Tracker) Last(id identity.NodeID) (Path, bool) {
 	return path, ok
 }
 
-// between says why no member carries packets to a peer either; a peer that is
-// such a member itself is left without.
-func between(c mesh.Config, peer mesh.Peer) (words string, said fault.Said) {
+// explainNoRelay returns a message suffix and a code that say why a peer is not reachable through a
+// relay either. The suffix is empty if the peer is a relay itself.
+func explainNoRelay(c mesh.Config, peer mesh.Peer) (suffix string, code fault.Said) {
 	if peer.Home == peer.ID {
 		return "", fault.Said{Code: fault.NoPong}
 	}
 	if len(c.Relays) == 0 {
 		return ", and there is no relay that both can reach", fault.Said{Code: fault.NoPongNorMember}
 	}
+
 	for _, r := range c.Relays {
 		if r.ID == peer.Home {
 			return ", nor through the relay " + r.Name + ", to which it was last connected", fault.Said{Code: fault.NoPongNorThere, Args: []string{r.Name}}
@@ -195,7 +204,7 @@ func between(c mesh.Config, peer mesh.Peer) (words string, said fault.Said) {
 	return ", and it is not connected to a relay", fault.Said{Code: fault.NoPongNorHome}
 }
 
-// relayName is what a relay is called here: one of a hidden customer has no name.
+// relayName returns the name to show for a relay. A hidden customer's relay stays anonymous.
 func (t *Tracker) relayName(name string) string {
 	if log := t.cfg.View.Shown(t.cfg.Self); name != "" && log.Hides() {
 		if _, shown := log.DeviceByName(name); !shown {
@@ -205,7 +214,7 @@ func (t *Tracker) relayName(name string) string {
 	return name
 }
 
-// Ask asks one peer until it answers or ctx ends.
+// Ask pings one peer until it answers or ctx ends, and records the result.
 func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 	out := Path{ID: peer.ID}
 	pong, err := t.cfg.Engine.Ping(ctx, peer.ID)
@@ -221,31 +230,32 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 		out.Reason = "the tunnel to it is not set up yet"
 		out.Said.Code = fault.NoTunnel
 	default:
-		var words string
+		var suffix string
 		relays := slices.Clone(t.cfg.Plan().Mesh.Relays)
 		for i, r := range relays {
 			relays[i].Name = t.relayName(r.Name)
 		}
-		words, out.Said = between(mesh.Config{Relays: relays}, peer)
+		suffix, out.Said = explainNoRelay(mesh.Config{Relays: relays}, peer)
 		out.Said.Args = append([]string{strconv.Itoa(len(peer.Endpoints))}, out.Said.Args...)
-		out.Reason = fmt.Sprintf("no answer from its %d known addresses%s", len(peer.Endpoints), words)
+		out.Reason = fmt.Sprintf("no answer from its %d known addresses%s", len(peer.Endpoints), suffix)
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before, seen := t.last[peer.ID]
 	out.Since = time.Now()
-	if seen && before.Online == out.Online && before.Pong.Kind == out.Pong.Kind &&
-		before.Pong.Via == out.Pong.Via && before.Pong.Endpoint == out.Pong.Endpoint {
+	sameRoute := before.Pong.Kind == out.Pong.Kind && before.Pong.Via == out.Pong.Via && before.Pong.Endpoint == out.Pong.Endpoint
+	if seen && before.Online == out.Online && sameRoute {
 		out.Since = before.Since
 	}
 	t.last[peer.ID] = out
 	return out
 }
 
-// Picture is Heard as a list, sorted by ID.
+// Picture returns the gossip state of the peers, sorted by ID.
 func (t *Tracker) Picture() []gossip.Member { return t.cfg.Picture() }
 
-// Heard tells how the peers are, as far as gossip knows.
+// Heard returns the gossip state of the peers, keyed by ID.
 func (t *Tracker) Heard() map[identity.NodeID]gossip.Member {
 	picture := t.cfg.Picture()
 	out := make(map[identity.NodeID]gossip.Member, len(picture))

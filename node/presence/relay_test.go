@@ -18,7 +18,7 @@ func TestWhyNoMemberCarriesPackets(t *testing.T) {
 		"nor through the relay hq":     {[]mesh.Relay{{ID: identity.NodeID{2}, Name: "x"}, hq}, hq.ID},
 		"not connected to a relay":     {[]mesh.Relay{hq}, identity.NodeID{}},
 	} {
-		got, _ := between(mesh.Config{Relays: c.all}, mesh.Peer{ID: identity.NodeID{9}, Home: c.home})
+		got, _ := explainNoRelay(mesh.Config{Relays: c.all}, mesh.Peer{ID: identity.NodeID{9}, Home: c.home})
 		if !strings.Contains(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
@@ -27,7 +27,7 @@ func TestWhyNoMemberCarriesPackets(t *testing.T) {
 
 func TestAMemberIsNoWayToItself(t *testing.T) {
 	hq := mesh.Relay{ID: identity.NodeID{1}, Name: "hq"}
-	if got, _ := between(mesh.Config{Relays: []mesh.Relay{hq}}, mesh.Peer{ID: hq.ID, Home: hq.ID}); got != "" {
+	if got, _ := explainNoRelay(mesh.Config{Relays: []mesh.Relay{hq}}, mesh.Peer{ID: hq.ID, Home: hq.ID}); got != "" {
 		t.Errorf("%q", got)
 	}
 }
