@@ -1,36 +1,37 @@
 package problem
 
-// Code names a kind of problem for programs, and the sentence that a page says
-// in its own language. The list only grows, and what each means stays; behind
-// each stands what its Args are. A test of the pages reads it here.
+// Code identifies a kind of problem for programs, and selects the message that the web console
+// shows in the user's language. Codes are only ever added, and keep their meaning. A code's
+// trailing comment lists its Problem.Args, separated by commas; a test of the console parses these
+// comments.
 type Code string
 
-// Of the controllers, as seen from here.
+// Problems with the controllers, as this machine sees them.
 const (
-	NoController     Code = "no-controller" // how many there are
+	NoController     Code = "no-controller" // number of controllers
 	NoControllerLeft Code = "no-controller-left"
-	NoLeader         Code = "no-leader"       // how many answer, how many there are
+	NoLeader         Code = "no-leader"       // number that respond, number of controllers
 	ControllerDown   Code = "controller-down" // name
 	OneController    Code = "one-controller"
 	OneVoter         Code = "one-voter"
 	TwoVoters        Code = "two-voters"
-	NearLimit        Code = "near-limit"       // the limit's word, percent, whose
+	NearLimit        Code = "near-limit"       // Limit.Word, percent, Limit.Whose
 	ControllersFull  Code = "controllers-full" // percent, the members to upgrade
-	FewOpenFiles     Code = "few-open-files"   // the limit, what is needed
+	FewOpenFiles     Code = "few-open-files"   // the limit, the number needed
 )
 
-// Of other machines.
+// Problems with other machines.
 const (
 	DeviceOffline  Code = "device-offline"  // name
 	DeviceNeverUp  Code = "device-never-up" // name
 	DevicesOffline Code = "devices-offline" // how many, some names
 	DevicesUnknown Code = "devices-unknown" // how many
 	Alone          Code = "alone"           // how many machines there are
-	SameKey        Code = "same-key"        // name, whose key it states
+	SameKey        Code = "same-key"        // name, the machine whose key it announces
 	Copied         Code = "copied"          // name, where one runs, where the other runs
 	LogDiffers     Code = "log-differs"     // name, entries
 	LogWentBack    Code = "log-went-back"   // name, entries now, entries before
-	LeftBehind     Code = "left-behind"     // who, time, then those that remain of person, machine and grant
+	LeftBehind     Code = "left-behind"     // name, time, then whichever remain of person, machine and grant
 	// Machines of an older version, which hold a feature back.
 	OlderControllers Code = "older-controllers" // names
 	OlderMembers     Code = "older-members"     // names
@@ -39,7 +40,7 @@ const (
 	OlderJobs        Code = "older-jobs"        // names of controllers
 )
 
-// Of this machine.
+// Problems with this machine.
 const (
 	CannotJoin         Code = "cannot-join"
 	WaitsForApproval   Code = "waits-for-approval"
@@ -49,7 +50,7 @@ const (
 	MembersExpired     Code = "members-expired"    // names, one of them
 	RecordTooEarly     Code = "record-too-early"   // day it begins
 	ClockBehind        Code = "clock-behind"       // time of the newest entry
-	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
+	RecordEnds         Code = "record-ends"        // day it ends, day the mesh drops the machine
 	RecordEnded        Code = "record-ended"       // day it ended
 	AccessEnds         Code = "access-ends"        // time
 	Removed            Code = "removed"
@@ -72,13 +73,13 @@ const (
 	RecoveryKey        Code = "recovery-key" // file
 )
 
-// Of this machine's public name.
+// Problems with this machine's public name.
 const (
 	NoCertificate         Code = "no-certificate"          // name, why
 	CertificateNotRenewed Code = "certificate-not-renewed" // name, why
 )
 
-// Of routes and forwarding on this machine.
+// Problems with routes and forwarding on this machine.
 const (
 	NoNftables        Code = "no-nftables"
 	ForwardingFailed  Code = "forwarding-failed"  // why
@@ -87,7 +88,7 @@ const (
 	ExitUnusable      Code = "exit-unusable"      // exit, why
 )
 
-// Of what all agree on.
+// Problems with the mesh's replicated state.
 const (
 	NoPolicy          Code = "no-policy" // revision
 	HistoryDiffers    Code = "history-differs"
@@ -104,7 +105,7 @@ const (
 	LongWindow        Code = "long-window"         // what is muted, the author, the last day or nothing if it recurs, the ID
 )
 
-// Of a controller that was restored or rolled back.
+// Problems with a controller that was restored or rolled back.
 const (
 	CatchingUp        Code = "catching-up"
 	CatchUpBlocked    Code = "catch-up-blocked"    // why, what to do; both in English
@@ -116,10 +117,11 @@ const (
 	NotRecorded       Code = "not-recorded"        // controller
 )
 
-// AfterRollback begins the hint of a problem that a rolled-back controller causes as well as a dishonest one.
+// AfterRollback begins the hint for a problem that either a rolled-back or a dishonest controller
+// can cause.
 const AfterRollback = "if the controller was rolled back, warren down, warren controllers recover and warren up there; otherwise "
 
-// Of sites: on a gateway, and on the members that use it.
+// Problems with sites, reported on a gateway and on the members that use it.
 const (
 	LANNoCarrier      Code = "lan-no-carrier"      // prefixes
 	LANNoRoute        Code = "lan-no-route"        // prefixes
@@ -129,7 +131,7 @@ const (
 	GatewayFailedOver Code = "gateway-failed-over" // site, the gateway in use, the first one
 )
 
-// Of the audit log.
+// Problems with the audit log.
 const (
 	AuditContradicted Code = "audit-contradicted" // controller
 	AuditRefuted      Code = "audit-refuted"      // controller
@@ -142,10 +144,12 @@ const (
 // AppointAdmin is the hint for a mesh in which no admin's key is left.
 const AppointAdmin = "warren technicians recover NAME --recovery-key FILE"
 
-// RenewHint is the hint for a machine whose membership has expired by the reader's clock.
+// RenewHint returns the hint for a machine whose membership has expired according to the local
+// clock.
 func RenewHint(machine string) string {
 	return "check this machine's clock first; if it is right, renew the membership on an admin's machine: warren approve " + machine
 }
 
-// ClockBehindHint is the hint for a machine whose clock is before its trust log.
+// ClockBehindHint is the hint for a machine whose clock is behind the newest entry of its trust
+// log.
 const ClockBehindHint = "set the machine's clock; if it is right, set that of the admin or controller that signed last, and then apply any change of the policy"

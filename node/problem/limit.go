@@ -5,27 +5,28 @@ import (
 	"strconv"
 )
 
-// nearPercent is how much of a limit is used when people are warned.
+// nearPercent is the usage of a limit, in percent, from which users are warned.
 const nearPercent = 80
 
-// Limit is something of which a mesh or a machine can hold only so much.
+// Limit describes a capacity limit of a mesh or a machine, for warning before it is reached.
 type Limit struct {
 	// Word identifies the limit in the console's texts.
 	Word string
 	// Of names what is limited, ready to follow "the limit on".
 	Of string
-	// Then says what happens at the limit, and Hint what makes room.
+	// Then says what happens at the limit, and Hint says how to free capacity.
 	Then, Hint string
-	// Whose is the technician or the machine, if each has a limit of their own.
+	// Whose names the technician or the machine, if each has a separate limit.
 	Whose string
 }
 
-// Check returns a warning if used is near most, and otherwise nothing.
-func (l Limit) Check(used, most int64) []Problem {
-	if most <= 0 || used*100/most < nearPercent {
+// Check returns a warning if used is near capacity, and otherwise nothing.
+func (l Limit) Check(used, capacity int64) []Problem {
+	if capacity <= 0 || used*100/capacity < nearPercent {
 		return nil
 	}
-	percent := strconv.FormatInt(min(used*100/most, 100), 10)
+
+	percent := strconv.FormatInt(min(used*100/capacity, 100), 10)
 	if l.Whose != "" {
 		l.Of += " of " + l.Whose
 	}
@@ -35,5 +36,6 @@ func (l Limit) Check(used, most int64) []Problem {
 	}}
 }
 
-// IsLimit tells that a code warns of a limit. Admins' machines repeat those of the controllers.
+// IsLimit reports whether a code warns about a limit. Admins' machines also show the controllers'
+// warnings of this kind.
 func (c Code) IsLimit() bool { return c == NearLimit || c == ControllersFull }

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// List is what is wrong on one node. Any part may report to it from any
-// goroutine. The zero value is ready; a nil one keeps nothing.
+// List holds the current problems of one node. It is safe for concurrent use. The zero value is
+// ready, and a nil List stores nothing.
 type List struct {
 	mu       sync.Mutex
 	reported map[key]Problem
-	began    map[key]time.Time // of all that the last Now gave
+	began    map[key]time.Time // when each problem that Now last returned began
 }
 
 type key struct {
@@ -22,12 +22,13 @@ type key struct {
 
 func (p Problem) key() key { return key{p.Code, p.Target, p.ID} }
 
-// Report says that p is so until Resolve is called for its code and target. Who
-// reports it again changes its words, not when it began.
+// Report records p until Resolve is called for its code and target. Reporting it again updates its
+// text, but not the time at which it began.
 func (l *List) Report(p Problem) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.Since.IsZero() {
@@ -36,31 +37,34 @@ func (l *List) Report(p Problem) {
 			p.Since = before.Since
 		}
 	}
+
 	if l.reported == nil {
 		l.reported = map[key]Problem{}
 	}
 	l.reported[p.key()] = p
 }
 
-// Resolve says that a reported problem is over; it may not have been there.
+// Resolve removes a reported problem, if it is there.
 func (l *List) Resolve(code Code, target string) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.reported, key{code: code, target: target})
 }
 
-// Now gives all there is, the worst first: what was reported, and found, which
-// is everything that parts had to say when they were asked; of two that are the
-// same the first counts. Where here is not empty it stands for Here.
-func (l *List) Now(here string, found ...Problem) []Problem {
+// Now returns all current problems, the worst first. It merges the reported problems with found,
+// which holds the problems that the caller has just collected from the node's parts. Of two
+// duplicates, the first counts. Unless selfName is empty, it replaces the target Here.
+func (l *List) Now(selfName string, found ...Problem) []Problem {
 	if l == nil {
 		l = &List{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := time.Now()
 	all := make(map[key]Problem, len(l.reported)+len(found))
 	for k, p := range l.reported {
@@ -78,15 +82,17 @@ func (l *List) Now(here string, found ...Problem) []Problem {
 		}
 		all[p.key()] = p
 	}
+
 	l.began = make(map[key]time.Time, len(all))
 	out := make([]Problem, 0, len(all))
 	for k, p := range all {
 		l.began[k] = p.Since
-		if p.Target == Here && here != "" {
-			p.Target = here
+		if p.Target == Here && selfName != "" {
+			p.Target = selfName
 		}
 		out = append(out, p)
 	}
-	slices.SortFunc(out, order)
+
+	slices.SortFunc(out, bySeverityAndAge)
 	return out
 }
