@@ -20,49 +20,51 @@ import (
 const (
 	// batchSize bounds the entries of one command, far below the command's own limit in bytes.
 	batchSize = 64
-	// raceTime is how long an Appender signs anew while others get their entries in first.
-	raceTime = 2 * time.Minute
+	// contentionTimeout is how long an Appender signs again while other writers commit their
+	// entries first.
+	contentionTimeout = 2 * time.Minute
 )
 
-// Replica is a controller's copy of the state, and its way to the leader.
+// Replica is a controller's copy of the replicated state, through which it also reaches the leader.
 type Replica interface {
 	State() *state.State
-	// Current returns when State holds all that was ordered before.
+	// Current waits until State has everything that was committed before the call.
 	Current(ctx context.Context) error
 	Propose(ctx context.Context, body proto.Message) (revision uint64, err error)
 }
 
-// Appender appends the entries that a controller signs for their place and time alone:
-// admissions and renewals. Each entry names the one before it, so of entries that are signed at
-// the same time only one can be ordered. The Appender therefore signs all that wait as one
-// chain, and proposes them in one command.
+// Appender appends admissions and renewals to the trust log. A controller signs these entries,
+// vouching only for their position and time. Each entry names its predecessor, so only one of
+// several concurrently signed entries could be committed. The Appender therefore signs all waiting
+// entries as one chain, and proposes them in one command.
 type Appender struct {
 	replica Replica
 	key     ed25519.PrivateKey
-	turn    chan struct{} // full while a caller works for all
+	busy    chan struct{} // full while a batch is being committed
 
 	mu      sync.Mutex
-	waiting []*appending
+	waiting []*appendRequest
 }
 
-type appending struct {
+type appendRequest struct {
 	body   any
 	done   func(*trust.Log) bool
 	result chan error
 }
 
-// NewAppender signs with a controller's key.
+// NewAppender returns an Appender that signs with a controller's key.
 func NewAppender(replica Replica, key ed25519.PrivateKey) *Appender {
-	return &Appender{replica: replica, key: key, turn: make(chan struct{}, 1)}
+	return &Appender{replica: replica, key: key, busy: make(chan struct{}, 1)}
 }
 
-// Append returns when an entry with body is ordered, or done says that the log has its effect.
+// Append waits until an entry with body is committed, or done reports that the log has its effect.
 // It may call done from another goroutine, and after ctx has ended.
 func (a *Appender) Append(ctx context.Context, body any, done func(*trust.Log) bool) error {
-	own := &appending{body, done, make(chan error, 1)}
+	own := &appendRequest{body, done, make(chan error, 1)}
 	a.mu.Lock()
 	a.waiting = append(a.waiting, own)
 	a.mu.Unlock()
+
 	for {
 		select {
 		case err := <-own.result:
@@ -70,75 +72,83 @@ func (a *Appender) Append(ctx context.Context, body any, done func(*trust.Log) b
 		case <-ctx.Done():
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			a.waiting = slices.DeleteFunc(a.waiting, func(w *appending) bool { return w == own })
+			a.waiting = slices.DeleteFunc(a.waiting, func(w *appendRequest) bool { return w == own })
 			return ctx.Err()
-		case a.turn <- struct{}{}:
-			go func() { // ends within raceTime for each entry, and no caller's end may cut it short
-				defer func() { <-a.turn }()
-				a.order(context.WithoutCancel(ctx), a.next())
+		case a.busy <- struct{}{}:
+			go func() { // ends within contentionTimeout for each entry; no single caller may cancel it
+				defer func() { <-a.busy }()
+				a.commitBatch(context.WithoutCancel(ctx), a.takeBatch())
 			}()
 		}
 	}
 }
 
-func (a *Appender) next() []*appending {
+func (a *Appender) takeBatch() []*appendRequest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	n := min(len(a.waiting), batchSize)
 	batch := slices.Clone(a.waiting[:n])
 	a.waiting = slices.Delete(a.waiting, 0, n)
 	return batch
 }
 
-// order gives each of batch its result.
-func (a *Appender) order(ctx context.Context, batch []*appending) {
-	race, cancel := context.WithTimeout(ctx, raceTime)
+// commitBatch commits a batch, and sends each request its result.
+func (a *Appender) commitBatch(ctx context.Context, batch []*appendRequest) {
+	retryCtx, cancel := context.WithTimeout(ctx, contentionTimeout)
 	defer cancel()
+
 	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 	var err error
 	for len(batch) > 0 {
-		if err = a.replica.Current(race); err != nil {
+		if err = a.replica.Current(retryCtx); err != nil {
 			break
 		}
 		var entries []*warrenv1.Statement
-		if batch, entries = a.sign(batch); len(entries) == 0 {
+		batch, entries = a.signChain(batch)
+		if len(entries) == 0 {
 			return
 		}
-		_, err = a.replica.Propose(race, &warrenv1.EntriesAppended{Entries: entries})
+
+		_, err = a.replica.Propose(retryCtx, &warrenv1.EntriesAppended{Entries: entries})
 		if errors.Is(err, state.ErrStale) { // another controller, or an admin, was first
-			if !backoff.Wait(race) {
+			if !backoff.Wait(retryCtx) {
 				err = fault.New(fault.Unavailable, "too many changes at once").Try("again")
 				break
 			}
 			continue
 		}
-		// The state takes all or none, so find out which one it refuses.
+
+		// The state accepts all entries or none, so bisect the batch to find the refused entry.
 		if err != nil && len(batch) > 1 && fault.KindOf(Fault(err)) != fault.Unavailable {
-			a.order(ctx, batch[:len(batch)/2])
-			a.order(ctx, batch[len(batch)/2:])
+			a.commitBatch(ctx, batch[:len(batch)/2])
+			a.commitBatch(ctx, batch[len(batch)/2:])
 			return
 		}
 		break
 	}
+
 	for _, w := range batch {
 		w.result <- err
 	}
 }
 
-// sign makes a chain of entries on top of the log. It answers those of batch that need none, or
-// that the log refuses, so that nothing is written for them.
-func (a *Appender) sign(batch []*appending) (rest []*appending, entries []*warrenv1.Statement) {
-	ordered := a.replica.State().Snapshot().Log()
-	log := ordered
+// signChain signs a chain of entries on top of the log, and returns it with the requests that
+// depend on it. Requests that need no entry, or that the log refuses, get their results at once, so
+// that nothing is written for them.
+func (a *Appender) signChain(batch []*appendRequest) (rest []*appendRequest, entries []*warrenv1.Statement) {
+	committed := a.replica.State().Snapshot().Log()
+	log := committed
 	for _, w := range batch {
-		if w.done(ordered) {
+		if w.done(committed) {
 			w.result <- nil
 			continue
 		}
-		if w.done(log) { // the same request twice: it shares the first one's fate
+		if w.done(log) { // a duplicate request gets the same result as the first
 			rest = append(rest, w)
 			continue
 		}
+
 		entry, err := trust.SignEntry(log.Draft(time.Now(), w.body), a.key)
 		if err != nil {
 			w.result <- err
@@ -149,6 +159,7 @@ func (a *Appender) sign(batch []*appending) (rest []*appending, entries []*warre
 			w.result <- fault.New(fault.Denied, "%w", err)
 			continue
 		}
+
 		log = grown
 		rest = append(rest, w)
 		entries = append(entries, entry)

@@ -16,28 +16,29 @@ import (
 	"warren/node/fault"
 )
 
-// Cluster is the Proposer of a controller: through its own replica where it
-// leads, else through the one that does. Before its replica has caught up, and
-// once its right is revoked, it is as Remote.
+// Cluster is the Proposer that a controller uses to commit commands. It uses its own Raft replica
+// if it is the leader, and otherwise calls the leader. It behaves like Remote before its replica
+// has caught up, and once its controller role is revoked.
 type Cluster struct {
 	Local
 	Remote Remote
 	Self   identity.NodeID
-	// IsController tells that this machine is still a controller.
+	// IsController reports whether this machine is still a controller.
 	IsController func() bool
-	// Fenced tells that a controller must stay out of the cluster although nobody has revoked it. It may be nil.
+	// Fenced reports whether a controller must stay out of the cluster although it is not revoked.
+	// It may be nil.
 	Fenced func(identity.NodeID) bool
 	// Upgraded is when this node first ran this version of warren.
 	Upgraded time.Time
-	// OnProbation tells that the previous version of warren may yet be put back here. It may be nil.
+	// OnProbation reports whether this node's upgrade may still be rolled back. It may be nil.
 	OnProbation func() bool
 
-	lines   leaderConn
-	seating sync.Mutex // one change of the cluster at a time
+	leaderConn   leaderConn
+	membershipMu sync.Mutex // allows one change of the cluster's membership at a time
 }
 
-// Propose implements Proposer. The replica here has the change when it
-// returns, as far as it is not cut off.
+// Propose implements Proposer. When it returns, the local replica has the change, unless this
+// controller is cut off.
 func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, error) {
 	if !c.IsController() {
 		return c.Remote.Propose(ctx, body)
@@ -45,58 +46,62 @@ func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, erro
 	if err := c.awaitRelease(ctx, body, CatchUpTime); err != nil {
 		return 0, err
 	}
-	made, err := command.New(body)
+
+	cmd, err := command.New(body)
 	if err != nil {
 		return 0, err
 	}
-	raw, err := made.Encode()
+	raw, err := cmd.Encode()
 	if err != nil {
 		return 0, err
 	}
+
 	var revision uint64
-	err = c.lead(ctx, Patience, func(ctx context.Context) error {
+	err = c.callLeader(ctx, Patience, func(ctx context.Context) error {
 		revision, err = c.ProposeHere(ctx, body)
 		return err
-	}, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Council.Order(ctx, &warrenv1.OrderRequest{Command: raw})
+	}, func(ctx context.Context, leader *client.Controller) error {
+		res, err := leader.Council.Order(ctx, &warrenv1.OrderRequest{Command: raw})
 		revision = res.GetRevision()
 		return err
 	})
 	if err != nil {
-		return revision, sentinel(err)
+		return revision, restoreSentinel(err)
 	}
-	if made.Kind == command.RowsChanged { // readers of rows call Current, and a follower is up to 100 ms behind
+
+	if cmd.Kind == command.RowsChanged { // readers of rows call Current, and a follower is up to 100 ms behind
 		return revision, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	_ = c.Store.Reach(ctx, revision) // it is ordered, whether it has come here or not
+	_ = c.Store.Reach(ctx, revision) // the command is committed, even if it has not arrived here
 	return revision, nil
 }
 
-// Current makes the next read of this controller's replica linearisable,
-// whoever leads.
+// Current makes the next read of this controller's replica linearisable, whichever controller
+// leads.
 func (c *Cluster) Current(ctx context.Context) error {
 	var revision uint64
-	err := c.lead(ctx, Patience, func(ctx context.Context) error {
+	err := c.callLeader(ctx, Patience, func(ctx context.Context) error {
 		var err error
 		revision, err = c.Local.Current(ctx)
 		return err
-	}, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Council.Current(ctx, &warrenv1.CurrentRequest{})
+	}, func(ctx context.Context, leader *client.Controller) error {
+		res, err := leader.Council.Current(ctx, &warrenv1.CurrentRequest{})
 		revision = res.GetRevision()
 		return err
 	})
 	if err != nil {
-		return sentinel(err)
+		return restoreSentinel(err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 	return Fault(c.Store.Reach(ctx, revision))
 }
 
-// Confirmed is Current for a caller that may run while this controller has no log, as on a
-// read-only disk.
+// Confirmed reports whether Current succeeds. It may also be called while this controller has no
+// log, as on a read-only disk.
 func (c *Cluster) Confirmed(ctx context.Context) bool {
 	return c.IsController() && c.Current(ctx) == nil
 }
@@ -112,12 +117,13 @@ func (c *Cluster) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerRe
 	return LedgerOf(c.Store.State().Snapshot(), claims), nil
 }
 
-// caughtUp tells that the replica can be read. A controller that knows no
-// other waits for its own.
+// caughtUp reports whether reads should use the local replica. A controller that knows no other
+// controller always uses it, and waits for it if necessary.
 func (c *Cluster) caughtUp() bool {
 	if !c.IsController() {
 		return false
 	}
+
 	select {
 	case <-c.Founded:
 		return true
@@ -126,60 +132,62 @@ func (c *Cluster) caughtUp() bool {
 	}
 }
 
-// Leads tells whether this controller is the leader, as far as it knows.
+// Leads reports whether this controller is the leader, as far as it knows.
 func (c *Cluster) Leads() bool {
 	leader, known := c.Store.Leader()
 	return known && leader == c.Self
 }
 
-// lead has the leader answer: here where this controller leads, else there. No
-// more than Patience is spent on finding it, and limit in all. Only what was
-// certainly not begun is tried again.
-func (c *Cluster) lead(ctx context.Context, limit time.Duration, here func(context.Context) error, there func(context.Context, *client.Controller) error) error {
+// callLeader runs a request on the leader: with local if this controller leads, and otherwise with
+// remote. It spends at most the timeout Patience on finding the leader, and limit in all. It
+// retries only requests that certainly had no effect.
+func (c *Cluster) callLeader(ctx context.Context, limit time.Duration, local func(context.Context) error, remote func(context.Context, *client.Controller) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	patience := time.After(Patience)
+
+	timeout := time.After(Patience)
 	var last error
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
 		changed := c.Store.Changed()
 		if c.IsController() && c.Leads() {
-			err := here(ctx)
-			if !again(err) {
+			err := local(ctx)
+			if !isRetryable(err) {
 				return err
 			}
 			last = err
 		} else {
-			for _, controller := range c.controllers() {
-				err := asked(ctx, func(ctx context.Context) error { return c.lines.ask(ctx, c.Remote, controller, there) })
-				if !again(err) {
+			for _, controller := range c.leaderCandidates() {
+				err := callController(ctx, func(ctx context.Context) error { return c.leaderConn.withClient(ctx, c.Remote, controller, remote) })
+				if !isRetryable(err) {
 					return err
 				}
-				last = latest(ctx, last, err)
+				last = moreInformativeError(ctx, last, err)
 			}
 		}
+
 		select {
 		case <-changed:
 		case <-time.After(wait):
-		case <-patience:
-			return leaderless(last)
+		case <-timeout:
+			return noLeaderError(last)
 		case <-ctx.Done():
-			return leaderless(last)
+			return noLeaderError(last)
 		}
 	}
 }
 
-func leaderless(last error) error {
+func noLeaderError(last error) error {
 	if last == nil {
 		last = errors.New("no other is known")
 	}
-	if fault.Of(last).Reason == "no-leader" { // it says so itself
+	if fault.Of(last).Reason == "no-leader" { // the error already says so
 		return last
 	}
 	return fault.New(fault.Unavailable, "no controller leads at the moment: %w", last).Try("again in a moment").Because("no-leader")
 }
 
-// controllers are the leader's, where it is known, else all.
-func (c *Cluster) controllers() []Controller {
+// leaderCandidates returns only the leader if it is known, and otherwise all controllers.
+func (c *Cluster) leaderCandidates() []Controller {
 	controllers := c.Remote.Controllers()
 	leader, known := c.Store.Leader()
 	if at := slices.IndexFunc(controllers, func(d Controller) bool { return d.Node == leader }); known && at >= 0 {
@@ -188,33 +196,37 @@ func (c *Cluster) controllers() []Controller {
 	return controllers
 }
 
-// leaderConn keeps the way to the leader open from one question to the next.
+// leaderConn keeps the connection to the leader open between requests.
 type leaderConn struct {
 	mu         sync.Mutex
 	controller Controller
-	line       *client.Controller
+	conn       *client.Controller
 }
 
-func (l *leaderConn) ask(ctx context.Context, from Remote, controller Controller, ask func(context.Context, *client.Controller) error) error {
+// withClient passes a client of the controller to call. It replaces the cached client if the
+// controller or its addresses have changed.
+func (l *leaderConn) withClient(ctx context.Context, from Remote, controller Controller, call func(context.Context, *client.Controller) error) error {
 	l.mu.Lock()
-	if l.line == nil || l.controller.Node != controller.Node || !slices.Equal(l.controller.Addresses, controller.Addresses) {
-		if l.line != nil {
-			l.line.Close()
+	if l.conn == nil || l.controller.Node != controller.Node || !slices.Equal(l.controller.Addresses, controller.Addresses) {
+		if l.conn != nil {
+			l.conn.Close()
 		}
-		l.controller, l.line = controller, client.NewController(from.Proxy, from.Key, controller.Node, controller.Addresses)
+		l.controller = controller
+		l.conn = client.NewController(from.Proxy, from.Key, controller.Node, controller.Addresses)
 	}
-	line := l.line
+	conn := l.conn
 	l.mu.Unlock()
-	return ask(ctx, line)
+
+	return call(ctx, conn)
 }
 
-// Close drops the connection that is kept.
+// Close closes the cached connection to the leader.
 func (c *Cluster) Close() {
-	c.lines.mu.Lock()
-	defer c.lines.mu.Unlock()
-	if c.lines.line != nil {
-		c.lines.line.Close()
-		c.lines.line = nil
+	c.leaderConn.mu.Lock()
+	defer c.leaderConn.mu.Unlock()
+	if c.leaderConn.conn != nil {
+		c.leaderConn.conn.Close()
+		c.leaderConn.conn = nil
 	}
 }
 
@@ -223,15 +235,16 @@ func (c *Cluster) AddVoter(ctx context.Context, node identity.NodeID) (voters in
 	if !c.IsController() {
 		return c.Remote.AddVoter(ctx, node)
 	}
-	err = c.lead(ctx, CatchUpTime, func(ctx context.Context) error {
+
+	err = c.callLeader(ctx, CatchUpTime, func(ctx context.Context) error {
 		voters, err = c.AddVoterHere(ctx, node)
 		return err
-	}, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Council.Seat(ctx, &warrenv1.SeatRequest{Node: node[:]})
+	}, func(ctx context.Context, leader *client.Controller) error {
+		res, err := leader.Council.Seat(ctx, &warrenv1.SeatRequest{Node: node[:]})
 		voters = int(res.GetVoters())
 		return err
 	})
-	return voters, sentinel(err)
+	return voters, restoreSentinel(err)
 }
 
 // RemoveController implements Proposer.
@@ -239,13 +252,14 @@ func (c *Cluster) RemoveController(ctx context.Context, node identity.NodeID, re
 	if !c.IsController() {
 		return c.Remote.RemoveController(ctx, node, revocation)
 	}
-	err = c.lead(ctx, 2*Patience, func(ctx context.Context) error {
+
+	err = c.callLeader(ctx, 2*Patience, func(ctx context.Context) error {
 		voters, err = c.RemoveControllerHere(ctx, node, revocation)
 		return err
-	}, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Council.Unseat(ctx, &warrenv1.UnseatRequest{Node: node[:], Revocation: revocation})
+	}, func(ctx context.Context, leader *client.Controller) error {
+		res, err := leader.Council.Unseat(ctx, &warrenv1.UnseatRequest{Node: node[:], Revocation: revocation})
 		voters = int(res.GetVoters())
 		return err
 	})
-	return voters, sentinel(err)
+	return voters, restoreSentinel(err)
 }

@@ -9,7 +9,8 @@ import (
 	"warren/node/fault"
 )
 
-// refusal pairs a sentinel with the word that crosses the wire for it.
+// refusal maps a sentinel error of the replicated state to the fault that represents it on the
+// wire.
 type refusal struct {
 	err    error
 	reason string
@@ -17,7 +18,7 @@ type refusal struct {
 	hint   string
 }
 
-func refusals() []refusal {
+func knownRefusals() []refusal {
 	return []refusal{
 		{state.ErrFounded, "founded", fault.Conflict, ""},
 		{state.ErrStale, "stale", fault.Conflict, "again"},
@@ -34,7 +35,8 @@ func refusals() []refusal {
 	}
 }
 
-// Fault gives what a store or a state refused as a fault; other errors pass.
+// Fault converts an error of the Raft store or the replicated state into a fault for users. It
+// returns other errors unchanged.
 func Fault(err error) error {
 	if err == nil {
 		return nil
@@ -43,7 +45,8 @@ func Fault(err error) error {
 	if errors.As(err, &f) {
 		return err
 	}
-	for _, r := range refusals() {
+
+	for _, r := range knownRefusals() {
 		if errors.Is(err, r.err) {
 			out := fault.New(r.kind, "%w", err).Because(r.reason)
 			if r.hint != "" {
@@ -52,46 +55,49 @@ func Fault(err error) error {
 			return out
 		}
 	}
+
 	switch {
 	case errors.Is(err, store.ErrUnknownOutcome):
-		return meaning(fault.New(fault.Unavailable, "the outcome is not known").Try("check whether it took effect, then again if needed"), err)
+		return withCause(fault.New(fault.Unavailable, "the outcome is not known").Try("check whether it took effect, then again if needed"), err)
 	case errors.Is(err, store.ErrDisk):
 		why := ""
 		if system := syscall.Errno(0); errors.As(err, &system) {
 			why = ": " + system.Error()
 		}
-		return meaning(fault.New(fault.Unavailable, "no controller leads at the moment, and this one's disk cannot be written to%s", why).
+		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment, and this one's disk cannot be written to%s", why).
 			Try("free some space on the controllers").Because("no-leader"), err)
 	case errors.Is(err, store.ErrNoLeader), errors.Is(err, store.ErrNotLeader), errors.Is(err, store.ErrStopped):
-		return meaning(fault.New(fault.Unavailable, "no controller leads at the moment").Try("again in a moment").Because("no-leader"), err)
+		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment").Try("again in a moment").Because("no-leader"), err)
 	}
 	return err
 }
 
-// meaning keeps the cause for programs; its words are the store's own.
-func meaning(f *fault.Error, cause error) error {
+// withCause attaches cause to f for errors.Is, without adding the store's wording to the message.
+func withCause(f *fault.Error, cause error) error {
 	f.Err = cause
 	return f
 }
 
-// sentinel is a fault from the wire with the sentinel it was in its chain.
-func sentinel(err error) error {
+// restoreSentinel reverses Fault for an error from the wire: it adds the sentinel that the fault's
+// reason names to the error's chain.
+func restoreSentinel(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	reason := fault.Of(err).Reason
-	for _, r := range refusals() {
+	for _, r := range knownRefusals() {
 		if r.reason == reason {
-			return &returned{err, r.err}
+			return &sentinelFault{err, r.err}
 		}
 	}
 	return err
 }
 
-// returned reads as the fault and is the sentinel.
-type returned struct {
+// sentinelFault has a fault's message, and matches both the fault and the sentinel.
+type sentinelFault struct {
 	error
-	is error
+	sentinel error
 }
 
-func (r *returned) Unwrap() []error { return []error{r.error, r.is} }
+func (f *sentinelFault) Unwrap() []error { return []error{f.error, f.sentinel} }

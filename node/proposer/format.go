@@ -12,14 +12,15 @@ import (
 	"warren/consensus/state"
 )
 
-// raiseAfter is how long after its upgrade a leader raises the format without need. Until then an
-// upgrade by hand can be undone. Waiting for the need alone would require all controllers to be up then.
+// raiseAfter is how long after its upgrade a leader raises the format, the version of the commands
+// in the Raft log, even if no command needs that. Until then a manual upgrade can be undone.
+// Raising the format only on demand would require all controllers to be up at that moment.
 const raiseAfter = 24 * time.Hour
 
-// JustUpgraded tells that the format is not to be raised yet without need.
+// JustUpgraded reports whether the upgrade is so recent that the format is raised only on demand.
 func (c *Cluster) JustUpgraded() bool { return time.Since(c.Upgraded) <= raiseAfter }
 
-// ProposeHere is Propose on the leader. It raises the format if the command needs that.
+// ProposeHere is the leader's side of Propose. It raises the format if the command needs that.
 func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
 	for {
 		inForce := c.Store.State().Snapshot().Format()
@@ -41,7 +42,8 @@ func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, 
 	}
 }
 
-// acceptedFormat is the newest format that this controller lets the leader bring into force.
+// acceptedFormat returns the newest format that this controller lets the leader enable. While its
+// upgrade may still be rolled back, that is the current format.
 func (c *Cluster) acceptedFormat() uint32 {
 	if c.OnProbation != nil && c.OnProbation() {
 		return c.Store.State().Snapshot().Format()
@@ -49,15 +51,16 @@ func (c *Cluster) acceptedFormat() uint32 {
 	return command.Newest
 }
 
-// RaiseFormat brings the newest format up to wanted into force that every controller
-// with a copy of the log knows. While one does not answer, nothing is raised.
+// RaiseFormat enables the newest format, up to wanted, that every controller with a copy of the log
+// supports. It raises nothing while any of them does not respond.
 func (c *Cluster) RaiseFormat(ctx context.Context, wanted uint32) error {
 	inForce := c.Store.State().Snapshot().Format()
 	if inForce >= wanted {
 		return nil
 	}
+
 	for _, v := range c.Store.Voters() {
-		s, _ := c.standing(ctx, v.Node) // without an answer its format is 0
+		s, _ := c.fetchProgress(ctx, v.Node) // without a response the format is 0
 		wanted = min(wanted, s.GetFormat())
 		if wanted <= inForce {
 			return nil

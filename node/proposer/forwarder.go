@@ -10,22 +10,24 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// leaderWait is how long a Forwarder waits for a leader to show: an election.
+// leaderWait is how long a Forwarder waits for a leader to appear, which is the time of one
+// election.
 const leaderWait = 1500 * time.Millisecond
 
-// Forwarder is the Proposer a controller lends to members. They can ask the next
-// controller, so it does not spend their patience on looking for a leader: a
-// controller that is cut off from the others would spend all of it.
+// Forwarder is the Proposer with which a controller serves members' requests. It gives up quickly
+// if it knows no leader, so that the member can try the next controller. A controller that is cut
+// off from the others would otherwise use up the member's whole timeout.
 type Forwarder struct{ *Cluster }
 
 // Propose implements Proposer.
 func (f Forwarder) Propose(ctx context.Context, body proto.Message) (uint64, error) {
-	if f.IsController() && !f.led(ctx) {
+	if f.IsController() && !f.awaitLeader(ctx) {
 		if err := f.Store.Trouble(); err != nil {
 			return 0, Fault(err)
 		}
-		return 0, leaderless(errors.New("this controller hears of none"))
+		return 0, noLeaderError(errors.New("this controller hears of none"))
 	}
+
 	if f.IsController() {
 		if err := f.awaitRelease(ctx, body, leaderWait); err != nil {
 			return 0, err
@@ -36,16 +38,17 @@ func (f Forwarder) Propose(ctx context.Context, body proto.Message) (uint64, err
 
 // Ledger implements Proposer.
 func (f Forwarder) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
-	if f.caughtUp() && !f.led(ctx) {
-		return nil, leaderless(errors.New("this controller hears of none"))
+	if f.caughtUp() && !f.awaitLeader(ctx) {
+		return nil, noLeaderError(errors.New("this controller hears of none"))
 	}
 	return f.Cluster.Ledger(ctx, claims)
 }
 
-// led waits until a leader is known.
-func (f Forwarder) led(ctx context.Context) bool {
-	enough := time.NewTimer(leaderWait)
-	defer enough.Stop()
+// awaitLeader waits up to leaderWait, and reports whether a leader is known.
+func (f Forwarder) awaitLeader(ctx context.Context) bool {
+	timeout := time.NewTimer(leaderWait)
+	defer timeout.Stop()
+
 	for {
 		changed := f.Store.Changed()
 		if _, known := f.Store.Leader(); known {
@@ -53,7 +56,7 @@ func (f Forwarder) led(ctx context.Context) bool {
 		}
 		select {
 		case <-changed:
-		case <-enough.C:
+		case <-timeout.C:
 			return false
 		case <-ctx.Done():
 			return false

@@ -21,37 +21,39 @@ import (
 // Patience is how long a write waits for a leader.
 const Patience = 10 * time.Second
 
-// Proposer orders commands and lists what only controllers keep.
+// Proposer commits commands to the controllers' Raft log, and reads the state that only they keep.
 type Proposer interface {
-	// Propose orders the command with that body and gives its revision.
+	// Propose commits the command with that body, and returns its revision.
 	Propose(ctx context.Context, body proto.Message) (revision uint64, err error)
-	// Ledger lists invites and claims.
+	// Ledger lists the invites and the claims, which are machines' requests to join with an invite.
 	Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error)
-	// AddVoter gives a controller its vote, and returns when it votes. It gives the
-	// number of those who do.
+	// AddVoter promotes a controller to a voter, and waits until it votes. It returns the number of
+	// voters.
 	AddVoter(ctx context.Context, node identity.NodeID) (voters int, err error)
-	// RemoveController takes a controller out of the cluster, then orders the revocation
-	// of its right, or of the machine.
+	// RemoveController removes a controller from the cluster, and then commits the revocation of
+	// its controller role or of the whole machine.
 	RemoveController(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (voters int, err error)
 }
 
 // Claims says which claims a ledger has to list.
 type Claims int
 
-// AllClaims lists a claim for each machine that joined in the last 30 days, which can take megabytes.
+// AllClaims lists a claim for each machine that joined in the last 30 days, which can take
+// megabytes.
 const (
 	AllClaims Claims = iota
 	PendingClaims
 )
 
-// Local is what a controller does by itself; most of it only the leader can,
-// and the others answer that no-leader is here.
+// Local runs requests on a controller's own replica. Most of them work only on the leader, and fail
+// elsewhere with the reason "no-leader".
 type Local struct {
 	Store *store.Store
-	// Founded is closed once the store holds what this machine has seen of the
-	// mesh; before, there is nothing a command could refer to.
+	// Founded is closed once the store holds everything that this machine has seen of the mesh.
+	// Before that, there is nothing that a command could refer to.
 	Founded <-chan struct{}
-	// Hold returns once a command of that kind may be ordered, or says why it may not. Nil holds nothing.
+	// Hold waits until a command of that kind may be committed, or returns why it may not. It may
+	// be nil.
 	Hold func(context.Context, command.Kind) error
 }
 
@@ -67,25 +69,27 @@ func (l Local) awaitRelease(ctx context.Context, body proto.Message, limit time.
 	return l.Hold(ctx, c.Kind)
 }
 
-// Propose orders a command on the leader.
+// Propose commits a command on the leader.
 func (l Local) Propose(ctx context.Context, body proto.Message) (uint64, error) {
 	c, err := command.New(body)
 	if err != nil {
 		return 0, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	if err := l.founded(ctx); err != nil {
+	if err := l.awaitFounded(ctx); err != nil {
 		return 0, err
 	}
 	if err := l.awaitRelease(ctx, body, leaderWait); err != nil {
 		return 0, err
 	}
+
 	revision, err := l.Store.Propose(ctx, c)
 	return revision, Fault(err)
 }
 
-func (l Local) founded(ctx context.Context) error {
+func (l Local) awaitFounded(ctx context.Context) error {
 	select {
 	case <-l.Founded:
 		return nil
@@ -94,15 +98,16 @@ func (l Local) founded(ctx context.Context) error {
 	}
 }
 
-// Current returns when the leader's replica holds all that was ordered before
-// the call, with its revision: a controller that has just started reads its log
-// anew, and would deny what it has acknowledged.
+// Current waits until the leader's replica has everything that was committed before the call, and
+// returns its revision. A controller that has just started is still replaying its log, and would
+// otherwise deny changes that it has acknowledged.
 func (l Local) Current(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	if err := l.founded(ctx); err != nil {
+	if err := l.awaitFounded(ctx); err != nil {
 		return 0, err
 	}
+
 	revision, err := l.Store.Current(ctx)
 	return revision, Fault(err)
 }
@@ -116,6 +121,7 @@ func LedgerOf(s state.View, claims Claims) *warrenv1.LedgerResponse {
 			out.Withdrawn = append(out.Withdrawn, id)
 		}
 	}
+
 	for _, c := range s.Claims() {
 		if claims == PendingClaims && c.State != warrenv1.ClaimState_CLAIM_STATE_PENDING {
 			continue
@@ -127,16 +133,17 @@ func LedgerOf(s state.View, claims Claims) *warrenv1.LedgerResponse {
 	return out
 }
 
-// Controller is one controller and where it was last known to be.
+// Controller is a controller's ID and its last known addresses.
 type Controller struct {
 	Node      identity.NodeID
 	Addresses []string
 }
 
-// Remote is the Proposer of everyone else: the first controller that answers.
+// Remote is the Proposer of machines that are not controllers. It uses the first controller that
+// responds.
 type Remote struct {
 	Key identity.NodeKey
-	// Proxy is this machine's web proxy; nil is none.
+	// Proxy is this machine's web proxy, or nil.
 	Proxy *webproxy.Proxy
 	// Controllers lists the controllers, the most promising first.
 	Controllers func() []Controller
@@ -152,30 +159,32 @@ func (r Remote) Propose(ctx context.Context, body proto.Message) (uint64, error)
 	if err != nil {
 		return 0, err
 	}
+
 	var revision uint64
-	err = r.try(ctx, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Propose(ctx, &warrenv1.ProposeRequest{Command: raw})
+	err = r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
+		res, err := conn.Propose(ctx, &warrenv1.ProposeRequest{Command: raw})
 		revision = res.GetRevision()
 		return err
 	})
-	return revision, sentinel(err)
+	return revision, restoreSentinel(err)
 }
 
 // Ledger implements Proposer.
 func (r Remote) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
 	var out *warrenv1.LedgerResponse
-	err := r.try(ctx, func(ctx context.Context, at *client.Controller) error {
+	err := r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
 		var err error
-		out, err = at.Ledger(ctx, &warrenv1.LedgerRequest{PendingOnly: claims == PendingClaims})
+		out, err = conn.Ledger(ctx, &warrenv1.LedgerRequest{PendingOnly: claims == PendingClaims})
 		return err
 	})
-	return out, sentinel(err)
+	return out, restoreSentinel(err)
 }
 
-// Renew hands in the StillHere of this machine, or of one of its clients.
-func (r Remote) Renew(ctx context.Context, here *warrenv1.Statement) error {
-	return sentinel(r.try(ctx, func(ctx context.Context, at *client.Controller) error {
-		_, err := at.Renew(ctx, &warrenv1.RenewRequest{Statement: here})
+// Renew submits a StillHere statement, which renews the membership of this machine or one of its
+// clients.
+func (r Remote) Renew(ctx context.Context, stillHere *warrenv1.Statement) error {
+	return restoreSentinel(r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
+		_, err := conn.Renew(ctx, &warrenv1.RenewRequest{Statement: stillHere})
 		return err
 	}))
 }
@@ -186,31 +195,32 @@ const CatchUpTime = 2 * time.Minute
 // AddVoter implements Proposer.
 func (r Remote) AddVoter(ctx context.Context, node identity.NodeID) (int, error) {
 	var voters int
-	err := r.within(ctx, CatchUpTime, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Council.Seat(ctx, &warrenv1.SeatRequest{Node: node[:]})
+	err := r.callAnyWithin(ctx, CatchUpTime, func(ctx context.Context, conn *client.Controller) error {
+		res, err := conn.Council.Seat(ctx, &warrenv1.SeatRequest{Node: node[:]})
 		voters = int(res.GetVoters())
 		return err
 	})
-	return voters, sentinel(err)
+	return voters, restoreSentinel(err)
 }
 
 // RemoveController implements Proposer.
 func (r Remote) RemoveController(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (int, error) {
 	var voters int
 	all := r.Controllers
-	r.Controllers = func() []Controller { return without(all(), node) }
-	err := r.try(ctx, func(ctx context.Context, at *client.Controller) error {
-		res, err := at.Council.Unseat(ctx, &warrenv1.UnseatRequest{Node: node[:], Revocation: revocation})
+	r.Controllers = func() []Controller { return withoutController(all(), node) }
+
+	err := r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
+		res, err := conn.Council.Unseat(ctx, &warrenv1.UnseatRequest{Node: node[:], Revocation: revocation})
 		voters = int(res.GetVoters())
 		return err
 	})
-	return voters, sentinel(err)
+	return voters, restoreSentinel(err)
 }
 
-// without is the controllers without one that is about to lose its right: its
-// connections end with that, before its answer is out. The last one that is
-// known is asked all the same: it refuses.
-func without(all []Controller, node identity.NodeID) []Controller {
+// withoutController returns all without a controller that is about to be removed, whose connections
+// would close before it could respond. If it is the only known controller, it is kept, and will
+// refuse the request.
+func withoutController(all []Controller, node identity.NodeID) []Controller {
 	others := slices.DeleteFunc(slices.Clone(all), func(d Controller) bool { return d.Node == node })
 	if len(others) == 0 {
 		return all
@@ -218,48 +228,51 @@ func without(all []Controller, node identity.NodeID) []Controller {
 	return others
 }
 
-// try asks one controller after the other until one answers or Patience ends.
-// Only what was certainly not begun is tried again.
-func (r Remote) try(ctx context.Context, ask func(context.Context, *client.Controller) error) error {
-	return r.within(ctx, Patience, ask)
+// callAny tries one controller after the other until one responds or Patience has passed. It
+// retries only requests that certainly had no effect.
+func (r Remote) callAny(ctx context.Context, call func(context.Context, *client.Controller) error) error {
+	return r.callAnyWithin(ctx, Patience, call)
 }
 
-// within gives an answer that came about until limit, and those who can give
-// none until Patience.
-func (r Remote) within(ctx context.Context, limit time.Duration, ask func(context.Context, *client.Controller) error) error {
+// callAnyWithin is like callAny, but a controller that has accepted the request may take until
+// limit to respond. The search for such a controller still ends after Patience.
+func (r Remote) callAnyWithin(ctx context.Context, limit time.Duration, call func(context.Context, *client.Controller) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	patience := time.After(Patience)
-	// That one controller knows no leader says more than that another is down.
+	timeout := time.After(Patience)
+
+	// A controller's report that there is no leader is more informative than another being down.
 	var last, noLeader error
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		for _, controller := range r.Controllers() {
-			at := client.NewController(r.Proxy, r.Key, controller.Node, controller.Addresses)
-			err := asked(ctx, func(ctx context.Context) error { return ask(ctx, at) })
-			at.Close()
+			conn := client.NewController(r.Proxy, r.Key, controller.Node, controller.Addresses)
+			err := callController(ctx, func(ctx context.Context) error { return call(ctx, conn) })
+			conn.Close()
 			if noLeader != nil && err != nil && fault.Of(err).Reason == "late" { // its outcome stays unknown
 				return fault.New(fault.Unavailable, "%s; the last attempt got no answer in time", noLeader.Error()).Try("%s", fault.Of(err).Hint).Because("late")
 			}
-			if !again(err) {
+			if !isRetryable(err) {
 				return err
 			}
-			last = latest(ctx, last, err)
+
+			last = moreInformativeError(ctx, last, err)
 			if fault.Of(err).Reason == "no-leader" {
 				noLeader = err
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return cmp.Or(noLeader, client.Unanswered(last))
-		case <-patience:
+		case <-timeout:
 			return cmp.Or(noLeader, client.Unanswered(last))
 		case <-time.After(wait):
 		}
 	}
 }
 
-// again tells whether err means that nothing was begun.
-func again(err error) bool {
+// isRetryable reports whether err means that the request had no effect.
+func isRetryable(err error) bool {
 	if err == nil {
 		return false
 	}

@@ -17,79 +17,84 @@ import (
 	"warren/node/fault"
 )
 
-// standTime bounds how long a controller may take to say how far it is.
-const standTime = 2 * time.Second
+// progressTimeout bounds how long a controller may take to report its replication progress.
+const progressTimeout = 2 * time.Second
 
-// Standing is how far this controller has come.
+// Standing returns this controller's replication progress, and the newest log format that it
+// accepts.
 func (c *Cluster) Standing() *warrenv1.StandingResponse {
 	return &warrenv1.StandingResponse{
 		Applied: c.Store.Applied(), Revision: c.Store.State().Revision(), Format: c.acceptedFormat(),
 	}
 }
 
-// standing asks another controller how far it has come.
-func (c *Cluster) standing(ctx context.Context, node identity.NodeID) (*warrenv1.StandingResponse, error) {
+// fetchProgress asks a controller for its Standing.
+func (c *Cluster) fetchProgress(ctx context.Context, node identity.NodeID) (*warrenv1.StandingResponse, error) {
 	if node == c.Self {
 		return c.Standing(), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, standTime)
+
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	for _, controller := range c.Remote.Controllers() {
 		if controller.Node == node {
-			at := client.NewController(c.Remote.Proxy, c.Remote.Key, controller.Node, controller.Addresses)
-			defer at.Close()
-			return at.Council.Standing(ctx, &warrenv1.StandingRequest{})
+			conn := client.NewController(c.Remote.Proxy, c.Remote.Key, controller.Node, controller.Addresses)
+			defer conn.Close()
+			return conn.Council.Standing(ctx, &warrenv1.StandingRequest{})
 		}
 	}
 	return nil, fault.New(fault.NotFound, "%s is not a controller", node.Short())
 }
 
-// AddVoterHere is AddVoter on the leader. Elsewhere the error's reason is no-leader.
+// AddVoterHere is the leader's side of AddVoter. Elsewhere it fails with the reason "no-leader".
 func (c *Cluster) AddVoterHere(ctx context.Context, node identity.NodeID) (int, error) {
-	if err := c.founded(ctx); err != nil {
+	if err := c.awaitFounded(ctx); err != nil {
 		return 0, err
 	}
 	if log := c.Store.State().Log(); !log.IsController(node) {
 		return 0, fault.New(fault.Conflict, "%s is not entitled to be a controller", nameOf(log, node)).Because("no-controller")
 	}
-	if err := c.answers(ctx, node); err != nil {
+	if err := c.awaitCompatible(ctx, node); err != nil {
 		return 0, err
 	}
+
 	err := c.Store.Promote(ctx, node, func(ctx context.Context, node identity.NodeID) (uint64, error) {
-		s, err := c.standing(ctx, node)
+		s, err := c.fetchProgress(ctx, node)
 		return s.GetApplied(), err
 	})
 	if err != nil && fault.Of(err).Reason == client.Unreached {
-		return 0, c.silent(node, err)
+		return 0, c.unresponsiveError(node, err)
 	}
-	return c.voters(), Fault(err)
+	return c.voterCount(), Fault(err)
 }
 
-// silent is the error for a machine that does not answer the leader. It replaces the
-// reason of err, which callers would take to mean that the leader is out of reach.
-func (c *Cluster) silent(node identity.NodeID, err error) error {
+// unresponsiveError returns the error for a machine that does not respond to the leader. It
+// replaces the reason of err, which callers would take to mean that the leader is unreachable.
+func (c *Cluster) unresponsiveError(node identity.NodeID, err error) error {
 	name := nameOf(c.Store.State().Log(), node)
 	return fault.New(fault.Unavailable, "%s is offline, or does not answer the leader: %w", name, err).Because("silent").
 		Try("warren up on %s; the other controllers must be able to reach it", name)
 }
 
-// answers waits for a controller's first word, up to Patience.
-func (c *Cluster) answers(ctx context.Context, node identity.NodeID) error {
+// awaitCompatible waits up to the timeout Patience for a controller to respond, and checks its
+// format.
+func (c *Cluster) awaitCompatible(ctx context.Context, node identity.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
+
 	for {
-		s, err := c.standing(ctx, node)
+		s, err := c.fetchProgress(ctx, node)
 		if err == nil {
-			return c.fit(node, s)
+			return c.checkFormat(node, s)
 		}
-		if !retry.Pause(ctx, standTime/10) {
-			return c.silent(node, err)
+		if !retry.Pause(ctx, progressTimeout/10) {
+			return c.unresponsiveError(node, err)
 		}
 	}
 }
 
-// fit refuses a controller that would stop at what the mesh writes.
-func (c *Cluster) fit(node identity.NodeID, s *warrenv1.StandingResponse) error {
+// checkFormat refuses a controller whose version cannot read the log format that the mesh writes.
+func (c *Cluster) checkFormat(node identity.NodeID, s *warrenv1.StandingResponse) error {
 	view := c.Store.State().Snapshot()
 	if s.GetFormat() >= view.Format() {
 		return nil
@@ -107,9 +112,9 @@ func nameOf(log *trust.Log, node identity.NodeID) string {
 	return node.Short()
 }
 
-func (c *Cluster) voters() int { return len(c.voterIDs()) }
+func (c *Cluster) voterCount() int { return len(c.voterIDs()) }
 
-// voterIDs are those who vote.
+// voterIDs returns the controllers that vote.
 func (c *Cluster) voterIDs() []identity.NodeID {
 	var out []identity.NodeID
 	for _, v := range c.Store.Voters() {
@@ -120,26 +125,28 @@ func (c *Cluster) voterIDs() []identity.NodeID {
 	return out
 }
 
-// RemoveControllerHere is RemoveController on the leader. Elsewhere, and on a
-// leader that is to go and has handed over, the error's reason is no-leader. It is
-// a conflict where those who stay could decide nothing.
+// RemoveControllerHere is the leader's side of RemoveController. It fails with the reason
+// "no-leader" on other controllers, and on a leader that is itself being removed and has handed
+// over. It returns a conflict if the remaining voters would have no quorum.
 func (c *Cluster) RemoveControllerHere(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (int, error) {
-	if err := c.founded(ctx); err != nil {
+	if err := c.awaitFounded(ctx); err != nil {
 		return 0, err
 	}
-	c.seating.Lock()
-	defer c.seating.Unlock()
+
+	c.membershipMu.Lock()
+	defer c.membershipMu.Unlock()
 	log := c.Store.State().Log()
 	if _, err := log.Revoke(revocation); err != nil {
 		return 0, fault.New(fault.Denied, "%w", err)
 	}
-	if rest := slices.DeleteFunc(c.voterIDs(), func(id identity.NodeID) bool { return id == node }); len(rest) < c.voters() {
-		if err := c.suffice(ctx, nameOf(log, node), rest); err != nil {
+	if remaining := slices.DeleteFunc(c.voterIDs(), func(id identity.NodeID) bool { return id == node }); len(remaining) < c.voterCount() {
+		if err := c.checkQuorum(ctx, nameOf(log, node), remaining); err != nil {
 			return 0, err
 		}
 	}
-	// First out of the cluster: of two voters the one that stays could not
-	// remove the other once that one is no longer heard.
+
+	// Remove the controller before revoking it. With two voters, the remaining voter could not
+	// remove the other once it no longer hears from it.
 	if err := c.Store.Remove(ctx, node); err != nil {
 		if errors.Is(err, store.ErrLastVoter) {
 			return 0, LastVoter(nameOf(log, node))
@@ -147,72 +154,78 @@ func (c *Cluster) RemoveControllerHere(ctx context.Context, node identity.NodeID
 		return 0, Fault(err)
 	}
 	_, err := c.Local.Propose(ctx, &warrenv1.Revoked{Revocation: revocation})
-	return c.voters(), err
+	return c.voterCount(), err
 }
 
-// LastVoter refuses to take the only controller that votes out of the cluster.
+// LastVoter returns the error for an attempt to remove the only voter from the cluster.
 func LastVoter(name string) error {
 	return fault.New(fault.Conflict, "%s is the only voter", name).Because("last-voter").
 		Try("warren controllers add NODE first")
 }
 
-// suffice asks whether those who stay are enough to decide anything.
-func (c *Cluster) suffice(ctx context.Context, name string, rest []identity.NodeID) error {
-	if len(rest) == 0 {
+// checkQuorum returns an error unless a majority of the remaining voters responds. name is the
+// controller that is being removed.
+func (c *Cluster) checkQuorum(ctx context.Context, name string, remaining []identity.NodeID) error {
+	if len(remaining) == 0 {
 		return LastVoter(name)
 	}
+
 	var mu sync.Mutex
 	var wait sync.WaitGroup
-	var away []string
-	for _, id := range rest {
+	var offline []string
+	for _, id := range remaining {
 		wait.Go(func() {
-			if _, err := c.standing(ctx, id); err != nil {
+			if _, err := c.fetchProgress(ctx, id); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				away = append(away, nameOf(c.Store.State().Log(), id))
+				offline = append(offline, nameOf(c.Store.State().Log(), id))
 			}
 		})
 	}
 	wait.Wait()
-	if up := len(rest) - len(away); up >= len(rest)/2+1 {
+
+	if up := len(remaining) - len(offline); up >= len(remaining)/2+1 {
 		return nil
 	}
-	slices.Sort(away)
-	return fault.New(fault.Conflict, "without %s there would be no majority: of the %d voters left, %v do not answer", name, len(rest), away).
-		Because("majority").Try("warren controllers remove %s first", away[0])
+	slices.Sort(offline)
+	return fault.New(fault.Conflict, "without %s there would be no majority: of the %d voters left, %v do not answer", name, len(remaining), offline).
+		Because("majority").Try("warren controllers remove %s first", offline[0])
 }
 
-// Reconcile is the leader's care for who is in the cluster: it takes in
-// controllers as replicas without a vote, and takes out who is none any more.
+// Reconcile makes the cluster's membership match the trust log, on the leader. It adds new
+// controllers as non-voting replicas, and removes machines that are no longer controllers.
 func (c *Cluster) Reconcile(ctx context.Context) error {
-	c.seating.Lock()
-	defer c.seating.Unlock()
+	c.membershipMu.Lock()
+	defer c.membershipMu.Unlock()
 	log := c.Store.State().Log()
 	if log == nil || !c.Leads() {
 		return nil
 	}
+
 	var errs []error
-	seated := map[identity.NodeID]bool{}
+	inCluster := map[identity.NodeID]bool{}
 	for _, v := range c.Store.Voters() {
-		seated[v.Node] = true
+		inCluster[v.Node] = true
 		if !log.IsController(v.Node) {
 			errs = append(errs, c.Store.Remove(ctx, v.Node))
 		}
 	}
+
 	for _, id := range log.Controllers() {
-		if seated[id] || c.Fenced != nil && c.Fenced(id) {
+		if inCluster[id] || (c.Fenced != nil && c.Fenced(id)) {
 			continue
 		}
-		s, err := c.standing(ctx, id)
-		if err != nil { // who is away is taken in when it is back
+		s, err := c.fetchProgress(ctx, id)
+		if err != nil { // an offline controller is added when it is back
 			continue
 		}
-		if err := c.fit(id, s); err != nil {
+		if err := c.checkFormat(id, s); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
+
 	if !c.JustUpgraded() {
 		errs = append(errs, c.RaiseFormat(ctx, command.NewestWritten))
 	}

@@ -11,10 +11,10 @@ func TestTheOneRemovedIsNotAsked(t *testing.T) {
 	t.Parallel()
 	one, two := Controller{Node: identity.NodeID{1}}, Controller{Node: identity.NodeID{2}}
 	all := []Controller{one, two}
-	if got := without(all, one.Node); len(got) != 1 || got[0].Node != two.Node || all[0].Node != one.Node {
+	if got := withoutController(all, one.Node); len(got) != 1 || got[0].Node != two.Node || all[0].Node != one.Node {
 		t.Errorf("asks %v of %v", got, all)
 	}
-	if got := without(all[:1], one.Node); len(got) != 1 {
+	if got := withoutController(all[:1], one.Node); len(got) != 1 {
 		t.Errorf("nobody is asked where only the one removed is known: %v", got)
 	}
 }

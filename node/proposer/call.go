@@ -11,18 +11,19 @@ import (
 	"warren/node/fault"
 )
 
-// asked puts a question to a controller, and says what it means that no answer came:
-// where nobody can have heard the question, it counts as unreached.
-func asked(ctx context.Context, ask func(context.Context) error) error {
+// callController sends a request to a controller, and classifies a missing response. If the request
+// cannot have arrived, the error has the reason client.Unreached.
+func callController(ctx context.Context, call func(context.Context) error) error {
 	var connected, sent atomic.Bool
-	err := ask(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	err := call(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn:      func(httptrace.GotConnInfo) { connected.Store(true) },
 		WroteRequest: func(w httptrace.WroteRequestInfo) { sent.CompareAndSwap(false, w.Err == nil) },
 	}))
+
 	switch {
 	case err == nil:
 		return nil
-	case keyRefused(err):
+	case isKeyRefused(err):
 		return fault.New(fault.Unavailable, "it does not know this machine as a member").Because(client.Unreached)
 	case fault.Of(err).Reason == "broken" && !sent.Load():
 		return fault.New(fault.Unavailable, "it closed the connection").Because(client.Unreached)
@@ -35,18 +36,19 @@ func asked(ctx context.Context, ask func(context.Context) error) error {
 		Try("check whether it took effect, then again if needed").Because("late")
 }
 
-// keyRefused tells a TLS alert, as from a controller that has not heard of a new member
-// yet. In TLS 1.3 that comes after the handshake seems to have succeeded.
-func keyRefused(err error) bool {
+// isKeyRefused reports whether err is a TLS alert that rejects this machine's key, as from a
+// controller that has not heard of a new member yet. In TLS 1.3 the alert comes after the handshake
+// seems to have succeeded.
+func isKeyRefused(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "remote error" && op.Err.Error() == "tls: bad certificate"
 }
 
-// latest is which of two errors says more of why nobody answered: the one from
-// before ctx ended.
-func latest(ctx context.Context, before, err error) error {
-	if before != nil && ctx.Err() != nil {
-		return before
+// moreInformativeError returns the error that better explains why no controller responded. That is
+// err, unless ctx has ended and there is an earlier error.
+func moreInformativeError(ctx context.Context, earlier, err error) error {
+	if earlier != nil && ctx.Err() != nil {
+		return earlier
 	}
 	return err
 }
