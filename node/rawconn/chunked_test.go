@@ -11,7 +11,7 @@ import (
 
 func TestPipeIsHalfClosed(t *testing.T) {
 	a, b := net.Pipe()
-	near, far := halves(a), halves(b)
+	near, far := withHalfClose(a), withHalfClose(b)
 	sent := bytes.Repeat([]byte("0123456"), maxChunk/2)
 	var both sync.WaitGroup
 	defer both.Wait()
@@ -43,7 +43,7 @@ func TestHalfAChunkIsNoEnd(t *testing.T) {
 			_, _ = b.Write([]byte{c})
 		}
 	}()
-	if got, err := io.ReadAll(halves(a)); string(got) != "abc" || !errors.Is(err, io.ErrUnexpectedEOF) {
+	if got, err := io.ReadAll(withHalfClose(a)); string(got) != "abc" || !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
