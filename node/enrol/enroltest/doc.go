@@ -1,3 +1,3 @@
-// Package enroltest fills the state folder of a controller whose mesh has a past, for tests
-// and benchmarks.
+// Package enroltest fills a controller's state directory with a mesh that already has a history,
+// for tests and benchmarks.
 package enroltest
