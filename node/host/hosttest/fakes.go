@@ -24,6 +24,8 @@ import (
 	"warren/node/proposer"
 )
 
+// fakeEngine is the tunnel of a test's World. It answers pings to the peers in World.Answers, and
+// opens no sockets.
 type fakeEngine struct{ w *World }
 
 func (e fakeEngine) Ping(_ context.Context, id identity.NodeID) (mesh.Pong, error) {
@@ -47,25 +49,26 @@ func (fakeEngine) ListenPacket(netip.AddrPort) (net.PacketConn, error) {
 
 func (fakeEngine) Routed(netip.Addr) bool { return false }
 
-func (w *World) controllers() []identity.NodeID {
+func (w *World) listControllers() []identity.NodeID {
 	if w.Controller == nil {
 		return nil
 	}
 	return []identity.NodeID{w.Self}
 }
 
-func (w *World) connect(identity.NodeID) *http.Transport {
-	way := &http.Transport{}
-	way.RegisterProtocol("http", controller.RoundTripper(func(r *http.Request) (*http.Response, error) {
-		answer := httptest.NewRecorder()
-		answer.Header().Set(controller.ServedHeader, "1")
-		w.Controller.ServeHTTP(answer, r)
-		return answer.Result(), nil
+// controllerTransport returns a transport that passes requests directly to w.Controller.
+func (w *World) controllerTransport(identity.NodeID) *http.Transport {
+	transport := &http.Transport{}
+	transport.RegisterProtocol("http", controller.RoundTripper(func(r *http.Request) (*http.Response, error) {
+		recorder := httptest.NewRecorder()
+		recorder.Header().Set(controller.ServedHeader, "1")
+		w.Controller.ServeHTTP(recorder, r)
+		return recorder.Result(), nil
 	}))
-	return way
+	return transport
 }
 
-// Proposer is the way to the fake controllers.
+// Proposer returns a proposer that passes commands to w.Order, which stands in for the controllers.
 func (w *World) Proposer() proposer.Proposer { return fakeProposer{w} }
 
 type fakeProposer struct{ w *World }
@@ -90,15 +93,15 @@ func (w *World) Refuse(err error) {
 	w.Order = func(proto.Message) (uint64, error) { return 0, err }
 }
 
-// FakeLeader orders changes of records, which then come back in the View.
+// FakeLeader commits changes of members' records, and merges them into the World's View.
 type FakeLeader struct {
-	// Refuse are its answers to the next commands.
+	// Refuse holds the errors to return for the next commands, one each.
 	Refuse []error
-	// Lacks is how many it lacks of the changes that this machine holds.
+	// Lacks is how many of this machine's changes the leader is missing.
 	Lacks int
 }
 
-// WithLeader lets a FakeLeader take the commands.
+// WithLeader makes a new FakeLeader handle the commands, and returns it.
 func (w *World) WithLeader() *FakeLeader {
 	l := &FakeLeader{}
 	w.Order = func(body proto.Message) (uint64, error) {
@@ -107,10 +110,12 @@ func (w *World) WithLeader() *FakeLeader {
 			l.Refuse = l.Refuse[1:]
 			return 0, err
 		}
+
 		m, _ := body.(*warrenv1.MembersChanged)
 		if len(m.GetChanges()) <= l.Lacks {
 			return 0, state.ErrStale
 		}
+
 		m.Changes = m.GetChanges()[l.Lacks:]
 		l.Lacks = 0
 		w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), FromChange: w.Log().Changed(), Changes: m.GetChanges()})
@@ -119,19 +124,20 @@ func (w *World) WithLeader() *FakeLeader {
 	return l
 }
 
-// FakeDocuments is a leader that keeps documents, and a follower that answers with the
-// history of one of them, whichever is asked for.
+// FakeDocuments acts as a leader that stores documents, and as a follower that responds to every
+// read with the history of one fixed document.
 type FakeDocuments struct {
-	// Behind is how many reads still find nothing.
+	// Behind is how many more reads return nothing, as from a lagging controller.
 	Behind int
-	// Forges turns the word "second" into another.
+	// Forges makes reads tamper with the document, by replacing "second" with "forged".
 	Forges bool
 
 	kind, name string
 	set        document.Set
 }
 
-// WithDocuments lets FakeDocuments be the controllers, and answer with this document.
+// WithDocuments makes a new FakeDocuments act as the controllers. Its reads return the named
+// document.
 func (w *World) WithDocuments(kind, name string) *FakeDocuments {
 	f := &FakeDocuments{kind: kind, name: name}
 	_, w.Controller = rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(f)
@@ -147,9 +153,11 @@ func (w *World) WithDocuments(kind, name string) *FakeDocuments {
 
 // Read implements DocumentStoreService.
 func (f *FakeDocuments) Read(context.Context, *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
-	if f.Behind--; f.Behind >= 0 {
+	f.Behind--
+	if f.Behind >= 0 {
 		return &fleetv1.ReadDocumentsResponse{}, nil
 	}
+
 	out := &fleetv1.ReadDocumentsResponse{Sequence: f.set.Sequence()}
 	for _, v := range f.set.History(f.kind, f.name) {
 		raw, _ := proto.Marshal(v.Public())

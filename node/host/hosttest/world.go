@@ -36,10 +36,10 @@ import (
 	"warren/node/view"
 )
 
-// Technician is the local user who has founded every World.
+// Technician is the uid of the local user who founds every World.
 const Technician = 4711
 
-// World is the mesh "firm" as its controller "hub" sees it.
+// World is a test fixture: the mesh "firm" as its controller "hub" sees it.
 type World struct {
 	// Host is for the feature under test. It has no engine and no outbox.
 	Host   host.Host
@@ -50,75 +50,80 @@ type World struct {
 	Self   identity.NodeID
 	Plan   plan.Plan
 
-	// Order is what the controllers do with a command. At first they take each, and keep none.
+	// Order handles each command that is proposed to the controllers. By default it accepts and
+	// discards it.
 	Order func(proto.Message) (uint64, error)
-	// Ledger is what they have of invites and claims.
+	// Ledger holds the invites and join requests that the controllers return.
 	Ledger *warrenv1.LedgerResponse
-	// Controller answers what this machine asks of them; while it is nil, none is up.
+	// Controller serves this machine's requests to the controllers. While it is nil, no controller
+	// is up.
 	Controller http.Handler
-	// Picture is what gossip knows, and Answers are the peers that answer a ping.
+	// Picture returns the peers' gossip state, and Answers holds the peers that answer a ping.
 	Picture func() []gossip.Member
 	Answers map[identity.NodeID]bool
-	// Clients is what gateways say of their clients.
+	// Clients holds the gateways' reports about their WireGuard clients.
 	Clients presence.ClientReports
 
 	t testing.TB
 }
 
-// New founds the mesh.
+// New founds a mesh in a temporary directory, and returns its World.
 func New(t testing.TB) *World {
 	t.Helper()
-	home := statedir.At(platform.Dir(t.TempDir()))
-	m, err := enrol.Found(home, enrol.Founding{
+	files := statedir.At(platform.Dir(t.TempDir()))
+	m, err := enrol.Found(files, enrol.Founding{
 		Mesh: "firm", Node: "hub", UID: Technician, Now: time.Now(), Range: netip.MustParsePrefix("10.99.0.0/16"),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Open(t, home, m)
+	return Open(t, files, m)
 }
 
-// Open is the World of a mesh that was founded in home.
-func Open(t testing.TB, home statedir.Files, m statedir.Member) *World {
+// Open returns the World of a mesh that was already founded in a state directory.
+func Open(t testing.TB, files statedir.Files, m statedir.Member) *World {
 	t.Helper()
-	kept, errKept := home.Technician()
-	key, errKey := home.NodeKey()
+	technician, errTechnician := files.Technician()
+	key, errKey := files.NodeKey()
 	id, errID := m.MeshID()
-	held, errView := view.Open(id, home.View())
-	if err := errors.Join(errKept, errKey, errID, errView); err != nil {
+	cache, errView := view.Open(id, files.View())
+	if err := errors.Join(errTechnician, errKey, errID, errView); err != nil {
 		t.Fatal(err)
 	}
+
 	w := &World{
-		t: t, Home: home, Member: m, Owner: ed25519.NewKeyFromSeed(kept.Seed), View: held, Self: key.ID(),
+		t: t, Home: files, Member: m, Owner: ed25519.NewKeyFromSeed(technician.Seed), View: cache, Self: key.ID(),
 		Order: func(proto.Message) (uint64, error) { return 0, nil }, Ledger: &warrenv1.LedgerResponse{},
 		Picture: func() []gossip.Member { return nil }, Answers: map[identity.NodeID]bool{},
 	}
 	w.Host.Machine = host.Machine{
-		ID: w.Self, Key: key, Mesh: id, MeshName: m.MeshName, Files: home, View: held,
+		ID: w.Self, Key: key, Mesh: id, MeshName: m.MeshName, Files: files, View: cache,
 		Plan: func() plan.Plan { return w.Plan }, Restored: func() int64 { return 0 }, Log: slog.New(slog.DiscardHandler),
 	}
+
 	w.Restart()
 	return w
 }
 
-// Restart gives Host services that remember nothing.
+// Restart replaces the services in w.Host by new ones, as a restart of the node would.
 func (w *World) Restart() {
 	h := &w.Host
 	log := w.Host.Machine.Log
 	h.Caller = caller.Keys{Self: w.Self, Files: w.Home, View: w.View, Unlocked: new(passphrase.Unlocked)}
-	h.Controllers = &controller.Links{Controllers: w.controllers, Connect: w.connect, Reachable: func() bool { return w.Controller != nil }}
+	h.Controllers = &controller.Links{Controllers: w.listControllers, Connect: w.controllerTransport, Reachable: func() bool { return w.Controller != nil }}
 	h.Tunnel = fakeEngine{w}
 	h.Peers = presence.New(presence.Config{
 		Self: w.Self, View: w.View, Plan: h.Machine.Plan, Engine: fakeEngine{w}, Caller: h.Caller,
 		Picture:     func() []gossip.Member { return w.Picture() },
 		AskGateways: func(context.Context, []trust.Device) presence.ClientReports { return w.Clients },
 	})
+
 	h.Documents = &documents.Client{Caller: h.Caller, View: w.View, Controllers: h.Controllers, Proposer: w.Proposer(), Log: log}
 	h.Devices = &directory.Devices{View: w.View, Caller: h.Caller, Peers: h.Peers, Documents: h.Documents, Controllers: h.Controllers}
 	h.Records = &records.Editor{View: w.View, Proposer: w.Proposer(), Documents: h.Documents, Log: log}
 }
 
-// Local is for making the local routes of a feature whose machine is a member.
+// Local returns the host.Local with which a feature builds its local routes on a member.
 func Local() host.Local {
 	return host.Local{
 		Options: func(...string) rpc.Option { return fault.Conversion() },
@@ -126,7 +131,8 @@ func Local() host.Local {
 	}
 }
 
-// Machines is for records.Service. Every system may have every role.
+// Machines returns the dependencies of records.Service. It allows every role on every operating
+// system.
 func (w *World) Machines(context.Context) *records.Machines {
 	anyRole := func(context.Context, trust.Device, string) error { return nil }
 	return &records.Machines{Editor: w.Host.Records, Caller: w.Host.Caller, Devices: w.Host.Devices, MayBe: anyRole}
@@ -134,10 +140,13 @@ func (w *World) Machines(context.Context) *records.Machines {
 
 // MemberAt adds a machine with a role at a site.
 func (w *World) MemberAt(name, role, site string) trust.Device {
-	return w.Device(name, name, func(r *warrenv1.DeviceRecord) { r.Roles, r.Site = []string{role}, site })
+	return w.Device(name, name, func(r *warrenv1.DeviceRecord) {
+		r.Roles = []string{role}
+		r.Site = site
+	})
 }
 
-// Change takes in changes of records that the owner signs.
+// Change signs changes of members and sites as the owner, and merges them into the view.
 func (w *World) Change(members []*warrenv1.MemberChange, sites ...*warrenv1.SiteChange) {
 	w.t.Helper()
 	c := w.Log().DraftChange(time.Now(), members...)
@@ -149,15 +158,15 @@ func (w *World) Change(members []*warrenv1.MemberChange, sites ...*warrenv1.Site
 	w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), FromChange: w.Log().Changed(), Changes: []*warrenv1.Statement{s}})
 }
 
-// CalledBy is the context of a request from the machine whose key follows from word.
-func (w *World) CalledBy(word string) context.Context {
-	return peertls.WithPeer(context.Background(), peertls.Peer{ID: w.Node(word).ID(), Key: w.Node(word).Public()})
+// CalledBy returns the context of a request from the machine whose key is derived from keySeed.
+func (w *World) CalledBy(keySeed string) context.Context {
+	return peertls.WithPeer(context.Background(), peertls.Peer{ID: w.Node(keySeed).ID(), Key: w.Node(keySeed).Public()})
 }
 
-// Log is the trust log in force.
+// Log returns the current trust log.
 func (w *World) Log() *trust.Log { return w.View.Now().Log }
 
-// Node is the key of a machine by name.
+// Node returns a machine key that is derived from name.
 func (w *World) Node(name string) identity.NodeKey {
 	w.t.Helper()
 	seed := sha256.Sum256([]byte("node " + name))
@@ -174,7 +183,7 @@ func (w *World) Add(body any) {
 	w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), Entries: []*warrenv1.Statement{w.Sign(body)}})
 }
 
-// Sign is the next entry, signed by the owner.
+// Sign returns body as the next entry of the trust log, signed by the owner.
 func (w *World) Sign(body any) *warrenv1.Statement {
 	w.t.Helper()
 	s, err := trust.SignEntry(w.Log().Draft(time.Now(), body), w.Owner)
@@ -184,7 +193,7 @@ func (w *World) Sign(body any) *warrenv1.Statement {
 	return s
 }
 
-// Merge takes in what a controller has sent.
+// Merge merges v into the view, as if a controller had sent it.
 func (w *World) Merge(v *warrenv1.View) {
 	w.t.Helper()
 	if _, err := w.View.Merge(v); err != nil {
@@ -192,14 +201,15 @@ func (w *World) Merge(v *warrenv1.View) {
 	}
 }
 
-// Device adds a machine whose key follows from the word.
-func (w *World) Device(name, word string, edit ...func(*warrenv1.DeviceRecord)) trust.Device {
+// Device adds a machine whose key is derived from keySeed.
+func (w *World) Device(name, keySeed string, edit ...func(*warrenv1.DeviceRecord)) trust.Device {
 	w.t.Helper()
-	k := w.Node(word)
+	k := w.Node(keySeed)
 	ipv4, err := w.Log().FreeIPv4(k.ID())
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	r := &warrenv1.DeviceRecord{
 		Key: k.Public(), Name: name, Roles: []string{"device"}, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
 		Ipv4: ipv4.AsSlice(), NotBefore: time.Now().Unix(), NotAfter: time.Now().Add(trust.ManagedLifetime).Unix(),
@@ -207,12 +217,13 @@ func (w *World) Device(name, word string, edit ...func(*warrenv1.DeviceRecord)) 
 	for _, e := range edit {
 		e(r)
 	}
+
 	w.Add(r)
 	d, _ := w.Log().Device(k.ID())
 	return d
 }
 
-// Revoke takes in a revocation that the owner signs.
+// Revoke signs a revocation as the owner, and merges it into the view.
 func (w *World) Revoke(kind warrenv1.RevocationKind, target []byte) {
 	w.t.Helper()
 	s, err := trust.SignRevocation(w.Log().Mesh(), kind, target, "test", time.Now(), w.Owner)
@@ -228,7 +239,7 @@ func (w *World) RevokeNode(d trust.Device) {
 	w.Revoke(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:])
 }
 
-// Meets makes the plan let this machine meet others.
+// Meets sets the peers in this machine's plan.
 func (w *World) Meets(list ...trust.Device) {
 	w.Plan.Mesh.Peers = nil
 	for _, d := range list {
@@ -236,8 +247,8 @@ func (w *World) Meets(list ...trust.Device) {
 	}
 }
 
-// WithBranches adds the sites Paris Nord, with the gateway gw and the host printer, and
-// Lyon on the same prefix. Rome has only the device till.
+// WithBranches adds three sites. "Paris Nord" has the gateway "gw" and the host "printer", "Lyon"
+// uses the same LAN prefix, and "Rome" has only the device "till".
 func (w *World) WithBranches() {
 	w.MemberAt("gw", "gateway", "Paris Nord")
 	w.MemberAt("till", "device", "Rome")
