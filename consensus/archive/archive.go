@@ -17,29 +17,30 @@ import (
 )
 
 const (
-	// Format is the layout that Seal writes.
+	// Format is the version of the backup layout that Seal writes.
 	Format = 1
-	// MaxSize bounds a file that is read.
+	// MaxSize is the size of the largest file that Open accepts, in bytes.
 	MaxSize = state.MaxSnapshot + 64<<20
 )
 
 var (
-	// ErrNotBackup says that a file is none of ours.
+	// ErrNotBackup means that a file is not a warren backup.
 	ErrNotBackup = errors.New("not a backup of warren")
-	// ErrKey says that the passphrase or identity does not open the file.
+	// ErrKey means that the passphrase or identity does not decrypt the file.
 	ErrKey = errors.New("the passphrase or identity does not open it")
-	// ErrAltered says that the file is not what was written.
+	// ErrAltered means that the file was truncated or modified.
 	ErrAltered = errors.New("it was cut or altered")
-	// ErrFormat says that a newer version wrote it.
+	// ErrFormat means that a newer version of warren wrote the file.
 	ErrFormat = errors.New("a newer version of warren wrote it")
 )
 
-// Seal writes a backup for those who are to open it.
+// Seal writes a controller's backup, encrypted with age for the recipients.
 func Seal(to io.Writer, b *warrenv1.Backup, recipients ...age.Recipient) error {
 	raw, err := proto.Marshal(b)
 	if err != nil {
 		return fmt.Errorf("encode backup: %w", err)
 	}
+
 	w, err := age.Encrypt(to, recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypt backup: %w", err)
@@ -53,22 +54,24 @@ func Seal(to io.Writer, b *warrenv1.Backup, recipients ...age.Recipient) error {
 	return nil
 }
 
-// magic is how an age file begins.
+// magic is the first line of every age file.
 const magic = "age-encryption.org/v1\n"
 
-// Open reads a backup and verifies all of it.
+// Open decrypts and verifies a backup file. It returns the backup and the state of its snapshot.
 func Open(file []byte, identities ...age.Identity) (*warrenv1.Backup, *state.State, error) {
 	if len(file) > MaxSize || !bytes.HasPrefix(file, []byte(magic)) {
 		return nil, nil, ErrNotBackup
 	}
+
 	plain, err := age.Decrypt(bytes.NewReader(file), identities...)
-	var nobody *age.NoIdentityMatchError
+	var noMatch *age.NoIdentityMatchError
 	switch {
-	case errors.As(err, &nobody), errors.Is(err, age.ErrIncorrectIdentity):
+	case errors.As(err, &noMatch), errors.Is(err, age.ErrIncorrectIdentity):
 		return nil, nil, ErrKey
 	case err != nil:
 		return nil, nil, fmt.Errorf("%w: %w", ErrAltered, err)
 	}
+
 	raw, err := io.ReadAll(plain)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrAltered, err)
@@ -76,7 +79,7 @@ func Open(file []byte, identities ...age.Identity) (*warrenv1.Backup, *state.Sta
 	return Decode(raw)
 }
 
-// Decode reads what is inside the encryption, and verifies it.
+// Decode parses and verifies a backup that is already decrypted.
 func Decode(raw []byte) (*warrenv1.Backup, *state.State, error) {
 	b := &warrenv1.Backup{}
 	if err := (proto.UnmarshalOptions{RecursionLimit: 16}).Unmarshal(raw, b); err != nil {
@@ -88,6 +91,7 @@ func Decode(raw []byte) (*warrenv1.Backup, *state.State, error) {
 	case b.GetFormat() > Format:
 		return nil, nil, fmt.Errorf("%w: format %d, this one reads %d", ErrFormat, b.GetFormat(), Format)
 	}
+
 	s := state.New()
 	if err := s.Unmarshal(b.GetSnapshot()); err != nil {
 		if errors.Is(err, state.ErrFormat) {
@@ -95,19 +99,21 @@ func Decode(raw []byte) (*warrenv1.Backup, *state.State, error) {
 		}
 		return nil, nil, errors.Join(ErrAltered, err)
 	}
+
 	log := s.Log()
 	if log == nil {
 		return nil, nil, fmt.Errorf("%w: it holds no mesh", ErrNotBackup)
 	}
-	return b, s, keys(b, log)
+	return b, s, checkKeys(b, log)
 }
 
-// keys holds the keys in a backup against its trust log.
-func keys(b *warrenv1.Backup, log *trust.Log) error {
+// checkKeys checks the keys and names in a backup against the backup's own trust log.
+func checkKeys(b *warrenv1.Backup, log *trust.Log) error {
 	key, err := identity.NodeKeyFromSeed(b.GetNodeKey())
 	if err != nil {
 		return fmt.Errorf("%w: node key: %w", ErrNotBackup, err)
 	}
+
 	d, ok := log.Device(key.ID())
 	switch {
 	case !ok || !log.IsController(key.ID()):

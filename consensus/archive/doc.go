@@ -2,13 +2,12 @@
 //
 //	Backup (snapshot, node key, ...) -> protobuf -> age -> FILE
 //
-// A file is an age file (age-encryption.org/v1), for a passphrase or for age
-// recipients, so that age itself can open it. Inside is one warrenv1.Backup.
+// A backup is an age file (age-encryption.org/v1), encrypted with a passphrase or for age
+// recipients, so the age tool can decrypt it too. It contains one warrenv1.Backup.
 //
-// Promises: Open gives nothing of a file that was changed at any bit, and only
-// what state verified: the chain, every signature, that the node key is a
-// controller's of that mesh. Whoever holds a file and what opens it can act as
-// that controller and its technician.
+// Guarantees: Open rejects a file in which any bit has changed. It verifies the trust log's hash
+// chain, every signature, and that the node key belongs to a controller of that mesh. Anyone who
+// can decrypt a backup can act as that controller and its technician.
 //
-// What it does not do: read or write state folders, which is node/recovery's.
+// The package does not read or write state directories; node/recovery does.
 package archive
