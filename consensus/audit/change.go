@@ -15,53 +15,59 @@ import (
 	"warren/mesh/identity"
 )
 
-// changeValue names the last value of a record that holds the hash of its change there
-// and not in Statement. Older members are sent no change from the first site or client
-// on, and would take a record for forged whose Statement they lack.
+// changeValue is the name of a record's last value if that value, instead of the Statement field,
+// holds the hash of the signed change. Members that run older versions receive no changes once the
+// mesh has a site or a client, and would treat a record as forged if they lack its Statement.
 const changeValue = "change"
 
-// Changed are the records of a change that took the log from before to after:
-// one for each machine and site.
+// Changed returns the audit records of the signed change s, which took the trust log from before
+// to after. There is one record for each machine and each site that s changes.
 func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.AuditRecord, error) {
 	var m warrenv1.Change
 	if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
 		return nil, err
 	}
+
 	var out []*warrenv1.AuditRecord
-	for _, one := range m.GetMembers() {
-		r := resting(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED, s)
-		machine(r, before, after, identity.NodeID(one.GetNode()))
-		r.Target = Machine(before, identity.NodeID(one.GetNode())) // under the name it was known by
-		r.Reason = one.GetRemoval().GetReason()
+	for _, change := range m.GetMembers() {
+		r := newRecord(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED, s)
+		describeMachine(r, before, after, identity.NodeID(change.GetNode()))
+		r.Target = Machine(before, identity.NodeID(change.GetNode())) // with its name from before the change
+		r.Reason = change.GetRemoval().GetReason()
 		out = append(out, r)
 	}
-	for _, one := range m.GetSites() {
-		r := resting(warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, s) // older members decode no new act
-		r.Target = &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE, Name: one.GetSite()}
-		name := cmp.Or(one.GetRename(), one.GetSite())
-		was, _ := before.Site(one.GetSite())
-		is, _ := after.Site(name)
-		was.Name, is.Name = one.GetSite(), name
-		r.Before, r.After = differing(siteValues(was, one), siteValues(is, one))
+
+	for _, change := range m.GetSites() {
+		r := newRecord(warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, s) // older members cannot decode a new act
+		r.Target = &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE, Name: change.GetSite()}
+		name := cmp.Or(change.GetRename(), change.GetSite())
+		oldSite, _ := before.Site(change.GetSite())
+		newSite, _ := after.Site(name)
+		oldSite.Name = change.GetSite()
+		newSite.Name = name
+		r.Before, r.After = diffValues(siteValues(oldSite, change), siteValues(newSite, change))
 		out = append(out, r)
 	}
+
 	for _, r := range out {
-		r.Actors = signers(before, s)
+		r.Actors = signerParties(before, s)
 		if m.GetSequence() >= after.ChangedBeforeSites() {
-			r.After = append(r.After, values(changeValue, hex.EncodeToString(r.GetStatement()))...)
+			r.After = append(r.After, namedValues(changeValue, hex.EncodeToString(r.GetStatement()))...)
 			r.Statement = nil
 		}
 	}
 	return out, nil
 }
 
-// restoreChange undoes what Changed does for older members.
+// restoreChange undoes the encoding that Changed uses for the sake of older members: it restores
+// the record's real act and its Statement field.
 func restoreChange(r *warrenv1.AuditRecord) {
 	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED && r.GetTarget().GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE {
 		r.Act = warrenv1.AuditAct_AUDIT_ACT_SITE_CHANGED
 	}
+
 	if last := len(r.GetAfter()) - 1; isChange(r.GetAct()) && last >= 0 && r.GetAfter()[last].GetName() == changeValue {
-		r.Statement, _ = hex.DecodeString(r.GetAfter()[last].GetValue()) // Verify finds no change for a bad one
+		r.Statement, _ = hex.DecodeString(r.GetAfter()[last].GetValue()) // Verify reports a bad hash as an unsigned change
 		r.After = r.GetAfter()[:last]
 	}
 }
@@ -70,47 +76,52 @@ func isChange(a warrenv1.AuditAct) bool {
 	return a == warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED || a == warrenv1.AuditAct_AUDIT_ACT_SITE_CHANGED
 }
 
-// siteValues describe a site, with those of its routes and hosts that m touches.
+// siteValues describes a site, including only the routes and hosts that m changes.
 func siteValues(s trust.Site, m *warrenv1.SiteChange) []*warrenv1.AuditValue {
-	named := func(name string, tags []string) string {
+	withTags := func(name string, tags []string) string {
 		return strings.Join(append([]string{name}, tags...), " tag:")
 	}
+
 	var routes, hosts []string
 	touched := touchedRoutes(m)
 	for _, r := range s.Routes {
 		if touched[r.Prefix] {
-			text := fmt.Sprintf("%s %s virtual %s", named(r.Name, r.Tags), r.Prefix, r.Virtual)
+			text := fmt.Sprintf("%s %s virtual %s", withTags(r.Name, r.Tags), r.Prefix, r.Virtual)
 			for _, a := range r.Probes {
 				text += " probe " + a.String()
 			}
 			routes = append(routes, text)
 		}
 	}
+
 	names := slices.Clone(m.GetRemoveHosts())
 	for _, h := range m.GetHosts() {
 		names = append(names, h.GetName())
 	}
 	for _, name := range names {
 		if h, ok := s.Host(name); ok {
-			text := fmt.Sprintf("%s %s ssh %d web %d vnc %d", named(h.Name, h.Tags), h.Address, h.SSH, h.Web, h.VNC)
+			text := fmt.Sprintf("%s %s ssh %d web %d vnc %d", withTags(h.Name, h.Tags), h.Address, h.SSH, h.Web, h.VNC)
 			if h.MAC != [6]byte{} {
 				text += " mac " + hex.EncodeToString(h.MAC[:])
 			}
 			hosts = append(hosts, text)
 		}
 	}
+
 	exit := ""
 	if s.Exit != nil {
-		exit = named(s.Exit.Name, s.Exit.Tags)
+		exit = withTags(s.Exit.Name, s.Exit.Tags)
 	}
-	return values("name", s.Name, "routes", strings.Join(routes, ", "), "hosts", strings.Join(hosts, ", "), "exit", exit)
+	return namedValues("name", s.Name, "routes", strings.Join(routes, ", "), "hosts", strings.Join(hosts, ", "), "exit", exit)
 }
 
+// touchedRoutes returns the prefixes of the routes that m sets or removes.
 func touchedRoutes(m *warrenv1.SiteChange) map[netip.Prefix]bool {
 	texts := slices.Clone(m.GetRemoveRoutes())
 	for _, r := range m.GetRoutes() {
 		texts = append(texts, r.GetPrefix())
 	}
+
 	out := map[netip.Prefix]bool{}
 	for _, text := range texts {
 		p, _ := netip.ParsePrefix(text) // the change is verified

@@ -18,14 +18,15 @@ import (
 	"warren/mesh/identity"
 )
 
-// What this file writes is under the root of every controller: two versions
-// that write one act differently compute different roots. The bytes are held
-// by golden files; a new word needs a new act.
+// This file derives audit records from signed statements. Every controller hashes these records
+// into its Merkle root, so two versions that write an act differently compute different roots.
+// Golden files pin the bytes; new wording needs a new act.
 
-// errOf is what Of answers to other statements.
-var errOf = errors.New("neither an entry nor a revocation")
+// errWrongStatement is the error of Of for any other kind of statement.
+var errWrongStatement = errors.New("neither an entry nor a revocation")
 
-// Of tells which act an entry or a revocation is recorded as, and on what.
+// Of returns the act and the target's ID that the audit log records for a trust log entry or a
+// revocation.
 func Of(s *warrenv1.Statement) (act warrenv1.AuditAct, target []byte, err error) {
 	switch identity.Type(s.GetType()) {
 	case identity.TypeEntry:
@@ -33,24 +34,25 @@ func Of(s *warrenv1.Statement) (act warrenv1.AuditAct, target []byte, err error)
 		if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
 			return 0, nil, err
 		}
-		return ofEntry(s, &e)
+		return actOfEntry(s, &e)
 	case identity.TypeRevocation:
 		var m warrenv1.Revocation
 		if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
 			return 0, nil, err
 		}
-		act, _, err := ofRevocation(m.GetKind())
+		act, _, err := actOfRevocation(m.GetKind())
 		return act, m.GetTarget(), err
 	default:
-		return 0, nil, errOf
+		return 0, nil, errWrongStatement
 	}
 }
 
-func ofEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byte, error) {
-	node := func(key []byte) []byte {
+func actOfEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byte, error) {
+	nodeID := func(key []byte) []byte {
 		id := identity.NodeIDOf(key)
 		return id[:]
 	}
+
 	switch body := e.GetBody().(type) {
 	case *warrenv1.Entry_Genesis:
 		hash := identity.HashOf(s)
@@ -63,9 +65,9 @@ func ofEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byt
 		}
 		return warrenv1.AuditAct_AUDIT_ACT_MANAGER_NAMED, body.Mandate.GetTechnician(), nil
 	case *warrenv1.Entry_Controller:
-		return warrenv1.AuditAct_AUDIT_ACT_CONTROLLER_NAMED, node(body.Controller.GetKey()), nil
+		return warrenv1.AuditAct_AUDIT_ACT_CONTROLLER_NAMED, nodeID(body.Controller.GetKey()), nil
 	case *warrenv1.Entry_Device:
-		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, node(body.Device.GetKey()), nil
+		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, nodeID(body.Device.GetKey()), nil
 	case *warrenv1.Entry_Policy:
 		return warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, nil, nil
 	case *warrenv1.Entry_RecoveryKey:
@@ -73,19 +75,19 @@ func ofEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byt
 	case *warrenv1.Entry_Admission:
 		var c warrenv1.Claim
 		err := proto.Unmarshal(body.Admission.GetClaim().GetPayload(), &c)
-		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, node(c.GetNode()), err
+		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, nodeID(c.GetNode()), err
 	case *warrenv1.Entry_LateRenewal:
 		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, body.LateRenewal.GetNode(), nil
 	case *warrenv1.Entry_Renewal:
 		var here warrenv1.StillHere
 		err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &here)
-		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, node(here.GetKey()), err
+		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, nodeID(here.GetKey()), err
 	default:
-		return 0, nil, errOf
+		return 0, nil, errWrongStatement
 	}
 }
 
-func ofRevocation(k warrenv1.RevocationKind) (warrenv1.AuditAct, warrenv1.AuditPartyKind, error) {
+func actOfRevocation(k warrenv1.RevocationKind) (warrenv1.AuditAct, warrenv1.AuditPartyKind, error) {
 	switch k {
 	case warrenv1.RevocationKind_REVOCATION_KIND_NODE:
 		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_REVOKED, warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE, nil
@@ -96,41 +98,42 @@ func ofRevocation(k warrenv1.RevocationKind) (warrenv1.AuditAct, warrenv1.AuditP
 	case warrenv1.RevocationKind_REVOCATION_KIND_INVITE:
 		return warrenv1.AuditAct_AUDIT_ACT_INVITE_REVOKED, warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_INVITE, nil
 	default:
-		return 0, 0, errOf
+		return 0, 0, errWrongStatement
 	}
 }
 
-// Entry is the record of an entry that took the trust log from before (nil for
-// the genesis) to after.
+// Entry returns the audit record of an entry that took the trust log from before (nil for the
+// genesis) to after.
 func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditRecord, error) {
 	var e warrenv1.Entry
 	if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
 		return nil, err
 	}
-	act, target, err := ofEntry(s, &e)
+	act, target, err := actOfEntry(s, &e)
 	if err != nil {
 		return nil, err
 	}
-	r := resting(act, s)
-	r.Actors = signers(after, s)
+
+	r := newRecord(act, s)
+	r.Actors = signerParties(after, s)
 	switch body := e.GetBody().(type) {
 	case *warrenv1.Entry_Genesis:
 		r.Target = &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MESH, Id: target, Name: after.Name()}
-		r.After = values("ipv4_range", after.IPv4Range().String(), "founder", body.Genesis.GetFounder().GetName())
+		r.After = namedValues("ipv4_range", after.IPv4Range().String(), "founder", body.Genesis.GetFounder().GetName())
 	case *warrenv1.Entry_Technician:
 		t := body.Technician
 		r.Target = Technician(after, target)
-		r.After = values("name", t.GetName(), "admin", strconv.FormatBool(t.GetAdmin()), "machine", hex.EncodeToString(t.GetNode()),
-			"until", until(unix(t.GetNotAfter())))
+		r.After = namedValues("name", t.GetName(), "admin", strconv.FormatBool(t.GetAdmin()), "machine", hex.EncodeToString(t.GetNode()),
+			"until", formatExpiry(unixOrZero(t.GetNotAfter())))
 	case *warrenv1.Entry_Mandate:
 		m := body.Mandate
 		r.Target = Technician(after, target)
-		r.After = values("customer", m.GetCustomer(), "tags", strings.Join(m.GetTags(), ","), "sites", strings.Join(m.GetSites(), ","))
+		r.After = namedValues("customer", m.GetCustomer(), "tags", strings.Join(m.GetTags(), ","), "sites", strings.Join(m.GetSites(), ","))
 	case *warrenv1.Entry_RecoveryKey:
-		r.Target = keyholder(after, target)
+		r.Target = keyOwner(after, target)
 	case *warrenv1.Entry_Controller:
 		r.Target = Machine(after, identity.NodeID(target))
-		r.Before, r.After = values("controller", "false"), values("controller", "true")
+		r.Before, r.After = namedValues("controller", "false"), namedValues("controller", "true")
 	case *warrenv1.Entry_Policy:
 		r.Target = &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_POLICY}
 		if before != nil {
@@ -141,42 +144,46 @@ func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditReco
 	default:
 		if adm := e.GetAdmission(); adm != nil {
 			if inv, err := invite.Read(adm.GetInvite(), after.Mesh()); err == nil {
-				r.Actors = []*warrenv1.AuditParty{Technician(after, inv.Signer)} // who signs for its place grants nothing
+				r.Actors = []*warrenv1.AuditParty{Technician(after, inv.Signer)} // the invite's signer grants the admission, not the entry's
 			}
 		}
 		if e.GetRenewal() != nil {
 			r.Actors = []*warrenv1.AuditParty{Machine(after, identity.NodeID(target))}
 		}
-		machine(r, before, after, identity.NodeID(target))
+		describeMachine(r, before, after, identity.NodeID(target))
 	}
 	return r, nil
 }
 
-// machine fills in what became of a machine's record.
-func machine(r *warrenv1.AuditRecord, before, after *trust.Log, id identity.NodeID) {
+// describeMachine sets the target of r to a machine, and its values to how the machine's record
+// differs between the two trust logs.
+func describeMachine(r *warrenv1.AuditRecord, before, after *trust.Log, id identity.NodeID) {
 	r.Target = Machine(after, id)
-	now, _ := after.Device(id)
-	r.After = deviceValues(now)
+	current, _ := after.Device(id)
+	r.After = deviceValues(current)
+
 	if before == nil {
 		return
 	}
-	if was, had := before.Device(id); had {
-		r.Before, r.After = differing(deviceValues(was), r.GetAfter())
+	if previous, had := before.Device(id); had {
+		r.Before, r.After = diffValues(deviceValues(previous), r.GetAfter())
 	}
 }
 
-// Revocation is the record of a revocation, by the log before it.
+// Revocation returns the audit record of a revocation. log is the trust log from before it.
 func Revocation(log *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditRecord, error) {
 	var m warrenv1.Revocation
 	if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
 		return nil, err
 	}
-	act, kind, err := ofRevocation(m.GetKind())
+	act, kind, err := actOfRevocation(m.GetKind())
 	if err != nil {
 		return nil, err
 	}
-	r := resting(act, s)
-	r.Actors, r.Reason = signers(log, s), Cut(m.GetReason())
+
+	r := newRecord(act, s)
+	r.Actors = signerParties(log, s)
+	r.Reason = Cut(m.GetReason())
 	switch kind {
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE:
 		r.Target = Machine(log, identity.NodeID(m.GetTarget()))
@@ -185,79 +192,89 @@ func Revocation(log *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditRecord, e
 	default:
 		r.Target = &warrenv1.AuditParty{Kind: kind, Id: m.GetTarget()}
 	}
-	r.Before, r.After = values("revoked", "false"), values("revoked", "true")
+
+	r.Before, r.After = namedValues("revoked", "false"), namedValues("revoked", "true")
 	if act == warrenv1.AuditAct_AUDIT_ACT_CONTROLLER_REMOVED {
-		r.Before, r.After = values("controller", "true"), values("controller", "false")
+		r.Before, r.After = namedValues("controller", "true"), namedValues("controller", "false")
 	}
 	return r, nil
 }
 
-// InviteMade is the record of an invite.
+// InviteMade returns the audit record of a new invite.
 func InviteMade(log *trust.Log, inv invite.Invite, s *warrenv1.Statement) *warrenv1.AuditRecord {
-	r := resting(warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, s)
-	r.Actors, r.Target = signers(log, s), Invite(inv)
+	r := newRecord(warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, s)
+	r.Actors = signerParties(log, s)
+	r.Target = Invite(inv)
+
 	uses := strconv.Itoa(inv.Uses)
 	if inv.Lasting {
 		uses = "any"
 	}
-	r.After = values("role", inv.Role, "admin", strconv.FormatBool(inv.Admin), "tags", strings.Join(inv.Tags, ","),
-		"site", inv.Site, "customer", inv.Customer, "ownership", ownership(inv.Ownership), "uses", uses,
-		"approval", strconv.FormatBool(inv.Approval), "until", until(inv.NotAfter),
+
+	r.After = namedValues("role", inv.Role, "admin", strconv.FormatBool(inv.Admin), "tags", strings.Join(inv.Tags, ","),
+		"site", inv.Site, "customer", inv.Customer, "ownership", ownershipName(inv.Ownership), "uses", uses,
+		"approval", strconv.FormatBool(inv.Approval), "until", formatExpiry(inv.NotAfter),
 		"support", invite.SupportWord(inv.Support), "services", strings.Join(inv.Services, ","))
 	return r
 }
 
-// Claimed is the record of a machine that came to an invite: bound to one of
-// its uses, or refused for there was none left.
+// Claimed returns the audit record of a machine's claim on an invite. act says whether the machine
+// got one of the invite's uses, or was refused because none was left.
 func Claimed(act warrenv1.AuditAct, inv invite.Invite, c invite.Claim, from string, s *warrenv1.Statement) *warrenv1.AuditRecord {
-	r := resting(act, s)
-	r.Actors = []*warrenv1.AuditParty{claimant(c)}
+	r := newRecord(act, s)
+	r.Actors = []*warrenv1.AuditParty{claimantParty(c)}
 	r.Target = Invite(inv)
-	r.After = values("from", from)
+	r.After = namedValues("from", from)
 	return r
 }
 
-// Rejected is the record of a claim that an admin turned down.
+// Rejected returns the audit record of a claim that an admin turned down.
 func Rejected(log *trust.Log, c invite.Claim, s *warrenv1.Statement) *warrenv1.AuditRecord {
-	r := resting(warrenv1.AuditAct_AUDIT_ACT_CLAIM_REJECTED, s)
-	r.Actors, r.Target = signers(log, s), claimant(c)
-	r.Before, r.After = values("state", "pending"), values("state", "rejected")
+	r := newRecord(warrenv1.AuditAct_AUDIT_ACT_CLAIM_REJECTED, s)
+	r.Actors = signerParties(log, s)
+	r.Target = claimantParty(c)
+	r.Before, r.After = namedValues("state", "pending"), namedValues("state", "rejected")
 	return r
 }
 
-// Noted is the record of a note.
-func Noted(log *trust.Log, n Note, missing uint64, anew bool) *warrenv1.AuditRecord {
-	r := resting(n.Act, n.Statement)
+// Noted returns the audit record of a device's signed note of a session event. missing counts the
+// notes lost before n, and newChain says that the device has started another chain of notes.
+func Noted(log *trust.Log, n Note, missing uint64, newChain bool) *warrenv1.AuditRecord {
+	r := newRecord(n.Act, n.Statement)
 	r.Note = n.Statement
 	r.Missing = missing
-	r.Anew = anew
+	r.Anew = newChain
+
 	if key := n.Body.GetTechnician(); len(key) > 0 {
 		r.Actors = []*warrenv1.AuditParty{Technician(log, key)}
 	} else {
 		r.Actors = []*warrenv1.AuditParty{Machine(log, identity.NodeID(n.Body.GetFrom()))}
 	}
+
 	r.Target = Machine(log, n.Device)
 	r.Reason = n.Body.GetReason()
-	r.After = values("session", hex.EncodeToString(n.Body.GetSession()), "verb", n.Body.GetVerb(), "os_user", n.Body.GetOsUser(),
+	r.After = namedValues("session", hex.EncodeToString(n.Body.GetSession()), "verb", n.Body.GetVerb(), "os_user", n.Body.GetOsUser(),
 		"cause", n.Body.GetCause())
 	return r
 }
 
-func resting(act warrenv1.AuditAct, s *warrenv1.Statement) *warrenv1.AuditRecord {
+// newRecord returns a record that refers to the signed statement s by its hash.
+func newRecord(act warrenv1.AuditAct, s *warrenv1.Statement) *warrenv1.AuditRecord {
 	hash := identity.HashOf(s)
 	return &warrenv1.AuditRecord{Act: act, Statement: hash[:]}
 }
 
-// signers are those whose signatures a verified statement carries.
-func signers(log *trust.Log, s *warrenv1.Statement) []*warrenv1.AuditParty {
+// signerParties returns the parties that signed a verified statement.
+func signerParties(log *trust.Log, s *warrenv1.Statement) []*warrenv1.AuditParty {
 	var out []*warrenv1.AuditParty
 	for _, sig := range s.GetSignatures() {
-		out = append(out, keyholder(log, sig.GetKey()))
+		out = append(out, keyOwner(log, sig.GetKey()))
 	}
 	return out
 }
 
-func keyholder(log *trust.Log, key []byte) *warrenv1.AuditParty {
+// keyOwner returns the technician, recovery key or machine that a public key identifies.
+func keyOwner(log *trust.Log, key []byte) *warrenv1.AuditParty {
 	if _, ok := log.Technician(key); ok {
 		return Technician(log, key)
 	}
@@ -267,7 +284,7 @@ func keyholder(log *trust.Log, key []byte) *warrenv1.AuditParty {
 	return Machine(log, identity.NodeIDOf(key))
 }
 
-// Technician is a person, by key.
+// Technician returns the party for a technician's key, or a stranger if log does not know the key.
 func Technician(log *trust.Log, key []byte) *warrenv1.AuditParty {
 	p := &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN, Id: key}
 	if t, ok := log.Technician(key); ok {
@@ -278,7 +295,7 @@ func Technician(log *trust.Log, key []byte) *warrenv1.AuditParty {
 	return p
 }
 
-// Machine is a machine, by id.
+// Machine returns the party for a machine, with its name if log knows the machine.
 func Machine(log *trust.Log, id identity.NodeID) *warrenv1.AuditParty {
 	p := &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE, Id: id[:]}
 	if d, ok := log.Device(id); ok {
@@ -287,17 +304,17 @@ func Machine(log *trust.Log, id identity.NodeID) *warrenv1.AuditParty {
 	return p
 }
 
-// Invite is an invite.
+// Invite returns the party for an invite, named after the role that it grants.
 func Invite(inv invite.Invite) *warrenv1.AuditParty {
 	return &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_INVITE, Id: inv.ID[:], Name: inv.Role}
 }
 
-func claimant(c invite.Claim) *warrenv1.AuditParty {
+func claimantParty(c invite.Claim) *warrenv1.AuditParty {
 	return &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE, Id: c.Node[:], Name: Cut(c.Name)}
 }
 
 func policyValues(hash []byte, revision uint64) []*warrenv1.AuditValue {
-	return values("revision", strconv.FormatUint(revision, 10), "sha256", hex.EncodeToString(hash))
+	return namedValues("revision", strconv.FormatUint(revision, 10), "sha256", hex.EncodeToString(hash))
 }
 
 func deviceValues(d trust.Device) []*warrenv1.AuditValue {
@@ -305,22 +322,23 @@ func deviceValues(d trust.Device) []*warrenv1.AuditValue {
 	for _, p := range d.Routes {
 		routes = append(routes, p.String())
 	}
-	out := values("name", d.Name, "roles", strings.Join(d.Roles, ","), "tags", strings.Join(d.Tags, ","), "site", d.Site,
-		"customer", d.Customer, "ownership", ownership(d.Ownership), "owner", d.Owner, "ipv4", d.IPv4.String(),
-		"routes", strings.Join(routes, ","), "until", until(d.NotAfter), "epoch", strconv.FormatUint(d.Epoch, 10))
+
+	out := namedValues("name", d.Name, "roles", strings.Join(d.Roles, ","), "tags", strings.Join(d.Tags, ","), "site", d.Site,
+		"customer", d.Customer, "ownership", ownershipName(d.Ownership), "owner", d.Owner, "ipv4", d.IPv4.String(),
+		"routes", strings.Join(routes, ","), "until", formatExpiry(d.NotAfter), "epoch", strconv.FormatUint(d.Epoch, 10))
 	if d.Unconfirmed {
-		out = append(out, values("unconfirmed", "true")...)
+		out = append(out, namedValues("unconfirmed", "true")...)
 	}
 	if d.Removed {
-		out = append(out, values("removed", "true")...)
+		out = append(out, namedValues("removed", "true")...)
 	}
 	if c := d.Client; c != nil {
-		out = append(out, values("gateway", c.Gateway.String(), "wireguard_key", base64.StdEncoding.EncodeToString(c.WireGuard[:]), "expires", until(c.Expires))...)
+		out = append(out, namedValues("gateway", c.Gateway.String(), "wireguard_key", base64.StdEncoding.EncodeToString(c.WireGuard[:]), "expires", formatExpiry(c.Expires))...)
 	}
 	return out
 }
 
-func ownership(o warrenv1.Ownership) string {
+func ownershipName(o warrenv1.Ownership) string {
 	switch o {
 	case warrenv1.Ownership_OWNERSHIP_MANAGED:
 		return "managed"
@@ -331,22 +349,22 @@ func ownership(o warrenv1.Ownership) string {
 	}
 }
 
-func unix(seconds int64) time.Time {
+func unixOrZero(seconds int64) time.Time {
 	if seconds == 0 {
 		return time.Time{}
 	}
 	return time.Unix(seconds, 0)
 }
 
-func until(t time.Time) string {
+func formatExpiry(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
 	return t.UTC().Format(time.RFC3339)
 }
 
-// values pairs names with values; those without a value are left out.
-func values(pairs ...string) []*warrenv1.AuditValue {
+// namedValues turns alternating names and values into a list, and omits empty values.
+func namedValues(pairs ...string) []*warrenv1.AuditValue {
 	var out []*warrenv1.AuditValue
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if pairs[i+1] != "" {
@@ -356,22 +374,23 @@ func values(pairs ...string) []*warrenv1.AuditValue {
 	return out
 }
 
-// differing keeps of both what the other has not.
-func differing(before, after []*warrenv1.AuditValue) (was, is []*warrenv1.AuditValue) {
-	in := func(list []*warrenv1.AuditValue, v *warrenv1.AuditValue) bool {
+// diffValues returns the values that are only in before, and the values that are only in after.
+func diffValues(before, after []*warrenv1.AuditValue) (removed, added []*warrenv1.AuditValue) {
+	contains := func(list []*warrenv1.AuditValue, v *warrenv1.AuditValue) bool {
 		return slices.ContainsFunc(list, func(o *warrenv1.AuditValue) bool {
 			return o.GetName() == v.GetName() && o.GetValue() == v.GetValue()
 		})
 	}
+
 	for _, v := range before {
-		if !in(after, v) {
-			was = append(was, v)
+		if !contains(after, v) {
+			removed = append(removed, v)
 		}
 	}
 	for _, v := range after {
-		if !in(before, v) {
-			is = append(is, v)
+		if !contains(before, v) {
+			added = append(added, v)
 		}
 	}
-	return was, is
+	return removed, added
 }

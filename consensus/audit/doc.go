@@ -14,21 +14,19 @@
 //	member: Witness.Hear ──> same size, other root?  contradiction
 //	                    └──> newer: Settle(proof) ──> one line of checkpoints
 //
-// Controllers order and cannot grant; this log shows that they do not rewrite
-// either. Every member is a Witness: it keeps the checkpoints it has compared,
-// and a controller that drops, alters or reorders a record contradicts a
-// checkpoint it or another controller signed, or a note a device signed.
-// Verify compares a whole log with what a machine holds, and says which record
-// is wrong.
+// Controllers order changes but cannot grant access; this log shows that they do not rewrite
+// history either. Every member is a Witness, and keeps the checkpoints that it has compared. A
+// controller that drops, alters or reorders a record contradicts a checkpoint that some controller
+// has signed, or a note that a device has signed. Verify compares a whole log with a machine's own
+// checkpoints and trust log, and reports which record is wrong.
 //
-// Promises: Encode is canonical and its bytes never change; Decode takes
-// nothing else. A Log is a value: views of it stay as they were while it
-// grows. Everything that comes from elsewhere is bounded. The package reads no
-// clock, does no I/O and starts nothing.
+// Guarantees: Encode is canonical and its bytes never change; Decode accepts no other encoding. A
+// Log is a value: earlier copies stay unchanged while it grows. All input from other machines is
+// bounded in size. The package reads no clock, does no I/O and starts no goroutine.
 //
-// A Log does not grow with its age. It holds the newest KeepRecords records,
-// retains older ones for a year unless they are routine, and Shorten replaces
-// old hashes by the roots of their subtrees.
+// A Log does not grow without limit. It holds the newest KeepRecords records, retains older ones
+// for a year unless they are routine, and Shorten replaces old hashes by the roots of their
+// subtrees.
 //
-// What it does not do: decide who may read the log, or carry anything.
+// The package neither decides who may read the log nor sends anything over the network.
 package audit

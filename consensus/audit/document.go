@@ -11,31 +11,32 @@ import (
 	"warren/mesh/identity"
 )
 
-// Document is the record of a document's new version, whose header s carries.
+// Document returns the audit record of a new version of a signed document. s contains the header h.
 //
-// Older versions take an unknown act for a forgery, and look for a policy's
-// statement in the trust log. So it is written as a replaced policy that rests on
-// no statement, and has the statement's hash as its target's id. See Shown.
+// Older versions treat an unknown act as a forgery, and look a policy's statement up in the trust
+// log. So the record is encoded as "policy replaced" with an empty Statement field, and has the
+// statement's hash as its target's ID. Shown undoes this encoding.
 func Document(log *trust.Log, h *warrenv1.DocumentHeader, s *warrenv1.Statement) *warrenv1.AuditRecord {
 	hash := identity.HashOf(s)
 	r := &warrenv1.AuditRecord{
-		Act: warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, Actors: signers(log, s),
+		Act: warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, Actors: signerParties(log, s),
 		Target: &warrenv1.AuditParty{
 			Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT, Id: hash[:], Name: strings.TrimSpace(h.GetKind() + " " + h.GetName()),
 		},
 	}
+
 	revision := strconv.FormatUint(h.GetRevision(), 10)
 	if h.GetDeleted() {
-		r.After = values("revision", revision, "deleted", "true")
+		r.After = namedValues("revision", revision, "deleted", "true")
 	} else {
-		r.After = values("revision", revision, "sha256", hex.EncodeToString(h.GetBodyHash()), "until", until(unix(h.GetExpires()/1000)))
+		r.After = namedValues("revision", revision, "sha256", hex.EncodeToString(h.GetBodyHash()), "until", formatExpiry(unixOrZero(h.GetExpires()/1000)))
 	}
-	r.After = append(r.After, values("customer", h.GetCustomer())...) // no header before format 9 has one
+	r.After = append(r.After, namedValues("customer", h.GetCustomer())...) // always empty before format 9
 	return r
 }
 
-// Shown changes a decoded record into what people are shown, and returns it: a
-// document's gets its own act and its statement.
+// Shown prepares a decoded record for display, in place, and returns it. A record that was encoded
+// for the sake of older versions gets back its real act and its Statement field.
 func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED && len(r.GetStatement()) == 0 &&
 		r.GetTarget().GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT {
@@ -46,14 +47,14 @@ func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 	return r
 }
 
-// Rows is the record of a batch of the register's rows. It has the form of a document's, for
-// the same reason, and names no row.
+// Rows returns the audit record of a batch of rows of the component register. It is encoded like
+// the record of a document, for the same reason, and does not identify individual rows.
 func Rows(log *trust.Log, h *warrenv1.RowBatch, s *warrenv1.Statement) *warrenv1.AuditRecord {
 	hash := identity.HashOf(s)
 	return &warrenv1.AuditRecord{
-		Act: warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, Actors: signers(log, s),
+		Act: warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, Actors: signerParties(log, s),
 		Target: &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT, Id: hash[:], Name: "register " + h.GetTable()},
-		After: values("cause", h.GetCause(), "change", rows.ID(h.GetChange()).String(),
+		After: namedValues("cause", h.GetCause(), "change", rows.ID(h.GetChange()).String(),
 			"rows", strconv.Itoa(len(h.GetEntries())), "customer", h.GetCustomer()),
 	}
 }

@@ -13,12 +13,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of notes.
+// Limits of notes.
 const (
-	// MaxNotes is how many go into one command.
+	// MaxNotes is the maximum number of notes in one Raft command.
 	MaxNotes = 64
-	// maxNote bounds the payload of one, in bytes; maxWord and maxReason bound
-	// its texts.
+	// maxNote limits the payload of a note, in bytes. maxWord and maxReason limit its text fields.
 	maxNote   = 2 << 10
 	maxWord   = 64
 	maxReason = 256
@@ -26,15 +25,16 @@ const (
 	sessionSize = 16
 )
 
-// ErrNote is what every refusal of a note wraps.
+// ErrNote is wrapped by every error that rejects a note.
 var ErrNote = errors.New("note not acceptable")
 
-// Note is a device's word on one session, verified.
+// Note is a device's signed report of one session event, after verification. The notes of a device
+// form a numbered hash chain, so that gaps and changes can be detected.
 type Note struct {
 	Device   identity.NodeID
 	Chain    uint64
 	Sequence uint64
-	Previous [32]byte // zero in the first
+	Previous [32]byte // hash of the previous note; zero in a chain's first note
 	Hash     [32]byte
 	Act      warrenv1.AuditAct
 	Time     time.Time
@@ -43,25 +43,28 @@ type Note struct {
 	Statement *warrenv1.Statement
 }
 
-// SignNote makes the statement of a note with the device's key. Texts in m
-// that OpenNote would refuse are made fit.
+// SignNote signs m with the device's key. It first sanitises, in place, any text in m that
+// OpenNote would reject.
 func SignNote(m *warrenv1.Note, key identity.NodeKey) (*warrenv1.Statement, error) {
 	m.Device = key.Public()
-	m.Verb, m.OsUser = fit(m.GetVerb(), maxWord), fit(m.GetOsUser(), maxWord)
-	m.Reason, m.Cause = fit(m.GetReason(), maxReason), fit(m.GetCause(), maxReason)
+	m.Verb = sanitiseText(m.GetVerb(), maxWord)
+	m.OsUser = sanitiseText(m.GetOsUser(), maxWord)
+	m.Reason = sanitiseText(m.GetReason(), maxReason)
+	m.Cause = sanitiseText(m.GetCause(), maxReason)
 	return identity.Sign(identity.TypeNote, m, key.Signer())
 }
 
-// fit makes s printable and at most that many bytes long.
-func fit(s string, most int) string {
+// sanitiseText replaces the unprintable characters of s, and truncates it to limit bytes.
+func sanitiseText(s string, limit int) string {
 	s = strings.Map(func(r rune) rune {
 		if r == utf8.RuneError || !unicode.IsPrint(r) {
 			return '?'
 		}
 		return r
 	}, s)
-	if len(s) > most {
-		s = s[:most]
+
+	if len(s) > limit {
+		s = s[:limit]
 		for s != "" && !utf8.ValidString(s) {
 			s = s[:len(s)-1]
 		}
@@ -69,43 +72,52 @@ func fit(s string, most int) string {
 	return s
 }
 
-// OpenNote verifies a note of mesh: signed by exactly the device it names.
+// OpenNote verifies that s is a well-formed note of mesh, signed only by the device that it names.
 // Errors wrap ErrNote.
 func OpenNote(s *warrenv1.Statement, mesh identity.MeshID) (Note, error) {
 	if n := len(s.GetPayload()); n > maxNote {
 		return Note{}, fmt.Errorf("%w: %d bytes, over %d", ErrNote, n, maxNote)
 	}
+
 	m := &warrenv1.Note{}
 	signers, err := identity.Open(s, identity.TypeNote, m)
 	if err != nil {
 		return Note{}, errors.Join(ErrNote, err)
 	}
+
 	n := Note{
 		Chain: m.GetChain(), Sequence: m.GetSequence(), Hash: identity.HashOf(s), Act: actOf(m.GetKind()),
 		Time: time.UnixMilli(m.GetTime()), Body: m, Statement: s,
 	}
 	copy(n.Previous[:], m.GetPrevious())
+
 	first := m.GetSequence() == 1
+	badPrevious := first != (len(m.GetPrevious()) == 0) || !first && len(m.GetPrevious()) != len(n.Previous)
+	badTechnician := len(m.GetTechnician()) != 0 && len(m.GetTechnician()) != ed25519.PublicKeySize
 	switch {
 	case string(m.GetMesh()) != string(mesh[:]):
 		err = fmt.Errorf("%w: of another mesh", ErrNote)
 	case len(m.GetDevice()) != ed25519.PublicKeySize || len(signers) != 1 || !signers.Has(m.GetDevice()):
 		err = fmt.Errorf("%w: not signed by the device it names", ErrNote)
-	case n.Chain == 0 || n.Sequence == 0 || first != (len(m.GetPrevious()) == 0) || !first && len(m.GetPrevious()) != len(n.Previous):
+	case n.Chain == 0 || n.Sequence == 0 || badPrevious:
 		err = fmt.Errorf("%w: number %d of chain %d after %d bytes of hash", ErrNote, n.Sequence, n.Chain, len(m.GetPrevious()))
 	case n.Act == warrenv1.AuditAct_AUDIT_ACT_UNSPECIFIED:
 		err = fmt.Errorf("%w: kind %d", ErrNote, m.GetKind())
-	case len(m.GetSession()) != sessionSize || len(m.GetFrom()) != len(n.Device) ||
-		len(m.GetTechnician()) != 0 && len(m.GetTechnician()) != ed25519.PublicKeySize:
+	case len(m.GetSession()) != sessionSize || len(m.GetFrom()) != len(n.Device) || badTechnician:
 		err = fmt.Errorf("%w: a session, machine or technician of the wrong size", ErrNote)
-	case !identity.ValidText(m.GetVerb(), maxWord) || !identity.ValidText(m.GetOsUser(), maxWord) ||
-		!identity.ValidText(m.GetReason(), maxReason) || !identity.ValidText(m.GetCause(), maxReason):
+	case !hasValidTexts(m):
 		err = fmt.Errorf("%w: text that is not printable or too long", ErrNote)
 	case !validTime(m.GetTime()):
 		err = fmt.Errorf("%w: time %d", ErrNote, m.GetTime())
 	}
+
 	n.Device = identity.NodeIDOf(m.GetDevice())
 	return n, err
+}
+
+func hasValidTexts(m *warrenv1.Note) bool {
+	return identity.ValidText(m.GetVerb(), maxWord) && identity.ValidText(m.GetOsUser(), maxWord) &&
+		identity.ValidText(m.GetReason(), maxReason) && identity.ValidText(m.GetCause(), maxReason)
 }
 
 func actOf(k warrenv1.NoteKind) warrenv1.AuditAct {
@@ -123,24 +135,24 @@ func actOf(k warrenv1.NoteKind) warrenv1.AuditAct {
 	}
 }
 
-// Chain is where a device's notes are. The zero Chain is before the first.
+// Chain is the position that a device's chain of notes has reached. The zero Chain has no notes.
 type Chain struct {
 	Number   uint64
 	Sequence uint64
 	// Head is the newest note's hash.
 	Head [32]byte
-	// Record is the one that carries it.
+	// Record is the sequence number of the audit record that contains the newest note.
 	Record uint64
 }
 
-// ErrAstray says that a note does not continue the device's chain: the device
-// lost its own, and has to begin a new one.
+// ErrAstray means that a note does not continue the device's chain. The device has lost its copy
+// of the chain, and must start a new one.
 var ErrAstray = errors.New("note does not continue the device's chain")
 
-// Next judges a note against the chain so far. known: it, or one in its place,
-// came before. missing counts the notes between that never came; anew tells
-// that the device began another chain. Errors wrap ErrAstray.
-func (c Chain) Next(n Note) (next Chain, known bool, missing uint64, anew bool, err error) {
+// Next checks n against the chain, and returns the position after n. known reports that a note
+// with this sequence number has come before. missing counts the skipped notes, and newChain reports
+// that the device has started another chain. Errors wrap ErrAstray.
+func (c Chain) Next(n Note) (next Chain, known bool, missing uint64, newChain bool, err error) {
 	next = Chain{Number: n.Chain, Sequence: n.Sequence, Head: n.Hash}
 	switch {
 	case n.Chain < c.Number:

@@ -12,8 +12,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// Resumption is an admin's word that a controller's log went on from an older state:
-// what was vouched for beyond Size records until Time is lost, and contradicts nobody.
+// Resumption is an admin's signed statement that a controller continues its audit log from an
+// older state, as after a restore. Checkpoints of more than Size records that were signed up to
+// Time cover lost records, and do not count as contradictions.
 type Resumption struct {
 	Node      identity.NodeID
 	Size      uint64
@@ -22,93 +23,102 @@ type Resumption struct {
 	Statement *warrenv1.Statement
 }
 
-// SignResumption signs that the controller with the key node has size records left.
+// SignResumption signs a statement that the controller whose key is node has size records left.
 func SignResumption(mesh identity.MeshID, node ed25519.PublicKey, size uint64, now time.Time, key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	return identity.Sign(identity.TypeResumed, &warrenv1.Resumed{Mesh: mesh[:], Node: node, Size: size, Time: now.UnixMilli()}, key)
 }
 
-// openResumption verifies one of mesh. Whether its signer may say so is the caller's
-// question. Errors wrap identity.ErrStatement.
+// openResumption verifies that s is a resumption of mesh. The caller must check that its signer is
+// authorised. Errors wrap identity.ErrStatement.
 func openResumption(s *warrenv1.Statement, mesh identity.MeshID) (Resumption, error) {
 	var m warrenv1.Resumed
 	signers, err := identity.Open(s, identity.TypeResumed, &m)
 	if err != nil {
 		return Resumption{}, err
 	}
+
+	validFields := len(m.GetNode()) == ed25519.PublicKeySize && m.GetSize() <= MaxSize && validTime(m.GetTime())
 	switch {
 	case string(m.GetMesh()) != string(mesh[:]):
 		return Resumption{}, fmt.Errorf("resumed log of another mesh: %w", identity.ErrStatement)
-	case len(m.GetNode()) != ed25519.PublicKeySize || len(signers) != 1 || m.GetSize() > MaxSize || !validTime(m.GetTime()):
+	case !validFields || len(signers) != 1:
 		return Resumption{}, fmt.Errorf("resumed log of size %d, with %d signatures: %w", m.GetSize(), len(signers), identity.ErrStatement)
 	}
+
 	return Resumption{
 		Node: identity.NodeIDOf(m.GetNode()), Size: m.GetSize(), Time: time.UnixMilli(m.GetTime()), Signer: signers[0], Statement: s,
 	}, nil
 }
 
-// Resume takes in that a controller resumed an older log, and reports whether it is
-// news. may tells who can say so; from others it is ErrStranger. What contradicts
-// only checkpoints that are lost is forgotten.
-func (w *Witness) Resume(s *warrenv1.Statement, may func(ed25519.PublicKey) bool) (news bool, err error) {
+// Resume records a resumption, and reports whether it is new. The error is ErrStranger if maySign
+// rejects its signer. The checkpoints that it declares lost are dropped, with their contradictions.
+func (w *Witness) Resume(s *warrenv1.Statement, maySign func(ed25519.PublicKey) bool) (isNew bool, err error) {
 	r, err := openResumption(s, w.mesh)
 	if err != nil {
 		return false, err
 	}
-	if !may(r.Signer) {
+	if !maySign(r.Signer) {
 		return false, fmt.Errorf("resumed log of node %s: %w", r.Node.Short(), ErrStranger)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	held, ok := w.resumed[r.Node]
-	if ok && !r.Time.After(held.Time) || !ok && len(w.resumed) >= maxVouchers {
+	previous, ok := w.resumed[r.Node]
+	outdated := ok && !r.Time.After(previous.Time)
+	full := !ok && len(w.resumed) >= maxSigners
+	if outdated || full {
 		return false, nil
 	}
+
 	w.resumed[r.Node] = r
 	w.forgetLost()
-	w.stir()
+	w.notifyWatchers()
 	return true, nil
 }
 
-// forgetLost drops the checkpoints that are lost, and their contradictions, w.mu held.
+// forgetLost drops the lost checkpoints and their contradictions. The caller holds w.mu.
 func (w *Witness) forgetLost() {
-	w.line = slices.DeleteFunc(w.line, w.lost)
-	w.against = slices.DeleteFunc(w.against, func(k Contradiction) bool { return w.lost(k.Held) || w.lost(k.Told) })
-	for id, list := range w.heard {
-		if w.heard[id] = slices.DeleteFunc(list, w.lost); len(w.heard[id]) == 0 {
-			delete(w.heard, id)
+	w.verified = slices.DeleteFunc(w.verified, w.isLost)
+	w.contradictions = slices.DeleteFunc(w.contradictions, func(k Contradiction) bool { return w.isLost(k.Held) || w.isLost(k.Told) })
+	for id, list := range w.received {
+		if w.received[id] = slices.DeleteFunc(list, w.isLost); len(w.received[id]) == 0 {
+			delete(w.received, id)
 		}
 	}
 }
 
-// misdated tells that c is dated in the future while r is recent. A controller whose clock was once ahead
-// keeps dating its checkpoints so, and those from before a restore would otherwise count as later than it.
-func (w *Witness) misdated(c Checkpoint, r Resumption) bool {
+// isMisdated reports whether c is dated in the future while r is recent. A controller whose clock
+// was once ahead keeps dating its checkpoints ahead, so its checkpoints from before a restore would
+// otherwise count as later than the restore.
+func (w *Witness) isMisdated(c Checkpoint, r Resumption) bool {
 	if w.Now == nil {
 		return false
 	}
+
 	const tolerance, recent = time.Hour, 30 * 24 * time.Hour
 	latest := w.Now().Add(tolerance)
 	return c.Time.After(latest) && r.Time.Before(latest) && latest.Sub(r.Time) < recent
 }
 
-// lost tells whether c vouches for records that went with an older log, w.mu held.
-func (w *Witness) lost(c Checkpoint) bool {
+// isLost reports whether c covers records that a resumption declares lost. The caller holds w.mu.
+func (w *Witness) isLost(c Checkpoint) bool {
 	for _, r := range w.resumed {
-		if c.Size > r.Size && !c.Time.After(r.Time) || w.misdated(c, r) {
+		rolledBack := c.Size > r.Size && !c.Time.After(r.Time)
+		if rolledBack || w.isMisdated(c, r) {
 			return true
 		}
 	}
 	return false
 }
 
-// Resumed are the controllers that resumed an older log, by time.
+// Resumed returns the newest resumption of each controller, sorted by time.
 func (w *Witness) Resumed() []Resumption {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.resumptions()
+	return w.sortedResumptions()
 }
 
-func (w *Witness) resumptions() []Resumption {
+func (w *Witness) sortedResumptions() []Resumption {
 	return slices.SortedFunc(maps.Values(w.resumed), func(a, b Resumption) int {
 		return cmp.Or(a.Time.Compare(b.Time), slices.Compare(a.Node[:], b.Node[:]))
 	})

@@ -12,25 +12,30 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Controllers have to retain alike, so another rule or bound in this file takes a new format of commands.
+// A Log retains important records after they have dropped out of its newest KeepRecords. All
+// controllers must retain the same records, so changing a rule or a limit in this file requires a
+// new command format.
 const (
 	// RetainFor is how long a record that is not routine stays readable, at least.
 	RetainFor = 366 * 24 * time.Hour
 	// MaxRetained bounds the retained records, in bytes.
 	MaxRetained = 128 << 20
-	// expireEvery is the number of records after which old ones are looked for again.
+	// expireEvery is the number of records between two searches for expired records.
 	expireEvery = 1024
 )
 
-// rank says which records go first.
+// rank is the importance of a record. Lower ranks are evicted first.
 type rank uint8
 
 const (
-	// routine records are not retained: automatic renewals, and the runs of jobs that are marked as routine.
+	// routine records are not retained: automatic renewals, and job runs marked as routine.
 	routine rank = iota
-	// selfStarted is a run that its machine has started. Most are repeats that an older version has not marked.
+	// selfStarted is a job run that its own machine started. Most are repeats that an older version
+	// did not mark as routine.
 	selfStarted
+	// orderedRun is a job run that another machine ordered.
 	orderedRun
+	// personal is every other record, such as a person's session or change.
 	personal
 )
 
@@ -40,7 +45,7 @@ func rankOf(r *warrenv1.AuditRecord) rank {
 	}
 
 	var note warrenv1.Note
-	_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // the state has verified it, if there is one
+	_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // package state has verified the note, if there is one
 	switch {
 	case note.GetVerb() != runVerb:
 		return personal
@@ -56,7 +61,7 @@ func isTechnician(p *warrenv1.AuditParty) bool {
 	return p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN
 }
 
-// retainedRecord is one that stays readable after it has left the newest KeepRecords.
+// retainedRecord is a record that stays readable after it has left the newest KeepRecords.
 type retainedRecord struct {
 	sequence uint64
 	time     int64 // Unix milliseconds
@@ -73,48 +78,50 @@ func (l Log) AppendRetaining(record []byte, now time.Time) Log {
 		raw := l.Record(sequence)
 		_ = proto.Unmarshal(raw, &displaced) // Encode has written it
 		if rank := rankOf(&displaced); rank != routine {
-			next.retain(&displaced, bytes.Clone(raw), rank) // a copy has no spare capacity
+			next.addRetained(&displaced, bytes.Clone(raw), rank) // a copy has no spare capacity
 		}
 		if sequence%expireEvery == 0 {
 			// Two readings of the leader's clock, far apart, have to agree that a record is old.
-			next.expire(min(now.UnixMilli(), displaced.GetTime()))
+			next.dropExpired(min(now.UnixMilli(), displaced.GetTime()))
 		}
 	}
 
-	if room := next.RoomToRetain(); next.retainedBytes > room {
-		next.evict(room / 16 * 15)
+	if limit := next.RoomToRetain(); next.retainedBytes > limit {
+		next.evictDownTo(limit / 16 * 15)
 	}
 	return next
 }
 
-// RoomToRetain is how many bytes the retained records may take. Hashes that older members keep the log
-// from dropping count against it, so that retaining does not fill the state of such a mesh.
+// RoomToRetain returns how many bytes the retained records may take. While members with older
+// versions prevent the log from dropping old hashes, these hashes count against the limit, so that
+// retained records do not fill the replicated state.
 func (l Log) RoomToRetain() int {
 	overdue := int(max(0, l.size-l.base-2*KeepHashes)) * hashSize
 	return max(MaxRetained-overdue, MaxRetained/4)
 }
 
-func (l *Log) retain(r *warrenv1.AuditRecord, raw []byte, rank rank) {
+func (l *Log) addRetained(r *warrenv1.AuditRecord, raw []byte, rank rank) {
 	l.retained = append(l.retained, retainedRecord{sequence: r.GetSequence(), time: r.GetTime(), rank: rank, raw: raw})
 	l.retainedBytes += sizeOf(raw)
 }
 
-// expire drops the oldest retained records, up to the first that is dated within RetainFor before now, in
-// Unix milliseconds. Records that a wrong clock has dated after now stay.
-func (l *Log) expire(now int64) {
+// dropExpired drops the retained records that are older than RetainFor, and stops at the first
+// recent record. now is in Unix milliseconds. Records that a wrong clock has dated after now stay.
+func (l *Log) dropExpired(now int64) {
 	reachedRecent := false
 	l.dropRetained(func(r retainedRecord) bool {
 		old := now-r.time > RetainFor.Milliseconds()
-		reachedRecent = reachedRecent || !old && r.time <= now
+		recent := !old && r.time <= now
+		reachedRecent = reachedRecent || recent
 		return old && !reachedRecent
 	})
 }
 
-// dropRetained asks goes about each record, the oldest first.
-func (l *Log) dropRetained(goes func(retainedRecord) bool) {
+// dropRetained drops the retained records that shouldDrop selects. It visits the oldest first.
+func (l *Log) dropRetained(shouldDrop func(retainedRecord) bool) {
 	kept := make([]retainedRecord, 0, len(l.retained)) // earlier views share the old list
 	for _, r := range l.retained {
-		if goes(r) {
+		if shouldDrop(r) {
 			l.retainedBytes -= sizeOf(r.raw)
 		} else {
 			kept = append(kept, r)
@@ -123,14 +130,16 @@ func (l *Log) dropRetained(goes func(retainedRecord) bool) {
 	l.retained = kept
 }
 
-// evict drops retained records down to so many bytes: the lowest rank first, and of that the oldest.
-func (l *Log) evict(room int) {
+// evictDownTo drops retained records until they take at most limit bytes: the lowest rank first,
+// and within a rank the oldest first.
+func (l *Log) evictDownTo(limit int) {
 	for _, lowest := range []rank{selfStarted, orderedRun, personal} {
-		l.dropRetained(func(r retainedRecord) bool { return r.rank == lowest && l.retainedBytes > room })
+		l.dropRetained(func(r retainedRecord) bool { return r.rank == lowest && l.retainedBytes > limit })
 	}
 }
 
-// RetainedOfPeople is how many bytes of RoomToRetain are taken, without the runs that machines have started.
+// RetainedOfPeople returns the size of the retained records in bytes, not counting the job runs
+// that machines started themselves.
 func (l Log) RetainedOfPeople() (size int) {
 	for _, r := range l.retained {
 		if r.rank > selfStarted {
@@ -140,8 +149,9 @@ func (l Log) RetainedOfPeople() (size int) {
 	return size
 }
 
-// HalfFull reports whether the newest records take half of their room, so that some will have to be retained.
-func (l Log) HalfFull() bool { return len(l.records) >= KeepRecords/2 || l.held >= KeepBytes/2 }
+// HalfFull reports whether the newest records have reached half of KeepRecords or KeepBytes, so
+// that some will have to be retained.
+func (l Log) HalfFull() bool { return len(l.records) >= KeepRecords/2 || l.recordBytes >= KeepBytes/2 }
 
 // Unreadable counts the records whose bytes are gone.
 func (l Log) Unreadable() uint64 { return l.First() - uint64(len(l.retained)) }
@@ -152,7 +162,8 @@ func (l Log) searchRetained(sequence uint64) (index int, found bool) {
 	})
 }
 
-// From yields the sequence and the bytes of each readable record from a sequence on, the oldest first.
+// From yields the sequence number and the bytes of each readable record, starting at sequence,
+// the oldest first.
 func (l Log) From(sequence uint64) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
 		start, _ := l.searchRetained(sequence)
@@ -161,6 +172,7 @@ func (l Log) From(sequence uint64) iter.Seq2[uint64, []byte] {
 				return
 			}
 		}
+
 		for n := max(sequence, l.First()); n < l.Size(); n++ {
 			if !yield(n, l.Record(n)) {
 				return
@@ -169,7 +181,7 @@ func (l Log) From(sequence uint64) iter.Seq2[uint64, []byte] {
 	}
 }
 
-// Before is From for the records before a sequence, the newest first.
+// Before is like From, but yields the records before sequence, the newest first.
 func (l Log) Before(sequence uint64) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
 		for n := min(sequence, l.Size()); n > l.First(); n-- {
@@ -177,6 +189,7 @@ func (l Log) Before(sequence uint64) iter.Seq2[uint64, []byte] {
 				return
 			}
 		}
+
 		end, _ := l.searchRetained(sequence)
 		for _, r := range slices.Backward(l.retained[:end]) {
 			if !yield(r.sequence, r.raw) {

@@ -8,15 +8,17 @@ import (
 	"time"
 )
 
-// Older controllers refuse a note with a new field. So a device marks a routine run of a job in the
-// ID of its session, and counts repeats in the note's cause.
+// A device reports each run of a job in a signed note, and the audit log need not retain routine
+// runs. Older controllers reject a note with a new field, so the device marks a routine run in the
+// session ID, and puts the number of repeats into the note's Cause text.
 const (
 	runVerb     = "run"
 	routineMark = "auto"
 )
 
-// MarkSession returns the ID of a session. That of a run has the mark only if the run is routine,
-// because the author of a job chooses its ID, and could otherwise pass it off as routine.
+// MarkSession returns the session ID to put into a note. A job run's ID ends in routineMark only if
+// the run is routine. The mark is removed from other runs, because the author of a job chooses its
+// ID and could otherwise pass the job off as routine.
 func MarkSession(id [sessionSize]byte, verb string, routine bool) [sessionSize]byte {
 	switch {
 	case verb != runVerb:
@@ -30,7 +32,7 @@ func MarkSession(id [sessionSize]byte, verb string, routine bool) [sessionSize]b
 
 func isRoutineSession(id []byte) bool { return bytes.HasSuffix(id, []byte(routineMark)) }
 
-// RepeatsCause is the cause of a note that stands for several runs of a job.
+// RepeatsCause returns the Cause text of a note that summarises several runs of a job.
 func RepeatsCause(runs uint32, since time.Time, outcome, what string) string {
 	first := since.UTC().Format("2006-01-02 15:04 MST")
 	if runs == 1 {
@@ -39,7 +41,7 @@ func RepeatsCause(runs uint32, since time.Time, outcome, what string) string {
 	return fmt.Sprintf("%d runs since %s, each %s; %s", runs, first, outcome, what)
 }
 
-// ParseRepeats reads what RepeatsCause has written. For any other cause, runs is 0.
+// ParseRepeats parses the output of RepeatsCause. For any other cause, runs is 0.
 func ParseRepeats(cause string) (runs int, what string) {
 	const runsADay = 24 * 60
 	number, rest, found := strings.Cut(cause, " run")
@@ -47,6 +49,7 @@ func ParseRepeats(cause string) (runs int, what string) {
 	if !found || err != nil || runs < 0 {
 		return 0, ""
 	}
+
 	_, what, _ = strings.Cut(rest, "; ")
 	return min(runs, runsADay), what
 }

@@ -12,11 +12,12 @@ const (
 	// KeepHashes is how many of the newest records keep their own hashes. A checkpoint within
 	// them can always be compared with the log.
 	KeepHashes = 1 << 18
-	// shortenStep is how many hashes go at once, at least.
+	// shortenStep is the minimum number of hashes that Shorten drops at once.
 	shortenStep = 1 << 15
 )
 
-// subtree stands for 2^level records. first is a multiple of that number.
+// subtree is the Merkle root of 2^level consecutive records, and replaces their individual hashes.
+// first is the sequence number of the first record, and a multiple of 2^level.
 type subtree struct {
 	first uint64
 	level uint8
@@ -25,8 +26,8 @@ type subtree struct {
 
 func (s subtree) end() uint64 { return s.first + 1<<s.level }
 
-// pushSubtree appends s, and replaces it and its left sibling by their parent for as long as
-// neither is to stay apart.
+// pushSubtree appends s to list, and repeatedly merges it with its left sibling into their parent,
+// unless staysApart is true for either.
 func pushSubtree(list []subtree, s subtree, staysApart func(subtree) bool) []subtree {
 	for len(list) > 0 {
 		left := list[len(list)-1]
@@ -40,6 +41,7 @@ func pushSubtree(list []subtree, s subtree, staysApart func(subtree) bool) []sub
 	return append(list, s)
 }
 
+// peaksOf merges subtrees into the fewest subtrees that cover the same records.
 func peaksOf(subtrees []subtree) (peaks []subtree) {
 	for _, s := range subtrees {
 		peaks = pushSubtree(peaks, s, func(subtree) bool { return false })
@@ -47,7 +49,7 @@ func peaksOf(subtrees []subtree) (peaks []subtree) {
 	return peaks
 }
 
-// Base is the sequence from which on every record has its own hash.
+// Base returns the sequence number from which on every record has its own hash.
 func (l Log) Base() uint64 { return uint64(l.base) }
 
 // CanShorten reports whether Shorten would drop hashes.
@@ -74,7 +76,7 @@ func (l Log) shortenTo(base int64) Log {
 	short := l
 	short.base = base
 	short.subtrees = nil
-	for _, s := range l.subtrees { // some were apart for records that have gone since
+	for _, s := range l.subtrees { // merges the leaves of records that are no longer retained
 		short.subtrees = pushSubtree(short.subtrees, s, isRetained)
 	}
 	for n := l.Base(); n < short.Base(); n++ {
@@ -87,8 +89,8 @@ func (l Log) shortenTo(base int64) Log {
 	return short
 }
 
-// storedHash looks a hash up by tlog's number. Of the hashes before base, the roots and proofs for
-// sizes from base on need only the peaks.
+// storedHash returns the hash with a tlog storage index. Before base it finds only the peaks, which
+// are all that roots and proofs for sizes from base on need.
 func (l Log) storedHash(index int64) (Hash, error) {
 	switch at := index - tlog.StoredHashIndex(0, l.base); {
 	case at >= int64(len(l.stored)):
@@ -105,14 +107,15 @@ func (l Log) storedHash(index int64) (Hash, error) {
 	return Hash{}, ErrDropped
 }
 
-// subtreeOf returns the index of the subtree that covers a record, or their number from base on.
+// subtreeOf returns the index of the subtree that covers a record, or len(l.subtrees) for a record
+// from base on.
 func (l Log) subtreeOf(sequence uint64) int {
 	return sort.Search(len(l.subtrees), func(i int) bool { return l.subtrees[i].end() > sequence })
 }
 
-// Hashes returns at most limit hashes that cover the records from from up to next, in the form of an
-// AuditSnapshot. next is at most to, which must not be before Base. The error is ErrDropped if no hash
-// begins at from.
+// Hashes returns at most limit hashes that cover the records in [from, next), in the form of an
+// AuditSnapshot. next is at most to, which must not be before Base. The error is ErrDropped if from
+// is in the middle of a subtree.
 func (l Log) Hashes(from, to uint64, limit int) (hashes, levels []byte, next uint64, err error) {
 	next = from
 	for _, s := range l.subtrees[l.subtreeOf(from):] {
@@ -131,7 +134,7 @@ func (l Log) Hashes(from, to uint64, limit int) (hashes, levels []byte, next uin
 	return append(hashes, l.Leaves(next, to)...), levels, to, nil
 }
 
-// treeOf makes a log without records of what Hashes has returned.
+// treeOf builds a log that has hashes but no records from the output of Hashes.
 func treeOf(hashes, levels []byte) (Log, error) {
 	count := len(hashes) / hashSize
 	if len(hashes)%hashSize != 0 || len(levels) > count {
@@ -150,7 +153,7 @@ func treeOf(hashes, levels []byte) (Log, error) {
 	l.size = l.base
 
 	for i := len(levels); i < count; i++ {
-		l = l.grow(Hash(hashes[i*hashSize:]))
+		l = l.appendLeaf(Hash(hashes[i*hashSize:]))
 	}
 	return l, nil
 }

@@ -78,7 +78,7 @@ func TestAShortenedLogGivesTheSameProofs(t *testing.T) {
 			}
 		}
 		for _, r := range short.retained {
-			if _, err := received.decodeOwn(whole.Record(r.sequence)); err != nil {
+			if _, err := received.decodeVerified(whole.Record(r.sequence)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 // ErrRestore says that leaf hashes and records do not fit together.
 var ErrRestore = errors.New("audit log not acceptable")
 
-// Snapshot returns the log as it is stored, without the chains of notes.
+// Snapshot returns the log in its stored form. It does not fill in the devices' chains of notes.
 func (l Log) Snapshot() *warrenv1.AuditSnapshot {
 	m := &warrenv1.AuditSnapshot{Records: l.records}
 	m.Leaves, m.Levels, _, _ = l.Hashes(0, l.Size(), math.MaxInt) // a subtree begins at 0
@@ -21,12 +21,13 @@ func (l Log) Snapshot() *warrenv1.AuditSnapshot {
 	return m
 }
 
-// Restore is FromSnapshot for the leaf hashes of all records and the canonical bytes of the newest.
+// Restore builds a log from the leaf hashes of all records and the canonical bytes of the newest
+// records, as FromSnapshot does.
 func Restore(leaves []byte, records [][]byte) (Log, error) {
 	return FromSnapshot(&warrenv1.AuditSnapshot{Leaves: leaves, Records: records})
 }
 
-// FromSnapshot makes a log, and compares each record with its hash. Errors wrap ErrRestore.
+// FromSnapshot builds a log, and checks each record against its hash. Errors wrap ErrRestore.
 func FromSnapshot(m *warrenv1.AuditSnapshot) (Log, error) {
 	l, err := treeOf(m.GetLeaves(), m.GetLevels())
 	if err == nil {
@@ -43,18 +44,19 @@ func FromSnapshot(m *warrenv1.AuditSnapshot) (Log, error) {
 
 func (l *Log) restoreNewest(records [][]byte) error {
 	for _, raw := range records {
-		l.held += sizeOf(raw)
+		l.recordBytes += sizeOf(raw)
 	}
+
 	expected := int(min(l.size-l.base, KeepRecords))
-	// Records may be missing only if the last one that was let go did not fit.
-	tooFew := len(records) < expected && l.held <= KeepBytes-MaxRecord-8
-	if len(records) > expected || l.held > KeepBytes || tooFew {
-		return fmt.Errorf("%d records of %d, of %d bytes", len(records), l.size, l.held)
+	// Records may be missing only if the last dropped record would have exceeded KeepBytes.
+	tooFew := len(records) < expected && l.recordBytes <= KeepBytes-MaxRecord-8
+	if len(records) > expected || l.recordBytes > KeepBytes || tooFew {
+		return fmt.Errorf("%d records of %d, of %d bytes", len(records), l.size, l.recordBytes)
 	}
 
 	l.records = records
 	for sequence, raw := range l.From(0) {
-		r, err := l.decodeOwn(raw)
+		r, err := l.decodeVerified(raw)
 		if err != nil {
 			return fmt.Errorf("record %d: %w", sequence, err)
 		}
@@ -68,7 +70,7 @@ func (l *Log) restoreNewest(records [][]byte) error {
 func (l *Log) restoreRetained(records [][]byte) error {
 	var next uint64
 	for _, raw := range records {
-		r, err := l.decodeOwn(raw)
+		r, err := l.decodeVerified(raw)
 		if err != nil {
 			return err
 		}
@@ -76,7 +78,7 @@ func (l *Log) restoreRetained(records [][]byte) error {
 			return fmt.Errorf("retained record %d is out of order", r.GetSequence())
 		}
 		next = r.GetSequence() + 1
-		l.retain(r, raw, rankOf(r))
+		l.addRetained(r, raw, rankOf(r))
 	}
 
 	if l.retainedBytes > MaxRetained {
@@ -85,8 +87,8 @@ func (l *Log) restoreRetained(records [][]byte) error {
 	return nil
 }
 
-// decodeOwn decodes a record, and fails unless the tree has its hash at its sequence.
-func (l Log) decodeOwn(raw []byte) (*warrenv1.AuditRecord, error) {
+// decodeVerified decodes a record, and fails unless the tree has its hash at its sequence number.
+func (l Log) decodeVerified(raw []byte) (*warrenv1.AuditRecord, error) {
 	r, err := Decode(raw)
 	if err != nil {
 		return nil, err

@@ -12,46 +12,46 @@ import (
 	"warren/mesh/identity"
 )
 
-// Copy is a log as a controller hands it out.
+// Copy is an audit log as downloaded from a controller, for Verify to check.
 type Copy struct {
 	// Leaves and Levels cover the records before First, as in an AuditSnapshot.
 	Leaves, Levels []byte
 	First          uint64
 	// Retained are the canonical bytes of some records before First, the oldest first.
 	Retained [][]byte
-	// Records are canonical bytes, of First and all after it.
+	// Records are the canonical bytes of all records from First on.
 	Records [][]byte
-	// Checkpoint is what the controller vouches for.
+	// Checkpoint is the controller's signed size and root of this log.
 	Checkpoint Checkpoint
 }
 
-// Held is what the machine that verifies knows by itself.
+// Held is the evidence that the verifying machine has independently of the Copy.
 type Held struct {
 	Mesh identity.MeshID
-	// Log is its own trust log, of that revision, read before the copy was made.
+	// Log is the machine's own trust log at Revision, read before the copy was made.
 	Log      *trust.Log
 	Revision uint64
-	// Checkpoints are all it holds, of whatever controller.
+	// Checkpoints are all the checkpoints that the machine has, from any controller.
 	Checkpoints []Checkpoint
-	// Name gives a machine's name.
+	// Name returns a machine's name.
 	Name func(identity.NodeID) string
 }
 
-// Report is what Verify found.
+// Report is the result of Verify.
 type Report struct {
 	Size uint64
 	Root Hash
-	// Checkpoints that the log was compared with, and Entries of the trust log
-	// that were found in it.
+	// Checkpoints counts the checkpoints that match the log, and Vouchers are their signers.
+	// Entries counts the trust log's entries that were found in the audit log.
 	Checkpoints int
 	Vouchers    []identity.NodeID
 	Entries     int
-	// Devices with a chain of notes, and their notes.
+	// Devices counts the devices with a chain of signed session notes, and Notes their notes.
 	Devices int
 	Notes   int
 	// Outdated counts the checkpoints whose hashes the log has dropped.
 	Outdated int
-	// Findings are the contradictions, by record.
+	// Findings are the contradictions, sorted by record.
 	Findings []Finding
 }
 
@@ -65,54 +65,59 @@ type Finding struct {
 // maxFindings is enough to see what is wrong.
 const maxFindings = 100
 
-// Verify compares a whole log with all that this machine holds.
+// Verify checks a whole audit log against this machine's own checkpoints and trust log.
 func Verify(c Copy, h Held) Report {
-	v := &verifier{held: h, claims: map[[32]byte]claim{}, changed: map[changedKey]changedAt{}, chains: map[identity.NodeID]Chain{}}
+	v := &verifier{local: h, citations: map[[32]byte]citingRecord{}, changed: map[changedKey]changedAt{}, chains: map[identity.NodeID]Chain{}}
 	if h.Log != nil {
-		v.called = h.Log.Names()
+		v.knownNames = h.Log.Names()
 	}
+
 	v.tree, _ = treeOf(c.Leaves, c.Levels) // after an error it is empty
 	if v.tree.Size() != c.First {
-		v.find(0, c.First, "the controller gave %d hashes for the %d records it has no more", v.tree.Size(), c.First)
+		v.addFinding(0, c.First, "the controller gave %d hashes for the %d records it has no more", v.tree.Size(), c.First)
 		return v.report
 	}
+
 	v.checkRetained(c.Retained)
 	for _, raw := range c.Records {
-		v.record(v.tree.Size(), raw)
-		v.tree = v.tree.grow(LeafOf(raw))
+		v.checkRecord(v.tree.Size(), raw)
+		v.tree = v.tree.appendLeaf(LeafOf(raw))
 	}
 	if base := v.tree.Base(); base > 0 && base+KeepHashes > v.tree.Size() {
-		v.find(0, base-1, "the controller has dropped the hashes of %d records too early", base)
+		v.addFinding(0, base-1, "the controller has dropped the hashes of %d records too early", base)
 	}
-	v.checkpoints(c.Checkpoint)
-	v.entries()
+
+	v.compareCheckpoints(c.Checkpoint)
+	v.checkTrustLog()
+
 	slices.SortStableFunc(v.report.Findings, func(a, b Finding) int { return int(a.First) - int(b.First) }) // below MaxSize
-	v.report.Size, v.report.Root = v.tree.Size(), v.tree.Root()
+	v.report.Size = v.tree.Size()
+	v.report.Root = v.tree.Root()
 	v.report.Devices = len(v.chains)
 	return v.report
 }
 
-// checkRetained judges each retained record by itself. Gaps between them are no finding.
+// checkRetained checks each retained record in isolation, because gaps between them are normal.
 func (v *verifier) checkRetained(records [][]byte) {
 	for _, raw := range records {
-		r, err := v.tree.decodeOwn(raw)
+		r, err := v.tree.decodeVerified(raw)
 		if err != nil {
-			v.find(r.GetSequence(), r.GetSequence(), "%v", err)
+			v.addFinding(r.GetSequence(), r.GetSequence(), "%v", err)
 			continue
 		}
-		v.record(r.GetSequence(), raw)
-		v.whole = false
+		v.checkRecord(r.GetSequence(), raw)
+		v.complete = false
 		clear(v.chains)
 	}
 }
 
-// claim is a record that rests on a signed statement.
-type claim struct {
+// citingRecord is a record that refers to a signed statement, with its sequence number.
+type citingRecord struct {
 	at  uint64
 	raw []byte
 }
 
-// changedKey is one machine or site in one change.
+// changedKey identifies one machine or site in one signed change.
 type changedKey struct {
 	change  [32]byte
 	machine identity.NodeID
@@ -123,71 +128,76 @@ func (v *verifier) nameOf(k changedKey) string {
 	if k.site != "" {
 		return fmt.Sprintf("site %q", k.site)
 	}
-	return v.held.Name(k.machine)
+	return v.local.Name(k.machine)
 }
 
-// changedAt is the record of it.
+// changedAt is the sequence number and the revision of the record for a changedKey.
 type changedAt struct{ record, revision uint64 }
 
+// verifier is the state of one call of Verify.
 type verifier struct {
-	held   Held
+	local  Held
 	tree   Log
 	report Report
-	// claims are the statements that records rest on.
-	claims map[[32]byte]claim
-	// changed are the records of changed machines: several rest on one change.
+	// citations are the records that refer to a signed statement, by the statement's hash.
+	citations map[[32]byte]citingRecord
+	// changed has the records of changed machines and sites. Several can refer to one change.
 	changed map[changedKey]changedAt
-	// called are the names each machine ever had.
-	called   map[identity.NodeID][]string
-	chains   map[identity.NodeID]Chain
-	revision uint64
-	// whole: the records are there from the founding on.
-	whole bool
+	// knownNames are all the names that each machine has ever had.
+	knownNames map[identity.NodeID][]string
+	chains     map[identity.NodeID]Chain
+	revision   uint64
+	// complete is true if the copy has every record since the mesh was founded.
+	complete bool
 }
 
-func (v *verifier) find(first, last uint64, format string, args ...any) {
+func (v *verifier) addFinding(first, last uint64, format string, args ...any) {
 	if len(v.report.Findings) < maxFindings {
 		v.report.Findings = append(v.report.Findings, Finding{first, last, fmt.Sprintf(format, args...)})
 	}
 }
 
-// record judges one record by itself, and by those before.
-func (v *verifier) record(at uint64, raw []byte) {
+// checkRecord checks the record at a sequence number, by itself and against earlier records.
+func (v *verifier) checkRecord(at uint64, raw []byte) {
 	r, err := Decode(raw)
 	if err != nil {
-		v.find(at, at, "record %d: %v", at, err)
+		v.addFinding(at, at, "record %d: %v", at, err)
 		return
 	}
+
 	if r.GetSequence() != at {
-		v.find(at, at, "record %d stands where %d should", r.GetSequence(), at)
+		v.addFinding(at, at, "record %d stands where %d should", r.GetSequence(), at)
 	}
 	if r.GetRevision() < v.revision {
-		v.find(at, at, "record %d is of revision %d, and the one before it of %d", at, r.GetRevision(), v.revision)
+		v.addFinding(at, at, "record %d is of revision %d, and the one before it of %d", at, r.GetRevision(), v.revision)
 	}
 	v.revision = max(v.revision, r.GetRevision())
-	v.names(at, r)
+	v.checkNames(at, r)
 	if at == 0 {
-		v.whole = r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED
+		v.complete = r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED
 	}
+
 	if r.GetNote() != nil || isSession(r.GetAct()) {
-		v.note(at, r)
+		v.checkNote(at, r)
 		return
 	}
+
 	restoreChange(r)
 	if isChange(r.GetAct()) {
-		v.change(at, r)
+		v.indexChange(at, r)
 		return
 	}
+
 	if hash := r.GetStatement(); len(hash) == sha256.Size {
-		if before, twice := v.claims[[32]byte(hash)]; twice {
-			v.find(at, at, "record %d repeats record %d", at, before.at)
+		if before, twice := v.citations[[32]byte(hash)]; twice {
+			v.addFinding(at, at, "record %d repeats record %d", at, before.at)
 		}
-		v.claims[[32]byte(hash)] = claim{at, raw}
+		v.citations[[32]byte(hash)] = citingRecord{at, raw}
 	}
 }
 
-// change notes the record of a changed machine or site.
-func (v *verifier) change(at uint64, r *warrenv1.AuditRecord) {
+// indexChange remembers the record of a changed machine or site, and reports a duplicate.
+func (v *verifier) indexChange(at uint64, r *warrenv1.AuditRecord) {
 	var key changedKey
 	copy(key.change[:], r.GetStatement())
 	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SITE_CHANGED {
@@ -195,35 +205,40 @@ func (v *verifier) change(at uint64, r *warrenv1.AuditRecord) {
 	} else {
 		copy(key.machine[:], r.GetTarget().GetId())
 	}
+
 	if before, twice := v.changed[key]; twice {
-		v.find(at, at, "record %d repeats record %d", at, before.record)
+		v.addFinding(at, at, "record %d repeats record %d", at, before.record)
 	}
 	v.changed[key] = changedAt{at, r.GetRevision()}
 }
 
-// names holds what a record calls people and machines against the trust log: a
-// technician's name never changes, a machine's is one it has or had. A claim
-// names a machine as it wishes to be called.
-func (v *verifier) names(at uint64, r *warrenv1.AuditRecord) {
-	if v.held.Log == nil {
+// checkNames checks the names in a record against the trust log. A technician's name never
+// changes, and a machine's name must be a current or former one. Claims on invites are exempt,
+// because they have the name that the machine asked for.
+func (v *verifier) checkNames(at uint64, r *warrenv1.AuditRecord) {
+	if v.local.Log == nil {
 		return
 	}
+
 	for _, p := range append(slices.Clone(r.GetActors()), r.GetTarget()) {
 		name := ""
-		known := false
+		mustMatch := false
+		isNamedMachine := p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE &&
+			len(p.GetId()) == len(identity.NodeID{}) && p.GetName() != ""
 		switch {
 		case p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN:
-			t, ok := v.held.Log.Technician(p.GetId())
+			t, ok := v.local.Log.Technician(p.GetId())
 			name = t.Name
-			known = ok
-		case p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE && len(p.GetId()) == len(identity.NodeID{}) &&
-			p.GetName() != "" && !isClaim(r.GetAct()):
+			mustMatch = ok
+		case isNamedMachine && !isClaim(r.GetAct()):
 			id := identity.NodeID(p.GetId())
-			d, ok := v.held.Log.Device(id)
-			name, known = d.Name, ok && !slices.Contains(v.called[id], p.GetName())
+			d, ok := v.local.Log.Device(id)
+			name = d.Name
+			mustMatch = ok && !slices.Contains(v.knownNames[id], p.GetName())
 		}
-		if known && name != p.GetName() {
-			v.find(at, at, "record %d calls %s %q", at, name, p.GetName())
+
+		if mustMatch && name != p.GetName() {
+			v.addFinding(at, at, "record %d calls %s %q", at, name, p.GetName())
 		}
 	}
 }
@@ -238,39 +253,43 @@ func isSession(a warrenv1.AuditAct) bool {
 		a == warrenv1.AuditAct_AUDIT_ACT_SESSION_REFUSED || a == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED
 }
 
-// note holds a session's record against what the device signed.
-func (v *verifier) note(at uint64, r *warrenv1.AuditRecord) {
-	n, err := OpenNote(r.GetNote(), v.held.Mesh)
+// checkNote checks a session's record against the note that the device signed.
+func (v *verifier) checkNote(at uint64, r *warrenv1.AuditRecord) {
+	n, err := OpenNote(r.GetNote(), v.local.Mesh)
 	if err != nil {
-		v.find(at, at, "record %d: %v", at, err)
+		v.addFinding(at, at, "record %d: %v", at, err)
 		return
 	}
 	if r.GetAct() != n.Act || string(r.GetStatement()) != string(n.Hash[:]) {
-		v.find(at, at, "record %d says something else than the device it is of", at)
+		v.addFinding(at, at, "record %d says something else than the device it is of", at)
 	}
+
 	v.report.Notes++
 	chain, started := v.chains[n.Device]
-	next, known, missing, anew, err := chain.Next(n)
+	next, known, missing, newChain, err := chain.Next(n)
+	knowsHistory := started || v.complete
+	gapDiffers := missing != r.GetMissing() || newChain != r.GetAnew()
 	switch {
 	case err != nil:
-		v.find(at, at, "record %d of device %s: %v", at, v.held.Name(n.Device), err)
+		v.addFinding(at, at, "record %d of device %s: %v", at, v.local.Name(n.Device), err)
 		return
 	case known:
-		v.find(at, at, "record %d repeats a note of device %s", at, v.held.Name(n.Device))
+		v.addFinding(at, at, "record %d repeats a note of device %s", at, v.local.Name(n.Device))
 		return
-	case (started || v.whole) && (missing != r.GetMissing() || anew != r.GetAnew()):
-		v.find(at, at, "record %d: %d notes of device %s before it are missing, and the record says %d", at, missing, v.held.Name(n.Device), r.GetMissing())
+	case knowsHistory && gapDiffers:
+		v.addFinding(at, at, "record %d: %d notes of device %s before it are missing, and the record says %d", at, missing, v.local.Name(n.Device), r.GetMissing())
 	}
 	v.chains[n.Device] = next
 }
 
-// checkpoints compares the tree with each checkpoint, and narrows what differs
-// to the records between the last that fits and the first that does not.
-func (v *verifier) checkpoints(given Checkpoint) {
-	list := append(slices.Clone(v.held.Checkpoints), given)
+// compareCheckpoints compares the tree with each checkpoint. It narrows a difference down to the
+// records between the last checkpoint that matches and the first that does not.
+func (v *verifier) compareCheckpoints(given Checkpoint) {
+	list := append(slices.Clone(v.local.Checkpoints), given)
 	slices.SortStableFunc(list, func(a, b Checkpoint) int { return bySize(a, b.Size) })
+
 	size := v.tree.Size()
-	fits := uint64(0)
+	matchedSize := uint64(0)
 	vouched := map[identity.NodeID]bool{}
 	for _, c := range list {
 		if c.Size < v.tree.Base() {
@@ -278,21 +297,23 @@ func (v *verifier) checkpoints(given Checkpoint) {
 			continue
 		}
 		if c.Size > size {
-			v.find(size, c.Size-1, "records %d to %d are missing: %s vouched for %d records at %s",
-				size, c.Size-1, v.held.Name(c.Node), c.Size, c.Time.UTC().Format("2006-01-02 15:04:05"))
+			v.addFinding(size, c.Size-1, "records %d to %d are missing: %s vouched for %d records at %s",
+				size, c.Size-1, v.local.Name(c.Node), c.Size, c.Time.UTC().Format("2006-01-02 15:04:05"))
 			break
 		}
+
 		if root, err := v.tree.RootAt(c.Size); err != nil || root != c.Root {
 			last := c.Size - 1
 			text := fmt.Sprintf("record %d was altered, dropped or moved", last)
-			if fits != last {
-				text = fmt.Sprintf("one of the records %d to %d was altered, dropped or moved", fits, last)
+			if matchedSize != last {
+				text = fmt.Sprintf("one of the records %d to %d was altered, dropped or moved", matchedSize, last)
 			}
-			v.find(fits, last, "%s: the log is not the one of %d records that %s vouched for at %s",
-				text, c.Size, v.held.Name(c.Node), c.Time.UTC().Format("2006-01-02 15:04:05"))
+			v.addFinding(matchedSize, last, "%s: the log is not the one of %d records that %s vouched for at %s",
+				text, c.Size, v.local.Name(c.Node), c.Time.UTC().Format("2006-01-02 15:04:05"))
 			break
 		}
-		fits = c.Size
+
+		matchedSize = c.Size
 		v.report.Checkpoints++
 		if !vouched[c.Node] {
 			vouched[c.Node] = true
@@ -301,100 +322,107 @@ func (v *verifier) checkpoints(given Checkpoint) {
 	}
 }
 
-// entries looks for each entry of this machine's own trust log, and the
-// revocations folded into it. Only a log that begins with the founding has to
-// have them all; what is revoked beside the chain may not be ordered yet.
-func (v *verifier) entries() {
-	log := v.held.Log
+// checkTrustLog looks for a record of each entry of this machine's own trust log, and of each
+// revocation that an entry includes. Only a complete audit log must have them all. A revocation
+// that no entry includes may not have been committed yet.
+func (v *verifier) checkTrustLog() {
+	log := v.local.Log
 	if log == nil {
 		return
 	}
-	folded := map[[32]byte]bool{}
+
+	included := map[[32]byte]bool{}
 	for s := range log.Stream(0) {
 		var e warrenv1.Entry
 		if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
-			continue // the log is verified: it cannot be
+			continue // impossible, because the log is verified
 		}
 		for _, hash := range e.GetRevocations() {
-			folded[[32]byte(hash)] = true
+			included[[32]byte(hash)] = true
 		}
-		v.expect(s, true)
+		v.expectRecord(s, true)
 	}
 	for _, s := range log.Revocations() {
-		v.expect(s, folded[identity.HashOf(s)])
+		v.expectRecord(s, included[identity.HashOf(s)])
 	}
-	v.changes()
-	for _, c := range v.claims {
+
+	v.checkChanges()
+	for _, c := range v.citations {
 		r, err := Decode(c.raw)
-		if err == nil && restsOnLog(r.GetAct()) && r.GetRevision() <= v.held.Revision {
-			v.find(c.at, c.at, "record %d rests on a statement that is not in the trust log", c.at)
+		if err == nil && hasTrustLogEntry(r.GetAct()) && r.GetRevision() <= v.local.Revision {
+			v.addFinding(c.at, c.at, "record %d rests on a statement that is not in the trust log", c.at)
 		}
 	}
 }
 
-// changes looks for a record of each machine and site in each change of records.
-func (v *verifier) changes() {
-	for _, s := range v.held.Log.Changes(0) {
+// checkChanges matches the machines and sites of all signed changes with their audit records.
+func (v *verifier) checkChanges() {
+	for _, s := range v.local.Log.Changes(0) {
 		var m warrenv1.Change
 		if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
-			continue // it is verified: it cannot be
+			continue // impossible, because the change is verified
 		}
+
 		var keys []changedKey
-		for _, one := range m.GetMembers() {
-			keys = append(keys, changedKey{machine: identity.NodeID(one.GetNode())})
+		for _, change := range m.GetMembers() {
+			keys = append(keys, changedKey{machine: identity.NodeID(change.GetNode())})
 		}
-		for _, one := range m.GetSites() {
-			keys = append(keys, changedKey{site: one.GetSite()})
+		for _, change := range m.GetSites() {
+			keys = append(keys, changedKey{site: change.GetSite()})
 		}
+
 		hash := identity.HashOf(s)
 		for _, key := range keys {
 			key.change = hash
 			if _, found := v.changed[key]; found {
 				v.report.Entries++
 				delete(v.changed, key)
-			} else if v.whole {
-				v.find(v.tree.Size(), v.tree.Size(), "there is no record of a change of %s", v.nameOf(key))
+			} else if v.complete {
+				v.addFinding(v.tree.Size(), v.tree.Size(), "there is no record of a change of %s", v.nameOf(key))
 			}
 		}
 	}
+
 	for key, at := range v.changed {
-		if at.revision <= v.held.Revision {
-			v.find(at.record, at.record, "record %d says that %s was changed, and nobody signed that", at.record, v.nameOf(key))
+		if at.revision <= v.local.Revision {
+			v.addFinding(at.record, at.record, "record %d says that %s was changed, and nobody signed that", at.record, v.nameOf(key))
 		}
 	}
 }
 
-// expect looks for the record of a signed statement.
-func (v *verifier) expect(s *warrenv1.Statement, due bool) {
+// expectRecord looks for the record of a signed statement. If required is true, a complete log
+// must have that record.
+func (v *verifier) expectRecord(s *warrenv1.Statement, required bool) {
 	hash := identity.HashOf(s)
-	c, found := v.claims[hash]
-	delete(v.claims, hash)
+	c, found := v.citations[hash]
+	delete(v.citations, hash)
 	switch {
 	case found:
 		v.report.Entries++
-		v.matches(c.at, c.raw, s)
-	case due && v.whole:
-		v.find(v.tree.Size(), v.tree.Size(), "there is no record of %s", describe(s))
+		v.compareWithStatement(c.at, c.raw, s)
+	case required && v.complete:
+		v.addFinding(v.tree.Size(), v.tree.Size(), "there is no record of %s", describeStatement(s))
 	}
 }
 
-// matches compares a record with the signed entry or revocation it rests on.
-func (v *verifier) matches(at uint64, raw []byte, s *warrenv1.Statement) {
+// compareWithStatement compares a record with the signed entry or revocation that it refers to.
+func (v *verifier) compareWithStatement(at uint64, raw []byte, s *warrenv1.Statement) {
 	r, err := Decode(raw)
 	if err != nil {
-		return // found before
+		return // checkRecord has reported it
 	}
 	act, target, err := Of(s)
 	if err != nil {
 		return
 	}
+
 	if r.GetAct() != act || string(r.GetTarget().GetId()) != string(target) {
-		v.find(at, at, "record %d says something else than the entry it rests on: %s", at, describe(s))
+		v.addFinding(at, at, "record %d says something else than the entry it rests on: %s", at, describeStatement(s))
 	}
 }
 
-// restsOnLog tells of acts whose statements are in the trust log.
-func restsOnLog(a warrenv1.AuditAct) bool {
+// hasTrustLogEntry reports whether the statement behind an act is an entry of the trust log.
+func hasTrustLogEntry(a warrenv1.AuditAct) bool {
 	switch a {
 	case warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED,
 		warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, warrenv1.AuditAct_AUDIT_ACT_TECHNICIAN_ADMITTED,
@@ -407,7 +435,7 @@ func restsOnLog(a warrenv1.AuditAct) bool {
 	}
 }
 
-func describe(s *warrenv1.Statement) string {
+func describeStatement(s *warrenv1.Statement) string {
 	act, target, err := Of(s)
 	if err != nil {
 		return "a statement that cannot be read"

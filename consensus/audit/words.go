@@ -6,12 +6,12 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Word is an act in the words of people and scripts: "machine admitted".
+// Word returns the name of an audit act as people and scripts see it, such as "machine admitted".
 func Word(a warrenv1.AuditAct) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(a.String(), "AUDIT_ACT_")), "_", " ")
 }
 
-// KindWord is a party's kind likewise: "machine".
+// KindWord returns the name of a kind of party in the same form, such as "machine".
 func KindWord(k warrenv1.AuditPartyKind) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(k.String(), "AUDIT_PARTY_KIND_")), "_", " ")
 }
