@@ -1,20 +1,18 @@
-// Package auditqueue is what a device writes down of its own sessions until a
-// controller has it: a chain of signed notes, kept on disk.
+// Package auditqueue keeps a device's session events on disk until a controller has put them into
+// the audit log. Each event becomes a note: a signed, numbered statement in a hash chain.
 //
 //	broker's events ──> Add (signs, chains) ──> Run (disk) ──> Waiting ──> a controller
 //	                                                              ^            │ proves
-//	                                                              └─ Done ─────┘ that it is in
+//	                                                              └─ Done ─────┘ inclusion
 //
-// Only what is on disk is handed out, and it stays until Done names it, so a
-// note reaches the audit log through any crash, and once: its number in the
-// chain tells a controller that it came before. A note is on disk some
-// milliseconds after its event; a crash in between loses it. Sessions that a
-// crash cut off are noted as ended when the queue is opened again.
+// Waiting returns only notes that are on disk, and they stay queued until Done acknowledges them.
+// So a note reaches the audit log despite crashes, and only once: a controller recognises a
+// duplicate by its sequence number. A note is on disk some milliseconds after its event; a crash
+// in between loses it. Sessions that a crash cut off are noted as ended when the queue is reopened.
 //
-// A device whose queue is gone, or was set back to an older generation,
-// begins another chain of a higher number; the log says so. Beyond MaxWaiting
-// the oldest note is dropped, and the log shows the gap.
+// If the queue's file is lost, or rolled back to an older generation, the device starts a new chain
+// with a higher number, which the audit log records. Beyond MaxWaiting notes the oldest is dropped,
+// and the audit log shows the gap.
 //
-// Promises: Add never blocks on the disk. All methods but Run may be called
-// from any goroutine.
+// Guarantees: Add never blocks on the disk. All methods but Run may be called from any goroutine.
 package auditqueue

@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	// MaxWaiting is how many notes wait for a controller; 2,048 fill 1 MB.
+	// MaxWaiting is the maximum number of notes that wait for a controller; 2,048 take 1 MB.
 	MaxWaiting = 2048
-	// maxOpen bounds the sessions remembered as open: more than a device serves.
+	// maxOpen limits the sessions that are tracked as open. It is more than a device serves.
 	maxOpen = 512
-	// bounded are refusals, and what happens within sessions, each noted one by
-	// one up to that many a minute; the rest is counted. Neither may push out
-	// what opened and what ended.
-	bounded = 30
+	// maxPerMinute limits the notes of refusals, and separately the notes of events within
+	// sessions. Further events are only counted, so that they cannot push the notes of opened and
+	// ended sessions out of the queue.
+	maxPerMinute = 30
 )
 
-// Storage keeps one file's bytes, replaced whole. Load gives nil without an
-// error where there is none; old tells that it is an older generation.
+// Storage holds one file, which Store replaces as a whole. Load returns nil without an error if
+// there is no file; old reports that data is from an older generation of the file.
 type Storage interface {
 	Load() (data []byte, old bool, err error)
 	Store(data []byte) error
 }
 
-// Config of a Queue; all fields but Now are needed.
+// Config configures a Queue. All fields but Now are required.
 type Config struct {
 	Key     identity.NodeKey
 	Mesh    identity.MeshID
@@ -44,7 +44,7 @@ type Config struct {
 	Now func() time.Time
 }
 
-// Event is what the device tells of a session.
+// Event is a session event that the device reports to the audit log.
 type Event struct {
 	Kind       warrenv1.NoteKind
 	Session    [16]byte
@@ -59,47 +59,50 @@ type Event struct {
 	Routine bool
 }
 
-// Queue is a device's audit queue.
+// Queue holds a device's notes (signed, hash-chained session events) until a controller has put
+// them into the audit log.
 type Queue struct {
 	cfg Config
 
-	mu      sync.Mutex
-	chain   audit.Chain
-	waiting []*warrenv1.Statement
-	saved   uint64 // the newest note of the chain that is on disk
-	dropped uint64
-	open    []*warrenv1.Note
-	unnoted uint64
-	since   time.Time // of the minute that counts are of
-	counts  map[warrenv1.NoteKind]int
-	dirty   bool
-	wake    chan struct{} // something to save
-	changed chan struct{} // closed when something was saved
+	mu            sync.Mutex
+	chain         audit.Chain
+	waiting       []*warrenv1.Statement
+	savedSequence uint64 // sequence number of the newest note that is on disk
+	dropped       uint64
+	open          []*warrenv1.Note // the opening notes of the sessions that have not ended
+	unnoted       uint64           // events skipped by the rate limit since the last note
+	windowStart   time.Time        // start of the minute that counts covers
+	counts        map[warrenv1.NoteKind]int
+	dirty         bool
+	wake          chan struct{} // tells Run that there is something to save
+	changed       chan struct{} // closed after each successful save
 }
 
-// Open reads the audit queue. A damaged one is no reason to stop: another chain
-// begins, and the log shows it.
+// Open loads the queue from storage, and notes the sessions that were still open as ended. If the
+// file is damaged, a new chain begins, which the audit log shows.
 func Open(cfg Config) *Queue {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+
 	q := &Queue{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{})}
 	data, old, err := cfg.Storage.Load()
 	if err == nil && len(data) > 0 {
-		err = q.read(data)
+		err = q.restore(data)
 	}
 	switch {
 	case err != nil:
 		cfg.Log.Error("queue of session notes is lost; another one begins", "err", err)
 	case old:
 		cfg.Log.Error("newest notes of sessions are lost; another chain of notes begins")
-		q.begin(q.chain.Number)
+		q.startChain(q.chain.Number)
 	}
 	if !old {
-		q.saved = q.chain.Sequence
+		q.savedSequence = q.chain.Sequence
 	}
+
 	for _, n := range q.open {
-		q.note(&warrenv1.Note{
+		q.appendNote(&warrenv1.Note{
 			Kind: warrenv1.NoteKind_NOTE_KIND_ENDED, Session: n.GetSession(), Technician: n.GetTechnician(), From: n.GetFrom(),
 			Verb: n.GetVerb(), OsUser: n.GetOsUser(), Reason: n.GetReason(), Cause: "the node of the device ended",
 			Time: cfg.Now().UnixMilli(),
@@ -109,7 +112,8 @@ func Open(cfg Config) *Queue {
 	return q
 }
 
-func (q *Queue) read(data []byte) error {
+// restore verifies a stored queue and loads it into q.
+func (q *Queue) restore(data []byte) error {
 	var m warrenv1.Notebook
 	if err := proto.Unmarshal(data, &m); err != nil {
 		return fmt.Errorf("decode: %w", err)
@@ -117,6 +121,7 @@ func (q *Queue) read(data []byte) error {
 	if len(m.GetWaiting()) > MaxWaiting || len(m.GetOpen()) > maxOpen {
 		return fmt.Errorf("%d notes and %d sessions", len(m.GetWaiting()), len(m.GetOpen()))
 	}
+
 	c := m.GetChain()
 	var chain audit.Chain
 	for _, s := range m.GetWaiting() {
@@ -127,8 +132,10 @@ func (q *Queue) read(data []byte) error {
 		if n.Device != q.cfg.Key.ID() {
 			return errors.New("of another device")
 		}
+
 		next, _, missing, _, err := chain.Next(n)
-		if err == nil && chain.Number != 0 && (missing != 0 || next.Number != chain.Number) {
+		hasGap := missing != 0 || next.Number != chain.Number
+		if err == nil && chain.Number != 0 && hasGap {
 			err = errors.New("a note is missing")
 		}
 		if err != nil {
@@ -136,37 +143,43 @@ func (q *Queue) read(data []byte) error {
 		}
 		chain = next
 	}
+
 	q.chain = audit.Chain{Number: c.GetChain(), Sequence: c.GetSequence()}
 	copy(q.chain.Head[:], c.GetHead())
-	if len(m.GetWaiting()) > 0 && (chain.Number != q.chain.Number || chain.Sequence != q.chain.Sequence || chain.Head != q.chain.Head) {
+	endsAtHead := chain.Number == q.chain.Number && chain.Sequence == q.chain.Sequence && chain.Head == q.chain.Head
+	if len(m.GetWaiting()) > 0 && !endsAtHead {
 		return errors.New("the newest note is not the chain's")
 	}
+
 	q.waiting = m.GetWaiting()
 	q.dropped = m.GetDropped()
 	q.open = m.GetOpen()
 	return nil
 }
 
-// begin starts another chain above a number, and signs what waits anew into
-// it. Nothing of it is on disk yet.
-func (q *Queue) begin(above uint64) {
+// startChain starts a new chain whose number is higher than above, and signs the waiting notes
+// again as part of it. It does not write them to disk.
+func (q *Queue) startChain(above uint64) {
 	old := q.waiting
 	q.chain = audit.Chain{Number: max(above+1, uint64(max(0, q.cfg.Now().UnixMilli())))}
 	q.waiting = nil
-	q.saved = 0
+	q.savedSequence = 0
+
 	for _, s := range old {
 		var n warrenv1.Note
 		if err := proto.Unmarshal(s.GetPayload(), &n); err == nil {
-			q.note(&n)
+			q.appendNote(&n)
 		}
 	}
 }
 
-// note signs the next note of the chain, q.mu held (or nobody else there yet).
-func (q *Queue) note(n *warrenv1.Note) {
+// appendNote signs n as the next note of the chain and queues it. The caller holds q.mu, unless q
+// is not shared yet.
+func (q *Queue) appendNote(n *warrenv1.Note) {
 	if q.chain.Number == 0 {
-		q.begin(0)
+		q.startChain(0)
 	}
+
 	n.Mesh = q.cfg.Mesh[:]
 	n.Chain = q.chain.Number
 	n.Sequence = q.chain.Sequence + 1
@@ -174,22 +187,25 @@ func (q *Queue) note(n *warrenv1.Note) {
 	if q.chain.Sequence > 0 {
 		n.Previous = slices.Clone(q.chain.Head[:])
 	}
+
 	s, err := audit.SignNote(n, q.cfg.Key)
 	if err != nil {
 		q.cfg.Log.Error("note of a session was not made", "err", err)
 		return
 	}
-	q.chain.Sequence, q.chain.Head = n.GetSequence(), identity.HashOf(s)
+
+	q.chain.Sequence = n.GetSequence()
+	q.chain.Head = identity.HashOf(s)
 	q.waiting = append(q.waiting, s)
 	if len(q.waiting) > MaxWaiting {
 		q.waiting = q.waiting[1:]
 		q.dropped++
 		q.cfg.Log.Error("oldest note of a session was dropped: no controller took it", "dropped", q.dropped)
 	}
-	q.touch()
+	q.markDirty()
 }
 
-func (q *Queue) touch() {
+func (q *Queue) markDirty() {
 	q.dirty = true
 	q.wakeUp()
 }
@@ -201,54 +217,58 @@ func (q *Queue) wakeUp() {
 	}
 }
 
-// Add notes an event.
+// Add queues a note of the event. An event over the rate limit is only counted.
 func (q *Queue) Add(e Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.tooMany(e) {
+
+	if q.exceedsRateLimit(e) {
 		q.unnoted++
 		return
 	}
+
 	e.Session = audit.MarkSession(e.Session, e.Verb, e.Routine)
 	n := &warrenv1.Note{
 		Kind: e.Kind, Session: e.Session[:], Technician: e.Technician, From: e.From[:], Verb: e.Verb, OsUser: e.OSUser,
 		Reason: e.Reason, Cause: e.Cause, Time: max(0, e.Time.UnixMilli()), Unnoted: q.unnoted,
 	}
 	q.unnoted = 0
-	ended := func(o *warrenv1.Note) bool { return string(o.GetSession()) == string(e.Session[:]) }
+
+	sameSession := func(o *warrenv1.Note) bool { return string(o.GetSession()) == string(e.Session[:]) }
 	switch e.Kind {
 	case warrenv1.NoteKind_NOTE_KIND_OPENED:
 		if len(q.open) < maxOpen {
 			q.open = append(q.open, n)
 		}
 	case warrenv1.NoteKind_NOTE_KIND_ENDED:
-		q.open = slices.DeleteFunc(q.open, ended)
+		q.open = slices.DeleteFunc(q.open, sameSession)
 	default:
 	}
-	q.note(n)
+	q.appendNote(n)
 }
 
-// tooMany counts what is bounded.
-func (q *Queue) tooMany(e Event) bool {
+// exceedsRateLimit counts e if its kind is rate-limited, and reports whether it is over the limit.
+func (q *Queue) exceedsRateLimit(e Event) bool {
 	if e.Kind != warrenv1.NoteKind_NOTE_KIND_REFUSED && e.Kind != warrenv1.NoteKind_NOTE_KIND_NOTED {
 		return false
 	}
 	if runs, _ := audit.ParseRepeats(e.Cause); e.Routine && runs > 0 { // all jobs note their counts at midnight
 		return false
 	}
-	if age := e.Time.Sub(q.since); age < 0 || age >= time.Minute {
-		q.since = e.Time
+
+	if age := e.Time.Sub(q.windowStart); age < 0 || age >= time.Minute {
+		q.windowStart = e.Time
 		q.counts = map[warrenv1.NoteKind]int{}
 	}
 	q.counts[e.Kind]++
-	return q.counts[e.Kind] > bounded
+	return q.counts[e.Kind] > maxPerMinute
 }
 
-// retry is how long Run waits for a disk that took nothing.
-const retry = 5 * time.Second
+// retryDelay is how long Run waits after a failed save.
+const retryDelay = 5 * time.Second
 
-// Run writes to disk what is new until ctx ends; where the disk takes nothing
-// it says so and goes on trying. Save once more when nobody adds any longer.
+// Run saves changes to disk until ctx ends. It logs a failed save and retries. The owner must call
+// Save once more after the last Add.
 func (q *Queue) Run(ctx context.Context) {
 	for {
 		select {
@@ -256,27 +276,30 @@ func (q *Queue) Run(ctx context.Context) {
 			return
 		case <-q.wake:
 		}
+
 		if err := q.Save(); err != nil {
 			q.cfg.Log.Error("notes of sessions are not on disk", "err", err)
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(retry):
+			case <-time.After(retryDelay):
 			}
 			q.wakeUp()
 		}
 	}
 }
 
-// Save writes to disk what is new. One at a time.
+// Save writes the queue to disk if it has changed. Calls must not overlap.
 func (q *Queue) Save() error {
 	q.mu.Lock()
 	if !q.dirty {
 		q.mu.Unlock()
 		return nil
 	}
+
 	q.dirty = false
-	chain, device := q.chain, q.cfg.Key.ID()
+	chain := q.chain
+	device := q.cfg.Key.ID()
 	m := &warrenv1.Notebook{
 		Chain: &warrenv1.NoteChain{
 			Device: device[:], Chain: chain.Number, Sequence: chain.Sequence, Head: chain.Head[:],
@@ -284,79 +307,83 @@ func (q *Queue) Save() error {
 		Waiting: slices.Clone(q.waiting), Dropped: q.dropped, Open: slices.Clone(q.open),
 	}
 	q.mu.Unlock()
+
 	data, err := proto.Marshal(m)
 	if err == nil {
 		err = q.cfg.Storage.Store(data)
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err != nil {
 		q.dirty = true
 		return fmt.Errorf("store the audit queue: %w", err)
 	}
+
 	if q.chain.Number == chain.Number {
-		q.saved = chain.Sequence
+		q.savedSequence = chain.Sequence
 	}
 	close(q.changed)
 	q.changed = make(chan struct{})
 	return nil
 }
 
-// first is the number of the oldest note that waits, q.mu held.
-func (q *Queue) first() uint64 {
+// oldestSequence returns the sequence number of the oldest waiting note. The caller holds q.mu.
+func (q *Queue) oldestSequence() uint64 {
 	return q.chain.Sequence + 1 - uint64(len(q.waiting)) // at most MaxWaiting
 }
 
-// Waiting gives the oldest notes that wait and are on disk, at most
-// audit.MaxNotes.
+// Waiting returns the oldest waiting notes that are on disk, at most audit.MaxNotes of them.
 func (q *Queue) Waiting() []*warrenv1.Statement {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	first := q.first()
-	if q.saved < first {
+
+	first := q.oldestSequence()
+	if q.savedSequence < first {
 		return nil
 	}
-	count := min(q.saved-first+1, audit.MaxNotes)
+	count := min(q.savedSequence-first+1, audit.MaxNotes)
 	return slices.Clone(q.waiting[:count])
 }
 
-// Done drops what waits up to and including a note: the log has it.
+// Done removes the notes up to and including n, once the audit log contains n.
 func (q *Queue) Done(n audit.Note) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	first := q.first()
+
+	first := q.oldestSequence()
 	if n.Chain != q.chain.Number || n.Sequence < first || n.Sequence > q.chain.Sequence {
 		return
 	}
 	q.waiting = slices.Clone(q.waiting[n.Sequence-first+1:])
-	q.touch()
+	q.markDirty()
 }
 
-// Anew begins another chain, above the number that the log knows for this
-// device: the log has notes that this audit queue does not know of.
+// Anew starts a new chain, numbered higher than known, which is this device's chain number in the
+// audit log. It is needed when the log has notes that this queue does not know of.
 func (q *Queue) Anew(known uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.cfg.Log.Error("notes of sessions do not continue those in the log; another chain begins")
-	q.begin(max(known, q.chain.Number))
-	q.touch()
+	q.startChain(max(known, q.chain.Number))
+	q.markDirty()
 }
 
-// Dropped counts the notes that no controller took before there were too many.
+// Dropped returns how many notes were dropped because the queue was full.
 func (q *Queue) Dropped() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.dropped
 }
 
-// Watch is closed when something new is on disk.
+// Watch returns a channel that is closed after the next successful save.
 func (q *Queue) Watch() <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.changed
 }
 
-// Len is how many notes wait for a controller.
+// Len returns how many notes wait for a controller.
 func (q *Queue) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
