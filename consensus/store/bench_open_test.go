@@ -13,7 +13,7 @@ import (
 func BenchmarkOpen(b *testing.B) {
 	const entries = 60_000
 	dir := b.TempDir()
-	hlog := hclogTo(slog.New(slog.DiscardHandler))
+	hlog := newHCLogger(slog.New(slog.DiscardHandler))
 	d, err := openDisk(dir, segmentSize, hlog)
 	if err != nil {
 		b.Fatal(err)
@@ -35,7 +35,7 @@ func BenchmarkOpen(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if err := d.whole(0); err != nil {
+		if err := d.checkIntegrity(0); err != nil {
 			b.Fatal(err)
 		}
 		if err := d.Close(); err != nil {

@@ -227,7 +227,7 @@ func TestSlowDisks(t *testing.T) {
 	c := &cluster{Mesh: statetest.New(t, "acme")}
 	for n := range 3 {
 		cfg := config(t.TempDir(), c.Machine(n).ID(), &c.net)
-		cfg.slow = 450 * time.Millisecond // two writes by the candidate, two by a voter, in one second at most
+		cfg.writeDelay = 450 * time.Millisecond // two writes by the candidate, two by a voter, in one second at most
 		c.stores = append(c.stores, start(t, cfg))
 	}
 	if err := c.stores[0].Bootstrap(waittest.Context(t), founding(t, c.Mesh)); err != nil {
@@ -255,7 +255,7 @@ func TestNewcomerGetsSnapshot(t *testing.T) {
 	cfg := config(t.TempDir(), m.Node.ID(), &net)
 	cfg.SnapshotEvery = 10
 	cfg.segment = 16 << 10
-	cfg.due = 10 * time.Millisecond
+	cfg.snapshotInterval = 10 * time.Millisecond
 	first := start(t, cfg)
 	ctx := waittest.Context(t)
 	if err := first.Bootstrap(ctx, founding(t, m)); err != nil {

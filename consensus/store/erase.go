@@ -10,32 +10,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// keyErased is the newest erasure of rows of which the folder holds no trace.
+// keyErased is the stable store's key for the newest erasure of register rows that has been purged
+// from all files.
 const keyErased = "warren/erased"
 
 const (
 	// eraseTail is how many entries stay in the log after an erasure. Raft needs entries before
-	// and at a snapshot's index to reconcile logs: without them a follower can be stuck for
-	// good. So the leader appends twice as many empty ones first.
+	// and at a snapshot's index to reconcile logs: without them a follower can be stuck
+	// permanently. So the leader first appends twice as many empty entries.
 	eraseTail = 256
 	// erasePause lets every controller take one step before the next begins. It doubles while
 	// the old entries cannot be dropped.
-	erasePause     = time.Second
-	erasePauseMost = 10 * time.Minute
+	erasePause    = time.Second
+	maxErasePause = 10 * time.Minute
 )
 
-// followErasures removes the texts of erased rows from the folder. They are still in the
-// entries that wrote them, and in older snapshots.
+// followErasures purges erased rows of the component register from disk, until the store stops.
+// Otherwise their text would remain in the log entries that wrote them, and in older snapshots.
 func (s *Store) followErasures() {
 	for {
 		changed := s.State().Watch()
 		erased := s.State().Snapshot().Rows().Erased()
 		if done, _ := s.disk.GetUint64([]byte(keyErased)); erased > done {
-			if !s.erase(erased) {
+			if !s.purgeErased(erased) {
 				return
 			}
 			continue
 		}
+
 		select {
 		case <-s.stopped:
 			return
@@ -44,10 +46,10 @@ func (s *Store) followErasures() {
 	}
 }
 
-// erase works until the entries that are applied now are in no file, a later erasure takes
-// over, or the store stops, for which it gives false.
-func (s *Store) erase(erased uint64) (running bool) {
-	rest := func(d time.Duration) bool {
+// purgeErased retries until no file contains the entries applied so far, or a later erasure
+// supersedes this one. It returns false if the store stops first.
+func (s *Store) purgeErased(erased uint64) (running bool) {
+	sleep := func(d time.Duration) bool {
 		select {
 		case <-s.stopped:
 			return false
@@ -56,23 +58,27 @@ func (s *Store) erase(erased uint64) (running bool) {
 		}
 	}
 	superseded := func() bool { return s.State().Snapshot().Rows().Erased() != erased }
+
 	index := s.raft.AppliedIndex()
-	if !rest(erasePause) || superseded() {
+	if !sleep(erasePause) || superseded() {
 		return superseded()
 	}
+
 	s.disk.endSegment.Store(true)
-	for pause := erasePause; rest(pause); pause = min(2*pause, erasePauseMost) {
+	for pause := erasePause; sleep(pause); pause = min(2*pause, maxErasePause) {
 		for n := 0; n < 2*eraseTail && s.raft.State() == raft.Leader; n++ {
-			s.raft.Barrier(erasePause) // Raft may never answer one that it holds when it shuts down
+			s.raft.Barrier(erasePause) // not awaited: Raft may never resolve it if it shuts down
 		}
-		if !rest(erasePause) {
+		if !sleep(erasePause) {
 			return false
 		}
+
 		gone, err := s.dropThrough(index)
 		if gone {
 			err = s.disk.SetUint64([]byte(keyErased), erased)
 		}
-		if gone && err == nil || superseded() {
+		purged := gone && err == nil
+		if purged || superseded() {
 			return true
 		}
 		if err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
@@ -82,33 +88,35 @@ func (s *Store) erase(erased uint64) (running bool) {
 	return false
 }
 
-// dropThrough replaces all snapshots, and the log but for its tail, by a new snapshot. It tells
-// whether no file holds an entry up to index.
+// dropThrough replaces all snapshots, and the log except for its tail, by a new snapshot. It
+// reports whether the entries up to index are gone from all files.
 func (s *Store) dropThrough(index uint64) (gone bool, _ error) {
-	if err := s.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = eraseTail }); err != nil {
+	if err := s.updateRaftConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = eraseTail }); err != nil {
 		return false, err
 	}
 	err := s.raft.Snapshot().Error()
-	err = errors.Join(err, s.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing * s.cfg.SnapshotEvery }))
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) { // no leader has been heard since the start
+	err = errors.Join(err, s.updateRaftConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailingSnapshots * s.cfg.SnapshotEvery }))
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) { // no contact with a leader since the start
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	whole, err := s.snaps.List()
-	if err != nil || len(whole) == 0 {
+
+	intact, err := s.snaps.List()
+	if err != nil || len(intact) == 0 {
 		return false, err
 	}
 	all, err := s.snaps.FileSnapshotStore.List()
 	for _, old := range all {
-		if old.ID != whole[0].ID && old.Index <= whole[0].Index {
+		if old.ID != intact[0].ID && old.Index <= intact[0].Index {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(s.snaps.dir, old.ID)))
 		}
 	}
 	if err != nil {
 		return false, err
 	}
+
 	segments, err := filepath.Glob(filepath.Join(s.disk.folder, "*.wal"))
 	for _, path := range segments {
 		var first uint64
@@ -119,10 +127,11 @@ func (s *Store) dropThrough(index uint64) (gone bool, _ error) {
 	return err == nil, err
 }
 
-// reconfigure changes Raft's settings. Its callers change different ones at the same time.
-func (s *Store) reconfigure(change func(*raft.ReloadableConfig)) error {
-	s.configuring.Lock()
-	defer s.configuring.Unlock()
+// updateRaftConfig changes Raft's settings under a lock, because its callers change different
+// settings concurrently.
+func (s *Store) updateRaftConfig(change func(*raft.ReloadableConfig)) error {
+	s.configMu.Lock()
+	defer s.configMu.Unlock()
 	conf := s.raft.ReloadableConfig()
 	change(&conf)
 	return s.raft.ReloadConfig(conf)

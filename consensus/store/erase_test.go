@@ -101,7 +101,7 @@ func TestALogThatBeginsAfterASnapshotKnowsThatSnapshotsTerm(t *testing.T) {
 	if err := again.disk.DeleteRange(1, last); err != nil {
 		t.Fatal(err)
 	}
-	log, entry := anchored{again.disk, again.snaps}, &raft.Log{}
+	log, entry := anchoredLog{again.disk, again.snaps}, &raft.Log{}
 	if err := log.GetLog(all[0].Index-1, entry); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("an earlier entry: %v", err)
 	}

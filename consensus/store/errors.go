@@ -8,35 +8,35 @@ import (
 )
 
 var (
-	// ErrNotLeader is what every NotLeaderError is. The command was not begun.
+	// ErrNotLeader matches every NotLeaderError. The command was not started.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrNoLeader: no leader was known until the context ended. The command
-	// was not begun.
+	// ErrNoLeader means that the context ended before a leader was known. The command was not
+	// started.
 	ErrNoLeader = errors.New("no leader")
-	// ErrUnknownOutcome: the command was begun and may take effect, or not.
+	// ErrUnknownOutcome means that the command was started, and may or may not take effect.
 	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrStopped: Run has ended or is ending. The command was not begun.
+	// ErrStopped means that Run has ended or is ending. The command was not started.
 	ErrStopped = errors.New("store stopped")
-	// ErrHalted: the log holds what this version cannot apply. Nothing is
-	// served from here until the program is newer.
+	// ErrHalted means that the log has a command that this version cannot apply. The store serves
+	// nothing until the binary is upgraded.
 	ErrHalted = errors.New("store halted")
-	// ErrDisk: this controller's disk does not take what is written, for the
-	// reason that follows. It is asked again and again.
+	// ErrDisk means that a write to this controller's disk failed, and is wrapped together with the
+	// cause. The store keeps trying to write.
 	ErrDisk = errors.New("the disk takes no changes")
-	// ErrInUse: another process holds the state folder.
+	// ErrInUse means that another process has locked the state directory.
 	ErrInUse = errors.New("state folder in use by another process")
-	// ErrDamaged: the state folder is not what was written to it.
+	// ErrDamaged means that a file in the state directory is corrupt or missing.
 	ErrDamaged = errors.New("damaged")
-	// ErrForeign: the state folder is another mesh's or another node's.
+	// ErrForeign means that the state directory belongs to another mesh or node.
 	ErrForeign = errors.New("state folder belongs to another mesh or node")
 )
 
-// NotLeaderError says who leads; errors.Is finds ErrNotLeader in it.
+// NotLeaderError means that another controller is the Raft leader, and names it.
 type NotLeaderError struct{ Leader identity.NodeID }
 
 func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("not the leader, which is %s", e.Leader.Short())
 }
 
-// Is makes every NotLeaderError an ErrNotLeader.
+// Is makes errors.Is match ErrNotLeader.
 func (e *NotLeaderError) Is(target error) bool { return target == ErrNotLeader }

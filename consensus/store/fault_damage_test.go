@@ -81,7 +81,7 @@ func TestFaultR11Folder(t *testing.T) {
 	cfg := config(whole, m.Node.ID(), &storetest.Network{})
 	cfg.SnapshotEvery = 40
 	cfg.segment = 16 << 10
-	cfg.due = 10 * time.Millisecond
+	cfg.snapshotInterval = 10 * time.Millisecond
 	s := start(t, cfg)
 	ctx := waittest.Context(t)
 	if err := s.Bootstrap(ctx, founding(t, m)); err != nil {

@@ -159,7 +159,7 @@ func TestFaultR04OneWay(t *testing.T) {
 			mute(true)
 			cut := time.Now()
 			// Not what was under way at that moment.
-			settled := cut.Add(3 * lease)
+			settled := cut.Add(3 * leaderLease)
 			for !l.since(settled) {
 				if time.Since(cut) > time.Minute { // others share the machine
 					t.Errorf("no write was taken for a minute, although two hear each other; %s to %v, it is heard: %v; %s",

@@ -64,8 +64,8 @@ func TestFaultNode(t *testing.T) {
 	}
 	s, err := Open(Config{
 		Dir: cfg.Dir, Self: ids[cfg.Index], Transport: &tcpLayer{Listener: listener, self: ids[cfg.Index], ids: ids, addresses: cfg.Raft},
-		SnapshotEvery: every, due: due, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		fsm: func(m *fsm) raft.FSM { kv.fsm = m; return kv },
+		SnapshotEvery: every, snapshotInterval: due, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		wrapFSM: func(m *fsm) raft.FSM { kv.fsm = m; return kv },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -158,7 +158,7 @@ func (r *registers) Apply(entry *raft.Log) any {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer r.advance(entry.Index)
+	defer r.markApplied(entry.Index)
 	if found := r.cells[op.Key]; op.Swap && found != op.Old {
 		return state.Result{Err: errSwapped{found}, Revision: entry.Index}
 	}

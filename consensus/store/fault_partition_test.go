@@ -26,7 +26,7 @@ func TestFaultR04Partition(t *testing.T) {
 		cut := time.Now()
 		others := c.others(old)
 		next := c.leader(t, others...)
-		for time.Since(cut) < 2*lease {
+		for time.Since(cut) < 2*leaderLease {
 			time.Sleep(10 * time.Millisecond)
 		}
 		for range 5 {

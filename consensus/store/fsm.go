@@ -14,64 +14,67 @@ import (
 	"warren/consensus/trust"
 )
 
-// fsm feeds state from Raft's log. Raft calls Apply, StoreConfiguration,
-// Snapshot and Restore from one goroutine.
+// fsm is Raft's state machine: it applies the committed log entries to state. Raft calls Apply,
+// StoreConfiguration, Snapshot and Restore from one goroutine.
 type fsm struct {
 	state *state.State
 	disk  *disk
 
-	// seen is the newest index that state is known to include. Raft tells the
-	// machine of commands and configurations; Verify adds its barriers.
-	seen atomic.Uint64
+	// applied is the highest index that state is known to include. Raft passes only commands and
+	// configurations to the fsm, so Store.Verify adds the indexes of its barriers.
+	applied atomic.Uint64
 
-	halted chan struct{} // closed with cause set
-	once   sync.Once
-	cause  error
-	// verified is that of the Config.
+	halted   chan struct{} // closed after haltErr is set
+	haltOnce sync.Once
+	haltErr  error
+	// verified is Config.Verified: it returns a trust log whose signatures are already checked.
 	verified func() *trust.Log
-	// refused is why the last Restore failed; raft swallows it.
-	refused error
-	// arranged is called when the cluster's members have changed.
-	arranged func()
+	// restoreErr is the error of the last Restore, which Raft discards.
+	restoreErr error
+	// onMembershipChange is called when the cluster's members have changed.
+	onMembershipChange func()
 }
 
-func newMachine(d *disk) *fsm {
-	return &fsm{state: state.New(), disk: d, halted: make(chan struct{}), arranged: func() {}}
+func newFSM(d *disk) *fsm {
+	return &fsm{state: state.New(), disk: d, halted: make(chan struct{}), onMembershipChange: func() {}}
 }
 
-// Apply implements raft.FSM. The answer is a state.Result.
+// Apply implements raft.FSM, and returns a state.Result. An unknown kind of command halts the fsm.
 func (m *fsm) Apply(entry *raft.Log) any {
-	if err := m.err(); err != nil {
+	if err := m.haltReason(); err != nil {
 		return state.Result{Err: err}
 	}
+
 	c, err := command.Decode(entry.Data)
 	if errors.Is(err, command.ErrUnknownKind) {
-		return state.Result{Err: m.halt(entry.Index, err)}
+		return state.Result{Err: m.haltAt(entry.Index, err)}
 	}
 	if err != nil {
-		m.advance(entry.Index)
+		m.markApplied(entry.Index)
 		return state.Result{Err: fmt.Errorf("%w: %w", state.ErrInvalid, err), Revision: m.state.Revision()}
 	}
+
 	result := m.state.Apply(entry.Index, c)
 	if c.Kind == command.MeshFounded && result.Err == nil {
-		if err := m.claim(); err != nil {
-			return state.Result{Err: m.halt(entry.Index, err)}
+		if err := m.bindToMesh(); err != nil {
+			return state.Result{Err: m.haltAt(entry.Index, err)}
 		}
 	}
-	m.advance(entry.Index)
+
+	m.markApplied(entry.Index)
 	return result
 }
 
 // StoreConfiguration implements raft.ConfigurationStore.
 func (m *fsm) StoreConfiguration(index uint64, _ raft.Configuration) {
-	m.advance(index)
-	m.arranged()
+	m.markApplied(index)
+	m.onMembershipChange()
 }
 
-// Snapshot implements raft.FSM. A halted machine gives none, so that the
-// command it stopped at stays in the log.
+// Snapshot implements raft.FSM. It fails if the fsm has halted, so that the command that caused
+// the halt stays in the log.
 func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if err := m.err(); err != nil {
+	if err := m.haltReason(); err != nil {
 		return nil, err
 	}
 	return snapshot{m.state.Snapshot()}, nil
@@ -79,15 +82,16 @@ func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM.
 func (m *fsm) Restore(source io.ReadCloser) error {
-	m.refused = m.restore(source)
-	return m.refused
+	m.restoreErr = m.loadSnapshot(source)
+	return m.restoreErr
 }
 
-func (m *fsm) restore(source io.Reader) error {
+func (m *fsm) loadSnapshot(source io.Reader) error {
 	raw, err := io.ReadAll(io.LimitReader(source, state.MaxSnapshot+1))
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
+
 	var known *trust.Log
 	if m.verified != nil {
 		known = m.verified()
@@ -95,41 +99,44 @@ func (m *fsm) restore(source io.Reader) error {
 	if err := m.state.UnmarshalBeside(known, raw); err != nil {
 		return err
 	}
-	return m.claim()
+	return m.bindToMesh()
 }
 
-// claim binds the folder to the mesh that state speaks of.
-func (m *fsm) claim() error {
+// bindToMesh ties the state directory to the state's mesh. It fails if the directory belongs to
+// another mesh.
+func (m *fsm) bindToMesh() error {
 	log := m.state.Log()
 	if log == nil {
 		return nil
 	}
 	id := log.Mesh()
-	return m.disk.bind(keyMesh, id[:], "mesh "+id.String()[:8])
+	return m.disk.storeOrMatch(keyMesh, id[:], "mesh "+id.String()[:8])
 }
 
-// advance notes that state includes all up to index.
-func (m *fsm) advance(index uint64) {
+// markApplied records that state includes all entries up to index.
+func (m *fsm) markApplied(index uint64) {
 	for {
-		seen := m.seen.Load()
-		if seen >= index || m.seen.CompareAndSwap(seen, index) {
+		seen := m.applied.Load()
+		if seen >= index || m.applied.CompareAndSwap(seen, index) {
 			return
 		}
 	}
 }
 
-func (m *fsm) halt(index uint64, err error) error {
-	m.once.Do(func() {
-		m.cause = fmt.Errorf("%w at log index %d: %w", ErrHalted, index, err)
+// haltAt stops the fsm permanently at a log index, and returns the error of the first halt.
+func (m *fsm) haltAt(index uint64, err error) error {
+	m.haltOnce.Do(func() {
+		m.haltErr = fmt.Errorf("%w at log index %d: %w", ErrHalted, index, err)
 		close(m.halted)
 	})
-	return m.cause
+	return m.haltErr
 }
 
-func (m *fsm) err() error {
+// haltReason returns why the fsm has halted, or nil if it has not.
+func (m *fsm) haltReason() error {
 	select {
 	case <-m.halted:
-		return m.cause
+		return m.haltErr
 	default:
 		return nil
 	}

@@ -28,9 +28,9 @@ type smallDisk struct {
 	dir string
 }
 
-// onSmallDisk runs story in a process of its own, which alone sees a file system
+// onSmallDisk runs scenario in a process of its own, which alone sees a file system
 // of so many pages at the disk's folder.
-func onSmallDisk(t *testing.T, pages int, story func(*smallDisk)) {
+func onSmallDisk(t *testing.T, pages int, scenario func(*smallDisk)) {
 	t.Helper()
 	const inside = "WARREN_TEST_SMALL_DISK"
 	needtest.Root(t)
@@ -38,7 +38,7 @@ func onSmallDisk(t *testing.T, pages int, story func(*smallDisk)) {
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", pages*os.Getpagesize())); err != nil {
 			t.Fatalf("mount: %v", err)
 		}
-		story(&smallDisk{t, dir})
+		scenario(&smallDisk{t, dir})
 		return
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.count=1", "-test.timeout=5m")

@@ -46,7 +46,7 @@ func eventful(dir string, m *statetest.Mesh) Config {
 	cfg := config(dir, m.Node.ID(), &storetest.Network{})
 	cfg.SnapshotEvery = 20
 	cfg.segment = 16 << 10
-	cfg.due = 10 * time.Millisecond
+	cfg.snapshotInterval = 10 * time.Millisecond
 	return cfg
 }
 

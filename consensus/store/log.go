@@ -18,8 +18,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// segmentSize is what one log file holds before the next begins. Files are
-// allocated whole, so a small mesh pays one of them.
+// segmentSize is the size of one log file, in bytes. Files are preallocated, so even a small mesh
+// uses this much disk space.
 const segmentSize = 8 << 20
 
 // Keys in the stable store, beside raft's own.
@@ -28,52 +28,54 @@ const (
 	keyMesh = "warren/mesh"
 )
 
-// disk is the folder's log and stable store. What Raft was told is stored stays,
-// and what it was told has failed is not there, also where the disk was full in
-// between: see reopen.
+// disk is Raft's log store and stable store in the state directory. A write that it reported as
+// successful stays, and a write that it reported as failed leaves nothing behind, even if the disk
+// was full in between: see reopenAfterFailure.
 type disk struct {
-	folder  string
-	segment int
-	hclog   hclog.Logger
-	meta    *metaFile
-	mark    *os.File
+	folder       string
+	segmentBytes int
+	hclog        hclog.Logger
+	meta         *metaFile
+	mark         *os.File // holds the highest index that the log is known to have reached
 
-	writing sync.Mutex // one write at a time, and guards the following
+	writeMu sync.Mutex // serialises writes, and guards the following fields
 	failing bool       // the last write failed
-	// cut is what was removed from the log's end to make room for other entries.
-	// Raft counts on it until those are stored.
-	cut []*raft.Log
+	// truncated are the entries that were removed from the end of the log to be replaced by others.
+	// Raft relies on them until the replacements are stored.
+	truncated []*raft.Log
 
-	reading sync.RWMutex // guards the following; held by readers while they read
-	wal     *wal.WAL
+	walMu sync.RWMutex // guards wal; readers hold it while they read
+	wal   *wal.WAL
 
-	// endSegment has the next entry padded, so that the ones after it go into a new file. The
-	// log deletes only whole files.
+	// endSegment requests padding for the next entry, so that later entries go into a new file. The
+	// log can only delete whole files.
 	endSegment atomic.Bool
 
-	trouble atomic.Pointer[error] // of the last write; nil where it went well
-	lost    atomic.Bool           // Raft goes by a term that is not on disk
+	writeErr atomic.Pointer[error] // the error of the last write; nil if it succeeded
+	termLost atomic.Bool           // Raft uses a term that is not on disk
 }
 
-// openDisk opens or makes the log in dir.
+// openDisk opens or creates the log in dir.
 func openDisk(dir string, segment int, log hclog.Logger) (*disk, error) {
-	if err := writable(dir); err != nil {
+	if err := checkWritable(dir); err != nil {
 		return nil, err
 	}
 	folder := filepath.Join(dir, "wal")
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("make state folder: %w", err)
 	}
+
 	meta, err := openMeta(folder)
 	if err != nil {
 		return nil, err
 	}
-	d := &disk{folder: folder, segment: segment, hclog: log, meta: meta}
+	d := &disk{folder: folder, segmentBytes: segment, hclog: log, meta: meta}
 	if d.mark, err = openMark(folder); err != nil {
 		return nil, errors.Join(err, meta.Close())
 	}
-	if d.wal, err = d.open(); errors.Is(err, syscall.ENOSPC) {
-		// What is there can be read. The next write mends it, once there is space.
+
+	if d.wal, err = d.repairAndOpen(); errors.Is(err, syscall.ENOSPC) {
+		// The log can still be read. The next write repairs it, once there is free space.
 		d.failing = true
 		d.wal, err = d.openAsIs()
 	}
@@ -86,22 +88,22 @@ func openDisk(dir string, segment int, log hclog.Logger) (*disk, error) {
 	return d, nil
 }
 
-// open opens the log after mending what interrupted its last write.
-func (d *disk) open() (*wal.WAL, error) {
-	if err := mendTail(d.folder, d.meta, time.Now()); err != nil {
+// repairAndOpen repairs the effects of an interrupted write, and opens the log.
+func (d *disk) repairAndOpen() (*wal.WAL, error) {
+	if err := repairTail(d.folder, d.meta, time.Now()); err != nil {
 		return nil, err
 	}
 	return d.openAsIs()
 }
 
 func (d *disk) openAsIs() (*wal.WAL, error) {
-	return wal.Open(d.folder, wal.WithMetaStore(lent{d.meta}), wal.WithSegmentSize(d.segment), wal.WithLogger(d.hclog))
+	return wal.Open(d.folder, wal.WithMetaStore(nopCloseMeta{d.meta}), wal.WithSegmentSize(d.segmentBytes), wal.WithLogger(d.hclog))
 }
 
-// lent is a meta store that outlives the log.
-type lent struct{ types.MetaStore }
+// nopCloseMeta keeps the meta store open when the log that uses it is closed.
+type nopCloseMeta struct{ types.MetaStore }
 
-func (lent) Close() error { return nil }
+func (nopCloseMeta) Close() error { return nil }
 
 // Close releases the files. The folder's lock is released even where the log's
 // own Close fails.
@@ -109,12 +111,13 @@ func (d *disk) Close() error {
 	return errors.Join(d.wal.Close(), d.mark.Close(), d.meta.Close())
 }
 
-// writable gives the one clear reason where raft's stores would give several.
-// A full disk is none: what is there can be read.
-func writable(dir string) error {
+// checkWritable returns one clear error if dir is not writable; Raft's stores would return several.
+// A full disk is no error, because the files can still be read.
+func checkWritable(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make state folder: %w", err)
 	}
+
 	f, err := os.CreateTemp(dir, ".write-*")
 	if errors.Is(err, syscall.ENOSPC) {
 		return nil
@@ -125,23 +128,26 @@ func writable(dir string) error {
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
-// own binds the folder to one node and one mesh, and refuses it to others. A
-// zero mesh asks for none and binds none.
-func (d *disk) own(self identity.NodeID, mesh identity.MeshID) error {
-	if err := d.bind(keySelf, self[:], "node "+self.Short()); err != nil {
+// bindOwner ties the directory to one node and one mesh, and fails if it belongs to others. A zero
+// mesh is neither checked nor stored.
+func (d *disk) bindOwner(self identity.NodeID, mesh identity.MeshID) error {
+	if err := d.storeOrMatch(keySelf, self[:], "node "+self.Short()); err != nil {
 		return err
 	}
 	if mesh.IsZero() {
 		return nil
 	}
-	return d.bind(keyMesh, mesh[:], "mesh "+mesh.String()[:8])
+	return d.storeOrMatch(keyMesh, mesh[:], "mesh "+mesh.String()[:8])
 }
 
-func (d *disk) bind(key string, want []byte, name string) error {
+// storeOrMatch stores want under key if the key is unset, and otherwise requires that value. name
+// describes want in the error.
+func (d *disk) storeOrMatch(key string, want []byte, name string) error {
 	have, err := d.Get([]byte(key))
 	if err != nil {
 		return fmt.Errorf("read owner of state folder: %w", err)
 	}
+
 	if have == nil {
 		if err := d.Set([]byte(key), want); err != nil {
 			return fmt.Errorf("write owner of state folder: %w", err)

@@ -12,68 +12,68 @@ import (
 	"warren/mesh/identity"
 )
 
-// ErrLastVoter says that the cluster would have nobody left who votes.
+// ErrLastVoter means that a removal would leave the cluster without a voter.
 var ErrLastVoter = errors.New("the last voter stays")
 
 const (
-	// pollProgress is how often Promote asks how far a replica has come.
-	pollProgress = 50 * time.Millisecond
-	// toldTime is how long Promote waits for voters that are behind.
-	toldTime = 2 * time.Second
+	// progressInterval is how often Promote polls a replica's applied index.
+	progressInterval = 50 * time.Millisecond
+	// voterSyncTimeout is how long Promote waits for voters that are behind.
+	voterSyncTimeout = 2 * time.Second
 )
 
-// Progress asks a controller for its Applied.
+// Progress asks another controller for its applied index, the result of Store.Applied.
 type Progress func(ctx context.Context, node identity.NodeID) (uint64, error)
 
-// AddReplica makes node a replica that does not vote. It needs the leader and
-// gives NotLeaderError elsewhere, else ErrNoLeader or ErrStopped. A node that
-// is in the cluster already stays as it is.
+// AddReplica adds node to the Raft cluster as a non-voter, unless it is a member already. On a
+// follower it returns NotLeaderError. It may also return ErrNoLeader or ErrStopped.
 func (s *Store) AddReplica(ctx context.Context, node identity.NodeID) error {
 	id := raft.ServerID(node.String())
 	address := raft.ServerAddress(node.String())
-	return s.arrange(ctx, func() (bool, error) { return s.has(node), nil },
+	return s.changeMembership(ctx, func() (bool, error) { return s.isMember(node), nil },
 		func() raft.Future { return s.raft.AddNonvoter(id, address, 0, rpcTimeout) })
 }
 
-// Promote gives a replica its vote once it has caught up. AddVoter alone would
-// count the newcomer for the majority while it is still empty: with two of
-// three such the cluster stands still. The replica is asked until a round of
-// what was committed meanwhile took less than an election (Ongaro, "Consensus:
-// Bridging Theory and Practice", 4.2.1). Then the other voters have two seconds
-// to hear of the new one.
+// Promote makes a replica a voter once it has caught up. AddVoter alone would count the replica
+// towards the quorum while its log is still empty, and with two such voters of three the cluster
+// stalls. The replica catches up in rounds, until a round takes less than an election timeout
+// (Ongaro, "Consensus: Bridging Theory and Practice", 4.2.1). Promote then waits up to two seconds
+// for the other voters to learn of the new voter.
 func (s *Store) Promote(ctx context.Context, node identity.NodeID, applied Progress) error {
 	if err := s.AddReplica(ctx, node); err != nil {
 		return err
 	}
-	if !s.votes(node) {
-		if err := s.caughtUp(ctx, node, applied); err != nil {
+
+	if !s.isVoter(node) {
+		if err := s.awaitCatchUp(ctx, node, applied); err != nil {
 			return fmt.Errorf("controller %s has not caught up: %w", node.Short(), err)
 		}
 	}
-	err := s.arrange(ctx, func() (bool, error) { return s.votes(node), nil },
+
+	err := s.changeMembership(ctx, func() (bool, error) { return s.isVoter(node), nil },
 		func() raft.Future { return s.addVoter(node) })
 	if err == nil {
-		s.told(ctx, applied)
+		s.awaitVoters(ctx, applied)
 	}
 	return err
 }
 
-// addVoter follows the promotion with an empty entry. Raft sends the promotion
-// before it counts the new voter, and forgets an answer that comes in between:
-// where the majority needs that vote, only a later entry gets it committed.
+// addVoter follows the promotion with an empty entry. Raft sends the promotion before it counts
+// the new voter, and ignores a response that arrives in between. If the quorum needs that vote,
+// only a later entry gets the promotion committed.
 func (s *Store) addVoter(node identity.NodeID) raft.Future {
 	promotion := s.raft.AddVoter(raft.ServerID(node.String()), raft.ServerAddress(node.String()), 0, rpcTimeout)
 	s.raft.Barrier(rpcTimeout)
 	return promotion
 }
 
-// told waits until the voters that answer have all that is committed here. One
-// that does not know of a new voter gives it no vote (Raft refuses those), and
-// wins none itself, as it is behind: should the leader die now, nobody might
-// ever follow.
-func (s *Store) told(ctx context.Context, applied Progress) {
-	ctx, cancel := context.WithTimeout(ctx, toldTime)
+// awaitVoters waits up to voterSyncTimeout for the other voters to apply all committed entries. A
+// voter that does not know of a new voter refuses to vote for it, and is too far behind to win an
+// election itself. If the leader died then, the cluster might never elect another.
+func (s *Store) awaitVoters(ctx context.Context, applied Progress) {
+	ctx, cancel := context.WithTimeout(ctx, voterSyncTimeout)
 	defer cancel()
+
 	target := s.raft.CommitIndex()
 	behind := func(v Voter) bool {
 		if !v.Votes || v.Node == s.cfg.Self {
@@ -82,73 +82,78 @@ func (s *Store) told(ctx context.Context, applied Progress) {
 		at, err := applied(ctx, v.Node)
 		return err != nil || at < target
 	}
+
 	for slices.ContainsFunc(s.Voters(), behind) {
-		if s.wait(ctx, nil, time.After(pollProgress)) != nil {
+		if s.waitFor(ctx, nil, time.After(progressInterval)) != nil {
 			return
 		}
 	}
 }
 
-// caughtUp returns when node was quick to reach what is committed here.
-func (s *Store) caughtUp(ctx context.Context, node identity.NodeID, applied Progress) error {
+// awaitCatchUp waits until node reaches the leader's commit index within one heartbeat.
+func (s *Store) awaitCatchUp(ctx context.Context, node identity.NodeID, applied Progress) error {
 	for {
 		began := time.Now()
 		target := s.raft.CommitIndex()
 		for {
-			if err := s.lead(ctx); err != nil {
+			if err := s.requireLeader(ctx); err != nil {
 				return err
 			}
 			at, err := applied(ctx, node)
 			if err == nil && at >= target {
 				break
 			}
-			if waited := s.wait(ctx, nil, time.After(pollProgress)); waited != nil {
-				return errors.Join(waited, err)
+			if waitErr := s.waitFor(ctx, nil, time.After(progressInterval)); waitErr != nil {
+				return errors.Join(waitErr, err)
 			}
 		}
+
 		if time.Since(began) < heartbeat {
 			return nil
 		}
 	}
 }
 
-// Remove takes a node out of the cluster. A leader that is to go hands its
-// office over first and gives NotLeaderError: whoever leads then removes it.
-// The only voter is ErrLastVoter.
+// Remove takes a node out of the cluster. A leader that is asked to remove itself transfers the
+// leadership and returns NotLeaderError, so that the new leader can remove it. Removing the only
+// voter fails with ErrLastVoter.
 func (s *Store) Remove(ctx context.Context, node identity.NodeID) error {
-	gone := func() (bool, error) {
+	isRemoved := func() (bool, error) {
 		switch {
-		case !s.has(node):
+		case !s.isMember(node):
 			return true, nil
-		case s.ballot() == 1 && s.votes(node):
+		case s.voterCount() == 1 && s.isVoter(node):
 			return false, ErrLastVoter
 		case node == s.cfg.Self:
 			if err := s.HandOver(ctx); err != nil {
 				return false, err
 			}
-			return false, s.lead(ctx) // names the next
+			return false, s.requireLeader(ctx) // the error names the new leader
 		}
 		return false, nil
 	}
+
 	id := raft.ServerID(node.String())
-	return s.arrange(ctx, gone, func() raft.Future { return s.raft.RemoveServer(id, 0, rpcTimeout) })
+	return s.changeMembership(ctx, isRemoved, func() raft.Future { return s.raft.RemoveServer(id, 0, rpcTimeout) })
 }
 
-// HandOver gives the leader's office to another voter. It is done where this
-// controller does not lead, and fails where no other voter is able to.
+// HandOver transfers the leadership to another voter. It does nothing on a follower, and fails if
+// no other voter can take over.
 func (s *Store) HandOver(ctx context.Context) error {
-	if err := s.await(ctx); err != nil {
+	if err := s.awaitRunning(ctx); err != nil {
 		return err
 	}
 	if s.raft.State() != raft.Leader {
 		return nil
 	}
+
 	changed := s.Changed()
-	if err := s.ask(ctx, s.raft.LeadershipTransfer()); err != nil && !errors.Is(err, errRefused) {
+	if err := s.awaitFuture(ctx, s.raft.LeadershipTransfer()); err != nil && !errors.Is(err, errRefused) {
 		return err
 	}
+
 	for s.raft.State() == raft.Leader {
-		if err := s.wait(ctx, changed, nil); err != nil {
+		if err := s.waitFor(ctx, changed, nil); err != nil {
 			return err
 		}
 		changed = s.Changed()
@@ -156,34 +161,37 @@ func (s *Store) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// arrange begins a change of the cluster until it is committed or done says
-// so. Every such change may be asked for twice.
-func (s *Store) arrange(ctx context.Context, done func() (bool, error), begin func() raft.Future) error {
-	if err := s.await(ctx); err != nil {
+// changeMembership retries a change of the cluster until it is committed. begin starts the change,
+// and done reports whether the configuration already has it, so a change may be requested twice.
+func (s *Store) changeMembership(ctx context.Context, done func() (bool, error), begin func() raft.Future) error {
+	if err := s.awaitRunning(ctx); err != nil {
 		return err
 	}
+
 	for {
-		if err := s.lead(ctx); err != nil {
+		if err := s.requireLeader(ctx); err != nil {
 			return err
 		}
+
 		ok, err := done()
 		if err != nil {
 			return err
 		}
-		if ok { // by us or by somebody else: not before it is committed
+		if ok { // the change exists, but may not be committed yet
 			begin = func() raft.Future { return s.raft.Barrier(rpcTimeout) }
 		}
-		err = s.ask(ctx, begin())
+
+		err = s.awaitFuture(ctx, begin())
 		if !errors.Is(err, errRefused) {
 			return err
 		}
-		if err := s.wait(ctx, nil, time.After(pause)); err != nil {
+		if err := s.waitFor(ctx, nil, time.After(retryDelay)); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *Store) has(node identity.NodeID) bool {
+func (s *Store) isMember(node identity.NodeID) bool {
 	for _, v := range s.Voters() {
 		if v.Node == node {
 			return true
@@ -192,7 +200,7 @@ func (s *Store) has(node identity.NodeID) bool {
 	return false
 }
 
-func (s *Store) votes(node identity.NodeID) bool {
+func (s *Store) isVoter(node identity.NodeID) bool {
 	for _, v := range s.Voters() {
 		if v.Node == node {
 			return v.Votes
@@ -201,8 +209,8 @@ func (s *Store) votes(node identity.NodeID) bool {
 	return false
 }
 
-// ballot is how many vote.
-func (s *Store) ballot() int {
+// voterCount returns the number of voting members.
+func (s *Store) voterCount() int {
 	n := 0
 	for _, v := range s.Voters() {
 		if v.Votes {
@@ -212,16 +220,16 @@ func (s *Store) ballot() int {
 	return n
 }
 
-// Applied is the index up to which this replica has taken over the log.
+// Applied returns Raft's applied index on this replica, or 0 before Run.
 func (s *Store) Applied() uint64 {
-	if !s.running() {
+	if !s.hasStarted() {
 		return 0
 	}
 	return s.raft.AppliedIndex()
 }
 
-// Current is Verify, and the revision of the State that it made current: what
-// a follower has to Reach for a linearisable read of its own.
+// Current calls Verify on the leader and returns the state's revision. A follower passes that
+// revision to Reach for a linearisable read.
 func (s *Store) Current(ctx context.Context) (uint64, error) {
 	if err := s.Verify(ctx); err != nil {
 		return 0, err
@@ -229,22 +237,24 @@ func (s *Store) Current(ctx context.Context) (uint64, error) {
 	return s.State().Revision(), nil
 }
 
-// Reach returns when State has come to a revision.
+// Reach waits until the local state has reached a revision.
 func (s *Store) Reach(ctx context.Context, revision uint64) error {
-	if err := s.await(ctx); err != nil {
+	if err := s.awaitRunning(ctx); err != nil {
 		return err
 	}
+
 	for {
 		watch := s.State().Watch()
 		if s.State().Revision() >= revision {
-			return s.machine.err()
+			return s.fsm.haltReason()
 		}
+
 		select {
 		case <-watch:
 		case <-s.stopped:
-			return s.gone()
+			return s.stopReason()
 		case <-ctx.Done():
-			return s.leaderless(ctx)
+			return s.noLeaderError(ctx)
 		}
 	}
 }

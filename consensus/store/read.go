@@ -17,9 +17,9 @@ type Voter struct {
 	Votes bool
 }
 
-// Leader is the controller that orders commands, as far as this one knows.
+// Leader returns the Raft leader, and false if this controller knows of none.
 func (s *Store) Leader() (identity.NodeID, bool) {
-	if !s.running() {
+	if !s.hasStarted() {
 		return identity.NodeID{}, false
 	}
 	_, id := s.raft.LeaderWithID()
@@ -27,19 +27,20 @@ func (s *Store) Leader() (identity.NodeID, bool) {
 	return node, err == nil
 }
 
-// Changed is closed at the next change of leader or voters. Take it before the Leader
-// that it is to follow.
+// Changed returns a channel that is closed at the next change of leader or voters. Call it before
+// Leader, so that no change is missed.
 func (s *Store) Changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.changed
 }
 
-// Voters lists the cluster, none before bootstrap or Run.
+// Voters returns the cluster's members, including non-voters. It is empty before Bootstrap or Run.
 func (s *Store) Voters() []Voter {
-	if !s.running() {
+	if !s.hasStarted() {
 		return nil
 	}
+
 	var voters []Voter
 	for _, server := range s.raft.GetConfiguration().Configuration().Servers {
 		if node, err := identity.ParseNodeID(string(server.ID)); err == nil {
@@ -49,96 +50,98 @@ func (s *Store) Voters() []Voter {
 	return voters
 }
 
-// Trouble is why the last write to this controller's disk failed, an ErrDisk;
-// nil where it did not.
+// Trouble returns an ErrDisk if the last write to this controller's disk failed, and otherwise nil.
 func (s *Store) Trouble() error {
-	if err := s.disk.trouble.Load(); err != nil {
+	if err := s.disk.writeErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// Verify makes the next read of State linearisable: it returns nil once State
-// holds every command that was acknowledged anywhere before the call. It needs
-// the leader and gives NotLeaderError elsewhere, else ErrNoLeader or
-// ErrStopped.
+// Verify makes the next read of State linearisable: it returns nil once State includes every
+// command that was acknowledged anywhere before the call. On a follower it returns NotLeaderError.
+// It may also return ErrNoLeader or ErrStopped.
 func (s *Store) Verify(ctx context.Context) error {
-	if err := s.await(ctx); err != nil {
+	if err := s.awaitRunning(ctx); err != nil {
 		return err
 	}
+
 	for {
-		if err := s.lead(ctx); err != nil {
+		if err := s.requireLeader(ctx); err != nil {
 			return err
 		}
-		err := s.verify(ctx)
+		err := s.awaitReadIndex(ctx)
 		if !errors.Is(err, errRefused) {
 			return err
 		}
-		if err := s.wait(ctx, nil, time.After(pause)); err != nil {
+		if err := s.waitFor(ctx, nil, time.After(retryDelay)); err != nil {
 			return err
 		}
 	}
 }
 
-// verify is Raft's read index (Ongaro, "Consensus: Bridging Theory and
-// Practice", 6.4). The first of a term is a barrier, since a new leader's commit
-// index may lag behind its predecessor's. Raft's AppliedIndex counts entries it
-// has handed over, not those that are applied, so the machine's own count
-// decides, and a barrier waits for the rest.
-func (s *Store) verify(ctx context.Context) error {
+// awaitReadIndex implements Raft's read index (Ongaro, "Consensus: Bridging Theory and Practice",
+// 6.4). The first call in a term uses a barrier, since a new leader's commit index may lag behind
+// its predecessor's. Raft's AppliedIndex counts entries that are only queued for the state machine,
+// so the state machine's own index is used. If that is behind, a barrier waits for the rest.
+func (s *Store) awaitReadIndex(ctx context.Context) error {
 	term := s.raft.CurrentTerm()
-	if s.settled.Load() == term {
+	if s.barrierTerm.Load() == term {
 		index := s.raft.CommitIndex()
-		if err := s.ask(ctx, s.raft.VerifyLeader()); err != nil {
+		if err := s.awaitFuture(ctx, s.raft.VerifyLeader()); err != nil {
 			return err
 		}
-		if s.machine.seen.Load() >= index {
-			return s.machine.err()
+		if s.fsm.applied.Load() >= index {
+			return s.fsm.haltReason()
 		}
 	}
+
 	barrier := s.raft.Barrier(rpcTimeout)
-	if err := s.ask(ctx, barrier); err != nil {
+	if err := s.awaitFuture(ctx, barrier); err != nil {
 		return err
 	}
+
 	if entry, ok := barrier.(raft.IndexFuture); ok {
-		s.machine.advance(entry.Index())
+		s.fsm.markApplied(entry.Index())
 	}
-	s.settled.Store(term)
-	return s.machine.err()
+	s.barrierTerm.Store(term)
+	return s.fsm.haltReason()
 }
 
-// ask waits for a future within ctx. The goroutine ends with Raft's answer.
-func (s *Store) ask(ctx context.Context, future raft.Future) error {
+// awaitFuture waits for a future until ctx ends. Its goroutine ends when Raft resolves the future.
+func (s *Store) awaitFuture(ctx context.Context, future raft.Future) error {
 	s.mu.Lock()
-	if s.ending {
+	if s.stopping {
 		s.mu.Unlock()
-		return s.gone()
+		return s.stopReason()
 	}
 	s.inflight.Add(1)
 	s.mu.Unlock()
-	got := make(chan error, 1)
+
+	result := make(chan error, 1)
 	go func() {
 		defer s.inflight.Done()
-		got <- future.Error()
+		result <- future.Error()
 	}()
+
 	select {
-	case err := <-got:
+	case err := <-result:
 		switch {
 		case err == nil:
 			return nil
 		case errors.Is(err, raft.ErrRaftShutdown):
-			return s.gone()
+			return s.stopReason()
 		default: // leadership is in doubt; nothing was written
 			return errRefused
 		}
-	case <-s.stopped: // Raft forgets some questions when it shuts down
-		return s.gone()
+	case <-s.stopped: // Raft leaves some futures unresolved when it shuts down
+		return s.stopReason()
 	case <-ctx.Done():
-		return s.leaderless(ctx)
+		return s.noLeaderError(ctx)
 	}
 }
 
-func (s *Store) running() bool {
+func (s *Store) hasStarted() bool {
 	select {
 	case <-s.ready:
 		return true

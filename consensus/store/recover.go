@@ -12,28 +12,29 @@ import (
 	"warren/mesh/identity"
 )
 
-// ErrNothing says that a folder holds no cluster to recover.
+// ErrNothing means that the directory has no Raft state to recover.
 var ErrNothing = errors.New("the folder holds no log")
 
-// ErrFilled says that a folder holds a cluster already.
+// ErrFilled means that the directory already has Raft state.
 var ErrFilled = errors.New("the folder holds a log already")
 
-// Recover makes this controller the only voter of the cluster whose log its
-// folder holds, with everything in it, also what was not committed yet. It is
-// for a majority that is lost for good: whoever else has a copy of the log must
-// not take part again, or there are two clusters. The folder must not be in
-// use. It gives the state that the log comes to.
+// Recover makes this controller the only voter of its cluster, for when a majority is permanently
+// lost. It applies the whole log, including uncommitted entries, and returns the resulting state.
+// No other controller with a copy of the log may run again, or there would be two clusters. The
+// directory must not be in use.
 func Recover(cfg Config) (*state.State, error) {
-	s, done, err := offline(cfg)
+	s, closeStore, err := openOffline(cfg)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	if held, err := raft.HasExistingState(s.disk, s.disk, s.snaps); err != nil || !held {
+	defer closeStore()
+
+	if hasState, err := raft.HasExistingState(s.disk, s.disk, s.snaps); err != nil || !hasState {
 		return nil, errors.Join(err, fmt.Errorf("%s: %w", cfg.Dir, ErrNothing))
 	}
-	err = raft.RecoverCluster(s.conf(hclogTo(s.log)), s.machine, s.disk, s.disk, s.snaps, translator(cfg.Self), alone(cfg.Self))
-	if err := errors.Join(err, s.machine.err(), s.machine.refused); err != nil {
+
+	err = raft.RecoverCluster(s.raftConfig(newHCLogger(s.log)), s.fsm, s.disk, s.disk, s.snaps, addressEncoder(cfg.Self), singleVoterConfig(cfg.Self))
+	if err := errors.Join(err, s.fsm.haltReason(), s.fsm.restoreErr); err != nil {
 		return nil, fmt.Errorf("recover the log in %s: %w", cfg.Dir, err)
 	}
 	return s.State(), nil
@@ -49,20 +50,24 @@ func Seed(cfg Config, snapshot []byte) error {
 	if log := checked.Log(); log == nil || log.Mesh() != cfg.Mesh {
 		return fmt.Errorf("seed %s: %w", cfg.Dir, ErrForeign)
 	}
-	s, done, err := offline(cfg)
+
+	s, closeStore, err := openOffline(cfg)
 	if err != nil {
 		return err
 	}
-	defer done()
-	if held, err := raft.HasExistingState(s.disk, s.disk, s.snaps); err != nil || held {
+	defer closeStore()
+
+	if hasState, err := raft.HasExistingState(s.disk, s.disk, s.snaps); err != nil || hasState {
 		return errors.Join(err, fmt.Errorf("%s: %w", cfg.Dir, ErrFilled))
 	}
+
 	const term = 1
 	// Later elections count from here.
 	if err := s.disk.SetUint64([]byte("CurrentTerm"), term); err != nil {
 		return fmt.Errorf("seed %s: %w", cfg.Dir, err)
 	}
-	sink, err := s.snaps.Create(raft.SnapshotVersionMax, max(checked.Revision(), 1), term, alone(cfg.Self), 1, translator(cfg.Self))
+
+	sink, err := s.snaps.Create(raft.SnapshotVersionMax, max(checked.Revision(), 1), term, singleVoterConfig(cfg.Self), 1, addressEncoder(cfg.Self))
 	if err != nil {
 		return fmt.Errorf("seed %s: %w", cfg.Dir, err)
 	}
@@ -72,9 +77,9 @@ func Seed(cfg Config, snapshot []byte) error {
 	return sink.Close()
 }
 
-// offline takes hold of a folder that no cluster shall hear of.
-func offline(cfg Config) (*Store, func(), error) {
-	cfg.Transport = nowhere{}
+// openOffline opens the store without a network, and also returns a function that closes it.
+func openOffline(cfg Config) (*Store, func(), error) {
+	cfg.Transport = offlineLayer{}
 	s, err := Open(cfg)
 	if err != nil {
 		return nil, nil, err
@@ -82,21 +87,21 @@ func offline(cfg Config) (*Store, func(), error) {
 	return s, func() { _ = s.Close() }, nil
 }
 
-func alone(self identity.NodeID) raft.Configuration {
+func singleVoterConfig(self identity.NodeID) raft.Configuration {
 	id := self.String()
 	return raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(id)}}}
 }
 
-// translator is asked for nothing but how an address is written.
-func translator(self identity.NodeID) raft.Transport {
+// addressEncoder returns a transport that Raft uses only to encode addresses.
+func addressEncoder(self identity.NodeID) raft.Transport {
 	_, t := raft.NewInmemTransport(raft.ServerAddress(self.String()))
 	return t
 }
 
-// nowhere is a StreamLayer that reaches nobody.
-type nowhere struct{}
+// offlineLayer is a StreamLayer that makes no connections.
+type offlineLayer struct{}
 
-func (nowhere) Accept() (net.Conn, error)                     { return nil, net.ErrClosed }
-func (nowhere) Close() error                                  { return nil }
-func (nowhere) Addr() net.Addr                                { return addr("") }
-func (nowhere) Dial(Address, time.Duration) (net.Conn, error) { return nil, net.ErrClosed }
+func (offlineLayer) Accept() (net.Conn, error)                     { return nil, net.ErrClosed }
+func (offlineLayer) Close() error                                  { return nil }
+func (offlineLayer) Addr() net.Addr                                { return addr("") }
+func (offlineLayer) Dial(Address, time.Duration) (net.Conn, error) { return nil, net.ErrClosed }

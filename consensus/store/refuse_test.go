@@ -275,7 +275,7 @@ func TestUnknownKindHalts(t *testing.T) {
 func TestHaltedMakesNoSnapshot(t *testing.T) {
 	d := open(t, t.TempDir())
 	defer d.Close()
-	m := newMachine(d)
+	m := newFSM(d)
 	mesh := statetest.New(t, "acme")
 	raw, err := founding(t, mesh).Encode()
 	if err != nil {

@@ -11,89 +11,98 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-// errLost: this controller ended while its disk would not take a term. What it
-// did since must leave no trace.
-var errLost = errors.New("the newest term is not on disk")
+// This file keeps the Raft log consistent through failed writes, such as on a full disk.
 
-// append writes to the log, after what a failed write left. d.writing is held.
-func (d *disk) append(entries []*raft.Log) error {
-	if d.lost.Load() {
-		return errLost
+// errTermLost means that the store began to stop while Raft's newest term could not be written.
+// Nothing that Raft did in that term may reach the disk.
+var errTermLost = errors.New("the newest term is not on disk")
+
+// appendEntries writes entries to the log, after repairing any earlier failed write. The caller
+// holds d.writeMu.
+func (d *disk) appendEntries(entries []*raft.Log) error {
+	if d.termLost.Load() {
+		return errTermLost
 	}
-	if err := d.reopen(); err != nil {
+	if err := d.reopenAfterFailure(); err != nil {
 		return err
 	}
+
 	last, err := d.wal.LastIndex()
 	if err != nil {
 		return err
 	}
 	if first := entries[0].Index; first <= last {
-		if err := d.shorten(first, last); err != nil {
+		if err := d.truncateTail(first, last); err != nil {
 			return err
 		}
 	}
+
 	err = d.wal.StoreLogs(entries)
 	d.failing = err != nil
 	return err
 }
 
-// shorten removes the log from first to last, its end, and keeps it in memory
-// until other entries are there. d.writing is held.
-func (d *disk) shorten(first, last uint64) error {
-	var cut []*raft.Log
+// truncateTail removes the entries from first to last, the end of the log, and keeps them in memory
+// until their replacements are stored. The caller holds d.writeMu.
+func (d *disk) truncateTail(first, last uint64) error {
+	var removed []*raft.Log
 	for i := first; i <= last; i++ {
 		e := &raft.Log{}
 		if err := d.wal.GetLog(i, e); err != nil {
 			return err
 		}
-		cut = append(cut, e)
+		removed = append(removed, e)
 	}
+
 	if err := d.wal.DeleteRange(first, last); err != nil {
 		d.failing = true
 		return err
 	}
-	d.cut = cut
+	d.truncated = removed
 	return nil
 }
 
-// putBack tells whether an entry is there again that was removed for others,
-// which were not stored.
-func (d *disk) putBack(index uint64) bool {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	return d.failing && len(d.cut) > 0 && index >= d.cut[0].Index && d.reopen() == nil
+// restoreTruncated puts truncated entries back if their replacements could not be stored. It
+// reports whether the entry at index may be back in the log.
+func (d *disk) restoreTruncated(index uint64) bool {
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	wasTruncated := len(d.truncated) > 0 && index >= d.truncated[0].Index
+	return d.failing && wasTruncated && d.reopenAfterFailure() == nil
 }
 
-// reopen is what a restart would do after a write that failed: raft-wal keeps a
-// segment that is full and whose successor could not be made as its last, and
-// refuses every append to it. What Raft takes to be in the log is the same
-// afterwards, entry by entry. d.writing is held.
-func (d *disk) reopen() error {
+// reopenAfterFailure reopens the log if the last write failed, as a restart would. If raft-wal
+// cannot create the next segment, it keeps the full segment as its tail and rejects every append.
+// Afterwards the log has exactly the entries that Raft expects. The caller holds d.writeMu.
+func (d *disk) reopenAfterFailure() error {
 	if !d.failing {
 		return nil
 	}
-	next, err := d.open()
+
+	next, err := d.repairAndOpen()
 	if err != nil {
 		return fmt.Errorf("open the log in %s after a write that failed: %w", d.folder, err)
 	}
-	if err := d.carry(next); err != nil {
+	if err := d.reconcileTail(next); err != nil {
 		return errors.Join(fmt.Errorf("complete the log in %s: %w", d.folder, err), next.Close())
 	}
-	d.reading.Lock()
+
+	d.walMu.Lock()
 	old := d.wal
 	d.wal = next
-	d.reading.Unlock()
+	d.walMu.Unlock()
+
 	d.failing = false
-	d.cut = nil
+	d.truncated = nil
 	if err := old.Close(); err != nil {
 		d.hclog.Warn("close the log that was open before", "err", err)
 	}
 	return nil
 }
 
-// carry gives next the end that Raft knows: what a failed write left there goes,
-// and what was removed for it comes back.
-func (d *disk) carry(next *wal.WAL) error {
+// reconcileTail makes the reopened log next end as Raft expects. It deletes the entries that a
+// failed write left behind, and restores the entries that were truncated for that write.
+func (d *disk) reconcileTail(next *wal.WAL) error {
 	have, err := next.LastIndex()
 	if err != nil {
 		return err
@@ -102,20 +111,22 @@ func (d *disk) carry(next *wal.WAL) error {
 	if err != nil {
 		return err
 	}
-	if n := len(d.cut); n > 0 {
-		end = d.cut[n-1].Index
+
+	if n := len(d.truncated); n > 0 {
+		end = d.truncated[n-1].Index
 	}
 	if have > end {
 		return next.DeleteRange(end+1, have)
 	}
+
 	first, err := d.wal.FirstIndex()
 	if err != nil {
 		return err
 	}
 	var missing []*raft.Log
 	for i := max(first, have+1); i <= end; i++ {
-		if n := len(d.cut); n > 0 && i >= d.cut[0].Index {
-			missing = append(missing, d.cut[i-d.cut[0].Index])
+		if n := len(d.truncated); n > 0 && i >= d.truncated[0].Index {
+			missing = append(missing, d.truncated[i-d.truncated[0].Index])
 			continue
 		}
 		e := &raft.Log{}
@@ -127,32 +138,33 @@ func (d *disk) carry(next *wal.WAL) error {
 	return next.StoreLogs(missing)
 }
 
-// note keeps what became of the last write, for people.
-func (d *disk) note(err error) error {
+// recordWriteResult keeps the result of a write for Store.Trouble, and wraps an error in ErrDisk.
+func (d *disk) recordWriteResult(err error) error {
 	if err == nil {
-		d.trouble.Store(nil)
+		d.writeErr.Store(nil)
 		return nil
 	}
-	var system syscall.Errno
-	if errors.As(err, &system) { // which file it was helps nobody
-		err = system
+
+	var errno syscall.Errno
+	if errors.As(err, &errno) { // the file's name is of no use to the user
+		err = errno
 	}
 	err = fmt.Errorf("%w: %w", ErrDisk, err)
-	d.trouble.Store(&err)
+	d.writeErr.Store(&err)
 	return err
 }
 
 // FirstIndex implements raft.LogStore.
 func (d *disk) FirstIndex() (uint64, error) {
-	d.reading.RLock()
-	defer d.reading.RUnlock()
+	d.walMu.RLock()
+	defer d.walMu.RUnlock()
 	return d.wal.FirstIndex()
 }
 
 // LastIndex implements raft.LogStore.
 func (d *disk) LastIndex() (uint64, error) {
-	d.reading.RLock()
-	defer d.reading.RUnlock()
+	d.walMu.RLock()
+	defer d.walMu.RUnlock()
 	return d.wal.LastIndex()
 }
 
@@ -161,10 +173,10 @@ func (d *disk) IsMonotonic() bool { return true }
 
 // Set implements raft.StableStore.
 func (d *disk) Set(key, value []byte) error {
-	if d.lost.Load() {
-		return errLost
+	if d.termLost.Load() {
+		return errTermLost
 	}
-	return d.note(d.meta.SetStable(key, value))
+	return d.recordWriteResult(d.meta.SetStable(key, value))
 }
 
 // Get implements raft.StableStore.
@@ -175,7 +187,7 @@ func (d *disk) SetUint64(key []byte, value uint64) error {
 	return d.Set(key, binary.LittleEndian.AppendUint64(nil, value))
 }
 
-// GetUint64 implements raft.StableStore; what is not there is 0.
+// GetUint64 implements raft.StableStore. It returns 0 for a missing key.
 func (d *disk) GetUint64(key []byte) (uint64, error) {
 	raw, err := d.Get(key)
 	if err != nil || len(raw) == 0 {
@@ -187,28 +199,28 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 	return binary.LittleEndian.Uint64(raw), nil
 }
 
-// termAgain is how long a term waits for a disk that does not take it.
-const termAgain = 500 * time.Millisecond
+// termRetryDelay is the wait between two attempts to store the term.
+const termRetryDelay = 500 * time.Millisecond
 
-// patient is the stable store as Raft gets it while it runs. Raft panics where
-// its term cannot be stored. So it waits, as for a slow disk, until there is
-// space or the store ends.
-type patient struct {
+// retryingStore is the stable store that a running Raft uses. Raft panics if its term cannot be
+// stored, so retryingStore blocks like a slow disk until there is free space or the store stops.
+type retryingStore struct {
 	*disk
-	ending <-chan struct{}
+	stopped <-chan struct{}
 }
 
 // SetUint64 implements raft.StableStore.
-func (p patient) SetUint64(key []byte, value uint64) error {
+func (s retryingStore) SetUint64(key []byte, value uint64) error {
 	for {
-		err := p.disk.SetUint64(key, value)
+		err := s.disk.SetUint64(key, value)
 		if err == nil || string(key) != "CurrentTerm" {
 			return err
 		}
+
 		select {
-		case <-time.After(termAgain):
-		case <-p.ending:
-			p.lost.Store(true)
+		case <-time.After(termRetryDelay):
+		case <-s.stopped:
+			s.termLost.Store(true)
 			return nil
 		}
 	}

@@ -10,22 +10,22 @@ import (
 	"warren/consensus/state"
 )
 
-// Replace has the leader swap the whole state for a snapshot, which build makes from the current
-// state and the revision that it is to have. Commands wait meanwhile, and none is lost. The other
-// controllers are sent the snapshot.
+// Replace swaps the leader's whole state for a snapshot. build makes the snapshot from the current
+// state and the revision that the new state must have. Commands wait meanwhile, and none is lost.
+// Raft sends the snapshot to the other controllers.
 //
 // The leader has the new state before a majority does, so this is only for recovery.
 func (s *Store) Replace(ctx context.Context, build func(current state.View, revision uint64) ([]byte, error)) error {
-	s.replacing.Lock()
-	defer s.replacing.Unlock()
+	s.replaceMu.Lock()
+	defer s.replaceMu.Unlock()
 	select {
-	case <-s.stopped: // Raft may never answer the commands that it holds
-		return s.gone()
+	case <-s.stopped: // pending commands may never finish and release applyMu
+		return s.stopReason()
 	default:
 	}
 
-	s.applying.Lock()
-	defer s.applying.Unlock()
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
 	if err := s.Verify(ctx); err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (s *Store) Replace(ctx context.Context, build func(current state.View, revi
 	if err != nil {
 		return err
 	}
-	if err := state.New().Unmarshal(snapshot); err != nil { // Raft panics at one that is refused
+	if err := state.New().Unmarshal(snapshot); err != nil { // Raft panics if restoring a snapshot fails
 		return err
 	}
 
@@ -46,13 +46,15 @@ func (s *Store) Replace(ctx context.Context, build func(current state.View, revi
 	return s.Verify(ctx)
 }
 
-// dropOvertaken empties a log that ends before the newest snapshot. Raft does that once it has stored
-// such a snapshot. After a crash in between, the log could take no entry, since it allows no gap.
-func (d *disk) dropOvertaken(covered uint64) error {
+// dropStaleLog empties a log that ends before the newest snapshot. Raft does so itself after it has
+// stored such a snapshot. After a crash between these two steps, the log would reject every new
+// entry, since it allows no gap.
+func (d *disk) dropStaleLog(snapshotIndex uint64) error {
 	last, err := d.LastIndex()
-	if err != nil || last == 0 || last >= covered {
+	if err != nil || last == 0 || last >= snapshotIndex {
 		return err
 	}
+
 	first, err := d.FirstIndex()
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ func TestReplaceRefusesABadSnapshotAndSurvivesACrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink, err := s.snaps.Create(raft.SnapshotVersionMax, s.raft.LastIndex()+1, s.raft.CurrentTerm(), alone(m.Node.ID()), 1, translator(m.Node.ID()))
+	sink, err := s.snaps.Create(raft.SnapshotVersionMax, s.raft.LastIndex()+1, s.raft.CurrentTerm(), singleVoterConfig(m.Node.ID()), 1, addressEncoder(m.Node.ID()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func TestSlowLinkCatchesUp(t *testing.T) {
 					if _, err := leader.Propose(within(t, time.Minute), c.Command(c.Replace(leader.State().Log(), text), 0)); err != nil {
 						t.Fatal(err)
 					}
-					time.Sleep(snapshotsDue)
+					time.Sleep(snapshotCheckInterval)
 				}
 				c.net.Slow(slow.cfg.Self, tt.rate/8)
 				c.net.Cut(slow.cfg.Self, false)

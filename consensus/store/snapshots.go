@@ -14,12 +14,11 @@ import (
 	files "warren/internal/disk"
 )
 
-// sumName is the file with the checksum of a snapshot's description.
+// sumName is the file with the checksum of a snapshot's metadata.
 const sumName = "meta.sum"
 
-// snapshots are raft's, without those that are damaged. raft checks a
-// snapshot's state; the description beside it, with index, term and voters, it
-// takes as it is.
+// snapshots is Raft's file snapshot store, but hides damaged snapshots. Raft has a checksum for a
+// snapshot's state, but none for its metadata (index, term and voters), so this type adds one.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	dir string
@@ -27,22 +26,22 @@ type snapshots struct {
 }
 
 func openSnapshots(dir string, log *slog.Logger) (*snapshots, error) {
-	under, err := raft.NewFileSnapshotStoreWithLogger(dir, keepSnapshot, hclogTo(log))
+	inner, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, newHCLogger(log))
 	if err != nil {
 		return nil, fmt.Errorf("open snapshots in %s: %w", dir, err)
 	}
-	s := &snapshots{under, filepath.Join(dir, "snapshots"), log}
-	return s, s.clear()
+	s := &snapshots{inner, filepath.Join(dir, "snapshots"), log}
+	return s, s.removeUnfinished()
 }
 
-// clear removes what a crash left of unfinished snapshots: raft keeps each, and
-// one may be as large as the state. It counts those without a checksum as whole,
-// and would give the older ones away for them.
-func (s *snapshots) clear() error {
+// removeUnfinished deletes the snapshots that a crash left unfinished. Raft would keep them all,
+// and each may be as large as the state. Raft would also count a snapshot without a checksum as
+// complete, and delete older snapshots in its favour.
+func (s *snapshots) removeUnfinished() error {
 	all, err := filepath.Glob(filepath.Join(s.dir, "*"))
 	for _, path := range all {
-		_, unfinished := os.Stat(filepath.Join(path, sumName))
-		if filepath.Ext(path) == ".tmp" || errors.Is(unfinished, fs.ErrNotExist) {
+		_, statErr := os.Stat(filepath.Join(path, sumName))
+		if filepath.Ext(path) == ".tmp" || errors.Is(statErr, fs.ErrNotExist) {
 			err = errors.Join(err, os.RemoveAll(path))
 		}
 	}
@@ -58,18 +57,19 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if err != nil {
 		return nil, err
 	}
-	var whole []*raft.SnapshotMeta
+
+	var intact []*raft.SnapshotMeta
 	for _, meta := range all {
-		if err := s.check(meta.ID); err != nil {
+		if err := s.checkIntegrity(meta.ID); err != nil {
 			s.log.Error("snapshot is left out", "snapshot", meta.ID, "err", err)
 			continue
 		}
-		whole = append(whole, meta)
+		intact = append(intact, meta)
 	}
-	return whole, nil
+	return intact, nil
 }
 
-func (s *snapshots) check(id string) error {
+func (s *snapshots) checkIntegrity(id string) error {
 	sum, err := os.ReadFile(filepath.Join(s.dir, id, sumName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("it is %w or was not finished", ErrDamaged)
@@ -77,13 +77,15 @@ func (s *snapshots) check(id string) error {
 	if err != nil {
 		return err
 	}
-	have, err := s.sum(id)
+
+	have, err := s.metaChecksum(id)
 	if err != nil {
 		return err
 	}
 	if have != string(sum) {
 		return fmt.Errorf("its description is %w", ErrDamaged)
 	}
+
 	_, state, err := s.Open(id)
 	if err != nil {
 		return fmt.Errorf("its state is %w: %w", ErrDamaged, err)
@@ -91,14 +93,13 @@ func (s *snapshots) check(id string) error {
 	return state.Close()
 }
 
-func (s *snapshots) sum(id string) (string, error) {
+func (s *snapshots) metaChecksum(id string) (string, error) {
 	raw, err := os.ReadFile(filepath.Join(s.dir, id, "meta.json"))
 	return fmt.Sprintf("%x\n", sha256.Sum256(raw)), err
 }
 
-// covered is the index up to which the newest whole snapshot goes; 0 without
-// one.
-func (s *snapshots) covered() (uint64, error) {
+// newestIndex returns the log index of the newest intact snapshot, or 0 if there is none.
+func (s *snapshots) newestIndex() (uint64, error) {
 	list, err := s.List()
 	if err != nil || len(list) == 0 {
 		return 0, err
@@ -110,19 +111,19 @@ func (s *snapshots) covered() (uint64, error) {
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport,
 ) (raft.SnapshotSink, error) {
-	under, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
-	if err != nil { // raft leaves what it began, and tries again
-		begun, _ := filepath.Glob(filepath.Join(s.dir, fmt.Sprintf("%d-%d-*.tmp", term, index)))
-		for _, path := range begun {
+	inner, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
+	if err != nil { // Raft leaves its temporary directory behind at each attempt
+		leftovers, _ := filepath.Glob(filepath.Join(s.dir, fmt.Sprintf("%d-%d-*.tmp", term, index)))
+		for _, path := range leftovers {
 			err = errors.Join(err, os.RemoveAll(path))
 		}
 		return nil, err
 	}
-	return &summedSink{under, s}, nil
+	return &summedSink{inner, s}, nil
 }
 
-// summedSink adds the checksum when the snapshot is done. Only then does raft
-// shorten its log: one without it is no loss.
+// summedSink writes the checksum when the snapshot is complete. Raft compacts its log only
+// afterwards, so a snapshot without a checksum can be discarded safely.
 type summedSink struct {
 	raft.SnapshotSink
 	store *snapshots
@@ -133,8 +134,9 @@ func (s *summedSink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
+
 	folder := filepath.Join(s.store.dir, s.ID())
-	sum, err := s.store.sum(s.ID())
+	sum, err := s.store.metaChecksum(s.ID())
 	if err == nil {
 		err = files.Replace(filepath.Join(folder, sumName), []byte(sum), 0o600, files.SyncFileAndDir)
 	}
@@ -144,26 +146,28 @@ func (s *summedSink) Close() error {
 	return nil
 }
 
-// standIn is the type of an entry that anchored has made up. Raft has no such type, and
-// sender never passes one on.
-const standIn raft.LogType = 255
+// placeholderType marks an entry that anchoredLog has made up. Raft has no such type, and sender
+// never replicates such an entry.
+const placeholderType raft.LogType = 255
 
-// anchored is the log as Raft gets it while it runs. Raft looks up the term of an entry before
-// it replaces those after it, and a log that began anew from a snapshot lacks that snapshot's
-// last entry. A follower with an uncommitted entry after it would be stuck for good.
-type anchored struct {
+// anchoredLog is the log store that a running Raft uses. It supplies a placeholder for the newest
+// snapshot's last entry, which a log that restarted from that snapshot lacks. Raft looks up an
+// entry's term before it replaces later entries, so without the placeholder a follower with an
+// uncommitted entry after the snapshot would be stuck permanently.
+type anchoredLog struct {
 	*disk
 	snaps *snapshots
 }
 
 // GetLog implements raft.LogStore.
-func (a anchored) GetLog(index uint64, entry *raft.Log) error {
+func (a anchoredLog) GetLog(index uint64, entry *raft.Log) error {
 	err := a.disk.GetLog(index, entry)
 	if !errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	if all, _ := a.snaps.FileSnapshotStore.List(); len(all) > 0 && all[0].Index == index && a.snaps.check(all[0].ID) == nil {
-		*entry = raft.Log{Index: index, Term: all[0].Term, Type: standIn}
+
+	if all, _ := a.snaps.FileSnapshotStore.List(); len(all) > 0 && all[0].Index == index && a.snaps.checkIntegrity(all[0].ID) == nil {
+		*entry = raft.Log{Index: index, Term: all[0].Term, Type: placeholderType}
 		return nil
 	}
 	return err

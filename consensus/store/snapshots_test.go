@@ -42,7 +42,7 @@ func TestUnfinishedSnapshotsCostNoWholeOne(t *testing.T) {
 		if err := os.Remove(filepath.Join(s.dir, newest[0].ID, sumName)); err != nil { // as after kill -9
 			t.Fatal(err)
 		}
-		if covered, err := s.covered(); err != nil || covered != 10 {
+		if covered, err := s.newestIndex(); err != nil || covered != 10 {
 			t.Fatalf("after the one of %d was not finished, snapshots cover %d: %v", index, covered, err)
 		}
 	}

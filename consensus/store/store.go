@@ -18,32 +18,30 @@ import (
 	"warren/mesh/identity"
 )
 
-// Raft's clockwork. A leader's death is noticed after one to two heartbeats,
-// and voters half the world apart, 250 ms, still answer within one. A lone
-// voter waits for none of it.
+// Raft's timing. A leader's death is noticed after one to two heartbeats, and voters half the world
+// apart (250 ms) still respond within one. A lone voter waits for none of these timeouts.
 const (
-	heartbeat    = 500 * time.Millisecond
-	lease        = heartbeat // the longest Raft takes: a busy leader keeps its office
-	rpcTimeout   = 5 * time.Second
-	drainTimeout = 2 * time.Second
-	handTimeout  = time.Second
-	snapshotsDue = 10 * time.Second // checked at one to two times this
-	keepSnapshot = 2
-	trailing     = 4 // snapshots that a controller may be behind before it needs a whole one
+	heartbeat             = 500 * time.Millisecond
+	leaderLease           = heartbeat // the maximum that Raft allows, so that a busy leader stays leader
+	rpcTimeout            = 5 * time.Second
+	drainTimeout          = 2 * time.Second
+	handOverTimeout       = time.Second
+	snapshotCheckInterval = 10 * time.Second // Raft checks at one to two times this interval
+	keptSnapshots         = 2
+	trailingSnapshots     = 4 // how many snapshots a follower may lag and still catch up from the log
 )
 
-// DefaultSnapshotEvery is how many commands lie in the log before a snapshot
-// replaces them.
+// DefaultSnapshotEvery is the default number of commands between two snapshots.
 const DefaultSnapshotEvery = 4096
 
-// Config is what a Store needs.
+// Config configures a Store. Dir, Self and Transport are required.
 type Config struct {
-	// Dir is the folder of log and snapshots. It is made with mode 0700.
+	// Dir is the directory of the log and the snapshots. It is created with mode 0700.
 	Dir string
 	// Self is this controller.
 	Self identity.NodeID
-	// Mesh is the mesh the folder must belong to; zero accepts any, and is
-	// what a folder before founding needs.
+	// Mesh is the mesh that the directory must belong to. Zero accepts any mesh, and is needed
+	// before the mesh is founded.
 	Mesh identity.MeshID
 	// Transport reaches the other controllers. Run closes it.
 	Transport StreamLayer
@@ -55,53 +53,54 @@ type Config struct {
 	Now func() time.Time
 	// DocumentTime stamps documents instead, unless it is nil.
 	DocumentTime func() time.Time
-	// Verified returns the trust log that this machine holds, whose signatures a snapshot need not have
-	// checked again. It may be nil.
+	// Verified returns this machine's own trust log, so that its signatures need not be checked
+	// again in a snapshot. It may be nil.
 	Verified func() *trust.Log
 
-	segment int           // bytes a log file; 0 is segmentSize
-	due     time.Duration // 0 is snapshotsDue
-	slow    time.Duration // that a disk takes longer to write term and vote
-	// fsm puts more on top of the machine; nil adds nothing.
-	fsm func(*fsm) raft.FSM
+	// The remaining fields are for tests.
+	segment          int           // bytes per log file; 0 is segmentSize
+	snapshotInterval time.Duration // 0 is snapshotCheckInterval
+	writeDelay       time.Duration // extra time that writing the term or the vote takes
+	// wrapFSM wraps the state machine, unless it is nil.
+	wrapFSM func(*fsm) raft.FSM
 }
 
-// Store is one controller's copy of what all agree on. Its methods may be
-// called from any goroutine; those that need Raft wait for Run.
+// Store is one controller's replica of the state that Raft replicates. Its methods may be called
+// from any goroutine; methods that need Raft wait for Run.
 type Store struct {
-	cfg     Config
-	log     *slog.Logger
-	disk    *disk
-	snaps   *snapshots
-	machine *fsm
-	closing func() error
+	cfg       Config
+	log       *slog.Logger
+	disk      *disk
+	snaps     *snapshots
+	fsm       *fsm
+	closeOnce func() error
 
-	ran     atomic.Bool
-	ready   chan struct{} // closed when raft is set
-	stopped chan struct{} // closed when Run begins to end
-	down    chan struct{} // closed when Raft has ended
-	raft    *raft.Raft
-	trans   *sender
-	settled atomic.Uint64 // the term whose first barrier has passed
+	ran         atomic.Bool
+	ready       chan struct{} // closed when raft is set
+	stopped     chan struct{} // closed when Run starts to shut down
+	raftDone    chan struct{} // closed when Raft has ended
+	raft        *raft.Raft
+	transport   *sender
+	barrierTerm atomic.Uint64 // the term whose first barrier has passed
 
-	configuring sync.Mutex // held while Raft's settings are changed
+	configMu sync.Mutex // held while Raft's settings are changed
 
-	applying  sync.RWMutex // shared by the commands that Raft holds, and held by Replace
-	replacing sync.Mutex   // held by Replace, since Raft panics if it is shut down meanwhile
+	applyMu   sync.RWMutex // read-locked for each pending command, and locked by Replace
+	replaceMu sync.Mutex   // held by Replace, since Raft panics if it is shut down meanwhile
 
 	mu       sync.Mutex
-	ending   bool
-	inflight sync.WaitGroup // Add only under mu with !ending
+	stopping bool
+	inflight sync.WaitGroup // call Add only under mu, while stopping is false
 	changed  chan struct{}  // closed at the next change of leader or voters
 }
 
-// Open takes hold of the folder and checks that it is whole and this node's.
-// Errors wrap ErrInUse and ErrForeign, or say what is wrong with the folder.
-// What Open returns must be run, or closed.
+// Open locks the directory, and checks that it is intact and belongs to this node. Errors wrap
+// ErrInUse or ErrForeign, or describe the damage. The caller must call Run or Close.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Dir == "" || cfg.Self.IsZero() || cfg.Transport == nil {
 		return nil, errors.New("store: dir, self and transport are needed")
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -114,34 +113,38 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.segment == 0 {
 		cfg.segment = segmentSize
 	}
-	if cfg.due == 0 {
-		cfg.due = snapshotsDue
+	if cfg.snapshotInterval == 0 {
+		cfg.snapshotInterval = snapshotCheckInterval
 	}
+
 	log := cfg.Log.With("part", "store")
-	d, err := openDisk(cfg.Dir, cfg.segment, hclogTo(log))
+	d, err := openDisk(cfg.Dir, cfg.segment, newHCLogger(log))
 	if err != nil {
 		return nil, err
 	}
-	d.meta.slow = cfg.slow
+	d.meta.writeDelay = cfg.writeDelay
+
 	s := &Store{
-		cfg: cfg, log: log, disk: d, machine: newMachine(d), closing: sync.OnceValue(d.Close),
+		cfg: cfg, log: log, disk: d, fsm: newFSM(d), closeOnce: sync.OnceValue(d.Close),
 		ready: make(chan struct{}), stopped: make(chan struct{}),
-		down: make(chan struct{}), changed: make(chan struct{}),
+		raftDone: make(chan struct{}), changed: make(chan struct{}),
 	}
-	s.machine.arranged = s.stir
-	s.machine.verified = cfg.Verified
-	if err := d.own(cfg.Self, cfg.Mesh); err != nil {
+	s.fsm.onMembershipChange = s.notifyChanged
+	s.fsm.verified = cfg.Verified
+
+	if err := d.bindOwner(cfg.Self, cfg.Mesh); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", cfg.Dir, err), s.Close())
 	}
 	if s.snaps, err = openSnapshots(cfg.Dir, log); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	covered, err := s.snaps.covered()
+
+	snapshotIndex, err := s.snaps.newestIndex()
 	if err == nil {
-		err = d.whole(covered)
+		err = d.checkIntegrity(snapshotIndex)
 	}
 	if err == nil {
-		err = d.dropOvertaken(covered)
+		err = d.dropStaleLog(snapshotIndex)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -149,43 +152,46 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Close lets go of the folder of a Store that never ran. After Run it does
-// nothing.
-func (s *Store) Close() error { return s.closing() }
+// Close releases the directory of a Store that never ran. After Run it does nothing.
+func (s *Store) Close() error { return s.closeOnce() }
 
-// Run takes part in the cluster until ctx ends, which is nil, or until the
-// log holds what this version cannot apply, which wraps ErrHalted. It ends
-// what it began, in this order: proposals, Raft, connections, files.
+// Run takes part in the cluster. It returns nil when ctx ends, or ErrHalted when the log has a
+// command that this version cannot apply. It shuts down in this order: proposals, Raft,
+// connections, files.
 func (s *Store) Run(ctx context.Context) error {
 	if !s.ran.CompareAndSwap(false, true) {
 		return errors.New("store: Run called twice")
 	}
-	defer s.stop()
+	defer s.stopProposals()
+
 	g, ctx := errgroup.WithContext(ctx)
-	hlog := hclogTo(s.log)
+	hlog := newHCLogger(s.log)
 	streams := newLayer(s.cfg.Transport, s.cfg.Self)
 	g.Go(func() error {
 		streams.run()
 		return nil
 	})
-	s.trans = &sender{batch: map[raft.ServerID]int{}, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+
+	s.transport = &sender{limits: map[raft.ServerID]int{}, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streams, MaxPool: 3, Timeout: rpcTimeout, Logger: hlog,
-		// One: Raft's pipeline stands still for good, and with it Shutdown, where
-		// a follower refuses an entry while another is under way.
+		// No pipelining: Raft's pipeline hangs permanently, and Shutdown with it, if a follower
+		// rejects an entry while another is in flight.
 		MaxRPCsInFlight: 1,
 	})}
+
 	r, err := s.newRaft(hlog)
 	if err != nil {
-		return errors.Join(err, s.trans.Close(), g.Wait(), s.Close())
+		return errors.Join(err, s.transport.Close(), g.Wait(), s.Close())
 	}
 	s.raft = r
-	seen, deaf := observe(r)
+
+	observations, stopObserving := observeLeadership(r)
 	g.Go(func() error {
-		s.wake(seen)
+		s.forwardObservations(observations)
 		return nil
 	})
 	g.Go(func() error {
-		s.patience()
+		s.adaptElectionTimeout()
 		return nil
 	})
 	g.Go(func() error {
@@ -198,114 +204,120 @@ func (s *Store) Run(ctx context.Context) error {
 	var cause error
 	select {
 	case <-ctx.Done():
-	case <-s.machine.halted:
-		cause = s.machine.err()
+	case <-s.fsm.halted:
+		cause = s.fsm.haltReason()
 	}
-	s.leave()
-	s.stop()
-	deaf()
-	s.drain()
-	s.replacing.Lock()
-	down := r.Shutdown()
-	s.replacing.Unlock()
-	cause = errors.Join(cause, s.trans.Close(), down.Error())
-	close(s.down)
-	s.trans.CloseStreams()
+
+	s.handOverOnExit()
+	s.stopProposals()
+	stopObserving()
+	s.drainProposals()
+
+	s.replaceMu.Lock()
+	shutdown := r.Shutdown()
+	s.replaceMu.Unlock()
+	cause = errors.Join(cause, s.transport.Close(), shutdown.Error())
+	close(s.raftDone)
+	s.transport.CloseStreams()
 	return errors.Join(cause, g.Wait(), s.Close())
 }
 
-// newRaft starts Raft. Raft panics where its log has a hole, which is an error
-// of the folder and no reason to crash.
+// newRaft starts Raft. Raft panics if its log has a gap; that means a damaged directory, and is
+// returned as an error.
 func (s *Store) newRaft(log hclog.Logger) (r *raft.Raft, err error) {
-	conf := s.conf(log)
+	conf := s.raftConfig(log)
 	defer func() {
 		if p := recover(); p != nil {
 			r, err = nil, fmt.Errorf("log and snapshots in %s do not fit together: %v", s.cfg.Dir, p)
 		}
 	}()
-	var fsm raft.FSM = s.machine
-	if s.cfg.fsm != nil {
-		fsm = s.cfg.fsm(s.machine)
+
+	var fsm raft.FSM = s.fsm
+	if s.cfg.wrapFSM != nil {
+		fsm = s.cfg.wrapFSM(s.fsm)
 	}
-	r, err = raft.NewRaft(conf, fsm, anchored{s.disk, s.snaps}, patient{s.disk, s.stopped}, s.snaps, s.trans)
+	r, err = raft.NewRaft(conf, fsm, anchoredLog{s.disk, s.snaps}, retryingStore{s.disk, s.stopped}, s.snaps, s.transport)
 	if err != nil {
-		return nil, fmt.Errorf("start raft in %s: %w", s.cfg.Dir, errors.Join(err, s.machine.refused))
+		return nil, fmt.Errorf("start raft in %s: %w", s.cfg.Dir, errors.Join(err, s.fsm.restoreErr))
 	}
 	return r, nil
 }
 
-func (s *Store) conf(log hclog.Logger) *raft.Config {
+func (s *Store) raftConfig(log hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(s.cfg.Self.String())
 	conf.HeartbeatTimeout = heartbeat
 	conf.ElectionTimeout = heartbeat
-	conf.LeaderLeaseTimeout = lease
+	conf.LeaderLeaseTimeout = leaderLease
 	conf.SnapshotThreshold = s.cfg.SnapshotEvery
-	conf.TrailingLogs = trailing * s.cfg.SnapshotEvery
-	conf.SnapshotInterval = s.cfg.due
+	conf.TrailingLogs = trailingSnapshots * s.cfg.SnapshotEvery
+	conf.SnapshotInterval = s.cfg.snapshotInterval
 	conf.Logger = log
 	conf.NoLegacyTelemetry = true
-	conf.ShutdownOnRemove = false // it may be let in again; node decides what goes on
+	conf.ShutdownOnRemove = false // it may be added again; package node decides what keeps running
 	return conf
 }
 
-// electAlone makes the only voter lead now: nobody else could send the
-// heartbeat that it would otherwise wait for.
+// electAlone starts an election at once if this controller is the only voter, instead of waiting
+// for a heartbeat that cannot come.
 func (s *Store) electAlone() {
-	if !s.votes(s.cfg.Self) || s.ballot() != 1 || s.raft.State() != raft.Follower {
+	if !s.isVoter(s.cfg.Self) || s.voterCount() != 1 || s.raft.State() != raft.Follower {
 		return
 	}
+
 	self := s.cfg.Self.String()
-	order := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: []byte(self),
 	}}
-	var done raft.TimeoutNowResponse
-	if err := s.trans.TimeoutNow(raft.ServerID(self), raft.ServerAddress(self), order, &done); err != nil {
+	var resp raft.TimeoutNowResponse
+	if err := s.transport.TimeoutNow(raft.ServerID(self), raft.ServerAddress(self), req, &resp); err != nil {
 		s.log.Warn("immediate election failed", "error", err)
 	}
 }
 
-// leave hands the leader's office over before it ends, so that the others need
-// not wait for a heartbeat that does not come.
-func (s *Store) leave() {
-	if s.ballot() < 2 || s.machine.err() != nil {
+// handOverOnExit transfers the leadership before shutdown, so that the other controllers need not
+// wait for a heartbeat timeout.
+func (s *Store) handOverOnExit() {
+	if s.voterCount() < 2 || s.fsm.haltReason() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), handTimeout)
+
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
 	if err := s.HandOver(ctx); err != nil {
 		s.log.Info("nobody took the leader's office", "err", err)
 	}
 }
 
-// stop refuses new proposals and wakes those that wait.
-func (s *Store) stop() {
+// stopProposals rejects new proposals and wakes the callers that wait.
+func (s *Store) stopProposals() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ending {
-		s.ending = true
+	if !s.stopping {
+		s.stopping = true
 		close(s.stopped)
 	}
 }
 
-// drain lets proposals that Raft holds end first: Raft drops those that it has
-// not applied when it shuts down, without an answer.
-func (s *Store) drain() {
+// drainProposals waits up to drainTimeout for pending proposals. When Raft shuts down, it drops
+// unapplied proposals without a response.
+func (s *Store) drainProposals() {
 	done := make(chan struct{})
 	go func() { // ends with the last proposal
 		s.inflight.Wait()
 		close(done)
 	}()
+
 	select {
 	case <-done:
 	case <-time.After(drainTimeout):
 	}
 }
 
-// observe asks Raft to tell of changes of leader.
-func observe(r *raft.Raft) (<-chan raft.Observation, func()) {
-	seen := make(chan raft.Observation, 16)
-	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
+// observeLeadership subscribes to Raft's changes of leader. The returned function unsubscribes.
+func observeLeadership(r *raft.Raft) (<-chan raft.Observation, func()) {
+	observations := make(chan raft.Observation, 16)
+	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState:
 			return true
@@ -314,28 +326,28 @@ func observe(r *raft.Raft) (<-chan raft.Observation, func()) {
 		}
 	})
 	r.RegisterObserver(observer)
-	return seen, func() { r.DeregisterObserver(observer) }
+	return observations, func() { r.DeregisterObserver(observer) }
 }
 
-// wake turns Raft's observations into a closed channel.
-func (s *Store) wake(seen <-chan raft.Observation) {
+// forwardObservations calls notifyChanged for each observation, until the store stops.
+func (s *Store) forwardObservations(observations <-chan raft.Observation) {
 	for {
 		select {
 		case <-s.stopped:
 			return
-		case <-seen:
-			s.stir()
+		case <-observations:
+			s.notifyChanged()
 		}
 	}
 }
 
-// stir wakes who waits for a change of leader or voters.
-func (s *Store) stir() {
+// notifyChanged wakes the callers that wait for a change of leader or voters.
+func (s *Store) notifyChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// State is this controller's copy, as far as it has come.
-func (s *Store) State() *state.State { return s.machine.state }
+// State returns this controller's copy of the state, which may lag behind the leader's.
+func (s *Store) State() *state.State { return s.fsm.state }

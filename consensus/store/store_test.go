@@ -127,7 +127,7 @@ func TestBootstrapGoesOn(t *testing.T) {
 	dir := t.TempDir()
 	s := start(t, config(dir, m.Node.ID(), &net))
 	ctx := waittest.Context(t)
-	if err := s.await(ctx); err != nil {
+	if err := s.awaitRunning(ctx); err != nil {
 		t.Fatal(err)
 	}
 	self := m.Node.ID().String()
@@ -161,7 +161,7 @@ func TestBootstrapGoesOnFromATermAlone(t *testing.T) {
 	var net storetest.Network
 	dir := t.TempDir()
 	s := start(t, config(dir, m.Node.ID(), &net))
-	if err := errors.Join(s.await(waittest.Context(t)), s.disk.SetUint64([]byte("CurrentTerm"), 1), s.stop(t)); err != nil {
+	if err := errors.Join(s.awaitRunning(waittest.Context(t)), s.disk.SetUint64([]byte("CurrentTerm"), 1), s.stop(t)); err != nil {
 		t.Fatal(err)
 	}
 	s = start(t, config(dir, m.Node.ID(), &net))
@@ -259,7 +259,7 @@ func TestRunLeavesNothingBehind(t *testing.T) {
 // Raft's words arrive one level lower, with constant messages.
 func TestRaftIsQuiet(t *testing.T) {
 	var out strings.Builder
-	log := hclogTo(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo})))
+	log := newHCLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo})))
 	log.Named("raft").With("peer", "x").Info("entering leader state", "term", 3)
 	if out.Len() != 0 {
 		t.Errorf("information came through: %s", out.String())

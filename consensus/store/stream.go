@@ -10,21 +10,19 @@ import (
 	"warren/mesh/identity"
 )
 
-// Address is a NodeID as text: how Raft calls a controller.
+// Address is a controller's address in Raft: its NodeID as text.
 type Address = raft.ServerAddress
 
-// StreamLayer carries Raft's connections between controllers: a net.Listener
-// whose Addr is this node's NodeID as text, and a Dial to a NodeID as text.
-// Who is on the other side must be proven before a connection is handed over.
-// Accept and Dial are called from several goroutines. Run closes it.
+// StreamLayer carries Raft's connections between controllers. Its Addr and the argument of Dial are
+// NodeIDs as text. It must authenticate the peer before it returns a connection. Accept and Dial
+// are called from several goroutines. Store.Run closes it.
 type StreamLayer interface {
 	net.Listener
 	Dial(node Address, timeout time.Duration) (net.Conn, error)
 }
 
-// layer adds three things to a StreamLayer: it closes the connections it handed
-// out, which raft leaves open, it reaches itself, and it gives slow links the
-// time that they need.
+// layer adds three things to a StreamLayer: it closes the connections that Raft leaves open, it
+// lets a node dial itself, and it extends deadlines on slow links.
 type layer struct {
 	StreamLayer
 	self Address
@@ -35,18 +33,18 @@ type layer struct {
 
 	mu     sync.Mutex
 	closed bool
-	live   map[*tracked]struct{}
+	live   map[*trackedConn]struct{}
 }
 
-func newLayer(under StreamLayer, self identity.NodeID) *layer {
+func newLayer(inner StreamLayer, self identity.NodeID) *layer {
 	return &layer{
-		StreamLayer: under, self: Address(self.String()),
+		StreamLayer: inner, self: Address(self.String()),
 		accepted: make(chan net.Conn), failed: make(chan error), done: make(chan struct{}),
-		live: make(map[*tracked]struct{}),
+		live: make(map[*trackedConn]struct{}),
 	}
 }
 
-// run accepts from the layer below until it fails after Close.
+// run passes the connections and errors of the underlying listener to Accept, until Close.
 func (l *layer) run() {
 	for {
 		conn, err := l.StreamLayer.Accept()
@@ -58,6 +56,7 @@ func (l *layer) run() {
 				return
 			}
 		}
+
 		select {
 		case l.accepted <- conn:
 		case <-l.done:
@@ -70,7 +69,7 @@ func (l *layer) run() {
 func (l *layer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.accepted:
-		return l.track(conn)
+		return l.trackConn(conn)
 	case err := <-l.failed:
 		return nil, err
 	case <-l.done:
@@ -85,21 +84,22 @@ func (l *layer) Dial(to Address, timeout time.Duration) (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		return l.track(conn)
+		return l.trackConn(conn)
 	}
+
 	near, far := net.Pipe()
 	select {
 	case l.accepted <- far:
-		return l.track(near)
+		return l.trackConn(near)
 	case <-l.done:
 		return nil, net.ErrClosed
 	}
 }
 
-// Addr is the NodeID as text, whatever the layer below says.
+// Addr returns the NodeID as text, regardless of the underlying listener's address.
 func (l *layer) Addr() net.Addr { return addr(l.self) }
 
-// Close closes the layer below and every connection that is still open.
+// Close closes the underlying listener and every connection that is still open.
 func (l *layer) Close() error {
 	l.mu.Lock()
 	if l.closed {
@@ -107,7 +107,7 @@ func (l *layer) Close() error {
 		return nil
 	}
 	l.closed = true
-	live := make([]*tracked, 0, len(l.live))
+	live := make([]*trackedConn, 0, len(l.live))
 	for c := range l.live {
 		live = append(live, c)
 	}
@@ -121,8 +121,8 @@ func (l *layer) Close() error {
 	return err
 }
 
-func (l *layer) track(conn net.Conn) (net.Conn, error) {
-	t := &tracked{Conn: conn, layer: l}
+func (l *layer) trackConn(conn net.Conn) (net.Conn, error) {
+	t := &trackedConn{Conn: conn, layer: l}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -134,47 +134,49 @@ func (l *layer) track(conn net.Conn) (net.Conn, error) {
 }
 
 const (
-	// slowest is what a link has to carry, in bytes a second.
-	slowest = 8 << 10
-	// part is how much is written at a time, and underWay the most that a system
-	// may have taken and not yet sent.
-	part, underWay = 16 << 10, 1 << 20
+	// minLinkRate is the lowest supported speed of a link, in bytes per second.
+	minLinkRate = 8 << 10
+	// writeChunk is how many bytes are written at a time.
+	writeChunk = 16 << 10
+	// maxBuffered is the most bytes that the system may have accepted but not yet sent.
+	maxBuffered = 1 << 20
 )
 
-// tracked is a connection its layer can close. Raft gives each exchange one
-// deadline, however much it sends. Here that is renewed with every part that the
-// link takes, and the answer has the time that the rest may need. One goroutine
-// uses it at a time, but for Close.
-type tracked struct {
+// trackedConn is a connection that its layer can close. Raft sets one deadline for each exchange,
+// however large it is. Write extends that deadline with every chunk, and leaves time for the
+// buffered bytes to be sent before the response. Only Close may be called concurrently.
+type trackedConn struct {
 	net.Conn
 	layer *layer
 
-	until time.Time // as Raft sets it; zero for none
-	sent  int       // since then
+	deadline time.Time // as Raft sets it; zero for none
+	sent     int       // bytes written since then, up to maxBuffered
 }
 
 // SetDeadline implements net.Conn.
-func (t *tracked) SetDeadline(until time.Time) error {
-	t.until = until
+func (t *trackedConn) SetDeadline(deadline time.Time) error {
+	t.deadline = deadline
 	t.sent = 0
-	return t.Conn.SetDeadline(until)
+	return t.Conn.SetDeadline(deadline)
 }
 
 // Write implements net.Conn.
-func (t *tracked) Write(b []byte) (n int, err error) {
-	if t.until.IsZero() {
+func (t *trackedConn) Write(b []byte) (n int, err error) {
+	if t.deadline.IsZero() {
 		return t.Conn.Write(b)
 	}
+
 	for n < len(b) {
-		next := b[n:min(len(b), n+part)]
-		t.sent = min(t.sent+len(next), underWay)
-		need := time.Now().Add(rpcTimeout + time.Duration(t.sent)*time.Second/slowest)
-		if need.After(t.until) {
-			if err := t.Conn.SetDeadline(need); err != nil {
+		chunk := b[n:min(len(b), n+writeChunk)]
+		t.sent = min(t.sent+len(chunk), maxBuffered)
+		extended := time.Now().Add(rpcTimeout + time.Duration(t.sent)*time.Second/minLinkRate)
+		if extended.After(t.deadline) {
+			if err := t.Conn.SetDeadline(extended); err != nil {
 				return n, err
 			}
 		}
-		wrote, err := t.Conn.Write(next)
+
+		wrote, err := t.Conn.Write(chunk)
 		n += wrote
 		if err != nil {
 			return n, err
@@ -183,7 +185,7 @@ func (t *tracked) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-func (t *tracked) Close() error {
+func (t *trackedConn) Close() error {
 	t.layer.mu.Lock()
 	delete(t.layer.live, t)
 	t.layer.mu.Unlock()

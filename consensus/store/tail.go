@@ -23,17 +23,15 @@ const (
 	fileMagic = 0x58eb6b0d
 )
 
-// mendTail finishes the rotation of a log segment that a crash interrupted.
+// repairTail finishes the rotation of a log segment that a crash interrupted.
 //
-// raft-wal fills a segment, ends it with an index frame in the same write as
-// the last batch, and enters the rotation into its meta store afterwards. Cut
-// off in between, it reopens the segment as its tail and refuses every append
-// to it for ever ("segment is sealed"). mendTail enters the rotation if the
-// index reached the disk whole, and else removes the unacknowledged batch that
-// the index came with. A batch without an index goes as well: the next may be
-// shorter, and what is left behind it would be read as frames. dir is the log's
-// folder; nobody writes to it meanwhile.
-func mendTail(dir string, meta types.MetaStore, now time.Time) error {
+// raft-wal ends a full segment with an index frame, in the same write as the last batch, and then
+// records the rotation in its meta store. After a crash between these steps, it reopens the segment
+// as its tail and rejects every append for ever ("segment is sealed"). repairTail records the
+// rotation if the index is complete on disk, and otherwise removes that unacknowledged last batch.
+// It also removes a half-written batch without an index, because the next batch may be shorter, and
+// the leftover bytes would be read as frames. Nothing else may write to dir meanwhile.
+func repairTail(dir string, meta types.MetaStore, now time.Time) error {
 	state, err := meta.Load(dir)
 	if err != nil {
 		return fmt.Errorf("read log's meta store: %w", err)
@@ -45,6 +43,7 @@ func mendTail(dir string, meta types.MetaStore, now time.Time) error {
 	if !tail.SealTime.IsZero() {
 		return nil
 	}
+
 	f, err := os.OpenFile(filepath.Join(dir, segment.FileName(*tail)), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -53,10 +52,12 @@ func mendTail(dir string, meta types.MetaStore, now time.Time) error {
 		return fmt.Errorf("open log segment: %w", err)
 	}
 	defer f.Close()
+
 	scan, err := scanSegment(f)
 	if err != nil {
 		return fmt.Errorf("scan log segment: %w", err)
 	}
+
 	switch {
 	case scan.indexStart == 0 && !scan.torn:
 		return nil
@@ -71,6 +72,7 @@ func mendTail(dir string, meta types.MetaStore, now time.Time) error {
 	case scan.entries == 0:
 		return fmt.Errorf("log segment %s is sealed and empty: %w", f.Name(), types.ErrCorrupt)
 	}
+
 	tail.SealTime = now
 	tail.MaxIndex = tail.BaseIndex + scan.entries - 1
 	tail.IndexStart = uint64(scan.indexStart)
@@ -89,26 +91,26 @@ func mendTail(dir string, meta types.MetaStore, now time.Time) error {
 	return nil
 }
 
-// scanned is what a segment file holds.
-type scanned struct {
-	entries    uint64 // committed ones
-	committed  int64  // where the last whole batch ends
-	indexStart int64  // where the index begins; 0 without one
-	sealed     bool   // the index is part of a whole batch
-	torn       bool   // entries follow that are no whole batch
+// segmentScan describes the contents of a segment file.
+type segmentScan struct {
+	entries    uint64 // number of committed entries
+	committed  int64  // offset of the end of the last complete batch
+	indexStart int64  // offset of the index; 0 if there is none
+	sealed     bool   // the index is part of a complete batch
+	torn       bool   // an incomplete batch follows
 }
 
-// scanSegment walks the frames of a segment until they end. A batch counts
-// when its commit frame is there and, for the last one, its checksum holds:
-// earlier ones were acknowledged before the next began. A file of another
-// version is left alone.
-func scanSegment(f io.ReaderAt) (scanned, error) {
-	var s scanned
-	var before scanned // as of the batch before the last
+// scanSegment reads all frames of a segment. A batch is complete if it has its commit frame. Only
+// the last batch needs its checksum verified, because each earlier batch was acknowledged before
+// the next began. For a file of another version the result is empty.
+func scanSegment(f io.ReaderAt) (segmentScan, error) {
+	var s segmentScan
+	var before segmentScan // as of the batch before the last
 	var entries uint64
 	var crc uint32
 	offset := int64(fileHeaderSize)
 	var header [frameHeaderSize]byte
+
 	if _, err := f.ReadAt(header[:], 0); err != nil && !errors.Is(err, io.EOF) {
 		return s, err
 	}
@@ -116,18 +118,20 @@ func scanSegment(f io.ReaderAt) (scanned, error) {
 	if magic := binary.LittleEndian.Uint64(header[:]); magic != fileMagic && magic != 0 {
 		return s, nil
 	}
+
 	for {
 		if _, err := f.ReadAt(header[:], offset); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return s, err
 		}
+
 		value := binary.LittleEndian.Uint32(header[4:])
 		size := int64(frameHeaderSize)
 		switch header[0] {
 		case segment.FrameEntry, segment.FrameIndex:
 			if value > segment.MaxEntrySize {
-				return finish(f, s, before, crc)
+				return verifyLastBatch(f, s, before, crc)
 			}
 			size += (int64(value) + frameHeaderSize - 1) / frameHeaderSize * frameHeaderSize
 			if header[0] == segment.FrameEntry {
@@ -137,26 +141,27 @@ func scanSegment(f io.ReaderAt) (scanned, error) {
 				s.indexStart = offset + frameHeaderSize
 			}
 		case segment.FrameCommit:
-			before = scanned{entries: s.entries, committed: s.committed, indexStart: s.indexStart}
+			before = segmentScan{entries: s.entries, committed: s.committed, indexStart: s.indexStart}
 			crc = value
 			s.entries = entries
 			s.committed = offset + frameHeaderSize
 			s.sealed = s.indexStart != 0
 			s.torn = false
 		default:
-			return finish(f, s, before, crc)
+			return verifyLastBatch(f, s, before, crc)
 		}
 		offset += size
 	}
-	return finish(f, s, before, crc)
+	return verifyLastBatch(f, s, before, crc)
 }
 
-// finish checks the last batch against the checksum in its commit frame and
-// falls back to the batch before it.
-func finish(f io.ReaderAt, s, before scanned, crc uint32) (scanned, error) {
+// verifyLastBatch checks the last batch of a sealed segment against crc, from its commit frame. On
+// a mismatch it returns the scan as of the previous batch.
+func verifyLastBatch(f io.ReaderAt, s, before segmentScan, crc uint32) (segmentScan, error) {
 	if !s.sealed {
 		return s, nil
 	}
+
 	end := s.committed - frameHeaderSize
 	batch := make([]byte, end-before.committed)
 	if _, err := f.ReadAt(batch, before.committed); err != nil {
@@ -165,6 +170,7 @@ func finish(f io.ReaderAt, s, before scanned, crc uint32) (scanned, error) {
 	if crc32.Checksum(batch, crc32.MakeTable(crc32.Castagnoli)) == crc {
 		return s, nil
 	}
+
 	before.indexStart = s.indexStart
 	return before, nil
 }

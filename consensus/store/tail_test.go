@@ -121,12 +121,12 @@ func TestMendFullSegment(t *testing.T) {
 
 // The last batch and its index are torn: they were never acknowledged.
 func TestMendTornIndex(t *testing.T) {
-	for name, tear := range map[string]func(content []byte, s scanned) []byte{
-		"byte of the last entry": func(b []byte, s scanned) []byte { b[s.indexStart-100] ^= 1; return b },
-		"byte of the index":      func(b []byte, s scanned) []byte { b[s.indexStart+2] ^= 1; return b },
-		"commit frame zero":      func(b []byte, s scanned) []byte { clear(b[s.committed-frameHeaderSize:]); return b },
-		"commit frame missing":   func(b []byte, s scanned) []byte { return b[:s.committed-frameHeaderSize] },
-		"cut inside the index":   func(b []byte, s scanned) []byte { return b[:s.indexStart+4] },
+	for name, tear := range map[string]func(content []byte, s segmentScan) []byte{
+		"byte of the last entry": func(b []byte, s segmentScan) []byte { b[s.indexStart-100] ^= 1; return b },
+		"byte of the index":      func(b []byte, s segmentScan) []byte { b[s.indexStart+2] ^= 1; return b },
+		"commit frame zero":      func(b []byte, s segmentScan) []byte { clear(b[s.committed-frameHeaderSize:]); return b },
+		"commit frame missing":   func(b []byte, s segmentScan) []byte { return b[:s.committed-frameHeaderSize] },
+		"cut inside the index":   func(b []byte, s segmentScan) []byte { return b[:s.indexStart+4] },
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, segment, last := interrupted(t)
@@ -180,7 +180,7 @@ func TestScanLeavesOtherVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	content[7] = 1
-	if s, err := scanSegment(bytes.NewReader(content)); err != nil || s != (scanned{}) {
+	if s, err := scanSegment(bytes.NewReader(content)); err != nil || s != (segmentScan{}) {
 		t.Errorf("scan of version 1: %+v, %v", s, err)
 	}
 }
