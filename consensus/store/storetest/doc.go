@@ -1,3 +1,3 @@
-// Package storetest is an internet of one process for stores: a Network whose
-// layers reach each other by NodeID, and can be cut off.
+// Package storetest is an in-memory network for tests of the Raft store. Its nodes dial each other
+// by NodeID, and can be cut off, muted or slowed down.
 package storetest

@@ -16,21 +16,21 @@ import (
 
 var errUnreachable = errors.New("unreachable")
 
-// Network joins layers. Its zero value is empty and ready.
+// Network connects Raft stores in memory, and simulates faults. Its zero value is ready for use.
 type Network struct {
 	mu     sync.Mutex
 	layers map[raft.ServerAddress]*Layer
 	cut    map[raft.ServerAddress]bool
 	conns  map[net.Conn][2]raft.ServerAddress
 	muted  map[[2]raft.ServerAddress]bool
-	ends   map[*end]struct{}
+	ends   map[*connEnd]struct{}
 	rates  map[raft.ServerAddress]int
 }
 
-// Layer is a node's place in the network: a store.StreamLayer. One node may
-// have several in turn, the newest counts.
+// Layer returns a new store.StreamLayer for a node. It replaces any earlier layer of that node.
 func (n *Network) Layer(node identity.NodeID) *Layer {
 	l := &Layer{net: n, self: raft.ServerAddress(node.String()), accept: make(chan net.Conn), done: make(chan struct{})}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.layers == nil {
@@ -38,17 +38,17 @@ func (n *Network) Layer(node identity.NodeID) *Layer {
 		n.cut = map[raft.ServerAddress]bool{}
 		n.conns = map[net.Conn][2]raft.ServerAddress{}
 		n.muted = map[[2]raft.ServerAddress]bool{}
-		n.ends = map[*end]struct{}{}
+		n.ends = map[*connEnd]struct{}{}
 	}
 	n.layers[l.self] = l
 	return l
 }
 
-// Cut separates a node from all others, or joins it again. Its connections
-// end.
+// Cut separates a node from all others, or reconnects it. Either closes the node's connections.
 func (n *Network) Cut(node identity.NodeID, off bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	self := raft.ServerAddress(node.String())
 	n.cut[self] = off
 	for conn, ends := range n.conns {
@@ -59,24 +59,24 @@ func (n *Network) Cut(node identity.NodeID, off bool) {
 	}
 }
 
-// Mute keeps what one node sends from reaching another, or lets it through
-// again; the other way is as it was. As with TCP, connections stay, what is sent
-// meanwhile arrives afterwards, and none is made.
+// Mute blocks or unblocks the traffic from one node to another, in that direction only. As with
+// TCP, connections stay open, blocked data arrives later, and no new connection can be made.
 func (n *Network) Mute(from, to identity.NodeID, on bool) {
-	way := [2]raft.ServerAddress{raft.ServerAddress(from.String()), raft.ServerAddress(to.String())}
+	direction := [2]raft.ServerAddress{raft.ServerAddress(from.String()), raft.ServerAddress(to.String())}
 	n.mu.Lock()
-	n.muted[way] = on
+	n.muted[direction] = on
 	ends := slices.Collect(maps.Keys(n.ends))
 	n.mu.Unlock()
+
 	for _, e := range ends {
 		e.mu.Lock()
-		e.more.Broadcast()
+		e.wake.Broadcast()
 		e.mu.Unlock()
 	}
 }
 
-// Slow lets so many bytes a second through to a node and as many from it, over
-// all of its connections; 0 is no limit.
+// Slow limits a node to rate bytes per second in each direction, over all of its connections. A
+// rate of 0 removes the limit.
 func (n *Network) Slow(node identity.NodeID, rate int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -86,12 +86,14 @@ func (n *Network) Slow(node identity.NodeID, rate int) {
 	n.rates[raft.ServerAddress(node.String())] = rate
 }
 
-// rate is what a way carries, shared by the connections that send on it.
-func (n *Network) rate(way [2]raft.ServerAddress) int {
+// sharedRate returns one connection's share of the bytes per second in a direction (sender,
+// receiver), or 0 if there is no limit.
+func (n *Network) sharedRate(direction [2]raft.ServerAddress) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	rate := 0
-	for _, node := range way {
+	for _, node := range direction {
 		if r := n.rates[node]; r != 0 && (rate == 0 || r < rate) {
 			rate = r
 		}
@@ -99,90 +101,94 @@ func (n *Network) rate(way [2]raft.ServerAddress) int {
 	if rate == 0 {
 		return 0
 	}
+
 	busy := 0
 	for e := range n.ends {
-		if e.way == way && e.sending.Load() {
+		if e.direction == direction && e.sending.Load() {
 			busy++
 		}
 	}
 	return max(1, rate/max(1, busy))
 }
 
-func (n *Network) isMuted(way [2]raft.ServerAddress) bool {
+func (n *Network) isMuted(direction [2]raft.ServerAddress) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.muted[way]
+	return n.muted[direction]
 }
 
-// end is one side of a connection. Like a socket it takes what is written and
-// sends it by itself.
-type end struct {
+// connEnd is one side of a connection. Like a socket, it buffers writes and sends them in the
+// background.
+type connEnd struct {
 	net.Conn
-	net *Network
-	way [2]raft.ServerAddress
+	net       *Network
+	direction [2]raft.ServerAddress
 
 	mu     sync.Mutex // guards the following
 	queue  []byte
 	closed bool
-	more   *sync.Cond
+	wake   *sync.Cond
 
 	sending atomic.Bool
 }
 
-// queueBytes is what a side takes before it is full.
+// queueBytes is the size of the send buffer.
 const queueBytes = 1 << 20
 
-// end must be called with n locked.
-func (n *Network) end(c net.Conn, from, to raft.ServerAddress) *end {
-	e := &end{Conn: c, net: n, way: [2]raft.ServerAddress{from, to}}
-	e.more = sync.NewCond(&e.mu)
+// newEnd wraps c and starts its sendLoop. The caller holds n.mu.
+func (n *Network) newEnd(c net.Conn, from, to raft.ServerAddress) *connEnd {
+	e := &connEnd{Conn: c, net: n, direction: [2]raft.ServerAddress{from, to}}
+	e.wake = sync.NewCond(&e.mu)
 	n.ends[e] = struct{}{}
-	go e.send()
+	go e.sendLoop()
 	return e
 }
 
-func (e *end) Write(b []byte) (int, error) {
+func (e *connEnd) Write(b []byte) (int, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed || len(e.queue) > queueBytes {
 		return 0, net.ErrClosed
 	}
+
 	e.queue = append(e.queue, b...)
-	e.more.Signal()
+	e.wake.Signal()
 	return len(b), nil
 }
 
-// send runs until the connection ends, at either side.
-func (e *end) send() {
+// sendLoop sends the queued bytes until either side closes the connection.
+func (e *connEnd) sendLoop() {
 	for {
 		e.mu.Lock()
-		for !e.closed && (len(e.queue) == 0 || e.net.isMuted(e.way)) {
-			e.more.Wait()
+		for !e.closed && (len(e.queue) == 0 || e.net.isMuted(e.direction)) {
+			e.wake.Wait()
 		}
 		b := e.queue
 		closed := e.closed
 		e.queue = nil
 		e.mu.Unlock()
+
 		if closed {
 			return
 		}
-		if err := e.carry(b); err != nil {
+		if err := e.writeThrottled(b); err != nil {
 			e.Close()
 			return
 		}
 	}
 }
 
-// packet is how much goes at once on a way that is slow.
-const packet = 1 << 10
+// packetSize is how many bytes are sent at once if the rate is limited.
+const packetSize = 1 << 10
 
-func (e *end) carry(b []byte) error {
+func (e *connEnd) writeThrottled(b []byte) error {
 	e.sending.Store(true)
 	defer e.sending.Store(false)
+
 	for len(b) > 0 {
 		next := b
-		if rate := e.net.rate(e.way); rate > 0 {
-			next = b[:min(len(b), packet)]
+		if rate := e.net.sharedRate(e.direction); rate > 0 {
+			next = b[:min(len(b), packetSize)]
 			time.Sleep(time.Duration(len(next)) * time.Second / time.Duration(rate))
 		}
 		if _, err := e.Conn.Write(next); err != nil {
@@ -194,18 +200,19 @@ func (e *end) carry(b []byte) error {
 }
 
 // Close implements net.Conn.
-func (e *end) Close() error {
+func (e *connEnd) Close() error {
 	e.net.mu.Lock()
 	delete(e.net.ends, e)
 	e.net.mu.Unlock()
+
 	e.mu.Lock()
 	e.closed = true
-	e.more.Broadcast()
+	e.wake.Broadcast()
 	e.mu.Unlock()
 	return e.Conn.Close()
 }
 
-// Layer is one node's end.
+// Layer is one node's listener and dialler.
 type Layer struct {
 	net    *Network
 	self   raft.ServerAddress
@@ -228,17 +235,19 @@ func (l *Layer) Accept() (net.Conn, error) {
 func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	l.net.mu.Lock()
 	peer := l.net.layers[to]
-	off := l.net.cut[l.self] || l.net.cut[to] ||
-		l.net.muted[[2]raft.ServerAddress{l.self, to}] || l.net.muted[[2]raft.ServerAddress{to, l.self}]
+	isCut := l.net.cut[l.self] || l.net.cut[to]
+	isMuted := l.net.muted[[2]raft.ServerAddress{l.self, to}] || l.net.muted[[2]raft.ServerAddress{to, l.self}]
 	l.net.mu.Unlock()
-	if peer == nil || off {
+	if peer == nil || isCut || isMuted {
 		return nil, errUnreachable
 	}
+
 	a, b := net.Pipe()
 	l.net.mu.Lock()
-	near := l.net.end(a, l.self, to)
-	far := l.net.end(b, to, l.self)
+	near := l.net.newEnd(a, l.self, to)
+	far := l.net.newEnd(b, to, l.self)
 	l.net.mu.Unlock()
+
 	select {
 	case peer.accept <- far:
 		l.net.mu.Lock()
