@@ -20,7 +20,7 @@ import (
 	"warren/node/view"
 )
 
-// Editor orders changes from this machine.
+// Editor signs changes to the mesh's records on this machine, and has the controllers commit them.
 type Editor struct {
 	View      *view.Cache
 	Proposer  proposer.Proposer
@@ -28,15 +28,16 @@ type Editor struct {
 	Log       *slog.Logger
 }
 
-// Settle is how long a write waits for this machine's own View to have it.
+// Settle is how long a write waits to appear in this machine's View, its copy of the mesh's state.
 const Settle = 5 * time.Second
 
-// Propose orders a command and waits until this machine's View has it.
+// Propose commits a command, and waits up to Settle for this machine's View to include it.
 func (e *Editor) Propose(ctx context.Context, body proto.Message) (uint64, error) {
 	revision, err := e.Proposer.Propose(ctx, body)
 	if err != nil {
 		return 0, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, Settle)
 	defer cancel()
 	if err := e.View.Await(ctx, revision); err != nil {
@@ -45,7 +46,7 @@ func (e *Editor) Propose(ctx context.Context, body proto.Message) (uint64, error
 	return revision, nil
 }
 
-// CatchUp waits a moment for news, after a change has turned out to be stale.
+// CatchUp waits briefly for an update of the View, after a change was rejected as stale.
 func (e *Editor) CatchUp(ctx context.Context) error {
 	select {
 	case <-e.View.Watch():
@@ -57,7 +58,7 @@ func (e *Editor) CatchUp(ctx context.Context) error {
 	}
 }
 
-// Amendment is what one command changes, all or nothing.
+// Amendment is a set of changes to members and sites that one command applies atomically.
 type Amendment struct {
 	// Entries are signed entries of the trust log that the rest builds on.
 	Entries []*warrenv1.Statement
@@ -65,9 +66,9 @@ type Amendment struct {
 	Sites   []*warrenv1.SiteChange
 }
 
-func (a Amendment) empty() bool { return len(a.Members)+len(a.Sites) == 0 }
+func (a Amendment) isEmpty() bool { return len(a.Members)+len(a.Sites) == 0 }
 
-// Preview is the log as an amendment without entries would make it.
+// Preview returns the log as it would be after the amendment. It ignores Entries.
 func (a Amendment) Preview(log *trust.Log) (*trust.Log, error) {
 	after, err := log.Would(&warrenv1.Change{Members: a.Members, Sites: a.Sites})
 	if err != nil {
@@ -76,25 +77,27 @@ func (a Amendment) Preview(log *trust.Log) (*trust.Log, error) {
 	return after, checkCustomers(log, after, a.Members)
 }
 
-// Amend signs what draft gives with the key of an admin or a manager, and waits until it is
-// ordered. Where others sign at the same moment, it drafts again on top of theirs.
+// Amend signs the amendment that draft returns with an admin's or a manager's key, and waits until
+// it is committed. If a concurrent change comes first, it calls draft again with the newer state.
 // An empty amendment is a success.
 func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(view.Now) (Amendment, error)) (revision uint64, err error) {
 	const tries = 30
-	var last [32]byte
-	var unheard uint64
+	var lastHead [32]byte
+	var resendCount uint64
 	for range tries {
 		now := e.View.Now()
-		// Recovered controllers may lack the last changes, and take one by an admin
-		// revoked since only together with what another signs on top of it.
-		if head := now.Log.LastChange(); head == last && unheard < now.Log.Changed() {
-			unheard++
+		// Recovered controllers may lack the latest changes, and accept a change by a since-revoked
+		// admin only together with a later change by another signer. So while the head stays the
+		// same, each retry includes one more of the earlier changes.
+		if head := now.Log.LastChange(); head == lastHead && resendCount < now.Log.Changed() {
+			resendCount++
 		} else {
-			last = head
-			unheard = 0
+			lastHead = head
+			resendCount = 0
 		}
+
 		a, err := draft(now)
-		if err != nil || a.empty() {
+		if err != nil || a.isEmpty() {
 			return now.Revision, err
 		}
 		after, err := a.Sign(now.Log, key)
@@ -104,20 +107,22 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 		if err := e.CheckNames(ctx, now.Log, after); err != nil {
 			return 0, err
 		}
+
 		if len(a.Entries) > 0 {
-			unheard = 0 // a refusal more likely means that the log has grown
+			resendCount = 0 // a refusal more likely means that the log has grown
 		}
-		revision, err = e.Propose(ctx, &warrenv1.MembersChanged{Entries: a.Entries, Changes: after.Changes(now.Log.Changed() - unheard)})
+		revision, err = e.Propose(ctx, &warrenv1.MembersChanged{Entries: a.Entries, Changes: after.Changes(now.Log.Changed() - resendCount)})
 		switch sites := after.HasSiteChanges(); {
 		case err == nil:
 			return revision, nil
-		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // the latter by an older controller
+		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // an older controller sends the latter
 			return 0, e.Early(sites)
 		case errors.Is(err, state.ErrInvalid) && sites && now.Log.ChangedBeforeSites() == now.Log.Changed():
 			return 0, e.Early(sites) // it verified here, so the leader cannot read it
 		case !errors.Is(err, state.ErrStale):
 			return 0, err
 		}
+
 		if err := e.CatchUp(ctx); err != nil {
 			return 0, err
 		}
@@ -125,16 +130,17 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 	return 0, fault.New(fault.Unavailable, "too many changes at once").Try("again")
 }
 
-// Sign gives the log that has the amendment, in as many changes as it takes.
+// Sign signs the amendment, split into as many changes as needed, and returns the resulting log.
 func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, error) {
 	log, err := log.Append(a.Entries...)
-	for err == nil && !a.empty() {
+	for err == nil && !a.isEmpty() {
 		members := min(len(a.Members), trust.MaxMembers)
 		sites := min(len(a.Sites), trust.MaxMembers)
 		c := log.DraftChange(time.Now(), a.Members[:members]...)
 		c.Sites = a.Sites[:sites]
 		a.Members = a.Members[members:]
 		a.Sites = a.Sites[sites:]
+
 		var signed *warrenv1.Statement
 		if signed, err = trust.SignChange(c, key); err == nil {
 			log, err = log.Amend(log, signed)
@@ -143,14 +149,16 @@ func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, err
 	return log, err
 }
 
-// Early says what keeps the records of machines, or of sites and clients, from being
-// changed.
+// Early returns the error for a change that not every controller's version supports yet. sites
+// selects the message for sites and WireGuard clients instead of machines.
 func (e *Editor) Early(sites bool) error {
 	what := "machines can be changed"
 	older := e.View.Older(true)
 	if sites {
-		what, older = "routes, hosts and WireGuard clients can be added", e.View.WithoutSites(true)
+		what = "routes, hosts and WireGuard clients can be added"
+		older = e.View.WithoutSites(true)
 	}
+
 	if len(older) == 0 {
 		return fault.New(fault.Unavailable, "%s once every controller has this version of warren", what).
 			Because("early").Try("again in a moment; warren controllers lists them")
@@ -159,7 +167,7 @@ func (e *Editor) Early(sites bool) error {
 		Because("early").Try("upgrade %s", older[0])
 }
 
-// Unchangeable is why a change does not hold, for people.
+// Unchangeable converts the trust log's rejection of a change into an error for the user.
 func Unchangeable(err error) error {
 	reason := func(kind error) string { return strings.TrimPrefix(err.Error(), kind.Error()+": ") }
 	switch {

@@ -17,13 +17,13 @@ import (
 	"warren/node/fault"
 )
 
-// Any gateway of a site may serve its routes and hosts from its own LAN, so all belong to
-// one customer. That is checked before signing, and is no rule of the trust log: logs with
-// sites that break it still verify.
+// Any gateway of a site may serve the site's routes and hosts from its own LAN, so all gateways of
+// a site must belong to one customer. This is checked before signing. It is not a rule of the trust
+// log, so a log with mixed sites still verifies.
 
-// checkCustomers refuses changes that bring gateways of different customers together.
-// Those that share a site already may keep or lose their customers, and may get one as
-// long as no other has a different one.
+// checkCustomers rejects changes that put gateways of different customers into one site. Gateways
+// that already share a site may keep or lose their customers, and may get a customer as long as no
+// other gateway there has a different one.
 func checkCustomers(before, after *trust.Log, changes []*warrenv1.MemberChange) error {
 	siteOf := func(d trust.Device) string {
 		if !d.IsGateway() {
@@ -31,21 +31,23 @@ func checkCustomers(before, after *trust.Log, changes []*warrenv1.MemberChange) 
 		}
 		return trust.SiteLabel(d.Site)
 	}
+
 	for _, c := range changes {
-		was, _ := before.Device(identity.NodeID(c.GetNode()))
-		is, _ := after.Device(was.ID)
-		if is.Revoked {
+		old, _ := before.Device(identity.NodeID(c.GetNode()))
+		updated, _ := after.Device(old.ID)
+		if updated.Revoked {
 			continue
 		}
-		for _, other := range after.Gateways(siteOf(is)) {
-			otherWas, _ := before.Device(other.ID)
-			together := siteOf(was) != "" && siteOf(was) == siteOf(otherWas)
+
+		for _, other := range after.Gateways(siteOf(updated)) {
+			otherOld, _ := before.Device(other.ID)
+			alreadyTogether := siteOf(old) != "" && siteOf(old) == siteOf(otherOld)
 			switch {
-			case identity.SameCustomer(is.Customer, other.Customer):
-			case !together:
-				return mixedSite(is.Name, is.Customer, other).Try("another --site, or --customer %q if %s is in that LAN", other.Customer, is.Name)
-			case is.Customer != was.Customer && is.Customer != "" && other.Customer != "":
-				return mixedSite(is.Name, is.Customer, other).Try("one warren device set for all gateways of the site, or another --site")
+			case identity.SameCustomer(updated.Customer, other.Customer):
+			case !alreadyTogether:
+				return mixedSiteError(updated.Name, updated.Customer, other).Try("another --site, or --customer %q if %s is in that LAN", other.Customer, updated.Name)
+			case updated.Customer != old.Customer && updated.Customer != "" && other.Customer != "":
+				return mixedSiteError(updated.Name, updated.Customer, other).Try("one warren device set for all gateways of the site, or another --site")
 			}
 		}
 	}
@@ -59,51 +61,60 @@ func CheckNewGateway(log trust.Records, name string, inv invite.Invite) error {
 	}
 	for _, other := range log.Gateways(trust.SiteLabel(inv.Site)) {
 		if !identity.SameCustomer(other.Customer, inv.Customer) {
-			return mixedSite(name, inv.Customer, other).Try("an invite with another --site, or with --customer %q if the machine is in that LAN", other.Customer)
+			return mixedSiteError(name, inv.Customer, other).Try("an invite with another --site, or with --customer %q if the machine is in that LAN", other.Customer)
 		}
 	}
 	return nil
 }
 
-// editFor is an edit with the site that it means for one machine: its customer's site of that
-// name. A machine that leaves a customer leaves that customer's site too. Nil sites change nothing.
+// editFor returns e with its site resolved for one machine, to the site of that name that belongs
+// to the machine's customer. A machine that leaves a customer leaves that customer's site too. If
+// sites is nil, e is returned unchanged.
 func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.RecordEdit, error) {
-	if sites == nil || e.Site == nil && e.Customer == nil {
+	if sites == nil || (e.Site == nil && e.Customer == nil) {
 		return e, nil
 	}
-	was := identity.CustomerCode(d.Customer)
-	word := strings.TrimSpace(e.GetSite())
-	code := *cmp.Or(e.Customer, &was)
+
+	oldCode := identity.CustomerCode(d.Customer)
+	siteName := strings.TrimSpace(e.GetSite())
+	code := *cmp.Or(e.Customer, &oldCode)
 	if e.Site == nil {
-		if word = identity.ShortSite(d.Site, was); code == was || word == d.Site && sites[trust.SiteLabel(d.Site)].Customer == "" {
+		siteName = identity.ShortSite(d.Site, oldCode)
+		atProviderSite := siteName == d.Site && sites[trust.SiteLabel(d.Site)].Customer == ""
+		if code == oldCode || atProviderSite {
 			return e, nil
 		}
 	}
-	placed := Site{Name: word}
+
+	placed := Site{Name: siteName}
 	if e.Site != nil || code != "" {
 		var err error
-		if placed, err = sites.place(word, code); err != nil {
+		if placed, err = sites.resolveForCustomer(siteName, code); err != nil {
 			return nil, err
 		}
 	}
-	own := &warrenv1.RecordEdit{
+
+	resolved := &warrenv1.RecordEdit{
 		Name: e.Name, AddTags: e.GetAddTags(), RemoveTags: e.GetRemoveTags(), Site: &placed.Name, Customer: e.Customer, Owner: e.Owner, Gateway: e.Gateway,
 	}
-	return own, nil
+	return resolved, nil
 }
 
-// keepsPollers refuses to move a poller to another customer than its source's.
-func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) error {
+// checkPollerCustomers rejects an edit that moves a machine to a customer while the machine polls a
+// source that does not belong to that customer.
+func (m *Machines) checkPollerCustomers(ctx context.Context, e *warrenv1.RecordEdit) error {
 	if e.GetCustomer() == "" || !m.Editor.View.Now().Policy.HasBoundaries() {
 		return nil
 	}
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 		return nil // only admins read sources, and nobody else can sign the edit
 	}
+
 	versions, err := m.Editor.Documents.List(ctx, document.Source)
 	if err != nil {
 		return err
 	}
+
 	log := m.Editor.View.Now().Log
 	moved := map[identity.NodeID]bool{}
 	for _, text := range e.GetDevices() {
@@ -112,6 +123,7 @@ func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) err
 			moved[id] = true
 		}
 	}
+
 	for _, v := range versions {
 		s := &agentlessv1.Source{}
 		if proto.Unmarshal(v.GetBody(), s) != nil || PollerFitsCustomer(e.GetCustomer(), s) {
@@ -127,13 +139,14 @@ func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) err
 	return nil
 }
 
-func mixedSite(name, customer string, other trust.Device) *fault.Error {
+func mixedSiteError(name, customer string, other trust.Device) *fault.Error {
 	owner := func(customer string) string {
 		if customer == "" {
 			return "no customer"
 		}
 		return fmt.Sprintf("customer %q", customer)
 	}
+
 	return fault.New(fault.Conflict, "the gateways of site %q must belong to one customer, since each can take over its LAN, but %s belongs to %s and %s would belong to %s",
 		other.Site, other.Name, owner(other.Customer), name, owner(customer)).Because("other-customer")
 }

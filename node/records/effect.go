@@ -18,25 +18,30 @@ import (
 	"warren/node/view"
 )
 
-// effectOf says what changes would do, in records and in what is allowed among the visible members.
+// effectOf previews changes to members' records: which fields change, and which access is gained or
+// lost among the members that the caller may see.
 func (m *Machines) effectOf(now view.Now, after *trust.Log, visible policy.Visibility, changes []*warrenv1.MemberChange) *warrenv1.RecordEffect {
 	out := &warrenv1.RecordEffect{}
 	for _, change := range changes {
 		id := identity.NodeID(change.GetNode())
-		was, _ := now.Log.Device(id)
-		is, _ := after.Device(id)
-		if fields := fieldsOf(was, is); len(fields) > 0 {
-			out.Records = append(out.Records, &warrenv1.RecordChange{Id: id.String(), Name: was.Name, Fields: fields})
+		old, _ := now.Log.Device(id)
+		updated, _ := after.Device(id)
+		if fields := changedFields(old, updated); len(fields) > 0 {
+			out.Records = append(out.Records, &warrenv1.RecordChange{Id: id.String(), Name: old.Name, Fields: fields})
 		}
 	}
 	slices.SortFunc(out.Records, func(a, b *warrenv1.RecordChange) int { return strings.Compare(a.GetName(), b.GetName()) })
+
 	at := time.Now()
-	before, _ := policy.Members(view.ShownTo(now.Log, visible), at)
-	then, _ := policy.Members(view.ShownTo(after, visible), at)
-	diff := policy.CompareMembers(now.Policy, before, then)
-	out.Allowed, out.Denied = ChangesOf(diff.Allowed), ChangesOf(diff.Denied)
-	out.Devices = uint32(len(before.Devices))
+	membersBefore, _ := policy.Members(view.ShownTo(now.Log, visible), at)
+	membersAfter, _ := policy.Members(view.ShownTo(after, visible), at)
+	diff := policy.CompareMembers(now.Policy, membersBefore, membersAfter)
+	out.Allowed = ChangesOf(diff.Allowed)
+	out.Denied = ChangesOf(diff.Denied)
+	out.Devices = uint32(len(membersBefore.Devices))
 	out.Access = append(AccessOf(diff.Allowed, false), AccessOf(diff.Denied, true)...)
+
+	// List the machines that should deny access now, but whose version is too old for the change.
 	for _, name := range m.Editor.View.Behind() {
 		if slices.ContainsFunc(diff.Denied, func(c policy.Change) bool { return slices.Contains(c.On, name) }) {
 			out.Behind = append(out.Behind, name)
@@ -45,8 +50,8 @@ func (m *Machines) effectOf(now view.Now, after *trust.Log, visible policy.Visib
 	return out
 }
 
-// fieldsOf are the fields in which two states of a record differ.
-func fieldsOf(was, is trust.Device) []*warrenv1.FieldChange {
+// changedFields returns the fields in which two versions of a record differ.
+func changedFields(old, updated trust.Device) []*warrenv1.FieldChange {
 	var out []*warrenv1.FieldChange
 	role := func(d trust.Device) string {
 		if d.IsGateway() && d.Role() != trust.RoleGateway {
@@ -54,14 +59,15 @@ func fieldsOf(was, is trust.Device) []*warrenv1.FieldChange {
 		}
 		return d.Role()
 	}
+
 	for _, f := range [][3]string{
-		{"name", was.Name, is.Name},
-		{"tags", strings.Join(was.Tags, ","), strings.Join(is.Tags, ",")},
-		{"site", was.Site, is.Site},
-		{"customer", was.Customer, is.Customer},
-		{"owner", was.Owner, is.Owner},
-		{"role", role(was), role(is)},
-		{"routes", strings.Join(directory.RouteTexts(was), ","), strings.Join(directory.RouteTexts(is), ",")},
+		{"name", old.Name, updated.Name},
+		{"tags", strings.Join(old.Tags, ","), strings.Join(updated.Tags, ",")},
+		{"site", old.Site, updated.Site},
+		{"customer", old.Customer, updated.Customer},
+		{"owner", old.Owner, updated.Owner},
+		{"role", role(old), role(updated)},
+		{"routes", strings.Join(directory.RouteTexts(old), ","), strings.Join(directory.RouteTexts(updated), ",")},
 	} {
 		if f[1] != f[2] {
 			out = append(out, &warrenv1.FieldChange{Field: f[0], Before: f[1], After: f[2]})
@@ -70,8 +76,8 @@ func fieldsOf(was, is trust.Device) []*warrenv1.FieldChange {
 	return out
 }
 
-// shownEffect names an effect, so that what is signed is what was shown.
-func shownEffect(e *warrenv1.RecordEffect) string {
+// effectDigest returns a hash of an effect, to ensure that the signed change matches the preview.
+func effectDigest(e *warrenv1.RecordEffect) string {
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(e)
 	if err != nil {
 		return ""
@@ -80,15 +86,16 @@ func shownEffect(e *warrenv1.RecordEffect) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// AccessOf counts, for each who and right, on how many machines it changes.
+// AccessOf counts, for each subject and right, the machines on which the right is gained or lost.
 func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 	var out []*warrenv1.AccessChange
 	type access struct {
 		who, right string
 		period     policy.Period
 	}
-	on := map[access]map[string]bool{}
-	at := map[access]*warrenv1.AccessChange{}
+	machines := map[access]map[string]bool{}
+	byAccess := map[access]*warrenv1.AccessChange{}
+
 	for _, c := range changes {
 		rights := c.Verbs
 		ip := false
@@ -99,63 +106,68 @@ func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 				rights = append(rights, p.String())
 			}
 		}
+
 		for _, who := range c.Who {
 			for _, right := range rights {
 				key := access{who, right, c.Period}
-				if at[key] == nil {
-					at[key], on[key] = &warrenv1.AccessChange{Who: who, Right: right, Ip: ip, Lost: lost}, map[string]bool{}
-					out = append(out, at[key])
+				if byAccess[key] == nil {
+					byAccess[key] = &warrenv1.AccessChange{Who: who, Right: right, Ip: ip, Lost: lost}
+					machines[key] = map[string]bool{}
+					out = append(out, byAccess[key])
 				}
 				for _, d := range c.On {
 					if !ip || d != who {
-						on[key][d] = true
+						machines[key][d] = true
 					}
 				}
 			}
 		}
 	}
-	for key, a := range at {
-		a.Machines = uint32(len(on[key]))
+
+	for key, a := range byAccess {
+		a.Machines = uint32(len(machines[key]))
 		a.Text = strings.TrimSpace(accessText(a) + " " + key.period.String())
 	}
 	return out
 }
 
-// accessText says it in a sentence.
+// accessText describes a change of access in a sentence.
 func accessText(a *warrenv1.AccessChange) string {
-	does := "use " + a.GetRight() + " on"
+	action := "use " + a.GetRight() + " on"
 	machines := "machines"
 	access, ofRegister := strings.CutPrefix(a.GetRight(), "register:")
 	switch {
 	case ofRegister:
-		does = access + " the register of"
+		action = access + " the register of"
 		machines = "customers"
 	case a.GetIp():
-		does = "send " + a.GetRight() + " to"
+		action = "send " + a.GetRight() + " to"
 	case a.GetRight() == string(policy.Shell):
-		does = "open shells on"
+		action = "open shells on"
 	case a.GetRight() == string(policy.View):
-		does = "view the screens of"
+		action = "view the screens of"
 	case a.GetRight() == string(policy.Control):
-		does = "control the screens of"
+		action = "control the screens of"
 	case a.GetRight() == string(policy.Ping):
-		does = "ping"
+		action = "ping"
 	}
+
 	if a.GetMachines() == 1 {
 		machines = strings.TrimSuffix(machines, "s")
 	}
 	if a.GetLost() {
-		return fmt.Sprintf("%s may no longer %s %d %s", a.GetWho(), does, a.GetMachines(), machines)
+		return fmt.Sprintf("%s may no longer %s %d %s", a.GetWho(), action, a.GetMachines(), machines)
 	}
-	return fmt.Sprintf("%s may now %s %d more %s", a.GetWho(), does, a.GetMachines(), machines)
+	return fmt.Sprintf("%s may now %s %d more %s", a.GetWho(), action, a.GetMachines(), machines)
 }
 
-// ChangesOf is what a policy allows or denies anew, as the API has it.
+// ChangesOf converts newly allowed or denied rights to their API messages.
 func ChangesOf(list []policy.Change) []*warrenv1.RightChange {
 	var out []*warrenv1.RightChange
 	for _, c := range list {
 		change := &warrenv1.RightChange{Who: c.Who, On: c.On, Users: c.Users, Except: c.Except, Later: c.Later}
-		change.From, change.Until = max(0, c.Period.From.UnixMilli()), max(0, c.Period.Until.UnixMilli())
+		change.From = max(0, c.Period.From.UnixMilli())
+		change.Until = max(0, c.Period.Until.UnixMilli())
 		for _, v := range c.Verbs {
 			change.Verbs = append(change.Verbs, string(v))
 		}

@@ -4,4 +4,4 @@ package records
 var CheckRoles = checkRoles
 
 // KeepsPollers is exported for the same reason.
-var KeepsPollers = (*Machines).keepsPollers
+var KeepsPollers = (*Machines).checkPollerCustomers

@@ -9,49 +9,55 @@ import (
 	"warren/node/fault"
 )
 
-// gateWait is how long Gate waits for the word of a machine that may have only just joined.
+// gateWait is how long Gate waits for a machine that may have just joined to report its format.
 const gateWait = time.Second
 
-// Gate refuses a feature of format 9 until every member has itself reported that format.
-// An older member would allow nothing, not even its own update. what begins the sentence,
-// as in "customers can be added".
+// Gate rejects a feature that needs format 9 of the replicated state, until every member has itself
+// reported support for that format. An older member would deny everything, even its own update.
+// what begins the error message, as in "customers can be added".
 func (e *Editor) Gate(ctx context.Context, what string) error {
 	return e.GateFormat(ctx, command.CustomersSince, what)
 }
 
-// GateFormat is Gate for a feature of any format.
+// GateFormat is like Gate, for a feature that needs the given format.
 func (e *Editor) GateFormat(ctx context.Context, format uint32, what string) error {
-	if e.View.Now().Needs() >= format { // whoever is older is locked out already
+	if e.View.Now().Needs() >= format { // older members are locked out already
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, gateWait)
 	defer cancel()
 	for {
-		said := e.View.WatchFormats()
-		older, silent := e.View.Unready(format, e.Documents.Caller.Self)
-		if len(older)+len(silent) == 0 {
+		reported := e.View.WatchFormats()
+		older, unknown := e.View.Unready(format, e.Documents.Caller.Self)
+		if len(older)+len(unknown) == 0 {
 			return nil
 		}
+
 		select {
-		case <-said:
+		case <-reported:
 		case <-ctx.Done():
-			return e.unready(what, older, silent)
+			return e.unreadyError(what, older, unknown)
 		}
 	}
 }
 
-func (e *Editor) unready(what string, older, silent []string) error {
+// unreadyError names the members that run an older version, and the members whose version is
+// unknown.
+func (e *Editor) unreadyError(what string, older, unknown []string) error {
 	var reasons []string
 	if len(older) > 0 {
 		reasons = append(reasons, fault.RunOlder(older))
 	}
-	if len(silent) > 0 {
-		reasons = append(reasons, "no version is known of "+fault.FirstNames(silent))
+	if len(unknown) > 0 {
+		reasons = append(reasons, "no version is known of "+fault.FirstNames(unknown))
 	}
-	first := append(older, silent...)[0]
+
+	first := append(older, unknown...)[0]
 	if d, _ := e.View.Now().Log.DeviceByName(first); d.Expired(time.Now()) {
 		reasons = append(reasons, "only this machine's clock, which shows "+fault.ClockReading(time.Now())+", says that "+first+" has expired")
 	}
+
 	return fault.New(fault.Unavailable, "%s once every machine has this version of warren, but %s", what, strings.Join(reasons, ", and ")).
 		Because("early").Try("upgrade %s and let it reach a controller, or warren revoke %s", first, first)
 }

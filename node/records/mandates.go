@@ -17,8 +17,8 @@ import (
 	"warren/node/view"
 )
 
-// Append orders the entries that sign gives for the newest log. Where others sign at the same moment,
-// it asks for new ones on top of theirs. No entries are a success.
+// Append commits the trust log entries that sign returns for the newest log. If a concurrent entry
+// comes first, it calls sign again. If sign returns no entries, Append succeeds.
 func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.Statement, error)) error {
 	const tries = 10
 	for range tries {
@@ -26,6 +26,7 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 		if err != nil || len(entries) == 0 {
 			return err
 		}
+
 		_, err = e.Propose(ctx, &warrenv1.EntriesAppended{Entries: entries})
 		if errors.Is(err, state.ErrEarly) {
 			return fault.New(fault.Unavailable, "this needs every controller to be up, with this version of warren and no update under way").
@@ -34,6 +35,7 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 		if !errors.Is(err, state.ErrStale) {
 			return err
 		}
+
 		if err := e.CatchUp(ctx); err != nil {
 			return err
 		}
@@ -41,7 +43,8 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 	return fault.New(fault.Unavailable, "too many changes at once").Try("again")
 }
 
-// SigningEntry is the argument of Append for one entry. trust.Log.Draft lists the bodies.
+// SigningEntry returns a sign function for Append that signs one entry. trust.Log.Draft lists the
+// possible bodies.
 func SigningEntry(body any, keys ...ed25519.PrivateKey) func(*trust.Log) ([]*warrenv1.Statement, error) {
 	return func(log *trust.Log) ([]*warrenv1.Statement, error) {
 		entry, err := trust.SignEntry(log.Draft(time.Now(), body), keys...)
@@ -55,7 +58,8 @@ func SigningEntry(body any, keys ...ed25519.PrivateKey) func(*trust.Log) ([]*war
 	}
 }
 
-// MandateRecord is what an admin signs to give a technician a mandate, while p is in force.
+// MandateRecord returns the record that an admin signs, under the policy p, to give a technician a
+// mandate: the right to manage one customer's devices.
 func MandateRecord(t trust.Technician, m trust.Mandate, p *policy.Policy) *warrenv1.MandateRecord {
 	record := &warrenv1.MandateRecord{Technician: t.Key, Customer: m.Customer, Tags: m.Tags, Sites: m.Sites}
 	for _, code := range p.Codes() {
@@ -67,7 +71,7 @@ func MandateRecord(t trust.Technician, m trust.Mandate, p *policy.Policy) *warre
 	return record
 }
 
-// SignMandates gives the entries that follow log with these records.
+// SignMandates signs the records, and returns them as the next entries of log.
 func SignMandates(log *trust.Log, key ed25519.PrivateKey, records ...*warrenv1.MandateRecord) (entries []*warrenv1.Statement, _ error) {
 	for _, record := range records {
 		entry, err := trust.SignEntry(log.Draft(time.Now(), record), key)
@@ -82,12 +86,14 @@ func SignMandates(log *trust.Log, key ed25519.PrivateKey, records ...*warrenv1.M
 	return entries, nil
 }
 
-// AlignMandates follows a new policy or a technician's revocation. It withdraws the mandates of revoked
-// technicians and of former customers, and signs anew those whose names a new customer's code overlaps.
+// AlignMandates updates the mandates after a new policy or a technician's revocation. It withdraws
+// the mandates of revoked technicians and for former customers, and signs a mandate again if a new
+// customer's code ends in the code of the mandate's customer.
 func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *policy.Policy) error {
 	if p == nil { // the policy cannot be read, so nothing is known of the customers
 		return nil
 	}
+
 	return e.Append(ctx, func(log *trust.Log) ([]*warrenv1.Statement, error) {
 		var outdated []*warrenv1.MandateRecord
 		for _, t := range log.Technicians() {
@@ -99,12 +105,13 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 				}
 			}
 		}
+
 		return SignMandates(log, key, outdated...)
 	})
 }
 
-// SettleRevocation withdraws the mandates of revoked technicians. It also vouches for their latest
-// changes, which newcomers would otherwise ignore, with a change that leaves this machine as it is.
+// SettleRevocation withdraws the mandates of revoked technicians. It also signs a no-op change of
+// this machine on top of their latest changes, which new members would otherwise ignore.
 func (e *Editor) SettleRevocation(ctx context.Context, key ed25519.PrivateKey) error {
 	if err := e.AlignMandates(ctx, key, e.View.Now().Policy); err != nil {
 		return err
@@ -120,8 +127,8 @@ func (e *Editor) SettleRevocation(ctx context.Context, key ed25519.PrivateKey) e
 	return err
 }
 
-// FollowRevocation is SettleRevocation right after a revocation. That holds by itself, so a failure
-// is only logged, and warren technicians remove makes up for it.
+// FollowRevocation calls SettleRevocation right after a revocation. The revocation is valid in any
+// case, so a failure is only logged; "warren technicians remove" completes the work later.
 func (e *Editor) FollowRevocation(ctx context.Context, key ed25519.PrivateKey) {
 	if err := e.SettleRevocation(ctx, key); err != nil {
 		e.Log.Warn("the mandates and changes of a revoked technician were not settled", "err", err)

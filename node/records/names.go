@@ -16,7 +16,8 @@ import (
 	"warren/node/fault"
 )
 
-// Names says, for each name that a policy or a selector could mean, what has it.
+// Names maps each name that a policy or a selector can refer to, to the kind of thing that has the
+// name, such as "a site".
 func Names(log trust.Records) map[string]string {
 	out := map[string]string{}
 	for d := range log.Devices() {
@@ -28,6 +29,7 @@ func Names(log trust.Records) map[string]string {
 		}
 		out[d.Name] = "a member"
 	}
+
 	for _, site := range log.Sites() {
 		out[site.Label] = "a site"
 		for _, r := range site.Routes {
@@ -43,21 +45,24 @@ func Names(log trust.Records) map[string]string {
 	return out
 }
 
-// SourceLookup returns a function that tells whether a source is known to have a name. For several
-// lookups it lists the sources once, since a controller limits the rate of a member's calls.
+// SourceLookup returns a function that reports whether a polled source is known to have a name. If
+// the caller expects several lookups, the sources are listed once, since a controller limits the
+// rate of a member's calls.
 func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string) bool {
 	read := func(name *string) (documents.Stored, error) {
 		ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 		defer cancel()
 		return e.Documents.ReadAsMachine(ctx, document.Source, name)
 	}
+
 	if lookups <= 1 {
 		return func(name string) bool {
 			stored, err := read(&name)
 			return err == nil && (stored.InForce() != nil || slices.Contains(stored.TakenNames, name))
 		}
 	}
-	all, _ := read(nil) // where no controller answers, the change itself will say so
+
+	all, _ := read(nil) // if no controller responds, the change itself will fail
 	names := map[string]bool{}
 	for _, source := range all.Versions {
 		names[source.GetName()] = true
@@ -68,12 +73,13 @@ func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string
 	return func(name string) bool { return names[name] }
 }
 
-// CheckNames refuses a change that gives something the name of a source, since a grant on that
-// name would cover both. Where no controller tells, the change itself will say why.
+// CheckNames rejects a change that gives something the name of a source, since a grant on that name
+// would cover both. If no controller responds, the check passes and the change itself will fail.
 func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error {
 	old := Names(before)
 	next := Names(after)
 	maps.DeleteFunc(next, func(name, _ string) bool { return old[name] != "" })
+
 	isSource := e.SourceLookup(ctx, len(next))
 	for _, name := range slices.Sorted(maps.Keys(next)) {
 		if isSource(name) {
@@ -83,26 +89,29 @@ func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error
 	return nil
 }
 
-// OthersHave tells that a name is taken by a member, a source or an adopted host that does not
-// belong to the customer with that code, and by none that does. Hosts do not count for another
-// host, since the site tells them apart.
+// OthersHave reports whether a name is taken by a member, a source or an adopted host, but by none
+// of the customer with that code. If the name is for a host, other hosts do not count, since their
+// sites distinguish them.
 func (e *Editor) OthersHave(ctx context.Context, name, code string, forHost bool) bool {
 	log := e.View.Now().Log
 	var owners []string
 	if d, ok := log.DeviceByName(name); ok && !d.Revoked {
 		owners = append(owners, identity.CustomerCode(d.Customer))
 	}
+
 	sites := SitesOf(log)
 	for _, s := range log.Sites() {
 		if _, ok := s.Host(name); ok && !forHost {
 			owners = append(owners, sites[s.Label].Customer)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
-	stored, _ := e.Documents.ReadAsMachine(ctx, document.Source, &name) // signing says what is wrong
+	stored, _ := e.Documents.ReadAsMachine(ctx, document.Source, &name) // signing will report the error
 	if s := (&agentlessv1.Source{}); stored.InForce() != nil && proto.Unmarshal(stored.InForce().GetBody(), s) == nil {
 		owners = append(owners, identity.CustomerCode(s.GetCustomer()))
 	}
+
 	return len(owners) > 0 && !slices.Contains(owners, code)
 }

@@ -16,8 +16,8 @@ import (
 	"warren/node/fault"
 )
 
-// Customers are the codes of the customers that the local caller may see, sorted: those that the
-// policy declares, and those whose label a member bears.
+// Customers returns the sorted codes of the customers that the local caller may see. It includes
+// the customers that the policy declares and the customers that members are labelled with.
 func (e *Editor) Customers(ctx context.Context) []string {
 	now := e.View.Now()
 	visible := e.Documents.Caller.Visible(ctx)
@@ -27,19 +27,24 @@ func (e *Editor) Customers(ctx context.Context) []string {
 			codes = append(codes, identity.CustomerCode(d.Customer))
 		}
 	}
+
 	slices.Sort(codes)
 	return slices.DeleteFunc(slices.Compact(codes), func(code string) bool { return !visible.Customer(code) })
 }
 
-// Profiles are those of the customers that the local caller may see, by code, former ones included.
+// Profiles returns the profiles of the current and former customers that the local caller may see,
+// by code.
 func (e *Editor) Profiles(ctx context.Context) (map[string]*customerv1.Profile, error) {
 	if !e.View.Now().Policy.HasBoundaries() {
 		return nil, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
 	versions, err := e.Documents.List(ctx, document.Customer)
-	out, visible := map[string]*customerv1.Profile{}, e.Documents.Caller.Visible(ctx)
+
+	out := map[string]*customerv1.Profile{}
+	visible := e.Documents.Caller.Visible(ctx)
 	for _, v := range versions {
 		if p := (&customerv1.Profile{}); visible.Customer(v.GetName()) && proto.Unmarshal(v.GetBody(), p) == nil {
 			out[v.GetName()] = p
@@ -48,53 +53,57 @@ func (e *Editor) Profiles(ctx context.Context) (map[string]*customerv1.Profile, 
 	return out, err
 }
 
-// Customer gives the code of the customer whose code or name word is, in any letter case.
-func (e *Editor) Customer(ctx context.Context, word string) (string, error) {
-	word = strings.TrimPrefix(strings.TrimSpace(word), "customer:")
+// Customer looks a customer up by code or name, ignoring case, and returns its code.
+func (e *Editor) Customer(ctx context.Context, query string) (string, error) {
+	query = strings.TrimPrefix(strings.TrimSpace(query), "customer:")
 	codes := e.Customers(ctx)
-	if code := identity.CustomerCode(word); slices.Contains(codes, code) {
+	if code := identity.CustomerCode(query); slices.Contains(codes, code) {
 		return code, nil
 	}
-	profiles, _ := e.Profiles(ctx) // without them only codes are known
+
+	profiles, _ := e.Profiles(ctx) // after an error, only codes can be matched
 	for _, code := range codes {
-		if name := profiles[code].GetName(); name != "" && (strings.EqualFold(name, word) || identity.SameCustomer(name, word)) {
+		if name := profiles[code].GetName(); name != "" && (strings.EqualFold(name, query) || identity.SameCustomer(name, query)) {
 			return code, nil
 		}
 	}
-	missing := fault.New(fault.NotFound, "there is no customer %.130q", word)
-	if near := identity.Nearest(word, codes); near != "" {
+
+	missing := fault.New(fault.NotFound, "there is no customer %.130q", query)
+	if near := identity.Nearest(query, codes); near != "" {
 		return "", missing.Try("%s, or warren customers", near)
 	}
 	return "", missing.Try("warren customers, or warren customers add")
 }
 
-// Place gives a site and a customer, as people typed them, in the form that records have. Where
-// no customer is named, it is that of the site. Until the mesh has customers both stay as they are.
+// Place converts a site and a customer, as the user typed them, to the form that records store. An
+// empty customer defaults to the site's customer. Until the mesh has customers, both are unchanged.
 func (e *Editor) Place(ctx context.Context, site, customer string) (_, _ string, err error) {
 	now := e.View.Now()
 	if !now.Policy.HasBoundaries() {
 		return site, customer, nil
 	}
+
 	if strings.TrimSpace(customer) != "" {
 		if customer, err = e.Customer(ctx, customer); err != nil {
 			return "", "", err
 		}
 	}
+
 	sites := SitesOf(now.Log)
 	visible := e.Documents.Caller.Visible(ctx)
 	maps.DeleteFunc(sites, func(_ string, s Site) bool { return !visible.Customer(s.Customer) })
-	placed, err := sites.place(strings.TrimSpace(site), strings.TrimSpace(customer))
+	placed, err := sites.resolveForCustomer(strings.TrimSpace(site), strings.TrimSpace(customer))
 	return placed.Name, placed.Customer, err
 }
 
-// Site is a site's name as records have it, and the code of its customer.
+// Site is a site's name as stored in records, and the code of its customer.
 type Site struct{ Name, Customer string }
 
 // Sites are sites by label.
 type Sites map[string]Site
 
-// SitesOf gives the sites that have members. A site belongs to the customer of its gateways, or
-// without any to that of the member that joined first. Those without a customer count last.
+// SitesOf returns the sites that have members. One member decides which customer a site belongs to:
+// gateways come first, then members with a customer, then the member that joined first.
 func SitesOf(log trust.Records) Sites {
 	rank := func(d trust.Device) []uint64 {
 		out := []uint64{1, 1, d.Sequence}
@@ -106,6 +115,7 @@ func SitesOf(log trust.Records) Sites {
 		}
 		return out
 	}
+
 	deciding := map[string]trust.Device{}
 	for d := range log.Devices() {
 		if d.Revoked || d.Site == "" {
@@ -116,6 +126,7 @@ func SitesOf(log trust.Records) Sites {
 			deciding[label] = d
 		}
 	}
+
 	out := make(Sites, len(deciding))
 	for label, d := range deciding {
 		out[label] = Site{d.Site, identity.CustomerCode(d.Customer)}
@@ -123,10 +134,10 @@ func SitesOf(log trust.Records) Sites {
 	return out
 }
 
-// called are the sites whose whole name word is, or else those that have it after their
-// customer's code.
-func (sites Sites) called(word string) (found []Site) {
-	label := trust.SiteLabel(word)
+// findAll returns the site whose full name matches query, followed by the sites whose names match
+// without their customer's code.
+func (sites Sites) findAll(query string) (found []Site) {
+	label := trust.SiteLabel(query)
 	if s, ok := sites[label]; ok {
 		found = append(found, s)
 	}
@@ -138,53 +149,58 @@ func (sites Sites) called(word string) (found []Site) {
 	return found
 }
 
-// Find gives the one site that word names, with or without its customer's code. A word that
-// names none stays as it is.
-func (sites Sites) Find(word string) (Site, error) {
-	switch found := sites.called(word); {
+// Find returns the one site that query names, with or without its customer's code. If none matches,
+// it returns a Site with query as its name.
+func (sites Sites) Find(query string) (Site, error) {
+	switch found := sites.findAll(query); {
 	case len(found) == 0:
-		return Site{Name: word}, nil
-	case len(found) == 1 || trust.SiteLabel(found[0].Name) == trust.SiteLabel(word):
+		return Site{Name: query}, nil
+	case len(found) == 1 || trust.SiteLabel(found[0].Name) == trust.SiteLabel(query):
 		return found[0], nil
 	default:
-		return Site{}, fault.New(fault.Conflict, "%d customers have a site %.130q", len(found), word).Try("%q or %q", found[0].Name, found[1].Name)
+		return Site{}, fault.New(fault.Conflict, "%d customers have a site %.130q", len(found), query).Try("%q or %q", found[0].Name, found[1].Name)
 	}
 }
 
-// place finds the site of a customer that word names, or names a new one.
-func (sites Sites) place(word, code string) (Site, error) {
-	if word == "" {
+// resolveForCustomer returns the customer's site that query names, or a new site with that name.
+func (sites Sites) resolveForCustomer(query, code string) (Site, error) {
+	if query == "" {
 		return Site{Customer: code}, nil
 	}
 	if code == "" {
-		return sites.Find(word)
+		return sites.Find(query)
 	}
-	found := sites.called(word)
+
+	found := sites.findAll(query)
 	if i := slices.IndexFunc(found, func(s Site) bool { return s.Customer == code }); i >= 0 {
 		return found[i], nil
 	}
-	if len(found) > 0 && found[0].Name == word && found[0].Customer == "" { // the provider's own, such as a data centre
-		return Site{word, code}, nil
+
+	isExactMatch := len(found) > 0 && found[0].Name == query
+	if isExactMatch && found[0].Customer == "" { // the provider's own site, such as a data centre
+		return Site{query, code}, nil
 	}
-	if len(found) > 0 && found[0].Name == word && identity.ShortSite(word, found[0].Customer) != word {
-		return Site{}, fault.New(fault.Conflict, "the site %q belongs to the customer %s, not to %s", word, found[0].Customer, code).
-			Try("--site %q", identity.ShortSite(word, found[0].Customer))
+	if isExactMatch && identity.ShortSite(query, found[0].Customer) != query {
+		return Site{}, fault.New(fault.Conflict, "the site %q belongs to the customer %s, not to %s", query, found[0].Customer, code).
+			Try("--site %q", identity.ShortSite(query, found[0].Customer))
 	}
-	name := identity.CustomerSite(code, identity.ShortSite(word, code))
+
+	name := identity.CustomerSite(code, identity.ShortSite(query, code))
 	if other, taken := sites[trust.SiteLabel(name)]; taken && other.Customer != code {
 		return Site{}, fault.New(fault.Conflict, "the site %q would have the same label as %q", name, other.Name).Try("another name")
 	}
 	return Site{name, code}, nil
 }
 
-// FindSite is the name that records have for the site that word names: see Sites.Find.
-func FindSite(log trust.Shown, word string) (string, error) {
-	if word == "" {
+// FindSite returns the stored name of the site that query names: see Sites.Find.
+func FindSite(log trust.Shown, query string) (string, error) {
+	if query == "" {
 		return "", nil
 	}
-	s, err := SitesOf(log).Find(strings.TrimSpace(word))
-	if s.Name == strings.TrimSpace(word) || trust.SiteLabel(s.Name) == trust.SiteLabel(word) {
-		return word, err
+
+	s, err := SitesOf(log).Find(strings.TrimSpace(query))
+	if s.Name == strings.TrimSpace(query) || trust.SiteLabel(s.Name) == trust.SiteLabel(query) {
+		return query, err
 	}
 	return s.Name, err
 }

@@ -23,13 +23,14 @@ func Pollers(s *agentlessv1.Source, log trust.Records) []trust.Device {
 	if len(s.GetPollers()) == 0 && s.GetSite() != "" {
 		pollers = slices.Clone(log.Gateways(trust.SiteLabel(s.GetSite())))
 	}
+
 	return slices.DeleteFunc(pollers, func(d trust.Device) bool {
-		return !CanPoll(d) || s.GetDelegated() && !IsOwnPoller(d, s.GetCustomer())
+		return !CanPoll(d) || (s.GetDelegated() && !IsOwnPoller(d, s.GetCustomer()))
 	})
 }
 
-// IsOwnPoller reports whether a member may poll what the managers of a customer add. Through any
-// other machine they could probe the provider's network.
+// IsOwnPoller reports whether a member may poll the delegated sources of a customer, which its
+// managers add. Through any other machine, the managers could probe the provider's network.
 func IsOwnPoller(d trust.Device, customer string) bool {
 	return identity.SameCustomer(d.Customer, customer) && (d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway)
 }
@@ -37,7 +38,8 @@ func IsOwnPoller(d trust.Device, customer string) bool {
 // CanPoll reports whether the record of a member allows it to be a poller. Revoked, removed and
 // unconfirmed members, WireGuard clients and private machines never poll.
 func CanPoll(d trust.Device) bool {
-	return !d.Gone() && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+	isActive := !d.Gone() && !d.Unconfirmed
+	return isActive && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
 // PollerFitsCustomer reports whether a poller that belongs to pollerCustomer may hold the secrets

@@ -22,18 +22,19 @@ import (
 // maxEdited bounds the devices of one edit.
 const maxEdited = 1000
 
-// Service changes members' records.
+// Service implements RecordService, the API that previews and changes members' records: their
+// names, tags, sites, customers, owners and gateway role.
 type Service struct {
 	// Machines is called with the context of each request.
 	Machines func(context.Context) *Machines
 }
 
-// Machines is what editing the records of machines takes.
+// Machines has the dependencies for editing the records of machines.
 type Machines struct {
 	Editor  *Editor
 	Caller  caller.Keys
 	Devices *directory.Devices
-	// MayBe refuses a role that the system of a machine cannot have.
+	// MayBe returns an error if a machine's operating system does not support a role.
 	MayBe func(ctx context.Context, d trust.Device, role string) error
 }
 
@@ -43,41 +44,45 @@ func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsReques
 	if _, err := m.Caller.WhoManager(ctx); err != nil && !m.Caller.Visible(ctx).All {
 		return nil, err
 	}
-	edit, err := m.resolved(ctx, req.GetEdit())
+
+	edit, err := m.resolveEdit(ctx, req.GetEdit())
 	if err != nil {
 		return nil, err
 	}
-	if err := m.mayRoute(ctx, edit); err != nil {
+	if err := m.checkGatewaySupport(ctx, edit); err != nil {
 		return nil, err
 	}
-	_, effect, err := m.edited(ctx, m.Editor.View.Now(), edit)
+
+	_, effect, err := m.draftAmendment(ctx, m.Editor.View.Now(), edit)
 	if err != nil {
 		return nil, err
 	}
-	return &warrenv1.PreviewRecordsResponse{Effect: effect, Shown: shownEffect(effect)}, nil
+	return &warrenv1.PreviewRecordsResponse{Effect: effect, Shown: effectDigest(effect)}, nil
 }
 
-// Change implements RecordService. Where others sign at the same moment it
-// signs anew on top of theirs, as long as the edit does what was shown.
+// Change implements RecordService. If a concurrent change comes first, it signs the edit again, as
+// long as the effect still matches the preview.
 func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error) {
 	m := s.Machines(ctx)
 	_, key, err := m.Caller.Manager(ctx)
 	if err != nil {
 		return nil, err
 	}
-	edit, err := m.resolved(ctx, req.GetEdit())
+
+	edit, err := m.resolveEdit(ctx, req.GetEdit())
 	if err != nil {
 		return nil, err
 	}
-	if err := m.mayRoute(ctx, edit); err != nil {
+	if err := m.checkGatewaySupport(ctx, edit); err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.ChangeRecordsResponse{}
 	out.Revision, err = m.Editor.Amend(ctx, key, func(now view.Now) (a Amendment, err error) {
-		if a, out.Effect, err = m.edited(ctx, now, edit); err != nil {
+		if a, out.Effect, err = m.draftAmendment(ctx, now, edit); err != nil {
 			return a, err
 		}
-		if shown := req.GetShown(); shown != "" && shown != shownEffect(out.GetEffect()) {
+		if shown := req.GetShown(); shown != "" && shown != effectDigest(out.GetEffect()) {
 			return a, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
 		}
 		return a, nil
@@ -88,11 +93,13 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 	return out, nil
 }
 
-// resolved is an edit with NodeIDs in place of its selector.
-func (m *Machines) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warrenv1.RecordEdit, error) {
+// resolveEdit returns a copy of e with NodeIDs in place of its selector, and with the customer's
+// code in place of its name.
+func (m *Machines) resolveEdit(ctx context.Context, e *warrenv1.RecordEdit) (*warrenv1.RecordEdit, error) {
 	if err := CheckEdit(e); err != nil {
 		return nil, err
 	}
+
 	f := m.Devices.Finder(ctx)
 	f.ExpectsDevices = true
 	devices, err := f.Selected(ctx, e.GetDevices(), f.All(ctx))
@@ -102,6 +109,7 @@ func (m *Machines) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warre
 	if len(devices) == 0 {
 		return nil, f.NoMatch(e.GetDevices())
 	}
+
 	e = proto.CloneOf(e)
 	e.Devices = nil
 	for _, d := range devices {
@@ -112,11 +120,11 @@ func (m *Machines) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warre
 			return nil, err
 		}
 	}
-	return e, m.keepsPollers(ctx, e)
+	return e, m.checkPollerCustomers(ctx, e)
 }
 
-// edited is what an edit comes to: the changes to sign, and what they do.
-func (m *Machines) edited(ctx context.Context, now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
+// draftAmendment checks an edit, and returns the changes to sign and their effect.
+func (m *Machines) draftAmendment(ctx context.Context, now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
 	visible := m.Caller.Visible(ctx)
 	if a.Members, err = m.memberChanges(now, visible, e); err != nil {
 		return a, nil, err
@@ -126,6 +134,7 @@ func (m *Machines) edited(ctx context.Context, now view.Now, e *warrenv1.RecordE
 			return a, nil, caller.Refusal(err)
 		}
 	}
+
 	after, err := a.Preview(now.Log)
 	if err != nil {
 		return a, nil, err
@@ -136,6 +145,7 @@ func (m *Machines) edited(ctx context.Context, now view.Now, e *warrenv1.RecordE
 	if after, err = (Amendment{Sites: a.Sites}).Preview(after); err != nil {
 		return a, nil, err
 	}
+
 	if !e.GetUndo() {
 		err = checkSpellings(now.Log, after, a.Members)
 	}
@@ -145,14 +155,17 @@ func (m *Machines) edited(ctx context.Context, now view.Now, e *warrenv1.RecordE
 	return a, m.effectOf(now, after, visible, a.Members), nil
 }
 
+// memberChanges returns a change for each device that e alters, and for the WireGuard clients that
+// move along with their gateway.
 func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
 	if err := CheckEdit(e); err != nil {
 		return nil, err
 	}
+
 	var devices []trust.Device
 	var ids []identity.NodeID
-	for _, word := range e.GetDevices() {
-		d, err := m.Devices.Live(word)
+	for _, device := range e.GetDevices() {
+		d, err := m.Devices.Live(device)
 		if err != nil {
 			return nil, err
 		}
@@ -161,26 +174,28 @@ func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *war
 			ids = append(ids, d.ID)
 		}
 	}
-	var before map[identity.NodeID]*warrenv1.MemberChange
+
+	var reversals map[identity.NodeID]*warrenv1.MemberChange
 	if e.GetUndo() {
 		var err error
-		if before, err = now.Log.Reversals(ids); err != nil {
+		if reversals, err = now.Log.Reversals(ids); err != nil {
 			return nil, err
 		}
 	}
+
 	var changes []*warrenv1.MemberChange
 	var sites Sites // nil until the mesh has customers
 	if now.Policy.HasBoundaries() {
 		sites = SitesOf(view.ShownTo(now.Log, visible))
 	}
 	for _, d := range devices {
-		own, err := sites.editFor(d, e)
+		deviceEdit, err := sites.editFor(d, e)
 		if err != nil {
 			return nil, err
 		}
-		change := changeOf(d, own)
+		change := changeOf(d, deviceEdit)
 		if e.GetUndo() {
-			if change = before[d.ID]; change == nil {
+			if change = reversals[d.ID]; change == nil {
 				return nil, fault.New(fault.Conflict, "%s was never changed, so there is nothing to undo", d.Name).Try("warren device %s", d.Name)
 			}
 		}
@@ -188,16 +203,18 @@ func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *war
 			changes = append(changes, change)
 		}
 	}
+
 	return append(changes, clientsFollowing(now.Log, changes, sites != nil)...), nil
 }
 
-// mayRoute refuses an edit that makes a gateway of a machine whose system cannot be one.
-func (m *Machines) mayRoute(ctx context.Context, e *warrenv1.RecordEdit) error {
+// checkGatewaySupport rejects an edit that makes a machine a gateway if its system cannot be one.
+func (m *Machines) checkGatewaySupport(ctx context.Context, e *warrenv1.RecordEdit) error {
 	if !e.GetGateway() || CheckEdit(e) != nil {
 		return nil
 	}
-	for _, word := range e.GetDevices() {
-		if d, err := m.Devices.Live(word); err == nil && !d.IsGateway() {
+
+	for _, device := range e.GetDevices() {
+		if d, err := m.Devices.Live(device); err == nil && !d.IsGateway() {
 			if err := m.MayBe(ctx, d, trust.RoleGateway); err != nil {
 				return err
 			}
@@ -217,6 +234,7 @@ func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
 			retired[d.ID] = d.Name
 		}
 	}
+
 	for d := range log.Devices() {
 		if d.Client != nil && !d.Revoked && retired[d.Client.Gateway] != "" {
 			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", retired[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name)
@@ -225,23 +243,26 @@ func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
 	return nil
 }
 
-// CheckEdit refuses an edit that is wrong whatever the mesh is like.
+// CheckEdit rejects an edit that is invalid regardless of the mesh's state.
 func CheckEdit(e *warrenv1.RecordEdit) error {
 	if e == nil {
 		return fault.New(fault.Invalid, "the request has no edit").Try("warren device set --help")
 	}
 
-	set := e.Name != nil || e.Site != nil || e.Customer != nil || e.Owner != nil || e.Gateway != nil || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
+	setsPlace := e.Site != nil || e.Customer != nil
+	setsField := e.Name != nil || e.Owner != nil || e.Gateway != nil
+	hasChanges := setsPlace || setsField || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
 	switch n := len(e.GetDevices()); {
 	case n == 0 || n > maxEdited:
 		return fault.New(fault.Invalid, "%d devices, but 1 to %d can be changed at once", n, maxEdited)
-	case e.GetUndo() && set:
+	case e.GetUndo() && hasChanges:
 		return fault.New(fault.Invalid, "--undo cannot be combined with other changes")
-	case !e.GetUndo() && !set:
+	case !e.GetUndo() && !hasChanges:
 		return fault.New(fault.Invalid, "there is nothing to change").Try("warren device set --help")
 	case e.Name != nil && n > 1:
 		return fault.New(fault.Invalid, "%d devices cannot have the same name", n).Try("one device at a time")
 	}
+
 	if e.Name != nil {
 		if err := CheckName(strings.TrimSpace(e.GetName())); err != nil {
 			return err
@@ -255,7 +276,7 @@ func CheckEdit(e *warrenv1.RecordEdit) error {
 	return CheckWords("", e.GetAddTags())
 }
 
-// CheckName refuses what no machine can be called.
+// CheckName rejects an invalid machine name.
 func CheckName(name string) error {
 	if !identity.ValidName(name) {
 		return fault.New(fault.Invalid, "name %.200q is not valid: use 1 to %d of a-z, 0-9 and -, not starting or ending with -", name, identity.MaxName).
@@ -277,20 +298,22 @@ func CheckWords(name string, tags []string) error {
 	return CheckName(name)
 }
 
-// changeOf is what an edit changes in a record; nil where it is so already.
+// changeOf returns the change that e makes to the record d, or nil if it changes nothing.
 func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
 	m := &warrenv1.MemberChange{Node: bytes.Clone(d.ID[:])}
 	differs := false
-	text := func(into **string, want *string, have string) {
+	setText := func(into **string, want *string, have string) {
 		if want != nil && strings.TrimSpace(*want) != have {
 			w := strings.TrimSpace(*want)
-			*into, differs = &w, true
+			*into = &w
+			differs = true
 		}
 	}
-	text(&m.Name, e.Name, d.Name)
-	text(&m.Site, e.Site, d.Site)
-	text(&m.Customer, e.Customer, d.Customer)
-	text(&m.Owner, e.Owner, d.Owner)
+	setText(&m.Name, e.Name, d.Name)
+	setText(&m.Site, e.Site, d.Site)
+	setText(&m.Customer, e.Customer, d.Customer)
+	setText(&m.Owner, e.Owner, d.Owner)
+
 	tags := slices.DeleteFunc(slices.Clone(d.Tags), func(t string) bool { return slices.Contains(e.GetRemoveTags(), t) })
 	for _, t := range e.GetAddTags() {
 		if !slices.Contains(tags, t) {
@@ -301,10 +324,12 @@ func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
 		m.Tags = &warrenv1.TextList{Values: tags}
 		differs = true
 	}
+
 	if e.Gateway != nil && e.GetGateway() != d.IsGateway() {
 		m.Gateway = e.Gateway
 		differs = true
 	}
+
 	if !differs {
 		return nil
 	}

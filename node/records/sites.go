@@ -9,55 +9,63 @@ import (
 	"warren/node/fault"
 )
 
-// followGateways renames each site whose gateways all move to one name that has no
-// record, so that its routes keep their virtual prefixes and connections go on.
+// followGateways renames a site if all its gateways move to the same new site name, which has no
+// record yet. The site's routes then keep their virtual prefixes, and connections survive.
 func followGateways(before, after *trust.Log) ([]*warrenv1.SiteChange, error) {
 	var out []*warrenv1.SiteChange
-	from := map[string]string{}
+	renamedFrom := map[string]string{}
 	for _, s := range before.Sites() {
 		var names []string
 		moved := false
-		for _, was := range before.Gateways(s.Label) {
-			if is, _ := after.Device(was.ID); is.IsGateway() {
-				names = append(names, is.Site)
-				moved = moved || is.Site != was.Site
+		for _, old := range before.Gateways(s.Label) {
+			if updated, _ := after.Device(old.ID); updated.IsGateway() {
+				names = append(names, updated.Site)
+				moved = moved || updated.Site != old.Site
 			}
 		}
-		if names = slices.Compact(names); !moved || len(names) != 1 || names[0] == "" || names[0] == s.Name {
+
+		names = slices.Compact(names)
+		movedTogether := moved && len(names) == 1
+		if !movedTogether || names[0] == "" || names[0] == s.Name {
 			continue
 		}
+
 		label := trust.SiteLabel(names[0])
 		if _, taken := before.Site(label); taken && label != s.Label {
 			continue
 		}
-		if other, merged := from[label]; merged {
+		if other, merged := renamedFrom[label]; merged {
 			return nil, fault.New(fault.Conflict, "the sites %q and %q cannot both become %q", other, s.Name, names[0]).Try("one site at a time")
 		}
-		from[label] = s.Name
+
+		renamedFrom[label] = s.Name
 		out = append(out, &warrenv1.SiteChange{Site: s.Name, Rename: &names[0]})
 	}
 	return out, nil
 }
 
-// clientsFollowing moves WireGuard clients to the new site of their gateway, unless
-// they were at another site or have a change of their own. With boundaries they follow
-// it to its new customer alike.
-func clientsFollowing(log *trust.Log, changes []*warrenv1.MemberChange, boundaries bool) []*warrenv1.MemberChange {
+// clientsFollowing returns the changes that move WireGuard clients to the new site of their
+// gateway, unless they were at another site or have a change of their own. If the mesh has
+// customers, the clients follow their gateway to its new customer in the same way.
+func clientsFollowing(log *trust.Log, changes []*warrenv1.MemberChange, hasCustomers bool) []*warrenv1.MemberChange {
 	byNode := map[identity.NodeID]*warrenv1.MemberChange{}
 	for _, c := range changes {
 		byNode[identity.NodeID(c.GetNode())] = c
 	}
+
 	var out []*warrenv1.MemberChange
 	for d := range log.Devices() {
-		if byNode[d.ID] != nil || d.Client == nil || d.Revoked || byNode[d.Client.Gateway] == nil {
+		isClient := d.Client != nil && !d.Revoked
+		if !isClient || byNode[d.ID] != nil || byNode[d.Client.Gateway] == nil {
 			continue
 		}
+
 		gateway, _ := log.Device(d.Client.Gateway)
 		change := &warrenv1.MemberChange{Node: d.ID[:]}
 		if d.Site == gateway.Site {
 			change.Site = byNode[gateway.ID].Site
 		}
-		if boundaries && identity.SameCustomer(d.Customer, gateway.Customer) {
+		if hasCustomers && identity.SameCustomer(d.Customer, gateway.Customer) {
 			change.Customer = byNode[gateway.ID].Customer
 		}
 		if change.Site != nil || change.Customer != nil {
@@ -67,13 +75,14 @@ func clientsFollowing(log *trust.Log, changes []*warrenv1.MemberChange, boundari
 	return out
 }
 
-// CheckSpelling refuses a new name for a site whose label another name still has after
-// the change. A mesh that has two such names already can go on using both.
+// CheckSpelling rejects a new site name if, after the change, a differently spelt name has the same
+// label (the normalised form). A mesh that already has two such names can go on using both.
 func CheckSpelling(before, after trust.Records, name string) error {
-	if name == "" || slices.Contains(spellings(before, name), name) {
+	if name == "" || slices.Contains(siteSpellings(before, name), name) {
 		return nil
 	}
-	for _, other := range spellings(after, name) {
+
+	for _, other := range siteSpellings(after, name) {
 		if other != name {
 			return fault.New(fault.Conflict, "there is already a site %q, and %q would have the same label, %s", other, name, trust.SiteLabel(name)).
 				Try("--site %q", other)
@@ -95,7 +104,8 @@ func checkSpellings(before, after *trust.Log, changes []*warrenv1.MemberChange) 
 	return nil
 }
 
-func spellings(log trust.Records, name string) []string {
+// siteSpellings returns the site names in use that have the same label as name.
+func siteSpellings(log trust.Records, name string) []string {
 	var out []string
 	if s, ok := log.Site(name); ok {
 		out = append(out, s.Name)
@@ -106,11 +116,14 @@ func spellings(log trust.Records, name string) []string {
 	return out
 }
 
-// MembersAt are the members of a site, gateways first.
+// MembersAt returns the members of a site, gateways first.
 func MembersAt(log trust.Records, label string) []trust.Device {
 	out := log.Gateways(label)
 	for d := range log.Devices() {
-		if !d.Revoked && !d.IsGateway() && d.Site != "" && trust.SiteLabel(d.Site) == label {
+		if d.Revoked || d.IsGateway() {
+			continue
+		}
+		if d.Site != "" && trust.SiteLabel(d.Site) == label {
 			out = append(out, d)
 		}
 	}
