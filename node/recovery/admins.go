@@ -20,29 +20,33 @@ import (
 	"warren/node/statedir"
 )
 
-// AdminKeys are those that open what is encrypted to the admins: the key of each, and the recovery key.
+// AdminKeys returns the public keys to which files for the admins are encrypted: the key of each
+// current admin, and the recovery key.
 func AdminKeys(log *trust.Log, now time.Time) (out []ed25519.PublicKey) {
 	for _, t := range log.Technicians() {
 		if t.Admin && policy.Admits(log, t, now) {
 			out = append(out, t.Key)
 		}
 	}
+
 	if key := log.RecoveryKey(); len(key) == ed25519.PublicKeySize {
 		out = append(out, key)
 	}
 	return out
 }
 
-// AdminOutlivesControllers tells that some admin works from a machine that is no controller.
+// AdminOutlivesControllers reports whether some admin works from a machine that is not a
+// controller, so that an admin's key survives the loss of all controllers.
 func AdminOutlivesControllers(log *trust.Log) bool {
 	return slices.ContainsFunc(log.Technicians(), func(t trust.Technician) bool {
 		machine, _ := log.Device(t.Node)
-		return t.Admin && policy.Admits(log, t, time.Now()) && !machine.Gone() && !log.IsController(t.Node)
+		isAdmin := t.Admin && policy.Admits(log, t, time.Now())
+		return isAdmin && !machine.Gone() && !log.IsController(t.Node)
 	})
 }
 
-// recipients are the keys as age takes those of SSH, so that the age program can open the file.
-func recipients(keys []ed25519.PublicKey) (out []age.Recipient, _ error) {
+// sshRecipients converts keys to age's SSH recipients, so that the age tool can decrypt the file.
+func sshRecipients(keys []ed25519.PublicKey) (out []age.Recipient, _ error) {
 	for _, key := range keys {
 		public, err := ssh.NewPublicKey(key)
 		if err != nil {
@@ -57,12 +61,13 @@ func recipients(keys []ed25519.PublicKey) (out []age.Recipient, _ error) {
 	return out, nil
 }
 
-// Encrypt makes an age file that each of the keys opens.
+// Encrypt returns an age file that the holder of any of the keys can decrypt.
 func Encrypt(text []byte, keys []ed25519.PublicKey) ([]byte, error) {
-	to, err := recipients(keys)
+	to, err := sshRecipients(keys)
 	if err != nil {
 		return nil, err
 	}
+
 	var file bytes.Buffer
 	w, err := age.Encrypt(&file, to...)
 	if err == nil {
@@ -74,18 +79,19 @@ func Encrypt(text []byte, keys []ed25519.PublicKey) ([]byte, error) {
 
 // Decrypt is the reverse of Encrypt.
 func Decrypt(file []byte, key ed25519.PrivateKey) ([]byte, error) {
-	with, err := agessh.NewEd25519Identity(key)
+	ageIdentity, err := agessh.NewEd25519Identity(key)
 	if err != nil {
 		return nil, err
 	}
-	r, err := age.Decrypt(bytes.NewReader(file), with)
+	r, err := age.Decrypt(bytes.NewReader(file), ageIdentity)
 	if err != nil {
 		return nil, err
 	}
 	return io.ReadAll(r)
 }
 
-// IdentityOfFile is Identity for the text of recovery.txt, followed by the line with its mesh's ID.
+// IdentityOfFile converts the text of recovery.txt to the result of Identity for its key, followed
+// by its line with the mesh's ID.
 func IdentityOfFile(text []byte) ([]byte, error) {
 	key, err := statedir.ReadRecoveryKey(text)
 	if err != nil {
@@ -95,7 +101,7 @@ func IdentityOfFile(text []byte) ([]byte, error) {
 	return append(identity, regexp.MustCompile(`(?m)^mesh id \w+`).Find(policy.Text(text))...), err
 }
 
-// Identity is a key in OpenSSH's format, which Keys and the age program read.
+// Identity encodes a key in OpenSSH's format, which Keys.Read and the age tool accept.
 func Identity(key ed25519.PrivateKey) ([]byte, error) {
 	block, err := ssh.MarshalPrivateKey(key, "warren")
 	if err != nil {
@@ -104,42 +110,47 @@ func Identity(key ed25519.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(block), nil
 }
 
-// WriteForAdmins encrypts a backup to AdminKeys. It leaves out the technician's key, which is not
-// the other admins' to have.
+// WriteForAdmins encrypts a backup to AdminKeys. It removes the technician's key from b, because
+// the other admins must not get that key.
 func WriteForAdmins(b *warrenv1.Backup, log *trust.Log) ([]byte, error) {
 	b.TechnicianKey = nil
 	b.LockedTechnicianKey = nil
-	to, err := recipients(AdminKeys(log, time.Now()))
+
+	to, err := sshRecipients(AdminKeys(log, time.Now()))
 	if err != nil {
 		return nil, err
 	}
+
 	var file bytes.Buffer
 	err = archive.Seal(&file, b, to...)
 	return file.Bytes(), err
 }
 
-// parseIdentities reads an identity file of age, or what Identity has written.
+// parseIdentities parses an age identity file, or the output of Identity.
 func parseIdentities(text []byte) ([]age.Identity, error) {
 	start := bytes.Index(text, []byte("-----BEGIN OPENSSH PRIVATE KEY"))
 	if start < 0 {
 		return age.ParseIdentities(bytes.NewReader(text))
 	}
-	one, err := agessh.ParseIdentity(text[start:])
-	return []age.Identity{one}, err
+	sshIdentity, err := agessh.ParseIdentity(text[start:])
+	return []age.Identity{sshIdentity}, err
 }
 
-// knows tells whether an identity belongs to a log, if it is of the kind that Identity writes.
-// Anybody can encrypt to those, so a store could otherwise pass off a mesh of its own. Such a mesh
-// can list the same keys, but cannot have the ID that the recovery key's file names.
-func knows(log *trust.Log, identity []byte) bool {
+// identityMatchesMesh reports whether an identity from Identity belongs to the mesh of log. Native
+// age identities pass. Anyone can encrypt to the admins' public keys, so a backup store could
+// otherwise substitute a mesh of its own. Such a mesh can list the same keys, but cannot have the
+// ID that the recovery key's file names.
+func identityMatchesMesh(log *trust.Log, identity []byte) bool {
 	if named := regexp.MustCompile(`(?m)^mesh id (\w+)`).FindSubmatch(identity); named != nil && string(named[1]) != log.Mesh().String() {
 		return false
 	}
-	raw, _ := ssh.ParseRawPrivateKey(identity) // else it is an identity of age
+
+	raw, _ := ssh.ParseRawPrivateKey(identity) // fails for a native age identity
 	key, ok := raw.(*ed25519.PrivateKey)
 	if !ok {
 		return true
 	}
+
 	public, _ := key.Public().(ed25519.PublicKey)
 	t, _ := log.Technician(public)
 	return t.Admin || public.Equal(log.RecoveryKey())

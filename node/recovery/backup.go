@@ -20,18 +20,21 @@ import (
 	"warren/node/view"
 )
 
-// Complete adds to what a node gave of its replica the keys, tickets and sensors of its folder.
-func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
+// Complete turns the result of Part into a full backup, by adding the keys, tickets and sensors
+// from the state directory.
+func Complete(dir statedir.Files, part []byte) (*warrenv1.Backup, error) {
 	b := &warrenv1.Backup{}
 	if err := proto.Unmarshal(part, b); err != nil {
 		return nil, fault.New(fault.Internal, "what the node sent: %w", err)
 	}
-	key, err := h.NodeKey()
+
+	key, err := dir.NodeKey()
 	if err != nil {
 		return nil, err
 	}
 	b.NodeKey = key.Seed()
-	technician, err := h.Technician()
+
+	technician, err := dir.Technician()
 	switch {
 	case err == nil && technician.Sealed != nil:
 		if b.LockedTechnicianKey, err = json.Marshal(technician); err != nil {
@@ -40,21 +43,22 @@ func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 	case err == nil:
 		b.TechnicianKey = technician.Seed
 		b.TechnicianUid = int64(technician.UID)
-	case !missing(err):
+	case !isNotExist(err):
 		return nil, err
 	}
-	addFiles(b, h.Dir())
+
+	addFiles(b, dir.Dir())
 	raw, err := proto.Marshal(b)
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := archive.Decode(raw); err != nil { // what could not be restored is no backup
+	if _, _, err := archive.Decode(raw); err != nil { // make sure that the backup can be restored
 		return nil, fault.New(fault.Internal, "the backup would not be usable: %w", err)
 	}
 	return b, nil
 }
 
-// Part is what a controller's node gives for a backup: all but the keys.
+// Part returns the part of a backup that a controller's running node supplies. It has no keys.
 func Part(s state.View, facts []*warrenv1.Statement, name string, now time.Time, formats ...*warrenv1.MemberFormat) ([]byte, error) {
 	snapshot, err := s.Marshal()
 	if err != nil {
@@ -66,54 +70,56 @@ func Part(s state.View, facts []*warrenv1.Statement, name string, now time.Time,
 	})
 }
 
-// Restoration is a backup that is to become this machine's state.
+// Restoration is a verified backup that Run restores onto this machine.
 type Restoration struct {
 	Mesh, Name string
 	Made       time.Time
-	Technician string // who works from here afterwards; may be empty
-	// DiscardNewer has Run give up what was signed since the backup, but for revocations.
+	Technician string // name of the technician whose key is restored; may be empty
+	// DiscardNewer discards the changes signed since the backup, except for revocations.
 	DiscardNewer bool
 
 	AdminKey
-	others []trust.Device
+	others []trust.Device // the other controllers
 	backup *warrenv1.Backup
 	state  *state.State
 	key    identity.NodeKey
 }
 
-// Prepare looks at a verified backup.
+// Prepare returns the Restoration for a verified backup and its state. It writes nothing.
 func Prepare(b *warrenv1.Backup, s *state.State) (*Restoration, error) {
 	key, err := identity.NodeKeyFromSeed(b.GetNodeKey())
 	if err != nil {
 		return nil, err
 	}
 	r := &Restoration{
-		Mesh: b.GetMeshName(), Name: b.GetName(), Made: time.UnixMilli(b.GetTime()), others: others(s.Log(), key.ID()),
+		Mesh: b.GetMeshName(), Name: b.GetName(), Made: time.UnixMilli(b.GetTime()), others: otherControllers(s.Log(), key.ID()),
 		backup: b, state: s, key: key,
 	}
-	kept := statedir.Technician{Seed: b.GetTechnicianKey()}
+
+	stored := statedir.Technician{Seed: b.GetTechnicianKey()}
 	if locked := b.GetLockedTechnicianKey(); len(locked) > 0 {
-		if err := json.Unmarshal(locked, &kept); err != nil {
+		if err := json.Unmarshal(locked, &stored); err != nil {
 			return nil, fault.New(fault.Invalid, "this backup cannot be used: %w", err)
 		}
 	}
-	if t, ok := s.Log().Technician(kept.Public()); ok && !t.Revoked {
+	if t, ok := s.Log().Technician(stored.Public()); ok && !t.Revoked {
 		r.Technician = t.Name
 	}
-	r.AdminKey = adminKey(s.Log(), kept)
+	r.AdminKey = newAdminKey(s.Log(), stored)
 	return r, nil
 }
 
-// Log is the trust log in the backup.
+// Log returns the trust log in the backup.
 func (r *Restoration) Log() *trust.Log { return r.state.Log() }
 
-// Removed are the controllers that lose their right to order.
-func (r *Restoration) Removed() []string { return names(r.others) }
+// Removed returns the names of the other controllers, which Run revokes as controllers.
+func (r *Restoration) Removed() []string { return deviceNames(r.others) }
 
-// LeavesNoAdmin tells that every admin's key was on a controller, and that the backup has none.
-func (r *Restoration) LeavesNoAdmin() bool { return !r.admin && !AdminOutlivesControllers(r.Log()) }
+// LeavesNoAdmin reports whether every admin's key was on a controller, and the backup has none.
+func (r *Restoration) LeavesNoAdmin() bool { return !r.isAdmin && !AdminOutlivesControllers(r.Log()) }
 
-// TooOld names the members that, as far as the backup knows, run a version which can forget a revocation.
+// TooOld returns the names of the members that, according to the backup, run a version that can
+// forget a revocation.
 func (r *Restoration) TooOld() []string {
 	remembers := map[string]bool{}
 	for _, f := range r.backup.GetFormats() {
@@ -130,55 +136,60 @@ func (r *Restoration) TooOld() []string {
 	return old
 }
 
-// Run makes the folder h what the backup says: the same controller, the only
-// one. The folder must be locked and belong to no mesh. What makes it a
-// member's is written last, so that it may be repeated if it is interrupted.
-func (r *Restoration) Run(h statedir.Files, recovery ed25519.PrivateKey, uid int, log *slog.Logger) error {
+// Run restores the backup into a state directory, as the same controller and the mesh's only one.
+// The directory must be locked and belong to no mesh. The membership file is written last, so an
+// interrupted run can be repeated. recoveryKey may be nil.
+func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, uid int, log *slog.Logger) error {
 	now := time.Now()
-	held := r.state.Log()
-	revocations, err := fence(held, r.others, "lost; "+r.Name+" was restored alone", r.seed, recovery, now)
+	trustLog := r.state.Log()
+	revocations, err := fenceControllers(trustLog, r.others, "lost; "+r.Name+" was restored alone", r.seed, recoveryKey, now)
 	if err != nil {
 		return err
 	}
-	if _, err := signer(held, r.seed, recovery); err != nil && (r.DiscardNewer || recovery != nil) {
+	if _, err := signingKey(trustLog, r.seed, recoveryKey); err != nil && (r.DiscardNewer || recoveryKey != nil) {
 		return needsSigner(err)
 	}
-	if err := h.Leave(); err != nil { // what an interrupted one left
+
+	if err := dir.Leave(); err != nil { // clean up after an interrupted run
 		return err
 	}
-	if err := h.SaveNodeKey(r.key); err != nil {
+	if err := dir.SaveNodeKey(r.key); err != nil {
 		return err
 	}
-	if err := resumed(h, held, r.state.Snapshot().Audit().Size(), r.seed, recovery); err != nil {
+	if err := saveResumption(dir, trustLog, r.state.Snapshot().Audit().Size(), r.seed, recoveryKey); err != nil {
 		return err
 	}
 	if r.Technician != "" {
-		if err := h.SaveTechnician(statedir.Technician{Seed: r.kept.Seed, Sealed: r.kept.Sealed, UID: uid}); err != nil {
+		if err := dir.SaveTechnician(statedir.Technician{Seed: r.stored.Seed, Sealed: r.stored.Sealed, UID: uid}); err != nil {
 			return err
 		}
 	}
-	cache, err := view.Open(held.Mesh(), h.View())
+
+	cache, err := view.Open(trustLog.Mesh(), dir.View())
 	if err != nil {
 		return err
 	}
 	if _, err := cache.Merge(&warrenv1.View{
-		Entries: held.Entries(0), Revocations: append(held.Revocations(), revocations...),
-		Changes: held.Changes(0), Policy: r.state.Policy(), Facts: r.backup.GetFacts(),
+		Entries: trustLog.Entries(0), Revocations: append(trustLog.Revocations(), revocations...),
+		Changes: trustLog.Changes(0), Policy: r.state.Policy(), Facts: r.backup.GetFacts(),
 	}); err != nil {
 		return fault.New(fault.Invalid, "%w", err)
 	}
-	err = store.Seed(store.Config{Dir: h.Dir().Raft(), Self: r.key.ID(), Mesh: held.Mesh(), Log: log}, r.backup.GetSnapshot())
+
+	err = store.Seed(store.Config{Dir: dir.Dir().Raft(), Self: r.key.ID(), Mesh: trustLog.Mesh(), Log: log}, r.backup.GetSnapshot())
 	if err != nil {
 		return fault.New(fault.Invalid, "%w", err)
 	}
-	if err := restoreFiles(h.Dir().Tickets(), r.backup.GetTickets()); err != nil {
+
+	if err := restoreFiles(dir.Dir().Tickets(), r.backup.GetTickets()); err != nil {
 		return err
 	}
-	if err := restoreFiles(h.Dir().Catalog(), r.backup.GetSensors()); err != nil {
+	if err := restoreFiles(dir.Dir().Catalog(), r.backup.GetSensors()); err != nil {
 		return err
 	}
-	return h.SaveMember(statedir.Member{
-		Mesh: held.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,
+
+	return dir.SaveMember(statedir.Member{
+		Mesh: trustLog.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,
 		Rescue: statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer},
 	})
 }

@@ -13,8 +13,9 @@ import (
 	"warren/node/fault"
 )
 
-// others are the controllers beside self.
-func others(log *trust.Log, self identity.NodeID) []trust.Device {
+// otherControllers returns all controllers but self. A restore or a recovery must fence them off,
+// so that they cannot continue the old cluster if they come back.
+func otherControllers(log *trust.Log, self identity.NodeID) []trust.Device {
 	var out []trust.Device
 	for _, id := range log.Controllers() {
 		if id == self {
@@ -22,14 +23,15 @@ func others(log *trust.Log, self identity.NodeID) []trust.Device {
 		}
 		d, ok := log.Device(id)
 		if !ok {
-			d.ID, d.Name = id, id.Short()
+			d.ID = id
+			d.Name = id.Short()
 		}
 		out = append(out, d)
 	}
 	return out
 }
 
-func names(list []trust.Device) []string {
+func deviceNames(list []trust.Device) []string {
 	var out []string
 	for _, d := range list {
 		out = append(out, d.Name)
@@ -37,17 +39,19 @@ func names(list []trust.Device) []string {
 	return out
 }
 
-// fence signs that the others order no more. technician is the seed of a key
-// that may be an admin's, recovery the recovery key; either may be missing.
-func fence(log *trust.Log, list []trust.Device, reason string, technician []byte, recovery ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
+// fenceControllers signs a revocation of the controller role for each machine in list. It needs
+// either recoveryKey, or a technicianSeed that is an admin's.
+func fenceControllers(log *trust.Log, list []trust.Device, reason string, technicianSeed []byte, recoveryKey ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
 	if len(list) == 0 {
 		return nil, nil
 	}
-	key, err := signer(log, technician, recovery)
+
+	key, err := signingKey(log, technicianSeed, recoveryKey)
 	if err != nil {
-		return nil, fault.New(fault.Denied, "the mesh has other controllers (%s), and %w", strings.Join(names(list), ", "), err).
+		return nil, fault.New(fault.Denied, "the mesh has other controllers (%s), and %w", strings.Join(deviceNames(list), ", "), err).
 			Try("--recovery-key FILE, or have an admin revoke them first").Because("no-key")
 	}
+
 	var out []*warrenv1.Statement
 	for _, d := range list {
 		s, err := trust.SignRevocation(log.Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:], reason, now, key)
@@ -62,12 +66,15 @@ func fence(log *trust.Log, list []trust.Device, reason string, technician []byte
 	return out, nil
 }
 
-func signer(log *trust.Log, technician []byte, recovery ed25519.PrivateKey) (ed25519.PrivateKey, error) {
-	if recovery != nil {
-		return recovery, log.CheckRecoveryKey(recovery)
+// signingKey returns the recovery key if one is given, and otherwise the technician's key if that
+// technician is an admin.
+func signingKey(log *trust.Log, technicianSeed []byte, recoveryKey ed25519.PrivateKey) (ed25519.PrivateKey, error) {
+	if recoveryKey != nil {
+		return recoveryKey, log.CheckRecoveryKey(recoveryKey)
 	}
-	if len(technician) == ed25519.SeedSize {
-		key := ed25519.NewKeyFromSeed(technician)
+
+	if len(technicianSeed) == ed25519.SeedSize {
+		key := ed25519.NewKeyFromSeed(technicianSeed)
 		public, _ := key.Public().(ed25519.PublicKey)
 		if t, ok := log.Technician(public); ok && t.Admin && !t.Revoked {
 			return key, nil
@@ -78,7 +85,7 @@ func signer(log *trust.Log, technician []byte, recovery ed25519.PrivateKey) (ed2
 
 var errNoAdmin = errors.New("no admin's key is here to remove them from the controllers")
 
-// needsSigner is the error of signer where members are to give up a part of their history.
+// needsSigner converts an error of signingKey for the case that members must discard newer changes.
 func needsSigner(err error) error {
 	if errors.Is(err, errNoAdmin) {
 		err = errors.New("members give up newer changes only on an admin's word, and no admin's key is here")
@@ -86,4 +93,4 @@ func needsSigner(err error) error {
 	return fault.New(fault.Denied, "%w", err).Try("--recovery-key FILE, with this mesh's recovery key").Because("no-key")
 }
 
-func missing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
+func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

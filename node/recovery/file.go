@@ -12,7 +12,8 @@ import (
 	"warren/node/fault"
 )
 
-// Locks are what a file is encrypted for: a passphrase or age recipients.
+// Locks says how to encrypt a backup file: for age recipients if there are any, and otherwise with
+// the passphrase.
 type Locks struct {
 	Passphrase string
 	Recipients []string
@@ -34,9 +35,10 @@ func (l Locks) Write(b *warrenv1.Backup) ([]byte, error) {
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "the passphrase: %w", err)
 		}
-		r.SetWorkFactor(work)
+		r.SetWorkFactor(scryptWorkFactor)
 		to = append(to, r)
 	}
+
 	var out bytes.Buffer
 	if err := archive.Seal(&out, b, to...); err != nil {
 		return nil, err
@@ -44,36 +46,38 @@ func (l Locks) Write(b *warrenv1.Backup) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Keys are what opens a file.
+// Keys says how to decrypt a backup file: with identities if there are any, and otherwise with the
+// passphrase.
 type Keys struct {
 	Passphrase string
 	// Identities is the text of an age identity file.
 	Identities []byte
 }
 
-// mark is the byte-order mark that some editors begin a file with. The first
-// format's backups have it in the passphrase where it was in the file.
-const mark = "\ufeff"
+// byteOrderMark is written by some editors at the start of a file. Backups of the first format
+// include it in the passphrase if the passphrase's file had it.
+const byteOrderMark = "\ufeff"
 
 // Read decrypts a backup and verifies it.
 func (k Keys) Read(file []byte) (*Restoration, error) {
-	var with []age.Identity
+	var identities []age.Identity
 	if len(k.Identities) > 0 {
 		list, err := parseIdentities(k.Identities)
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "the age identity: %w", err)
 		}
-		with = list
+		identities = list
 	} else {
-		for _, text := range []string{k.Passphrase, mark + k.Passphrase} {
+		for _, text := range []string{k.Passphrase, byteOrderMark + k.Passphrase} {
 			i, err := age.NewScryptIdentity(text)
 			if err != nil {
 				return nil, fault.New(fault.Invalid, "the passphrase: %w", err)
 			}
-			with = append(with, i)
+			identities = append(identities, i)
 		}
 	}
-	b, s, err := archive.Open(file, with...)
+
+	b, s, err := archive.Open(file, identities...)
 	switch {
 	case errors.Is(err, archive.ErrKey):
 		return nil, fault.New(fault.Denied, "the passphrase or identity does not open this backup").Because("key").
@@ -85,14 +89,15 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 	case err != nil:
 		return nil, fault.New(fault.Invalid, "this backup cannot be used: %w", err)
 	}
-	if !knows(s.Log(), k.Identities) {
+
+	if !identityMatchesMesh(s.Log(), k.Identities) {
 		return nil, fault.New(fault.Denied, "this is a backup of another mesh than that key's, so it was not used").Because("altered").
 			Try("another copy of it; if the key's file was typed, check its line mesh id")
 	}
 	return Prepare(b, s)
 }
 
-// NeedsPassphrase tells whether a file was written for a passphrase.
+// NeedsPassphrase reports whether a backup file is encrypted with a passphrase.
 func NeedsPassphrase(file []byte) bool {
 	header, _, _ := bytes.Cut(file, []byte("\n---"))
 	return bytes.Contains(header, []byte("\n-> scrypt "))

@@ -22,23 +22,26 @@ import (
 // encryptionOverhead is more than age adds to the largest backup, in bytes.
 const encryptionOverhead = 1 << 20
 
-// addFiles adds what people have entered and controllers keep outside Raft: tickets and sensors.
-// A file that cannot be read, or that would make the backup too large to restore, is counted and
-// left out, because the keys and the trust log matter more.
+// addFiles adds to a backup the users' data that controllers keep outside Raft: tickets and
+// sensors. A file that cannot be read, or that would make the backup too large to restore, is
+// counted and left out, because the keys and the trust log matter more.
 func addFiles(b *warrenv1.Backup, dir platform.Dir) {
 	b.Tickets, b.TicketsLeftOut = ticketFiles(dir.Tickets())
 	b.Sensors, b.SensorsLeftOut = catalog.SensorFiles(dir.Catalog())
+
 	excess := proto.Size(b) + encryptionOverhead - archive.MaxSize
 	b.SensorsLeftOut += dropFiles(b.GetSensors(), &excess)
 	b.TicketsLeftOut += dropFiles(b.GetTickets(), &excess)
 }
 
-// ticketFiles copies the help desk's files as they are, since the desk skips what is damaged in them.
+// ticketFiles reads the help desk's files unchecked, since the help desk skips damaged parts
+// itself.
 func ticketFiles(dir string) (files map[string][]byte, unread uint32) {
 	entries, err := os.ReadDir(dir)
-	if err != nil && !missing(err) {
+	if err != nil && !isNotExist(err) {
 		unread++
 	}
+
 	files = map[string][]byte{}
 	for _, entry := range entries {
 		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
@@ -51,7 +54,7 @@ func ticketFiles(dir string) (files map[string][]byte, unread uint32) {
 	return files, unread
 }
 
-// dropFiles removes files, and subtracts their sizes from excess, while that is positive.
+// dropFiles removes files and subtracts their sizes from excess, until excess is not positive.
 func dropFiles(files map[string][]byte, excess *int) (dropped uint32) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if *excess <= 0 {
@@ -64,26 +67,26 @@ func dropFiles(files map[string][]byte, excess *int) (dropped uint32) {
 	return dropped
 }
 
-// Omissions says what addFiles has left out of a backup, a sentence each.
+// Omissions returns a sentence for each kind of file that addFiles has left out of a backup.
 func Omissions(b *warrenv1.Backup) []string {
 	var sentences []string
 	if n := b.GetTicketsLeftOut(); n > 0 {
-		sentences = append(sentences, "the backup lacks "+counted(n, "ticket file")+" that could not be read or did not fit; check fleet/tickets in the controller's state folder")
+		sentences = append(sentences, "the backup lacks "+countNoun(n, "ticket file")+" that could not be read or did not fit; check fleet/tickets in the controller's state folder")
 	}
 	if n := b.GetSensorsLeftOut(); n > 0 {
-		sentences = append(sentences, "the backup lacks sensors of "+counted(n, "source")+", whose file was damaged or did not fit; check their areas and desired settings with warren sensors")
+		sentences = append(sentences, "the backup lacks sensors of "+countNoun(n, "source")+", whose file was damaged or did not fit; check their areas and desired settings with warren sensors")
 	}
 	return sentences
 }
 
-func counted(n uint32, noun string) string {
+func countNoun(n uint32, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// Omissions says what will be missing after the restore, a sentence each.
+// Omissions returns a sentence for each kind of data that will be missing after the restore.
 func (r *Restoration) Omissions() []string {
 	sentences := Omissions(r.backup)
 	if len(r.backup.GetSensors()) == 0 && r.hasBroker() {
@@ -102,7 +105,7 @@ func (r *Restoration) hasBroker() bool {
 	return false
 }
 
-// restoreFiles writes files below dir, and skips a name that would leave it.
+// restoreFiles writes files below dir, and skips names that point outside dir.
 func restoreFiles(dir string, files map[string][]byte) error {
 	for name, content := range files {
 		if !filepath.IsLocal(name) {

@@ -11,59 +11,62 @@ import (
 	"warren/node/view"
 )
 
-// AdminKey is the technician's key that a backup or a survivor has. If it is an admin's, it
-// signs that the other controllers are out and that the audit log goes on from an older state.
+// AdminKey is the technician's key from a backup or from a surviving controller. If it is an
+// admin's, it signs the revocation of the other controllers, and the statement that the audit log
+// continues from an older state.
 type AdminKey struct {
-	kept  statedir.Technician
-	seed  []byte
-	admin bool
+	stored  statedir.Technician
+	seed    []byte // nil while the key is locked
+	isAdmin bool
 }
 
-func adminKey(log *trust.Log, kept statedir.Technician) AdminKey {
-	t, _ := log.Technician(kept.Public())
-	return AdminKey{kept: kept, seed: kept.Seed, admin: t.Admin && !t.Revoked}
+func newAdminKey(log *trust.Log, stored statedir.Technician) AdminKey {
+	t, _ := log.Technician(stored.Public())
+	return AdminKey{stored: stored, seed: stored.Seed, isAdmin: t.Admin && !t.Revoked}
 }
 
-// Locked tells that it is an admin's, and cannot sign without its passphrase.
-func (k *AdminKey) Locked() bool { return k.admin && k.seed == nil }
+// Locked reports whether the key is an admin's, and needs its passphrase before it can sign.
+func (k *AdminKey) Locked() bool { return k.isAdmin && k.seed == nil }
 
-// Unlock lets a locked key sign. It stays encrypted on disk.
+// Unlock decrypts a locked key with its passphrase. The key stays encrypted on disk.
 func (k *AdminKey) Unlock(text string) (err error) {
-	k.seed, err = passphrase.Open(k.kept.Sealed, text)
+	k.seed, err = passphrase.Open(k.stored.Sealed, text)
 	return err
 }
 
-// Key is the key itself, once it is not locked.
+// Key returns the private key, which must not be locked.
 func (k *AdminKey) Key() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k.seed) }
 
-// OwnKey reads the key of the admin who works from a machine. No node has to run.
-func OwnKey(h statedir.Files) (AdminKey, error) {
-	none := fault.New(fault.Denied, "no admin works from this machine").Try("again on an admin's machine, or with --recovery-key FILE")
-	log, err := heldLog(h)
-	kept, errKey := h.Technician()
-	if err = cmp.Or(err, errKey); missing(err) {
-		return AdminKey{}, none
+// OwnKey reads the key of the admin who works from this machine. The node need not be running.
+func OwnKey(dir statedir.Files) (AdminKey, error) {
+	errNoKey := fault.New(fault.Denied, "no admin works from this machine").Try("again on an admin's machine, or with --recovery-key FILE")
+	log, err := loadTrustLog(dir)
+	stored, errKey := dir.Technician()
+	if err = cmp.Or(err, errKey); isNotExist(err) {
+		return AdminKey{}, errNoKey
 	} else if err != nil {
 		return AdminKey{}, err
 	}
-	if log != nil && adminKey(log, kept).admin {
-		return adminKey(log, kept), nil
+
+	if log != nil && newAdminKey(log, stored).isAdmin {
+		return newAdminKey(log, stored), nil
 	}
-	return AdminKey{}, none
+	return AdminKey{}, errNoKey
 }
 
-// CheckKey says why a key is not the recovery key of the folder's mesh. Any key passes where there is no mesh.
-func CheckKey(h statedir.Files, key ed25519.PrivateKey) error {
-	log, _ := heldLog(h)
+// CheckKey returns an error if key is not the recovery key of the state directory's mesh. Any key
+// passes if there is no mesh.
+func CheckKey(dir statedir.Files, key ed25519.PrivateKey) error {
+	log, _ := loadTrustLog(dir)
 	if log == nil {
 		return nil
 	}
 	return log.CheckRecoveryKey(key)
 }
 
-// heldLog reads a folder's trust log, which is nil until the machine is admitted.
-func heldLog(h statedir.Files) (*trust.Log, error) {
-	m, err := h.Member()
+// loadTrustLog reads a state directory's trust log, which is nil until the machine is admitted.
+func loadTrustLog(dir statedir.Files) (*trust.Log, error) {
+	m, err := dir.Member()
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +74,8 @@ func heldLog(h statedir.Files) (*trust.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	cache, err := view.Open(mesh, h.View())
+
+	cache, err := view.Open(mesh, dir.View())
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,0 @@
-//go:build !race
-
-package recovery
-
-// work is how hard it is to guess a passphrase, as a power of two.
-const work = 18
