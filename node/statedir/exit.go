@@ -7,16 +7,17 @@ import (
 	"warren/node/platform"
 )
 
+// chosenExit is the stored choice of the exit through which this machine reaches the internet.
 type chosenExit struct {
 	Name string `json:"name"`
-	// Node keeps the choice out of the next mesh: an older version's leave does not
-	// know this file.
+	// Node ties the choice to this node key, so that it does not carry over to the next mesh. An
+	// older version does not delete this file when it leaves a mesh.
 	Node string `json:"node"`
 }
 
 func (f Files) exitPath() string { return f.dir.Path("exit") }
 
-// Exit is the name of the exit that this machine uses; empty is none.
+// Exit returns the name of the exit that this machine uses, or "" if it uses none.
 func (f Files) Exit() (string, error) {
 	var chosen chosenExit
 	switch err := f.readJSON(f.exitPath(), &chosen); {
@@ -25,6 +26,7 @@ func (f Files) Exit() (string, error) {
 	case err != nil:
 		return "", err
 	}
+
 	key, err := f.NodeKey()
 	if err != nil || key.ID().String() != chosen.Node {
 		return "", err
@@ -37,6 +39,7 @@ func (f Files) SaveExit(name string) error {
 	if name == "" {
 		return platform.Remove(f.exitPath())
 	}
+
 	key, err := f.NodeKey()
 	if err != nil {
 		return err

@@ -16,25 +16,25 @@ import (
 	"warren/node/platform"
 )
 
-// Files is one state folder.
+// Files gives access to the files in one state directory.
 type Files struct{ dir platform.Dir }
 
-// At names the folder; it need not exist.
+// At returns the Files of dir, which need not exist.
 func At(dir platform.Dir) Files { return Files{dir} }
 
-// Dir is the folder.
+// Dir returns the state directory.
 func (f Files) Dir() platform.Dir { return f.dir }
 
 func (f Files) tunnelPath() string { return f.dir.Path("tunnel.key") }
 func (f Files) memberPath() string { return f.dir.Path("member") }
 
-// NodeKey reads the machine's identity. The error is fs.ErrNotExist where
-// there is none.
+// NodeKey reads the machine's identity. The error is fs.ErrNotExist if there is none.
 func (f Files) NodeKey() (identity.NodeKey, error) {
-	seed, err := f.read(f.dir.NodeKey())
+	seed, err := f.readFile(f.dir.NodeKey())
 	if err != nil {
 		return identity.NodeKey{}, err
 	}
+
 	key, err := identity.NodeKeyFromSeed(seed)
 	if err != nil {
 		return identity.NodeKey{}, fault.New(fault.Invalid, "%s: %w", f.dir.NodeKey(), err)
@@ -48,6 +48,7 @@ func (f Files) EnsureNodeKey() (identity.NodeKey, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
 	}
+
 	if key, err = identity.NewNodeKey(); err != nil {
 		return key, err
 	}
@@ -59,62 +60,62 @@ func (f Files) SaveNodeKey(key identity.NodeKey) error {
 	return platform.WriteFile(f.dir.NodeKey(), key.Seed(), 0o600)
 }
 
-// Member says what this machine is in which mesh.
+// Member is this machine's membership: its mesh, name and role.
 type Member struct {
 	Mesh     string `json:"mesh"`
 	MeshName string `json:"mesh_name"`
 	Name     string `json:"name"`
 	Role     string `json:"role"`
-	// Founder tells that the mesh was founded in this folder: it alone may
-	// begin a Raft cluster.
+	// Founder is true if the mesh was founded in this directory. Only the founder may bootstrap a
+	// Raft cluster.
 	Founder bool `json:"founder,omitempty"`
-	// Pending is set while the claim waits for approval.
+	// Pending is set while the machine's request to join waits for approval.
 	Pending *Pending `json:"pending,omitempty"`
-	// Controllers the invite named, for a first contact, and those that were verified at other addresses since.
+	// Controllers are the addresses from the invite, for the first contact, and the addresses at
+	// which controllers have been verified since.
 	Controllers []Controller `json:"controllers"`
-	// OwnerUID is the local user who joined a machine of their own (BYOD); 0
-	// elsewhere.
+	// OwnerUID is the local user who joined a private machine (BYOD), and 0 on other machines.
 	OwnerUID int `json:"owner_uid,omitempty"`
-	// Rescue is zero but on a controller that was restored or recovered.
+	// Rescue is set only on a controller that was restored or recovered.
 	Rescue Rescue `json:"rescue,omitzero"`
-	// Version is that of the program which a controller has run since Upgraded.
+	// Version is the version of warren that a controller has run since the time Upgraded.
 	Version  string    `json:"version,omitempty"`
 	Upgraded time.Time `json:"upgraded,omitzero"`
 }
 
-// Rescue is what the last restore or recovery of a controller has left for its node to do.
+// Rescue describes the work that remains for the node after a controller's restore or recovery.
 type Rescue struct {
 	Time time.Time `json:"time"`
-	// Pending is set until the node has asked the members for what was signed before Time.
+	// Pending is set until the node has asked the members for the changes signed before Time.
 	Pending bool `json:"pending,omitempty"`
-	// DiscardNewer says that only revocations are taken from them.
+	// DiscardNewer says that only revocations are accepted from the members.
 	DiscardNewer bool `json:"discard_newer,omitempty"`
 	// From is the ID of the one member whose history counts, if an admin has chosen one.
 	From string `json:"from,omitempty"`
-	// Fenced are the IDs of the controllers that only the members knew of, so that nobody has revoked them.
+	// Fenced are the IDs of controllers that only the members knew of, so nobody has revoked them.
 	Fenced []string `json:"fenced,omitempty"`
 }
 
 // Pending is an enrolment under way.
 type Pending struct {
-	// Invite is its id.
+	// Invite is the invite's ID.
 	Invite []byte `json:"invite"`
-	// Offer and Claim are the statements of invite and claim, protobuf.
+	// Offer and Claim are the signed invite and this machine's signed claim on it, as protobuf.
 	Offer  []byte `json:"offer"`
 	Claim  []byte `json:"claim"`
 	Phrase string `json:"phrase"`
-	// Approval tells that a person has to approve.
+	// Approval is true if a person has to approve the claim.
 	Approval bool `json:"approval"`
-	// Link is the whole link, for as long as no controller has taken the claim. Beside it only
-	// Invite is set then, and Facts, which the claim is going to have.
+	// Link is the whole invite link, until a controller has accepted the claim. While it is set,
+	// the only other fields in use are Invite, and Facts, which will go into the claim.
 	Link  string            `json:"link,omitempty"`
 	Facts map[string]string `json:"facts,omitempty"`
 }
 
-// KeepsLink tells that the machine has a link that it could not use yet.
+// KeepsLink reports whether the machine has an invite link that it could not use yet.
 func (m Member) KeepsLink() bool { return m.Pending != nil && m.Pending.Link != "" }
 
-// Controller is where to find one.
+// Controller is the node ID and the address of a controller.
 type Controller struct {
 	Node    string `json:"node"`
 	Address string `json:"address"`
@@ -123,8 +124,7 @@ type Controller struct {
 // MeshID parses Mesh.
 func (m Member) MeshID() (identity.MeshID, error) { return identity.ParseMeshID(m.Mesh) }
 
-// Member reads the membership; fs.ErrNotExist where the folder belongs to no
-// mesh.
+// Member reads the membership. The error is fs.ErrNotExist if the directory belongs to no mesh.
 func (f Files) Member() (Member, error) {
 	var m Member
 	return m, f.readJSON(f.memberPath(), &m)
@@ -133,10 +133,11 @@ func (f Files) Member() (Member, error) {
 // SaveMember stores the membership.
 func (f Files) SaveMember(m Member) error { return f.writeJSON(f.memberPath(), m) }
 
-// maxControllers bounds the stored addresses. The oldest make room.
+// maxControllers limits the stored addresses. The oldest are dropped first.
 const maxControllers = 32
 
-// AddControllers stores where controllers were found. A running node reads that once no controller answers.
+// AddControllers stores addresses at which controllers were found. A running node reads them when
+// no controller responds.
 func (f Files) AddControllers(found []Controller) error {
 	m, err := f.Member()
 	if err != nil || len(found) == 0 {
@@ -149,23 +150,25 @@ func (f Files) AddControllers(found []Controller) error {
 	return f.SaveMember(m)
 }
 
-// View is the storage of the machine's View.
+// View returns the storage of the machine's View, its verified copy of the mesh's state.
 func (f Files) View() ViewFile { return ViewFile{f} }
 
-// ViewFile is a view.Folder.
+// ViewFile implements view.Folder. It stores either a whole View, or only a tail: the part that is
+// not in the packed trust log in LogDir.
 type ViewFile struct{ files Files }
 
 func (f Files) viewTailPath() string { return f.dir.Path("view-tail") }
 
-// Load reads the stored View; nil where there is none. The whole View counts before a tail: an
-// older version has written it since, or the tail was never acknowledged. A damaged tail counts as
-// none.
+// Load reads the stored View, or returns nil if there is none. If both files exist, the whole View
+// wins: either an older version has written it since, or the tail was never acknowledged. A damaged
+// tail counts as missing.
 func (v ViewFile) Load() ([]byte, error) {
-	data, err := v.files.read(v.files.dir.View())
+	data, err := v.files.readFile(v.files.dir.View())
 	if !errors.Is(err, fs.ErrNotExist) {
 		return data, err
 	}
-	data, err = v.files.read(v.files.viewTailPath())
+
+	data, err = v.files.readFile(v.files.viewTailPath())
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, platform.ErrCorrupt) {
 		return nil, nil
 	}
@@ -182,7 +185,7 @@ func (v ViewFile) StoreTail(data []byte) error {
 	return writeInstead(v.files.viewTailPath(), v.files.dir.View(), data)
 }
 
-// LogDir is the folder of a packed log.
+// LogDir returns the directory of the packed trust log.
 func (v ViewFile) LogDir() string { return v.files.dir.Path("trust") }
 
 // writeInstead writes the state file at path, and then removes the other one.
@@ -190,6 +193,7 @@ func writeInstead(path, other string, data []byte) error {
 	if err := platform.WriteFile(path, data, 0o600); err != nil {
 		return err
 	}
+
 	for _, name := range []string{other, other + platform.PreviousSuffix} {
 		if _, err := os.Lstat(name); err == nil {
 			return platform.Remove(other)
@@ -198,16 +202,16 @@ func writeInstead(path, other string, data []byte) error {
 	return nil
 }
 
-// AuditQueue is the storage of this machine's notes of its sessions.
+// AuditQueue returns the storage of the session notes that are not in the audit log yet.
 func (f Files) AuditQueue() AuditQueueFile { return AuditQueueFile{f} }
 
 func (f Files) auditQueuePath() string  { return f.dir.Path("notebook") }
 func (f Files) checkpointsPath() string { return f.dir.Path("checkpoints") }
 
-// AuditQueueFile is an auditqueue.Storage.
+// AuditQueueFile implements auditqueue.Storage.
 type AuditQueueFile struct{ files Files }
 
-// Load reads the audit queue; nil where there is none.
+// Load reads the audit queue, or returns nil if there is none.
 func (f AuditQueueFile) Load() (data []byte, old bool, err error) {
 	data, old, err = platform.ReadFile(f.files.auditQueuePath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -221,29 +225,28 @@ func (f AuditQueueFile) Store(data []byte) error {
 	return platform.WriteFile(f.files.auditQueuePath(), data, 0o600)
 }
 
-// Checkpoints reads what this machine remembers of the audit log; nil where
-// there is nothing.
+// Checkpoints reads the stored audit log checkpoints, or returns nil if there are none.
 func (f Files) Checkpoints() ([]byte, error) {
-	data, err := f.read(f.checkpointsPath())
+	data, err := f.readFile(f.checkpointsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	return data, err
 }
 
-// SaveCheckpoints stores what this machine remembers of the audit log.
+// SaveCheckpoints stores the audit log checkpoints that this machine has seen.
 func (f Files) SaveCheckpoints(data []byte) error {
 	return platform.WriteFile(f.checkpointsPath(), data, 0o600)
 }
 
 func (f Files) consolePath() string { return f.dir.Path("console.key") }
 
-// ConsoleKey reads the key by which the console knows the bearers it gave;
-// fs.ErrNotExist where there is none.
-func (f Files) ConsoleKey() ([]byte, error) { return f.read(f.consolePath()) }
+// ConsoleKey reads the key with which the console authenticates the tokens that it has issued. The
+// error is fs.ErrNotExist if there is none.
+func (f Files) ConsoleKey() ([]byte, error) { return f.readFile(f.consolePath()) }
 
-// EnsureConsoleKey is ConsoleKey, or makes one; where the file is damaged, all
-// bearers end.
+// EnsureConsoleKey reads the console's key or creates one. A damaged key is replaced, which
+// invalidates all tokens.
 func (f Files) EnsureConsoleKey() ([]byte, error) {
 	const size = 32
 	key, err := f.ConsoleKey()
@@ -253,6 +256,7 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 	case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, platform.ErrCorrupt):
 		return nil, err
 	}
+
 	key = make([]byte, size)
 	if _, err := rand.Read(key); err != nil {
 		return nil, fmt.Errorf("make console key: %w", err)
@@ -260,10 +264,10 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 	if err := platform.WriteFile(f.consolePath(), key, 0o600); err != nil && !disk.Unwritable(err) {
 		return nil, err
 	}
-	return key, nil // where it is not on disk, bearers end with the node
+	return key, nil // if the key could not be written, tokens last until the node stops
 }
 
-// Files are the paths of the state files there may be, the marker first.
+// Files returns the paths of all possible state files, the membership file first.
 func (f Files) Files() []string {
 	return []string{
 		f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(),
@@ -272,36 +276,38 @@ func (f Files) Files() []string {
 	}
 }
 
-// HostKeysPath is the state file of the SSH keys of adopted hosts.
+// HostKeysPath returns the path of the file with the SSH keys of adopted hosts.
 func (f Files) HostKeysPath() string { return f.dir.Path("host-keys") }
 
-// NeighboursPath is a gateway's state file of the MAC addresses of its hosts.
+// NeighboursPath returns the path of a gateway's file with the MAC addresses of its hosts.
 func (f Files) NeighboursPath() string { return f.dir.Path("neighbours") }
 
-// ForwardsPath is the state file of the forwards that are kept.
+// ForwardsPath returns the path of the file with the saved port forwards.
 func (f Files) ForwardsPath() string {
 	return f.dir.Path("forwards")
 }
 
-// PasskeysPath is the state file of the passkeys that sign in under the public name.
+// PasskeysPath returns the path of the file with the passkeys that sign in under the public name.
 func (f Files) PasskeysPath() string { return f.dir.Path("passkeys") }
 
-// PublicNamePath is the state file of a technician's public name, with the key of its ACME account.
+// PublicNamePath returns the path of the file with a technician's public name and its ACME
+// account key.
 func (f Files) PublicNamePath() string { return f.dir.Path("public-name") }
 
-// PublicKeyPairPath is the state file of that name's certificate and private key.
+// PublicKeyPairPath returns the path of the public name's certificate and private key.
 func (f Files) PublicKeyPairPath() string { return f.dir.Path("public-name.key") }
 
-// PublicCertificatePath is a plain PEM file of that certificate, which monitoring watches.
+// PublicCertificatePath returns the path of a plain PEM copy of that certificate, for monitoring.
 func (f Files) PublicCertificatePath() string { return f.dir.Path("public-name.pem") }
 
-// Leave removes every trace of membership, keys included, the marker first.
+// Leave removes every trace of membership, including the keys. The membership file goes first.
 func (f Files) Leave() error {
 	for _, path := range f.Files() {
 		if err := platform.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("remove %s: %w", path, err)
 		}
 	}
+
 	var errs []error
 	// The last three are a technician's copies for use without controllers.
 	for _, path := range []string{f.View().LogDir(), f.dir.Raft(), f.dir.Fleet(), f.PublicCertificatePath(), f.dir.Path("register"), f.dir.Path("secrets"), f.dir.Path("continuity")} {
@@ -310,13 +316,13 @@ func (f Files) Leave() error {
 	return errors.Join(append(errs, f.EndTerminals())...)
 }
 
-func (f Files) read(path string) ([]byte, error) {
+func (f Files) readFile(path string) ([]byte, error) {
 	data, _, err := platform.ReadFile(path)
 	return data, err
 }
 
 func (f Files) readJSON(path string, into any) error {
-	data, err := f.read(path)
+	data, err := f.readFile(path)
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 
 func (f Files) proxyPath() string { return f.dir.Path("proxy") }
 
-// Proxy is the web proxy of this machine, or nil. It is the first of: the option that is given,
-// the option that was kept, the environment's proxy, and that of the environment in which the
-// machine joined.
+// Proxy returns this machine's web proxy, or nil. In order of precedence, that is the given --proxy
+// option, the stored option, the proxy in the current environment, or the proxy from the
+// environment in which the machine joined.
 func (f Files) Proxy(option string) (*webproxy.Proxy, error) {
 	if option != "" {
 		p, err := webproxy.Parse(option)
@@ -23,22 +23,24 @@ func (f Files) Proxy(option string) (*webproxy.Proxy, error) {
 		}
 		return p, nil
 	}
-	var kept *webproxy.Proxy
-	if err := f.readJSON(f.proxyPath(), &kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
+
+	var stored *webproxy.Proxy
+	if err := f.readJSON(f.proxyPath(), &stored); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if kept != nil && !kept.Optional {
-		return kept, nil
+	if stored != nil && !stored.Optional {
+		return stored, nil
 	}
-	return cmp.Or(webproxy.FromEnvironment(), kept), nil
+	return cmp.Or(webproxy.FromEnvironment(), stored), nil
 }
 
-// SaveProxy keeps a proxy for the node; nil keeps none. The one before is removed, so that no
-// earlier generation holds its password.
+// SaveProxy stores a proxy for the node, or none if p is nil. It removes the old file first, so
+// that the old password does not survive in the file's previous generation.
 func (f Files) SaveProxy(p *webproxy.Proxy) error {
 	if err := platform.Remove(f.proxyPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	if p == nil {
 		return nil
 	}

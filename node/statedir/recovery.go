@@ -13,7 +13,7 @@ import (
 	"warren/node/fault"
 )
 
-// RecoveryText is the file of a recovery key, for the mesh with that name and ID.
+// RecoveryText returns the printable text of a recovery key, for the mesh with that name and ID.
 func RecoveryText(name, mesh string, key ed25519.PrivateKey) []byte {
 	code := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(key.Seed())
 	var groups []string
@@ -22,6 +22,7 @@ func RecoveryText(name, mesh string, key ed25519.PrivateKey) []byte {
 		code = code[4:]
 	}
 	groups = append(groups, code)
+
 	return fmt.Appendf(nil, `Recovery key of the warren mesh %q
 mesh id %s
 
@@ -33,29 +34,31 @@ delete this file.
 `, name, mesh, strings.Join(groups, "-"))
 }
 
-// ReadRecoveryKey finds the key in the text that init wrote, or in what somebody
-// has typed from paper: in one line or several, with anything between its groups.
+// ReadRecoveryKey finds the key in the output of RecoveryText, or in a text typed from paper. The
+// key may be on one line or several, with any separators between its groups.
 func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
 	plain := strings.ReplaceAll(string(policy.Text(text)), "\r", "")
 	amidText := regexp.MustCompile(`(\w{4}-){12}\w{4}`).FindAllString(plain, -1)
 	for _, part := range slices.Concat(strings.Split(plain, "\n"), strings.Split(plain, "\n\n"), amidText) {
-		if seed := seedIn(part); len(seed) == ed25519.SeedSize {
+		if seed := parseSeed(part); len(seed) == ed25519.SeedSize {
 			return ed25519.NewKeyFromSeed(seed), nil
 		}
 	}
+
 	return nil, fault.New(fault.Invalid, "this file contains no recovery key, which has 13 groups of four letters and digits").
 		Try("the file recovery.txt that warren init wrote")
 }
 
-// seedIn reads a text of nothing but groups of four.
-func seedIn(text string) []byte {
+// parseSeed decodes a text that consists only of groups of four base32 characters.
+func parseSeed(text string) []byte {
 	groups := strings.FieldsFunc(strings.ToUpper(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	for _, g := range groups {
 		if len(g)%4 != 0 {
 			return nil
 		}
 	}
-	// No key has these digits, which look like letters.
+
+	// Base32 lacks these digits, so they are mistyped letters.
 	code := strings.NewReplacer("0", "O", "1", "I", "8", "B").Replace(strings.Join(groups, ""))
 	seed, _ := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(code)
 	return seed

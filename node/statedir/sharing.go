@@ -11,15 +11,15 @@ import (
 type Sharing struct {
 	On   bool      `json:"on"`
 	Time time.Time `json:"time"`
-	// Node is the identity that the answer was given for. An older version's leave
-	// does not know this file, and the answer must not carry over to the next mesh.
+	// Node ties the answer to this node key, so that it does not carry over to the next mesh. An
+	// older version does not delete this file when it leaves a mesh.
 	Node string `json:"node"`
 }
 
 func (f Files) sharingPath() string { return f.dir.Path("sharing") }
 
-// Sharing reads the owner's answer. A damaged file is no answer: the generation
-// before may be a consent that was withdrawn.
+// Sharing reads the owner's answer. A damaged file counts as no answer, because its previous
+// generation may hold a consent that was withdrawn.
 func (f Files) Sharing() (s Sharing, answered bool) {
 	data, recovered, err := platform.ReadFile(f.sharingPath())
 	if err != nil || recovered || json.Unmarshal(data, &s) != nil {
@@ -37,6 +37,7 @@ func (f Files) SaveSharing(on bool, now time.Time) error {
 	if err != nil {
 		return err
 	}
+
 	err = f.writeJSON(f.sharingPath(), Sharing{On: on, Time: now, Node: key.ID().String()})
 	if err != nil && !on {
 		_ = platform.Remove(f.sharingPath()) // ends the consent on a full disk too

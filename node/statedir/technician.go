@@ -6,23 +6,23 @@ import (
 	"errors"
 )
 
-// Technician is the key of a person, and which local user may have it used. It has either
-// Seed or Sealed.
+// Technician is a person's signing key, and the local user (UID) who may sign with it. Either Seed
+// or Sealed is set.
 type Technician struct {
 	Seed   []byte
 	Sealed *SealedKey
 	UID    int
 }
 
-// SealedKey is a key with a passphrase. See package passphrase.
+// SealedKey is a key that is encrypted with a passphrase. See package passphrase.
 type SealedKey struct {
 	Public ed25519.PublicKey `json:"public"`
-	// Passphrase and Recovery are age files of the seed. Only admins have the second.
+	// Passphrase and Recovery are age-encrypted copies of the seed. Only admins have Recovery.
 	Passphrase []byte `json:"passphrase"`
 	Recovery   []byte `json:"recovery,omitempty"`
 }
 
-// Public is the key by which the mesh knows the person; nil where there is none.
+// Public returns the person's public key, or nil if t has no key.
 func (t Technician) Public() ed25519.PublicKey {
 	if t.Sealed != nil {
 		return t.Sealed.Public
@@ -34,8 +34,8 @@ func (t Technician) Public() ed25519.PublicKey {
 	return public
 }
 
-// technicianFile has a sealed key in the place of the seed, where older versions refuse it
-// with an error. They would take a missing seed for a key, and crash.
+// technicianFile is the JSON form of Technician. A sealed key is stored in the "seed" field, so
+// that older versions reject the file with an error. They would crash on a missing seed.
 type technicianFile struct {
 	Seed json.RawMessage `json:"seed"`
 	UID  int             `json:"uid"`
@@ -47,6 +47,7 @@ func (t Technician) MarshalJSON() ([]byte, error) {
 	if t.Sealed != nil {
 		key = t.Sealed
 	}
+
 	seed, err := json.Marshal(key)
 	if err != nil {
 		return nil, err
@@ -60,6 +61,7 @@ func (t *Technician) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &file); err != nil {
 		return err
 	}
+
 	*t = Technician{UID: file.UID}
 	var key any = &t.Seed
 	if len(file.Seed) > 0 && file.Seed[0] == '{' {
@@ -71,7 +73,7 @@ func (t *Technician) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Technician reads the technician's key; fs.ErrNotExist where there is none.
+// Technician reads the technician's key. The error is fs.ErrNotExist if there is none.
 func (f Files) Technician() (Technician, error) {
 	var t Technician
 	return t, f.readJSON(f.dir.TechnicianKey(), &t)
@@ -82,8 +84,8 @@ func (f Files) SaveTechnician(t Technician) error {
 	return f.writeJSON(f.dir.TechnicianKey(), t)
 }
 
-// ReplaceTechnician is SaveTechnician for both generations of the file, so that the key stays
-// neither in the clear nor under a former passphrase.
+// ReplaceTechnician saves the key twice, to overwrite the file's previous generation too. No copy
+// then remains unencrypted or under a former passphrase.
 func (f Files) ReplaceTechnician(t Technician) error {
 	if err := f.SaveTechnician(t); err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 
 func (f Files) terminalHostsPath() string { return f.dir.Path("terminal-hosts") }
 
-// TerminalHosts are the devices, by node ID, that may hold terminals opened from
-// here, and when each was last known to. A file that is missing or damaged has none.
+// TerminalHosts returns the devices, by node ID, that may still have terminals opened from this
+// machine, with the time when each last had one. It is empty if the file is missing or damaged.
 func (f Files) TerminalHosts() map[string]time.Time {
 	var hosts map[string]time.Time
 	if err := f.readJSON(f.terminalHostsPath(), &hosts); err != nil || hosts == nil {
@@ -19,13 +19,13 @@ func (f Files) TerminalHosts() map[string]time.Time {
 	return hosts
 }
 
-// SaveTerminalHosts replaces them.
+// SaveTerminalHosts replaces the devices that TerminalHosts returns.
 func (f Files) SaveTerminalHosts(hosts map[string]time.Time) error {
 	return f.writeJSON(f.terminalHostsPath(), hosts)
 }
 
-// EndTerminals makes the holder hang up all terminals on this machine, whether or
-// not the node runs.
+// EndTerminals removes the socket of the holder, the process that keeps this machine's terminals
+// alive. The holder then hangs them all up, whether or not the node runs.
 func (f Files) EndTerminals() error {
 	if err := os.Remove(f.dir.HolderSocket()); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -10,28 +10,29 @@ import (
 	"warren/node/fault"
 )
 
-// Tunnel are the private keys of the machine's tunnels: X25519 both. Counter
-// numbers the key statement that vouches for them.
+// Tunnel has the machine's private X25519 keys for WireGuard and for path discovery (disco).
+// Counter is the number of the signed statement that announces these keys.
 type Tunnel struct {
 	WireGuard []byte `json:"wireguard"`
 	Disco     []byte `json:"disco"`
 	Counter   uint64 `json:"counter"`
 }
 
-// EnsureTunnel reads the tunnel keys or makes them. The disco key is kept as
-// well: peers drop a node that returns with one they have not heard of.
-func (h Files) EnsureTunnel() (Tunnel, error) {
+// EnsureTunnel reads the tunnel keys or creates them. The disco key is stored too, because peers
+// drop a node that returns with a disco key that they do not know.
+func (f Files) EnsureTunnel() (Tunnel, error) {
 	var t Tunnel
-	err := h.readJSON(h.tunnelPath(), &t)
+	err := f.readJSON(f.tunnelPath(), &t)
 	switch {
 	case err == nil:
 		if len(t.WireGuard) != 32 || len(t.Disco) != 32 {
-			return Tunnel{}, fault.New(fault.Invalid, "%s: keys of the wrong size", h.tunnelPath())
+			return Tunnel{}, fault.New(fault.Invalid, "%s: keys of the wrong size", f.tunnelPath())
 		}
 		return t, nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return Tunnel{}, err
 	}
+
 	t.Counter = 1
 	for _, k := range []*[]byte{&t.WireGuard, &t.Disco} {
 		key, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -40,16 +41,16 @@ func (h Files) EnsureTunnel() (Tunnel, error) {
 		}
 		*k = key.Bytes()
 	}
-	return t, h.writeJSON(h.tunnelPath(), t)
+	return t, f.writeJSON(f.tunnelPath(), t)
 }
 
-// Tunnel reads the tunnel keys; fs.ErrNotExist where there are none.
-func (h Files) Tunnel() (Tunnel, error) {
+// Tunnel reads the tunnel keys. The error is fs.ErrNotExist if there are none.
+func (f Files) Tunnel() (Tunnel, error) {
 	var t Tunnel
-	return t, h.readJSON(h.tunnelPath(), &t)
+	return t, f.readJSON(f.tunnelPath(), &t)
 }
 
-// Keys are the WireGuard and the disco key.
+// Keys parses the WireGuard key and the disco key.
 func (t Tunnel) Keys() (wireguard, disco *ecdh.PrivateKey, err error) {
 	if wireguard, err = ecdh.X25519().NewPrivateKey(t.WireGuard); err != nil {
 		return nil, nil, fmt.Errorf("tunnel key: %w", err)
