@@ -19,73 +19,75 @@ import (
 	"warren/mesh/identity"
 )
 
-// MaxSize bounds a View that comes from elsewhere or from disk.
+// MaxSize limits the size of an encoded View from the network or from disk, in bytes.
 const MaxSize = 64 << 20
 
-// ErrFork means that another history than ours was offered. The one held
-// stays in force.
+// ErrFork means that a received trust log diverges from the local one, which stays in force.
 var ErrFork = errors.New("trust log forks from the one this machine holds")
 
-// ErrGap means that entries between ours and those offered are missing. Ask
-// for more.
+// ErrGap means that entries between the local log and the received entries are missing. The caller
+// should request them.
 var ErrGap = errors.New("part of the trust log is missing")
 
-// Now is one consistent picture. It is immutable.
+// Now is an immutable snapshot of this machine's copy of the mesh's state.
 type Now struct {
 	Revision   uint64
-	Log        *trust.Log // nil until the first part has come
+	Log        *trust.Log // nil until the first View has arrived
 	Policy     *policy.Policy
 	PolicyText []byte
-	PolicyErr  error // why Policy is nil although there is one
-	// Fork is set once a controller told another history than ours.
+	PolicyErr  error // why Policy is nil although the log names a policy
+	// Fork is set once a controller has sent a history that diverges from the local one.
 	Fork error
-	// Astray is why changes of members' records that were offered last are not
-	// taken: signed by somebody who was revoked since, or of another history.
-	// The log itself goes on without them.
+	// Astray is why the last received changes of members' records were rejected: their signer has
+	// been revoked since, or they belong to another history. The log itself continues without them.
 	Astray error
-	// Controller that sent the newest part, and the leader it named.
+	// Controller sent the newest View, and Leader is the Raft leader that it named.
 	Controller, Leader identity.NodeID
-	// Voters are the controllers that vote, as it named them. Not to be changed.
+	// Voters are the voting controllers that it named. The slice must not be modified.
 	Voters []identity.NodeID
 }
 
-// Standing is what a controller's own replica says of the cluster.
+// Standing is the Raft cluster's status as a controller's own replica sees it.
 type Standing struct {
 	Self   identity.NodeID
-	Leader identity.NodeID // zero where none is known
+	Leader identity.NodeID // zero if no leader is known
 	Voters []identity.NodeID
 }
 
-// OnlyRevised tells that the revision has moved on since before, and that the log, the policy and
-// the cluster have not. Each audit record, document and job does that.
+// OnlyRevised reports whether the revision has changed since before, while the log, the policy and
+// the cluster have not. Every audit record, document and job has that effect.
 func (n Now) OnlyRevised(before Now) bool {
-	return n.Revision != before.Revision && n.Log == before.Log && n.Policy == before.Policy &&
-		n.Leader == before.Leader && slices.Equal(n.Voters, before.Voters)
+	sameRecords := n.Log == before.Log && n.Policy == before.Policy
+	return n.Revision != before.Revision && sameRecords && n.sameCluster(before)
 }
 
-// PolicyHash is the SHA-256 of the policy text held, for others to tell
-// whether theirs is another.
+func (n Now) sameCluster(other Now) bool {
+	return n.Leader == other.Leader && slices.Equal(n.Voters, other.Voters)
+}
+
+// PolicyHash returns the SHA-256 of the policy text, so that peers can compare it with theirs.
 func (n Now) PolicyHash() [32]byte { return sha256.Sum256(n.PolicyText) }
 
-// Cache holds the newest Now. Safe for concurrent use.
+// Cache is this machine's verified copy of the mesh's trust log and policy. Updates arrive as View
+// messages, and are stored on disk. It is safe for concurrent use.
 type Cache struct {
 	self    identity.NodeID
 	mesh    identity.MeshID
 	storage Storage
 	facts   *mesh.Directory
 	wanted  atomic.Pointer[[]identity.NodeID]
-	formats formats
+	formats formatTable
 	reports keptReports
-	visible visibilities
-	shown   shown
+	visible visibilityCache
+	shown   shownCache
 
-	later   chan struct{} // holds one where the newest picture is not stored
-	running atomic.Bool   // Run is there to take from later
+	saveRequests chan struct{} // has an element while a save is pending
+	running      atomic.Bool   // Run is receiving from saveRequests
 
-	merging sync.Mutex // one change or write at a time; held over the disk write
-	packed  *packed    // what now.Log descends from; nil while the log is short
-	onDisk  *packed    // the one that the stored View names
-	partial *partial
+	mergeMu sync.Mutex  // serialises changes and saves; held during disk writes
+	packed  *packedLog  // the start of now.Log, in files of its own; nil while the log is short
+	onDisk  *packedLog  // the packed log that the stored View refers to
+	partial *partialLog // a long log whose parts are still arriving
 
 	mu      sync.Mutex
 	now     Now
@@ -93,28 +95,29 @@ type Cache struct {
 	changed chan struct{}
 }
 
-// Open reads the stored View of mesh. It verifies it anew, but for the part of a long log that
-// is packed under checksums.
+// Open loads the stored View of a mesh and verifies it again. For the packed part of a long log,
+// checksums replace that verification.
 func Open(meshID identity.MeshID, storage Storage) (*Cache, error) {
 	return OpenFor(identity.NodeID{}, meshID, storage)
 }
 
-// OpenFor is Open for the running node of the machine self. If that is a controller or a
-// technician's, the records of all machines stay in memory.
+// OpenFor is like Open, for the running node of the machine self. On a controller or a technician's
+// machine, the records of all machines stay in memory.
 func OpenFor(self identity.NodeID, meshID identity.MeshID, storage Storage) (*Cache, error) {
-	c := &Cache{self: self, mesh: meshID, storage: storage, changed: make(chan struct{}), later: make(chan struct{}, 1)}
+	c := &Cache{self: self, mesh: meshID, storage: storage, changed: make(chan struct{}), saveRequests: make(chan struct{}, 1)}
 	c.facts = mesh.NewDirectory(meshID, c.keepsFacts)
-	if err := c.load(); err != nil {
+	if err := c.loadStored(); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// Decode reads a View's bytes, at most MaxSize of them.
+// Decode parses a View of at most MaxSize bytes.
 func Decode(data []byte) (*warrenv1.View, error) {
 	if len(data) > MaxSize {
 		return nil, fmt.Errorf("view of %d bytes is over %d", len(data), MaxSize)
 	}
+
 	v := &warrenv1.View{}
 	if err := proto.Unmarshal(data, v); err != nil {
 		return nil, fmt.Errorf("decode view: %w", err)
@@ -122,7 +125,8 @@ func Decode(data []byte) (*warrenv1.View, error) {
 	return v, nil
 }
 
-func (c *Cache) known(id identity.NodeID) bool {
+// isMemberNode reports whether id is a current member, other than a stock WireGuard client.
+func (c *Cache) isMemberNode(id identity.NodeID) bool {
 	log := c.Now().Log
 	if log == nil {
 		return false
@@ -131,24 +135,24 @@ func (c *Cache) known(id identity.NodeID) bool {
 	return ok && !d.Gone() && d.Client == nil
 }
 
-// Now is the newest picture.
+// Now returns the current snapshot.
 func (c *Cache) Now() Now {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-// Facts are the members' key and endpoint statements.
+// Facts returns the members' signed statements of their keys and endpoints.
 func (c *Cache) Facts() *mesh.Directory { return c.facts }
 
-// Watch is closed at the next change of log, policy or revision.
+// Watch returns a channel that is closed at the next change of log, policy or revision.
 func (c *Cache) Watch() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed
 }
 
-// Await returns when the revision has come and is stored, or with ctx's error.
+// Await waits until a revision has arrived and is stored, or returns ctx's error.
 func (c *Cache) Await(ctx context.Context, revision uint64) error {
 	for {
 		watch := c.Watch()
@@ -163,29 +167,31 @@ func (c *Cache) Await(ctx context.Context, revision uint64) error {
 	}
 }
 
-// Merge takes over what is newer in v, and stores it before it returns unless it
-// may wait for Run. changed is false where v brought nothing new but perhaps a
-// revision. The entries of a View with More come into force with the last part.
+// Merge verifies and applies the updates in v. It stores them before it returns, unless they can
+// safely wait for Run. changed is false if at most the revision is new. The entries of a View with
+// More set take effect when the last part arrives.
 func (c *Cache) Merge(v *warrenv1.View) (changed bool, err error) {
-	c.merging.Lock()
-	defer c.merging.Unlock()
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
+
 	if c.partial.resumesWith(v) {
-		return !v.GetMore(), c.resume(v)
+		return !v.GetMore(), c.continueResume(v)
 	}
+
 	before := c.Now()
-	changed, late, err := c.merge(v)
+	changed, gapErr, err := c.mergeView(v)
 	if err != nil {
 		return changed, err
 	}
-	return changed, errors.Join(c.keep(before, changed), late)
+	return changed, errors.Join(c.persistUpdate(before, changed), gapErr)
 }
 
-// Revoke takes in one revocation, whoever brings it, and stores it before it
-// returns. news is false where its target is revoked already; one that its
-// signer may not sign, as far as this machine knows, is an error.
-func (c *Cache) Revoke(s *warrenv1.Statement) (news bool, err error) {
-	c.merging.Lock()
-	defer c.merging.Unlock()
+// Revoke applies one revocation from any sender, and stores it before it returns. isNew is false if
+// the target is revoked already. It fails if the local log does not authorise the signer.
+func (c *Cache) Revoke(s *warrenv1.Statement) (isNew bool, err error) {
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
+
 	next := c.Now()
 	if next.Log == nil {
 		return false, errors.New("revocation: this machine has no trust log yet")
@@ -194,57 +200,64 @@ func (c *Cache) Revoke(s *warrenv1.Statement) (news bool, err error) {
 	if err != nil || log == next.Log {
 		return false, err
 	}
+
 	next.Log = log
-	c.swap(next, true)
-	return true, c.save()
+	c.setCurrent(next, true)
+	return true, c.saveLocked()
 }
 
-// merge takes over all it can of v. late is ErrGap where only changes of records
-// are missing.
-func (c *Cache) merge(v *warrenv1.View) (changed bool, late, err error) {
+// mergeView applies as much of v as it can. gapErr is ErrGap if only changes of records are
+// missing.
+func (c *Cache) mergeView(v *warrenv1.View) (changed bool, gapErr, err error) {
 	if len(v.GetMesh()) > 0 && string(v.GetMesh()) != string(c.mesh[:]) {
 		return false, nil, fmt.Errorf("view of another mesh: %w", identity.ErrStatement)
 	}
+
 	before := c.Now()
-	next, late, err := c.grownInParts(before, v)
+	next, gapErr, err := c.applyViewInParts(before, v)
 	if errors.Is(err, ErrFork) || errors.Is(err, ErrGap) {
-		changed, err = c.revocationsOnly(before, v, err)
+		changed, err = c.mergeRevocationsOnly(before, v, err)
 		return changed, nil, err
 	}
 	if err != nil {
 		return false, nil, err
 	}
+
 	changed = next.Log != before.Log || string(next.PolicyText) != string(before.PolicyText)
-	c.swap(next, changed)
-	c.mergeBeside(v)
-	return changed, late, nil
+	c.setCurrent(next, changed)
+	c.mergeMetadata(v)
+	return changed, gapErr, nil
 }
 
-// mergeBeside takes over what is no part of the history.
-func (c *Cache) mergeBeside(v *warrenv1.View) {
-	for _, f := range v.GetFacts() { // a bad fact is its sender's shame, not a reason to stop
+// mergeMetadata applies the parts of v that are not in the signed history.
+func (c *Cache) mergeMetadata(v *warrenv1.View) {
+	for _, f := range v.GetFacts() { // an invalid fact is skipped
 		_, _ = c.facts.Merge(f)
 	}
 	c.mergeFormats(v.GetFormats())
 	c.NoteKeptElsewhere(v.GetKeptElsewhere())
 }
 
-// grown is next with what v has beyond it. held is as amend's, and late as merge's.
-func (c *Cache) grown(next Now, held *trust.Log, v *warrenv1.View) (_ Now, late, err error) {
-	log, err := grow(c.mesh, next.Log, v, false)
+// applyView returns next with the updates of v applied. prior is the log before v arrived. gapErr
+// is ErrGap if only changes of records are missing.
+func (c *Cache) applyView(next Now, prior *trust.Log, v *warrenv1.View) (_ Now, gapErr, err error) {
+	log, err := extendLog(c.mesh, next.Log, v, false)
 	if err != nil {
 		return next, nil, err
 	}
 	if log != nil && len(v.GetChanges()) > 0 {
-		log, next.Astray = amend(log, held, v)
+		log, next.Astray = applyChanges(log, prior, v)
 		if errors.Is(next.Astray, ErrGap) {
-			next.Astray, late = nil, next.Astray
+			gapErr = next.Astray
+			next.Astray = nil
 		}
 	}
+
 	next.Log = log
 	if log != nil {
-		adopt(&next, v.GetPolicy())
+		applyPolicy(&next, v.GetPolicy())
 	}
+
 	next.Revision = max(next.Revision, v.GetRevision())
 	copy(next.Controller[:], v.GetController())
 	copy(next.Leader[:], v.GetLeader())
@@ -256,93 +269,99 @@ func (c *Cache) grown(next Now, held *trust.Log, v *warrenv1.View) (_ Now, late,
 			}
 		}
 	}
-	return next, late, nil
+	return next, gapErr, nil
 }
 
-// revocationsOnly takes from a View whose entries do not fit ours what needs
-// no entries: nobody stays in because somebody told another history.
-func (c *Cache) revocationsOnly(next Now, v *warrenv1.View, fork error) (bool, error) {
+// mergeRevocationsOnly applies the revocations of a View whose entries do not fit the local log, so
+// that a fork or a gap cannot keep a revoked member in the mesh. It returns mismatch as its error.
+func (c *Cache) mergeRevocationsOnly(next Now, v *warrenv1.View, mismatch error) (bool, error) {
 	if next.Log == nil {
-		return false, fork
+		return false, mismatch
 	}
 	log, _, err := next.Log.Extend(nil, v.GetRevocations())
 	if err != nil {
-		return false, errors.Join(fork, err)
+		return false, errors.Join(mismatch, err)
 	}
+
 	changed := log != next.Log
-	if errors.Is(fork, ErrFork) && len(v.GetController()) > 0 { // a peer's word may be garbage, and proves nothing
-		next.Fork = fork
+	if errors.Is(mismatch, ErrFork) && len(v.GetController()) > 0 { // a mere peer's View may be garbage, and proves no fork
+		next.Fork = mismatch
 	}
 	next.Log = log
-	c.swap(next, changed)
+	c.setCurrent(next, changed)
 	if changed {
-		fork = errors.Join(fork, c.save())
+		mismatch = errors.Join(mismatch, c.saveLocked())
 	}
-	return false, fork
+	return false, mismatch
 }
 
-// Adopt takes over what this machine's own replica has verified already. A
-// replica that has just started reads its log anew; until it is as far as this
-// machine was, only the leader is news. One that tells another history is
-// ErrFork.
-func (c *Cache) Adopt(log *trust.Log, policyText []byte, revision uint64, at Standing) error {
-	c.merging.Lock()
-	defer c.merging.Unlock()
+// Adopt applies the state that this controller's own replica has already verified. A replica that
+// has just started replays its log; until it has caught up with the cache, only the cluster's
+// status is updated. If the replica has another history, the error is ErrFork.
+func (c *Cache) Adopt(log *trust.Log, policyText []byte, revision uint64, cluster Standing) error {
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
+
 	next := c.Now()
 	before := next
-	next.Controller = at.Self
-	next.Leader = at.Leader
-	next.Voters = at.Voters
-	log, err := joined(log, before.Log)
+	next.Controller = cluster.Self
+	next.Leader = cluster.Leader
+	next.Voters = cluster.Voters
+
+	log, err := combineLogs(log, before.Log)
 	if err != nil {
 		next.Fork = err
-		c.swap(next, false)
+		c.setCurrent(next, false)
 		return err
 	}
 	if log != nil {
 		next.Log = log
 		next.Revision = max(revision, next.Revision)
-		adopt(&next, policyText)
+		applyPolicy(&next, policyText)
 	}
+
 	changed := next.Log != before.Log || string(next.PolicyText) != string(before.PolicyText)
-	c.swap(next, changed)
-	return c.keep(before, changed)
+	c.setCurrent(next, changed)
+	return c.persistUpdate(before, changed)
 }
 
-// joined is log with the revocations of held that it lacks: those that were
-// made while no controller led are entered by and by. It is nil where log is
-// not as far as held, and held where log has nothing beyond it.
-func joined(log, held *trust.Log) (*trust.Log, error) {
-	if held == nil || log == held {
+// combineLogs returns a replica's log plus the changes and revocations that only cached has.
+// Revocations that were signed while there was no leader are committed only gradually. It returns
+// nil if log is shorter than cached, and cached if log adds nothing to it.
+func combineLogs(log, cached *trust.Log) (*trust.Log, error) {
+	if cached == nil || log == cached {
 		return log, nil
 	}
-	older := held
+
+	older := cached
 	newer := log
-	if log.Len() < held.Len() {
+	if log.Len() < cached.Len() {
 		older = log
-		newer = held
+		newer = cached
 	}
 	if !newer.Contains(older.Head(), older.Len()-1) {
 		return nil, fmt.Errorf("own replica: %w", ErrFork)
 	}
-	if log.Len() < held.Len() {
+	if log.Len() < cached.Len() {
 		return nil, nil
 	}
-	log = withChanges(log, held)
-	if lacking := Beyond(held, log); len(lacking) > 0 {
+
+	log = withChanges(log, cached)
+	if lacking := Beyond(cached, log); len(lacking) > 0 {
 		grown, _, err := log.Extend(nil, lacking)
 		if err != nil {
 			return nil, fmt.Errorf("own replica: %w", err)
 		}
 		log = grown
 	}
-	if log.Len() == held.Len() && log.LastChange() == held.LastChange() && len(Beyond(log, held)) == 0 {
-		return held, nil
+
+	if log.Len() == cached.Len() && log.LastChange() == cached.LastChange() && len(Beyond(log, cached)) == 0 {
+		return cached, nil
 	}
-	return log.Keep(held.Kept()), nil
+	return log.Keep(cached.Kept()), nil
 }
 
-// Beyond are the revocations that log has and other has not.
+// Beyond returns the revocations that are in log but not in other.
 func Beyond(log, other *trust.Log) []*warrenv1.Statement {
 	common := log // the chain up to its head has the same revocations in both
 	if other.Len() < log.Len() {
@@ -353,6 +372,7 @@ func Beyond(log, other *trust.Log) []*warrenv1.Statement {
 	if !log.Contains(common.Head(), common.Len()-1) || !other.Contains(common.Head(), common.Len()-1) {
 		ours, theirs = log.Revocations(), other.Revocations()
 	}
+
 	have := map[[32]byte]bool{}
 	for _, s := range theirs {
 		have[identity.HashOf(s)] = true
@@ -360,20 +380,21 @@ func Beyond(log, other *trust.Log) []*warrenv1.Statement {
 	return slices.DeleteFunc(ours, func(s *warrenv1.Statement) bool { return have[identity.HashOf(s)] })
 }
 
-// keep stores what Merge or Adopt took over, and tells those who await it.
-func (c *Cache) keep(before Now, changed bool) error {
-	if changed && c.mayWait(before, c.Now()) {
+// persistUpdate saves the result of Merge or Adopt, or schedules the save, and wakes Await.
+func (c *Cache) persistUpdate(before Now, changed bool) error {
+	if changed && c.canDeferSave(before, c.Now()) {
 		c.storeLater()
 	} else if changed {
-		if err := c.save(); err != nil {
+		if err := c.saveLocked(); err != nil {
 			return err
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stored < c.now.Revision {
 		c.stored = c.now.Revision
-		c.wake()
+		c.notifyLocked()
 	}
 	return nil
 }
@@ -384,32 +405,34 @@ func (c *Cache) storedRevision() uint64 {
 	return c.stored
 }
 
-func (c *Cache) swap(next Now, changed bool) {
+// setCurrent publishes next, and wakes the watchers if changed is true or the revision or the
+// cluster differs.
+func (c *Cache) setCurrent(next Now, changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	news := changed || next.Revision != c.now.Revision || next.Leader != c.now.Leader || !slices.Equal(next.Voters, c.now.Voters)
+	differs := changed || next.Revision != c.now.Revision || !next.sameCluster(c.now)
 	c.now = next
-	if news {
-		c.wake()
+	if differs {
+		c.notifyLocked()
 	}
 }
 
-// stir has all who watch look again.
-func (c *Cache) stir() {
+// notifyWatchers closes the channel that Watch has returned.
+func (c *Cache) notifyWatchers() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.wake()
+	c.notifyLocked()
 }
 
-func (c *Cache) wake() {
+func (c *Cache) notifyLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-// grow appends what v has beyond log. Nothing of log is ever dropped. A
-// revocation that cannot be taken yet, because its signer is not known here,
-// comes again with the next View. more tells that further entries follow.
-func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (_ *trust.Log, err error) {
+// extendLog appends the new entries and revocations of v to log, and never drops anything. It skips
+// a revocation whose signer is not known yet; the next View repeats it. more says that further
+// entries follow.
+func extendLog(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (_ *trust.Log, err error) {
 	entries := v.GetEntries()
 	from := v.GetFromSequence()
 	if log == nil {
@@ -426,6 +449,7 @@ func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (
 			return nil, err
 		}
 	}
+
 	if from > log.Len() {
 		return nil, fmt.Errorf("view begins at entry %d, and this machine holds %d: %w", from, log.Len(), ErrGap)
 	}
@@ -436,6 +460,7 @@ func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (
 		entries = entries[1:]
 		from++
 	}
+
 	if more {
 		return extendPart(log, entries, v.GetRevocations())
 	}
@@ -443,27 +468,29 @@ func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (
 	return grown, err
 }
 
-// adopt takes text as the policy if it is the one the log names. A policy that
-// this version cannot read must not keep revocations out: it allows nothing,
-// and PolicyErr says why; so does one whose text is withheld.
-func adopt(n *Now, text []byte) {
+// applyPolicy makes text the policy of n if its hash is in the log. If the text is withheld, or
+// this version cannot parse it, the policy allows nothing and PolicyErr says why. That is not
+// returned as an error, because it must not block revocations.
+func applyPolicy(n *Now, text []byte) {
 	want, revision := n.Log.Policy()
 	switch {
-	case revision == 0 || n.PolicyText != nil && sha256.Sum256(n.PolicyText) == want:
+	case revision == 0, n.PolicyText != nil && sha256.Sum256(n.PolicyText) == want:
 		return
 	case sha256.Sum256(text) != want:
-		// The old one was replaced: it must not stay in force because somebody
-		// keeps the new one back.
+		// The old policy was replaced, and must not stay in force just because somebody withholds
+		// the new text.
 		n.Policy = nil
 		n.PolicyText = nil
 		n.PolicyErr = fmt.Errorf("the text of policy revision %d has not come yet", revision)
 		return
 	}
+
 	p, err := policy.Parse(text)
 	n.Policy = p
 	n.PolicyText = text
 	n.PolicyErr = nil
 	if err != nil {
-		n.Policy, n.PolicyErr = nil, fmt.Errorf("policy revision %d cannot be read by this version of warren: %w", revision, err)
+		n.Policy = nil
+		n.PolicyErr = fmt.Errorf("policy revision %d cannot be read by this version of warren: %w", revision, err)
 	}
 }

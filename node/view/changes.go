@@ -10,27 +10,27 @@ import (
 	"warren/mesh/identity"
 )
 
-// Format is the newest format of what all agree on that this version reads. A
-// member says it when it follows, and is sent nothing beyond it.
+// Format is the newest format of the replicated state that this version can read. A member reports
+// it when it follows a controller, and is sent nothing in a newer format.
 const Format = command.Newest
 
 // changesSince is the first format with changes of members' records.
 const changesSince = 4
 
-// Held is what a machine has of all that is agreed on.
+// Held describes how much of the replicated state a machine has, so that only the rest is sent.
 type Held struct {
-	// Entries of the trust log, and the hash of the policy's text.
+	// Entries is the length of its trust log, and Policy is the hash of its policy text.
 	Entries uint64
 	Policy  [32]byte
-	// Format is the newest it reads. Changes of records are for who reads 4.
+	// Format is the newest format that it reads. Changes of records need format 4.
 	Format uint32
-	// Changes is how many it has, and LastChange the hash of the newest.
+	// Changes counts its signed changes of records, and LastChange is the hash of the newest.
 	Changes    uint64
 	LastChange [32]byte
 }
 
-// changesIn is how many of log's changes the machine has: none where it holds
-// others, or more. It compares what it gets.
+// changesIn returns how many of log's changes the machine has. It returns 0 if the machine has
+// other or more changes, so that it receives all and can compare them.
 func (h Held) changesIn(log *trust.Log) uint64 {
 	if h.Changes == 0 || !log.ContainsChange(h.LastChange, h.Changes-1) {
 		return 0
@@ -38,9 +38,9 @@ func (h Held) changesIn(log *trust.Log) uint64 {
 	return h.Changes
 }
 
-// lacks are the changes of log that the machine does not have, up to the first that it
-// cannot read: they are a chain, so it could verify none after that.
-func (h Held) lacks(log *trust.Log) (from uint64, changes []*warrenv1.Statement) {
+// missingChanges returns the changes of log that the machine lacks, up to the first that it cannot
+// read. The changes form a hash chain, so it could not verify later ones.
+func (h Held) missingChanges(log *trust.Log) (from uint64, changes []*warrenv1.Statement) {
 	end := log.Changed()
 	switch {
 	case h.Format < changesSince:
@@ -48,21 +48,23 @@ func (h Held) lacks(log *trust.Log) (from uint64, changes []*warrenv1.Statement)
 	case h.Format < command.SitesSince:
 		end = log.ChangedBeforeSites()
 	}
+
 	if from = h.changesIn(log); from >= end {
 		return end, nil
 	}
 	return from, log.Changes(from)[:end-from]
 }
 
-// amend takes over the changes in v that log lacks, as far as they hold. The
-// error is ErrGap where something between is missing, and else why the rest is
-// not taken. held is the log before v came.
-func amend(log, held *trust.Log, v *warrenv1.View) (*trust.Log, error) {
+// applyChanges applies the new changes in v to log, up to the first invalid one. The error is
+// ErrGap if earlier changes are missing, and otherwise says why the rest was rejected. prior is the
+// log before v arrived.
+func applyChanges(log, prior *trust.Log, v *warrenv1.View) (*trust.Log, error) {
 	changes := v.GetChanges()
 	from := v.GetFromChange()
 	if from > log.Changed() {
 		return log, fmt.Errorf("changes from %d on, and this machine holds %d: %w", from, log.Changed(), ErrGap)
 	}
+
 	for len(changes) > 0 && from < log.Changed() {
 		if !log.ContainsChange(identity.HashOf(changes[0]), from) {
 			return log, fmt.Errorf("change %d differs: %w", from, ErrFork)
@@ -70,20 +72,25 @@ func amend(log, held *trust.Log, v *warrenv1.View) (*trust.Log, error) {
 		changes = changes[1:]
 		from++
 	}
-	next, err := log.Amend(held, changes...)
+
+	next, err := log.Amend(prior, changes...)
 	if errors.Is(err, trust.ErrMissing) {
 		err = fmt.Errorf("%w: %w", ErrGap, err)
 	}
 	return next, err
 }
 
-// withChanges is log with the changes of held that it lacks: a replica that has
-// just started reads its own anew, and one that was recovered enters them.
-func withChanges(log, held *trust.Log) *trust.Log {
+// withChanges returns a replica's log plus the changes that only cached has. A replica lacks them
+// while it replays its log after a start, or until it has committed them after a recovery.
+func withChanges(log, cached *trust.Log) *trust.Log {
 	n := log.Changed()
-	if n >= held.Changed() || n > 0 && !held.ContainsChange(log.LastChange(), n-1) {
+	if n >= cached.Changed() {
 		return log
 	}
-	next, _ := log.Amend(nil, held.Changes(n)...)
+	if n > 0 && !cached.ContainsChange(log.LastChange(), n-1) {
+		return log
+	}
+
+	next, _ := log.Amend(nil, cached.Changes(n)...)
 	return next
 }

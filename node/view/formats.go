@@ -11,140 +11,150 @@ import (
 	"warren/mesh/identity"
 )
 
-// formats are what members said last of the newest format they read. Controllers
-// hear it, and tell each other and technicians' machines; the newest word counts.
-type formats struct {
-	mu    sync.Mutex
-	said  map[identity.NodeID]saidFormat
-	heard uint64        // how many words there were to tell
-	news  chan struct{} // closed at the next such word; nil while nobody waits
+// formatTable records the newest format of the replicated state that each member can read, so that
+// new features can wait for upgrades. Members report their format to controllers, which pass the
+// reports on to each other and to technicians' machines. The newest report counts.
+type formatTable struct {
+	mu       sync.Mutex
+	byMember map[identity.NodeID]formatReport
+	version  uint64        // counts the reports that had to be passed on
+	changed  chan struct{} // closed at the next such report; nil while nobody waits
 }
 
-type saidFormat struct {
-	format uint32
-	time   int64  // Unix milliseconds
-	at     uint64 // its number among the words to tell
+type formatReport struct {
+	format  uint32
+	time    int64  // Unix milliseconds
+	version uint64 // the table's version when this report last had to be passed on
 }
 
-// Heard notes what a member says of the format it reads; 0 is what versions
-// say that knew of none.
+// Heard records a member's report of the format that it reads. Versions from before formats
+// existed report 0.
 func (c *Cache) Heard(id identity.NodeID, format uint32, now time.Time) {
-	news := c.formats.hear(id, format, c.formats.dateOfWord(id, now))
+	isNew := c.formats.addReport(id, format, c.formats.reportTime(id, now))
 	log := c.Now().Log
-	if news {
+	if isNew {
 		c.storeLater()
 	}
-	if news && log != nil && log.IsController(id) {
-		c.stir() // what waited for this controller does so no longer
+	if isNew && log != nil && log.IsController(id) {
+		c.notifyWatchers() // wakes the callers that wait for this controller's upgrade
 	}
 }
 
-// dateOfWord returns now in Unix milliseconds. If a clock that was ahead has dated the member's last
-// word, it returns a time after that, or no upgrade would count until that date.
-func (f *formats) dateOfWord(id identity.NodeID, now time.Time) int64 {
+// reportTime returns now in Unix milliseconds. If a clock that was ahead has dated the member's
+// last report, it returns a time after that report; otherwise no upgrade would count until that
+// date.
+func (f *formatTable) reportTime(id identity.NodeID, now time.Time) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if last := f.said[id].time; last > now.Add(time.Hour).UnixMilli() {
+	if last := f.byMember[id].time; last > now.Add(time.Hour).UnixMilli() {
 		return last + 1
 	}
 	return now.UnixMilli()
 }
 
-// hear tells whether that is a word to tell.
-func (f *formats) hear(id identity.NodeID, format uint32, at int64) bool {
+// addReport records a report with its time, and returns whether the entry must be passed on.
+func (f *formatTable) addReport(id identity.NodeID, format uint32, at int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	was, known := f.said[id]
-	if f.said == nil {
-		f.said = map[identity.NodeID]saidFormat{}
+
+	previous, known := f.byMember[id]
+	if f.byMember == nil {
+		f.byMember = map[identity.NodeID]formatReport{}
 	}
-	next := saidFormat{format, at, was.at}
-	if known && was.time >= at { // whoever says this has not heard the rest
-		next.format = was.format
-		next.time = was.time
+
+	next := formatReport{format, at, previous.version}
+	if known && previous.time >= at { // the sender has missed the newer report
+		next.format = previous.format
+		next.time = previous.time
 	}
-	news := !known || was.format != format
-	if news {
-		f.heard++
-		next.at = f.heard
-		if f.news != nil {
-			close(f.news)
-			f.news = nil
+
+	isNew := !known || previous.format != format
+	if isNew {
+		f.version++
+		next.version = f.version
+		if f.changed != nil {
+			close(f.changed)
+			f.changed = nil
 		}
 	}
-	f.said[id] = next
-	return news
+	f.byMember[id] = next
+	return isNew
 }
 
-// ForgetFormats makes room for the whole of what a controller heard: this
-// machine may have missed that a member was upgraded.
+// ForgetFormats clears all reports before a controller sends its full list, because this machine
+// may have missed that a member was upgraded.
 func (c *Cache) ForgetFormats() {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
-	clear(c.formats.said)
+	clear(c.formats.byMember)
 }
 
-// Formats are the members' words from the seen-th on, and how many there are.
-func (c *Cache) Formats(seen uint64) (news []*warrenv1.MemberFormat, now uint64) {
+// Formats returns the reports that are newer than the version seen, and the current version.
+func (c *Cache) Formats(seen uint64) (reports []*warrenv1.MemberFormat, version uint64) {
 	f := &c.formats
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for id, s := range f.said {
-		if s.at > seen {
-			news = append(news, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
+
+	for id, s := range f.byMember {
+		if s.version > seen {
+			reports = append(reports, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
 		}
 	}
-	return news, f.heard
+	return reports, f.version
 }
 
-// FormatsOf is Formats for some members.
-func (c *Cache) FormatsOf(members []identity.NodeID, seen uint64) (news []*warrenv1.MemberFormat, now uint64) {
+// FormatsOf is like Formats, but only for the given members.
+func (c *Cache) FormatsOf(members []identity.NodeID, seen uint64) (reports []*warrenv1.MemberFormat, version uint64) {
 	f := &c.formats
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for _, id := range members {
-		if s := f.said[id]; s.at > seen {
-			news = append(news, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
+		if s := f.byMember[id]; s.version > seen {
+			reports = append(reports, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
 		}
 	}
-	return news, f.heard
+	return reports, f.version
 }
 
-// WatchFormats is closed when Formats has more to tell.
+// WatchFormats returns a channel that is closed when Formats has a new report.
 func (c *Cache) WatchFormats() <-chan struct{} {
 	f := &c.formats
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.news == nil {
-		f.news = make(chan struct{})
+	if f.changed == nil {
+		f.changed = make(chan struct{})
 	}
-	return f.news
+	return f.changed
 }
 
-// Unready names the members, other than self, that have said an older format, and those that
-// have never said any. Stock WireGuard clients read nothing, and do not count. Nor do expired
-// machines, which nobody can upgrade from afar. For one that is in contact, a second clock has to agree
-// that it has expired: that of the controller which has heard it, or that of any other member.
-func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []string) {
+// Unready returns the names of the members, other than self, that have reported an older format,
+// and of the members that have reported none. It skips stock WireGuard clients, which read no
+// state, and expired machines, which nobody can upgrade remotely. For a machine that is still in
+// contact, a second clock must confirm the expiry: the clock of the controller that received its
+// report, or of any other member.
+func (c *Cache) Unready(format uint32, self identity.NodeID) (older, unknown []string) {
 	log := c.Now().Log
-	witnessed := sync.OnceValue(func() time.Time { return c.latestTimeOfOthers(log, self) })
+	othersTime := sync.OnceValue(func() time.Time { return c.latestTimeOfOthers(log, self) })
+
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	for d := range log.Devices() {
-		switch s, said := c.formats.said[d.ID]; {
-		case d.Revoked || d.Client != nil || d.ID == self || d.Ended(time.Now()):
-		case d.Expired(time.Now()) && !d.Expired(time.UnixMilli(s.time)): // it has not been heard since
-		case d.Expired(time.Now()) && (!log.IsController(self) || d.Expired(witnessed())):
-		case !said:
-			silent = append(silent, d.Name)
+		switch s, reported := c.formats.byMember[d.ID]; {
+		case d.Revoked || d.Ended(time.Now()):
+		case d.Client != nil || d.ID == self:
+		case d.Expired(time.Now()) && !d.Expired(time.UnixMilli(s.time)): // it has not reported since it expired
+		case d.Expired(time.Now()) && (!log.IsController(self) || d.Expired(othersTime())):
+		case !reported:
+			unknown = append(unknown, d.Name)
 		case s.format < format:
 			older = append(older, d.Name)
 		}
 	}
-	return older, silent
+	return older, unknown
 }
 
-// latestTimeOfOthers returns the latest time at which a member other than self has signed its endpoints.
+// latestTimeOfOthers returns the latest time at which another member has signed its endpoints.
 func (c *Cache) latestTimeOfOthers(log *trust.Log, self identity.NodeID) (latest time.Time) {
 	for d := range log.DevicesByID() {
 		if stated, _ := c.Facts().Endpoints(d.ID); d.ID != self && !d.Gone() && stated.Time.After(latest) {
@@ -154,8 +164,8 @@ func (c *Cache) latestTimeOfOthers(log *trust.Log, self identity.NodeID) (latest
 	return latest
 }
 
-// Needs is the oldest format with which a member can read the log and the policy. It is 0
-// where any will do.
+// Needs returns the oldest format with which a member can read the log and the policy, or 0 if any
+// format will do.
 func (n Now) Needs() uint32 {
 	if n.Log != nil && n.Log.HasRecoveryRecords() {
 		return command.RecoverySince
@@ -166,35 +176,37 @@ func (n Now) Needs() uint32 {
 	if n.Policy.HasRecord() {
 		return command.RecordingsSince
 	}
-	if n.Policy.HasNewerWords() || n.Log != nil && n.Log.HasNewerRecords() {
+	if n.Policy.HasNewerWords() || (n.Log != nil && n.Log.HasNewerRecords()) {
 		return command.CustomersSince
 	}
 	return 0
 }
 
-// mergeFormats takes over what a controller heard, or this machine stored.
+// mergeFormats adds reports from a controller or from the stored View.
 func (c *Cache) mergeFormats(list []*warrenv1.MemberFormat) {
 	for _, m := range list {
 		if len(m.GetNode()) == len(identity.NodeID{}) {
-			c.formats.hear(identity.NodeID(m.GetNode()), m.GetFormat(), m.GetTime())
+			c.formats.addReport(identity.NodeID(m.GetNode()), m.GetFormat(), m.GetTime())
 		}
 	}
 }
 
-// Older are the names of members in the mesh that cannot read changes of records,
-// as far as this machine was told; of controllers only, or of all.
-func (c *Cache) Older(controllers bool) []string { return c.before(changesSince, controllers) }
-
-// ControllersBefore are the names of the controllers that are too old for a format of
-// commands. Documents wait for those alone: other members are never sent any.
-func (c *Cache) ControllersBefore(format uint32) []string { return c.before(format, true) }
-
-// WithoutSites is Older for sites and WireGuard clients.
-func (c *Cache) WithoutSites(controllers bool) []string {
-	return c.before(command.SitesSince, controllers)
+// Older returns the names of the members, or only the controllers, whose reported format is too old
+// for changes of records.
+func (c *Cache) Older(controllersOnly bool) []string {
+	return c.namesBelowFormat(changesSince, controllersOnly)
 }
 
-// Behind are the names of the members that would not be sent the next change.
+// ControllersBefore returns the names of the controllers that are too old for a command format.
+// Documents depend only on controllers, because other members never receive any.
+func (c *Cache) ControllersBefore(format uint32) []string { return c.namesBelowFormat(format, true) }
+
+// WithoutSites is like Older, for the format with sites and WireGuard clients.
+func (c *Cache) WithoutSites(controllersOnly bool) []string {
+	return c.namesBelowFormat(command.SitesSince, controllersOnly)
+}
+
+// Behind returns the names of the members that are too old to be sent the next change.
 func (c *Cache) Behind() []string {
 	if log := c.Now().Log; log != nil && log.HasSiteChanges() {
 		return c.WithoutSites(false)
@@ -202,41 +214,45 @@ func (c *Cache) Behind() []string {
 	return c.Older(false)
 }
 
-func (c *Cache) before(format uint32, controllers bool) []string {
+func (c *Cache) namesBelowFormat(format uint32, controllersOnly bool) []string {
 	log := c.Now().Log
 	if log == nil {
 		return nil
 	}
+
 	var out []string
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
-	for id, s := range c.formats.said {
-		if d, ok := log.Device(id); ok && !d.Revoked && s.format < format && (!controllers || log.IsController(id)) {
+	for id, s := range c.formats.byMember {
+		d, ok := log.Device(id)
+		isOlder := ok && !d.Revoked && s.format < format
+		if isOlder && (!controllersOnly || log.IsController(id)) {
 			out = append(out, d.Name)
 		}
 	}
+
 	slices.Sort(out)
 	return out
 }
 
-// Reads reports whether a member reads changes of records, as far as this
-// machine was told.
-func (c *Cache) Reads(id identity.NodeID) bool { return c.reads(id, changesSince) }
+// Reads reports whether a member can read changes of records. It is true if there is no report.
+func (c *Cache) Reads(id identity.NodeID) bool { return c.readsFormat(id, changesSince) }
 
-// ReadsSites is Reads for sites and WireGuard clients.
-func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.reads(id, command.SitesSince) }
+// ReadsSites is like Reads, for sites and WireGuard clients.
+func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.readsFormat(id, command.SitesSince) }
 
-// BeforePools tells that a member has said that it knows no small pools.
-func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.reads(id, command.PoolsSince) }
+// BeforePools reports whether a member's reported format is too old for small address pools.
+func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.readsFormat(id, command.PoolsSince) }
 
-// BeforeLateRenewals tells that a member has said that it cannot read the renewal of an expired machine.
+// BeforeLateRenewals reports whether a member's reported format is too old for the renewal of an
+// expired machine.
 func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {
-	return !c.reads(id, command.RecoverySince)
+	return !c.readsFormat(id, command.RecoverySince)
 }
 
-func (c *Cache) reads(id identity.NodeID, format uint32) bool {
+func (c *Cache) readsFormat(id identity.NodeID, format uint32) bool {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
-	s, known := c.formats.said[id]
+	s, known := c.formats.byMember[id]
 	return !known || s.format >= format
 }

@@ -11,11 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// KeepRevocationsOf takes over the revocations of another history of the mesh, which this machine
-// has verified, and nothing else of it.
+// KeepRevocationsOf adopts only the revocations of another history of the mesh, such as a history
+// that a restore has abandoned. This machine must have verified that history.
 func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
-	c.merging.Lock()
-	defer c.merging.Unlock()
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
+
 	next := c.Now()
 	log, _, err := next.Log.Extend(nil, Beyond(other, next.Log))
 	if err != nil {
@@ -26,45 +27,49 @@ func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
 	if log == next.Log {
 		return nil
 	}
+
 	next.Log = log
-	c.swap(next, true)
-	return c.save()
+	c.setCurrent(next, true)
+	return c.saveLocked()
 }
 
-// keptReports are the revocations that other members say they keep. They cannot be verified, so
-// they take nothing away. Members repeat them when they connect, so they are not stored.
+// keptReports are other members' reports of revocations that they keep from another history. The
+// reports cannot be verified, so they revoke nothing here. Members repeat them when they connect,
+// so they are not stored.
 type keptReports struct {
 	mu       sync.Mutex
 	byTarget map[string]*warrenv1.KeptRevocation
 	version  uint64
 }
 
-// NoteKeptElsewhere notes one report for each target that is still in the mesh.
+// NoteKeptElsewhere records such reports, one for each target that is still in the mesh.
 func (c *Cache) NoteKeptElsewhere(reports []*warrenv1.KeptRevocation) {
 	if log := c.Now().Log; log != nil && c.reports.add(log, reports) {
-		c.stir()
+		c.notifyWatchers()
 	}
 }
 
-func (k *keptReports) add(log *trust.Log, reports []*warrenv1.KeptRevocation) (news bool) {
+func (k *keptReports) add(log *trust.Log, reports []*warrenv1.KeptRevocation) (added bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	for _, r := range reports {
 		key := fmt.Sprintf("%d %x", r.GetKind(), r.GetTarget())
 		if !isOpenReport(log, r) || isOpenReport(log, k.byTarget[key]) {
 			continue
 		}
+
 		if k.byTarget == nil {
 			k.byTarget = map[string]*warrenv1.KeptRevocation{}
 		}
 		k.byTarget[key] = r
 		k.version++
-		news = true
+		added = true
 	}
-	return news
+	return added
 }
 
-// KeptElsewhere lists the reports that are still open, or none if their version is seen.
+// KeptElsewhere returns the open reports and their version, or no reports if the version is seen.
 func (c *Cache) KeptElsewhere(seen uint64) (reports []*warrenv1.KeptRevocation, version uint64) {
 	log := c.Now().Log
 	k := &c.reports
@@ -82,7 +87,8 @@ func (c *Cache) KeptElsewhere(seen uint64) (reports []*warrenv1.KeptRevocation, 
 	return reports, k.version
 }
 
-// isOpenReport tells that both the target and the reporter are still in the mesh. r may be nil.
+// isOpenReport reports whether both the target and the reporter are still in the mesh. r may be
+// nil.
 func isOpenReport(log *trust.Log, r *warrenv1.KeptRevocation) bool {
 	if len(r.GetReporter()) != len(identity.NodeID{}) {
 		return false

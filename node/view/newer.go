@@ -8,34 +8,35 @@ import (
 	"warren/consensus/command"
 )
 
-// Whole is everything held, as one View.
+// Whole returns the cache's entire contents as one View, the message in which machines exchange the
+// trust log, the policy and facts (members' signed keys and endpoints).
 func (c *Cache) Whole() *warrenv1.View {
-	v := c.newer(Held{Format: Format}, false)
+	v := c.updatesFor(Held{Format: Format}, false)
 	v.Facts = c.facts.All()
 	return v
 }
 
-// Newer is what a machine lacks that holds h, but for facts. One that reads format 11 gets a
-// long log in parts. Each but the last has More set, and neither changes nor the policy.
-func (c *Cache) Newer(h Held) *warrenv1.View { return c.newer(h, h.Format >= command.PoolsSince) }
+// Newer returns the updates, without facts, for a machine that has the state h. From format 11 on,
+// a long log is sent in parts. Each part but the last has More set, and neither changes nor policy.
+func (c *Cache) Newer(h Held) *warrenv1.View { return c.updatesFor(h, h.Format >= command.PoolsSince) }
 
-// Answer is what a peer is given that asks with req, but for facts. A peer that is further, or
-// holds another history, gets only the revocations.
+// Answer returns the response to a peer's request for updates, without facts. A peer that is ahead,
+// or has another history, gets only the revocations.
 func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
-	held := req.GetEntries()
+	peerEntries := req.GetEntries()
 	log := c.Now().Log
 	v := c.Newer(Held{
-		Entries: min(held, log.Len()), Policy: Hash(req.GetPolicy()),
+		Entries: min(peerEntries, log.Len()), Policy: Hash(req.GetPolicy()),
 		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: Hash(req.GetLastChange()),
 	})
-	if held == 0 || held > log.Len() || !log.Contains(Hash(req.GetHead()), held-1) {
+	if peerEntries == 0 || peerEntries > log.Len() || !log.Contains(Hash(req.GetHead()), peerEntries-1) {
 		v.Entries = nil
-		v.FromSequence = held
+		v.FromSequence = peerEntries
 		v.Policy = nil
 		v.Changes = nil
 	}
 
-	// Which revision that is, who leads and who votes, is no peer's to say.
+	// Only a controller may state the revision, the leader and the voters.
 	v.Controller = nil
 	v.Leader = nil
 	v.Voters = nil
@@ -43,7 +44,7 @@ func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
 	return v
 }
 
-// Request asks a peer for what it holds beyond n.
+// Request returns the request that asks a peer for updates beyond n.
 func (n Now) Request() *warrenv1.NewerRequest {
 	id := n.Log.Mesh()
 	head := n.Log.Head()
@@ -55,14 +56,16 @@ func (n Now) Request() *warrenv1.NewerRequest {
 	}
 }
 
-// First is what a newcomer starts with: all of it where from is nil, else the part that begins
-// with that entry. Changes of records come when it follows, and says what it reads.
+// First returns the initial View for a joining machine: all of it if from is nil, or else the part
+// that begins at that entry. Changes of records are sent later, when the machine follows a
+// controller and reports its format.
 func (c *Cache) First(from *uint64) *warrenv1.View {
 	var h Held
 	if from != nil {
 		h.Entries = *from
 	}
-	v := c.newer(h, from != nil)
+
+	v := c.updatesFor(h, from != nil)
 	switch log := c.Now().Log; {
 	case v.GetMore():
 	case log != nil && log.Len() > fewEntries:
@@ -73,17 +76,18 @@ func (c *Cache) First(from *uint64) *warrenv1.View {
 	return v
 }
 
-// fewEntries is the number of entries beyond which a newcomer is told only where the controllers
-// are. It hears of the machines that concern it when it follows one.
+// fewEntries is the length of the log beyond which a joining machine gets only the controllers'
+// facts. It learns of the machines that concern it when it follows a controller.
 const fewEntries = 64
 
-func (c *Cache) newer(h Held, inParts bool) *warrenv1.View {
+func (c *Cache) updatesFor(h Held, inParts bool) *warrenv1.View {
 	n := c.Now()
-	v := c.beside(n, h)
+	v := c.viewWithoutLog(n, h)
 	if n.Log == nil {
 		return v
 	}
-	if h.Entries <= n.Log.Len() { // else the other side is ahead or astray: let it compare
+
+	if h.Entries <= n.Log.Len() { // otherwise it is ahead or has forked, and gets all entries to compare
 		v.FromSequence = h.Entries
 	}
 	v.Revocations = n.Log.Revocations()
@@ -96,12 +100,13 @@ func (c *Cache) newer(h Held, inParts bool) *warrenv1.View {
 			return v
 		}
 	}
-	v.FromChange, v.Changes = h.lacks(n.Log)
+
+	v.FromChange, v.Changes = h.missingChanges(n.Log)
 	return v
 }
 
-// beside is a View without the log.
-func (c *Cache) beside(n Now, h Held) *warrenv1.View {
+// viewWithoutLog returns a View with the cluster's status, and with the policy text if h lacks it.
+func (c *Cache) viewWithoutLog(n Now, h Held) *warrenv1.View {
 	v := &warrenv1.View{Mesh: c.mesh[:], Revision: n.Revision, Controller: n.Controller[:], Leader: n.Leader[:]}
 	for _, id := range n.Voters {
 		v.Voters = append(v.Voters, bytes.Clone(id[:]))

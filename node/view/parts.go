@@ -12,7 +12,7 @@ import (
 	"warren/consensus/trust"
 )
 
-// partSize is how many bytes of entries are sent and verified at once.
+// partSize is how many bytes of a long trust log's entries are sent and verified at once.
 const partSize = 1 << 20
 
 func firstPart(entries iter.Seq[*warrenv1.Statement]) (part []*warrenv1.Statement, more bool) {
@@ -27,35 +27,46 @@ func firstPart(entries iter.Seq[*warrenv1.Statement]) (part []*warrenv1.Statemen
 	return part, false
 }
 
-// partial is a long log of which parts are still to come. Nobody sees it until they have: it may
-// lack this machine, or hold as an admin somebody whom a later part revokes.
-type partial struct {
+// partialLog is a long trust log whose parts are still arriving. It takes effect only with the last
+// part: until then it may lack this machine, or list an admin whom a later part revokes.
+type partialLog struct {
 	log    *trust.Log
-	packed *packed
-	// held was in force when the first part came. inForce is that with the parts' revocations.
-	held, inForce *trust.Log
-	// resumed is set for a history that is to replace the one in force; see Resume.
+	packed *packedLog
+	// prior is the log that was in force when the first part arrived. inForce is prior plus the
+	// parts' revocations.
+	prior, inForce *trust.Log
+	// resumed is set if this history is to replace the current one; see Cache.Resume.
 	resumed *time.Time
 }
 
-// follows tells that log, which is in force, has gained nothing from elsewhere since the last part.
-// A revocation from elsewhere has to count against the parts, so they are verified anew then.
-func (p *partial) follows(log *trust.Log) bool {
-	return p != nil && p.log != nil && p.resumed == nil &&
-		(log == p.inForce || p.inForce != nil && log.Head() == p.inForce.Head() && log.Size() == p.inForce.Size())
+// canContinue reports whether the current log is unchanged since the last part. A revocation from
+// another sender must apply to the parts too, so after a change they are verified again.
+func (p *partialLog) canContinue(log *trust.Log) bool {
+	if p == nil || p.log == nil || p.resumed != nil {
+		return false
+	}
+	if log == p.inForce {
+		return true
+	}
+	return p.inForce != nil && log.Head() == p.inForce.Head() && log.Size() == p.inForce.Size()
 }
 
-func (p *partial) resumesWith(v *warrenv1.View) bool {
-	return p != nil && p.resumed != nil && len(v.GetController()) > 0 && len(v.GetEntries()) > 0 && v.GetFromSequence() == p.log.Len()
+// resumesWith reports whether v is a controller's next part of a replacement history.
+func (p *partialLog) resumesWith(v *warrenv1.View) bool {
+	if p == nil || p.resumed == nil {
+		return false
+	}
+	return len(v.GetController()) > 0 && len(v.GetEntries()) > 0 && v.GetFromSequence() == p.log.Len()
 }
 
-// Verified is how many entries this machine need not be sent, and the hash of the last: those in
-// force, or those of the parts that have come so far.
+// Verified returns how many entries this machine need not be sent, and the hash of the last. They
+// are the entries of the current log, or of the parts that have arrived so far.
 func (c *Cache) Verified() (entries uint64, head [32]byte) {
-	c.merging.Lock()
-	defer c.merging.Unlock()
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
+
 	log := c.Now().Log
-	if c.partial.follows(log) {
+	if c.partial.canContinue(log) {
 		log = c.partial.log
 	}
 	if log == nil {
@@ -64,67 +75,74 @@ func (c *Cache) Verified() (entries uint64, head [32]byte) {
 	return log.Len(), log.Head()
 }
 
-// grownInParts is grown for a View that may be long, or a part of a long one.
-func (c *Cache) grownInParts(before Now, v *warrenv1.View) (next Now, late, err error) {
+// applyViewInParts returns before with the updates of v applied. v may be short, long, or one part
+// of a long log. gapErr is ErrGap if only changes of records are missing.
+func (c *Cache) applyViewInParts(before Now, v *warrenv1.View) (next Now, gapErr, err error) {
 	p := c.partial
-	begun := p.follows(before.Log)
+	begun := p.canContinue(before.Log)
 	ahead := v.GetFromSequence() > 0 && (before.Log == nil || v.GetFromSequence() > before.Log.Len())
 	_, long := firstPart(slices.Values(v.GetEntries()))
-	if len(v.GetEntries()) == 0 || !long && !v.GetMore() && !(begun && ahead) {
+	continuesParts := begun && ahead
+	needsParts := long || v.GetMore() || continuesParts
+	if len(v.GetEntries()) == 0 || !needsParts {
 		if !begun && p != nil && p.resumed == nil {
 			c.partial = nil
 		}
-		return c.grown(before, before.Log, v)
+		return c.applyView(before, before.Log, v)
 	}
+
 	if !begun {
-		p = &partial{log: before.Log, packed: c.packed, held: before.Log}
+		p = &partialLog{log: before.Log, packed: c.packed, prior: before.Log}
 	}
 	c.partial = nil
-	next, late, err = c.advance(p, before, v)
+	next, gapErr, err = c.verifyParts(p, before, v)
 	switch {
-	case err != nil && begun && ahead: // the earlier parts may be a lying peer's
+	case err != nil && continuesParts: // the earlier parts may have come from a lying peer
 		return before, nil, fmt.Errorf("%w: %s", ErrGap, err.Error())
 	case err != nil && begun:
-		return c.grownInParts(before, v)
+		return c.applyViewInParts(before, v)
 	case err != nil:
 		return before, nil, err
 	case v.GetMore():
-		if before.Log != nil { // revocations wait for nothing
+		if before.Log != nil { // revocations take effect at once
 			before.Log, _, err = before.Log.Extend(nil, v.GetRevocations())
 		}
 		c.partial = p
 		p.inForce = before.Log
 		return before, nil, err
 	}
+
 	if before.Log != nil {
 		next.Log, _, err = next.Log.Extend(nil, Beyond(before.Log, next.Log))
 	}
 	if err == nil {
 		c.packed = p.packed
 	}
-	return next, late, err
+	return next, gapErr, err
 }
 
-// advance verifies the entries of v part by part, and packs each before it reads the next.
-// Unless v has More, it gives next with the whole log.
-func (c *Cache) advance(p *partial, next Now, v *warrenv1.View) (_ Now, late, err error) {
+// verifyParts verifies the entries of v part by part, and packs each part before it reads the next.
+// Unless v has More set, it returns next with the complete log.
+func (c *Cache) verifyParts(p *partialLog, next Now, v *warrenv1.View) (_ Now, gapErr, err error) {
 	part := &warrenv1.View{FromSequence: v.GetFromSequence(), Revocations: v.GetRevocations()}
 	for rest := v.GetEntries(); len(rest) > 0; rest = rest[len(part.GetEntries()):] {
 		var more bool
 		if part.Entries, more = firstPart(slices.Values(rest)); !more && !v.GetMore() {
 			break
 		}
-		if p.log, err = grow(c.mesh, p.log, part, true); err != nil {
+
+		if p.log, err = extendLog(c.mesh, p.log, part, true); err != nil {
 			return next, nil, err
 		}
-		if p.log, p.packed, err = c.pack(p.log, p.packed, false); err != nil {
+		if p.log, p.packed, err = c.packIfDue(p.log, p.packed, false); err != nil {
 			return next, nil, err
 		}
 		part.FromSequence += uint64(len(part.GetEntries()))
 	}
+
 	if v.GetMore() {
 		return next, nil, nil
 	}
 	next.Log = p.log
-	return c.grown(next, p.held, v)
+	return c.applyView(next, p.prior, v)
 }

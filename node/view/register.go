@@ -7,8 +7,8 @@ import (
 	"warren/consensus/trust"
 )
 
-// RegisterRights are those that a technician has now. Admins have all, also while the policy
-// cannot be read.
+// RegisterRights returns a technician's current rights to the component register. Admins have all
+// rights, even while the policy cannot be read.
 func (c *Cache) RegisterRights(t trust.Technician) policy.RegisterRights {
 	now := c.Now()
 	return now.Policy.RegisterRights(now.Log, t, time.Now())

@@ -10,41 +10,47 @@ import (
 	"warren/mesh/identity"
 )
 
-// Resume replaces the history held by that of a controller which an admin let go on
-// from an older one: what was signed until then and is not in it is lost. An entry or
-// change of later than that is ErrFork, since nobody has given it up. Revocations stay,
-// also where the new history does not know their signers. If v has More,
-// Merge takes the further parts.
+// Resume replaces the local history by the history in v, from a controller that an admin has
+// restored to an older state. Entries and changes that v lacks are discarded if they were signed no
+// later than until. A later one causes ErrFork, since no admin has given it up. Revocations stay,
+// even if the new history does not know their signers. If v has More set, pass the remaining parts
+// to Merge.
 func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
-	c.merging.Lock()
-	defer c.merging.Unlock()
-	held := c.Now().Log
-	p := &partial{resumed: &until}
-	if held == nil || v.GetFromSequence() > held.Len() {
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
+
+	local := c.Now().Log
+	p := &partialLog{resumed: &until}
+	if local == nil || v.GetFromSequence() > local.Len() {
 		return fmt.Errorf("resumed history: %w", ErrFork)
 	}
+
 	if n := v.GetFromSequence(); n > 0 { // the earlier parts were the same as ours
-		if first, more := firstPart(held.Stream(0)); !more || n < uint64(len(first)) {
+		if first, more := firstPart(local.Stream(0)); !more || n < uint64(len(first)) {
 			return fmt.Errorf("resumed history lacks its first entries: %w", ErrFork)
 		}
-		shared := &warrenv1.View{Entries: held.Entries(0), Revocations: held.Revocations(), More: true}
-		if err := held.Err(); err != nil {
+		shared := &warrenv1.View{Entries: local.Entries(0), Revocations: local.Revocations(), More: true}
+		if err := local.Err(); err != nil {
 			return err
 		}
 		shared.Entries = shared.GetEntries()[:n]
-		if _, _, err := c.advance(p, Now{}, shared); err != nil {
+		if _, _, err := c.verifyParts(p, Now{}, shared); err != nil {
 			return err
 		}
 	}
+
 	c.partial = p
-	return c.resume(v)
+	return c.continueResume(v)
 }
 
-func (c *Cache) resume(v *warrenv1.View) error {
+// continueResume verifies the next part of the replacement history, and after the last part puts
+// that history into force.
+func (c *Cache) continueResume(v *warrenv1.View) error {
 	before := c.Now()
 	p := c.partial
 	c.partial = nil
-	next, _, err := c.advance(p, Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}, v)
+
+	next, _, err := c.verifyParts(p, Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}, v)
 	if err == nil && v.GetMore() && p.log != nil {
 		c.partial = p
 		return nil
@@ -52,6 +58,7 @@ func (c *Cache) resume(v *warrenv1.View) error {
 	if err != nil || next.Log == nil {
 		return errors.Join(fmt.Errorf("resumed history: %w", ErrFork), err)
 	}
+
 	if err := checkGivenUp(before.Log, next.Log, *p.resumed); err != nil {
 		return err
 	}
@@ -60,29 +67,31 @@ func (c *Cache) resume(v *warrenv1.View) error {
 		return err
 	}
 	next.Log = next.Log.KeepFrom(before.Log)
+
 	c.packed = p.packed
-	c.swap(next, true)
-	c.mergeBeside(v)
-	if err := c.save(); err != nil {
+	c.setCurrent(next, true)
+	c.mergeMetadata(v)
+	if err := c.saveLocked(); err != nil {
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stored = next.Revision // revisions begin again from there
-	c.wake()
+	c.stored = next.Revision // revisions restart from the restored controller's
+	c.notifyLocked()
 	return nil
 }
 
 // checkGivenUp refuses a history that lacks an entry or a change which was signed after until.
-func checkGivenUp(held, resumed *trust.Log, until time.Time) error {
+func checkGivenUp(local, resumed *trust.Log, until time.Time) error {
 	isLater := func(s *warrenv1.Statement) bool {
 		// With a date in the future, a manager could block every restore.
-		t, byPerson := held.Technician(s.GetSignatures()[0].GetKey())
+		t, byPerson := local.Technician(s.GetSignatures()[0].GetKey())
 		return (!byPerson || t.Admin) && trust.SignedAt(s).After(until)
 	}
 
 	var sequence uint64
-	for s := range held.Stream(0) {
+	for s := range local.Stream(0) {
 		if isLater(s) && !resumed.Contains(identity.HashOf(s), sequence) {
 			return fmt.Errorf("entry %d is newer than the resumed history: %w", sequence, ErrFork)
 		}
@@ -90,7 +99,7 @@ func checkGivenUp(held, resumed *trust.Log, until time.Time) error {
 	}
 
 	sequence = 0
-	for _, s := range held.Changes(0) {
+	for _, s := range local.Changes(0) {
 		if isLater(s) && !resumed.ContainsChange(identity.HashOf(s), sequence) {
 			return fmt.Errorf("change %d is newer than the resumed history: %w", sequence, ErrFork)
 		}
@@ -99,11 +108,11 @@ func checkGivenUp(held, resumed *trust.Log, until time.Time) error {
 	return nil
 }
 
-// ForgetRevision lets the next View set a lower revision, as that of a restored controller is.
-// Otherwise Await would return before a change has come.
+// ForgetRevision lets the next View set a lower revision, as a restored controller has. Otherwise
+// Await would return before a change has arrived.
 func (c *Cache) ForgetRevision() {
-	c.merging.Lock()
-	defer c.merging.Unlock()
+	c.mergeMu.Lock()
+	defer c.mergeMu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now.Revision = 0

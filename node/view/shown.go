@@ -9,23 +9,29 @@ import (
 	"warren/mesh/identity"
 )
 
-// shown is the last answer of Shown, and what it follows from.
-type shown struct {
-	mu      sync.Mutex
-	visible policy.Visibility
-	whole   *trust.Log
-	part    trust.Shown
+// shownCache is the last result of Shown, with the inputs that it was computed from.
+type shownCache struct {
+	mu       sync.Mutex
+	visible  policy.Visibility
+	whole    *trust.Log
+	filtered trust.Shown
 }
 
-// Shown has only those members, technicians and sites that the people on the machine self may see:
-// what its technician may, or else the machine. All local users whom a node answers can read its
-// state folder or are that technician, so it does not tell them apart. The results are equal until
-// something changes. Nothing can be looked up in them while Now has no Log.
+// Shown returns the log filtered to the members, technicians and sites that users of the machine
+// self may see. It uses the rights of the machine's technician, or else of the machine. It does not
+// distinguish local users, since every user that a node serves is that technician or can read the
+// state directory. Results compare equal until something changes. While Now has no Log, the result
+// cannot be used for lookups.
 func (c *Cache) Shown(self identity.NodeID) trust.Shown {
 	now := c.Now()
-	if now.Log == nil || now.PolicyErr == nil && !now.Policy.HasBoundaries() || now.Log.IsController(self) {
+	if now.Log == nil {
 		return now.Log.Unfiltered()
 	}
+	noCustomers := now.PolicyErr == nil && !now.Policy.HasBoundaries()
+	if noCustomers || now.Log.IsController(self) {
+		return now.Log.Unfiltered()
+	}
+
 	var technician string
 	if t, ok := now.Log.TechnicianOfNode(self); ok && !t.Revoked {
 		technician = t.Name
@@ -34,6 +40,7 @@ func (c *Cache) Shown(self identity.NodeID) trust.Shown {
 	if visible.All {
 		return now.Log.Unfiltered()
 	}
+
 	s := &c.shown
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,12 +48,12 @@ func (c *Cache) Shown(self identity.NodeID) trust.Shown {
 		own, _ := now.Log.Device(self)
 		s.visible = visible
 		s.whole = now.Log
-		s.part = now.Log.Only(withOwn{visible, own.Customer})
+		s.filtered = now.Log.Only(withOwnCustomer{visible, own.Customer})
 	}
-	return s.part
+	return s.filtered
 }
 
-// ShownTo is log without the customers that visible hides.
+// ShownTo returns log without the customers that visible hides.
 func ShownTo(log *trust.Log, visible policy.Visibility) trust.Shown {
 	if visible.All {
 		return log.Unfiltered()
@@ -54,11 +61,13 @@ func ShownTo(log *trust.Log, visible policy.Visibility) trust.Shown {
 	return log.Only(visible)
 }
 
-// withOwn also shows a machine's own customer, which the policy does not once the machine's
-// record has ended.
-type withOwn struct {
+// withOwnCustomer also shows a machine's own customer, which the policy hides once the machine's
+// membership has ended.
+type withOwnCustomer struct {
 	policy.Visibility
 	own string
 }
 
-func (v withOwn) Customer(label string) bool { return label == v.own || v.Visibility.Customer(label) }
+func (v withOwnCustomer) Customer(label string) bool {
+	return label == v.own || v.Visibility.Customer(label)
+}

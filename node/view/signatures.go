@@ -14,38 +14,40 @@ import (
 // batchSize is how many signatures are checked together.
 const batchSize = 64
 
-// extendPart is Log.ExtendPart, but checks the signatures in batches and on all processors, since they take
-// most of the time of joining an old mesh.
+// extendPart is like trust.Log.ExtendPart, but checks the signatures in batches and on all CPUs,
+// since they take most of the time of joining an old mesh.
 //
-// Batches follow ZIP 215, which accepts a few signatures that crypto/ed25519 refuses. Only the owner of a
-// key can make those, and controllers order none, because they check each signature by itself.
+// Batches follow ZIP 215, which accepts a few signatures that crypto/ed25519 rejects. Only the
+// owner of a key can make such signatures, and controllers commit none, because they check each
+// signature individually.
 func extendPart(log *trust.Log, entries, revocations []*warrenv1.Statement) (*trust.Log, error) {
-	var signatures batches
+	var signatures batchVerifier
 	longer, err := log.ExtendPartWith(signatures.add, entries, revocations)
 	if !signatures.allValid() {
-		return log.ExtendPart(entries, revocations) // which names the entry
+		return log.ExtendPart(entries, revocations) // its error names the invalid entry
 	}
 	return longer, err
 }
 
-// batches checks signatures in the background. Whoever has added any has to call allValid.
-type batches struct {
+// batchVerifier checks signatures in the background. After any add, the caller must call allValid.
+type batchVerifier struct {
 	next    ed25519consensus.BatchVerifier
 	count   int
 	running sync.WaitGroup
 	invalid atomic.Bool
 }
 
-func (b *batches) add(key ed25519.PublicKey, message, signature []byte) bool {
+// add queues a signature. It always returns true; allValid has the real result.
+func (b *batchVerifier) add(key ed25519.PublicKey, message, signature []byte) bool {
 	b.next.Add(key, message, signature)
 	b.count++
 	if b.count == batchSize {
-		b.start()
+		b.startBatch()
 	}
 	return true
 }
 
-func (b *batches) start() {
+func (b *batchVerifier) startBatch() {
 	full := b.next
 	b.next = ed25519consensus.NewPreallocatedBatchVerifier(batchSize)
 	b.count = 0
@@ -56,9 +58,9 @@ func (b *batches) start() {
 	})
 }
 
-func (b *batches) allValid() bool {
+func (b *batchVerifier) allValid() bool {
 	if b.count > 0 {
-		b.start()
+		b.startBatch()
 	}
 	b.running.Wait()
 	return !b.invalid.Load()

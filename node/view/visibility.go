@@ -9,13 +9,14 @@ import (
 	"warren/mesh/identity"
 )
 
-// visibilities are the answers of Visible for one log and one policy.
-type visibilities struct {
+// visibilityCache has the results of Visible for one log and one policy. They are valid between
+// from and until; a zero until means no end.
+type visibilityCache struct {
 	mu          sync.Mutex
 	log         *trust.Log
 	policy      *policy.Policy
 	from, until time.Time
-	answers     map[viewer]policy.Visibility
+	results     map[viewer]policy.Visibility
 }
 
 type viewer struct {
@@ -23,10 +24,11 @@ type viewer struct {
 	technician string
 }
 
-// Visible is what may be shown to a technician or, where technician is empty, to programs on the
-// machine node. While the policy cannot be read, only admins are shown any customer.
+// Visible returns which customers a technician may see or, if technician is empty, which the
+// programs on the machine node may see. While the policy cannot be read, only admins see any.
 func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibility {
-	now, at := c.Now(), time.Now().Round(0) // without the monotonic reading: clocks get set
+	now := c.Now()
+	at := time.Now().Round(0) // wall time only, because the clock may be set
 	if now.PolicyErr != nil {
 		t, _ := now.Log.TechnicianByName(technician)
 		return policy.Visibility{All: t.Admin}
@@ -34,15 +36,19 @@ func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibili
 	if !now.Policy.HasBoundaries() {
 		return policy.Visibility{All: true}
 	}
+
 	v := &c.visible
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.log != now.Log || v.policy != now.Policy || at.Before(v.from) || !v.until.IsZero() && !at.Before(v.until) {
+	inputsChanged := v.log != now.Log || v.policy != now.Policy
+	expired := !v.until.IsZero() && !at.Before(v.until)
+	if inputsChanged || at.Before(v.from) || expired {
 		v.log = now.Log
 		v.policy = now.Policy
-		v.answers = map[viewer]policy.Visibility{}
+		v.results = map[viewer]policy.Visibility{}
 	}
-	answer, known := v.answers[viewer{node, technician}]
+
+	result, known := v.results[viewer{node, technician}]
 	if !known {
 		var members policy.Directory
 		if technician == "" {
@@ -50,13 +56,15 @@ func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibili
 		} else {
 			members, v.until = now.Policy.Members(now.Log, at)
 		}
+
 		compiled := policy.Compile(now.Policy, members)
-		answer = compiled.VisibleOn(node)
+		result = compiled.VisibleOn(node)
 		if technician != "" {
-			answer = compiled.VisibleTo(technician)
+			result = compiled.VisibleTo(technician)
 		}
+
 		v.from = at
-		v.answers[viewer{node, technician}] = answer
+		v.results[viewer{node, technician}] = result
 	}
-	return answer
+	return result
 }

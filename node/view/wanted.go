@@ -8,11 +8,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// Want limits the facts that are kept to those of some machines, which are sorted; nil is all.
-// The facts of machines with another role than device are always kept: any of them may become
-// a peer while no controller can be asked.
+// Want limits the cached facts (signed keys and endpoints) to the given machines, which must be
+// sorted; nil means all. The facts of machines with a role other than device are always kept, since
+// any of them may become a peer while no controller is reachable.
 func (c *Cache) Want(machines []identity.NodeID) {
-	if was := c.wanted.Swap(&machines); machines != nil && (was == nil || !slices.Equal(*was, machines)) {
+	if previous := c.wanted.Swap(&machines); machines != nil && (previous == nil || !slices.Equal(*previous, machines)) {
 		c.facts.Prune()
 	}
 }
@@ -20,8 +20,9 @@ func (c *Cache) Want(machines []identity.NodeID) {
 func (c *Cache) keepsFacts(id identity.NodeID) bool {
 	wanted := c.wanted.Load()
 	if wanted == nil || *wanted == nil || mesh.Among(*wanted, id) {
-		return c.known(id)
+		return c.isMemberNode(id)
 	}
+
 	d, ok := c.Now().Log.Device(id)
 	return ok && !d.Revoked && slices.ContainsFunc(d.Roles, func(role string) bool { return role != trust.RoleDevice })
 }
