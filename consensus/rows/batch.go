@@ -19,7 +19,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Controllers have to refuse alike, so another bound takes a new format of commands.
+// Limits of the register's rows. All controllers have to refuse the same batches, so changing a
+// limit needs a new format of commands.
 const (
 	// MaxRows bounds the rows of one command.
 	MaxRows = 500
@@ -29,31 +30,32 @@ const (
 	MaxBytes = 96 << 20
 	// History is how many versions of a row are kept.
 	History = 10
-	// saltSize is in letters of five bits. The salt keeps an erased text from being guessed.
+	// saltSize is in base32 characters of five bits each. The salt keeps an erased text from being
+	// guessed from its hash.
 	saltSize = 20
 )
 
-// Why rows are refused. Errors of packages trust and identity pass through.
+// The reasons why rows are refused. Errors of packages trust and identity are passed through.
 var (
 	ErrInvalid = errors.New("rows not acceptable")
 	ErrStale   = errors.New("not the row's next revision")
 	ErrFull    = errors.New("the register is full")
 )
 
-// ID names a row or a change. It is random, so that it tells nothing about an erased row.
+// ID identifies a row or a change. It is random, so that it reveals nothing about an erased row.
 type ID uint64
 
-// NewID makes one.
+// NewID returns a random ID.
 func NewID() ID {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // it never fails
 	return ID(binary.BigEndian.Uint64(b[:]))
 }
 
-// String begins with a letter, so that no spreadsheet takes it for a number.
+// String formats the ID with a leading letter, so that no spreadsheet takes it for a number.
 func (id ID) String() string { return fmt.Sprintf("r%016x", uint64(id)) }
 
-// ParseID reads what String wrote.
+// ParseID parses a result of ID.String.
 func ParseID(text string) (ID, bool) {
 	digits, ok := strings.CutPrefix(text, "r")
 	if !ok || len(digits) != 16 {
@@ -63,7 +65,7 @@ func ParseID(text string) (ID, bool) {
 	return ID(n), err == nil
 }
 
-// Draft is a batch before it is signed.
+// Draft is a batch of row versions before it is signed.
 type Draft struct {
 	Table, Customer, Cause string
 	Change                 ID
@@ -74,7 +76,7 @@ type Draft struct {
 type DraftRow struct {
 	ID       ID
 	Revision uint32
-	// Text is ignored where the row is Removed.
+	// Text is ignored if Removed is set.
 	Text    string
 	Removed bool
 	// Erases drops the row's earlier versions.
@@ -89,31 +91,32 @@ func (d Draft) Sign(mesh identity.MeshID, key ed25519.PrivateKey) (*warrenv1.Sig
 		e := &warrenv1.RowEntry{Id: uint64(r.ID), Revision: r.Revision, Erases: r.Erases}
 		if !r.Removed {
 			out.Bodies[i] = rand.Text()[:saltSize] + r.Text
-			e.Hash = hash(out.Bodies[i])
+			e.Hash = hashBody(out.Bodies[i])
 		}
 		h.Entries = append(h.Entries, e)
 	}
+
 	var err error
 	out.Batch, err = identity.Sign(identity.TypeRows, h, key)
 	return out, err
 }
 
-// Batch is what the versions of one verified signature share. It is immutable.
+// Batch holds the fields that all row versions under one verified signature share. It is immutable.
 type Batch struct {
 	Table, Customer, Cause string
 	Change                 ID
 	// Author is the technician's name.
 	Author string
-	// Sequence and Time are the controllers' word, and are not signed.
+	// Sequence and Time are assigned by the controllers, and are not signed.
 	Sequence uint64
 	Time     time.Time
-	// Erases tells that it drops the history of some row.
+	// Erases means that the batch drops the history of some row.
 	Erases bool
 
 	statement *warrenv1.Statement
 }
 
-// Claimed is the header of m and the key that is said to have signed it. Nothing is verified.
+// Claimed returns the header of m and the key that claims to have signed it. Nothing is verified.
 func Claimed(m *warrenv1.SignedRows) (*warrenv1.RowBatch, ed25519.PublicKey) {
 	h := &warrenv1.RowBatch{}
 	signatures := m.GetBatch().GetSignatures()
@@ -123,22 +126,24 @@ func Claimed(m *warrenv1.SignedRows) (*warrenv1.RowBatch, ed25519.PublicKey) {
 	return h, signatures[0].GetKey()
 }
 
-// open verifies what stays true of a batch: its author may have been revoked since, and
-// bodies may have been dropped.
-func open(stored *warrenv1.StoredRows, log *trust.Log) (*Batch, []*warrenv1.RowEntry, error) {
+// verifyBatch verifies a stored batch. It checks only the properties that stay true, since the
+// author may have been revoked afterwards, and bodies may have been dropped.
+func verifyBatch(stored *warrenv1.StoredRows, log *trust.Log) (*Batch, []*warrenv1.RowEntry, error) {
 	m := stored.GetRows()
 	h := &warrenv1.RowBatch{}
 	signers, err := identity.Open(m.GetBatch(), identity.TypeRows, h)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	author, known := log.Technician(signers[0])
 	if !known || len(signers) != 1 {
 		return nil, nil, fmt.Errorf("%w: rows have to be signed by one technician", trust.ErrUnauthorised)
 	}
-	if flaw := flaw(h, m.GetBodies(), log.Mesh()); flaw != "" {
+	if flaw := findFlaw(h, m.GetBodies(), log.Mesh()); flaw != "" {
 		return nil, nil, fmt.Errorf("%w: a batch %s", ErrInvalid, flaw)
 	}
+
 	b := &Batch{
 		Table: h.GetTable(), Customer: h.GetCustomer(), Cause: h.GetCause(), Change: ID(h.GetChange()), Author: author.Name,
 		Sequence: stored.GetSequence(), Time: time.UnixMilli(stored.GetTime()).UTC(), statement: m.GetBatch(),
@@ -149,8 +154,8 @@ func open(stored *warrenv1.StoredRows, log *trust.Log) (*Batch, []*warrenv1.RowE
 	return b, h.GetEntries(), nil
 }
 
-// flaw says what is wrong with the form of a batch; empty is nothing.
-func flaw(h *warrenv1.RowBatch, bodies []string, mesh identity.MeshID) string {
+// findFlaw describes how a batch is malformed, or returns "" if it is well-formed.
+func findFlaw(h *warrenv1.RowBatch, bodies []string, mesh identity.MeshID) string {
 	switch n := len(h.GetEntries()); {
 	case !bytes.Equal(h.GetMesh(), mesh[:]):
 		return "is of another mesh"
@@ -159,6 +164,7 @@ func flaw(h *warrenv1.RowBatch, bodies []string, mesh identity.MeshID) string {
 	case n == 0 || n > MaxRows || n != len(bodies):
 		return fmt.Sprintf("has %d rows and %d bodies", n, len(bodies))
 	}
+
 	seen := make(map[uint64]bool, len(bodies))
 	for i, e := range h.GetEntries() {
 		switch body := bodies[i]; {
@@ -167,7 +173,7 @@ func flaw(h *warrenv1.RowBatch, bodies []string, mesh identity.MeshID) string {
 		case body == "":
 		case len(body) < saltSize || len(body) > saltSize+MaxText:
 			return fmt.Sprintf("has a row without a salt, or of over %d bytes", MaxText)
-		case !bytes.Equal(e.GetHash(), hash(body)):
+		case !bytes.Equal(e.GetHash(), hashBody(body)):
 			return "has a row that is not what was signed"
 		}
 		seen[e.GetId()] = true
@@ -175,11 +181,11 @@ func flaw(h *warrenv1.RowBatch, bodies []string, mesh identity.MeshID) string {
 	return ""
 }
 
-// size is how many bytes of a snapshot the batch takes without its bodies, or a little more.
-// Each body's length and tag take less than an eighth of its entry.
-func (b *Batch) size() int { return 40 + proto.Size(b.statement)*5/4 }
+// snapshotSize returns how many bytes of a snapshot the batch takes without its bodies, or a little
+// more. Each body's length and tag take less than an eighth of its entry.
+func (b *Batch) snapshotSize() int { return 40 + proto.Size(b.statement)*5/4 }
 
-func hash(body string) []byte {
+func hashBody(body string) []byte {
 	sum := sha256.Sum256([]byte(body))
 	return sum[:]
 }

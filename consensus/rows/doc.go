@@ -1,8 +1,9 @@
-// Package rows keeps the signed rows of the register.
+// Package rows stores the signed rows of the register, the list of a firm's hardware, software and
+// services.
 //
 // A technician signs a batch: for each row its ID, its next revision and the hash of its
 // salted text. The texts travel beside the signature, so that old versions and erased rows
-// can be dropped while the others of their batch still verify.
+// can be dropped while the other rows of their batch still verify.
 //
 //	Draft.Sign -> Set.Put (controllers) -> Set.After -> Set.Extend (snapshots, copies)
 //
