@@ -8,16 +8,15 @@ import (
 	"warren/session/account"
 )
 
-// runAs is an account with what a login on this machine adds to it.
+// runAs is the OS account that a shell runs as, with this machine's settings for logins.
 type runAs struct {
 	account.Account
-	device string     // what this machine is called, for hints
-	files  [][]string // as login.Files gives them
-	helper []string   // the path and name that start the login helper; without one there is no PAM session
+	device string     // this machine's name, for hints in error messages
+	files  [][]string // the result of login.Files, for the environment
+	helper []string   // path and name of the login helper; empty disables PAM sessions
 }
 
-// Admit implements session.Admitter: the user, and that the request makes
-// sense.
+// Admit implements session.Admitter. It checks that the request and its OS user are valid.
 func (k *Kind) Admit(r session.Request) error {
 	if _, err := decodeRequest(r.Payload); err != nil {
 		return err
@@ -26,14 +25,14 @@ func (k *Kind) Admit(r session.Request) error {
 	return err
 }
 
-// try is the end of a message that says what to type.
-func (a runAs) try(words string) string {
-	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, quoted(a.Name), words)
+// commandHint returns the end of an error message that suggests a warren shell command.
+func (a runAs) commandHint(args string) string {
+	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, shellQuote(a.Name), args)
 }
 
-// quoted is a word as a shell takes it: names of a domain's users have
-// backslashes and blanks.
-func quoted(word string) string {
+// shellQuote quotes a word for a shell if necessary. The names of domain users contain backslashes
+// and spaces.
+func shellQuote(word string) string {
 	if strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") == "" {
 		return word
 	}

@@ -24,15 +24,15 @@ func ask(user string) session.Request {
 // output runs argv as the account and gives what it prints.
 func output(t *testing.T, as runAs, terminal bool, argv ...string) string {
 	t.Helper()
-	p, err := start(t.Context(), request{argv: argv, terminal: terminal, term: "xterm", columns: 80, rows: 24}, as, ask(as.Name))
+	p, err := startProcess(t.Context(), request{argv: argv, terminal: terminal, term: "xterm", columns: 80, rows: 24}, as, ask(as.Name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.close()
+	defer p.closeFiles()
 	var out strings.Builder
 	buffer := make([]byte, 4096)
 	for {
-		n, err := p.outputs()[Stdout].Read(buffer)
+		n, err := p.outputFiles()[Stdout].Read(buffer)
 		out.Write(buffer[:n])
 		if err != nil {
 			break
@@ -72,7 +72,7 @@ func TestOtherUser(t *testing.T) {
 		if got := output(t, locked, false, "pwd"); got != "/\n" {
 			t.Errorf("with a locked home it starts in %q", got)
 		}
-		_, err := start(t.Context(), request{argv: []string{"./pwd"}}, locked, ask("guest"))
+		_, err := startProcess(t.Context(), request{argv: []string{"./pwd"}}, locked, ask("guest"))
 		var failed *startError
 		if !errors.As(err, &failed) || failed.code != 126 {
 			t.Errorf("a relative command in a locked home gave %v", err)

@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// agentParent is not $TMPDIR, which may be closed to the session's user.
+	// agentParent holds the sockets of forwarded SSH agents. It is not $TMPDIR, which the session's
+	// user may be unable to access.
 	agentParent  = "/tmp"
 	agentFolders = "warren-agent-*"
 	agentName    = "agent.sock"
@@ -31,37 +32,40 @@ const (
 	agentAnswerTime = 30 * time.Second
 )
 
-// agentListener is a socket that only one user can connect to. Its folder stays
-// the node's, so the user cannot swap what the node later removes.
+// agentListener is the socket of a forwarded SSH agent, which only one user can connect to. The
+// node keeps owning its folder, so the user cannot swap the files that the node later removes.
 type agentListener struct {
 	*net.UnixListener
 	folder *os.File // locked while in use
 }
 
-// serveAgent listens for the user's programs until the session ends.
+// serveAgent forwards the user's programs to the technician's SSH agent until the session ends.
 func (k *Kind) serveAgent(ctx context.Context, s session.Stream, r session.Request, user account.Account) error {
 	if r.Accept == nil {
-		return invalid("an agent needs side connections")
+		return invalidRequest("an agent needs side connections")
 	}
-	inUsersView := func(f func() error) error { return f() }
+
+	withUsersTmp := func(f func() error) error { return f() }
 	if k.hostFiles {
-		inUsersView = detach.Files // the service has a /tmp of its own
+		withUsersTmp = detach.Files // the service has a /tmp of its own
 	}
 	var l *agentListener
-	if err := inUsersView(func() (err error) {
+	if err := withUsersTmp(func() (err error) {
 		l, err = listenAgent(agentParent, user)
 		return err
 	}); err != nil {
 		return errors.Join(err, &session.EndError{Reason: "the device cannot create a socket in " + agentParent, Unavailable: true})
 	}
+
 	if r.Note != nil {
 		r.Note("forwarded an SSH agent")
 	}
+
 	err := session.Work{
 		Take: func(context.Context, []byte) error { return fmt.Errorf("message to an agent's socket: %w", errFrame) },
-		Run:  func(ctx context.Context) error { return l.run(ctx, s, r) },
+		Run:  func(ctx context.Context) error { return l.forwardPrograms(ctx, s, r) },
 	}.Serve(ctx, s)
-	return errors.Join(err, inUsersView(l.remove))
+	return errors.Join(err, withUsersTmp(l.closeAndRemove))
 }
 
 func listenAgent(parent string, user account.Account) (*agentListener, error) {
@@ -70,35 +74,37 @@ func listenAgent(parent string, user account.Account) (*agentListener, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := &agentListener{}
 	if l.folder, err = lockFolder(dir); err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
-	if err := l.listen(user); err != nil {
-		return nil, errors.Join(err, l.remove())
+	if err := l.listenFor(user); err != nil {
+		return nil, errors.Join(err, l.closeAndRemove())
 	}
 	return l, nil
 }
 
-func (l *agentListener) path() string { return filepath.Join(l.folder.Name(), agentName) }
+func (l *agentListener) socketPath() string { return filepath.Join(l.folder.Name(), agentName) }
 
-func (l *agentListener) listen(user account.Account) (err error) {
-	if l.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Name: l.path()}); err != nil {
+func (l *agentListener) listenFor(user account.Account) (err error) {
+	if l.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Name: l.socketPath()}); err != nil {
 		return err
 	}
 	l.SetUnlinkOnClose(false) // Close may run on a thread that sees another /tmp
-	if err := os.Chmod(l.path(), 0o600); err != nil {
+
+	if err := os.Chmod(l.socketPath(), 0o600); err != nil {
 		return err
 	}
 	if user.Change {
-		if err := os.Chown(l.path(), int(user.UID), int(user.GID)); err != nil {
+		if err := os.Chown(l.socketPath(), int(user.UID), int(user.GID)); err != nil {
 			return err
 		}
 	}
 	return l.folder.Chmod(agentFolderMode)
 }
 
-func (l *agentListener) remove() error {
+func (l *agentListener) closeAndRemove() error {
 	defer l.folder.Close()
 	if l.UnixListener != nil {
 		_ = l.Close()
@@ -107,7 +113,9 @@ func (l *agentListener) remove() error {
 	return unix.Rmdir(l.folder.Name())
 }
 
-func (l *agentListener) run(ctx context.Context, s session.Stream, r session.Request) error {
+// forwardPrograms sends the socket's path, and then connects each program that dials the socket to
+// the technician's agent.
+func (l *agentListener) forwardPrograms(ctx context.Context, s session.Stream, r session.Request) error {
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 	var programs errgroup.Group
@@ -116,9 +124,11 @@ func (l *agentListener) run(ctx context.Context, s session.Stream, r session.Req
 		cancel()
 		_ = programs.Wait() // none fails
 	}()
-	if err := s.Send(ctx, []byte(l.path())); err != nil {
+
+	if err := s.Send(ctx, []byte(l.socketPath())); err != nil {
 		return err
 	}
+
 	for {
 		program, err := l.AcceptUnix()
 		if err != nil {
@@ -129,18 +139,24 @@ func (l *agentListener) run(ctx context.Context, s session.Stream, r session.Req
 			_ = program.Close()
 			continue
 		}
+
 		programs.Go(func() error {
-			defer context.AfterFunc(ctx, func() { _, _ = program.Close(), side.Close() })()
+			defer context.AfterFunc(ctx, func() {
+				_ = program.Close()
+				_ = side.Close()
+			})()
 			_ = session.Join(program, side) // both ends see a failure themselves
 			return nil
 		})
 	}
 }
 
+// callAgent asks the technician's side for a connection to its agent, and waits for it.
 func callAgent(ctx context.Context, s session.Stream, r session.Request) (session.Conn, error) {
 	if err := s.Send(ctx, []byte(agentCall)); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, agentAnswerTime)
 	defer cancel()
 	side, _, err := r.Accept(ctx)
@@ -158,7 +174,7 @@ func lockFolder(dir string) (*os.File, error) {
 	return folder, nil
 }
 
-// removeStaleAgents removes the sockets of this user's nodes that were killed.
+// removeStaleAgents removes the sockets that killed nodes of this user have left behind.
 func removeStaleAgents(parent string) {
 	dirs, _ := filepath.Glob(filepath.Join(parent, agentFolders))
 	for _, dir := range dirs {
@@ -167,7 +183,7 @@ func removeStaleAgents(parent string) {
 			continue
 		}
 		if folder, err := lockFolder(dir); err == nil {
-			_ = (&agentListener{folder: folder}).remove()
+			_ = (&agentListener{folder: folder}).closeAndRemove()
 		}
 	}
 }

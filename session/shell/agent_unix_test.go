@@ -22,13 +22,13 @@ func TestStaleAgentGoes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = l.remove() })
+		t.Cleanup(func() { _ = l.closeAndRemove() })
 		return l
 	}
 	live, killed := listen(), listen()
 	_ = killed.folder.Close() // as the end of its process would
 	listen()
-	if _, err := os.Stat(live.path()); err != nil {
+	if _, err := os.Stat(live.socketPath()); err != nil {
 		t.Errorf("the socket in use: %v", err)
 	}
 	if _, err := os.Stat(killed.folder.Name()); err == nil {

@@ -13,20 +13,21 @@ import (
 	"warren/session"
 )
 
-// Output takes what the process prints. All are called from Run, one at a
-// time, and may block: the process is made to wait. The slice is theirs.
+// Output has the callbacks that receive the remote process's output. Run calls them one at a time.
+// They may block, which makes the process wait, and they may keep the slice.
 type Output struct {
 	Stdout func([]byte)
-	// Stderr is not called where the session has a terminal.
+	// Stderr is not called if the session has a terminal.
 	Stderr func([]byte)
-	// State is told who is on a held terminal. While an owner without it is attached, nobody can watch.
+	// State receives the owner and the watchers of a held (resumable) terminal. While an owner
+	// without this callback is attached, nobody can watch.
 	State func(*warrenv1.TerminalState)
 }
 
 // Exit is how the process ended.
 type Exit struct {
-	// Code is the exit code: 127 where there was no such command, 126 where it
-	// could not be run, 128 and the signal's number where one ended it.
+	// Code is the exit code: 127 if there was no such command, 126 if it could not be run, and 128
+	// plus the signal's number if a signal ended it.
 	Code int
 	// Signal is the name of the signal that ended the process: "KILL".
 	Signal string
@@ -37,33 +38,34 @@ type Exit struct {
 type Client struct {
 	stream   session.Stream
 	out      Output
-	stdin    *sender
-	received map[Channel]*receiver
+	stdin    *sendWindow
+	received map[Channel]*receiveWindow
 	done     chan struct{} // closed when Run returns
 }
 
-// NewClient makes a client; Run it.
+// NewClient returns a client for a session's stream. The caller must call Run.
 func NewClient(s session.Stream, out Output) *Client {
 	return &Client{
-		stream: s, out: out, stdin: newSender(), done: make(chan struct{}),
-		received: map[Channel]*receiver{Stdout: {}, Stderr: {}},
+		stream: s, out: out, stdin: newSendWindow(), done: make(chan struct{}),
+		received: map[Channel]*receiveWindow{Stdout: {}, Stderr: {}},
 	}
 }
 
-// Run hands output out until the process has ended and all it printed was
-// handed out. Without an exit it gives the stream's error: session.ErrLost, or
-// an *session.EndError with the device's reason. It does not close the stream.
-// Call it once.
+// Run delivers output until the process has exited and all its output is delivered. If no exit code
+// arrives, it returns the stream's error: session.ErrLost, or a *session.EndError with the device's
+// reason. It does not close the stream. Call it once.
 func (c *Client) Run(ctx context.Context) (Exit, error) {
 	defer close(c.done)
+
 	for {
-		f, err := c.receive(ctx)
+		f, err := c.receiveFrame(ctx)
 		if err != nil {
 			return Exit{}, err
 		}
+
 		switch f.kind {
 		case frameStdout, frameStderr:
-			err = c.print(f)
+			err = c.deliverOutput(f)
 		case frameAck:
 			if f.channel != Stdin {
 				err = fmt.Errorf("acknowledges %s: %w", f.channel, errFrame)
@@ -76,9 +78,9 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 				r.widen()
 			}
 		case frameState:
-			err = c.announced(f)
+			err = c.deliverState(f)
 		case frameExit:
-			return c.exit(f)
+			return c.checkExit(f)
 		default:
 			err = fmt.Errorf("type %d from the device: %w", f.kind, errFrame)
 		}
@@ -88,8 +90,8 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 	}
 }
 
-// receive gives the next frame, or why there is none.
-func (c *Client) receive(ctx context.Context) (frame, error) {
+// receiveFrame returns the next frame. The frames that end a held terminal become errors.
+func (c *Client) receiveFrame(ctx context.Context) (frame, error) {
 	message, err := c.stream.Receive(ctx)
 	if errors.Is(err, io.EOF) {
 		return frame{}, fmt.Errorf("the device ended the session without an exit code: %w", session.ErrLost)
@@ -97,7 +99,8 @@ func (c *Client) receive(ctx context.Context) (frame, error) {
 	if err != nil {
 		return frame{}, err
 	}
-	f, err := decode(message)
+
+	f, err := decodeFrame(message)
 	switch f.kind {
 	case frameGone:
 		return f, ErrGone
@@ -108,10 +111,11 @@ func (c *Client) receive(ctx context.Context) (frame, error) {
 	}
 }
 
-func (c *Client) print(f frame) error {
-	if err := c.received[f.channel].take(f); err != nil {
+func (c *Client) deliverOutput(f frame) error {
+	if err := c.received[f.channel].acceptFrame(f); err != nil {
 		return err
 	}
+
 	out := c.out.Stdout
 	if f.channel == Stderr {
 		out = c.out.Stderr
@@ -123,37 +127,38 @@ func (c *Client) print(f frame) error {
 	return nil
 }
 
-func (c *Client) exit(f frame) (Exit, error) {
-	if f.stdout != c.received[Stdout].total() || f.stderr != c.received[Stderr].total() {
+// checkExit returns the result in an exit frame, after checking that no output is missing.
+func (c *Client) checkExit(f frame) (Exit, error) {
+	if f.stdout != c.received[Stdout].totalReceived() || f.stderr != c.received[Stderr].totalReceived() {
 		return Exit{}, fmt.Errorf("exit after %d and %d bytes, got %d and %d: %w", f.stdout, f.stderr,
-			c.received[Stdout].total(), c.received[Stderr].total(), errFrame)
+			c.received[Stdout].totalReceived(), c.received[Stderr].totalReceived(), errFrame)
 	}
 	return Exit{Code: int(f.code), Signal: f.name}, nil
 }
 
-// Acked tells that the final consumer has n more bytes of ch, Stdout or
-// Stderr. What is not acknowledged stops the process at 256 KiB, or at 4 MiB
-// for a command over TCP.
+// Acked acknowledges that the final consumer has taken n more bytes of ch, Stdout or Stderr. The
+// process is paused once 256 KiB are unacknowledged, or 4 MiB for a command over TCP.
 func (c *Client) Acked(ctx context.Context, ch Channel, n int) error {
 	r, found := c.received[ch]
 	if !found || n < 0 {
 		return fmt.Errorf("acknowledge %s: %w", ch, session.ErrInvalid)
 	}
-	offset, due := r.consume(n)
+
+	offset, due := r.markConsumed(n)
 	if !due {
 		return nil
 	}
-	err := c.send(ctx, frame{kind: frameAck, channel: ch, offset: offset}.encode())
+
+	err := c.sendMessage(ctx, frame{kind: frameAck, channel: ch, offset: offset}.encode())
 	if errors.Is(err, io.ErrClosedPipe) {
-		return nil // the device may be done already; what it sent is here
+		return nil // the device may have finished; its output has already arrived
 	}
 	return err
 }
 
-// send gives the device a message. Where the session takes none any more it
-// gives io.ErrClosedPipe: why that is, Run finds out, behind the output that
-// has come by then.
-func (c *Client) send(ctx context.Context, message []byte) error {
+// sendMessage sends a message to the device. If the session has ended it returns io.ErrClosedPipe;
+// Run reports the real reason, after the output that has arrived by then.
+func (c *Client) sendMessage(ctx context.Context, message []byte) error {
 	err := c.stream.Send(ctx, message)
 	var end *session.EndError
 	if errors.Is(err, session.ErrLost) || errors.Is(err, io.EOF) || errors.As(err, &end) {
@@ -162,18 +167,18 @@ func (c *Client) send(ctx context.Context, message []byte) error {
 	return err
 }
 
-// Write sends input; it blocks while the process does not read, and gives
-// io.ErrClosedPipe when the session takes no more. One goroutine at a time may
-// be in Write and CloseStdin.
+// Write sends input. It blocks while the process does not read, and returns io.ErrClosedPipe once
+// the session has ended. Calls of Write and CloseStdin must not overlap.
 func (c *Client) Write(ctx context.Context, p []byte) error {
 	var buffer []byte
 	for len(p) > 0 {
-		offset, n, err := c.stdin.reserve(ctx, c.done, min(len(p), maxData))
+		offset, n, err := c.stdin.reserveBytes(ctx, c.done, min(len(p), maxData))
 		if err != nil {
 			return err
 		}
+
 		buffer = dataFrame(buffer, Stdin, offset, p[:n])
-		if err := c.send(ctx, buffer); err != nil {
+		if err := c.sendMessage(ctx, buffer); err != nil {
 			return err
 		}
 		p = p[n:]
@@ -183,39 +188,38 @@ func (c *Client) Write(ctx context.Context, p []byte) error {
 
 // CloseStdin tells the process that no input follows. Write nothing after it.
 func (c *Client) CloseStdin(ctx context.Context) error {
-	return c.send(ctx, frame{kind: frameStdinEnd, offset: c.stdin.total()}.encode())
+	return c.sendMessage(ctx, frame{kind: frameStdinEnd, offset: c.stdin.totalSent()}.encode())
 }
 
-// CloseStdout tells that nobody reads stdout any more: a process without a
-// terminal gets SIGPIPE at its next write. An older device ends the session.
+// CloseStdout tells the device that nobody reads stdout any more. A process without a terminal gets
+// SIGPIPE at its next write. A device with an older version ends the session instead.
 func (c *Client) CloseStdout(ctx context.Context) error {
-	return c.send(ctx, frame{kind: frameStdoutEnd}.encode())
+	return c.sendMessage(ctx, frame{kind: frameStdoutEnd}.encode())
 }
 
-// Resize tells the terminal's new size.
+// Resize sets the terminal's size.
 func (c *Client) Resize(ctx context.Context, columns, rows int) error {
-	return c.send(ctx, frame{kind: frameResize, columns: side(columns), rows: side(rows)}.encode())
+	return c.sendMessage(ctx, frame{kind: frameResize, columns: clampDimension(columns), rows: clampDimension(rows)}.encode())
 }
 
-// Signal sends the process group a signal by its name: "INT". Names are those
-// of Signals.
+// Signal sends a signal to the process group. name must be listed by Signals, such as "INT".
 func (c *Client) Signal(ctx context.Context, name string) error {
 	if !slices.Contains(Signals(), name) {
 		return fmt.Errorf("signal %.40q: %w", name, session.ErrInvalid)
 	}
-	return c.send(ctx, frame{kind: frameSignal, name: name}.encode())
+	return c.sendMessage(ctx, frame{kind: frameSignal, name: name}.encode())
 }
 
-// Signals are the names that can be sent.
+// Signals returns the names of the signals that can be sent.
 func Signals() []string {
 	return []string{"ALRM", "CONT", "HUP", "INT", "KILL", "QUIT", "STOP", "TERM", "TSTP", "USR1", "USR2"}
 }
 
-// side brings a number of columns or rows into bounds.
-func side(n int) uint16 { return uint16(min(max(n, 0), maxSide)) }
+// clampDimension limits a number of columns or rows to the valid range.
+func clampDimension(n int) uint16 { return uint16(min(max(n, 0), maxDimension)) }
 
-// Payload encodes what an offer with the verb "shell" asks for, and refuses
-// what the device would.
+// Payload encodes the request in a session offer with the verb "shell". It rejects a request that
+// the device would reject.
 func Payload(r *warrenv1.ShellRequest) ([]byte, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
 	if err != nil {

@@ -3,14 +3,15 @@ package shell
 import "fmt"
 
 const (
-	// wideExit stands for the exit codes of Windows that do not fit into a byte. Cut
-	// to one, as every Unix does, 256 would be a success; 255 is a lost session.
-	wideExit = 254
+	// overflowExit replaces the Windows exit codes that do not fit into a byte. Truncated to a
+	// byte, as on Unix, 256 would mean success; and 255 already means a lost session.
+	overflowExit = 254
 	// controlCExit is STATUS_CONTROL_C_EXIT.
 	controlCExit = 0xC000013A
 )
 
-// windowsExit maps one of Windows' 32-bit exit codes. note tells what that loses.
+// windowsExit converts a 32-bit Windows exit code. If the code is replaced, note is a message for
+// the user with the original code.
 func windowsExit(code uint32) (_ Exit, note string) {
 	switch {
 	case code <= 255:
@@ -18,5 +19,5 @@ func windowsExit(code uint32) (_ Exit, note string) {
 	case code == controlCExit:
 		return Exit{Code: 130, Signal: "INT"}, ""
 	}
-	return Exit{Code: wideExit}, fmt.Sprintf("warren: exit code %d (0x%08X) is reported as %d\n", int32(code), code, wideExit)
+	return Exit{Code: overflowExit}, fmt.Sprintf("warren: exit code %d (0x%08X) is reported as %d\n", int32(code), code, overflowExit)
 }

@@ -20,16 +20,17 @@ func withoutWaiting(f *os.File, transfer func(fd int, p []byte) (int, error), p 
 	return max(n, 0)
 }
 
-// pending tells that there is something to read at once.
-func pending(f *os.File) (there bool) {
+// isReadable reports whether f has data that can be read without waiting.
+func isReadable(f *os.File) (readable bool) {
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return false
 	}
+
 	_ = raw.Control(func(fd uintptr) {
 		ready := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 		_, err := unix.Poll(ready, 0)
-		there = err == nil && ready[0].Revents&unix.POLLIN != 0
+		readable = err == nil && ready[0].Revents&unix.POLLIN != 0
 	})
-	return there
+	return readable
 }

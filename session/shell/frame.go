@@ -8,33 +8,35 @@ import (
 	"warren/session"
 )
 
-// errFrame is what every refusal of a frame wraps.
+// errFrame is wrapped by every error that rejects a frame.
 var errFrame = errors.New("frame not acceptable")
 
-// frameKind is a frame's first byte.
+// frameKind is the first byte of a frame, which is one message of a shell session.
 type frameKind byte
 
-// The closed list of frames. Numbers are big-endian.
+// All kinds of frames, with their fields and the fields' sizes in bytes. Numbers are big-endian.
 const (
 	frameStdout   frameKind = 1 // offset 8, data
 	frameStderr   frameKind = 2 // offset 8, data
 	frameStdin    frameKind = 3 // offset 8, data
-	frameStdinEnd frameKind = 4 // offset 8: how much there was
+	frameStdinEnd frameKind = 4 // offset 8: the total length of the input
 	frameResize   frameKind = 5 // columns 2, rows 2
 	frameSignal   frameKind = 6 // name
-	frameAck      frameKind = 7 // channel 1, offset 8: all before it is consumed
+	frameAck      frameKind = 7 // channel 1, offset 8: all earlier bytes are consumed
 	frameExit     frameKind = 8 // code 4, stdout 8, stderr 8, name of the signal
-	// Older members know none of those below.
+
+	// Older versions know none of the following kinds.
 	frameStdoutEnd frameKind = 9  // nobody reads stdout any more
-	frameAttached  frameKind = 10 // a ShellAttached; first, where hold or resume was asked for
+	frameAttached  frameKind = 10 // a ShellAttached; the first response to hold or resume
 	frameHangUp    frameKind = 11 // ends a held terminal
-	frameGone      frameKind = 12 // last: ErrGone
-	frameTaken     frameKind = 13 // last: ErrTaken
-	frameWide      frameKind = 14 // first, from the device: all windows are wideWindow
-	// Those below are used only with a holder that announces.
-	frameListen    frameKind = 15 // first, from the technician: asks for frameState
+	frameGone      frameKind = 12 // final frame, which means ErrGone
+	frameTaken     frameKind = 13 // final frame, which means ErrTaken
+	frameWide      frameKind = 14 // the device's first frame: flow control uses wideWindow
+
+	// The following kinds need a terminal holder that sets ShellAttached.Announces.
+	frameListen    frameKind = 15 // the technician's first frame: subscribes to frameState
 	frameState     frameKind = 16 // a TerminalState
-	frameDismissed frameKind = 17 // last, from the holder: the reason for which its node ends the session
+	frameDismissed frameKind = 17 // the holder's final frame: why its node must end the session
 )
 
 const (
@@ -42,11 +44,11 @@ const (
 	// maxData is the most a data frame carries.
 	maxData = session.MaxMessage - dataHeader
 	maxName = 16
-	// maxSide bounds a terminal's columns and rows.
-	maxSide = 4096
+	// maxDimension limits a terminal's columns and rows.
+	maxDimension = 4096
 )
 
-// Channel is one direction of bytes.
+// Channel is one of a process's standard streams.
 type Channel byte
 
 // The channels, numbered as their data frames.
@@ -56,7 +58,7 @@ const (
 	Stdin  = Channel(frameStdin)
 )
 
-// String is for messages.
+// String returns the channel's name for error messages.
 func (c Channel) String() string {
 	switch c {
 	case Stdout:
@@ -75,12 +77,12 @@ type frame struct {
 	kind    frameKind
 	channel Channel // data and ack
 	offset  uint64  // data, stdin end, ack
-	data    []byte  // data; a part of the message it was read from
+	data    []byte  // data; points into the decoded message
 	columns uint16
 	rows    uint16
 	name    string // signal, exit
 	code    int32  // exit
-	stdout  uint64 // exit: how much there was
+	stdout  uint64 // exit: the total length of the output
 	stderr  uint64
 }
 
@@ -91,9 +93,9 @@ func dataFrame(buffer []byte, c Channel, offset uint64, data []byte) []byte {
 	return append(buffer, data...)
 }
 
-func dismissal(reason string) frame { return frame{kind: frameDismissed, data: []byte(reason)} }
+func dismissedFrame(reason string) frame { return frame{kind: frameDismissed, data: []byte(reason)} }
 
-// encode writes any frame.
+// encode returns the frame as a message.
 func (f frame) encode() []byte {
 	b := []byte{byte(f.kind)}
 	switch f.kind {
@@ -119,20 +121,21 @@ func (f frame) encode() []byte {
 	}
 }
 
-// decode reads one message. Its data stays in b.
-func decode(b []byte) (frame, error) {
+// decodeFrame parses one message. The frame's data points into b.
+func decodeFrame(b []byte) (frame, error) {
 	if len(b) == 0 || len(b) > session.MaxMessage {
 		return frame{}, fmt.Errorf("%d bytes: %w", len(b), errFrame)
 	}
+
 	f := frame{kind: frameKind(b[0])}
-	if !f.read(b[1:]) {
+	if !f.parseBody(b[1:]) {
 		return frame{}, fmt.Errorf("type %d with %d bytes: %w", b[0], len(b), errFrame)
 	}
 	return f, nil
 }
 
-// read takes the fields behind the type and tells whether they are in order.
-func (f *frame) read(body []byte) (ok bool) {
+// parseBody parses the fields after the type byte, and reports whether they are valid.
+func (f *frame) parseBody(body []byte) (ok bool) {
 	switch f.kind {
 	case frameStdout, frameStderr, frameStdin:
 		if ok = len(body) > 8; ok {
@@ -151,21 +154,24 @@ func (f *frame) read(body []byte) (ok bool) {
 		}
 	case frameResize:
 		if ok = len(body) == 4; ok {
-			f.columns, f.rows = binary.BigEndian.Uint16(body), binary.BigEndian.Uint16(body[2:])
-			ok = f.columns <= maxSide && f.rows <= maxSide
+			f.columns = binary.BigEndian.Uint16(body)
+			f.rows = binary.BigEndian.Uint16(body[2:])
+			ok = f.columns <= maxDimension && f.rows <= maxDimension
 		}
 	case frameSignal:
 		f.name, ok = signalName(body)
 		ok = ok && f.name != ""
 	case frameAck:
 		if ok = len(body) == 9; ok {
-			f.channel, f.offset = Channel(body[0]), binary.BigEndian.Uint64(body[1:])
+			f.channel = Channel(body[0])
+			f.offset = binary.BigEndian.Uint64(body[1:])
 			ok = f.channel >= Stdout && f.channel <= Stdin
 		}
 	case frameExit:
 		if ok = len(body) >= 20; ok {
 			f.code = int32(binary.BigEndian.Uint32(body))
-			f.stdout, f.stderr = binary.BigEndian.Uint64(body[4:]), binary.BigEndian.Uint64(body[12:])
+			f.stdout = binary.BigEndian.Uint64(body[4:])
+			f.stderr = binary.BigEndian.Uint64(body[12:])
 			f.name, ok = signalName(body[20:])
 		}
 	}
@@ -177,8 +183,11 @@ func signalName(b []byte) (string, bool) {
 	if len(b) > maxName {
 		return "", false
 	}
+
 	for _, c := range b {
-		if (c < 'A' || c > 'Z') && (c < '0' || c > '9') {
+		isUpper := 'A' <= c && c <= 'Z'
+		isDigit := '0' <= c && c <= '9'
+		if !isUpper && !isDigit {
 			return "", false
 		}
 	}

@@ -18,13 +18,13 @@ func TestFrames(t *testing.T) {
 		{kind: frameStdinEnd, offset: 9},
 		{kind: frameAttached, data: []byte{16, 1}},
 		{kind: frameHangUp},
-		{kind: frameResize, columns: 80, rows: maxSide},
+		{kind: frameResize, columns: 80, rows: maxDimension},
 		{kind: frameSignal, name: "USR1"},
 		{kind: frameAck, channel: Stderr, offset: 1<<64 - 1},
 		{kind: frameExit, code: 255, stdout: 1, stderr: 2},
 		{kind: frameExit, code: -1, name: "KILL"},
 	} {
-		got, err := decode(f.encode())
+		got, err := decodeFrame(f.encode())
 		if err != nil {
 			t.Errorf("%+v: %v", f.kind, err)
 		}
@@ -54,7 +54,7 @@ func TestFramesRefused(t *testing.T) {
 		"short exit":         append([]byte{8}, make([]byte, 19)...),
 		"exit with bad name": append(append([]byte{8}, make([]byte, 20)...), "kill"...),
 	} {
-		if f, err := decode(b); !errors.Is(err, errFrame) {
+		if f, err := decodeFrame(b); !errors.Is(err, errFrame) {
 			t.Errorf("%s: %+v, %v", name, f, err)
 		}
 	}
@@ -63,13 +63,13 @@ func TestFramesRefused(t *testing.T) {
 // TestWindows plays a device and a technician that break the rules of offsets
 // and windows.
 func TestWindows(t *testing.T) {
-	s := newSender()
-	if _, n, err := s.reserve(t.Context(), nil, Window+1); n != Window || err != nil {
+	s := newSendWindow()
+	if _, n, err := s.reserveBytes(t.Context(), nil, Window+1); n != Window || err != nil {
 		t.Fatalf("reserved %d, %v", n, err)
 	}
 	done := make(chan struct{})
 	close(done)
-	if _, _, err := s.reserve(t.Context(), done, 1); err == nil {
+	if _, _, err := s.reserveBytes(t.Context(), done, 1); err == nil {
 		t.Error("a full window gave room")
 	}
 	if err := s.ack(Window + 1); !errors.Is(err, errFrame) {
@@ -81,13 +81,13 @@ func TestWindows(t *testing.T) {
 	if err := s.ack(5); err != nil { // late, and nothing new
 		t.Fatal(err)
 	}
-	if at, n, err := s.reserve(t.Context(), nil, 100); at != Window || n != 10 || err != nil {
+	if at, n, err := s.reserveBytes(t.Context(), nil, 100); at != Window || n != 10 || err != nil {
 		t.Errorf("got %d bytes at %d, %v", n, at, err)
 	}
 
-	var r receiver
+	var r receiveWindow
 	data := func(offset uint64, n int) error {
-		return r.take(frame{channel: Stdin, offset: offset, data: make([]byte, n)})
+		return r.acceptFrame(frame{channel: Stdin, offset: offset, data: make([]byte, n)})
 	}
 	for _, step := range []struct {
 		offset uint64
@@ -98,10 +98,10 @@ func TestWindows(t *testing.T) {
 			t.Errorf("%d bytes at %d gave %v", step.n, step.offset, err)
 		}
 	}
-	if _, due := r.consume(ackEvery - 1); due {
+	if _, due := r.markConsumed(ackEvery - 1); due {
 		t.Error("an acknowledgement came early")
 	}
-	if at, due := r.consume(1 << 30); !due || at != Window { // no more than there was
+	if at, due := r.markConsumed(1 << 30); !due || at != Window { // no more than there was
 		t.Errorf("acknowledges %d, %v", at, due)
 	}
 }
@@ -118,7 +118,7 @@ func FuzzFrame(f *testing.F) {
 		f.Add(seed.encode())
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		got, err := decode(b)
+		got, err := decodeFrame(b)
 		if err != nil {
 			if !errors.Is(err, errFrame) {
 				t.Fatalf("error %v does not wrap errFrame", err)
@@ -143,7 +143,7 @@ func FuzzRequest(f *testing.F) {
 			}
 			return
 		}
-		if r.columns == 0 || r.rows == 0 || r.columns > maxSide || r.rows > maxSide || r.term == "" {
+		if r.columns == 0 || r.rows == 0 || r.columns > maxDimension || r.rows > maxDimension || r.term == "" {
 			t.Fatalf("accepted %+v", r)
 		}
 		for _, v := range append(append([]string{}, r.argv...), r.environment...) {

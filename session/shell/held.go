@@ -14,163 +14,174 @@ import (
 	"warren/session/holder"
 )
 
-// A program gets redrawTime to notice a size that is not its own, and up to
-// redrawWaits times that while it stays silent.
+// To force a repaint, a program is given a wrong terminal size for redrawTime. While it prints
+// nothing, the wait is repeated, up to redrawWaits times.
 const (
 	redrawTime  = 200 * time.Millisecond
 	redrawWaits = 15
 )
 
-// held is a terminal in the holder. To its serving it is the technician: it records
-// what is sent, and passes it on while somebody is attached.
+// heldTerminal is a terminal in the holder process, where it outlives its sessions. It receives the
+// process's frames in the technician's place: it keeps the recent output, and forwards the frames
+// while somebody is attached. The timeouts pause and keep are in limits.
 //
 //	attached <--> detached --pause--> dropping output --keep--> hung up
 //	    ^-----------------------------------'
-type held struct {
-	serving *serving
-	limits  limits
-	hangUp  context.CancelFunc
+type heldTerminal struct {
+	bridge *processBridge
+	limits limits
+	hangUp context.CancelFunc
 
-	mu          sync.Mutex
-	info        *warrenv1.HeldTerminal
-	owner       *holderv1.Owner
-	offeredTo   *holderv1.Owner // may become the owner by resuming; nil without an offer
-	offeredBy   string
-	formerOwner string
-	conn        *holder.Conn // the owner's; nil while detached
-	listening   bool         // conn has asked for announcements
-	watchers    []*watcher
-	watched     []string // the watchers of whom the owner may not have heard yet
-	generation  uint64
-	history     history
-	exit        *frame // nil while the program runs
-	dropping    bool   // output waits for nobody
-	gone        bool
-	columns     uint16
-	rows        uint16
-	overdue     bool // the program is slow to repaint; input ends the wait
-	timer       *time.Timer
+	mu            sync.Mutex
+	info          *warrenv1.HeldTerminal
+	owner         *holderv1.Owner
+	offeredTo     *holderv1.Owner // may become the owner by resuming; nil without an offer
+	offeredBy     string
+	formerOwner   string
+	conn          *holder.Conn // the owner's; nil while detached
+	listening     bool         // conn has subscribed to announcements of the terminal's state
+	watchers      []*watcher
+	watched       []string // the watchers that the owner may not have been told of yet
+	generation    uint64   // increases with each takeover, which invalidates older resumes
+	history       history
+	exit          *frame // nil while the program runs
+	dropping      bool   // output is acknowledged at once, so the program does not wait
+	gone          bool   // hung up
+	columns       uint16
+	rows          uint16
+	awaitsRepaint bool // the program is slow to repaint; input ends the wait
+	timer         *time.Timer
 }
 
-// Send takes a frame for the technician.
-func (t *held) Send(_ context.Context, message []byte) error {
+// Send implements frameSink. It passes a frame on to the owner, the history and the watchers.
+func (t *heldTerminal) Send(_ context.Context, message []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.conn != nil {
 		t.conn.Send(message)
 	}
+
 	switch frameKind(message[0]) {
 	case frameStdout:
 		t.history.add(message[dataHeader:])
 		for _, w := range t.watchers {
-			w.add(message[dataHeader:], &t.history)
+			w.queueOutput(message[dataHeader:], &t.history)
 		}
 		if t.dropping {
-			return t.serving.sent[Stdout].ack(t.history.end())
+			return t.bridge.sent[Stdout].ack(t.history.endOffset())
 		}
 	case frameExit:
-		exit, err := decode(message)
+		exit, err := decodeFrame(message)
 		if err != nil {
 			return err
 		}
 		t.exit = &exit
 		t.info.Exited = true
 		for _, w := range t.watchers {
-			w.finish(t.exit)
+			w.queueLastFrame(t.exit)
 		}
 	default:
 	}
 	return nil
 }
 
-// attach answers a request for the terminal. It makes c the terminal's connection and sends what
-// that lacks, or tells it why not.
-func (t *held) attach(c *holder.Conn, asked request, o *holderv1.Open) bool {
+// attachOwner handles a request to attach. It makes c the owner's connection and sends the output
+// that c has missed. If it refuses, it sends the reason and returns false.
+func (t *heldTerminal) attachOwner(c *holder.Conn, req request, o *holderv1.Open) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	takeover := asked.resume.GetGeneration() == 0
-	wanted := asked.resume.GetOutput()
+
+	takeover := req.resume.GetGeneration() == 0
+	resumeOffset := req.resume.GetOutput()
 	owns := sameTechnician(t.owner, o.GetOwner())
-	accepts := takeover && sameTechnician(t.offeredTo, o.GetOwner())
+	acceptsOffer := takeover && sameTechnician(t.offeredTo, o.GetOwner())
+	unauthorised := takeover && !owns && !acceptsOffer
 	switch {
-	case t.gone || wanted > t.history.end() || takeover && !owns && !accepts:
-		turnAway(c, frame{kind: frameGone})
+	case t.gone || resumeOffset > t.history.endOffset() || unauthorised:
+		sendRefusal(c, frame{kind: frameGone})
 		return false
-	case !takeover && !owns: // a former owner, who was disconnected at the time
-		turnAway(c, dismissal(session.ReasonHandedOver+t.owner.GetName()))
+	case !takeover && !owns: // a former owner, who was disconnected during the handover
+		sendRefusal(c, dismissedFrame(session.ReasonHandedOver+t.owner.GetName()))
 		return false
-	case !takeover && asked.resume.GetGeneration() != t.generation:
-		turnAway(c, frame{kind: frameTaken})
+	case !takeover && req.resume.GetGeneration() != t.generation:
+		sendRefusal(c, frame{kind: frameTaken})
 		return false
 	}
-	reply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}})
-	if accepts {
+
+	sendReply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}})
+	if acceptsOffer {
 		t.changeOwner(o.GetOwner())
 	}
 	if takeover {
-		t.dismiss(frame{kind: frameTaken})
+		t.disconnectOwner(frame{kind: frameTaken})
 		t.generation++
-		t.serving.input.reopen()
+		t.bridge.input.reopenInput()
 	} else if t.conn != nil {
-		t.conn.Interrupt() // the same technician, whose loss was not noticed here yet
+		t.conn.Interrupt() // the same technician's old connection, whose loss was not noticed yet
 	}
+
 	t.stopTimer()
 	t.dropping = false
-	t.overdue = false
+	t.awaitsRepaint = false
 	t.conn = c
 	t.listening = false
 	t.info.Session = o.GetSession()
 	t.info.Detached = 0
 
-	at := t.attachment()
-	at.Generation = t.generation
-	at.Input, at.InputTaken = t.serving.input.received.position()
-	at.Output = t.serving.sent[Stdout].rewind(max(wanted, t.history.start))
-	if takeover || at.GetOutput() > wanted {
-		at.Modes = t.history.replayFrom(at.GetOutput())
+	attached := t.attachedMessage()
+	attached.Generation = t.generation
+	attached.Input, attached.InputTaken = t.bridge.input.received.byteCounts()
+	attached.Output = t.bridge.sent[Stdout].rewindTo(max(resumeOffset, t.history.start))
+	if takeover || attached.GetOutput() > resumeOffset {
+		attached.Modes = t.history.replayFrom(attached.GetOutput())
 	}
-	c.Send(attachedFrame(at))
-	t.replay(at.GetOutput())
-	if asked.sized || asked.resume == nil {
-		t.columns = asked.columns
-		t.rows = asked.rows
+	c.Send(attachedFrame(attached))
+	t.replayOutput(attached.GetOutput())
+
+	if req.sized || req.resume == nil {
+		t.columns = req.columns
+		t.rows = req.rows
 	}
-	t.redraw()
-	t.announce()
+	t.forceRepaint()
+	t.announceState()
 	return true
 }
 
-// attachment is what the owner and a watcher are both told first.
-func (t *held) attachment() *warrenv1.ShellAttached {
+// attachedMessage returns the first message for both the owner and a watcher.
+func (t *heldTerminal) attachedMessage() *warrenv1.ShellAttached {
 	return &warrenv1.ShellAttached{Terminal: t.info.GetId(), Announces: true}
 }
 
-func (t *held) replay(offset uint64) {
+func (t *heldTerminal) replayOutput(offset uint64) {
 	var message []byte
 	for data := range slices.Chunk(t.history.data[offset-t.history.start:], maxData) {
 		message = dataFrame(message, Stdout, offset, data)
 		t.conn.Send(message)
 		offset += uint64(len(data))
 	}
+
 	if t.exit != nil {
 		t.conn.Send(t.exit.encode())
 	}
 }
 
-// redraw sets the terminal's size. A full-screen program gets another one first:
-// most repaint only when it changes.
-func (t *held) redraw() {
+// forceRepaint sets the terminal's size. A full-screen program gets a different size first, because
+// most repaint only when the size changes.
+func (t *heldTerminal) forceRepaint() {
 	if !t.history.fullScreen() {
 		t.restoreSize()
 		return
 	}
-	t.serving.process.resize(t.columns-1, t.rows)
-	t.awaitRepaint(t.history.end(), redrawWaits)
+
+	t.bridge.process.resize(t.columns-1, t.rows)
+	t.awaitRepaint(t.history.endOffset(), redrawWaits)
 }
 
-func (t *held) awaitRepaint(silentAt uint64, waits int) {
-	t.after(redrawTime, func() {
-		if t.overdue = waits > 1 && t.history.end() == silentAt; t.overdue {
+// awaitRepaint restores the size once the output has moved past silentAt, or waits is used up.
+func (t *heldTerminal) awaitRepaint(silentAt uint64, waits int) {
+	t.setTimer(redrawTime, func() {
+		t.awaitsRepaint = waits > 1 && t.history.endOffset() == silentAt
+		if t.awaitsRepaint {
 			t.awaitRepaint(silentAt, waits-1)
 		} else {
 			t.restoreSize()
@@ -178,57 +189,62 @@ func (t *held) awaitRepaint(silentAt uint64, waits int) {
 	})
 }
 
-func (t *held) restoreSize() {
-	t.overdue = false
+func (t *heldTerminal) restoreSize() {
+	t.awaitsRepaint = false
 	t.stopTimer()
-	t.serving.process.resize(t.columns, t.rows)
+	t.bridge.process.resize(t.columns, t.rows)
 }
 
-// listen takes the technician's frames as long as c is attached.
-func (t *held) listen(ctx context.Context, c *holder.Conn) {
-	defer t.detach(c)
+// serveOwner handles the owner's frames as long as c is attached.
+func (t *heldTerminal) serveOwner(ctx context.Context, c *holder.Conn) {
+	defer t.detachOwner(c)
 	for {
 		message, err := c.Receive()
-		if err != nil || !t.take(ctx, c, message) {
+		if err != nil || !t.handleOwnerFrame(ctx, c, message) {
 			return
 		}
 	}
 }
 
-func (t *held) take(ctx context.Context, c *holder.Conn, message []byte) bool {
+// handleOwnerFrame applies one frame from the owner, and reports whether c stays attached.
+func (t *heldTerminal) handleOwnerFrame(ctx context.Context, c *holder.Conn, message []byte) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.conn != c {
 		return false
 	}
-	f, err := decode(message)
+
+	f, err := decodeFrame(message)
 	if f.kind == frameListen {
-		t.welcome()
+		t.subscribeOwner()
 		return true
 	}
+
 	if t.listening {
-		t.watched = nil // the connection lives, so it has carried the announcements
+		t.watched = nil // the connection is alive, so the announcements have arrived
 	} else if f.kind != frameHangUp { // frameListen would have been its first frame
 		t.dismissWatchers(reasonUnannounced)
 	}
-	if t.overdue && f.kind == frameStdin {
+
+	if t.awaitsRepaint && f.kind == frameStdin {
 		t.restoreSize()
 	}
-	if err != nil || f.kind == frameHangUp || t.serving.take(ctx, message) != nil {
-		t.endLocked()
+	if err != nil || f.kind == frameHangUp || t.bridge.handleFrame(ctx, message) != nil {
+		t.closeLocked()
 		return false
 	}
+
 	if f.kind == frameResize && f.columns > 0 && f.rows > 0 {
 		t.columns = f.columns
 		t.rows = f.rows
 		if len(t.watchers) > 0 {
-			t.announce()
+			t.announceState()
 		}
 	}
 	return true
 }
 
-func (t *held) detach(c *holder.Conn) {
+func (t *heldTerminal) detachOwner(c *holder.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.conn != c {
@@ -237,37 +253,39 @@ func (t *held) detach(c *holder.Conn) {
 	t.markDetached()
 }
 
-// markDetached starts the time for which the terminal is kept without its owner.
-func (t *held) markDetached() {
+// markDetached starts the timeouts of a terminal without its owner.
+func (t *heldTerminal) markDetached() {
 	t.conn = nil
 	t.listening = false
 	t.info.Detached = time.Now().UnixMilli()
-	t.after(t.limits.pause, func() {
+
+	t.setTimer(t.limits.pause, func() {
 		t.dropping = true
-		_ = t.serving.sent[Stdout].ack(t.history.end()) // never more than was sent
-		t.after(t.limits.keep-t.limits.pause, t.endLocked)
+		_ = t.bridge.sent[Stdout].ack(t.history.endOffset()) // never more than was sent
+		t.setTimer(t.limits.keep-t.limits.pause, t.closeLocked)
 	})
 }
 
-// end hangs the terminal up.
-func (t *held) end() {
+// close hangs the terminal up.
+func (t *heldTerminal) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.endLocked()
+	t.closeLocked()
 }
 
-func (t *held) endLocked() {
+func (t *heldTerminal) closeLocked() {
 	t.gone = true
-	t.dismiss(frame{kind: frameGone})
+	t.disconnectOwner(frame{kind: frameGone})
 	for _, w := range t.watchers {
-		w.finish(&frame{kind: frameGone})
+		w.queueLastFrame(&frame{kind: frameGone})
 	}
+
 	t.stopTimer()
 	t.hangUp()
 }
 
-// dismiss tells whoever is attached why that is over.
-func (t *held) dismiss(why frame) {
+// disconnectOwner sends a final frame to the owner's connection, if any, and ends that connection.
+func (t *heldTerminal) disconnectOwner(why frame) {
 	if t.conn != nil {
 		t.conn.Send(why.encode())
 		t.conn.Interrupt()
@@ -276,9 +294,10 @@ func (t *held) dismiss(why frame) {
 	}
 }
 
-// after replaces the terminal's one timer. Both it and f run with t.mu held.
-func (t *held) after(d time.Duration, f func()) {
+// setTimer replaces the terminal's only timer. The caller holds t.mu, and f runs with t.mu held.
+func (t *heldTerminal) setTimer(d time.Duration, f func()) {
 	t.stopTimer()
+
 	var timer *time.Timer
 	timer = time.AfterFunc(d, func() {
 		t.mu.Lock()
@@ -290,15 +309,15 @@ func (t *held) after(d time.Duration, f func()) {
 	t.timer = timer
 }
 
-func (t *held) stopTimer() {
+func (t *heldTerminal) stopTimer() {
 	if t.timer != nil {
 		t.timer.Stop()
 		t.timer = nil
 	}
 }
 
-// describe gives the terminal as lists show it; nil once it is hung up.
-func (t *held) describe() *holderv1.Terminal {
+// describe returns the terminal's entry for lists, or nil once it is hung up.
+func (t *heldTerminal) describe() *holderv1.Terminal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.gone {
@@ -307,7 +326,7 @@ func (t *held) describe() *holderv1.Terminal {
 	return t.describeLocked()
 }
 
-func (t *held) describeLocked() *holderv1.Terminal {
+func (t *heldTerminal) describeLocked() *holderv1.Terminal {
 	info := proto.CloneOf(t.info)
 	info.Technician = t.owner.GetName()
 	info.OfferedTo = t.offeredTo.GetName()

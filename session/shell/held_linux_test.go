@@ -26,7 +26,7 @@ import (
 type holdingDevice struct {
 	*Terminals
 	t       *testing.T
-	holding *holding
+	holding *terminalSet
 	user    string
 	key     []byte // of the technician who opens next
 	name    string // likewise
@@ -47,10 +47,10 @@ func newHoldingDevice(t *testing.T, l limits) *holdingDevice {
 	dialer := &holder.Dialer{Socket: filepath.Join(t.TempDir(), "s")}
 	d := &holdingDevice{
 		Terminals: NewTerminals(dialer, slog.New(slog.DiscardHandler)), t: t, user: must(user.Current()).Username, key: make([]byte, 32),
-		holding: newHolding(limits{terminals: cmp.Or(l.terminals, 512), pause: cmp.Or(l.pause, time.Hour), keep: cmp.Or(l.keep, KeepDetached)}),
+		holding: newTerminalSet(limits{terminals: cmp.Or(l.terminals, 512), pause: cmp.Or(l.pause, time.Hour), keep: cmp.Or(l.keep, KeepDetached)}),
 	}
 	listener := must(net.ListenUnix("unix", &net.UnixAddr{Name: dialer.Socket}))
-	d.running.Go(func() { holder.Serve(t.Context(), listener, d.holding.serve) })
+	d.running.Go(func() { holder.Serve(t.Context(), listener, d.holding.serveRequest) })
 	keepsItBusy := must(dialer.Dial(t.Context()))
 	t.Cleanup(func() { keepsItBusy.Close(); d.running.Wait() })
 	return d
@@ -120,7 +120,7 @@ func TestDetachedProgramRunsOn(t *testing.T) {
 	d := newHoldingDevice(t, limits{pause: time.Millisecond})
 	first := d.start(`printf '\033[?2004h'; head -c 2000000 /dev/zero | tr '\0' x; printf 'a\033[6nb'; exit 7`)
 	first.cut()
-	waittest.Until(t, "the exit", func() bool { return d.holding.list()[0].GetTerminal().GetExited() })
+	waittest.Until(t, "the exit", func() bool { return d.holding.describeAll()[0].GetTerminal().GetExited() })
 	for _, generation := range []uint64{1, 0} { // nobody has hung up, so the exit code stays
 		a := d.resume(first, generation, 0)
 		if exit := must(a.Run(waittest.Context(t))); exit.Code != 7 || a.at.GetOutput() != 2000014-Window || string(a.at.GetModes()) != "\x1b[?2004h" {
@@ -146,7 +146,7 @@ func TestTakeover(t *testing.T) {
 	d, ctx := newHoldingDevice(t, limits{}), waittest.Context(t)
 	first := d.start(`until read code; do :; done; exit $code`)
 	_ = first.CloseStdin(ctx)
-	input := d.holding.find(first.at.GetTerminal()).serving.input
+	input := d.holding.get(first.at.GetTerminal()).bridge.input
 	waittest.Until(t, "the end of input", func() bool {
 		input.mu.Lock()
 		defer input.mu.Unlock()
@@ -171,7 +171,7 @@ func TestOnlyItsOwnerResumes(t *testing.T) {
 	if err := d.resume(a, 1, 1<<40).err; !errors.Is(err, ErrGone) {
 		t.Errorf("output that never was: %v", err)
 	}
-	if _, err := d.holding.runningAs(a.at.GetTerminal(), "other"); err == nil {
+	if _, err := d.holding.findForUser(a.at.GetTerminal(), "other"); err == nil {
 		t.Error("resumed as another user")
 	}
 	d.key = bytes.Repeat([]byte{1}, 32)
@@ -200,8 +200,8 @@ func TestPlanEndsTerminals(t *testing.T) {
 		}
 		check := func(want int) {
 			d.Apply(plan)
-			if err := d.enforce(t.Context()); err != nil || len(d.holding.list()) != want {
-				t.Fatalf("%s: %v, %v; want %d", name, d.holding.list(), err, want)
+			if err := d.enforcePlan(t.Context()); err != nil || len(d.holding.describeAll()) != want {
+				t.Fatalf("%s: %v, %v; want %d", name, d.holding.describeAll(), err, want)
 			}
 		}
 		check(1)

@@ -2,19 +2,19 @@ package shell
 
 import "warren/session/vt"
 
-// history is a terminal's latest output: between one window and two, so that it is
-// seldom moved.
+// history is a terminal's recent output, for replay to a client that attaches. It grows to twice
+// the flow control Window and is then cut to one Window, so that the data is seldom moved.
 type history struct {
-	start uint64   // the offset of data
-	modes vt.Modes // in force at start
+	start uint64   // the offset of data[0] in the whole output
+	modes vt.Modes // the terminal's modes at start
 	data  []byte
 }
 
-func (h *history) end() uint64 { return h.start + uint64(len(h.data)) }
+func (h *history) endOffset() uint64 { return h.start + uint64(len(h.data)) }
 
 func (h *history) add(output []byte) {
 	if len(h.data)+len(output) > 2*Window {
-		h.dropBefore(h.end() - Window)
+		h.dropBefore(h.endOffset() - Window)
 	}
 	h.data = append(h.data, output...)
 }
@@ -26,16 +26,17 @@ func (h *history) dropBefore(offset uint64) {
 	h.data = append(h.data[:0], h.data[n:]...)
 }
 
-// replayFrom prepares the output from offset for a terminal that has not seen what
-// came before, and gives the modes that it needs first.
+// replayFrom prepares the output from offset for a terminal that has not seen the earlier output.
+// It returns the control sequences that set that terminal's modes first.
 func (h *history) replayFrom(offset uint64) []byte {
 	h.dropBefore(offset)
 	vt.Mute(h.modes, h.data)
 	return h.modes.Restore()
 }
 
-// latest splits off the last window of output, and gives the modes before it. Both slices stay the history's.
-func (h *history) latest() (modes vt.Modes, older, output []byte) {
+// lastWindow returns the last Window of output, with the modes and the older data before it. Both
+// slices point into the history.
+func (h *history) lastWindow() (modes vt.Modes, older, output []byte) {
 	at := max(0, len(h.data)-Window)
 	modes = h.modes
 	modes.Follow(h.data[:at])

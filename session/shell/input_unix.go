@@ -9,39 +9,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How often a terminal whose input has ended is looked after: soon at first,
-// and seldom where a program runs on without reading.
+// A terminal whose input has ended is polled, often at first, and less often while its program runs
+// without reading.
 const (
-	endSoon   = 10 * time.Millisecond
-	endSeldom = time.Second
+	minEOFPoll = 10 * time.Millisecond
+	maxEOFPoll = time.Second
 )
 
-// endInput tells the process that no input follows. A pipe is closed and stays
-// at its end. A terminal knows no such end: Ctrl-D (VEOF) ends one read, behind
-// half a line it only hands that over, and the next program reads on. So it is
-// typed again whenever somebody has taken the last one, until gone closes or
-// input is reopened, which it reports.
-func (p *process) endInput(gone, reopened <-chan struct{}) bool {
+// endInput tells the process that no more input follows. A pipe is simply closed. A terminal has no
+// permanent end of file: Ctrl-D (VEOF) ends only one read, after a partial line it only flushes
+// that line, and the next program reads on. So endInput types Ctrl-D again whenever the last one
+// has been read. It returns false when the process exits, and true if the input is reopened.
+func (p *process) endInput(exited, reopened <-chan struct{}) bool {
 	if p.terminal == nil {
 		_ = p.stdin.Close()
 		return false
 	}
-	var before lineMode
-	for wait := endSoon; ; wait = min(2*wait, endSeldom) {
+
+	var lastSent lineMode
+	for wait := minEOFPoll; ; wait = min(2*wait, maxEOFPoll) {
 		mode, err := lineModeOf(p.terminal)
 		if err != nil {
 			return false // closed
 		}
-		// A program that reads single keys is told once: it takes them for commands.
-		if !unread(p.terminal) && (mode.lines || mode != before) {
-			if _, err := p.terminal.Write([]byte{mode.end}); err != nil {
+
+		// A program that reads single keys gets Ctrl-D only once, because it treats keys as
+		// commands.
+		if !hasUnreadInput(p.terminal) && (mode.canonical || mode != lastSent) {
+			if _, err := p.terminal.Write([]byte{mode.eof}); err != nil {
 				return false
 			}
-			before = mode
-			wait = endSoon
+			lastSent = mode
+			wait = minEOFPoll
 		}
+
 		select {
-		case <-gone:
+		case <-exited:
 			return false
 		case <-reopened:
 			return true
@@ -50,10 +53,10 @@ func (p *process) endInput(gone, reopened <-chan struct{}) bool {
 	}
 }
 
-// lineMode is how a terminal takes input.
+// lineMode is a terminal's input mode.
 type lineMode struct {
-	lines bool // by lines (ICANON), not by keys
-	end   byte // what ends it
+	canonical bool // input is read by lines (ICANON), not by keys
+	eof       byte // the end-of-file character
 }
 
 func lineModeOf(terminal *os.File) (mode lineMode, err error) {
@@ -61,15 +64,16 @@ func lineModeOf(terminal *os.File) (mode lineMode, err error) {
 	if err != nil {
 		return mode, err
 	}
-	var failed error
+
+	var ioctlErr error
 	err = raw.Control(func(fd uintptr) {
 		var t *unix.Termios
-		if t, failed = unix.IoctlGetTermios(int(fd), getTermios); failed == nil {
+		if t, ioctlErr = unix.IoctlGetTermios(int(fd), getTermios); ioctlErr == nil {
 			mode = lineMode{t.Lflag&unix.ICANON != 0, t.Cc[unix.VEOF]}
 		}
 	})
 	if err == nil {
-		err = failed
+		err = ioctlErr
 	}
 	return mode, err
 }

@@ -13,15 +13,15 @@ import (
 	"warren/session/pam"
 )
 
-// logInAndRun starts the child in a PAM session. If PAM fails, root goes on without one,
-// and for anybody else the error is a *session.EndError.
-func (p *process) logInAndRun(ctx context.Context, asked request, as runAs, r session.Request, files []*os.File) error {
+// logInAndRun starts the child in a PAM session. If PAM fails, root continues without a session,
+// and for any other user the error is a *session.EndError.
+func (p *process) logInAndRun(ctx context.Context, req request, as runAs, r session.Request, files []*os.File) error {
 	err := p.logIn(ctx, as, r, files[0])
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if err == nil {
-		err = p.run(ctx, asked, as, r, files)
+		err = p.startChild(ctx, req, as, r, files)
 	}
 	if !errors.Is(err, pam.ErrNoSession) {
 		return err
@@ -32,24 +32,25 @@ func (p *process) logInAndRun(ctx context.Context, asked request, as runAs, r se
 	}
 	p.logOut()
 	p.warnings = fmt.Sprintf("warren: %v; root continues without one. Check /etc/pam.d/su and the authentication log\n", err)
-	return p.run(ctx, asked, as, r, files)
+	return p.startChild(ctx, req, as, r, files)
 }
 
-// logIn opens a PAM session where the system has PAM. Root's commands without a terminal
-// get none, so that they stay quick, and work whatever PAM is set up to do.
+// logIn opens a PAM session if the system has PAM. Root's commands without a terminal get none, so
+// that they stay quick, and work however PAM is configured.
 func (p *process) logIn(ctx context.Context, as runAs, r session.Request, input *os.File) (err error) {
 	isRootCommand := as.UID == 0 && p.terminal == nil
 	if !as.Change || len(as.helper) == 0 || isRootCommand {
 		return nil
 	}
 
-	cfg := pam.Config{Account: as.Account, From: "warren/" + r.Technician, Mark: "WARREN_SESSION=" + r.ID.String(), Helper: as.helper, Timeout: pamTime}
+	cfg := pam.Config{Account: as.Account, From: "warren/" + r.Technician, Mark: "WARREN_SESSION=" + r.ID.String(), Helper: as.helper, Timeout: pamTimeout}
 	if as.UID == 0 {
-		cfg.Timeout = rootPAMTime
+		cfg.Timeout = rootPAMTimeout
 	}
 	if p.terminal != nil {
 		cfg.Terminal = input
 	}
+
 	p.login, err = pam.Open(ctx, cfg)
 	if errors.Is(err, pam.ErrNoSession) {
 		return err
@@ -64,21 +65,23 @@ func (p *process) logOut() {
 	}
 }
 
-// environment is all a child gets, nothing of the node's own: what sshd and PAM
-// would give a login, in their order. What the technician's side sends comes
-// first, so this machine's files have the last word, also on the language.
-func (a runAs) environment(asked request, r session.Request, opened *pam.Session) login.Variables {
+// loginEnvironment returns the child's whole environment, which inherits nothing from the node. It
+// has the variables that sshd and PAM would set, in their order. The technician's variables come
+// first, so this machine's files override them, even for the language.
+func (a runAs) loginEnvironment(req request, r session.Request, pamSession *pam.Session) login.Variables {
 	v := login.Variables{}
-	v.Set(asked.environment...)
-	if asked.terminal {
-		v.Set("TERM=" + asked.term)
+	v.Set(req.environment...)
+	if req.terminal {
+		v.Set("TERM=" + req.term)
 	}
+
 	v.Login(a.Name, a.Home, a.Shell, a.UID, a.files)
-	if opened != nil {
-		v.Set(opened.Environment...)
+	if pamSession != nil {
+		v.Set(pamSession.Environment...)
 	}
-	if asked.agentSocket != "" {
-		v.Set("SSH_AUTH_SOCK=" + asked.agentSocket)
+
+	if req.agentSocket != "" {
+		v.Set("SSH_AUTH_SOCK=" + req.agentSocket)
 	}
 	v.Set("WARREN_SESSION="+r.ID.String(), "WARREN_TECHNICIAN="+r.Technician)
 	return v

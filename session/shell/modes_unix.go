@@ -15,6 +15,7 @@ func prepareTerminal(slave *os.File, modes map[uint32]uint32) {
 	if err != nil {
 		return
 	}
+
 	_ = raw.Control(func(fd uintptr) {
 		if t, err := unix.IoctlGetTermios(int(fd), getTermios); err == nil {
 			t.Iflag |= unix.IUTF8
@@ -38,7 +39,9 @@ func setModes(t *unix.Termios, modes map[uint32]uint32) {
 			t.Cc[index] = uint8(value)
 		}
 	}
-	flags := func(field *termiosFlags, first uint32, bits ...termiosFlags) {
+
+	// setFlags applies the modes with consecutive opcodes, starting at first, to bits.
+	setFlags := func(field *termiosFlags, first uint32, bits ...termiosFlags) {
 		for i, bit := range bits {
 			if value, given := modes[first+uint32(i)]; value != 0 {
 				*field |= bit
@@ -47,9 +50,9 @@ func setModes(t *unix.Termios, modes map[uint32]uint32) {
 			}
 		}
 	}
-	flags(&t.Iflag, 30, unix.IGNPAR, unix.PARMRK, unix.INPCK, unix.ISTRIP, unix.INLCR, unix.IGNCR, unix.ICRNL,
+	setFlags(&t.Iflag, 30, unix.IGNPAR, unix.PARMRK, unix.INPCK, unix.ISTRIP, unix.INLCR, unix.IGNCR, unix.ICRNL,
 		lowerInput, unix.IXON, unix.IXANY, unix.IXOFF, unix.IMAXBEL, unix.IUTF8)
-	flags(&t.Lflag, 50, unix.ISIG, unix.ICANON, escapeCase, unix.ECHO, unix.ECHOE, unix.ECHOK, unix.ECHONL,
+	setFlags(&t.Lflag, 50, unix.ISIG, unix.ICANON, escapeCase, unix.ECHO, unix.ECHOE, unix.ECHOK, unix.ECHONL,
 		unix.NOFLSH, unix.TOSTOP, unix.IEXTEN, unix.ECHOCTL, unix.ECHOKE, unix.PENDIN)
-	flags(&t.Oflag, 70, unix.OPOST, upperOutput, unix.ONLCR, unix.OCRNL, unix.ONOCR, unix.ONLRET)
+	setFlags(&t.Oflag, 70, unix.OPOST, upperOutput, unix.ONLCR, unix.OCRNL, unix.ONOCR, unix.ONLRET)
 }

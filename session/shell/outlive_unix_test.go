@@ -18,15 +18,15 @@ func TestOutlive(t *testing.T) {
 		want []syscall.Signal
 	}{
 		"at once":             {0, nil},
-		"after it has saved":  {hangUp - hangUp/10, nil},
-		"takes SIGTERM":       {hangUp + hangUp/10, []syscall.Signal{syscall.SIGTERM}},
+		"after it has saved":  {termDelay - termDelay/10, nil},
+		"takes SIGTERM":       {termDelay + termDelay/10, []syscall.Signal{syscall.SIGTERM}},
 		"ignores what it can": {time.Hour, []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				var got []syscall.Signal
-				outlive(func(s syscall.Signal) bool {
+				escalateSignals(func(s syscall.Signal) bool {
 					if s != 0 {
 						got = append(got, s)
 					}
@@ -35,7 +35,7 @@ func TestOutlive(t *testing.T) {
 				if !slices.Equal(got, test.want) {
 					t.Errorf("it gets %v, want %v", got, test.want)
 				}
-				if took := time.Since(began); took >= time.Second || took > test.ends+grace/50 {
+				if took := time.Since(began); took >= time.Second || took > test.ends+killDelay/50 {
 					t.Errorf("it is over after %s", took)
 				}
 			})

@@ -12,15 +12,19 @@ import (
 	"warren/session"
 )
 
-// sameTechnician is false where either is missing.
+// sameTechnician reports whether two owners of a terminal have the same key. It is false if either
+// is nil.
 func sameTechnician(a, b *holderv1.Owner) bool {
 	return a != nil && b != nil && bytes.Equal(a.GetKey(), b.GetKey())
 }
 
-// handOver offers the terminal, withdraws an offer or changes the owner, and describes the result.
-func (t *held) handOver(h *holderv1.HandOver) (*holderv1.Terminal, error) {
+// handOver passes a terminal to another technician, at once or as an offer that they accept by
+// resuming it. A handover to the current owner withdraws the offer. It returns the updated
+// terminal.
+func (t *heldTerminal) handOver(h *holderv1.HandOver) (*holderv1.Terminal, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	switch {
 	case t.gone:
 		return nil, ErrGone
@@ -35,14 +39,16 @@ func (t *held) handOver(h *holderv1.HandOver) (*holderv1.Terminal, error) {
 		t.offeredTo = h.GetTo()
 		t.offeredBy = h.GetBy()
 	}
-	t.announce()
+
+	t.announceState()
 	return t.describeLocked(), nil
 }
 
 // changeOwner disconnects the former owner, and leaves the terminal detached.
-func (t *held) changeOwner(to *holderv1.Owner) {
-	t.dismiss(dismissal(session.ReasonHandedOver + to.GetName()))
-	t.generation++ // even the former owner's counts are stale, should the terminal come back to them
+func (t *heldTerminal) changeOwner(to *holderv1.Owner) {
+	t.disconnectOwner(dismissedFrame(session.ReasonHandedOver + to.GetName()))
+	t.generation++ // the former owner's offsets are stale, even if they get the terminal back
+
 	t.formerOwner = t.owner.GetName()
 	t.owner = to
 	t.offeredTo = nil
@@ -51,10 +57,11 @@ func (t *held) changeOwner(to *holderv1.Owner) {
 	t.markDetached()
 }
 
-func (t *held) state() *warrenv1.TerminalState {
+func (t *heldTerminal) currentState() *warrenv1.TerminalState {
 	state := &warrenv1.TerminalState{
 		Owner: t.owner.GetName(), OfferedTo: t.offeredTo.GetName(), OfferedBy: t.offeredBy, Columns: uint32(t.columns), Rows: uint32(t.rows),
 	}
+
 	for _, w := range t.watchers {
 		state.Watchers = append(state.Watchers, w.name)
 	}
@@ -63,9 +70,9 @@ func (t *held) state() *warrenv1.TerminalState {
 	return state
 }
 
-// announce tells the owner and the watchers who is on the terminal.
-func (t *held) announce() {
-	message := stateFrame(t.state())
+// announceState tells the owner and the watchers who is on the terminal.
+func (t *heldTerminal) announceState() {
+	message := stateFrame(t.currentState())
 	for _, w := range t.watchers {
 		w.conn.Send(message)
 	}
@@ -74,10 +81,12 @@ func (t *held) announce() {
 	}
 }
 
-// welcome starts the announcements to an owner who has attached, with the watchers that they may have missed.
-func (t *held) welcome() {
-	state := t.state()
+// subscribeOwner starts the announcements to an owner who has attached. The first also lists the
+// past watchers that the owner may have missed.
+func (t *heldTerminal) subscribeOwner() {
+	state := t.currentState()
 	state.Watched = slices.DeleteFunc(t.watched, func(name string) bool { return slices.Contains(state.GetWatchers(), name) })
+
 	t.watched = nil
 	t.listening = true
 	t.conn.Send(stateFrame(state))

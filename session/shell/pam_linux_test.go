@@ -61,14 +61,14 @@ func pamUser(name string) runAs {
 // runLogin runs a script to its end, and returns what the technician would see.
 func runLogin(t *testing.T, as runAs, terminal bool, script string) (string, Exit) {
 	t.Helper()
-	p, err := start(t.Context(), request{command: script, terminal: terminal, term: "xterm"}, as, ask(as.Name))
+	p, err := startProcess(t.Context(), request{command: script, terminal: terminal, term: "xterm"}, as, ask(as.Name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.close()
+	defer p.closeFiles()
 
 	exit, _ := p.wait()
-	p.release()
+	p.releaseResources()
 	out, _ := io.ReadAll(p.stdout) // a terminal ends with an error
 	return p.warnings + strings.ReplaceAll(string(out), "\r", ""), exit
 }
@@ -105,7 +105,7 @@ func TestLoginIsRecordedUntilItEnds(t *testing.T) {
 	if history := must(exec.Command("who", "/var/log/wtmp").Output()); strings.Count(string(history), "(warren/tess)") != 1 {
 		t.Errorf("wtmp has %q", history)
 	}
-	waittest.Until(t, "PAM closes the session", func() bool { return exists(closed) })
+	waittest.Until(t, "PAM closes the session", func() bool { return fileExists(closed) })
 }
 
 func TestLoginKeepsExitCodes(t *testing.T) {
@@ -117,7 +117,7 @@ func TestLoginKeepsExitCodes(t *testing.T) {
 	}
 
 	for program, want := range map[string]int{"/run/missing": 127, "/etc/passwd": 126} {
-		_, err := start(t.Context(), request{argv: []string{program}}, pamUser("nobody"), ask("nobody"))
+		_, err := startProcess(t.Context(), request{argv: []string{program}}, pamUser("nobody"), ask("nobody"))
 		if failed, ok := errors.AsType[*startError](err); !ok || failed.code != want {
 			t.Errorf("%s: got %v, want code %d", program, err, want)
 		}
@@ -132,7 +132,7 @@ func TestBrokenPAMAdmitsOnlyRoot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			usePAM(t, stack)
-			_, err := start(t.Context(), request{command: "true", terminal: true}, pamUser("nobody"), ask("nobody"))
+			_, err := startProcess(t.Context(), request{command: "true", terminal: true}, pamUser("nobody"), ask("nobody"))
 			if end, ok := errors.AsType[*session.EndError](err); !ok || !strings.Contains(end.Reason, "su: ") {
 				t.Errorf("got %v, want su's reason", err)
 			}
@@ -151,7 +151,7 @@ func TestEndedSessionStartsNoLogin(t *testing.T) {
 	usePAM(t, "")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := start(ctx, request{command: "true", terminal: true}, pamUser("root"), ask("root")); !errors.Is(err, context.Canceled) {
+	if _, err := startProcess(ctx, request{command: "true", terminal: true}, pamUser("root"), ask("root")); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

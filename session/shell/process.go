@@ -6,43 +6,43 @@ import (
 	"time"
 )
 
-// What a process has to save its work: until SIGTERM, and from the beginning
-// until SIGKILL. A session that is revoked must be over within a second.
+// After a hang-up, a process has this long to save its work before SIGTERM and before SIGKILL. Both
+// delays count from the hang-up. A revoked session must be over within a second.
 const (
-	hangUp = 350 * time.Millisecond
-	grace  = 700 * time.Millisecond
+	termDelay = 350 * time.Millisecond
+	killDelay = 700 * time.Millisecond
 )
 
-// How long PAM may take to open a session. Root waits less, and then goes on without.
+// How long PAM may take to open a session. Root waits less, and then continues without a session.
 const (
-	pamTime     = 30 * time.Second
-	rootPAMTime = 5 * time.Second
+	pamTimeout     = 30 * time.Second
+	rootPAMTimeout = 5 * time.Second
 )
 
-// startError is a command that could not be started, with the exit code a
-// shell would give.
+// startError means that a command could not be started. code is the exit code that a shell would
+// return.
 type startError struct {
 	command string
 	code    int
-	why     string
+	reason  string
 }
 
-func (e *startError) Error() string { return fmt.Sprintf("%.200s: %s", e.command, e.why) }
+func (e *startError) Error() string { return fmt.Sprintf("%.200s: %s", e.command, e.reason) }
 
-// outputs are what the process prints to.
-func (p *process) outputs() map[Channel]*os.File {
+// outputFiles returns the files from which the process's output is read.
+func (p *process) outputFiles() map[Channel]*os.File {
 	if p.terminal != nil {
 		return map[Channel]*os.File{Stdout: p.stdout}
 	}
 	return map[Channel]*os.File{Stdout: p.stdout, Stderr: p.stderr}
 }
 
-// write gives the process input. A process that no longer reads is no error.
-func (p *process) write(data []byte) { _, _ = p.stdin.Write(data) }
+// writeInput writes to the process's stdin. It ignores errors, as the process may no longer read.
+func (p *process) writeInput(data []byte) { _, _ = p.stdin.Write(data) }
 
-// close closes our ends.
-func (p *process) close() {
-	p.closing.Do(func() {
+// closeFiles closes the parent's ends of the pipes or the terminal.
+func (p *process) closeFiles() {
+	p.closeOnce.Do(func() {
 		for _, f := range []*os.File{p.stdin, p.stdout, p.stderr} {
 			if f != nil {
 				_ = f.Close()

@@ -24,8 +24,8 @@ import (
 	"warren/session/pam"
 )
 
-// process is a started child. It leads a session and a process group of its
-// own.
+// process is the running program of a shell session. It leads its own Unix session and process
+// group.
 type process struct {
 	child    *os.Process
 	terminal *os.File // the PTY's master, nil without a terminal
@@ -35,65 +35,67 @@ type process struct {
 	login    *pam.Session // nil without one, and after logOut
 	warnings string       // for the technician, before any output
 
-	closing sync.Once
+	closeOnce sync.Once
 }
 
-// start runs what was asked for as the account; ctx bounds only the start.
-func start(ctx context.Context, asked request, as runAs, r session.Request) (*process, error) {
+// startProcess starts the requested program as the given account. ctx bounds only the start.
+func startProcess(ctx context.Context, req request, as runAs, r session.Request) (*process, error) {
 	p := &process{}
-	files, err := p.wire(asked, as)
+	files, err := p.openStdio(req, as)
 	for _, f := range files {
 		defer f.Close()
 	}
 	if err != nil {
-		p.close()
+		p.closeFiles()
 		return nil, fmt.Errorf("prepare %s: %w", r.Verb, err)
 	}
-	if asked.terminal {
+	if req.terminal {
 		files = []*os.File{files[0], files[0], files[0]}
 	}
 
-	if err := p.logInAndRun(ctx, asked, as, r, files); err != nil {
+	if err := p.logInAndRun(ctx, req, as, r, files); err != nil {
 		p.logOut()
-		p.close()
+		p.closeFiles()
 		return nil, err
 	}
-	if (as.Change || asked.terminal) && !exists(as.Home) {
+	if (as.Change || req.terminal) && !fileExists(as.Home) {
 		p.warnings += fmt.Sprintf("warren: the home folder %q does not exist, so this starts in /\n", as.Home)
 	}
 	return p, nil
 }
 
-// run starts the child on files, inside the PAM session if there is one.
-func (p *process) run(ctx context.Context, asked request, as runAs, r session.Request, files []*os.File) (err error) {
-	environment := as.environment(asked, r, p.login)
-	if asked.terminal {
+// startChild starts the child with files as its standard streams, inside the PAM session if there
+// is one.
+func (p *process) startChild(ctx context.Context, req request, as runAs, r session.Request, files []*os.File) (err error) {
+	environment := as.loginEnvironment(req, r, p.login)
+	if req.terminal {
 		environment.FitTerminal(ctx)
 	}
 
-	path, argv := as.Shell, []string{"-" + filepath.Base(as.Shell)}
-	if asked.command != "" {
-		argv = []string{filepath.Base(as.Shell), "-c", asked.command}
+	path := as.Shell
+	argv := []string{"-" + filepath.Base(as.Shell)}
+	if req.command != "" {
+		argv = []string{filepath.Base(as.Shell), "-c", req.command}
 	}
-	if len(asked.argv) > 0 {
-		argv = asked.argv
+	if len(req.argv) > 0 {
+		argv = req.argv
 		if path, err = lookPath(argv[0], environment["PATH"]); err != nil {
 			return err
 		}
 	}
 
-	p.child, err = p.launch(as.Account, account.Command{Path: path, Argv: argv, Env: environment.List(), Files: files, Terminal: asked.terminal})
+	p.child, err = p.launchCommand(as.Account, account.Command{Path: path, Argv: argv, Env: environment.List(), Files: files, Terminal: req.terminal})
 	switch {
 	case err == nil, errors.Is(err, pam.ErrNoSession):
 		return err
-	case len(asked.argv) == 0 && !exists(as.Shell):
-		return &startError{as.Shell, 127, fmt.Sprintf("the login shell of %q is not installed on this device%s", as.Name, as.try("-t -- sh"))}
+	case len(req.argv) == 0 && !fileExists(as.Shell):
+		return &startError{as.Shell, 127, fmt.Sprintf("the login shell of %q is not installed on this device%s", as.Name, as.commandHint("-t -- sh"))}
 	}
 	return startFailure(argv[0], err)
 }
 
-// launch starts the program of a session; every session's goes through here.
-func (p *process) launch(as account.Account, c account.Command) (*os.Process, error) {
+// launchCommand starts c. The program of every session is started here.
+func (p *process) launchCommand(as account.Account, c account.Command) (*os.Process, error) {
 	start := as.Start
 	if p.login != nil {
 		start = p.login.Start
@@ -101,7 +103,7 @@ func (p *process) launch(as account.Account, c account.Command) (*os.Process, er
 
 	child, err := start(c)
 	if errors.Is(err, unix.ENOEXEC) && isText(c.Path, as.Directory()) {
-		// As execvp(3) and every shell have it, a script without #! is sh's.
+		// Run a script without #! with sh, as execvp(3) and every shell do.
 		c.Argv = append([]string{"sh", "--", c.Path}, c.Argv[1:]...)
 		c.Path = "/bin/sh"
 		return start(c)
@@ -109,8 +111,8 @@ func (p *process) launch(as account.Account, c account.Command) (*os.Process, er
 	return child, err
 }
 
-// isText tells a script from a program of another kind of machine, which no
-// shell should try to read.
+// isText reports whether a file looks like a script, rather than a binary for another kind of
+// machine, which no shell should try to read.
 func isText(path, dir string) bool {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(dir, path)
@@ -120,29 +122,32 @@ func isText(path, dir string) bool {
 		return false
 	}
 	defer f.Close()
+
 	beginning := make([]byte, 512)
 	n, _ := io.ReadFull(f, beginning)
 	return !bytes.Contains(beginning[:n], []byte{0})
 }
 
-// wire makes the process's terminal or pipes and gives the child's ends.
-func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
-	if asked.terminal {
+// openStdio creates the process's terminal or pipes, and returns the child's ends.
+func (p *process) openStdio(req request, as runAs) (child []*os.File, err error) {
+	if req.terminal {
 		master, slave, err := openTerminal()
 		if err != nil {
 			return nil, err
 		}
+
 		p.terminal = master
 		p.stdin = master
 		p.stdout = master
-		if err := setSize(master, asked.columns, asked.rows); err != nil {
+		if err := setSize(master, req.columns, req.rows); err != nil {
 			return []*os.File{slave}, err
 		}
-		prepareTerminal(slave, asked.modes)
+		prepareTerminal(slave, req.modes)
 		return []*os.File{slave}, as.OwnTerminal(slave)
 	}
-	ours := []**os.File{&p.stdin, &p.stdout, &p.stderr}
-	for i, mine := range ours {
+
+	parentEnds := []**os.File{&p.stdin, &p.stdout, &p.stderr}
+	for i, parentEnd := range parentEnds {
 		read, write, err := os.Pipe()
 		if err != nil {
 			for _, f := range child {
@@ -150,29 +155,31 @@ func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
 			}
 			return nil, err
 		}
+
 		if as.Change { // so that /dev/stdout can be opened
 			_ = read.Chown(int(as.UID), int(as.GID))
 		}
 		if i == 0 {
-			*mine = write
+			*parentEnd = write
 			child = append(child, read)
 		} else {
-			*mine = read
+			*parentEnd = read
 			child = append(child, write)
 		}
 	}
 	return child, nil
 }
 
-// openTerminal gives a new terminal's two ends. The master is one that the
-// runtime polls: pty.Open's blocks, so that a read that waits keeps a thread,
-// heeds no deadline, and keeps the terminal from hanging up when it is closed.
+// openTerminal returns the two ends of a new PTY, with a non-blocking master that the Go runtime
+// polls. The master from pty.Open blocks, so a pending read would occupy a thread, ignore
+// deadlines, and keep the terminal from hanging up when it is closed.
 func openTerminal() (master, slave *os.File, err error) {
 	blocking, slave, err := pty.Open()
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { _ = blocking.Close() }()
+
 	fd, err := unix.FcntlInt(blocking.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err == nil {
 		if err = unix.SetNonblock(fd, true); err == nil {
@@ -180,6 +187,7 @@ func openTerminal() (master, slave *os.File, err error) {
 		}
 		_ = unix.Close(fd)
 	}
+
 	_ = slave.Close()
 	return nil, nil, err
 }
@@ -191,71 +199,73 @@ func (p *process) resize(columns, rows uint16) {
 	}
 }
 
-// signal sends a signal by name to the terminal's foreground process group,
-// else to the child's.
-func (p *process) signal(name string) {
+// sendSignal sends a signal by name to the terminal's foreground process group, or else to the
+// child's group.
+func (p *process) sendSignal(name string) {
 	number := unix.SignalNum("SIG" + name)
 	if number == 0 {
 		return
 	}
+
 	group := p.child.Pid
 	if p.terminal != nil {
 		if foreground := foregroundGroup(p.terminal); foreground > 1 {
 			group = foreground
 		}
 	}
-	p.kill(group, number)
+	p.signalGroup(group, number)
 }
 
-// kill signals a process group, never our own nor everybody's, and tells
-// whether there is one.
-func (p *process) kill(group int, signal syscall.Signal) bool {
+// signalGroup signals a process group, and reports whether that succeeded. It never signals this
+// process's own group, or all processes.
+func (p *process) signalGroup(group int, signal syscall.Signal) bool {
 	return group > 1 && group != unix.Getpgrp() && unix.Kill(-group, signal) == nil
 }
 
-// terminate makes the process group end: a hang-up now, SIGTERM and SIGKILL to
-// what is left of it later. One signal at a time: editors take a second one
-// for the order to drop everything. A process that has ended by itself is left
-// alone, and so is what it left in the background. It returns after the child
-// has.
+// terminate ends the process group: with a hang-up now, and later with SIGTERM and SIGKILL if any
+// of it remains. The signals are spaced out, because editors abandon saving at a second signal. If
+// the child has already exited, its background processes are left alone. terminate returns after
+// the child has exited.
 func (p *process) terminate(exited <-chan struct{}) {
-	p.close() // hangs a terminal up; pipes break
+	p.closeFiles() // hangs a terminal up; pipes break
 	select {
 	case <-exited:
 		return
 	default:
 	}
+
 	group := p.child.Pid
 	if p.terminal == nil {
-		p.kill(group, unix.SIGHUP) // a terminal's comes from the kernel
+		p.signalGroup(group, unix.SIGHUP) // with a terminal, the kernel sends SIGHUP
 	}
-	p.kill(group, unix.SIGCONT)
-	outlive(func(s syscall.Signal) bool { return p.kill(group, s) })
+	p.signalGroup(group, unix.SIGCONT)
+	escalateSignals(func(s syscall.Signal) bool { return p.signalGroup(group, s) })
 	<-exited
 }
 
-// outlive watches a process group that was hung up until it has ended, and sends
-// it SIGTERM and SIGKILL when it is time. kill tells whether the group is there.
-func outlive(kill func(syscall.Signal) bool) {
+// escalateSignals polls a process group that was hung up until it has ended, and sends SIGTERM and
+// SIGKILL when they are due. kill signals the group, and reports whether it still exists.
+func escalateSignals(kill func(syscall.Signal) bool) {
 	began := time.Now()
-	term := false
-	look := time.NewTicker(grace / 50)
-	defer look.Stop()
-	for kill(0) { // watched without a gap, so its number is nobody else's
-		<-look.C
-		past := time.Since(began)
-		if past >= hangUp && !term {
+	sentTerm := false
+	poll := time.NewTicker(killDelay / 50)
+	defer poll.Stop()
+
+	for kill(0) { // polled continuously, so that a reused group ID is not signalled
+		<-poll.C
+		elapsed := time.Since(began)
+		if elapsed >= termDelay && !sentTerm {
 			kill(unix.SIGTERM)
-			term = true
+			sentTerm = true
 		}
-		if past >= grace {
+		if elapsed >= killDelay {
 			kill(unix.SIGKILL)
 			return
 		}
 	}
 }
 
-// wait blocks for the child's end. Exit has room for all there is to say of it.
+// wait waits for the child to exit. note, a message for the user, is only used on Windows.
 func (p *process) wait() (_ Exit, note string) {
 	state, err := p.child.Wait()
 	if p.terminal != nil {
@@ -264,6 +274,7 @@ func (p *process) wait() (_ Exit, note string) {
 	if err != nil {
 		return Exit{Code: 255}, ""
 	}
+
 	status, _ := state.Sys().(syscall.WaitStatus)
 	if status.Signaled() {
 		name := strings.TrimPrefix(unix.SignalName(status.Signal()), "SIG")
@@ -272,31 +283,31 @@ func (p *process) wait() (_ Exit, note string) {
 	return Exit{Code: status.ExitStatus()}, ""
 }
 
-// adapt leaves output as it is.
-func (*process) adapt([]byte) {}
+// adaptOutput does nothing on Unix.
+func (*process) adaptOutput([]byte) {}
 
-// release closes the PAM session. What is left of the group runs on.
-func (p *process) release() { p.logOut() }
+// releaseResources closes the PAM session. Remaining processes of the group keep running.
+func (p *process) releaseResources() { p.logOut() }
 
-// left tells whether what the process left running may still write to output, and
-// how long that has run.
-func (p *process) left(output *os.File) (writes bool, ran uint64) {
+// checkLeftovers reports whether the processes that the child left running may still write to
+// output, and how much CPU time they have used.
+func (p *process) checkLeftovers(output *os.File) (mayWrite bool, cpuTime uint64) {
 	if p.terminal != nil {
 		return false, 0
 	}
-	return leftIn(p.child.Pid, output)
+	return scanSession(p.child.Pid, output)
 }
 
-// asLine is what to type where the name of a program is a line for a shell; it is
-// empty where it is not.
-func (a runAs) asLine(argv []string) string {
+// shellLineHint suggests sh -c if the program's name looks like a whole command line, and otherwise
+// returns "".
+func (a runAs) shellLineHint(argv []string) string {
 	if len(argv) != 1 || len(argv[0]) > 1000 || !strings.ContainsAny(argv[0], " \t\n;&|<>$`*?") {
 		return ""
 	}
-	return a.try("-- sh -c " + quoted(argv[0]))
+	return a.commandHint("-- sh -c " + shellQuote(argv[0]))
 }
 
-func exists(path string) bool {
+func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
@@ -306,6 +317,7 @@ func lookPath(command, path string) (string, error) {
 	if strings.ContainsRune(command, '/') {
 		return command, nil
 	}
+
 	denied := false
 	for _, dir := range filepath.SplitList(path) {
 		full := filepath.Join(dir, command)
@@ -318,13 +330,14 @@ func lookPath(command, path string) (string, error) {
 			return full, nil
 		}
 	}
+
 	if denied {
 		return "", &startError{command, 126, "permission denied"}
 	}
 	return "", &startError{command, 127, "command not found"}
 }
 
-// startFailure tells what an exec's error means in a shell's exit codes.
+// startFailure converts an error of exec to a startError with a shell's exit code, if there is one.
 func startFailure(command string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
@@ -340,26 +353,28 @@ func startFailure(command string, err error) error {
 	}
 }
 
-// setSize goes through SyscallConn, unlike pty.Setsize: a size may come while
-// the file is being closed.
+// setSize sets a terminal's size. Unlike pty.Setsize it uses SyscallConn, because a resize may race
+// with closing the file.
 func setSize(terminal *os.File, columns, rows uint16) error {
 	raw, err := terminal.SyscallConn()
 	if err != nil {
 		return err
 	}
-	var failed error
+
+	var ioctlErr error
 	err = raw.Control(func(fd uintptr) {
-		failed = unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Col: columns, Row: rows})
+		ioctlErr = unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Col: columns, Row: rows})
 	})
-	return errors.Join(err, failed)
+	return errors.Join(err, ioctlErr)
 }
 
-// foregroundGroup asks a terminal for its foreground process group; 0 if none.
+// foregroundGroup returns a terminal's foreground process group, or 0 if there is none.
 func foregroundGroup(terminal *os.File) (group int) {
 	raw, err := terminal.SyscallConn()
 	if err != nil {
 		return 0
 	}
+
 	_ = raw.Control(func(fd uintptr) {
 		if g, err := unix.IoctlGetInt(int(fd), unix.TIOCGPGRP); err == nil {
 			group = g

@@ -18,76 +18,82 @@ import (
 	"warren/session/account"
 )
 
-// process is a started child, with all that it starts in a job. With a terminal the
-// child is the console's host, which passes its program's exit code on.
+// process is the running program of a shell session, in a job object with all its descendants. With
+// a terminal, the child is the helper that hosts the pseudo console and passes the exit code on.
 type process struct {
 	child    *os.Process
 	job      *account.Job
-	terminal *os.File // takes sizes for the host; nil without a terminal
+	terminal *os.File // the pipe for resize frames to that host; nil without a terminal
 	stdin    *os.File
 	stdout   *os.File
 	stderr   *os.File
 	warnings string // for the technician, before any output
 
-	ended    time.Time // set by wait
-	killedBy atomic.Pointer[Exit]
-	typing   atomic.Bool // a Ctrl-C is on its way
-	closing  sync.Once
+	ended        time.Time // set by wait
+	killedBy     atomic.Pointer[Exit]
+	sendingCtrlC atomic.Bool // a Ctrl-C is being written
+	closeOnce    sync.Once
 }
 
-// start runs what was asked for as the account.
-func start(_ context.Context, asked request, as runAs, r session.Request) (*process, error) {
-	command, err := as.command(asked, r)
+// startProcess starts the requested program as the given account.
+func startProcess(_ context.Context, req request, as runAs, r session.Request) (*process, error) {
+	command, err := as.buildCommand(req, r)
 	if err != nil {
 		return nil, err
 	}
+
 	name := command.Argv[0]
 	p := &process{}
 	if p.job, err = account.NewJob(); err != nil {
 		return nil, fmt.Errorf("prepare %s: %w", r.Verb, err)
 	}
+
 	options := account.Options{Job: p.job}
-	if asked.terminal {
+	if req.terminal {
 		options.Flags = windows.DETACHED_PROCESS
-		command, err = hosted(command, asked)
+		command, err = consoleHostCommand(command, req)
 	}
 	if err == nil {
-		command.Files, err = p.wire(asked.terminal)
+		command.Files, err = p.openStdio(req.terminal)
 	}
 	if err == nil {
 		p.child, err = as.StartWith(command, options)
 	}
+
 	for _, f := range command.Files {
 		_ = f.Close()
 	}
 	if err != nil {
-		p.close()
-		p.release()
+		p.closeFiles()
+		p.releaseResources()
 		return nil, startFailure(name, err)
 	}
 	return p, nil
 }
 
-// command is the program that was asked for. A command line is cmd.exe's, as with
-// Windows' own sshd: PowerShell would turn its output into text and its exit code into 1.
-func (a runAs) command(asked request, r session.Request) (c account.Command, err error) {
-	own, err := a.Environment()
+// buildCommand returns the requested command. A command line runs in cmd.exe, as with Windows' own
+// sshd, because PowerShell would turn its output into text and its exit code into 1.
+func (a runAs) buildCommand(req request, r session.Request) (c account.Command, err error) {
+	userEnv, err := a.Environment()
 	if err != nil {
 		return c, err
 	}
-	c.Env = append(append(c.Env, asked.environment...), own...)
-	if asked.terminal {
-		c.Env = append(c.Env, "TERM="+asked.term)
+
+	c.Env = append(append(c.Env, req.environment...), userEnv...)
+	if req.terminal {
+		c.Env = append(c.Env, "TERM="+req.term)
 	}
 	c.Env = append(c.Env, "WARREN_SESSION="+r.ID.String(), "WARREN_TECHNICIAN="+r.Technician)
+
 	switch {
-	case asked.command != "":
-		c.Argv = []string{account.SystemFile("cmd.exe"), "/c", asked.command}
-	case len(asked.argv) > 0:
-		c.Argv = asked.argv
+	case req.command != "":
+		c.Argv = []string{account.SystemFile("cmd.exe"), "/c", req.command}
+	case len(req.argv) > 0:
+		c.Argv = req.argv
 	default:
 		c.Argv = []string{a.Shell}
 	}
+
 	if c.Path, err = a.LookPath(c.Argv[0], c.Env); err == nil {
 		err = c.CheckArguments()
 	}
@@ -97,7 +103,7 @@ func (a runAs) command(asked request, r session.Request) (c account.Command, err
 	return c, nil
 }
 
-// startFailure tells what an error means in a shell's exit codes.
+// startFailure converts an error to a startError with a shell's exit code, if there is one.
 func startFailure(command string, err error) error {
 	errno, fromWindows := errors.AsType[windows.Errno](err)
 	switch {
@@ -115,43 +121,45 @@ func startFailure(command string, err error) error {
 	return fmt.Errorf("start %s: %w", command, err)
 }
 
-// wire makes the process's pipes and gives the child's ends, also after an error.
-func (p *process) wire(terminal bool) (child []*os.File, _ error) {
-	ours := []**os.File{&p.stdin, &p.stdout, &p.stderr}
+// openStdio creates the process's pipes and returns the child's ends, even after an error.
+func (p *process) openStdio(terminal bool) (child []*os.File, _ error) {
+	parentEnds := []**os.File{&p.stdin, &p.stdout, &p.stderr}
 	if terminal {
-		ours[2] = &p.terminal
+		parentEnds[2] = &p.terminal
 	}
-	for _, mine := range ours {
+
+	for _, parentEnd := range parentEnds {
 		pipe := account.OutputPipe
-		if mine == &p.stdin || mine == &p.terminal {
+		if parentEnd == &p.stdin || parentEnd == &p.terminal {
 			pipe = account.InputPipe
 		}
 		near, far, err := pipe()
 		if err != nil {
 			return child, err
 		}
-		*mine = near
+		*parentEnd = near
 		child = append(child, far)
 	}
 	return child, nil
 }
 
-// resize tells the host. One that does not read, since its user has suspended it,
-// must not hold up the caller.
+// resize sends a size to the console's host. The write has a deadline, because the user may have
+// suspended the host, which must not block the caller.
 func (p *process) resize(columns, rows uint16) {
 	if p.terminal == nil || columns == 0 || rows == 0 {
 		return
 	}
-	_ = p.terminal.SetWriteDeadline(time.Now().Add(grace))
+
+	_ = p.terminal.SetWriteDeadline(time.Now().Add(killDelay))
 	if _, err := p.terminal.Write(frame{kind: frameResize, columns: columns, rows: rows}.encode()); errors.Is(err, os.ErrDeadlineExceeded) {
 		_ = p.terminal.Close() // nothing may follow half a frame; this hangs the terminal up
 	}
 }
 
-// adapt turns a pseudo console's request for win32-input-mode into its opposite.
-// Windows Terminal would send every key as a sequence from then on: ~. would go
-// unnoticed, and after a lost session so would everything else.
-func (p *process) adapt(output []byte) {
+// adaptOutput turns a pseudo console's request to enable win32-input-mode into a request to disable
+// it. In that mode Windows Terminal would send every key as a control sequence, so the client would
+// miss the escape "~.", and after a lost session no key would be understood.
+func (p *process) adaptOutput(output []byte) {
 	const request = "\x1b[?9001h"
 	for p.terminal != nil {
 		at := bytes.Index(output, []byte(request))
@@ -163,71 +171,76 @@ func (p *process) adapt(output []byte) {
 	}
 }
 
-// signal does what comes closest, since Windows has no signals: on a terminal INT is
-// Ctrl-C, and otherwise those that end a program by default end the job.
-func (p *process) signal(name string) {
+// sendSignal emulates a signal, since Windows has none. On a terminal, INT types Ctrl-C. Otherwise
+// the signals that end a program by default terminate the job.
+func (p *process) sendSignal(name string) {
 	number, ends := map[string]int{"HUP": 1, "INT": 2, "QUIT": 3, "KILL": 9, "TERM": 15}[name]
 	switch {
 	case name == "INT" && p.terminal != nil:
-		if p.typing.CompareAndSwap(false, true) {
-			go func() { // ends when the input is taken or closed
-				defer p.typing.Store(false)
-				p.write([]byte{3})
+		if p.sendingCtrlC.CompareAndSwap(false, true) {
+			go func() { // ends when the input is read or closed
+				defer p.sendingCtrlC.Store(false)
+				p.writeInput([]byte{3})
 			}()
 		}
 	case ends:
 		p.killedBy.CompareAndSwap(nil, &Exit{Code: 128 + number, Signal: name})
-		_ = p.job.Terminate(controlCExit) // fails once it is closed
+		_ = p.job.Terminate(controlCExit) // fails once the job is closed
 	}
 }
 
-// endInput tells the process that no input follows. Closing a pseudo console's input
-// would hang it up, so it gets Ctrl-Z and Enter, which ends one read. It then waits
-// until gone closes or input is reopened, which it reports.
-func (p *process) endInput(gone, reopened <-chan struct{}) bool {
+// endInput tells the process that no more input follows. Closing a pseudo console's input would
+// hang it up, so it gets Ctrl-Z and Enter instead, which ends one read. endInput then returns false
+// when the process exits, or true if the input is reopened.
+func (p *process) endInput(exited, reopened <-chan struct{}) bool {
 	if p.terminal == nil {
 		_ = p.stdin.Close()
 		return false
 	}
-	p.write([]byte("\x1a\r"))
+
+	p.writeInput([]byte("\x1a\r"))
 	select {
-	case <-gone:
+	case <-exited:
 		return false
 	case <-reopened:
 		return true
 	}
 }
 
-// terminate makes the job end. Pipes break and a terminal's programs are told that
-// it closes; what is left after the grace is ended. A process that has ended by itself
-// is left alone, and so is what it left in the background. It returns after the child has.
+// terminate ends the job. Pipes break, a terminal's programs are told that it closes, and any
+// process that remains after killDelay is killed. If the child has already exited, its background
+// processes are left alone. terminate returns after the child has exited.
 func (p *process) terminate(exited <-chan struct{}) {
 	select {
 	case <-exited:
-		p.close()
+		p.closeFiles()
 		return
 	default:
 	}
-	p.close()
-	_ = p.terminal.Close() // nil does nothing
-	look := time.NewTicker(grace / 50)
-	defer look.Stop()
-	for began := time.Now(); time.Since(began) < grace; <-look.C {
+
+	p.closeFiles()
+	_ = p.terminal.Close() // harmless if terminal is nil
+	poll := time.NewTicker(killDelay / 50)
+	defer poll.Stop()
+	for began := time.Now(); time.Since(began) < killDelay; <-poll.C {
 		if left, _ := p.job.Usage(); left == 0 {
 			break
 		}
 	}
+
 	_ = p.job.Terminate(controlCExit) // closing it would do the same
 	<-exited
 }
 
-// wait blocks for the child's end. note says what Exit has no room for.
+// wait waits for the child to exit. note is a message for the user if the exit code had to be
+// replaced.
 func (p *process) wait() (_ Exit, note string) {
 	state, err := p.child.Wait()
 	p.ended = time.Now()
 	if err != nil {
 		return Exit{Code: 255}, ""
 	}
+
 	code := uint32(state.ExitCode())
 	if by := p.killedBy.Load(); by != nil && code == controlCExit {
 		return *by, ""
@@ -235,37 +248,41 @@ func (p *process) wait() (_ Exit, note string) {
 	return windowsExit(code)
 }
 
-// release lets go of the job; what is still in it runs on, also without the node.
-func (p *process) release() {
+// releaseResources releases the job. Its remaining processes keep running, even without the node.
+func (p *process) releaseResources() {
 	_ = p.terminal.Close()
 	_ = p.job.Release()
 	_ = p.job.Close()
 }
 
-// left tells whether what the process left running may still write to its output,
-// and how long that has run. A terminal's output ends when the system's console host
-// has painted the rest, which gets a moment.
-func (p *process) left(*os.File) (writes bool, ran uint64) {
-	processes, computed := p.job.Usage()
-	return processes > 0 && (p.terminal == nil || time.Since(p.ended) < drain), uint64(computed)
+// checkLeftovers reports whether the processes that the child left running may still write to its
+// output, and how much CPU time they have used. With a terminal, Windows' console host gets
+// drainTime to paint the remaining output.
+func (p *process) checkLeftovers(*os.File) (mayWrite bool, cpuTime uint64) {
+	processes, used := p.job.Usage()
+	return processes > 0 && (p.terminal == nil || time.Since(p.ended) < drainTime), uint64(used)
 }
 
-// asLine is what to type where the name of a program is a line for cmd.exe, or one
-// of its own commands; it is empty where it is not.
-func (a runAs) asLine(argv []string) string {
+// shellLineHint suggests cmd /c if the program's name looks like a whole command line or is a
+// built-in command of cmd.exe, and otherwise returns "".
+func (a runAs) shellLineHint(argv []string) string {
 	if len(argv) == 0 || len(argv[0]) > 1000 || strings.Contains(argv[0], `\`) {
 		return ""
 	}
+
 	const builtIn = " assoc cd cls copy del dir echo erase md mkdir mklink move rd ren rename rmdir set start type ver vol "
-	if !strings.Contains(builtIn, " "+strings.ToLower(argv[0])+" ") && (len(argv) > 1 || !strings.ContainsAny(argv[0], " \t&|<>")) {
+	isBuiltIn := strings.Contains(builtIn, " "+strings.ToLower(argv[0])+" ")
+	isCommandLine := len(argv) == 1 && strings.ContainsAny(argv[0], " \t&|<>")
+	if !isBuiltIn && !isCommandLine {
 		return ""
 	}
+
 	words := "-- cmd /c"
 	for _, word := range argv[:min(len(argv), 8)] {
-		words += " " + quoted(word)
+		words += " " + shellQuote(word)
 	}
 	if len(argv) > 8 || len(words) > 1000 {
 		words = "-- cmd /c ..."
 	}
-	return a.try(words)
+	return a.commandHint(words)
 }

@@ -52,7 +52,7 @@ func TestOutputAndSizesAreRecordedButNeitherInputNorTheClipboard(t *testing.T) {
 }
 
 func TestAWatchersRecordingHasTheOwnersSize(t *testing.T) {
-	state, _ := decode(stateFrame(&warrenv1.TerminalState{Columns: 132, Rows: 43}))
+	state, _ := decodeFrame(stateFrame(&warrenv1.TerminalState{Columns: 132, Rows: 43}))
 	events, _ := recorded(t, request{terminal: true, watch: true, columns: 80, rows: 24}, state, frame{kind: frameResize, columns: 40, rows: 10})
 	if len(events) != 1 || string(events[0].Data) != "132x43" {
 		t.Errorf("it records %+v", events)

@@ -14,31 +14,34 @@ import (
 	"warren/session/holder"
 )
 
-// errNotHeld means that the holder has neither started nor attached anything.
+// errNotHeld means that the holder has neither started a terminal nor attached to one.
 var errNotHeld = errors.New("not held")
 
-// serve carries a session to a terminal in the holder.
-func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Request, asked request, a account.Account) error {
+// serveSession relays a session to a terminal in the holder, the process that keeps terminals alive
+// while the node restarts.
+func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r session.Request, req request, a account.Account) error {
 	if ts == nil {
 		return errNotHeld
 	}
-	defer wake(ts.check) // the plan may have changed before the terminal was listed
-	c, before, err := ts.open(ctx, r, asked, a)
+
+	defer trySignal(ts.recheck) // access may have changed before the holder listed the terminal
+	c, before, err := ts.openInHolder(ctx, r, req, a)
 	switch {
-	case asked.watch && TooNew(err):
+	case req.watch && TooNew(err):
 		return &session.EndError{Reason: reasonOlderHolder}
-	case err != nil && asked.resume == nil:
+	case err != nil && req.resume == nil:
 		ts.log.Warn("terminal cannot be resumed", "session", r.ID.String(), "err", err)
 		return err
 	case err != nil:
 		return err
 	}
 	defer c.Close()
+
 	attached := func() {
-		if asked.resume != nil && r.Note != nil {
-			r.Note(attachmentNote(r, asked, before))
+		if req.resume != nil && r.Note != nil {
+			r.Note(attachmentNote(r, req, before))
 		}
-		if asked.watch && r.Detail != nil {
+		if req.watch && r.Detail != nil {
 			r.Detail(Watching)
 		}
 	}
@@ -47,9 +50,10 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 			c.Send(message)
 			return nil
 		},
-		Run: func(ctx context.Context) error { return relay(ctx, c, s, attached) },
+		Run: func(ctx context.Context) error { return relayFrames(ctx, c, s, attached) },
 	}.Serve(ctx, s)
-	// A session that is lost, or whose node stops, only detaches.
+
+	// Hang up if the session was ended or revoked. A lost session or a stopping node only detaches.
 	var end *session.EndError
 	if errors.As(context.Cause(ctx), &end) && (end.Reason == session.ReasonEnded || end.Reason == session.ReasonRevoked) {
 		c.Send(frame{kind: frameHangUp}.encode())
@@ -57,13 +61,13 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 	return err
 }
 
-// attachmentNote is what the audit log says of a session that has attached to an existing terminal.
-// before is nil if the holder is an older one.
-func attachmentNote(r session.Request, asked request, before *holderv1.Terminal) string {
-	id := asked.resume.GetTerminal()
+// attachmentNote returns the audit log's text for a session that has attached to an existing
+// terminal. before is the terminal's earlier state, or nil if the holder runs an older version.
+func attachmentNote(r session.Request, req request, before *holderv1.Terminal) string {
+	id := req.resume.GetTerminal()
 	owner := before.GetOwner()
 	switch {
-	case asked.watch:
+	case req.watch:
 		return fmt.Sprintf("watches terminal %.8s of %s", id, owner.GetName())
 	case before != nil && !bytes.Equal(owner.GetKey(), r.TechnicianKey):
 		return fmt.Sprintf("took terminal %.8s over from %s", id, owner.GetName())
@@ -71,16 +75,17 @@ func attachmentNote(r session.Request, asked request, before *holderv1.Terminal)
 	return fmt.Sprintf("attached to terminal %.8s", id)
 }
 
-// relay passes the holder's frames on until it has no more. It calls attached unless the holder
-// turns the session away.
-func relay(ctx context.Context, c *holder.Conn, s session.Stream, attached func()) error {
+// relayFrames forwards the holder's frames to the technician until they end. It calls attached
+// unless the holder refuses the session.
+func relayFrames(ctx context.Context, c *holder.Conn, s session.Stream, attached func()) error {
 	defer context.AfterFunc(ctx, c.Interrupt)()
 	for {
 		message, err := c.Receive()
 		if err != nil {
 			return nil // the technician has been told why, or will ask again
 		}
-		f, _ := decode(message) // a newer holder's frames are passed on too
+
+		f, _ := decodeFrame(message) // a newer holder's frames are passed on too
 		if f.kind == frameDismissed {
 			return &session.EndError{Reason: string(f.data)}
 		}
@@ -94,39 +99,42 @@ func relay(ctx context.Context, c *holder.Conn, s session.Stream, attached func(
 	}
 }
 
-// open asks the holder for a terminal, and gives it as it was before, if the holder says that.
-func (ts *Terminals) open(ctx context.Context, r session.Request, asked request, a account.Account) (*holder.Conn, *holderv1.Terminal, error) {
-	ctx, cancel := context.WithTimeout(ctx, holderTime+2*pamTime)
+// openInHolder asks the holder to start or resume a terminal. It also returns the terminal's
+// earlier state, if the holder reports it.
+func (ts *Terminals) openInHolder(ctx context.Context, r session.Request, req request, a account.Account) (*holder.Conn, *holderv1.Terminal, error) {
+	ctx, cancel := context.WithTimeout(ctx, holderTimeout+2*pamTimeout)
 	defer cancel()
-	dialing, stopDialing := context.WithTimeout(ctx, holderTime)
+	dialing, stopDialing := context.WithTimeout(ctx, holderTimeout)
 	defer stopDialing()
+
 	dial := ts.dialer.DialOrStart
-	if asked.resume != nil {
+	if req.resume != nil {
 		dial = ts.dialer.Dial
 	}
 	c, err := dial(dialing)
 	if err != nil {
-		if asked.resume == nil || errors.Is(err, holder.ErrNotRunning) {
+		if req.resume == nil || errors.Is(err, holder.ErrNotRunning) {
 			err = fmt.Errorf("%w: %w", errNotHeld, err)
 		}
 		return nil, nil, err
 	}
-	answer, err := call(ctx, c, &holderv1.Request{Request: &holderv1.Request_Open{Open: &holderv1.Open{
+
+	response, err := roundTrip(ctx, c, &holderv1.Request{Request: &holderv1.Request_Open{Open: &holderv1.Open{
 		Payload: r.Payload, Session: r.ID.String(),
 		Owner:   &holderv1.Owner{Key: r.TechnicianKey, Node: r.TechnicianNode[:], Name: r.Technician},
 		Account: &holderv1.Account{Name: a.Name, Uid: a.UID, Gid: a.GID, Groups: a.Groups, Home: a.Home, Shell: a.Shell, Change: a.Change},
 	}}})
 	if err != nil {
-		if asked.resume == nil {
+		if req.resume == nil {
 			c.Send(frame{kind: frameHangUp}.encode()) // in case it starts after all
 		}
 		_ = c.Close()
 		return nil, nil, err
 	}
-	return c, onlyTerminal(answer), nil
+	return c, onlyTerminal(response), nil
 }
 
-// onlyTerminal is the terminal that a reply is about, or nil.
+// onlyTerminal returns the single terminal in a reply, or nil.
 func onlyTerminal(r *holderv1.Reply) *holderv1.Terminal {
 	if len(r.GetTerminals()) != 1 {
 		return nil
@@ -134,9 +142,9 @@ func onlyTerminal(r *holderv1.Reply) *holderv1.Terminal {
 	return r.GetTerminals()[0]
 }
 
-// ask makes one request. Without a holder the reply is empty.
-func (ts *Terminals) ask(ctx context.Context, r *holderv1.Request) (*holderv1.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, holderTime)
+// callHolder sends one request on a new connection. If no holder runs, the reply is empty.
+func (ts *Terminals) callHolder(ctx context.Context, r *holderv1.Request) (*holderv1.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 	defer cancel()
 	c, err := ts.dialer.Dial(ctx)
 	if errors.Is(err, holder.ErrNotRunning) {
@@ -146,25 +154,28 @@ func (ts *Terminals) ask(ctx context.Context, r *holderv1.Request) (*holderv1.Re
 		return nil, fmt.Errorf("reach the holder of terminals: %w", err)
 	}
 	defer c.Close()
-	return call(ctx, c, r)
+
+	return roundTrip(ctx, c, r)
 }
 
-func call(ctx context.Context, c *holder.Conn, r *holderv1.Request) (*holderv1.Reply, error) {
+func roundTrip(ctx context.Context, c *holder.Conn, r *holderv1.Request) (*holderv1.Reply, error) {
 	defer context.AfterFunc(ctx, c.Interrupt)()
 	message, err := proto.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNotHeld, err)
 	}
 	c.Send(message)
-	answer := &holderv1.Reply{}
+
+	response := &holderv1.Reply{}
 	if message, err = c.Receive(); err == nil {
-		err = proto.Unmarshal(message, answer)
+		err = proto.Unmarshal(message, response)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask the holder of terminals: %w", err)
 	}
-	if answer.GetRefused() != "" {
-		return nil, fmt.Errorf("%w: %s", errNotHeld, answer.GetRefused())
+
+	if response.GetRefused() != "" {
+		return nil, fmt.Errorf("%w: %s", errNotHeld, response.GetRefused())
 	}
-	return answer, nil
+	return response, nil
 }

@@ -14,7 +14,7 @@ import (
 	"warren/session"
 )
 
-// Bounds of a request.
+// Limits and defaults of a shell request.
 const (
 	maxRequest     = 48 << 10
 	maxArguments   = 1024
@@ -26,26 +26,26 @@ const (
 	defaultRows    = 24
 )
 
-// unknownFields is how every version refuses a request of a newer one.
+// unknownFields is the text with which every version refuses a request with newer fields.
 const unknownFields = "the device's version does not know all that was asked for"
 
 // TooNew reports whether a device refused a request for fields it does not know.
 func TooNew(err error) bool { return err != nil && strings.Contains(err.Error(), unknownFields) }
 
-// Holds reports whether a payload asks for its terminal to be held.
+// Holds reports whether a payload asks for a held terminal, which outlives its session.
 func Holds(payload []byte) bool {
 	r, err := decodeRequest(payload)
 	return err == nil && r.hold
 }
 
-// request is a checked ShellRequest.
+// request is a validated ShellRequest, with defaults filled in.
 type request struct {
 	argv        []string // empty: the login shell
 	terminal    bool
 	term        string
 	columns     uint16
 	rows        uint16
-	sized       bool     // columns and rows are no defaults
+	sized       bool     // columns and rows were given, and are not the defaults
 	environment []string // "NAME=value", sorted, allowed names only
 
 	command       string // for the login shell's -c
@@ -57,74 +57,80 @@ type request struct {
 	watch         bool
 }
 
-// decodeRequest reads an offer's request; what it refuses is ErrInvalid.
+// decodeRequest parses and validates the payload of a session offer. Errors wrap
+// session.ErrInvalid.
 func decodeRequest(b []byte) (request, error) {
 	var m warrenv1.ShellRequest
 	if len(b) > maxRequest {
-		return request{}, invalid("the command and its environment take %d bytes, and the limit is %d", len(b), maxRequest)
+		return request{}, invalidRequest("the command and its environment take %d bytes, and the limit is %d", len(b), maxRequest)
 	}
 	if err := (proto.UnmarshalOptions{RecursionLimit: 4}).Unmarshal(b, &m); err != nil {
 		return request{}, fmt.Errorf("decode shell request: %w", errors.Join(session.ErrInvalid, err))
 	}
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
-		return request{}, invalid(unknownFields)
+		return request{}, invalidRequest(unknownFields)
 	}
+
 	r := request{
 		argv: m.GetArgv(), terminal: m.GetTerminal(), term: m.GetTerm(),
-		columns: side(int(min(m.GetColumns(), maxSide))), rows: side(int(min(m.GetRows(), maxSide))),
+		columns: clampDimension(int(min(m.GetColumns(), maxDimension))), rows: clampDimension(int(min(m.GetRows(), maxDimension))),
 		command: string(m.GetCommand()), modes: m.GetModes(), agentListener: m.GetAgentListener(), agentSocket: m.GetAgentSocket(),
 		hold: m.GetHold(), resume: m.GetResume(), watch: m.GetWatch(),
 	}
 	switch {
 	case r.command != "" && len(r.argv) > 0:
-		return request{}, invalid("both a command line and arguments")
+		return request{}, invalidRequest("both a command line and arguments")
 	case strings.ContainsRune(r.command+r.agentSocket, 0):
-		return request{}, invalid("the command line or the agent's socket holds a zero byte")
+		return request{}, invalidRequest("the command line or the agent's socket holds a zero byte")
 	case (r.hold || r.resume != nil) && !r.terminal:
-		return request{}, invalid("only a terminal can be held or resumed")
+		return request{}, invalidRequest("only a terminal can be held or resumed")
 	case r.watch && r.resume == nil:
-		return request{}, invalid("no terminal to watch is named")
+		return request{}, invalidRequest("no terminal to watch is named")
 	case len(r.argv) > maxArguments:
-		return request{}, invalid("%d arguments, want at most %d", len(r.argv), maxArguments)
+		return request{}, invalidRequest("%d arguments, want at most %d", len(r.argv), maxArguments)
 	case len(r.argv) > 0 && r.argv[0] == "":
-		return request{}, invalid("the command has no name")
-	case !termName(r.term):
-		return request{}, invalid("terminal type %.80q", r.term)
+		return request{}, invalidRequest("the command has no name")
+	case !validTermName(r.term):
+		return request{}, invalidRequest("terminal type %.80q", r.term)
 	}
 	for _, a := range r.argv {
 		if strings.ContainsRune(a, 0) {
-			return request{}, invalid("an argument holds a zero byte")
+			return request{}, invalidRequest("an argument holds a zero byte")
 		}
 	}
+
 	for name, value := range Portable(m.GetEnvironment()) {
 		if !allowedVariable(name, value) {
-			return request{}, invalid("variable %.80q", name)
+			return request{}, invalidRequest("variable %.80q", name)
 		}
 		r.environment = append(r.environment, name+"="+value)
 	}
 	sort.Strings(r.environment)
+
 	if r.term == "" {
 		r.term = defaultTerm
 	}
-	if r.sized = r.columns > 0 && r.rows > 0; !r.sized {
+	r.sized = r.columns > 0 && r.rows > 0
+	if !r.sized {
 		r.columns = defaultColumns
 		r.rows = defaultRows
 	}
 	return r, nil
 }
 
-func invalid(format string, a ...any) error {
+func invalidRequest(format string, a ...any) error {
 	return fmt.Errorf(format+": %w", append(a, session.ErrInvalid)...)
 }
 
-// Portable gives the variables without those LC_ ones that some device would
-// refuse a session for: sshd skips what it does not accept, too. They are
-// people's own, or of some program that sends its notes through ssh.
+// Portable returns the environment without the LC_ variables for which some device would refuse the
+// session; sshd likewise skips variables that it does not accept. Such variables are defined by
+// users, or by programs that pass data through ssh.
 func Portable(environment map[string]string) map[string]string {
 	kept := maps.Clone(environment)
 	maps.DeleteFunc(kept, func(name, value string) bool {
 		return strings.HasPrefix(name, "LC_") && !allowedVariable(name, value)
 	})
+
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(kept))) {
 		if len(kept) <= maxVariables {
 			break
@@ -136,8 +142,8 @@ func Portable(environment map[string]string) map[string]string {
 	return kept
 }
 
-// allowedVariable is the closed list of what a caller may set: nothing that a
-// program or the dynamic linker takes orders from.
+// allowedVariable reports whether a caller may set a variable. The list is closed, so that no
+// variable can take control of a program or the dynamic linker.
 func allowedVariable(name, value string) bool {
 	if len(value) > maxVariable || strings.ContainsRune(value, 0) {
 		return false
@@ -145,6 +151,7 @@ func allowedVariable(name, value string) bool {
 	if name == "LANG" || name == "COLORTERM" || name == "GIT_PROTOCOL" {
 		return true
 	}
+
 	category, ok := strings.CutPrefix(name, "LC_")
 	if !ok || category == "" || len(category) > 20 {
 		return false
@@ -157,13 +164,18 @@ func allowedVariable(name, value string) bool {
 	return true
 }
 
-// termName keeps TERM a name in the terminfo database, never a path.
-func termName(s string) bool {
+// validTermName reports whether s is safe as TERM: a name in the terminfo database, never a path.
+func validTermName(s string) bool {
 	if len(s) > maxTerm || strings.HasPrefix(s, ".") {
 		return false
 	}
+
 	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("-_.+", rune(c)) {
+		isLower := 'a' <= c && c <= 'z'
+		isUpper := 'A' <= c && c <= 'Z'
+		isDigit := '0' <= c && c <= '9'
+		isAlphanumeric := isLower || isUpper || isDigit
+		if !isAlphanumeric && !strings.ContainsRune("-_.+", rune(c)) {
 			return false
 		}
 	}

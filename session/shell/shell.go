@@ -1,6 +1,6 @@
 package shell
 
-// Verb is what grants and offers call this kind.
+// Verb is the name of this kind of session in the policy's grants and in session offers.
 const Verb = "shell"
 
 // Kind serves shells on this device.
@@ -14,21 +14,22 @@ type Kind struct {
 // Option changes how a Kind serves.
 type Option func(*Kind)
 
-// HostFiles is for a node that a service manager lets see a part of the files
-// only: its shells see what the system's first process sees (Linux).
+// HostFiles is the option for a node whose service manager restricts its view of the file system.
+// Its shells then see the same files as process 1 (Linux only).
 func HostFiles(k *Kind) { k.hostFiles = true }
 
-// Named tells what this machine is called in the mesh, for hints.
+// Named sets the function that returns this machine's name in the mesh, for hints in error
+// messages.
 func Named(name func() string) Option { return func(k *Kind) { k.device = name } }
 
-// Holding lets terminals outlive their sessions, where that is asked for.
+// Holding lets terminals outlive their sessions, if the request asks for that.
 func Holding(ts *Terminals) Option { return func(k *Kind) { k.terminals = ts } }
 
-// PAM gives programs a PAM session, where the node is root on Linux. helper starts this
-// program so that it calls RunHelper: its path and its name.
+// PAM runs programs in a PAM session if the node is root on Linux. helper is the path and the name
+// with which to start this binary, so that it calls RunHelper.
 func PAM(helper []string) Option { return func(k *Kind) { k.helper = helper } }
 
-// New makes the kind.
+// New returns a Kind with the given options.
 func New(options ...Option) *Kind {
 	k := &Kind{device: func() string { return "DEVICE" }}
 	for _, o := range options {

@@ -342,7 +342,7 @@ func TestKeysStayPlain(t *testing.T) {
 	const printed = "\x1b[?9001h\x1b[?1004h\x1b[?9001h"
 	for p, want := range map[*process]string{{}: printed, {terminal: os.Stdin}: "\x1b[?9001l\x1b[?1004h\x1b[?9001l"} {
 		output := []byte(printed)
-		p.adapt(output)
+		p.adaptOutput(output)
 		if string(output) != want {
 			t.Errorf("got %q, want %q", output, want)
 		}

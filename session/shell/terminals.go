@@ -17,67 +17,70 @@ import (
 const (
 	// KeepDetached is how long a device holds a terminal that nobody is attached to.
 	KeepDetached = 24 * time.Hour
-	// Watching is the detail that lists show of a session that watches a terminal.
+	// Watching is the detail that session lists show for a session that watches a terminal.
 	Watching = "watching"
-	// holderTime bounds the holder's answers, its start included.
-	holderTime = 15 * time.Second
+	// holderTimeout limits a request to the holder, including the time to start it.
+	holderTimeout = 15 * time.Second
 )
 
-// ErrOlderHolder means that the terminals are held by a version that hands none over.
+// ErrOlderHolder means that the holder runs a version that cannot hand terminals over.
 var ErrOlderHolder = errors.New("the terminal is held by an older version of warren")
 
-// Terminals is the node's view of the terminals in its holder. A nil one lists none.
+// Terminals is the node's access to the terminals in the holder, the process that keeps them alive
+// while the node restarts. A nil *Terminals lists none.
 type Terminals struct {
-	dialer *holder.Dialer
-	log    *slog.Logger
-	plan   atomic.Pointer[session.Plan]
-	check  chan struct{}
+	dialer  *holder.Dialer
+	log     *slog.Logger
+	plan    atomic.Pointer[session.Plan]
+	recheck chan struct{}
 }
 
-// NewTerminals starts nothing; Run it.
+// NewTerminals returns a Terminals without starting anything. The caller must call Run.
 func NewTerminals(d *holder.Dialer, log *slog.Logger) *Terminals {
-	return &Terminals{dialer: d, log: log.With("part", "terminals"), check: make(chan struct{}, 1)}
+	return &Terminals{dialer: d, log: log.With("part", "terminals"), recheck: make(chan struct{}, 1)}
 }
 
-// Apply sets whose terminals may stay.
+// Apply sets the plan, which says which technicians may keep their terminals.
 func (ts *Terminals) Apply(p session.Plan) {
 	ts.plan.Store(&p)
-	wake(ts.check)
+	trySignal(ts.recheck)
 }
 
-// wake signals on a channel with room for one.
-func wake(c chan<- struct{}) {
+// trySignal sends on a channel with a buffer of one, unless a signal is already pending.
+func trySignal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// Run hangs up the terminals that the plan does not grant, until ctx ends. The
-// others outlive it.
+// Run hangs up the terminals that the plan does not grant, until ctx ends. The other terminals keep
+// running after it returns.
 func (ts *Terminals) Run(ctx context.Context) error {
-	var again <-chan time.Time
+	var retryTimer <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ts.check:
-		case <-again:
+		case <-ts.recheck:
+		case <-retryTimer:
 		}
-		again = nil
-		if err := ts.enforce(ctx); err != nil && ctx.Err() == nil {
+
+		retryTimer = nil
+		if err := ts.enforcePlan(ctx); err != nil && ctx.Err() == nil {
 			ts.log.Warn("held terminals were not checked against the policy", "err", err)
-			again = time.After(holderTime)
+			retryTimer = time.After(holderTimeout)
 		}
 	}
 }
 
-func (ts *Terminals) enforce(ctx context.Context) error {
+func (ts *Terminals) enforcePlan(ctx context.Context) error {
 	all, err := ts.List(ctx)
 	plan := ts.plan.Load()
 	if err != nil || plan == nil {
 		return err
 	}
+
 	for _, t := range all {
 		key := t.GetOwner().GetKey()
 		technician, _ := plan.Technician(key)
@@ -90,33 +93,34 @@ func (ts *Terminals) enforce(ctx context.Context) error {
 	return err
 }
 
-// List gives all held terminals, attached or not, in no order.
+// List returns all held terminals, attached or not, in no particular order.
 func (ts *Terminals) List(ctx context.Context) ([]*holderv1.Terminal, error) {
 	if ts == nil {
 		return nil, nil
 	}
-	answer, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_List{List: true}})
-	return answer.GetTerminals(), err
+	response, err := ts.callHolder(ctx, &holderv1.Request{Request: &holderv1.Request_List{List: true}})
+	return response.GetTerminals(), err
 }
 
-// End hangs a terminal up, if it is there.
+// End hangs a terminal up, if it exists.
 func (ts *Terminals) End(ctx context.Context, id string) error {
-	_, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_End{End: id}})
+	_, err := ts.callHolder(ctx, &holderv1.Request{Request: &holderv1.Request_End{End: id}})
 	return err
 }
 
-// HandOver offers a terminal to a technician, and gives the terminal as it is then. The caller has
-// checked that this is allowed.
+// HandOver offers a terminal to a technician, and returns the updated terminal. The caller must
+// have checked that this is allowed.
 func (ts *Terminals) HandOver(ctx context.Context, h *holderv1.HandOver) (*holderv1.Terminal, error) {
-	answer, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_HandOver{HandOver: h}})
+	response, err := ts.callHolder(ctx, &holderv1.Request{Request: &holderv1.Request_HandOver{HandOver: h}})
 	switch {
 	case err != nil && strings.Contains(err.Error(), unknownRequest):
 		return nil, ErrOlderHolder
 	case err != nil:
 		return nil, err
-	case onlyTerminal(answer) == nil:
+	case onlyTerminal(response) == nil:
 		return nil, ErrGone
 	}
-	wake(ts.check) // the plan may have changed since the caller asked it
-	return onlyTerminal(answer), nil
+
+	trySignal(ts.recheck) // the plan may have changed since the caller checked it
+	return onlyTerminal(response), nil
 }

@@ -20,17 +20,18 @@ const (
 	upperOutput = 0
 )
 
-// unread tells that what was typed last waits for somebody to read it. On macOS, FIONREAD
-// counts that input at either end of a terminal.
-func unread(terminal *os.File) (waits bool) {
+// hasUnreadInput reports whether a terminal has input that no program has read yet. On macOS,
+// FIONREAD counts that input at either end of the PTY.
+func hasUnreadInput(terminal *os.File) (hasInput bool) {
 	const fionread = 0x4004667f // sys/filio.h
 	raw, err := terminal.SyscallConn()
 	if err != nil {
 		return false
 	}
+
 	_ = raw.Control(func(fd uintptr) {
 		n, err := unix.IoctlGetInt(int(fd), fionread)
-		waits = err == nil && n > 0
+		hasInput = err == nil && n > 0
 	})
-	return waits
+	return hasInput
 }

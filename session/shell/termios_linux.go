@@ -20,12 +20,14 @@ const (
 	upperOutput = unix.OLCUC
 )
 
-// unread tells that what was typed last waits for somebody to read it.
-func unread(terminal *os.File) (waits bool) {
+// hasUnreadInput reports whether a terminal has input that no program has read yet. It polls the
+// PTY's slave, which it opens through the master.
+func hasUnreadInput(terminal *os.File) (hasInput bool) {
 	raw, err := terminal.SyscallConn()
 	if err != nil {
 		return false
 	}
+
 	_ = raw.Control(func(fd uintptr) {
 		const flags = unix.O_RDONLY | unix.O_NOCTTY | unix.O_NONBLOCK | unix.O_CLOEXEC
 		slave, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, unix.TIOCGPTPEER, flags)
@@ -33,9 +35,10 @@ func unread(terminal *os.File) (waits bool) {
 			return
 		}
 		defer func() { _ = unix.Close(int(slave)) }()
+
 		ready := []unix.PollFd{{Fd: int32(slave), Events: unix.POLLIN}}
 		n, err := unix.Poll(ready, 0)
-		waits = err == nil && n > 0
+		hasInput = err == nil && n > 0
 	})
-	return waits
+	return hasInput
 }

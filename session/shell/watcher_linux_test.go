@@ -172,7 +172,7 @@ func TestNobodyWatchesUnannounced(t *testing.T) {
 	d, ctx := newHoldingDevice(t, limits{}), waittest.Context(t)
 	first := d.as("anna").start("cat")
 	first.cut()
-	waittest.Until(t, "the detachment", func() bool { return d.holding.list()[0].GetTerminal().GetDetached() != 0 })
+	waittest.Until(t, "the detachment", func() bool { return d.holding.describeAll()[0].GetTerminal().GetDetached() != 0 })
 	_ = d.as("bob").watch(first).HangUp(ctx)
 	carl := d.as("carl").watch(first)
 	d.runs(carl)
@@ -206,7 +206,7 @@ func TestAnOwnerBehindADeadLinkHearsOfAWatcherLater(t *testing.T) {
 	_ = d.as("bob").watch(anna).HangUp(t.Context())
 	carl.isTold(t, "anna [carl] []")
 	waittest.Until(t, "the watcher's end", func() bool {
-		held := d.holding.find(anna.at.GetTerminal())
+		held := d.holding.get(anna.at.GetTerminal())
 		held.mu.Lock()
 		defer held.mu.Unlock()
 		return len(held.watchers) == 1
@@ -291,7 +291,7 @@ func TestATerminalChangesItsOwnerWhenTheOfferIsTaken(t *testing.T) {
 		Technicians: []session.Technician{{Key: key}},
 		Grants:      []session.Grant{{Technician: key, Verbs: []string{Verb}, Users: []string{d.user}}},
 	})
-	if err := d.enforce(ctx); err != nil {
+	if err := d.enforcePlan(ctx); err != nil {
 		t.Fatal(err)
 	}
 	_ = bob.Write(ctx, []byte("9\n"))
@@ -310,7 +310,7 @@ func TestATerminalIsTakenAtOnce(t *testing.T) {
 	}
 	anna.endsFor(t, session.ReasonHandedOver+"admin")
 	bob.isTold(t, "admin [bob] []")
-	listed := d.holding.list()[0]
+	listed := d.holding.describeAll()[0]
 	if listed.GetTerminal().GetDetached() == 0 || listed.GetTerminal().GetTechnician() != "admin" || !bytes.Equal(listed.GetOwner().GetKey(), d.key) {
 		t.Errorf("the terminal is listed as %v", listed)
 	}

@@ -8,45 +8,49 @@ import (
 )
 
 const (
-	// Window is how much of a channel may be sent and not yet consumed.
+	// Window is the flow control limit: how many bytes of a channel may be sent but not yet
+	// consumed.
 	Window = 256 << 10
-	// wideWindow replaces it for commands over TCP, whose bulk has to fill long links.
+	// wideWindow replaces Window for commands over TCP, so that bulk data can fill high-latency
+	// links.
 	wideWindow = 4 << 20
 	// ackEvery is how much is consumed between two acknowledgements.
 	ackEvery = Window / 4
 )
 
-// sender counts what of a channel was sent and consumed.
-type sender struct {
+// sendWindow is the sender's flow control for one channel. It counts sent and acknowledged bytes.
+type sendWindow struct {
 	mu     sync.Mutex
 	sent   uint64
 	acked  uint64
 	window int
-	moved  chan struct{} // closed and renewed when acked moves
+	moved  chan struct{} // closed and replaced when acked or window changes
 }
 
-func newSender() *sender { return &sender{window: Window, moved: make(chan struct{})} }
+func newSendWindow() *sendWindow { return &sendWindow{window: Window, moved: make(chan struct{})} }
 
-// reserve blocks until at least one byte may be sent, takes up to n and gives
-// their offset and number. It ends with ctx and with done, which may be nil.
-func (s *sender) reserve(ctx context.Context, done <-chan struct{}, n int) (uint64, int, error) {
+// reserveBytes blocks until the window has free space, reserves up to n bytes, and returns their
+// offset and number. It fails when ctx ends or done is closed. done may be nil.
+func (s *sendWindow) reserveBytes(ctx context.Context, done <-chan struct{}, n int) (uint64, int, error) {
 	for {
 		select {
 		case <-done:
 			return 0, 0, io.ErrClosedPipe
 		default:
 		}
+
 		s.mu.Lock()
 		offset := s.sent
-		room := s.window - int(s.sent-s.acked)
+		free := s.window - int(s.sent-s.acked)
 		moved := s.moved
-		if room > 0 {
-			n = min(n, room)
+		if free > 0 {
+			n = min(n, free)
 			s.sent += uint64(n)
 			s.mu.Unlock()
 			return offset, n, nil
 		}
 		s.mu.Unlock()
+
 		select {
 		case <-moved:
 		case <-done:
@@ -57,107 +61,114 @@ func (s *sender) reserve(ctx context.Context, done <-chan struct{}, n int) (uint
 	}
 }
 
-// ack moves the window to offset.
-func (s *sender) ack(offset uint64) error {
+// ack records that all bytes before offset are consumed.
+func (s *sendWindow) ack(offset uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if offset > s.sent {
 		return fmt.Errorf("acknowledges %d of %d bytes: %w", offset, s.sent, errFrame)
 	}
 	if offset > s.acked {
 		s.acked = offset
-		s.wake()
+		s.notifyMoved()
 	}
 	return nil
 }
 
-func (s *sender) wake() {
+func (s *sendWindow) notifyMoved() {
 	close(s.moved)
 	s.moved = make(chan struct{})
 }
 
-func (s *sender) setWindow(n int) {
+func (s *sendWindow) setWindow(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.window = n
-	s.wake()
+	s.notifyMoved()
 }
 
-// drain waits until no more than Window is unacknowledged.
-func (s *sender) drain(ctx context.Context) error {
+// awaitDrained waits until no more than Window is unacknowledged.
+func (s *sendWindow) awaitDrained(ctx context.Context) error {
 	s.setWindow(Window + 1)
-	_, _, err := s.reserve(ctx, nil, 0)
+	_, _, err := s.reserveBytes(ctx, nil, 0)
 	return err
 }
 
-// rewind takes everything from offset as not acknowledged, but no more than a
-// window, and gives the offset at which that starts.
-func (s *sender) rewind(offset uint64) uint64 {
+// rewindTo marks the bytes from offset on as unacknowledged, but at most the last Window of them.
+// It returns the offset of the first such byte.
+func (s *sendWindow) rewindTo(offset uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.acked = max(offset, s.sent-min(s.sent, Window))
-	s.wake()
+	s.notifyMoved()
 	return s.acked
 }
 
-// total is how much was sent.
-func (s *sender) total() uint64 {
+// totalSent returns how many bytes were sent.
+func (s *sendWindow) totalSent() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sent
 }
 
-// receiver counts what of a channel has come and was consumed.
-type receiver struct {
+// receiveWindow is the receiver's flow control for one channel. It counts received, consumed and
+// acknowledged bytes.
+type receiveWindow struct {
 	mu       sync.Mutex
 	received uint64
 	consumed uint64
-	told     uint64
+	acked    uint64
 	wide     bool
 }
 
-func (r *receiver) widen() {
+func (r *receiveWindow) widen() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wide = true
 }
 
-// take checks that a data frame is the next one and inside the window.
-func (r *receiver) take(f frame) error {
+// acceptFrame counts a data frame, after checking that it is the next one and fits the window.
+func (r *receiveWindow) acceptFrame(f frame) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if f.offset != r.received {
 		return fmt.Errorf("%s at %d where %d is due: %w", f.channel, f.offset, r.received, errFrame)
 	}
-	if unread := r.received - r.consumed + uint64(len(f.data)); unread > wideWindow || unread > Window && !r.wide {
+	unread := r.received - r.consumed + uint64(len(f.data))
+	if unread > wideWindow || (unread > Window && !r.wide) {
 		return fmt.Errorf("%s beyond the window: %w", f.channel, errFrame)
 	}
+
 	r.received += uint64(len(f.data))
 	return nil
 }
 
-// consume notes n more bytes as consumed and tells whether, and up to where,
-// to acknowledge.
-func (r *receiver) consume(n int) (offset uint64, due bool) {
+// markConsumed counts n more bytes as consumed. It reports whether an acknowledgement is due, and
+// for which offset.
+func (r *receiveWindow) markConsumed(n int) (offset uint64, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.consumed = min(r.consumed+uint64(n), r.received)
-	if r.consumed-r.told < ackEvery {
+	if r.consumed-r.acked < ackEvery {
 		return 0, false
 	}
-	r.told = r.consumed
+
+	r.acked = r.consumed
 	return r.consumed, true
 }
 
-// total is how much has come.
-func (r *receiver) total() uint64 {
+// totalReceived returns how many bytes have arrived.
+func (r *receiveWindow) totalReceived() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.received
 }
 
-// position is how much has come, and how much of that is consumed.
-func (r *receiver) position() (received, consumed uint64) {
+// byteCounts returns how many bytes have arrived, and how many of them are consumed.
+func (r *receiveWindow) byteCounts() (received, consumed uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.received, r.consumed

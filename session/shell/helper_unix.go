@@ -11,18 +11,19 @@ import (
 	"warren/session/pam"
 )
 
-// RunHelper is main for the process that holds terminals, and for one that enters a
-// PAM session. For any other command line ours is false.
-func RunHelper(args []string) (code int, ours bool) {
-	if code, ours := pam.RunHelper(args); ours {
+// RunHelper is the main function of two helper processes: the holder of terminals, and the helper
+// that enters a PAM session. For any other command line, isHelper is false.
+func RunHelper(args []string) (code int, isHelper bool) {
+	if code, isHelper := pam.RunHelper(args); isHelper {
 		return code, true
 	}
 
-	h := newHolding(usualLimits())
+	h := newTerminalSet(defaultLimits())
 	h.helper = []string{"/proc/self/exe", os.Args[0]} // only Linux uses it
-	return holder.RunHelper(args, h.serve)
+	return holder.RunHelper(args, h.serveRequest)
 }
 
+// accountOf converts the OS account in the node's request to the holder.
 func accountOf(a *holderv1.Account) (account.Account, error) {
 	return account.Account{
 		Name: a.GetName(), UID: a.GetUid(), GID: a.GetGid(), Groups: a.GetGroups(), Home: a.GetHome(), Shell: a.GetShell(), Change: a.GetChange(),

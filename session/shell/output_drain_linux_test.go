@@ -16,15 +16,15 @@ func TestLastWords(t *testing.T) {
 		}
 		defer output.Close()
 		defer w.Close() // open until then, as a daemon keeps it
-		a := newAftermath(&process{child: &os.Process{Pid: 1 << 30}}, output)
-		a.read(before, 0)
+		a := newOutputDrain(&process{child: &os.Process{Pid: 1 << 30}}, output)
+		a.recordRead(before, 0)
 		if _, err := io.WriteString(w, "last"); err != nil {
 			t.Fatal(err)
 		}
 		var got []byte
-		for buffer := make([]byte, 10); a.goesOn(); {
+		for buffer := make([]byte, 10); a.shouldContinue(); {
 			n, _ := output.Read(buffer)
-			a.read(n, 0)
+			a.recordRead(n, 0)
 			got = append(got, buffer[:n]...)
 		}
 		if string(got) != "last" {
