@@ -20,12 +20,12 @@ const (
 	lingerTime = 500 * time.Millisecond
 )
 
-// Handler serves one connection. The holder stays as long as a call lasts, which
-// may be longer than its connection. It closes c, and returns soon after ctx ends.
+// Handler serves one connection. The holder keeps running as long as any call lasts, which may be
+// longer than the connection. A Handler must close c, and return soon after ctx ends.
 type Handler func(ctx context.Context, c *Conn)
 
-// Conn carries messages, each behind its length, between node and holder. One
-// goroutine receives; any may send.
+// Conn carries length-prefixed messages between the node and the holder, the process that keeps
+// terminals alive while the node restarts. One goroutine receives; any goroutine may send.
 type Conn struct {
 	socket   socket
 	reader   *bufio.Reader
@@ -36,7 +36,7 @@ type Conn struct {
 	flushed chan struct{} // not nil while a goroutine writes the backlog
 }
 
-// socket is what a Conn runs on.
+// socket is the Unix socket or named pipe under a Conn.
 type socket interface {
 	net.Conn
 	CloseWrite() error
@@ -56,35 +56,40 @@ func (c *Conn) Receive() ([]byte, error) {
 	if n > maxMessage {
 		return nil, fmt.Errorf("message of %d bytes", n)
 	}
+
 	c.received = slices.Grow(c.received[:0], 4+int(n))[:4+n]
 	_, err = io.ReadFull(c.reader, c.received)
 	return c.received[4:], err
 }
 
-// Send writes a message, or queues it if the socket is full. A broken connection
-// shows in Receive.
+// Send writes a message, or queues it if the socket is full. It never blocks. Receive reports a
+// broken connection.
 func (c *Conn) Send(message []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if len(c.backlog) > maxBacklog {
 		_ = c.socket.Close()
 		return
 	}
+
 	c.backlog = append(binary.BigEndian.AppendUint32(c.backlog, uint32(len(message))), message...)
 	if c.flushed != nil {
 		return
 	}
+
 	n := c.socket.writeNow(c.backlog)
 	if n == len(c.backlog) {
 		c.backlog = c.backlog[:0]
 		return
 	}
+
 	c.backlog = c.backlog[n:]
 	c.flushed = make(chan struct{})
-	go c.flush() // Close waits for it
+	go c.flushBacklog() // Close waits for it
 }
 
-func (c *Conn) flush() {
+func (c *Conn) flushBacklog() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.backlog) > 0 {
@@ -96,6 +101,7 @@ func (c *Conn) flush() {
 		}
 		c.mu.Lock()
 	}
+
 	close(c.flushed)
 	c.flushed = nil
 }
@@ -103,11 +109,12 @@ func (c *Conn) flush() {
 // Interrupt makes Receive fail instead of waiting, now and later.
 func (c *Conn) Interrupt() { _ = c.socket.SetReadDeadline(time.Now()) }
 
-// Close gives the other side a moment to read what is queued.
+// Close gives the other side up to lingerTime to read the backlog, and closes the connection.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	flushed := c.flushed
 	c.mu.Unlock()
+
 	if flushed != nil {
 		_ = c.socket.SetWriteDeadline(time.Now().Add(lingerTime))
 		<-flushed

@@ -8,11 +8,14 @@ import (
 	"syscall"
 )
 
+// unixSocket is the connection between node and holder on Unix. raw allows non-blocking writes.
 type unixSocket struct {
 	*net.UnixConn
 	raw syscall.RawConn
 }
 
+// newConn wraps a socket if its peer runs as the same user as this process, and otherwise closes
+// it.
 func newConn(socket *net.UnixConn) (*Conn, error) {
 	trusted := false
 	raw, err := socket.SyscallConn()
@@ -22,6 +25,7 @@ func newConn(socket *net.UnixConn) (*Conn, error) {
 	if !trusted {
 		return nil, errors.Join(errors.New("node and holder run as different users"), err, socket.Close())
 	}
+
 	return connOver(unixSocket{socket, raw}), nil
 }
 

@@ -15,7 +15,8 @@ import (
 	"warren/session/detach"
 )
 
-func (d *Dialer) dial(ctx context.Context) (*Conn, error) {
+// dialExisting connects to the socket of a running holder, the process that keeps terminals alive.
+func (d *Dialer) dialExisting(ctx context.Context) (*Conn, error) {
 	var dialer net.Dialer
 	socket, err := dialer.DialContext(ctx, "unix", d.Socket)
 	if err != nil {
@@ -24,50 +25,54 @@ func (d *Dialer) dial(ctx context.Context) (*Conn, error) {
 	return newConn(socket.(*net.UnixConn))
 }
 
-// absent reports whether an error of dialling means that no holder is there. The last
-// is of one that is just leaving.
-func absent(err error) bool {
+// isNotRunning reports whether a dial error means that there is no holder. ECONNRESET comes from a
+// holder that is exiting.
+func isNotRunning(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // dialNew starts a holder and connects to it.
 func (d *Dialer) dialNew(ctx context.Context) (*Conn, error) {
-	_ = os.Remove(d.Socket) // of a holder that was killed
+	_ = os.Remove(d.Socket) // left behind by a holder that was killed
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: d.Socket})
 	if err != nil {
 		return nil, err
 	}
 	defer listener.Close()
-	c, err := d.dial(ctx)
+
+	c, err := d.dialExisting(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.start(listener); err != nil {
+	if err := d.startHolder(listener); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
-// start hands the holder a socket on which its first connection is waiting, so that
-// neither side has to poll for the other.
-func (d *Dialer) start(listener *net.UnixListener) error {
+// startHolder starts the holder with a listening socket on which the first connection is already
+// waiting, so that neither side has to poll for the other.
+func (d *Dialer) startHolder(listener *net.UnixListener) error {
 	defer listener.Close()
 	if err := os.Chmod(d.Socket, 0o600); err != nil {
 		return err
 	}
+
 	socket, err := listener.File()
 	if err != nil {
 		return err
 	}
 	defer socket.Close()
+
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer null.Close()
+
 	run := func() error {
 		child, err := account.Account{Home: "/"}.Start(account.Command{
-			Path: d.Helper[0], Argv: append(slices.Clone(d.Helper[1:]), helperWord), Files: []*os.File{null, null, null, socket},
+			Path: d.Helper[0], Argv: append(slices.Clone(d.Helper[1:]), holderArg), Files: []*os.File{null, null, null, socket},
 			Env: []string{"GOMAXPROCS=1"}, // a keystroke then wakes one thread
 		})
 		if err == nil {
@@ -76,6 +81,7 @@ func (d *Dialer) start(listener *net.UnixListener) error {
 		}
 		return err
 	}
+
 	if d.HostFiles {
 		return detach.Files(run)
 	}

@@ -1,20 +1,17 @@
-// Package holder is the process that keeps a device's terminals while its node
-// restarts: how it is started, reached and ended. What it holds is the business
-// of session/shell.
+// Package holder starts, connects to and ends the holder: the process that keeps a device's
+// terminals alive while its node restarts. The terminals themselves are in session/shell.
 //
 //	node --- Dial: a Unix socket in the state folder ---> holder --- PTYs
 //
-// The holder is this program, run again outside the service's control group. The
-// first Dial that needs it starts it. It ends when it has nothing left to hold,
-// at SIGTERM, and when its socket is removed: whoever deletes the socket, or the
-// state folder, ends all terminals.
+// The holder is the warren binary, run again outside the service's control group. DialOrStart
+// starts it when it is first needed. It exits when it has no terminals left, at SIGTERM, and when
+// its socket is removed, so deleting the socket or the state directory ends all terminals.
 //
-// Promises: only the node's own user is answered; each connection starts with the
-// protocol's version; Send never blocks.
+// Guarantees: only the node's own user can connect; each connection starts with the protocol's
+// version; Send never blocks.
 //
-// On Windows it listens on a named pipe with a random name, and a file with that name
-// stands in the socket's place. The service's holder answers SYSTEM and elevated
-// administrators.
+// On Windows the holder listens on a named pipe with a random name, and a file that contains this
+// name takes the socket's place. The service's holder accepts SYSTEM and elevated administrators.
 //
-// It has no keys, no policy and no network, and writes no files.
+// The holder has no keys, no policy and no network, and writes no files.
 package holder

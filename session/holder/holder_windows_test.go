@@ -92,7 +92,7 @@ func TestHolderOfANodeThatNeverConnectsExits(t *testing.T) {
 		t.Fatal(err)
 	}
 	null := must(os.OpenFile(os.DevNull, os.O_RDWR, 0))
-	err = errors.Join(os.WriteFile(d.Socket, []byte(rand.Text()), 0o600), d.start(theirInput, null), theirInput.Close(), null.Close())
+	err = errors.Join(os.WriteFile(d.Socket, []byte(rand.Text()), 0o600), d.startHolder(theirInput, null), theirInput.Close(), null.Close())
 	if err != nil {
 		t.Fatal(err)
 	}

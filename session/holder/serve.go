@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// helperWord is the first argument of the program where it is the holder.
-	helperWord = "hold-terminals"
+	// holderArg is the first argument that makes the binary run as the holder, the process that
+	// keeps terminals alive while the node restarts.
+	holderArg = "hold-terminals"
 	// greeting is the holder's first message. Its number changes when a node could
 	// no longer use a holder of an earlier version.
 	greeting = "warren holder 1"
@@ -19,28 +20,31 @@ const (
 	checkEvery = 250 * time.Millisecond
 )
 
-// listener is where a holder is reached. Only serve's goroutine calls it.
+// listener accepts the node's connections. Only the goroutine of acceptLoop calls it.
 type listener interface {
-	// accept gives os.ErrDeadlineExceeded after checkEvery without a connection.
-	accept() (*Conn, error)
-	// awaited reports whether the node that started the holder has yet to connect.
-	awaited() bool
-	// replaced reports whether path no longer leads here. A failing disk does not count.
-	replaced(path string) bool
+	// acceptConn returns os.ErrDeadlineExceeded after checkEvery without a connection.
+	acceptConn() (*Conn, error)
+	// awaitsNode reports whether the node that started the holder has yet to connect.
+	awaitsNode() bool
+	// isReplaced reports whether path no longer leads to this listener. An I/O error does not
+	// count.
+	isReplaced(path string) bool
 	Close() error
 }
 
-// serve answers until ctx ends, path is removed, or nothing is left to do. It closes
-// the listener.
-func serve(ctx context.Context, l listener, path string, handle Handler) {
+// acceptLoop serves connections until ctx ends, path is removed, or no handler is running any more.
+// It closes the listener.
+func acceptLoop(ctx context.Context, l listener, path string, handle Handler) {
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer l.Close()
+
 	var active atomic.Int64
+	isIdle := func() bool { return !l.awaitsNode() && active.Load() == 0 }
 	for {
-		c, err := l.accept()
+		c, err := l.acceptConn()
 		if err == nil {
 			active.Add(1)
 			handlers.Go(func() {
@@ -50,11 +54,12 @@ func serve(ctx context.Context, l listener, path string, handle Handler) {
 				handle(ctx, c)
 			})
 		}
+
 		switch {
-		case l.replaced(path):
+		case l.isReplaced(path):
 			return
-		case ctx.Err() != nil || err != nil && !l.awaited() && active.Load() == 0:
-			_ = os.Remove(path) // while it still listens, so that it is no successor's
+		case ctx.Err() != nil, err != nil && isIdle():
+			_ = os.Remove(path) // while still listening, so that the path cannot belong to a successor
 			return
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
 			<-time.After(checkEvery) // out of descriptors
