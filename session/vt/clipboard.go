@@ -2,7 +2,8 @@ package vt
 
 import "bytes"
 
-// setClipboard begins OSC 52. The name of a selection, a semicolon and the content in base64 follow.
+// setClipboard begins OSC 52. The name of a selection, a semicolon and the content in base64
+// follow.
 const setClipboard = "\x1b]52;"
 
 // ClipboardFilter removes from output the content that programs put on the terminal's clipboard.
@@ -12,8 +13,8 @@ type ClipboardFilter struct {
 	matched int
 }
 
-// Filter returns the next piece of output without such content. It does not change the piece, and
-// returns the piece itself where it has none.
+// Filter returns the next piece of output without clipboard content. It does not modify piece, and
+// returns piece itself if there is nothing to remove.
 func (f *ClipboardFilter) Filter(piece []byte) []byte {
 	var kept []byte
 	copied := 0 // piece[:copied] is dealt with
@@ -25,6 +26,7 @@ func (f *ClipboardFilter) Filter(piece []byte) []byte {
 			}
 			i += next
 		}
+
 		switch c := piece[i]; {
 		case f.matched == len(setClipboard) && isContent(c):
 			kept = append(kept, piece[copied:i]...)
@@ -37,13 +39,21 @@ func (f *ClipboardFilter) Filter(piece []byte) []byte {
 			f.matched = 0
 		}
 	}
+
 	if copied == 0 {
 		return piece
 	}
 	return append(kept, piece[copied:]...)
 }
 
-// isContent is false for a line's end, so that a sequence without a terminator hides one word at most.
+// isContent reports whether c is base64 or a semicolon. It is false for a line's end, so that a
+// sequence without a terminator hides one word at most.
 func isContent(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '+' || c == '/' || c == '=' || c == ';'
+	switch {
+	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
+		return true
+	case c == '+', c == '/', c == '=', c == ';':
+		return true
+	}
+	return false
 }

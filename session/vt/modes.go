@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// mode is one setting of a terminal. They are restored in this order.
+// mode is one setting of a terminal. Modes are restored in the order of these constants.
 type mode int
 
 const (
@@ -29,34 +29,37 @@ const (
 	modeCount
 )
 
-// change is how a mode was changed from its default, and how that is undone.
+// change has the sequence that changed a mode from its default, and the sequence that undoes it.
 type change struct{ do, undo string }
 
 // Modes are the modes of a terminal after some output. The zero value is a
 // terminal's defaults, and a copy is independent.
 type Modes struct {
 	changed [modeCount]change
-	partial string // the start of a sequence that the output ends in
+	partial string // an incomplete sequence at the end of the output
 }
 
-// Follow takes the next piece of output.
+// Follow updates the modes from the next piece of output.
 func (m *Modes) Follow(output []byte) {
 	if m.partial != "" {
 		output = append([]byte(m.partial), output...)
 		m.partial = ""
 	}
+
 	for {
 		at := bytes.IndexByte(output, esc)
 		if at < 0 {
 			return
 		}
 		output = output[at:]
+
 		n := sequenceLength(output)
 		if n == 0 {
 			m.partial = string(output)
 			return
 		}
-		m.apply(output[:n])
+
+		m.applySequence(output[:n])
 		output = output[n:]
 	}
 }
@@ -64,13 +67,14 @@ func (m *Modes) Follow(output []byte) {
 // FullScreen reports whether the alternate screen is in use.
 func (m *Modes) FullScreen() bool { return m.changed[alternateScreen] != change{} }
 
-// Painted reports whether a program places its output on the screen itself. Those like top and apt
-// stay on the main screen, but hide the cursor or set a scroll region.
+// Painted reports whether a program positions its output on the screen itself. Programs such as top
+// and apt stay on the main screen, but hide the cursor or set a scroll region.
 func (m *Modes) Painted() bool {
 	return m.FullScreen() || m.changed[cursorVisible] != change{} || m.changed[scrollRegion] != change{}
 }
 
-// Restore brings a terminal from its defaults to where the next output continues.
+// Restore returns the sequences that bring a terminal from its defaults to these modes, so that the
+// output can continue there.
 func (m *Modes) Restore() (sequences []byte) {
 	for _, c := range m.changed {
 		sequences = append(sequences, c.do...)
@@ -78,7 +82,7 @@ func (m *Modes) Restore() (sequences []byte) {
 	return append(sequences, m.partial...)
 }
 
-// Reset returns to the defaults, and gives what makes a terminal do the same.
+// Reset sets m to the defaults, and returns the sequences that do the same to a terminal.
 func (m *Modes) Reset() (sequences []byte) {
 	for _, c := range slices.Backward(m.changed[:]) {
 		sequences = append(sequences, c.undo...)
@@ -94,11 +98,11 @@ func (m *Modes) set(which mode, changed bool, do, undo string) {
 	}
 }
 
-func (m *Modes) apply(sequence []byte) {
+func (m *Modes) applySequence(sequence []byte) {
 	switch string(sequence[1:]) {
-	case "c":
+	case "c": // full reset
 		*m = Modes{}
-	case "[!p":
+	case "[!p": // soft reset
 		for _, which := range []mode{scrollRegion, cursorKeys, keypad, cursorVisible, insert, characterSet} {
 			m.changed[which] = change{}
 		}
@@ -110,19 +114,21 @@ func (m *Modes) apply(sequence []byte) {
 		m.set(insert, sequence[3] == 'h', "\x1b[4h", "\x1b[4l")
 	default:
 		// Colours and cursor movements, which are most of the output, stop here.
-		if len(sequence) > 2 && sequence[1] == '[' && (sequence[2] == '>' || strings.IndexByte("hlqru", sequence[len(sequence)-1]) >= 0) {
-			m.control(string(sequence))
+		isControl := len(sequence) > 2 && sequence[1] == '['
+		if isControl && (sequence[2] == '>' || strings.IndexByte("hlqru", sequence[len(sequence)-1]) >= 0) {
+			m.applyControl(string(sequence))
 		}
 	}
 }
 
-func (m *Modes) control(sequence string) {
+func (m *Modes) applyControl(sequence string) {
 	parameters := sequence[2 : len(sequence)-1]
 	final := sequence[len(sequence)-1]
+
 	switch {
 	case (final == 'h' || final == 'l') && sequence[2] == '?':
 		for number := range strings.SplitSeq(parameters[1:], ";") {
-			m.private(number, final == 'h')
+			m.applyPrivateMode(number, final == 'h')
 		}
 	case final == 'r' && strings.Trim(parameters, "0123456789;") == "":
 		// Setting the region moves the cursor, so that is saved around it.
@@ -136,10 +142,11 @@ func (m *Modes) control(sequence string) {
 	}
 }
 
-// private follows DECSET and DECRST.
-func (m *Modes) private(number string, on bool) {
+// applyPrivateMode applies DECSET or DECRST for one mode number.
+func (m *Modes) applyPrivateMode(number string, on bool) {
 	set := "\x1b[?" + number + "h"
 	reset := "\x1b[?" + number + "l"
+
 	switch number {
 	case "1":
 		m.set(cursorKeys, on, set, reset)

@@ -2,11 +2,10 @@ package vt
 
 import "bytes"
 
-// Mute overwrites with NULs, which terminals ignore, what must not happen again
-// when output is replayed: queries, whose answers would be typed into whatever runs
-// by now; bells; changes to the clipboard; and the scroll regions of full-screen
-// programs that have ended, which fit another window. before are the modes at the
-// start of output.
+// Mute prepares output for a replay. It overwrites with NULs, which terminals ignore, the sequences
+// that must not take effect again: queries, whose responses would be typed into the program that
+// runs now; bells; changes to the clipboard; and the scroll regions of full-screen programs that
+// have ended, which were set for another window size. before are the modes at the start of output.
 func Mute(before Modes, output []byte) {
 	modes := before
 	var regions [][]byte
@@ -20,6 +19,7 @@ func Mute(before Modes, output []byte) {
 			output[0] = 0
 			continue
 		}
+
 		n := sequenceLength(output)
 		if n == 0 {
 			return
@@ -29,7 +29,8 @@ func Mute(before Modes, output []byte) {
 		}
 		sequence := output[:n]
 		output = output[n:]
-		modes.apply(sequence)
+
+		modes.applySequence(sequence)
 		switch {
 		case n == 1:
 		case isQuery(sequence):
@@ -45,6 +46,7 @@ func Mute(before Modes, output []byte) {
 	}
 }
 
+// isQuery reports whether a sequence can make the terminal respond, or accesses its clipboard.
 func isQuery(sequence []byte) bool {
 	body := sequence[2:]
 	starts := func(s string) bool { return bytes.HasPrefix(body, []byte(s)) }

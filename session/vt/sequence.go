@@ -12,8 +12,8 @@ const (
 	maxSequence = 64
 )
 
-// sequenceLength is the length of the escape or control sequence that b starts
-// with: 0 if it is incomplete, 1 if it is malformed.
+// sequenceLength returns the length of the escape or control sequence that b starts with: 0 if it
+// is incomplete, 1 if it is malformed.
 func sequenceLength(b []byte) int {
 	first := 1
 	final := byte('0')
@@ -21,6 +21,7 @@ func sequenceLength(b []byte) int {
 		first = 2
 		final = '@'
 	}
+
 	for i := first; i < len(b); i++ {
 		switch c := b[i]; {
 		case c < ' ' || c > '~' || i == maxSequence-1:
@@ -32,8 +33,8 @@ func sequenceLength(b []byte) int {
 	return 0
 }
 
-// stringLength is the length of the OSC, DCS or APC string that b starts with,
-// including its terminator.
+// stringLength returns the length of the OSC, DCS or APC string that b starts with, including its
+// terminator.
 func stringLength(b []byte) int {
 	n := 2 + bytes.IndexAny(b[2:], "\a\x1b")
 	switch {
@@ -47,11 +48,11 @@ func stringLength(b []byte) int {
 	return n
 }
 
-// maxUnfinished is the longest string that Unfinished waits for the end of.
+// maxUnfinished is how far back Unfinished looks for the start of a string, in bytes.
 const maxUnfinished = 4096
 
-// Unfinished is how many bytes at the end of output begin a sequence or a character that the next
-// piece may complete.
+// Unfinished returns how many bytes at the end of output begin a sequence or a character that the
+// next piece may complete.
 func Unfinished(output []byte) int {
 	tail := output[max(0, len(output)-maxUnfinished):]
 	at := bytes.LastIndexByte(tail, esc)
@@ -63,6 +64,7 @@ func Unfinished(output []byte) int {
 	if at >= 0 && (sequenceLength(tail[at:]) == 0 || isOpenString(tail[at:])) {
 		return len(tail) - at
 	}
+
 	for n := 1; n < utf8.UTFMax && n <= len(tail); n++ {
 		if rest := tail[len(tail)-n:]; utf8.RuneStart(rest[0]) && !utf8.FullRune(rest) {
 			return n
@@ -71,7 +73,7 @@ func Unfinished(output []byte) int {
 	return 0
 }
 
-// isOpenString tells whether b begins an OSC, DCS or APC string, and has no bell to end it.
+// isOpenString reports whether b begins an OSC, DCS or APC string, and has no bell to end it.
 func isOpenString(b []byte) bool {
 	return len(b) > 1 && bytes.ContainsAny(b[1:2], "]P_") && bytes.IndexByte(b, bell) < 0
 }
