@@ -12,12 +12,12 @@ import (
 )
 
 // Cast writes the events of a terminal or a command as asciicast v2
-// (docs.asciinema.org/manual/asciicast/v2). It leaves out what vt.Mute does, so that a terminal
-// that plays the file answers no queries.
+// (docs.asciinema.org/manual/asciicast/v2). It omits the sequences that vt.Mute removes, so that a
+// terminal that plays the file answers no queries.
 type Cast struct {
-	out    *json.Encoder
-	header castHeader
-	begun  bool
+	out         *json.Encoder
+	header      castHeader
+	wroteHeader bool
 	// unfinished is the end of the output that the next event may complete. The format needs
 	// whole characters, and vt.Mute whole sequences.
 	unfinished []byte
@@ -33,26 +33,26 @@ type castHeader struct {
 	Title     string `json:"title"`
 }
 
-// NewCast writes nothing yet.
+// NewCast returns a Cast that writes to w. The header is written with the first output.
 func NewCast(w io.Writer, title string, started time.Time) *Cast {
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
 	return &Cast{out: out, header: castHeader{Version: 2, Width: 80, Height: 24, Timestamp: started.Unix(), Title: title}}
 }
 
-// Add takes the next event.
+// Add converts the next event.
 func (c *Cast) Add(e Event) error {
 	c.millis = e.Millis
 	switch e.Kind {
 	case session.EventOutput:
 		c.unfinished = append(c.unfinished, e.Data...)
 		whole := len(c.unfinished) - vt.Unfinished(c.unfinished)
-		err := c.output(c.unfinished[:whole])
+		err := c.writeOutput(c.unfinished[:whole])
 		c.unfinished = append(c.unfinished[:0], c.unfinished[whole:]...)
 		return err
 	case session.EventSize:
-		if c.begun {
-			return c.event("r", e.Data)
+		if c.wroteHeader {
+			return c.writeEvent("r", e.Data)
 		}
 		_, _ = fmt.Sscanf(string(e.Data), "%dx%d", &c.header.Width, &c.header.Height) // else the default stays
 	case session.EventCommand:
@@ -62,33 +62,33 @@ func (c *Cast) Add(e Event) error {
 	return nil
 }
 
-// Close writes what is left.
+// Close writes any buffered output, and the header if it has not been written.
 func (c *Cast) Close() error {
-	if err := c.output(c.unfinished); err != nil {
+	if err := c.writeOutput(c.unfinished); err != nil {
 		return err
 	}
-	return c.begin()
+	return c.ensureHeader()
 }
 
-func (c *Cast) begin() error {
-	if c.begun {
+func (c *Cast) ensureHeader() error {
+	if c.wroteHeader {
 		return nil
 	}
-	c.begun = true
+	c.wroteHeader = true
 	return c.out.Encode(c.header)
 }
 
-func (c *Cast) output(data []byte) error {
+func (c *Cast) writeOutput(data []byte) error {
 	vt.Mute(vt.Modes{}, data)
 	data = bytes.ReplaceAll(data, []byte{0}, nil)
 	if len(data) == 0 {
 		return nil
 	}
-	return c.event("o", data)
+	return c.writeEvent("o", data)
 }
 
-func (c *Cast) event(code string, data []byte) error {
-	if err := c.begin(); err != nil {
+func (c *Cast) writeEvent(code string, data []byte) error {
+	if err := c.ensureHeader(); err != nil {
 		return err
 	}
 	return c.out.Encode([]any{float64(c.millis) / 1000, code, string(data)})

@@ -16,10 +16,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// ErrAltered is what every refusal of a header or a chunk wraps.
+// ErrAltered is wrapped by every error that rejects a recording's header or one of its chunks.
 var ErrAltered = errors.New("it is not what the device has recorded")
 
-// An ID has idLength hexadecimal characters. The first timeDigits are its start in Unix milliseconds.
+// A recording's ID has idLength hexadecimal digits. The first timeDigits of them are its start in
+// Unix milliseconds.
 const (
 	idLength   = 32
 	timeDigits = 12
@@ -31,18 +32,18 @@ func newID(started time.Time) string {
 	return fmt.Sprintf("%0*x%x", timeDigits, max(started.UnixMilli(), 0), random)
 }
 
-// ValidID tells whether id has the form of a recording's ID, which is also safe as a file's name.
+// ValidID reports whether id has the form of a recording's ID, which is also safe as a file name.
 func ValidID(id string) bool {
 	return len(id) == idLength && strings.Trim(id, "0123456789abcdef") == ""
 }
 
-// Started is when the recording with a valid ID began, by its device's clock.
+// Started returns the start time in a valid ID, which is from the device's clock.
 func Started(id string) time.Time {
 	millis, _ := strconv.ParseInt(id[:timeDigits], 16, 64) // a valid ID has digits there
 	return time.UnixMilli(millis)
 }
 
-// OpenHeader verifies a header that the device with the NodeID node, in hexadecimal, has signed.
+// OpenHeader verifies that s is a recording's header, signed by node, a NodeID in hexadecimal.
 func OpenHeader(s *warrenv1.Statement, mesh identity.MeshID, node string) (*recordingv1.Header, error) {
 	h := &recordingv1.Header{}
 	signers, err := identity.Open(s, identity.TypeRecording, h)
@@ -59,14 +60,14 @@ func OpenHeader(s *warrenv1.Statement, mesh identity.MeshID, node string) (*reco
 
 func keyPurpose(id string) string { return "warren recording " + id }
 
-// SealKey encrypts the key of the recording id to the machine with the node key to.
+// SealKey encrypts a recording's key for a machine, given that machine's public node key.
 func SealKey(id string, key []byte, to ed25519.PublicKey) (*recordingv1.SealedKey, error) {
 	sealed, err := identity.Seal(to, keyPurpose(id), key)
 	return &recordingv1.SealedKey{Node: identity.NodeIDOf(to).String(), Key: sealed}, err
 }
 
-// UnsealKey finds the key of a recording for a machine, in the header or among the keys that were
-// passed on. It returns nil where there is none.
+// UnsealKey decrypts a recording's key with a machine's node key. It looks in the header and among
+// the keys that were passed on later. It returns nil if there is no key for the machine.
 func UnsealKey(h *recordingv1.Header, passed []*recordingv1.SealedKey, machine identity.NodeKey) []byte {
 	self := machine.ID().String()
 	for _, list := range [][]*recordingv1.SealedKey{h.GetKeys(), passed} {
@@ -74,6 +75,7 @@ func UnsealKey(h *recordingv1.Header, passed []*recordingv1.SealedKey, machine i
 			if sealed.GetNode() != self {
 				continue
 			}
+
 			// Anybody can seal a key of their own, so only the signed hash shows the right one.
 			key, err := machine.Unseal(keyPurpose(h.GetId()), sealed.GetKey())
 			if hash := sha256.Sum256(key); err == nil && bytes.Equal(hash[:], h.GetKeyHash()) {

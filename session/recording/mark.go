@@ -19,9 +19,9 @@ const (
 	cutWords      = " and is cut short"
 )
 
-// Mark is what a device's note in the audit log says of a recording. It is the beginning of the
-// note's text, up to any semicolon, because controllers refuse a note with a field that they do not
-// know:
+// Mark is a device's entry in the audit log about a recording. It either announces the recording,
+// or confirms its chunks with a hash. Controllers reject an audit note with an unknown field, so
+// the mark is the beginning of the note's text, up to any semicolon:
 //
 //	terminal recording ID of customer CODE
 //	terminal recording ID has 12 chunks with the hash HASH and is cut short
@@ -33,11 +33,11 @@ type Mark struct {
 	// a recording.
 	Head   [sha256.Size]byte
 	Chunks uint64
-	// Cut tells that the rest of the session was not recorded.
+	// Cut is true if the rest of the session was not recorded.
 	Cut bool
 }
 
-// Confirms tells that the mark has a hash.
+// Confirms reports whether the mark has a hash.
 func (m Mark) Confirms() bool { return m.Head != [sha256.Size]byte{} }
 
 func (m Mark) String() string {
@@ -64,13 +64,15 @@ func ParseMark(note string) (m Mark, ok bool) {
 	if !slices.Contains(kinds, m.Kind) || !ValidID(m.ID) {
 		return Mark{}, false
 	}
+
 	var hash string
 	if _, err := fmt.Sscanf(rest, chainFormat, &m.Chunks, &hash); err == nil {
-		head, _ := hex.DecodeString(hash) // the comparison below finds a wrong one
+		head, _ := hex.DecodeString(hash) // the comparison below rejects invalid hex
 		copy(m.Head[:], head)
 		m.Cut = strings.HasSuffix(rest, cutWords)
 	} else {
 		m.Customer = strings.TrimPrefix(rest, customerWords)
 	}
+
 	return m, m.String() == text
 }

@@ -261,11 +261,11 @@ func TestMarks(t *testing.T) {
 
 // FuzzRead gives the same bytes to everything that reads what a device or a controller has sent.
 func FuzzRead(f *testing.F) {
-	f.Add(Event{7, session.EventOutput, []byte("İa\x1b[6n\x1b]0;\xe2\x82")}.append(nil))
-	f.Add(Descriptor{From: 1, To: 2, Seek: true, Size: 3}.append(nil))
+	f.Add(Event{7, session.EventOutput, []byte("İa\x1b[6n\x1b]0;\xe2\x82")}.appendTo(nil))
+	f.Add(Descriptor{From: 1, To: 2, Seek: true, Size: 3}.appendTo(nil))
 	f.Add([]byte(Mark{Kind: "terminal", ID: newID(time.UnixMilli(1)), Head: [32]byte{1}}.String()))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if d, err := ParseDescriptor(b); err == nil && !bytes.HasPrefix(b, d.append(nil)) {
+		if d, err := ParseDescriptor(b); err == nil && !bytes.HasPrefix(b, d.appendTo(nil)) {
 			t.Errorf("%x is read as %+v", b, d)
 		}
 		if mark, ok := ParseMark(string(b)); ok && !strings.HasPrefix(string(b), mark.String()) {

@@ -19,8 +19,8 @@ const (
 	margin = 80
 )
 
-// Search finds a text in the events of a terminal or a command, in any case and without regard to
-// control sequences.
+// Search finds a text in the recorded events of a terminal or a command, ignoring case and control
+// sequences.
 type Search struct {
 	text    []byte
 	lines   vt.Lines
@@ -28,14 +28,14 @@ type Search struct {
 	matches []*recordingv1.Match
 }
 
-// NewSearch takes a text of at most MaxSearch bytes.
+// NewSearch returns a search for text, which has at most MaxSearch bytes.
 func NewSearch(text string) *Search {
 	s := &Search{text: bytes.ToLower([]byte(text))}
-	s.lines.Line = s.line
+	s.lines.Line = s.searchLine
 	return s
 }
 
-// Add takes the next event, and tells whether further events are of use.
+// Add searches the next event, and reports whether there is still room for more matches.
 func (s *Search) Add(e Event) bool {
 	switch e.Kind {
 	case session.EventCommand:
@@ -50,19 +50,20 @@ func (s *Search) Add(e Event) bool {
 	return len(s.matches) < maxMatches
 }
 
-// Matches returns the first lines with the text, as printable text. Call it after the last event.
+// Matches returns the first matching lines, as printable text. Call it after the last event.
 func (s *Search) Matches() []*recordingv1.Match {
 	s.lines.End()
 	return s.matches
 }
 
-func (s *Search) line(line []byte) {
+func (s *Search) searchLine(line []byte) {
 	lower := bytes.ToLower(line)
 	at := bytes.Index(lower, s.text)
 	if at < 0 || len(s.matches) == maxMatches {
 		return
 	}
-	if len(lower) != len(line) { // lowering has changed the length, so at is no offset of line
+
+	if len(lower) != len(line) { // lower-casing has changed the length, so at is no offset into line
 		line = lower
 	}
 	shown := line[max(0, at-margin):min(len(line), at+len(s.text)+margin)]

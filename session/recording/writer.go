@@ -21,50 +21,51 @@ import (
 const (
 	// storeEvery is how long an event waits in memory at most.
 	storeEvery = time.Second
-	// confirmEvery is how often the audit log gets the hash of a running recording. Every ten
-	// seconds would take half of a device's allowance of notes.
+	// confirmEvery is how often the audit log gets the hash of a running recording. Doing so every
+	// ten seconds would use half of the audit notes that a device may send.
 	confirmEvery = 10 * time.Minute
 	// maxWaiting is how many chunks may wait for the disk before Add blocks.
 	maxWaiting = 16
-	// packWindow is how far back zstd looks, in bytes. Every recorded session holds that much.
-	packWindow = 128 << 10
+	// compressionWindow is zstd's window, in bytes. Every recorded session needs that much memory.
+	compressionWindow = 128 << 10
 )
 
 // Config says what is recorded, for whom, and where it goes.
 type Config struct {
 	// Header describes the session. Begin fills in its ID and its keys.
 	Header *recordingv1.Header
-	// Key is the device's, and Readers are the node keys of the admins' machines.
+	// Key is the device's node key, and Readers are the node keys of the admins' machines.
 	Key     identity.NodeKey
 	Readers []ed25519.PublicKey
 	// Put returns once an encoded recordingv1.Piece is on disk. Its errors are shown to people.
 	Put func(piece []byte) error
 }
 
-// Writer makes one recording. It implements broker.Recording.
+// Writer records one session: it collects events into chunks, and compresses, encrypts and stores
+// them. It implements broker.Recording.
 type Writer struct {
-	put     func([]byte) error
-	aead    cipher.AEAD
-	pack    *zstd.Encoder
-	started time.Time
-	filled  chan struct{} // a chunk waits
+	put        func([]byte) error
+	aead       cipher.AEAD
+	encoder    *zstd.Encoder
+	started    time.Time
+	chunkReady chan struct{} // tells Run that a chunk is waiting
 
 	// Only Run uses these.
-	stored Mark              // its Head is the one that the audit log was last given
-	head   [sha256.Size]byte // after the last chunk that was stored
-	packed []byte
+	stored     Mark              // its Head is the last hash that went into the audit log
+	head       [sha256.Size]byte // the hash chain's head after the last stored chunk
+	compressed []byte
 
-	mu      sync.Mutex
-	room    sync.Cond // waiting has shrunk, or stopped is set
-	open    draft
-	waiting []draft
-	spare   []byte // the buffer of a stored chunk, for reuse
-	cut     bool
-	stopped bool
+	mu       sync.Mutex
+	hasSpace sync.Cond // signalled when waiting has shrunk, or stopped is set
+	open     plainChunk
+	waiting  []plainChunk
+	spare    []byte // the buffer of a stored chunk, for reuse
+	cut      bool   // the rest of the session is not recorded
+	stopped  bool
 }
 
-// draft is a chunk before it is compressed and encrypted.
-type draft struct {
+// plainChunk is a chunk before it is compressed and encrypted.
+type plainChunk struct {
 	Descriptor
 	events []byte
 }
@@ -74,9 +75,11 @@ func Begin(cfg Config) (*Writer, error) {
 	if len(cfg.Readers) == 0 {
 		return nil, errors.New("the mesh has no admin to encrypt it to")
 	}
-	w := &Writer{put: cfg.Put, started: time.Now(), filled: make(chan struct{}, 1)}
-	w.room.L = &w.mu
+
+	w := &Writer{put: cfg.Put, started: time.Now(), chunkReady: make(chan struct{}, 1)}
+	w.hasSpace.L = &w.mu
 	w.open.Seek = true
+
 	key := make([]byte, keySize)
 	rand.Read(key) // never fails, see crypto/rand
 	hash := sha256.Sum256(key)
@@ -90,18 +93,21 @@ func Begin(cfg Config) (*Writer, error) {
 		}
 		h.Keys = append(h.Keys, sealed)
 	}
+
 	signed, err := identity.Sign(identity.TypeRecording, h, cfg.Key.Signer())
 	if err != nil {
 		return nil, err
 	}
+
 	if w.aead, err = newAEAD(key); err != nil {
 		return nil, err
 	}
-	w.pack, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(packWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
+	w.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(compressionWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
 	if err != nil {
 		return nil, err
 	}
+
 	w.stored = Mark{Kind: h.GetKind(), ID: h.GetId(), Customer: h.GetCustomer()}
 	w.head = identity.HashOf(signed)
 	return w, w.putPiece(&recordingv1.Piece{Header: signed})
@@ -119,18 +125,20 @@ func (w *Writer) putPiece(p *recordingv1.Piece) error {
 func (w *Writer) Add(kind session.EventKind, data []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for len(w.waiting) >= maxWaiting && !w.stopped {
-		w.room.Wait()
+		w.hasSpace.Wait()
 	}
 	if w.stopped || len(data) == 0 {
 		return
 	}
+
 	now := time.Since(w.started).Milliseconds()
 	if len(w.open.events) == 0 {
 		w.open.From = now
 	}
 	w.open.To = now
-	w.open.events = Event{Millis: now, Kind: kind, Data: data}.append(w.open.events)
+	w.open.events = Event{Millis: now, Kind: kind, Data: data}.appendTo(w.open.events)
 	if len(w.open.events) >= fullChunk {
 		w.endChunk()
 	}
@@ -157,21 +165,24 @@ func (w *Writer) endChunk() {
 		return
 	}
 	w.waiting = append(w.waiting, w.open)
-	w.open = draft{events: w.spare}
+	w.open = plainChunk{events: w.spare}
 	w.spare = nil
+
 	select {
-	case w.filled <- struct{}{}:
+	case w.chunkReady <- struct{}{}:
 	default:
 	}
 }
 
-// Run implements broker.Recording.
+// Run implements broker.Recording. It stores chunks until ctx ends or storing fails, and regularly
+// passes their hash to note, for the audit log.
 func (w *Writer) Run(ctx context.Context, note func(string)) error {
 	err := w.storeUntil(ctx, note)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stopped = true
-	w.room.Broadcast()
+	w.hasSpace.Broadcast()
 	w.waiting = nil
 	w.stored.Head = w.head
 	w.stored.Cut = w.cut || err != nil
@@ -179,19 +190,20 @@ func (w *Writer) Run(ctx context.Context, note func(string)) error {
 }
 
 func (w *Writer) storeUntil(ctx context.Context, note func(string)) error {
-	second := time.NewTicker(storeEvery)
-	defer second.Stop()
+	flush := time.NewTicker(storeEvery)
+	defer flush.Stop()
 	confirm := time.NewTicker(confirmEvery)
 	defer confirm.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return w.storeLast()
-		case <-w.filled:
+		case <-w.chunkReady:
 			if err := w.storeWaiting(); err != nil {
 				return err
 			}
-		case <-second.C:
+		case <-flush.C:
 			w.mu.Lock()
 			w.endChunk()
 			w.mu.Unlock()
@@ -204,7 +216,8 @@ func (w *Writer) storeUntil(ctx context.Context, note func(string)) error {
 	}
 }
 
-// storeLast stores the rest. Its last chunk may be empty, and tells when the session has ended.
+// storeLast stores the remaining chunks. The last chunk may be empty; its time marks the end of the
+// session.
 func (w *Writer) storeLast() error {
 	w.mu.Lock()
 	now := time.Since(w.started).Milliseconds()
@@ -215,23 +228,26 @@ func (w *Writer) storeLast() error {
 	w.waiting = append(w.waiting, w.open)
 	w.stopped = true
 	w.mu.Unlock()
+
 	return w.storeWaiting()
 }
 
 func (w *Writer) storeWaiting() error {
 	w.mu.Lock()
-	drafts := w.waiting
+	chunks := w.waiting
 	w.waiting = nil
-	w.room.Broadcast()
+	w.hasSpace.Broadcast()
 	w.mu.Unlock()
-	for _, d := range drafts {
-		w.packed = w.pack.EncodeAll(d.events, w.packed[:0])
-		chunk := seal(w.aead, w.stored.Chunks, &d.Descriptor, w.packed)
+
+	for _, d := range chunks {
+		w.compressed = w.encoder.EncodeAll(d.events, w.compressed[:0])
+		chunk := sealChunk(w.aead, w.stored.Chunks, &d.Descriptor, w.compressed)
 		if err := w.putPiece(&recordingv1.Piece{Id: w.stored.ID, Index: w.stored.Chunks, Chunk: chunk}); err != nil {
 			return err
 		}
 		w.stored.Chunks++
 		w.head = d.Chained(w.head)
+
 		w.mu.Lock()
 		w.spare = d.events[:0]
 		w.mu.Unlock()
