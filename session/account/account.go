@@ -7,19 +7,19 @@ type Account struct {
 	Name string
 	UID  uint32
 	GID  uint32
-	// Groups are set only with Change.
+	// Groups is set only if Change is.
 	Groups []uint32
 	Home   string
 	Shell  string
-	// Change tells that the node must change users to get there.
+	// Change means that the node must switch users to run a program as this account.
 	Change bool
-	// SID is who it is on Windows, in place of the numbers above, and Session where
-	// that person is logged in.
+	// SID identifies the account on Windows, instead of the numbers above. Session is the Windows
+	// session in which the user is logged in.
 	SID     string
 	Session uint32
 }
 
-// Command is a program and all that it inherits.
+// Command is a program to start, with everything that it inherits.
 type Command struct {
 	Path string
 	Argv []string

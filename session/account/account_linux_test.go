@@ -40,7 +40,7 @@ func TestAccounts(t *testing.T) {
 		{name: "own user that may not log in", uid: number, user: "nobody", want: refusal(session.CauseNoLogin, "nobody", "")},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := find(ask(test.user), test.uid, lookupUser)
+			_, err := findAccount(ask(test.user), test.uid, lookupUser)
 			var got *session.Refusal
 			if err != nil && !errors.As(err, &got) {
 				t.Fatalf("got %v, want a refusal", err)
@@ -57,15 +57,15 @@ func TestAccounts(t *testing.T) {
 
 // TestRootByAnotherName: a grant for any user but root must not lead there.
 func TestRootByAnotherName(t *testing.T) {
-	lookup := func(name string) (entry, error) {
-		return entry{User: &user.User{Username: name, Uid: "0", Gid: "0", HomeDir: "/"}}, nil
+	lookup := func(name string) (userEntry, error) {
+		return userEntry{User: &user.User{Username: name, Uid: "0", Gid: "0", HomeDir: "/"}}, nil
 	}
 	var refusal *session.Refusal
-	if _, err := find(ask("toor"), 0, lookup); !errors.As(err, &refusal) || refusal.Cause != session.CauseNoLogin {
+	if _, err := findAccount(ask("toor"), 0, lookup); !errors.As(err, &refusal) || refusal.Cause != session.CauseNoLogin {
 		t.Errorf("got %v", err)
 	}
-	lookup = func(string) (entry, error) { return lookupUser("root") } // a directory that folds names
-	if _, err := find(ask("ROOT"), 0, lookup); !errors.As(err, &refusal) {
+	lookup = func(string) (userEntry, error) { return lookupUser("root") } // a directory that folds names
+	if _, err := findAccount(ask("ROOT"), 0, lookup); !errors.As(err, &refusal) {
 		t.Errorf("got %v", err)
 	}
 }

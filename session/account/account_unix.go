@@ -15,18 +15,18 @@ import (
 	"warren/session"
 )
 
-// errNoAnswer means that the system's directory service is down or too slow.
-var errNoAnswer = errors.New("the user directory did not answer")
+// errDirectoryTimeout means that the system's directory service is down or too slow.
+var errDirectoryTimeout = errors.New("the user directory did not answer")
 
-// entry is what the system knows about a user.
-type entry struct {
+// userEntry is a user's record in the system's user database.
+type userEntry struct {
 	*user.User
 	shell   string
 	expired bool
 }
 
-// Find gives the user that r names. As root, any account that may log in
-// will do; otherwise only the node's own. A no is a *session.Refusal.
+// Find returns the account that r names. A node that runs as root accepts any account that may log
+// in, and any other node accepts only its own. A denial is a *session.Refusal.
 func Find(r session.Request) (Account, error) {
 	a, err := Identify(r)
 	if err != nil || !a.Change {
@@ -34,38 +34,38 @@ func Find(r session.Request) (Account, error) {
 	}
 
 	a.Groups, err = Groups(&user.User{Username: a.Name, Uid: fmt.Sprint(a.UID), Gid: fmt.Sprint(a.GID)})
-	if errors.Is(err, errNoAnswer) {
-		return Account{}, refuse(r, session.CauseDirectory)
+	if errors.Is(err, errDirectoryTimeout) {
+		return Account{}, newRefusal(r, session.CauseDirectory)
 	}
 	return a, err
 }
 
-// Identify is Find without the groups, for callers that start no program. It asks no
-// directory service about a local user.
-func Identify(r session.Request) (Account, error) { return find(r, os.Geteuid(), lookupUser) }
+// Identify is like Find, but leaves out the groups, for callers that start no program. It does not
+// query a directory service for a local user.
+func Identify(r session.Request) (Account, error) { return findAccount(r, os.Geteuid(), lookupUser) }
 
-// find is Identify for a node that runs as own.
-func find(r session.Request, own int, lookup func(name string) (entry, error)) (Account, error) {
-	if own != 0 {
-		return findOwn(r, own, lookup)
+// findAccount implements Identify for a node that runs as nodeUID.
+func findAccount(r session.Request, nodeUID int, lookup func(name string) (userEntry, error)) (Account, error) {
+	if nodeUID != 0 {
+		return findOwn(r, nodeUID, lookup)
 	}
 
 	e, err := lookup(r.OSUser)
 	switch {
-	case errors.Is(err, errNoAnswer):
-		return Account{}, refuse(r, session.CauseDirectory)
+	case errors.Is(err, errDirectoryTimeout):
+		return Account{}, newRefusal(r, session.CauseDirectory)
 	case err != nil:
-		return Account{}, refuse(r, session.CauseNoUser)
-	case e.Username != r.OSUser || e.Uid == "0" && e.Username != "root":
-		// A wildcard grant covers no root by another name.
-		return Account{}, refuse(r, session.CauseNoLogin)
+		return Account{}, newRefusal(r, session.CauseNoUser)
+	case e.Username != r.OSUser, e.Uid == "0" && e.Username != "root":
+		// A wildcard grant must not reach root under another name.
+		return Account{}, newRefusal(r, session.CauseNoLogin)
 	}
 	return admitUser(r, e, true)
 }
 
-// findOwn is find for a node that cannot change users.
-func findOwn(r session.Request, own int, lookup func(name string) (entry, error)) (Account, error) {
-	me, err := user.LookupId(strconv.Itoa(own))
+// findOwn is findAccount for a node that cannot change users.
+func findOwn(r session.Request, nodeUID int, lookup func(name string) (userEntry, error)) (Account, error) {
+	me, err := user.LookupId(strconv.Itoa(nodeUID))
 	if err != nil {
 		if me, err = user.Current(); err != nil {
 			return Account{}, fmt.Errorf("look up the node's own user: %w", err)
@@ -76,17 +76,17 @@ func findOwn(r session.Request, own int, lookup func(name string) (entry, error)
 	}
 
 	e, err := lookup(me.Username)
-	if errors.Is(err, errNoAnswer) {
-		return Account{}, refuse(r, session.CauseDirectory)
+	if errors.Is(err, errDirectoryTimeout) {
+		return Account{}, newRefusal(r, session.CauseDirectory)
 	}
 	e.User = me // in a container, the node's user may have no entry
 	return admitUser(r, e, false)
 }
 
 // admitUser returns the account of e, if it may be used now.
-func admitUser(r session.Request, e entry, change bool) (Account, error) {
+func admitUser(r session.Request, e userEntry, change bool) (Account, error) {
 	if !mayLogIn(e.shell) {
-		return Account{}, refuse(r, session.CauseNoLogin)
+		return Account{}, newRefusal(r, session.CauseNoLogin)
 	}
 	err := checkOpen(r, e.expired, nologinFiles())
 	if err != nil {
@@ -97,14 +97,14 @@ func admitUser(r session.Request, e entry, change bool) (Account, error) {
 	if !path.IsAbs(a.Home) {
 		a.Home = "/"
 	}
-	if a.UID, err = number(e.Uid); err != nil {
+	if a.UID, err = parseID(e.Uid); err != nil {
 		return a, err
 	}
-	a.GID, err = number(e.Gid)
+	a.GID, err = parseID(e.Gid)
 	return a, err
 }
 
-func refuse(r session.Request, cause session.Cause) *session.Refusal {
+func newRefusal(r session.Request, cause session.Cause) *session.Refusal {
 	return &session.Refusal{Cause: cause, Verb: r.Verb, User: r.OSUser}
 }
 
@@ -117,14 +117,14 @@ func Groups(u *user.User) ([]uint32, error) {
 
 	groups := make([]uint32, len(texts))
 	for i, text := range texts {
-		if groups[i], err = number(text); err != nil {
+		if groups[i], err = parseID(text); err != nil {
 			return nil, err
 		}
 	}
 	return groups, nil
 }
 
-func number(s string) (uint32, error) {
+func parseID(s string) (uint32, error) {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
 		return 0, fmt.Errorf("user or group number %q: %w", s, err)
@@ -132,16 +132,16 @@ func number(s string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// credential makes the child the account for good: real, effective and saved
-// ids and all groups change before the exec.
-func (a Account) credential() *syscall.Credential {
+// childCredential switches a child to the account permanently: the real, effective and saved IDs
+// and all groups change before the exec. It returns nil if no switch is needed.
+func (a Account) childCredential() *syscall.Credential {
 	if !a.Change {
 		return nil
 	}
 	return &syscall.Credential{Uid: a.UID, Gid: a.GID, Groups: a.Groups}
 }
 
-// Directory is where the child starts: home, else the root.
+// Directory returns the folder in which a child starts: the home folder, or / if that is missing.
 func (a Account) Directory() string {
 	if info, err := os.Stat(a.Home); err != nil || !info.IsDir() {
 		return "/"
@@ -149,7 +149,7 @@ func (a Account) Directory() string {
 	return a.Home
 }
 
-// mayLogIn tells a login shell from the programs that say no.
+// mayLogIn reports whether shell is a real login shell, and not a program that prevents logins.
 func mayLogIn(shell string) bool {
 	switch path.Base(shell) {
 	case "nologin", "false", "true", "sync", "halt", "shutdown", "poweroff", "reboot", "git-shell":
@@ -163,12 +163,14 @@ func (a Account) OwnTerminal(terminal *os.File) error {
 	if !a.Change {
 		return nil
 	}
+
 	group := a.GID
 	if g, err := user.LookupGroup("tty"); err == nil {
-		if n, err := number(g.Gid); err == nil {
+		if n, err := parseID(g.Gid); err == nil {
 			group = n
 		}
 	}
+
 	if err := terminal.Chown(int(a.UID), int(group)); err != nil {
 		return err
 	}

@@ -19,50 +19,53 @@ import (
 // logonService is LOGON32_LOGON_SERVICE.
 const logonService = 5
 
-// Find gives the user that r names. LocalSystem offers itself as root, the other
-// service accounts, and those who are logged in; any other node only its own user.
-// A no is a *session.Refusal. It asks no domain controller.
+// Find returns the account that r names. A node that runs as LocalSystem offers itself as root, the
+// other service accounts, and the logged-in users. Any other node offers only its own user. A
+// denial is a *session.Refusal. Find contacts no domain controller.
 func Find(r session.Request) (Account, error) {
-	m, err := readLogons()
+	m, err := newLogonResolver()
 	if err != nil {
 		return Account{}, fmt.Errorf("look up the node's own user: %w", err)
 	}
-	l, err := m.choose(r)
+	l, err := m.resolveUser(r)
 	if err != nil {
 		return Account{}, err
 	}
+
 	a := Account{Name: r.OSUser, SID: l.sid, Session: l.session, Change: l.sid != m.own.sid, Shell: loginShell()}
-	token, err := a.token()
+	token, err := a.openToken()
 	if err != nil {
 		return Account{}, err
 	}
 	defer token.Close()
+
 	a.Home, _ = token.GetUserProfileDirectory() // without one, programs start in the system's folder
 	return a, nil
 }
 
-// Names are the users that Find may accept, the service accounts aside.
+// Names returns the users that Find may accept, apart from the service accounts.
 func Names() []string {
-	m, err := readLogons()
+	m, err := newLogonResolver()
 	if err != nil {
 		return nil
 	}
-	return m.names()
+	return m.offeredNames()
 }
 
-// Identify is Find, which looks up no groups here.
+// Identify is the same as Find on Windows, where Find looks up no groups.
 func Identify(r session.Request) (Account, error) { return Find(r) }
 
-// CheckOpen refuses nobody: Windows checks an account when its person logs in.
+// CheckOpen refuses nobody, because Windows checks an account when its user logs in.
 func CheckOpen(session.Request) error { return nil }
 
-func readLogons() (m logons, err error) {
+func newLogonResolver() (m logonResolver, err error) {
 	if m.computer, err = windows.ComputerName(); err != nil {
 		return m, err
 	}
 	if m.own.sid, err = sidOf(windows.GetCurrentProcessToken()); err != nil {
 		return m, err
 	}
+
 	if m.own.sid != sidSystem {
 		name := make([]uint16, 1024)
 		size := uint32(len(name))
@@ -71,10 +74,11 @@ func readLogons() (m logons, err error) {
 		}
 		m.own.domain, m.own.name, _ = strings.Cut(windows.UTF16ToString(name), `\`)
 	}
+
 	m.people = loggedIn
-	m.local = func(name string) bool {
+	m.hasLocalAccount = func(name string) bool {
 		_, _, _, err := windows.LookupSID("", m.computer+`\`+name)
-		return !errors.Is(err, windows.ERROR_NONE_MAPPED) // in doubt the name needs its domain
+		return !errors.Is(err, windows.ERROR_NONE_MAPPED) // if in doubt, a domain user's name needs its domain
 	}
 	return m, nil
 }
@@ -93,6 +97,7 @@ func loggedIn() (people []logon, _ error) {
 	if err != nil {
 		return nil, fmt.Errorf("list who is logged in: %w", err)
 	}
+
 	for _, s := range sessions {
 		var token windows.Token
 		if windows.WTSQueryUserToken(s.ID, &token) != nil {
@@ -107,9 +112,9 @@ func loggedIn() (people []logon, _ error) {
 	return people, nil
 }
 
-// token opens the account's primary token. That of an administrator who is logged
-// in is the one that User Account Control has filtered.
-func (a Account) token() (token windows.Token, err error) {
+// openToken opens the account's primary token. For a logged-in administrator this is the token that
+// User Account Control has filtered.
+func (a Account) openToken() (token windows.Token, err error) {
 	switch {
 	case !a.Change:
 		err = windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_QUERY|windows.TOKEN_DUPLICATE|windows.TOKEN_IMPERSONATE, &token)
@@ -124,7 +129,8 @@ func (a Account) token() (token windows.Token, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("act as %q: %w", a.Name, err)
 	}
-	// A session's number goes to the next person who logs in.
+
+	// Check the user again, because a session's number is reused for the next person who logs in.
 	if sid, err := sidOf(token); err != nil || sid != a.SID {
 		_ = token.Close()
 		return 0, &session.Refusal{Cause: session.CauseNotLoggedIn, User: a.Name, Offered: session.Root}
@@ -145,23 +151,26 @@ func logOnService(name string) (token windows.Token, _ error) {
 // impersonate runs f with the account's rights and drive letters, so that a path
 // that the user controls is never opened as LocalSystem.
 func (a Account) impersonate(f func(token windows.Token) error) error {
-	token, err := a.token()
+	token, err := a.openToken()
 	if err != nil {
 		return err
 	}
 	defer token.Close()
+
 	if !a.Change {
 		return f(token)
 	}
-	var acting windows.Token
-	if err := windows.DuplicateTokenEx(token, windows.TOKEN_IMPERSONATE|windows.TOKEN_QUERY, nil, windows.SecurityImpersonation, windows.TokenImpersonation, &acting); err != nil {
+
+	var impersonation windows.Token
+	if err := windows.DuplicateTokenEx(token, windows.TOKEN_IMPERSONATE|windows.TOKEN_QUERY, nil, windows.SecurityImpersonation, windows.TokenImpersonation, &impersonation); err != nil {
 		return fmt.Errorf("act as %q: %w", a.Name, err)
 	}
-	defer acting.Close()
+	defer impersonation.Close()
+
 	done := make(chan error)
-	go func() { // on a thread that ends with it, unless it is the node's again
+	go func() { // the thread ends with the goroutine, unless the impersonation was reverted
 		runtime.LockOSThread()
-		err := windows.SetThreadToken(nil, acting)
+		err := windows.SetThreadToken(nil, impersonation)
 		if err == nil {
 			err = f(token)
 		}
@@ -173,14 +182,15 @@ func (a Account) impersonate(f func(token windows.Token) error) error {
 	return <-done
 }
 
-// Environment is what a log-in of the account gets, as NAME=value: the machine's
-// variables and the user's, from the registry. Windows only.
+// Environment returns the environment of a login of the account, as NAME=value: the machine's and
+// the user's variables, from the registry. Windows only.
 func (a Account) Environment() ([]string, error) {
-	token, err := a.token()
+	token, err := a.openToken()
 	if err != nil {
 		return nil, err
 	}
 	defer token.Close()
+
 	environment, err := token.Environ(false)
 	if err != nil {
 		return nil, fmt.Errorf("read the environment of %q: %w", a.Name, err)
@@ -188,7 +198,7 @@ func (a Account) Environment() ([]string, error) {
 	return environment, nil
 }
 
-// Directory is where the child starts: the profile folder, else the system's.
+// Directory returns the folder in which a child starts: the profile folder, or else System32.
 func (a Account) Directory() string {
 	if info, err := os.Stat(a.Home); err != nil || !info.IsDir() {
 		return SystemFile("")
@@ -196,7 +206,7 @@ func (a Account) Directory() string {
 	return a.Home
 }
 
-// SystemFile is the path of a file in System32, whatever the environment says.
+// SystemFile returns the path of a file in System32, whatever the environment says.
 // Windows only.
 func SystemFile(name string) string {
 	folder, err := windows.GetSystemDirectory()
@@ -206,7 +216,7 @@ func SystemFile(name string) string {
 	return filepath.Join(folder, name)
 }
 
-// loginShell is Windows PowerShell where that is installed, else cmd.exe.
+// loginShell returns Windows PowerShell if it is installed, and otherwise cmd.exe.
 func loginShell() string {
 	key, err := registry.OpenKey(registry.LOCAL_MACHINE, `SOFTWARE\Microsoft\PowerShell\3\PowerShellEngine`, registry.QUERY_VALUE)
 	if err == nil {

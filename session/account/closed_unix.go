@@ -10,12 +10,12 @@ import (
 	"warren/session"
 )
 
-// jobVerb is the verb of jobs. Like those of cron they are no logins, so that a job
-// which is due while the machine boots still runs.
+// jobVerb is the verb of jobs. As with cron, a job does not count as a login, so a job that is due
+// while the machine boots still runs.
 const jobVerb = "run"
 
-// nologinFiles are those of pam_nologin(8). systemd keeps the second one while the
-// machine boots, and shortly before it shuts down.
+// nologinFiles returns the files whose existence closes logins; see pam_nologin(8). systemd creates
+// the second while the machine boots, and shortly before it shuts down.
 func nologinFiles() []string { return []string{"/etc/nologin", "/run/nologin"} }
 
 // CheckOpen refuses r's user if that is an expired local account, or if logins are
@@ -29,7 +29,7 @@ func checkOpen(r session.Request, expired bool, nologinFiles []string) error {
 	case r.OSUser == session.Root:
 		return nil
 	case expired:
-		return refuse(r, session.CauseExpired)
+		return newRefusal(r, session.CauseExpired)
 	case r.Verb == jobVerb:
 		return nil
 	}
@@ -38,7 +38,8 @@ func checkOpen(r session.Request, expired bool, nologinFiles []string) error {
 		if _, err := os.Stat(file); err != nil {
 			continue
 		}
-		refusal := refuse(r, session.CauseLoginsClosed)
+
+		refusal := newRefusal(r, session.CauseLoginsClosed)
 		refusal.Detail = file
 		text, _ := os.ReadFile(file) // an unreadable file closes logins too
 		if message := strings.TrimSpace(string(text)); message != "" {

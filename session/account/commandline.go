@@ -18,8 +18,8 @@ const (
 // ErrArguments means that Windows has no way to hand a program exactly these arguments.
 var ErrArguments = errors.New("cannot pass the arguments unchanged")
 
-// commandLine gives the program that Windows is to start for path, and the one
-// string in which it gets argv. cmd is the path of cmd.exe.
+// commandLine returns the program that Windows must start for path, and argv encoded as a single
+// command line. cmd is the path of cmd.exe.
 //
 // Programs split that string by the rules of CommandLineToArgvW. cmd.exe, which
 // also runs every batch file, does not: to it a backslash escapes nothing, and an
@@ -28,41 +28,44 @@ func commandLine(cmd, path string, argv []string) (program, line string, err err
 	if len(argv) == 0 {
 		argv = []string{path}
 	}
-	// Windows drops dots and blanks from the end of a file's name.
+
+	// Windows drops dots and spaces from the end of a file's name.
 	file := strings.ToLower(strings.TrimRight(path[strings.LastIndexAny(path, `\/`)+1:], ". "))
 	limit := maxCommandLine
 	switch {
 	case strings.Contains(argv[0]+path, `"`) || strings.Contains(file, ":"):
 		return "", "", fmt.Errorf("%w: the program's name has a quote or a colon", ErrArguments)
 	case strings.HasSuffix(file, ".bat") || strings.HasSuffix(file, ".cmd"):
-		line, err = cmdWords(slices.Concat([]string{path}, argv[1:]))
+		line, err = quoteForCmd(slices.Concat([]string{path}, argv[1:]))
 		path = cmd
 		line = `cmd.exe /d /e:on /v:off /s /c "` + line + `"`
 		limit = maxCmdLine
 	case file == "cmd.exe":
-		line, err = cmdLine(argv[1:])
+		line, err = cmdExeLine(argv[1:])
 		limit = maxCmdLine
 	default:
-		line = argv[0] // which knows no escapes
+		line = argv[0] // the program name has no escape sequences
 		if strings.ContainsAny(line, " \t") {
 			line = `"` + line + `"`
 		}
 		for _, word := range argv[1:] {
-			line += " " + argument(word)
+			line += " " + quoteArgument(word)
 		}
 	}
+
 	if n := len(utf16.Encode([]rune(line))); err == nil && n > limit {
 		err = fmt.Errorf("%w: they take %d characters, and the limit is %d", ErrArguments, n, limit)
 	}
 	return path, line, err
 }
 
-// argument quotes a word for CommandLineToArgvW. Wildcards are quoted too, since
-// the runtimes of MinGW and Cygwin expand bare ones.
-func argument(word string) string {
+// quoteArgument quotes a word for CommandLineToArgvW. Wildcards are quoted too, because the
+// runtimes of MinGW and Cygwin expand them otherwise.
+func quoteArgument(word string) string {
 	if word != "" && !strings.ContainsAny(word, " \t\r\n\v\"'*?[{") {
 		return word
 	}
+
 	quoted := []byte{'"'}
 	backslashes := 0
 	for _, c := range []byte(word) {
@@ -78,21 +81,23 @@ func argument(word string) string {
 	return string(quoted) + strings.Repeat(`\`, backslashes) + `"`
 }
 
-// cmdLine is for cmd.exe itself. One argument after /c or /k is a line in its
-// language, as with sh -c. Several are the words of one command.
-func cmdLine(args []string) (string, error) {
+// cmdExeLine builds the command line for cmd.exe itself. A single argument after /c or /k is a line
+// of cmd's own syntax, as with sh -c. Several arguments are the words of one command.
+func cmdExeLine(args []string) (string, error) {
 	at := slices.IndexFunc(args, func(a string) bool { return strings.EqualFold(a, "/c") || strings.EqualFold(a, "/k") })
 	if at < 0 {
-		line, err := cmdWords(args)
+		line, err := quoteForCmd(args)
 		return strings.TrimSpace("cmd.exe " + line), err
 	}
-	options, err := cmdWords(slices.Concat([]string{"cmd.exe"}, args[:at], []string{"/s", args[at]}))
+
+	options, err := quoteForCmd(slices.Concat([]string{"cmd.exe"}, args[:at], []string{"/s", args[at]}))
 	if err != nil {
 		return "", err
 	}
+
 	rest := args[at+1:]
 	if len(rest) != 1 {
-		line, err := cmdWords(rest)
+		line, err := quoteForCmd(rest)
 		return options + ` "` + line + `"`, err
 	}
 	if strings.ContainsAny(rest[0], "\r\n") {
@@ -101,15 +106,16 @@ func cmdLine(args []string) (string, error) {
 	return options + ` "` + rest[0] + `"`, nil
 }
 
-// cmdWords quotes words so that cmd.exe acts on nothing in them. Quotes do not hold
-// back a quote, a percent sign or a line break.
-func cmdWords(words []string) (string, error) {
+// quoteForCmd quotes words so that cmd.exe interprets nothing in them. It rejects a quote, a
+// percent sign or a line break, because quoting does not protect these.
+func quoteForCmd(words []string) (string, error) {
 	quoted := make([]string, len(words))
 	for i, word := range words {
 		if strings.ContainsAny(word, "\"%\r\n") {
 			return "", fmt.Errorf(`%w: cmd.exe would act on the quote, percent sign or line break in %.40q; `+
 				`if that is meant, give cmd /c the whole line as one argument`, ErrArguments, word)
 		}
+
 		quoted[i] = word
 		if word == "" || strings.ContainsFunc(word, func(r rune) bool {
 			return r <= ' ' || unicode.IsSpace(r) || strings.ContainsRune("&|<>^()!,;=", r)

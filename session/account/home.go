@@ -1,6 +1,6 @@
 package account
 
-// HomeOf gives the home folder of any user of this machine, as ~name does in a shell.
+// HomeOf returns the home folder of any user of this machine, as ~name does in a shell.
 func HomeOf(name string) (string, error) {
 	u, err := lookupUser(name)
 	if err != nil {

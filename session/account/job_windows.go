@@ -10,10 +10,9 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Job is a job object: what a process group is on Unix. Its processes end when it
-// is closed, also by the death of the node, unless it was released. A program
-// leaves it by asking to (CREATE_BREAKAWAY_FROM_JOB), as a daemon does by setsid.
-// It is safe for concurrent use.
+// Job is a Windows job object, the counterpart of a Unix process group. Unless Release was called,
+// its processes end when it is closed, which includes the node's death. A program can leave the job
+// with CREATE_BREAKAWAY_FROM_JOB, as a daemon does with setsid. A Job is safe for concurrent use.
 type Job struct {
 	mu     sync.Mutex
 	handle windows.Handle // 0 once closed
@@ -25,15 +24,16 @@ func NewJob() (*Job, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("CreateJobObject", err)
 	}
+
 	j := &Job{handle: handle}
-	if err := j.limit(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE); err != nil {
+	if err := j.setLimitFlags(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE); err != nil {
 		_ = j.Close()
 		return nil, err
 	}
 	return j, nil
 }
 
-func (j *Job) use(f func(windows.Handle) error) error {
+func (j *Job) withHandle(f func(windows.Handle) error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.handle == 0 {
@@ -42,47 +42,49 @@ func (j *Job) use(f func(windows.Handle) error) error {
 	return f(j.handle)
 }
 
-func (j *Job) limit(flags uint32) error {
+func (j *Job) setLimitFlags(flags uint32) error {
 	limits := new(windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION)
-	defer pin(limits).Unpin()
+	defer pinPointer(limits).Unpin()
 	limits.BasicLimitInformation.LimitFlags = flags | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
-	return j.use(func(h windows.Handle) error {
+
+	return j.withHandle(func(h windows.Handle) error {
 		_, err := windows.SetInformationJobObject(h, windows.JobObjectExtendedLimitInformation, uintptr(unsafe.Pointer(limits)), uint32(unsafe.Sizeof(*limits)))
 		return os.NewSyscallError("SetInformationJobObject", err)
 	})
 }
 
 // Release lets the processes outlive Close.
-func (j *Job) Release() error { return j.limit(0) }
+func (j *Job) Release() error { return j.setLimitFlags(0) }
 
 // Terminate ends all processes at once, with an exit code.
 func (j *Job) Terminate(code uint32) error {
-	return j.use(func(h windows.Handle) error { return windows.TerminateJobObject(h, code) })
+	return j.withHandle(func(h windows.Handle) error { return windows.TerminateJobObject(h, code) })
 }
 
-// Usage tells how many processes are left, and for how long all have computed.
-func (j *Job) Usage() (processes int, ran time.Duration) {
-	var counted struct { // JOBOBJECT_BASIC_ACCOUNTING_INFORMATION
+// Usage returns the number of running processes, and the CPU time of all the job's processes.
+func (j *Job) Usage() (processes int, cpuTime time.Duration) {
+	var accounting struct { // JOBOBJECT_BASIC_ACCOUNTING_INFORMATION
 		user, kernel, _, _ int64 // in 100 ns
 		_, _, active, _    uint32
 	}
-	defer pin(&counted).Unpin()
-	_ = j.use(func(h windows.Handle) error {
-		return windows.QueryInformationJobObject(h, windows.JobObjectBasicAccountingInformation, uintptr(unsafe.Pointer(&counted)), uint32(unsafe.Sizeof(counted)), nil)
+	defer pinPointer(&accounting).Unpin()
+
+	_ = j.withHandle(func(h windows.Handle) error {
+		return windows.QueryInformationJobObject(h, windows.JobObjectBasicAccountingInformation, uintptr(unsafe.Pointer(&accounting)), uint32(unsafe.Sizeof(accounting)), nil)
 	})
-	return int(counted.active), time.Duration(counted.user+counted.kernel) * 100
+	return int(accounting.active), time.Duration(accounting.user+accounting.kernel) * 100
 }
 
-// Close may be called more than once.
+// Close closes the job. It may be called more than once.
 func (j *Job) Close() error {
-	return j.use(func(h windows.Handle) error {
+	return j.withHandle(func(h windows.Handle) error {
 		j.handle = 0
 		return windows.CloseHandle(h)
 	})
 }
 
-// pin keeps p in place for calls that take its address as a number.
-func pin(p any) *runtime.Pinner {
+// pinPointer keeps p in place for calls that take its address as a number.
+func pinPointer(p any) *runtime.Pinner {
 	pinner := &runtime.Pinner{}
 	pinner.Pin(p)
 	return pinner

@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Names are the users that Find may accept, root aside: the node's own, and for root
-// the local ones. A directory service has more.
+// Names returns the users that Find may accept, apart from root: the local users if the node runs
+// as root, and otherwise the node's own user. Users of a directory service are not listed.
 func Names() (names []string) {
 	if own := os.Geteuid(); own != 0 {
 		if me, err := user.LookupId(strconv.Itoa(own)); err == nil {

@@ -7,14 +7,14 @@ import (
 	"warren/session"
 )
 
-// The built-in service accounts of Windows. Their names are translated; these are not.
+// The SIDs of Windows' built-in service accounts. Unlike their names, SIDs are not translated.
 const (
 	sidSystem         = "S-1-5-18"
 	sidLocalService   = "S-1-5-19"
 	sidNetworkService = "S-1-5-20"
 )
 
-// logon is an account of Windows, and for a person the session they are logged in to.
+// logon is a Windows account and, for a person, the session in which they are logged in.
 type logon struct {
 	domain, name, sid string
 	session           uint32
@@ -23,37 +23,42 @@ type logon struct {
 
 func (l logon) String() string { return l.domain + `\` + l.name }
 
-// logons is what decides whom a name means on a Windows machine.
-type logons struct {
+// logonResolver decides which Windows account a requested user name means.
+type logonResolver struct {
 	computer string
-	own      logon
-	// people are those who are logged in.
+	own      logon // the account that the node runs as
+	// people lists the logged-in users.
 	people func() ([]logon, error)
-	// local reports whether the machine itself has an account of a name.
-	local func(name string) bool
+	// hasLocalAccount reports whether the machine itself has an account with that name.
+	hasLocalAccount func(name string) bool
 }
 
-// choose gives whom r means. Only the exact words that a wildcard does not cover
-// lead to a service account.
-func (m logons) choose(r session.Request) (logon, error) {
+// resolveUser returns the account that r asks for. A service account is reached only by its exact
+// name in policies, which a wildcard grant does not cover.
+func (m logonResolver) resolveUser(r session.Request) (logon, error) {
 	refuse := func(cause session.Cause, offered string) (logon, error) {
 		return logon{}, &session.Refusal{Cause: cause, Verb: r.Verb, User: r.OSUser, Offered: offered}
 	}
+
 	services := map[string]string{session.Root: sidSystem, session.LocalService: sidLocalService, session.NetworkService: sidNetworkService}
+
+	// A node that is not LocalSystem can offer only its own account.
 	if m.own.sid != sidSystem {
-		for word, sid := range services {
-			if sid == m.own.sid && word != r.OSUser {
-				return refuse(session.CauseOtherUser, word)
+		for policyName, sid := range services {
+			if sid == m.own.sid && policyName != r.OSUser {
+				return refuse(session.CauseOtherUser, policyName)
 			}
 		}
-		if services[r.OSUser] != m.own.sid && !m.means(r.OSUser, m.own) {
-			return refuse(session.CauseOtherUser, m.shortest(m.own))
+		if services[r.OSUser] != m.own.sid && !m.nameMatches(r.OSUser, m.own) {
+			return refuse(session.CauseOtherUser, m.shortestName(m.own))
 		}
 		return m.own, nil
 	}
+
 	if sid, ok := services[r.OSUser]; ok {
 		return logon{sid: sid}, nil
 	}
+
 	people, err := m.people()
 	if err != nil {
 		return logon{}, err
@@ -64,35 +69,38 @@ func (m logons) choose(r session.Request) (logon, error) {
 	if i := slices.IndexFunc(people, func(l logon) bool { return l.active }); i > 0 {
 		people[0], people[i] = people[i], people[0]
 	}
+
 	var found []logon
 	for _, l := range people {
-		if m.means(r.OSUser, l) {
+		if m.nameMatches(r.OSUser, l) {
 			found = append(found, l)
 		}
 	}
+
 	switch {
 	case len(found) > 0 && slices.ContainsFunc(found, func(l logon) bool { return l.sid != found[0].sid }):
 		return refuse(session.CauseAmbiguous, found[0].String())
 	case len(found) > 0:
 		return found[max(0, slices.IndexFunc(found, func(l logon) bool { return l.active }))], nil
-	case serviceWord(r.OSUser) != "":
-		return refuse(session.CauseNoLogin, serviceWord(r.OSUser))
+	case servicePolicyName(r.OSUser) != "":
+		return refuse(session.CauseNoLogin, servicePolicyName(r.OSUser))
 	case len(people) > 0:
-		return refuse(session.CauseNotLoggedIn, m.shortest(people[0]))
+		return refuse(session.CauseNotLoggedIn, m.shortestName(people[0]))
 	}
 	return refuse(session.CauseNotLoggedIn, session.Root)
 }
 
-// names are the node's own user, or for LocalSystem those who are logged in, the one
-// at the screen first.
-func (m logons) names() (names []string) {
+// offeredNames returns the node's own user or, for LocalSystem, the logged-in users with the active
+// user first.
+func (m logonResolver) offeredNames() (names []string) {
 	if m.own.sid != sidSystem {
-		return []string{m.shortest(m.own)}
+		return []string{m.shortestName(m.own)}
 	}
-	people, _ := m.people() // choose says why there are none
+
+	people, _ := m.people() // resolveUser reports the error
 	for _, l := range people {
-		name := m.shortest(l)
-		if slices.ContainsFunc(people, func(other logon) bool { return other.sid != l.sid && m.means(name, other) }) {
+		name := m.shortestName(l)
+		if slices.ContainsFunc(people, func(other logon) bool { return other.sid != l.sid && m.nameMatches(name, other) }) {
 			name = l.String()
 		}
 		if l.active {
@@ -104,31 +112,32 @@ func (m logons) names() (names []string) {
 	return names
 }
 
-// means reports whether word is NAME, DOMAIN\NAME or .\NAME for l. As in Windows'
-// own look-up, a bare name is the machine's account where there is one.
-func (m logons) means(word string, l logon) bool {
-	domain, name, qualified := strings.Cut(word, `\`)
+// nameMatches reports whether requested is NAME, DOMAIN\NAME or .\NAME for l. As in Windows' own
+// lookup, a bare name means the machine's local account if there is one.
+func (m logonResolver) nameMatches(requested string, l logon) bool {
+	domain, name, qualified := strings.Cut(requested, `\`)
 	if !qualified {
-		return session.SameWindowsName(word, l.name) && (session.SameWindowsName(l.domain, m.computer) || !m.local(word))
+		return session.SameWindowsName(requested, l.name) && (session.SameWindowsName(l.domain, m.computer) || !m.hasLocalAccount(requested))
 	}
+
 	if domain == "." {
 		domain = m.computer
 	}
 	return session.SameWindowsName(domain, l.domain) && session.SameWindowsName(name, l.name)
 }
 
-// shortest is the word that is easiest to type for l.
-func (m logons) shortest(l logon) string {
-	if m.means(l.name, l) && (l.name != session.Root || m.own.sid != sidSystem) {
+// shortestName returns the name of l without its domain, if the bare name selects l.
+func (m logonResolver) shortestName(l logon) string {
+	if m.nameMatches(l.name, l) && (l.name != session.Root || m.own.sid != sidSystem) {
 		return l.name
 	}
 	return l.String()
 }
 
-// serviceWord is the word of policies for a service account that was asked for by
-// another of its names, or empty.
-func serviceWord(word string) string {
-	switch strings.ToLower(strings.ReplaceAll(word[strings.LastIndexByte(word, '\\')+1:], " ", "")) {
+// servicePolicyName returns the name that policies use for a service account, given any of the
+// account's names. It returns "" for other accounts.
+func servicePolicyName(name string) string {
+	switch strings.ToLower(strings.ReplaceAll(name[strings.LastIndexByte(name, '\\')+1:], " ", "")) {
 	case "system", "localsystem", session.Root:
 		return session.Root
 	case "localservice":

@@ -52,14 +52,14 @@ func TestWhomANameMeansOnWindows(t *testing.T) {
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			m := logons{
+			m := logonResolver{
 				computer: "DESK", own: test.own,
 				people: func() ([]logon, error) { return slices.Clone(test.people), nil },
-				local: func(name string) bool {
+				hasLocalAccount: func(name string) bool {
 					return strings.EqualFold(name, "administrator") || strings.EqualFold(name, "kim")
 				},
 			}
-			got, err := m.choose(session.Request{OSUser: test.user})
+			got, err := m.resolveUser(session.Request{OSUser: test.user})
 			refusal := &session.Refusal{}
 			if err != nil && !errors.As(err, &refusal) {
 				t.Fatal(err)
@@ -92,15 +92,15 @@ func TestNamesOnWindows(t *testing.T) {
 		{domain: "LAB", name: "anna", sid: "other"},
 		{domain: "DESK", name: "kim", sid: "kim", active: true},
 	}
-	m := logons{
+	m := logonResolver{
 		computer: "DESK", own: logon{sid: sidSystem},
-		people: func() ([]logon, error) { return people, nil }, local: func(name string) bool { return name == "kim" },
+		people: func() ([]logon, error) { return people, nil }, hasLocalAccount: func(name string) bool { return name == "kim" },
 	}
-	if got, want := m.names(), []string{"kim", `CORP\anna`, `LAB\anna`}; !slices.Equal(got, want) {
+	if got, want := m.offeredNames(), []string{"kim", `CORP\anna`, `LAB\anna`}; !slices.Equal(got, want) {
 		t.Errorf("the service has %q, want %q", got, want)
 	}
 	m.own = people[0]
-	if got := m.names(); !slices.Equal(got, []string{"anna"}) {
+	if got := m.offeredNames(); !slices.Equal(got, []string{"anna"}) {
 		t.Errorf("a user's node has %q", got)
 	}
 }

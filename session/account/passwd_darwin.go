@@ -9,30 +9,31 @@ import (
 	"slices"
 )
 
-func lookupUser(name string) (entry, error) {
+func lookupUser(name string) (userEntry, error) {
 	u, err := user.Lookup(name)
 	if err != nil {
-		return entry{}, err
+		return userEntry{}, err
 	}
-	return entry{User: u, shell: loginShell(u)}, nil
+	return userEntry{User: u, shell: loginShell(u)}, nil
 }
 
 // hasExpiredLocally is false, since macOS has no shadow file.
 func hasExpiredLocally(string) bool { return false }
 
-// loginShell is the last field of the passwd entry, which id also has for users of a
-// directory service. A user whose shell is unknown may not log in.
+// loginShell returns the last field of the passwd entry, which id prints for directory users too. A
+// user whose shell is unknown gets /usr/bin/false, and so may not log in.
 func loginShell(u *user.User) string {
 	entry, err := exec.Command("/usr/bin/id", "-P", "--", u.Username).Output()
 	if err != nil {
 		return "/usr/bin/false"
 	}
+
 	shell := entry[bytes.LastIndexByte(entry, ':')+1:]
 	return cmp.Or(string(bytes.TrimSpace(shell)), "/bin/sh")
 }
 
-// groupsOf gives the primary group and as many others as setgroups(2) takes. An
-// administrator of a Mac is usually in more, and with those no program would start.
+// groupsOf returns the primary group, and as many others as setgroups(2) accepts. An administrator
+// of a Mac is usually in more groups, and with all of them no program would start.
 func groupsOf(u *user.User) ([]string, error) {
 	const maxGroups = 16 // NGROUPS_MAX
 	others, err := u.GroupIds()
@@ -40,8 +41,8 @@ func groupsOf(u *user.User) ([]string, error) {
 	return append([]string{u.Gid}, others[:min(len(others), maxGroups-1)]...), err
 }
 
-// localNames are the users who have a home folder. The file /etc/passwd of macOS has only
-// system accounts.
+// localNames returns the users who have a home folder. On macOS /etc/passwd lists only system
+// accounts.
 func localNames() (names []string) {
 	homes, _ := os.ReadDir("/Users") // without it there are none to list
 	for _, home := range homes {

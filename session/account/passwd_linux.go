@@ -19,48 +19,48 @@ const (
 	shadowFile   = "/etc/shadow"
 	shadowFields = 9
 
-	// lookupTime bounds a question to the system's directory. A technician's node waits
-	// ten seconds for a session, and has to hear the reason before that.
-	lookupTime = 8 * time.Second
-	// rootLookupTime is shorter, because root is who repairs a directory that hangs.
-	rootLookupTime = time.Second
+	// lookupTimeout limits a query to the system's user directory. A technician's node waits ten
+	// seconds for a session, and must get the reason for a failure before that.
+	lookupTimeout = 8 * time.Second
+	// rootLookupTimeout is shorter, because root must get in to repair a directory that hangs.
+	rootLookupTimeout = time.Second
 )
 
-// lookupUser asks /etc/passwd, then getent, which knows directories such as
-// SSSD or LDAP that a static binary cannot ask itself.
-func lookupUser(name string) (entry, error) {
+// lookupUser reads /etc/passwd, and then runs getent, which reaches directories such as SSSD or
+// LDAP that a static binary cannot query itself.
+func lookupUser(name string) (userEntry, error) {
 	if fields := readRow(passwdFile, name, passwdFields); fields != nil {
 		return newEntry(fields, hasExpiredLocally(name)), nil
 	}
-	return lookupInDirectory(name, lookupTime)
+	return lookupInDirectory(name, lookupTimeout)
 }
 
-// lookupInDirectory asks both of its questions at once, so that each has the whole limit.
-func lookupInDirectory(name string, limit time.Duration) (entry, error) {
+// lookupInDirectory queries passwd and shadow concurrently, so that each gets the whole timeout.
+func lookupInDirectory(name string, timeout time.Duration) (userEntry, error) {
 	var (
-		asking    sync.WaitGroup
-		shadow    string
-		shadowErr error
+		shadowQuery sync.WaitGroup
+		shadow      string
+		shadowErr   error
 	)
-	asking.Go(func() { shadow, shadowErr = askSystem(limit, "getent", "shadow", "--", name) })
-	passwd, err := askSystem(limit, "getent", "passwd", "--", name)
-	asking.Wait()
+	shadowQuery.Go(func() { shadow, shadowErr = runLookup(timeout, "getent", "shadow", "--", name) })
+	passwd, err := runLookup(timeout, "getent", "passwd", "--", name)
+	shadowQuery.Wait()
 
 	fields := findRow(passwd, name, passwdFields)
 	switch {
 	case err != nil:
-		return entry{}, err
+		return userEntry{}, err
 	case fields == nil:
-		return entry{}, user.UnknownUserError(name)
-	case errors.Is(shadowErr, errNoAnswer): // many directories answer that they have no such entry
-		return entry{}, shadowErr
+		return userEntry{}, user.UnknownUserError(name)
+	case errors.Is(shadowErr, errDirectoryTimeout): // ignore other errors: many directories have no shadow entry
+		return userEntry{}, shadowErr
 	}
 	return newEntry(fields, hasExpired(findRow(shadow, name, shadowFields), time.Now())), nil
 }
 
-func newEntry(passwd []string, expired bool) entry {
+func newEntry(passwd []string, expired bool) userEntry {
 	u := &user.User{Username: passwd[0], Uid: passwd[2], Gid: passwd[3], HomeDir: passwd[5]}
-	return entry{User: u, shell: passwd[6], expired: expired}
+	return userEntry{User: u, shell: passwd[6], expired: expired}
 }
 
 func hasExpiredLocally(name string) bool {
@@ -73,6 +73,7 @@ func hasExpired(shadow []string, now time.Time) bool {
 	if shadow == nil {
 		return false
 	}
+
 	days := func(field int) int64 {
 		n, err := strconv.ParseInt(shadow[field], 10, 64)
 		if err != nil {
@@ -89,27 +90,28 @@ func hasExpired(shadow []string, now time.Time) bool {
 	changed := days(2)
 	maxAge := days(4)
 	inactivity := days(6)
-	return changed > 0 && maxAge >= 0 && inactivity >= 0 && today > changed+maxAge+inactivity
+	agingEnabled := changed > 0 && maxAge >= 0 && inactivity >= 0
+	return agingEnabled && today > changed+maxAge+inactivity
 }
 
-// groupsOf asks the system, since a local user can be in groups of a directory. If
-// that fails, a local user still has the local groups.
+// groupsOf runs id, because even a local user can be in a directory's groups. If that fails, a
+// local user still gets the local groups.
 func groupsOf(u *user.User) ([]string, error) {
-	limit := lookupTime
+	timeout := lookupTimeout
 	if u.Uid == "0" {
-		limit = rootLookupTime
+		timeout = rootLookupTimeout
 	}
 
-	out, err := askSystem(limit, "id", "-G", "--", u.Username)
+	out, err := runLookup(timeout, "id", "-G", "--", u.Username)
 	if err != nil && readRow(passwdFile, u.Username, passwdFields) != nil {
 		return u.GroupIds()
 	}
 	return strings.Fields(out), err
 }
 
-// askSystem runs a program that uses the name service switch, and returns its output.
-func askSystem(limit time.Duration, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+// runLookup runs a program that uses the name service switch, and returns its output.
+func runLookup(timeout time.Duration, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, program, args...)
 	command.WaitDelay = time.Second / 2 // a child of it may keep the output open
@@ -119,7 +121,7 @@ func askSystem(limit time.Duration, program string, args ...string) (string, err
 	case err == nil:
 		return string(out), nil
 	case ctx.Err() != nil, errors.Is(err, exec.ErrWaitDelay):
-		return "", errNoAnswer
+		return "", errDirectoryTimeout
 	}
 	return "", fmt.Errorf("%s: %w", program, err)
 }
@@ -135,6 +137,7 @@ func findRow(table, name string, width int) []string {
 	if strings.IndexAny(name, "#+-") == 0 { // such lines are comments, or refer to NIS
 		return nil
 	}
+
 	for line := range strings.Lines(table) {
 		if fields := strings.Split(strings.TrimSpace(line), ":"); len(fields) == width && fields[0] == name {
 			return fields
@@ -148,7 +151,8 @@ func localNames() []string {
 	return loginNames(string(passwd))
 }
 
-// loginNames puts people before system accounts that have a shell, such as postgres.
+// loginNames lists the users other than root who have a login shell. People come before system
+// accounts such as postgres.
 func loginNames(passwd string) []string {
 	const firstPerson = 1000 // UID_MIN of login.defs(5)
 	var people, system []string
@@ -157,7 +161,8 @@ func loginNames(passwd string) []string {
 		if len(fields) != 7 || !mayLogIn(fields[6]) {
 			continue
 		}
-		switch uid, err := number(fields[2]); {
+
+		switch uid, err := parseID(fields[2]); {
 		case err != nil || uid == 0:
 		case uid < firstPerson:
 			system = append(system, fields[0])

@@ -78,7 +78,7 @@ func TestUserOfADirectory(t *testing.T) {
 				limit = 100 * time.Millisecond
 			}
 
-			_, err := find(ask("dora"), 0, func(name string) (entry, error) { return lookupInDirectory(name, limit) })
+			_, err := findAccount(ask("dora"), 0, func(name string) (userEntry, error) { return lookupInDirectory(name, limit) })
 			if causeOf(t, err) != test.want {
 				t.Errorf("got %v, want cause %d", err, test.want)
 			}

@@ -16,11 +16,13 @@ import (
 func (a Account) Start(c Command) (*os.Process, error) {
 	attributes := &os.ProcAttr{
 		Dir: a.Directory(), Files: c.Files,
-		Env: append([]string{}, c.Env...), // nil would be the node's own
-		Sys: &syscall.SysProcAttr{Setsid: true, Setctty: c.Terminal, Credential: a.credential()},
+		Env: append([]string{}, c.Env...), // nil would pass on the node's environment
+		Sys: &syscall.SysProcAttr{Setsid: true, Setctty: c.Terminal, Credential: a.childCredential()},
 	}
-	keepFiles()
+
+	markFilesCloseOnExec()
 	resetSignals()
+
 	child, err := os.StartProcess(c.Path, c.Argv, attributes)
 	if err != nil && attributes.Dir != "/" && filepath.IsAbs(c.Path) {
 		// A home that the user cannot enter is no reason to refuse.
@@ -30,20 +32,21 @@ func (a Account) Start(c Command) (*os.Process, error) {
 	return child, err
 }
 
-// StartOutsideHome is Start in /, for a program that enters the home itself. A home on a file
-// server may be closed to root, and one that hangs then holds up only that program.
+// StartOutsideHome is like Start, but starts in /, for a program that enters the home folder
+// itself. A home on a file server may be closed to root, and a home that hangs then blocks only
+// that program.
 func (a Account) StartOutsideHome(c Command) (*os.Process, error) {
 	a.Home = "/"
 	return a.Start(c)
 }
 
-// resetSignals makes sure that no child ignores a signal because whoever started
-// the node had it do so: nohup, and a script's &. What the node hears is the
-// default again in its children.
+// resetSignals keeps children from inheriting signals that the node was started to ignore, as by
+// nohup or a script's &. It makes the node catch them, because exec resets a caught signal to its
+// default action.
 func resetSignals() {
 	for _, s := range []os.Signal{unix.SIGHUP, unix.SIGINT} {
 		if signal.Ignored(s) {
-			signal.Notify(make(chan os.Signal, 1), s) // and nobody listens
+			signal.Notify(make(chan os.Signal, 1), s) // the channel is never read
 		}
 	}
 }
