@@ -204,7 +204,8 @@ func (h *Hub) readPackets(ctx context.Context) error {
 	}
 }
 
-// routePacket delivers a packet to its path, handles a reset, or replies to an unknown tag with one.
+// routePacket delivers a packet to its path, handles a reset, or replies to an unknown tag with
+// one.
 func (h *Hub) routePacket(t tag, data []byte, from netip.AddrPort) {
 	h.mu.Lock()
 	p := h.paths[t]

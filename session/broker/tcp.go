@@ -99,7 +99,8 @@ func newTCPCarrier(cert certificate, peerFingerprint [sha256.Size]byte, silence 
 func (c *tcpCarrier) connect(ctx context.Context) (channel, error) {
 	select {
 	case a := <-c.streamQueue:
-		// The handshake briefly outlives ctx, so that a session ended just now still gets its reason.
+		// The handshake briefly outlives ctx, so that a session ended just now still gets its
+		// reason.
 		handshake, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(quickCloseTimeout, cancel) })()
