@@ -2,24 +2,25 @@
 
 package detach
 
-// Files runs f: here every process sees the same files.
+// Files just runs f, because every process on this system sees the same file system.
 func Files(f func() error) error { return f() }
 
-// Writable has no mounts to compare here.
+// Writable always returns true, because a service has no mounts of its own on this system.
 func Writable(string) (bool, error) { return true, nil }
 
-// Programs are those of a session.
+// Programs identifies a session's processes. On Linux they are moved out of the node's service,
+// into a systemd scope with the name Scope and the description Says.
 type Programs struct {
 	Scope, Says string
 	Leader      int
 	Mark        string
 }
 
-// Leave does nothing: no service manager here ends more than the node.
+// Leave does nothing, because this system's service manager stops only the node itself.
 func (Programs) Leave() error { return nil }
 
-// Self does nothing, as Leave.
+// Self does nothing, for the same reason as Leave.
 func Self(string) error { return nil }
 
-// Confine does nothing, as Leave.
+// Confine does nothing, for the same reason as Leave.
 func Confine(int, string, string, int) error { return nil }

@@ -17,51 +17,54 @@ import (
 )
 
 const (
-	// settle is how long programs run before they are moved: most commands are
-	// over by then, and systemd is not asked, and logs nothing, for them.
-	settle = 100 * time.Millisecond
-	// rounds bounds the looking for what was started while others were moved.
-	rounds = 5
-	// patience is for systemd's answer.
-	patience = 5 * time.Second
-	// ending is how long programs get when the machine shuts down.
-	ending = 10 * time.Second
+	// moveDelay is how long programs run before they are moved. Most commands have finished by
+	// then, and so cause no request to systemd and no entry in its log.
+	moveDelay = 100 * time.Millisecond
+	// maxRounds limits the searches for processes that started while others were being moved.
+	maxRounds = 5
+	// systemdTimeout limits each wait for systemd.
+	systemdTimeout = 5 * time.Second
+	// stopTimeout is how long programs get to exit when the machine shuts down.
+	stopTimeout = 10 * time.Second
 )
 
-// manager is where systemd answers root, also without a message bus.
-const manager = "/run/systemd/private"
+// systemdSocket is where root reaches systemd, even without a message bus.
+const systemdSocket = "/run/systemd/private"
 
-// Programs are those of a session.
+// Programs identifies the processes of one session, so that they can be moved to a systemd scope.
 type Programs struct {
-	// Scope is the unit's name without ".scope", Says its description.
+	// Scope is the unit's name without ".scope", and Says is its description.
 	Scope, Says string
-	// Leader leads their session (setsid(2)); 0 where they have none of their own.
+	// Leader is the PID of their session leader (setsid(2)), or 0 if they have no session of their
+	// own.
 	Leader int
 	// Mark is a variable in their environment, as NAME=value.
 	Mark string
 }
 
-// Leave moves the programs from the control group of this process's service to
-// a scope of their own (systemd.scope(5)), so that they live on when the
-// service ends. It takes a moment, and returns once none is left behind. Where
-// this process is no service of systemd's, or not root, it does nothing.
+// Leave moves the programs from the control group of this process's service to a scope of their own
+// (systemd.scope(5)), so that they survive the end of the service. It takes a moment, and returns
+// once no program is left behind. It does nothing unless this process is a systemd service that
+// runs as root.
 func (p Programs) Leave() error {
 	group := serviceGroup()
 	if group == "" || os.Geteuid() != 0 {
 		return nil
 	}
-	for round := 1; round <= rounds; round++ {
-		<-time.After(settle)
+
+	for round := 1; round <= maxRounds; round++ {
+		<-time.After(moveDelay)
 		list, err := os.ReadFile(group)
 		if err != nil {
 			return fmt.Errorf("list the service's processes: %w", err)
 		}
-		pids := p.among(strings.Fields(string(list)))
+		pids := p.filterPIDs(strings.Fields(string(list)))
 		if len(pids) == 0 {
 			return nil
 		}
+
 		name := p.Scope
-		if round > 1 { // started meanwhile, by one that was moved a moment later
+		if round > 1 { // these were started just before their parent was moved
 			name += "-" + strconv.Itoa(round)
 		}
 		if err := startScope(name+".scope", p.Says, pids); err != nil {
@@ -71,22 +74,24 @@ func (p Programs) Leave() error {
 	return nil
 }
 
-// ownScope starts the name of the scope that Self makes.
-const ownScope = "warren-holder-"
+// ownScopePrefix begins the name of the scope that Self makes.
+const ownScopePrefix = "warren-holder-"
 
 // Self moves this process out of its service as Leave moves programs, and waits
 // for that. Leave then moves programs out of the new scope.
-func Self(says string) error {
+func Self(description string) error {
 	before := serviceGroup()
 	if before == "" || os.Geteuid() != 0 {
 		return nil
 	}
+
 	pid := os.Getpid()
-	if err := startScope(ownScope+strconv.Itoa(pid)+".scope", says, []uint32{uint32(pid)}); err != nil {
+	if err := startScope(ownScopePrefix+strconv.Itoa(pid)+".scope", description, []uint32{uint32(pid)}); err != nil {
 		return err
 	}
-	for began := time.Now(); serviceGroup() == before; <-time.After(settle / 20) {
-		if time.Since(began) > patience {
+
+	for began := time.Now(); serviceGroup() == before; <-time.After(moveDelay / 20) {
+		if time.Since(began) > systemdTimeout {
 			return errors.New("systemd has not moved this process")
 		}
 	}
@@ -96,14 +101,16 @@ func Self(says string) error {
 // Confine moves one process out of this process's service into a scope with a limit
 // of tasks, and waits for that. Its later children are in the scope too. Like Leave it
 // does nothing outside a service.
-func Confine(pid int, scope, says string, tasks int) error {
+func Confine(pid int, scope, description string, tasks int) error {
 	if serviceGroup() == "" || os.Geteuid() != 0 {
 		return nil
 	}
-	if err := startScope(scope+".scope", says, []uint32{uint32(pid)}, property{"TasksMax", dbus.MakeVariant(uint64(tasks))}); err != nil {
+
+	if err := startScope(scope+".scope", description, []uint32{uint32(pid)}, property{"TasksMax", dbus.MakeVariant(uint64(tasks))}); err != nil {
 		return err
 	}
-	for began := time.Now(); time.Since(began) < patience; <-time.After(time.Millisecond) {
+
+	for began := time.Now(); time.Since(began) < systemdTimeout; <-time.After(time.Millisecond) {
 		if groups, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup"); err != nil || bytes.Contains(groups, []byte(scope)) {
 			return err
 		}
@@ -111,15 +118,16 @@ func Confine(pid int, scope, says string, tasks int) error {
 	return errors.New("systemd has not moved the process")
 }
 
-// among gives those of the numbers that are of the programs.
-func (p Programs) among(numbers []string) (out []uint32) {
+// filterPIDs returns the process IDs among numbers that belong to the programs.
+func (p Programs) filterPIDs(numbers []string) (out []uint32) {
 	for _, number := range numbers {
 		pid, err := strconv.Atoi(number)
 		if err != nil || pid == os.Getpid() {
 			continue
 		}
-		// A daemon has a session of its own, and may have dropped its environment,
-		// hardly both within a moment.
+
+		// Match by session or by Mark. A daemon may start its own session or drop its environment,
+		// but hardly does both within a moment.
 		leader, err := unix.Getsid(pid)
 		if err != nil {
 			continue // it has ended
@@ -135,25 +143,26 @@ func (p Programs) among(numbers []string) (out []uint32) {
 	return out
 }
 
-// serviceGroup is the file that lists the processes in the control group of
-// this process's service, or of the scope that Self made; else it is empty.
+// serviceGroup returns the file that lists the processes in the control group of this process's
+// service, or of the scope that Self made. It returns "" in any other control group.
 func serviceGroup() string {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return ""
 	}
+
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"} {
 		file := path.Join(root, groupOf(string(text)), "cgroup.procs")
 		unit := path.Base(path.Dir(file))
-		if _, err := os.Stat(file); err == nil && (strings.HasSuffix(unit, ".service") || strings.HasPrefix(unit, ownScope)) {
+		if _, err := os.Stat(file); err == nil && (strings.HasSuffix(unit, ".service") || strings.HasPrefix(unit, ownScopePrefix)) {
 			return file
 		}
 	}
 	return ""
 }
 
-// groupOf finds systemd's group in the text of /proc/PID/cgroup (cgroups(7)):
-// that of its own hierarchy, else that of the unified one.
+// groupOf finds systemd's control group in the text of /proc/PID/cgroup (cgroups(7)). It prefers
+// systemd's own hierarchy to the unified hierarchy.
 func groupOf(text string) (group string) {
 	for line := range strings.Lines(text) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3)
@@ -168,7 +177,7 @@ func groupOf(text string) (group string) {
 	return group
 }
 
-// property is one of a unit.
+// property is a property of a systemd unit.
 type property struct {
 	Name  string
 	Value dbus.Variant
@@ -176,15 +185,17 @@ type property struct {
 
 // startScope asks systemd for a scope around processes
 // (org.freedesktop.systemd1(5)).
-func startScope(name, says string, pids []uint32, more ...property) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func startScope(name, description string, pids []uint32, more ...property) error {
+	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout)
 	defer cancel()
+
 	var dialer net.Dialer
-	raw, err := dialer.DialContext(ctx, "unix", manager)
+	raw, err := dialer.DialContext(ctx, "unix", systemdSocket)
 	if err != nil {
 		return fmt.Errorf("ask systemd: %w", err)
 	}
-	_ = raw.SetDeadline(time.Now().Add(patience))
+	_ = raw.SetDeadline(time.Now().Add(systemdTimeout))
+
 	c, err := dbus.DialUnix(raw.(*net.UnixConn))
 	if err != nil {
 		return errors.Join(fmt.Errorf("ask systemd: %w", err), raw.Close())
@@ -193,18 +204,20 @@ func startScope(name, says string, pids []uint32, more ...property) error {
 	if err := c.Auth([]dbus.Auth{dbus.AuthExternal(strconv.Itoa(os.Geteuid()))}); err != nil {
 		return fmt.Errorf("ask systemd: %w", err)
 	}
+
 	type unit struct {
 		Name       string
 		Properties []property
 	}
 	properties := []property{
-		{"Description", dbus.MakeVariant(says)},
+		{"Description", dbus.MakeVariant(description)},
 		{"PIDs", dbus.MakeVariant(pids)},
 		{"CollectMode", dbus.MakeVariant("inactive-or-failed")},
-		// Login shells end by a hang-up only.
+		// Login shells exit only on SIGHUP.
 		{"SendSIGHUP", dbus.MakeVariant(true)},
-		{"TimeoutStopUSec", dbus.MakeVariant(uint64(ending.Microseconds()))},
+		{"TimeoutStopUSec", dbus.MakeVariant(uint64(stopTimeout.Microseconds()))},
 	}
+
 	call := c.Object("org.freedesktop.systemd1", "/org/freedesktop/systemd1").CallWithContext(ctx,
 		"org.freedesktop.systemd1.Manager.StartTransientUnit", 0, name, "fail", append(properties, more...), []unit{})
 	if call.Err != nil {

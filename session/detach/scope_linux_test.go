@@ -47,7 +47,7 @@ func TestAmong(t *testing.T) {
 	for _, pid := range []int{os.Getpid(), leader, daemon, foreign, longer, 1 << 30} {
 		numbers = append(numbers, strconv.Itoa(pid))
 	}
-	got := Programs{Leader: leader, Mark: mark}.among(append(numbers, "x"))
+	got := Programs{Leader: leader, Mark: mark}.filterPIDs(append(numbers, "x"))
 	if want := []uint32{uint32(leader), uint32(daemon)}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v of %v", got, want, numbers)
 	}
