@@ -93,7 +93,8 @@ func serveSFTP(ctx context.Context, s session.Stream, h *helper) error {
 	})
 	copying.Go(func() {
 		if copyUntilError(technician, h.conn) == nil {
-			// The technician is gone. Drain the helper until the other goroutine has read the reason.
+			// The technician is gone. Drain the helper until the other goroutine has read the
+			// reason.
 			_ = copyUntilError(io.Discard, h.conn)
 		}
 		if err := h.waitForExit(ctx); err != nil {
