@@ -17,8 +17,9 @@ type Copy struct {
 	Job
 	// Progress is called from Run several times a second. It may be nil.
 	Progress func(Status)
-	// Earlier, unless it is nil, holds the names that other copies of the same command have put into
-	// the target folder. Those entries are not replaced, and Result.Taken lists this copy's names.
+	// Earlier, unless it is nil, holds the names that other copies of the same command have put
+	// into the target folder. Those entries are not replaced, and Result.Taken lists this copy's
+	// names.
 	Earlier Names
 
 	placement placement

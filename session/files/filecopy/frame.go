@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// frameType is the first byte of a frame of the copy protocol. It is followed by a 32-bit big-endian
-// length, and by the fields listed below. Numbers are varints, and strings are prefixed with their
-// length. Readers ignore additional fields.
+// frameType is the first byte of a frame of the copy protocol. It is followed by a 32-bit
+// big-endian length, and by the fields listed below. Numbers are varints, and strings are prefixed
+// with their length. Readers ignore additional fields.
 type frameType byte
 
 const (

@@ -18,8 +18,8 @@ func nextData(f io.Seeker, offset int64) int64 {
 		return offset
 	}
 
-	// Confirm the hole. The digest skips the same blocks, so a wrong result would go unnoticed, and a
-	// shared folder may pass on the results of a Mac, whose SEEK_DATA jumps over data.
+	// Confirm the hole. The digest skips the same blocks, so a wrong result would go unnoticed, and
+	// a shared folder may pass on the results of a Mac, whose SEEK_DATA jumps over data.
 	if hole, err := f.Seek(offset, unix.SEEK_HOLE); err != nil || hole != offset {
 		return offset
 	}

@@ -70,7 +70,8 @@ func (r *receiver) handleOffer(ctx context.Context, parent *incomingFolder, name
 	}
 }
 
-// findPart looks for an earlier attempt's partial file, and offers to resume after its whole blocks.
+// findPart looks for an earlier attempt's partial file, and offers to resume after its whole
+// blocks.
 func (r *receiver) findPart(ctx context.Context, f *incomingFile, size int64) {
 	p := resumePartial(ctx, f.parent.dir, f.name)
 	if p == nil {
@@ -85,8 +86,8 @@ func (r *receiver) findPart(ctx context.Context, f *incomingFile, size int64) {
 	r.resumable++
 }
 
-// answerWithPrefix hashes the first length bytes of file, and makes them the answer to f's offer. It
-// reports whether they could be read.
+// answerWithPrefix hashes the first length bytes of file, and makes them the answer to f's offer.
+// It reports whether they could be read.
 func (r *receiver) answerWithPrefix(ctx context.Context, f *incomingFile, state targetState, file blockReader, length int64) bool {
 	f.digest = r.emptyDigest
 	ok := file.hashPrefix(ctx, &f.digest, length)

@@ -55,8 +55,8 @@ func (r *receiver) checkFileOver(old entry, origin fileIDs) error {
 	return nil
 }
 
-// checkLinkOver checks that a link may replace old. It refuses to replace the source link itself, or
-// the file that the link points to, either at the source or from its new place.
+// checkLinkOver checks that a link may replace old. It refuses to replace the source link itself,
+// or the file that the link points to, either at the source or from its new place.
 func (r *receiver) checkLinkOver(old entry, target string, origin fileIDs) error {
 	switch {
 	case r.isOrigin(old.info, origin) && isLink(old.info):

@@ -268,8 +268,8 @@ func (s *sender) drainQueue(ctx context.Context) {
 	}
 }
 
-// sendNextQueued takes the head of the queue. It closes a folder, or waits for the answer to a file's
-// offer and sends the file.
+// sendNextQueued takes the head of the queue. It closes a folder, or waits for the answer to a
+// file's offer and sends the file.
 func (s *sender) sendNextQueued(ctx context.Context) {
 	e := s.queue[0]
 	s.queue = s.queue[1:]

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// noFollow is not FILE_FLAG_OPEN_REPARSE_POINT, which would also bypass the driver that supplies
-	// the contents of a cloud placeholder or a deduplicated file. openRegular detects links instead.
+	// noFollow is not FILE_FLAG_OPEN_REPARSE_POINT, which would also bypass the driver that
+	// supplies the contents of a cloud placeholder or a deduplicated file. openRegular detects
+	// links instead.
 	noFollow = 0
 	noBlock  = 0
 )
@@ -29,8 +30,8 @@ var (
 	errRemoteLink = causeError{Invalid, "is a link to another machine or to a device"}
 )
 
-// On Windows a copy preserves neither holes nor the times of links. A FileInfo has no owner here, so
-// isPrivate checks the open file instead.
+// On Windows a copy preserves neither holes nor the times of links. A FileInfo has no owner here,
+// so isPrivate checks the open file instead.
 
 func isSparse(fs.FileInfo) bool               { return false }
 func isOwn(fs.FileInfo) bool                  { return true }
