@@ -7,8 +7,8 @@
 // block.
 //
 // Requests take effect, and are answered, in the order sent. A handle refers to the open file, and
-// is never reused. A path reaches the kernel as it was written. A malformed request changes nothing.
-// The kernel checks every access, so the caller must run as the user whose rights apply.
+// is never reused. A path reaches the kernel as it was written. A malformed request changes
+// nothing. The kernel checks every access, so the caller must run as the user whose rights apply.
 //
 // It answers as OpenSSH's sftp-server does, with these exceptions:
 //   - It opens regular files only, and never gives a file a setuid or setgid bit.
