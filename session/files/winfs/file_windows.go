@@ -27,8 +27,8 @@ func InUse(err error) bool {
 func Patiently(f func() error) error { return retry.While(inUseTimeout, f, InUse) }
 
 // Replace retries a rename while the file that it replaces is in use. Windows reports that as
-// "access denied", like a lack of permission. mayDelete, which calls MayDelete on the replaced file,
-// tells the two apart.
+// "access denied", like a lack of permission. mayDelete, which calls MayDelete on the replaced
+// file, tells the two apart.
 func Replace(rename, mayDelete func() error) error {
 	isInUse := func(err error) bool {
 		if !errors.Is(err, windows.ERROR_ACCESS_DENIED) {

@@ -49,8 +49,8 @@ func HasDrive(path string) bool {
 	return isLetter && (len(path) == 2 || path[2] == '/')
 }
 
-// Path converts a path with slashes to the form that Windows understands. SFTP's /C:/x becomes C:/x,
-// and C: becomes the root of that drive. Path refuses the device namespaces //./ and //?/.
+// Path converts a path with slashes to the form that Windows understands. SFTP's /C:/x becomes
+// C:/x, and C: becomes the root of that drive. Path refuses the device namespaces //./ and //?/.
 func Path(path string) (string, error) {
 	if rest, rooted := strings.CutPrefix(path, "/"); rooted && HasDrive(rest) {
 		path = rest
