@@ -5,12 +5,12 @@ import (
 	"sync"
 )
 
-// maxNotes bounds the destinations and refusals that one session names.
+// maxNotes limits the destinations and refusals that one session writes to the audit log.
 const maxNotes = 32
 
-// audit tells the audit log what a session forwards: each destination once, and
-// at the end how many connections there were.
-type audit struct {
+// auditor writes what a session forwards to the audit log: each destination once, and at the end
+// the number of connections.
+type auditor struct {
 	note     func(string)
 	protocol string
 
@@ -19,24 +19,29 @@ type audit struct {
 	connections, failed, unlisted int
 }
 
-func newAudit(note func(string), udp bool) *audit {
+func newAuditor(note func(string), udp bool) *auditor {
 	if note == nil {
 		note = func(string) {}
 	}
-	return &audit{note: note, protocol: Protocol(udp), noted: map[string]bool{}}
+	return &auditor{note: note, protocol: Protocol(udp), noted: map[string]bool{}}
 }
 
-func (a *audit) destination(to Address) { a.once(fmt.Sprintf("forwarding to %s/%s", to, a.protocol)) }
-
-func (a *audit) listening(at Address) { a.once(fmt.Sprintf("listening on %s/%s", at, a.protocol)) }
-
-func (a *audit) refused(at Address, why error) {
-	a.once(fmt.Sprintf("refused %s/%s: %v", at, a.protocol, why))
+func (a *auditor) noteDestination(to Address) {
+	a.noteOnce(fmt.Sprintf("forwarding to %s/%s", to, a.protocol))
 }
 
-func (a *audit) once(what string) {
+func (a *auditor) noteListening(at Address) {
+	a.noteOnce(fmt.Sprintf("listening on %s/%s", at, a.protocol))
+}
+
+func (a *auditor) noteRefusal(at Address, why error) {
+	a.noteOnce(fmt.Sprintf("refused %s/%s: %v", at, a.protocol, why))
+}
+
+func (a *auditor) noteOnce(what string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	switch {
 	case a.noted[what]:
 	case len(a.noted) == maxNotes:
@@ -47,18 +52,19 @@ func (a *audit) once(what string) {
 	}
 }
 
-// count adds a connection, which failed if err is not nil.
-func (a *audit) count(err error) {
+// countConnection adds a connection, which failed if err is not nil.
+func (a *auditor) countConnection(err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.connections++
 	if err != nil {
 		a.failed++
 	}
 }
 
-// summary is called when all connections have ended.
-func (a *audit) summary() string {
+// summaryText returns the totals. It takes no lock, so call it after all connections have ended.
+func (a *auditor) summaryText() string {
 	what := fmt.Sprintf("connections: %d, failed: %d", a.connections, a.failed)
 	if a.unlisted > 0 {
 		what += fmt.Sprintf(", to destinations not listed: %d", a.unlisted)

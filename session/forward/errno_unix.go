@@ -4,6 +4,7 @@ package forward
 
 import "syscall"
 
+// This system's numbers for the socket errors that a forward tells apart.
 const (
 	errRefused   = syscall.ECONNREFUSED
 	errInUse     = syscall.EADDRINUSE

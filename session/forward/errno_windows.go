@@ -2,6 +2,7 @@ package forward
 
 import "golang.org/x/sys/windows"
 
+// This system's numbers for the socket errors that a forward tells apart.
 const (
 	errRefused   = windows.WSAECONNREFUSED
 	errInUse     = windows.WSAEADDRINUSE

@@ -6,11 +6,11 @@ import (
 	"net"
 )
 
-// Failure is why a machine could not connect or listen. The numbers cross the
-// wire, so the list only grows.
+// Failure is the reason why a machine could not connect or listen. The numbers are part of the
+// protocol, so new failures must be added at the end.
 type Failure uint8
 
-// The failures. One that a node does not know reads as Failed.
+// The failures. An unknown number has the same message as Failed.
 const (
 	Failed Failure = iota + 1
 	NotGranted
@@ -56,7 +56,7 @@ func (f Failure) Error() string {
 	}
 }
 
-// FailureOf classifies an error of dialling or listening. It is 0 for nil.
+// FailureOf classifies an error of dialling or listening. It returns 0 for nil.
 func FailureOf(err error) Failure {
 	var (
 		known  Failure
@@ -64,6 +64,7 @@ func FailureOf(err error) Failure {
 		op     *net.OpError
 		timed  net.Error
 	)
+
 	switch {
 	case err == nil:
 		return 0

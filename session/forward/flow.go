@@ -23,32 +23,33 @@ const (
 
 	maxDatagram = math.MaxUint16
 	lengthSize  = 2
-	// What a source may have waiting; more is dropped, as by a full socket.
-	queueLength, queueBytes = 512, 256 << 10
+	// The limits of one source's queue. Further datagrams are dropped, as by a full socket.
+	queueLength = 512
+	queueBytes  = 256 << 10
 )
 
-// flow is the datagrams of one pair of ports as a stream of frames, each a length
-// and a datagram, so that it can be joined with a side connection.
+// flow presents the UDP datagrams between one pair of ports as a byte stream, in which each
+// datagram is prefixed with its length, so that a TCP connection can carry them.
 type flow struct {
 	receive func() ([]byte, error) // valid until the next call
 	send    func([]byte)           // may lose the datagram
 	end     func()                 // wakes receive
 
-	idle    *time.Timer
-	used    atomic.Int64 // Unix nanoseconds
-	in, out bytes.Buffer
+	idle     *time.Timer
+	lastUsed atomic.Int64 // Unix nanoseconds
+	in, out  bytes.Buffer
 }
 
 func newFlow(receive func() ([]byte, error), send func([]byte), end func()) *flow {
 	end = sync.OnceFunc(end)
 	f := &flow{receive: receive, send: send, end: end, idle: time.AfterFunc(flowIdle, end)}
-	f.touch()
+	f.markActive()
 	return f
 }
 
-func (f *flow) touch() {
+func (f *flow) markActive() {
 	f.idle.Reset(flowIdle)
-	f.used.Store(time.Now().UnixNano())
+	f.lastUsed.Store(time.Now().UnixNano())
 }
 
 func (f *flow) Read(p []byte) (int, error) {
@@ -57,7 +58,8 @@ func (f *flow) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		f.touch()
+
+		f.markActive()
 		f.in.Write(binary.BigEndian.AppendUint16(f.in.AvailableBuffer(), uint16(len(datagram))))
 		f.in.Write(datagram)
 	}
@@ -71,7 +73,8 @@ func (f *flow) Write(p []byte) (int, error) {
 		if f.out.Len() < size {
 			break
 		}
-		f.touch()
+
+		f.markActive()
 		f.send(f.out.Next(size)[lengthSize:])
 	}
 	return len(p), nil
@@ -86,8 +89,8 @@ func (f *flow) Close() error {
 	return nil
 }
 
-// connectedFlow is the flow of a connected socket. Such a socket reports at the
-// next call that an earlier datagram found the port closed; the flow goes on.
+// connectedFlow returns the flow of a connected UDP socket. If a datagram finds the port closed,
+// such a socket reports that on the next call. The flow ignores this error and continues.
 func connectedFlow(c net.Conn) io.ReadWriteCloser {
 	buffer := make([]byte, maxDatagram)
 	receive := func() ([]byte, error) {
@@ -97,6 +100,7 @@ func connectedFlow(c net.Conn) io.ReadWriteCloser {
 			}
 		}
 	}
+
 	send := func(datagram []byte) {
 		if _, err := c.Write(datagram); errors.Is(err, errRefused) {
 			_, _ = c.Write(datagram)
@@ -108,7 +112,7 @@ func connectedFlow(c net.Conn) io.ReadWriteCloser {
 // flowTable sorts the datagrams that a Listener receives by their source, and by the
 // address that they were sent to.
 type flowTable struct {
-	start Handler // of a new flow; does not block
+	start Handler // serves a new flow; does not block
 
 	mu      sync.Mutex
 	sources map[pktinfo.Path]*source
@@ -121,22 +125,24 @@ type source struct {
 	queued atomic.Int64 // bytes
 }
 
-// receive reads one datagram and queues it for its flow.
-func (t *flowTable) receive(socket *pktinfo.Socket, buffer []byte) error {
+// dispatchDatagram reads one datagram and queues it for its flow.
+func (t *flowTable) dispatchDatagram(socket *pktinfo.Socket, buffer []byte) error {
 	n, from, err := socket.Receive(buffer)
 	if err != nil {
 		return err
 	}
+
 	t.mu.Lock()
 	s := t.sources[from]
 	t.mu.Unlock()
 	if s == nil {
-		if stalest := t.surplus(); stalest != nil {
+		if stalest := t.flowToEvict(); stalest != nil {
 			_ = stalest.Close()
 		}
-		s = t.add(socket, from)
+		s = t.addFlow(socket, from)
 		t.start(s, from.Remote)
 	}
+
 	if s.queued.Load()+int64(n) <= queueBytes {
 		select {
 		case s.queue <- bytes.Clone(buffer[:n]):
@@ -147,24 +153,26 @@ func (t *flowTable) receive(socket *pktinfo.Socket, buffer []byte) error {
 	return nil
 }
 
-// surplus is the flow that has to make room for a new one, or nil.
-func (t *flowTable) surplus() (stalest *source) {
+// flowToEvict returns the flow that has been idle longest if the table is full, and otherwise nil.
+func (t *flowTable) flowToEvict() (stalest *source) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.sources) < MaxFlows {
 		return nil
 	}
+
 	for _, s := range t.sources {
-		if stalest == nil || s.used.Load() < stalest.used.Load() {
+		if stalest == nil || s.lastUsed.Load() < stalest.lastUsed.Load() {
 			stalest = s
 		}
 	}
 	return stalest
 }
 
-func (t *flowTable) add(socket *pktinfo.Socket, from pktinfo.Path) *source {
+func (t *flowTable) addFlow(socket *pktinfo.Socket, from pktinfo.Path) *source {
 	s := &source{queue: make(chan []byte, queueLength)}
 	ended := make(chan struct{})
+
 	receive := func() ([]byte, error) {
 		select {
 		case datagram := <-s.queue:
@@ -181,6 +189,7 @@ func (t *flowTable) add(socket *pktinfo.Socket, from pktinfo.Path) *source {
 		defer t.mu.Unlock()
 		delete(t.sources, from)
 	})
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sources[from] = s

@@ -15,10 +15,11 @@ import (
 	"warren/session/account"
 )
 
-// Kind serves forwards on a device.
+// Kind serves port forwards on a device. Each forwarded connection is carried by a side connection,
+// which is an extra TCP connection of the session.
 type Kind struct {
 	network Network
-	virtual func(netip.Addr) netip.Addr // for hosts only
+	virtual func(netip.Addr) netip.Addr // maps an adopted host's LAN address to its mesh address
 
 	mu        sync.Mutex
 	listeners map[listenerKey]*Listener
@@ -43,15 +44,15 @@ func (*Kind) Admit(r session.Request) error {
 	return account.CheckOpen(r)
 }
 
-// served is one forward on the device.
-type served struct {
+// deviceForward is the device's state of one forward.
+type deviceForward struct {
 	Request
 	kind    *Kind
 	granted session.Request
-	audit   *audit
+	audit   *auditor
 
-	sending sync.Mutex
-	stream  session.Stream
+	sendMu sync.Mutex
+	stream session.Stream
 }
 
 // Serve implements session.Kind.
@@ -63,31 +64,33 @@ func (k *Kind) Serve(ctx context.Context, stream session.Stream, r session.Reque
 	if r.Accept == nil {
 		return &session.EndError{Reason: "forwards need a session over TCP"}
 	}
-	s := &served{Request: request, kind: k, granted: r, stream: stream, audit: newAudit(r.Note, request.UDP)}
+
+	s := &deviceForward{Request: request, kind: k, granted: r, stream: stream, audit: newAuditor(r.Note, request.UDP)}
 	if r.Summary != nil {
-		defer func() { r.Summary(s.audit.summary()) }()
+		defer func() { r.Summary(s.audit.summaryText()) }()
 	}
-	work := session.Work{Run: s.dialAll, Take: takeNothing}
+
+	work := session.Work{Run: s.dialAll, Take: rejectMessages}
 	if s.Listen && r.Host != nil {
-		return s.refuse(ctx, HostOnly)
+		return s.sendRefusal(ctx, HostOnly)
 	}
 	if s.Listen {
-		work.Run = s.listen
+		work.Run = s.serveListener
 	}
 	return work.Serve(ctx, stream)
 }
 
-func takeNothing(context.Context, []byte) error {
+func rejectMessages(context.Context, []byte) error {
 	return fmt.Errorf("%w: a forward takes no messages", session.ErrInvalid)
 }
 
-func (s *served) send(ctx context.Context, m proto.Message) error {
-	s.sending.Lock()
-	defer s.sending.Unlock()
-	return send(ctx, s.stream, m)
+func (f *deviceForward) sendMessage(ctx context.Context, m proto.Message) error {
+	f.sendMu.Lock()
+	defer f.sendMu.Unlock()
+	return sendVersioned(ctx, f.stream, m)
 }
 
-func send(ctx context.Context, stream session.Stream, m proto.Message) error {
+func sendVersioned(ctx context.Context, stream session.Stream, m proto.Message) error {
 	// A stream has no empty messages, so a version goes first.
 	message, err := proto.MarshalOptions{}.MarshalAppend([]byte{version}, m)
 	if err != nil {
@@ -96,62 +99,70 @@ func send(ctx context.Context, stream session.Stream, m proto.Message) error {
 	return stream.Send(ctx, message)
 }
 
-// refuse answers a request that cannot be served.
-func (s *served) refuse(ctx context.Context, why error) error {
-	s.audit.refused(s.Address, why)
-	return s.send(ctx, &warrenv1.ForwardReply{Failure: uint32(FailureOf(why))})
+// sendRefusal answers a request that cannot be served.
+func (f *deviceForward) sendRefusal(ctx context.Context, why error) error {
+	f.audit.noteRefusal(f.Address, why)
+	return f.sendMessage(ctx, &warrenv1.ForwardReply{Failure: uint32(FailureOf(why))})
 }
 
-// accept serves side connections until the session ends.
-func (s *served) accept(ctx context.Context, handle func(side session.Conn, label string)) error {
+// acceptSideConns passes side connections to handle until the session ends.
+func (f *deviceForward) acceptSideConns(ctx context.Context, handle func(side session.Conn, label string)) error {
 	var handlers errgroup.Group
 	handlers.SetLimit(maxSideConnections)
+
 	for {
-		side, label, err := s.granted.Accept(ctx)
+		side, label, err := f.granted.Accept(ctx)
 		if err != nil {
-			<-ctx.Done() // the stream tells why the session has ended
+			<-ctx.Done() // the stream reports why the session has ended
 			return handlers.Wait()
 		}
-		if !handlers.TryGo(func() error {
+
+		started := handlers.TryGo(func() error {
 			handle(side, string(label))
 			return nil
-		}) {
+		})
+		if !started {
 			_, _ = side.Write([]byte{byte(TooMany)})
 			_ = side.Close()
 		}
 	}
 }
 
-// permits checks a destination as far as that takes no lookup, and gives what to dial.
-func (s *served) permits(to Address) (_ Address, err error) {
-	if host := s.granted.Host; host != nil {
-		if to, err = s.kind.onHost(host, to); err != nil {
+// checkDestination checks a destination as far as possible without a DNS lookup, and returns the
+// address to dial.
+func (f *deviceForward) checkDestination(to Address) (_ Address, err error) {
+	if host := f.granted.Host; host != nil {
+		if to, err = f.kind.resolveOnHost(host, to); err != nil {
 			return to, err
 		}
 	}
-	if !s.granted.Rights.Ports.Contains(s.UDP, to.Port) {
+
+	if !f.granted.Rights.Ports.Contains(f.UDP, to.Port) {
 		return to, NotGranted
 	}
-	return to, s.kind.network.Check(s.UDP, to)
+	return to, f.kind.network.Check(f.UDP, to)
 }
 
 // dialAll connects each side connection to its destination.
-func (s *served) dialAll(ctx context.Context) error {
-	if !s.dynamic() {
-		to, err := s.permits(s.Address)
+func (f *deviceForward) dialAll(ctx context.Context) error {
+	if !f.isDynamic() {
+		to, err := f.checkDestination(f.Address)
 		if err != nil {
-			return s.refuse(ctx, err)
+			return f.sendRefusal(ctx, err)
 		}
-		s.audit.destination(to)
+		f.audit.noteDestination(to)
 	}
-	if err := s.send(ctx, &warrenv1.ForwardReply{}); err != nil {
+
+	if err := f.sendMessage(ctx, &warrenv1.ForwardReply{}); err != nil {
 		return err
 	}
-	return s.accept(ctx, func(side session.Conn, label string) {
+
+	return f.acceptSideConns(ctx, func(side session.Conn, label string) {
 		defer side.Close()
 		defer context.AfterFunc(ctx, func() { session.Reset(side) })()
-		target, err := s.dial(ctx, label)
-		s.audit.count(err)
+
+		target, err := f.dialLabel(ctx, label)
+		f.audit.countConnection(err)
 		_, _ = side.Write([]byte{byte(FailureOf(err))}) // Join notices a broken connection
 		if err == nil {
 			_ = session.Join(target, side)
@@ -159,16 +170,19 @@ func (s *served) dialAll(ctx context.Context) error {
 	})
 }
 
-func (s *served) dial(ctx context.Context, label string) (io.ReadWriteCloser, error) {
+func (f *deviceForward) dialLabel(ctx context.Context, label string) (io.ReadWriteCloser, error) {
 	to, ok := ParseTarget(label)
-	if !ok || !s.dynamic() && to != s.Address {
+	isRequested := f.isDynamic() || to == f.Address
+	if !ok || !isRequested {
 		return nil, NotGranted
 	}
-	to, err := s.permits(to)
+
+	to, err := f.checkDestination(to)
 	if err != nil {
-		s.audit.refused(to, err)
+		f.audit.noteRefusal(to, err)
 		return nil, err
 	}
-	s.audit.destination(to)
-	return s.kind.network.Dial(ctx, s.UDP, to)
+
+	f.audit.noteDestination(to)
+	return f.kind.network.Dial(ctx, f.UDP, to)
 }

@@ -179,8 +179,8 @@ func TestHostileDevice(t *testing.T) {
 	says := func(m proto.Message) *Client {
 		near, far, _ := sessiontest.Pipe()
 		go func() {
-			s := &served{stream: far}
-			_ = errors.Join(s.send(t.Context(), &warrenv1.ForwardReply{Port: 1}), s.send(t.Context(), m), far.Close())
+			s := &deviceForward{stream: far}
+			_ = errors.Join(s.sendMessage(t.Context(), &warrenv1.ForwardReply{Port: 1}), s.sendMessage(t.Context(), m), far.Close())
 		}()
 		c, err := Start(t.Context(), technician{near, func(context.Context, []byte) (session.Conn, error) {
 			t.Error("the device got a connection")
@@ -228,7 +228,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add(payload(Request{Listen: true, Address: Address{Host: "*"}, Token: "t"}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := parseRequest(b)
-		if err != nil || r.Listen || r.dynamic() {
+		if err != nil || r.Listen || r.isDynamic() {
 			return
 		}
 		if again, ok := ParseTarget(r.Address.String()); !ok || again != r.Address {

@@ -18,9 +18,9 @@ import (
 const (
 	// MaxConnections bounds the open TCP connections of one forward.
 	MaxConnections = 1024
-	// freePortAttempts bounds the search for a port that is free in both families.
+	// freePortAttempts limits the search for a port that is free in both IPv4 and IPv6.
 	freePortAttempts = 16
-	// acceptPause follows an error that may pass, such as too many open files.
+	// acceptPause is the delay after a possibly temporary error, such as too many open files.
 	acceptPause = 100 * time.Millisecond
 )
 
@@ -28,26 +28,28 @@ const (
 // closed when it returns.
 type Handler func(c io.ReadWriteCloser, from netip.AddrPort)
 
-// Listener is one TCP or UDP port, on one address or on both of Localhost.
+// Listener is a forward's TCP or UDP port, on one address or on both loopback addresses.
 type Listener struct {
 	port uint16
 	tcp  []*net.TCPListener
 	udp  []*pktinfo.Socket
-	open atomic.Int32
+	open atomic.Int32 // the number of open connections
 }
 
-// Listen takes a port; 0 is any free one. Whether the person may have a
-// privileged port is for the caller to decide. Its errors are Failures.
+// Listen opens a port; 0 selects any free port. The caller decides whether a privileged port is
+// allowed. The errors are Failures.
 func (n Network) Listen(udp bool, at Address) (*Listener, error) {
 	if n.Check(udp, at) != nil {
-		return nil, InUse // by the console, now or when it starts
+		return nil, InUse // reserved for the console, even if that has not started yet
 	}
+
 	for attempt := 1; ; attempt++ {
 		l := &Listener{port: at.Port}
 		failure := FailureOf(l.bindHost(udp, at.Host))
 		if failure == 0 {
 			return l, nil
 		}
+
 		l.Close()
 		if failure != InUse || at.Port != 0 || attempt == freePortAttempts {
 			return nil, failure
@@ -58,29 +60,31 @@ func (n Network) Listen(udp bool, at Address) (*Listener, error) {
 func (l *Listener) bindHost(udp bool, host string) error {
 	switch host {
 	case AllAddresses:
-		return l.bind(udp, netip.Addr{})
+		return l.bindAddr(udp, netip.Addr{})
 	case Localhost:
-		if err := l.bind(udp, netip.AddrFrom4([4]byte{127, 0, 0, 1})); err != nil {
+		if err := l.bindAddr(udp, netip.AddrFrom4([4]byte{127, 0, 0, 1})); err != nil {
 			return err
 		}
-		if err := l.bind(udp, netip.IPv6Loopback()); errors.Is(err, errInUse) {
+		if err := l.bindAddr(udp, netip.IPv6Loopback()); errors.Is(err, errInUse) {
 			return err
 		}
-		return nil // with or without IPv6
+		return nil // IPv6 is optional
 	}
+
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
 		return NotLocal
 	}
-	return l.bind(udp, ip.Unmap())
+	return l.bindAddr(udp, ip.Unmap())
 }
 
-func (l *Listener) bind(udp bool, ip netip.Addr) error {
+func (l *Listener) bindAddr(udp bool, ip netip.Addr) error {
 	network := Protocol(udp)
 	at := netip.AddrPortFrom(ip, l.port)
 	if ip.Is4() {
 		network += "4" // or 0.0.0.0 would include IPv6
 	}
+
 	if udp {
 		socket, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
 		if err == nil {
@@ -89,6 +93,7 @@ func (l *Listener) bind(udp bool, ip netip.Addr) error {
 		}
 		return err
 	}
+
 	socket, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at))
 	if err == nil {
 		l.tcp = append(l.tcp, socket)
@@ -98,11 +103,11 @@ func (l *Listener) bind(udp bool, ip netip.Addr) error {
 }
 
 func addrPort(a net.Addr) netip.AddrPort {
-	at, _ := netip.ParseAddrPort(a.String()) // of a TCP or UDP socket
+	at, _ := netip.ParseAddrPort(a.String()) // a TCP or UDP address always parses
 	return at
 }
 
-// Port is the port that l listens on.
+// Port returns the port that l listens on.
 func (l *Listener) Port() uint16 { return l.port }
 
 // Close frees the port.
@@ -115,18 +120,18 @@ func (l *Listener) Close() {
 	}
 }
 
-// Serve hands out connections until ctx ends. It then resets them, closes l and
-// waits for the handlers. A connection beyond MaxConnections is reset, and full is
-// called.
-func (l *Listener) Serve(ctx context.Context, handle Handler, full func()) {
+// Serve passes connections to handle until ctx ends. It then resets them, closes l and waits for
+// the handlers. A connection beyond MaxConnections is reset, and onFull is called.
+func (l *Listener) Serve(ctx context.Context, handle Handler, onFull func()) {
 	var running sync.WaitGroup
 	start := func(c io.ReadWriteCloser, from netip.AddrPort) {
 		if l.open.Add(1) > MaxConnections {
 			l.open.Add(-1)
-			full()
+			onFull()
 			session.Reset(c)
 			return
 		}
+
 		running.Go(func() {
 			defer l.open.Add(-1)
 			defer c.Close()
@@ -134,6 +139,7 @@ func (l *Listener) Serve(ctx context.Context, handle Handler, full func()) {
 			handle(c, from)
 		})
 	}
+
 	for _, socket := range l.tcp {
 		running.Go(func() {
 			untilClosed(ctx, func() error {
@@ -145,17 +151,19 @@ func (l *Listener) Serve(ctx context.Context, handle Handler, full func()) {
 			})
 		})
 	}
+
 	flows := &flowTable{start: start, sources: map[pktinfo.Path]*source{}}
 	for _, socket := range l.udp {
 		buffer := make([]byte, maxDatagram)
-		running.Go(func() { untilClosed(ctx, func() error { return flows.receive(socket, buffer) }) })
+		running.Go(func() { untilClosed(ctx, func() error { return flows.dispatchDatagram(socket, buffer) }) })
 	}
+
 	<-ctx.Done()
 	l.Close()
 	running.Wait()
 }
 
-// untilClosed repeats a step on a socket until that is closed.
+// untilClosed repeats step until its socket is closed, and pauses after other errors.
 func untilClosed(ctx context.Context, step func() error) {
 	for {
 		switch err := step(); {

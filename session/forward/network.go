@@ -13,17 +13,17 @@ import (
 // dialTimeout bounds resolving a name and connecting to it.
 const dialTimeout = 15 * time.Second
 
-// Network is a machine's network as forwards may use it. A forward connects as
-// the node, so it is kept from the ports that trust the node's address or user.
-// The zero Network has no overlay and reserves nothing.
+// Network is a machine's network as port forwards may use it. A forward connects as the node, so it
+// must not reach the ports that trust the node's address or user. The zero Network has no overlay
+// and reserves no ports.
 type Network struct {
-	// InOverlay tells the mesh's addresses, which DialOverlay connects to.
+	// InOverlay reports whether an address is in the mesh. DialOverlay connects to such addresses.
 	InOverlay   func(netip.Addr) bool
 	DialOverlay func(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
-	// Routed tells the addresses behind gateways, which DialOverlay connects to as well.
+	// Routed reports whether an address is behind a gateway. DialOverlay connects to these too.
 	Routed func(netip.Addr) bool
-	// Resolve gives the addresses of a name in the mesh's domain, in the order to try
-	// them. The system is asked only for other names.
+	// Resolve returns the addresses of a name in the mesh's domain, in the order to try them. The
+	// system's resolver is used only for other names.
 	Resolve func(name string) (addrs []netip.Addr, ours bool)
 	// MeshPorts are reserved on every overlay address, ConsolePort on loopback.
 	MeshPorts   []uint16
@@ -32,11 +32,11 @@ type Network struct {
 
 func (n Network) inOverlay(a netip.Addr) bool { return n.InOverlay != nil && n.InOverlay(a) }
 
-func (n Network) tunnelled(a netip.Addr) bool {
-	return n.inOverlay(a) || n.Routed != nil && n.Routed(a)
+func (n Network) isTunnelled(a netip.Addr) bool {
+	return n.inOverlay(a) || (n.Routed != nil && n.Routed(a))
 }
 
-func (n Network) reserved(udp bool, ip netip.Addr, port uint16) bool {
+func (n Network) isReserved(udp bool, ip netip.Addr, port uint16) bool {
 	ip = ip.Unmap().WithZone("")
 	if ip.IsLoopback() || ip.IsUnspecified() { // connecting to either reaches this machine
 		return !udp && port != 0 && port == n.ConsolePort
@@ -44,24 +44,25 @@ func (n Network) reserved(udp bool, ip netip.Addr, port uint16) bool {
 	return slices.Contains(n.MeshPorts, port) && n.inOverlay(ip)
 }
 
-// Check gives Reserved if that can be told of a without resolving a name.
+// Check returns Reserved if a is a reserved port, as far as that is known without resolving a name.
 func (n Network) Check(udp bool, a Address) error {
 	ip, _ := netip.ParseAddr(a.Host)
 	if a.Host == Localhost || a.Host == AllAddresses {
 		ip = netip.IPv6Loopback()
 	}
-	if ip.IsValid() && n.reserved(udp, ip, a.Port) {
+	if ip.IsValid() && n.isReserved(udp, ip, a.Port) {
 		return Reserved
 	}
 	return nil
 }
 
-// Dial connects to a target. With udp it gives a flow of framed datagrams. Its
-// errors are Failures.
+// Dial connects to a target. For UDP it returns a stream of length-prefixed datagrams. The errors
+// are Failures.
 func (n Network) Dial(ctx context.Context, udp bool, to Address) (io.ReadWriteCloser, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	c, err := n.dial(ctx, udp, to)
+
+	c, err := n.dialSocket(ctx, udp, to)
 	switch {
 	case err != nil:
 		return nil, FailureOf(err)
@@ -71,11 +72,12 @@ func (n Network) Dial(ctx context.Context, udp bool, to Address) (io.ReadWriteCl
 	return c, nil
 }
 
-func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, error) {
+func (n Network) dialSocket(ctx context.Context, udp bool, to Address) (net.Conn, error) {
 	if err := n.Check(udp, to); err != nil {
 		return nil, err
 	}
-	if ip, err := netip.ParseAddr(to.Host); err == nil && n.tunnelled(ip.Unmap()) {
+
+	if ip, err := netip.ParseAddr(to.Host); err == nil && n.isTunnelled(ip.Unmap()) {
 		return n.DialOverlay(ctx, Protocol(udp), netip.AddrPortFrom(ip, to.Port))
 	}
 	if n.Resolve != nil {
@@ -83,14 +85,16 @@ func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, erro
 			return n.dialAny(ctx, udp, addrs, to.Port)
 		}
 	}
+
 	// Control sees each address that the name resolves to, just before it is used.
 	d := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
 		at, err := netip.ParseAddrPort(address)
-		if err != nil || n.reserved(udp, at.Addr(), at.Port()) {
+		if err != nil || n.isReserved(udp, at.Addr(), at.Port()) {
 			return Reserved
 		}
 		return nil
 	}}
+
 	if udp {
 		// UDP cannot tell on which address a server listens, and IPv4 is the likelier.
 		if c, err := d.DialContext(ctx, "udp4", to.String()); err == nil {
@@ -100,14 +104,14 @@ func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, erro
 	return d.DialContext(ctx, Protocol(udp), to.String())
 }
 
-// dialAny connects to an address of one of the mesh's names, and never outside the tunnel.
+// dialAny tries the addresses of a mesh name in turn. It never connects outside the tunnel.
 func (n Network) dialAny(ctx context.Context, udp bool, addrs []netip.Addr, port uint16) (c net.Conn, err error) {
 	err = UnknownHost
 	for _, a := range addrs {
-		if !n.tunnelled(a) {
+		if !n.isTunnelled(a) {
 			return nil, Unreachable
 		}
-		if c, err = n.dial(ctx, udp, Address{Host: a.String(), Port: port}); err == nil {
+		if c, err = n.dialSocket(ctx, udp, Address{Host: a.String(), Port: port}); err == nil {
 			break
 		}
 	}

@@ -13,67 +13,74 @@ import (
 	"warren/session"
 )
 
-// listenerKey names a remote forward across its sessions.
+// listenerKey identifies a remote forward, for which the device listens, across reconnections.
 type listenerKey struct {
 	node  identity.NodeID
 	token string
 }
 
-// listen opens the device's port, and announces each connection to the technician.
-func (s *served) listen(ctx context.Context) error {
-	key := listenerKey{s.granted.TechnicianNode, s.Token}
-	l, err := s.bind(key)
+// serveListener opens the device's port, and announces each incoming connection to the technician,
+// who opens a side connection of the session to carry it.
+func (f *deviceForward) serveListener(ctx context.Context) error {
+	key := listenerKey{f.granted.TechnicianNode, f.Token}
+	l, err := f.bindPort(key)
 	if err != nil {
-		return s.refuse(ctx, err)
+		return f.sendRefusal(ctx, err)
 	}
-	defer s.kind.release(key, l)
-	s.audit.listening(Address{s.Address.Host, l.Port()})
-	if err := s.send(ctx, &warrenv1.ForwardReply{Port: uint32(l.Port())}); err != nil {
+	defer f.kind.releaseListener(key, l)
+
+	f.audit.noteListening(Address{f.Address.Host, l.Port()})
+	if err := f.sendMessage(ctx, &warrenv1.ForwardReply{Port: uint32(l.Port())}); err != nil {
 		return err
 	}
-	waiting := &announced{byLabel: map[string]chan session.Conn{}}
+
+	waiting := &pendingConns{byLabel: map[string]chan session.Conn{}}
 	var listener sync.WaitGroup
 	defer listener.Wait()
 	listener.Go(func() {
 		l.Serve(ctx, func(c io.ReadWriteCloser, from netip.AddrPort) {
-			side, err := waiting.await(ctx, func(label string) error {
-				return s.send(ctx, &warrenv1.ForwardIncoming{Label: []byte(label), From: from.String()})
+			side, err := waiting.awaitSideConn(ctx, func(label string) error {
+				return f.sendMessage(ctx, &warrenv1.ForwardIncoming{Label: []byte(label), From: from.String()})
 			})
-			s.audit.count(err)
+			f.audit.countConnection(err)
 			if err != nil {
 				session.Reset(c)
 				return
 			}
+
 			defer context.AfterFunc(ctx, func() { session.Reset(side) })()
 			_ = session.Join(c, side)
-		}, func() { s.audit.count(TooMany) })
+		}, func() { f.audit.countConnection(TooMany) })
 	})
-	return s.accept(ctx, waiting.deliver)
+
+	return f.acceptSideConns(ctx, waiting.deliverSideConn)
 }
 
-// bind takes the port, from the forward's earlier session if need be. Only grants
-// of every port contain port 0.
-func (s *served) bind(key listenerKey) (*Listener, error) {
+// bindPort opens the port, and first closes the listener of the forward's earlier session, if any.
+// Port 0, which means any port, is allowed only by a grant of every port.
+func (f *deviceForward) bindPort(key listenerKey) (*Listener, error) {
 	switch {
-	case !s.granted.Rights.Ports.Contains(s.UDP, s.Address.Port):
+	case !f.granted.Rights.Ports.Contains(f.UDP, f.Address.Port):
 		return nil, NotGranted
-	case s.Address.Privileged():
+	case f.Address.Privileged():
 		return nil, Privileged
 	}
-	k := s.kind
+
+	k := f.kind
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if earlier := k.listeners[key]; earlier != nil {
 		earlier.Close()
 	}
-	l, err := k.network.Listen(s.UDP, s.Address)
+
+	l, err := k.network.Listen(f.UDP, f.Address)
 	if err == nil && key.token != "" {
 		k.listeners[key] = l
 	}
 	return l, err
 }
 
-func (k *Kind) release(key listenerKey, l *Listener) {
+func (k *Kind) releaseListener(key listenerKey, l *Listener) {
 	l.Close()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -82,44 +89,46 @@ func (k *Kind) release(key listenerKey, l *Listener) {
 	}
 }
 
-// announced are the connections that wait for their side connection.
-type announced struct {
+// pendingConns holds the announced connections that are waiting for their side connection.
+type pendingConns struct {
 	mu      sync.Mutex
 	byLabel map[string]chan session.Conn
 }
 
-// await announces a new label and waits for the side connection that carries it.
-func (a *announced) await(ctx context.Context, announce func(label string) error) (session.Conn, error) {
+// awaitSideConn announces a new label and waits for the side connection that carries it.
+func (p *pendingConns) awaitSideConn(ctx context.Context, announce func(label string) error) (session.Conn, error) {
 	label := rand.Text()
 	arrived := make(chan session.Conn, 1)
-	a.mu.Lock()
-	a.byLabel[label] = arrived
-	a.mu.Unlock()
+	p.mu.Lock()
+	p.byLabel[label] = arrived
+	p.mu.Unlock()
+
 	if announce(label) == nil {
 		select {
 		case side := <-arrived:
 			return side, nil
 		case <-ctx.Done():
-		case <-time.After(answerTimeout):
+		case <-time.After(responseTimeout):
 		}
 	}
-	if a.take(label) == nil {
-		return <-arrived, nil // deliver came first
+
+	if p.removeLabel(label) == nil {
+		return <-arrived, nil // deliverSideConn won the race
 	}
 	return nil, TimedOut
 }
 
-func (a *announced) deliver(side session.Conn, label string) {
-	if arrived := a.take(label); arrived != nil {
+func (p *pendingConns) deliverSideConn(side session.Conn, label string) {
+	if arrived := p.removeLabel(label); arrived != nil {
 		arrived <- side
 		return
 	}
 	session.Reset(side)
 }
 
-func (a *announced) take(label string) chan session.Conn {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	defer delete(a.byLabel, label)
-	return a.byLabel[label]
+func (p *pendingConns) removeLabel(label string) chan session.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	defer delete(p.byLabel, label)
+	return p.byLabel[label]
 }

@@ -14,10 +14,10 @@ import (
 	"warren/session"
 )
 
-// Verb is the policy's word for forwards.
+// Verb is the name of port forwards in the policy.
 const Verb = "forward"
 
-// What a listener may name as its host, besides an IP address.
+// The hosts that a listener may name, besides an IP address.
 const (
 	Localhost    = "localhost" // 127.0.0.1 and ::1
 	AllAddresses = "*"
@@ -34,10 +34,10 @@ type Address struct {
 	Port uint16
 }
 
-// String gives "HOST:PORT", with IPv6 in brackets.
+// String returns "HOST:PORT", with IPv6 in brackets.
 func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
-// Privileged reports whether listening on the port takes root.
+// Privileged reports whether listening on the port needs root.
 func (a Address) Privileged() bool { return a.Port > 0 && a.Port < 1024 }
 
 // ValidTarget reports whether a can be connected to. It is then safe to print.
@@ -45,8 +45,12 @@ func (a Address) ValidTarget() bool { return a.Port != 0 && validHost(a.Host) }
 
 // ValidBind reports whether a can be listened on. It is then safe to print.
 func (a Address) ValidBind() bool {
+	if a.Host == Localhost || a.Host == AllAddresses {
+		return true
+	}
+
 	_, err := netip.ParseAddr(a.Host)
-	return a.Host == Localhost || a.Host == AllAddresses || err == nil && validHost(a.Host)
+	return err == nil && validHost(a.Host)
 }
 
 func validHost(host string) bool {
@@ -57,12 +61,13 @@ func validHost(host string) bool {
 	return host != "" && len(host) <= maxHost && strings.Trim(host, allowed) == ""
 }
 
-// ParseTarget reads what Address.String wrote of a valid target.
+// ParseTarget parses the output of Address.String, and reports whether it is a valid target.
 func ParseTarget(text string) (Address, bool) {
 	host, digits, err := net.SplitHostPort(text)
 	if err != nil {
 		return Address{}, false
 	}
+
 	port, err := strconv.ParseUint(digits, 10, 16)
 	a := Address{host, uint16(port)}
 	return a, err == nil && a.ValidTarget()
@@ -80,7 +85,15 @@ type Request struct {
 	Token string
 }
 
-func (r Request) dynamic() bool { return !r.Listen && r.Address == Address{} }
+// isDynamic reports whether each connection names its own destination.
+func (r Request) isDynamic() bool { return !r.Listen && r.Address == Address{} }
+
+func (r Request) hasValidAddress() bool {
+	if r.Listen {
+		return r.Address.ValidBind()
+	}
+	return r.Address.ValidTarget()
+}
 
 // Payload encodes r for the session's offer.
 func (r Request) Payload() ([]byte, error) {
@@ -92,14 +105,15 @@ func parseRequest(payload []byte) (Request, error) {
 	if err := proto.Unmarshal(payload, &m); err != nil || m.GetPort() > math.MaxUint16 || len(m.GetToken()) > maxToken {
 		return Request{}, fmt.Errorf("%w: not a forward", session.ErrInvalid)
 	}
+
 	r := Request{UDP: m.GetUdp(), Listen: m.GetListen(), Address: Address{m.GetHost(), uint16(m.GetPort())}, Token: m.GetToken()}
-	if r.dynamic() || r.Listen && r.Address.ValidBind() || !r.Listen && r.Address.ValidTarget() {
+	if r.isDynamic() || r.hasValidAddress() {
 		return r, nil
 	}
 	return Request{}, fmt.Errorf("%w: cannot forward %.80q", session.ErrInvalid, r.Address)
 }
 
-// Protocol is "udp" or "tcp".
+// Protocol returns "udp" or "tcp".
 func Protocol(udp bool) string {
 	if udp {
 		return "udp"
