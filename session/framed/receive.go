@@ -12,32 +12,35 @@ import (
 	"warren/session"
 )
 
-// smallBuffer is what an idle stream reads into, in bytes.
+// smallBuffer is the size of an idle stream's read buffer, in bytes.
 const smallBuffer = 1 << 10
 
 // Receive implements session.Stream.
 func (s *Stream) Receive(ctx context.Context) ([]byte, error) {
-	s.receiving.Lock()
-	defer s.receiving.Unlock()
-	if err := s.await(ctx); err != nil {
+	s.receiveMu.Lock()
+	defer s.receiveMu.Unlock()
+
+	if err := s.awaitMessage(ctx); err != nil {
 		return nil, err
 	}
-	return bytes.Clone(s.take()), nil
+	return bytes.Clone(s.takeBody()), nil
 }
 
 // ReadBytes fills p from the messages that have arrived, for session.Bytes.
 func (s *Stream) ReadBytes(ctx context.Context, p []byte) (int, error) {
-	s.receiving.Lock()
-	defer s.receiving.Unlock()
+	s.receiveMu.Lock()
+	defer s.receiveMu.Unlock()
+
 	if len(s.rest) == 0 {
-		if err := s.await(ctx); err != nil {
+		if err := s.awaitMessage(ctx); err != nil {
 			return 0, err
 		}
 	}
+
 	n := 0
-	for n < len(p) && (len(s.rest) > 0 || s.peek() == frameMessage) {
+	for n < len(p) && (len(s.rest) > 0 || s.peekType() == frameMessage) {
 		if len(s.rest) == 0 {
-			s.rest = s.take()
+			s.rest = s.takeBody()
 		}
 		copied := copy(p[n:], s.rest)
 		n += copied
@@ -46,97 +49,103 @@ func (s *Stream) ReadBytes(ctx context.Context, p []byte) (int, error) {
 	return n, nil
 }
 
-// Relay passes messages on until from ends, and gives the error of its Receive.
-// Where to takes no more it gives nil: the reason is for to's reader to find.
-func Relay(ctx context.Context, to, from session.Stream) error {
-	source, ok := from.(*Stream)
-	if sink, both := to.(*Stream); ok && both {
-		return source.relay(ctx, sink)
+// Relay forwards messages until src ends, and returns the error of src's Receive. If sending to dst
+// fails it returns nil, since the reader of dst learns the reason.
+func Relay(ctx context.Context, dst, src session.Stream) error {
+	source, ok := src.(*Stream)
+	if sink, both := dst.(*Stream); ok && both {
+		return source.relayFrames(ctx, sink)
 	}
+
 	for {
-		message, err := from.Receive(ctx)
-		if err != nil || to.Send(ctx, message) != nil {
+		message, err := src.Receive(ctx)
+		if err != nil || dst.Send(ctx, message) != nil {
 			return err
 		}
 	}
 }
 
-// relay passes frames on as they lie in the buffer.
-func (s *Stream) relay(ctx context.Context, to *Stream) error {
-	s.receiving.Lock()
-	defer s.receiving.Unlock()
+// relayFrames forwards frames straight from the read buffer, in batches.
+func (s *Stream) relayFrames(ctx context.Context, to *Stream) error {
+	s.receiveMu.Lock()
+	defer s.receiveMu.Unlock()
+
 	for {
-		if err := s.await(ctx); err != nil {
+		if err := s.awaitMessage(ctx); err != nil {
 			return err
 		}
+
 		all := s.unread
-		for s.peek() == frameMessage {
-			s.take()
+		for s.peekType() == frameMessage {
+			s.takeBody()
 		}
-		if to.write(ctx, frameMessage, func() []byte { return all[:len(all)-len(s.unread)] }) != nil {
+		if to.writeFrames(ctx, frameMessage, func() []byte { return all[:len(all)-len(s.unread)] }) != nil {
 			return nil
 		}
 	}
 }
 
-// discard reads until the stream is over.
-func (s *Stream) discard() {
-	s.receiving.Lock()
-	defer s.receiving.Unlock()
+// discardInput reads and drops messages until the stream is over.
+func (s *Stream) discardInput() {
+	s.receiveMu.Lock()
+	defer s.receiveMu.Unlock()
+
 	s.rest = nil
-	for s.await(context.Background()) == nil {
-		s.take()
+	for s.awaitMessage(context.Background()) == nil {
+		s.takeBody()
 	}
 }
 
-// await returns when the next frame is a whole message.
-func (s *Stream) await(ctx context.Context) error {
+// awaitMessage handles control frames until the next frame is a complete message.
+func (s *Stream) awaitMessage(ctx context.Context) error {
 	for {
-		if err := s.ended(); err != nil {
+		if err := s.endError(); err != nil {
 			return err
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		switch s.peek() {
+
+		switch s.peekType() {
 		case incomplete:
-			s.fill(ctx)
+			s.fillBuffer(ctx)
 		case frameMessage:
 			return nil
 		case frameHeartbeat:
-			s.take()
+			s.takeBody()
 			if len(s.unread) == 0 && len(s.buffer) > smallBuffer {
 				s.buffer = nil
 				s.unread = nil
 			}
 		case frameNote:
-			note := s.take()
+			note := s.takeBody()
 			if s.cfg.Noted != nil {
 				s.cfg.Noted(note)
 			}
 		case frameEnd:
 			why := io.EOF
-			if words := s.take(); len(words) > 0 && s.cfg.Ended != nil {
-				why = s.cfg.Ended(words)
+			if reason := s.takeBody(); len(reason) > 0 && s.cfg.Ended != nil {
+				why = s.cfg.Ended(reason)
 			}
-			s.finish(why)
+			s.closeWithError(why)
 		default:
 			s.Drop()
 		}
 	}
 }
 
-// What peek gives in the place of a type.
+// The results of peekType that are not frame types.
 const (
 	incomplete byte = 0
 	malformed  byte = 0xff
 )
 
-// peek is the type of the next frame.
-func (s *Stream) peek() byte {
+// peekType returns the type of the next frame, without consuming it.
+func (s *Stream) peekType() byte {
 	if len(s.unread) < headerSize {
 		return incomplete
 	}
+
 	switch kind, n := s.unread[0], int(binary.BigEndian.Uint16(s.unread[1:])); {
 	case kind == incomplete, n > session.MaxMessage, kind == frameMessage && n == 0:
 		return malformed
@@ -147,30 +156,33 @@ func (s *Stream) peek() byte {
 	}
 }
 
-// take gives the body of the frame that peek has found, good until the next fill.
-func (s *Stream) take() []byte {
+// takeBody consumes the frame that peekType has found, and returns its body, which is valid until
+// the next fillBuffer.
+func (s *Stream) takeBody() []byte {
 	end := headerSize + int(binary.BigEndian.Uint16(s.unread[1:]))
 	body := s.unread[headerSize:end]
 	s.unread = s.unread[end:]
 	return body
 }
 
-// fill reads once, into a larger buffer where the last read has filled it.
-func (s *Stream) fill(ctx context.Context) {
-	if len(s.unread) == cap(s.unread) && len(s.buffer) < batch {
+// fillBuffer reads once from the connection. It first grows the buffer if the last read filled it.
+func (s *Stream) fillBuffer(ctx context.Context) {
+	if len(s.unread) == cap(s.unread) && len(s.buffer) < batchSize {
 		s.buffer = make([]byte, max(smallBuffer, 4*len(s.buffer)))
 	}
 	kept := copy(s.buffer, s.unread)
-	stop := context.AfterFunc(ctx, func() { _ = s.queue.SetReadDeadline(past()) })
+
+	stop := context.AfterFunc(ctx, func() { _ = s.queue.SetReadDeadline(pastDeadline()) })
 	s.waiting.Store(true)
 	n, err := s.conn.Read(s.buffer[kept:])
 	s.waiting.Store(false)
 	stop()
+
 	s.unread = s.buffer[:kept+n]
 	switch {
 	case n > 0:
-		s.silent.Store(0)
-	case errors.Is(err, os.ErrDeadlineExceeded): // of ctx, or a late one of a call before
+		s.silentTicks.Store(0)
+	case errors.Is(err, os.ErrDeadlineExceeded): // interrupted by ctx, or by an earlier call's context
 		_ = s.queue.SetReadDeadline(time.Time{})
 	case err != nil:
 		s.Drop()

@@ -12,19 +12,19 @@ import (
 	"warren/session"
 )
 
-// Send implements session.Stream. After the end it gives session.ErrLost, and
-// Receive says why. Where ctx ends, the message may arrive all the same.
+// Send implements session.Stream. Once the stream has ended it returns session.ErrLost, and Receive
+// returns the reason. If ctx ends, the message may still arrive.
 func (s *Stream) Send(ctx context.Context, message []byte) error {
 	if n := len(message); n == 0 || n > session.MaxMessage {
 		return fmt.Errorf("message of %d bytes, want 1 to %d: %w", n, session.MaxMessage, session.ErrInvalid)
 	}
-	return s.send(ctx, frameMessage, message)
+	return s.sendPayload(ctx, frameMessage, message)
 }
 
 // WriteBytes sends p in as many messages as it takes, for session.Bytes.
 func (s *Stream) WriteBytes(ctx context.Context, p []byte) (int, error) {
-	for n := 0; n < len(p); n += batch {
-		if err := s.send(ctx, frameMessage, p[n:min(n+batch, len(p))]); err != nil {
+	for n := 0; n < len(p); n += batchSize {
+		if err := s.sendPayload(ctx, frameMessage, p[n:min(n+batchSize, len(p))]); err != nil {
 			return n, err
 		}
 	}
@@ -33,11 +33,12 @@ func (s *Stream) WriteBytes(ctx context.Context, p []byte) (int, error) {
 
 // Note sends at most session.MaxMessage bytes to the other side's Config.Noted.
 func (s *Stream) Note(ctx context.Context, note []byte) error {
-	return s.send(ctx, frameNote, note)
+	return s.sendPayload(ctx, frameNote, note)
 }
 
-func (s *Stream) send(ctx context.Context, kind byte, p []byte) error {
-	return s.write(ctx, kind, func() []byte {
+// sendPayload sends p in frames of the given type. An empty p makes one empty frame.
+func (s *Stream) sendPayload(ctx context.Context, kind byte, p []byte) error {
+	return s.writeFrames(ctx, kind, func() []byte {
 		s.frames = s.frames[:0]
 		for first := true; first || len(p) > 0; first = false {
 			n := min(len(p), session.MaxMessage)
@@ -48,85 +49,91 @@ func (s *Stream) send(ctx context.Context, kind byte, p []byte) error {
 	})
 }
 
-// write waits for its turn, and sends the whole frames that it is then given.
-func (s *Stream) write(ctx context.Context, kind byte, frames func() []byte) error {
+// writeFrames takes the send lock, calls frames for the encoded frames, and sends them.
+func (s *Stream) writeFrames(ctx context.Context, kind byte, frames func() []byte) error {
 	select {
-	case s.sending <- struct{}{}:
+	case s.sendLock <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	defer func() { <-s.sending }()
+	defer func() { <-s.sendLock }()
+
 	if kind != frameEnd && s.ending.Load() {
 		return session.ErrLost
 	}
-	if err := s.queue.flush(ctx); err != nil { // what an interrupted call has left
+	if err := s.queue.flush(ctx); err != nil { // the remainder of an interrupted call
 		return err
 	}
+
 	s.sent.Store(true)
-	return s.put(ctx, frames())
+	return s.writeAndFlush(ctx, frames())
 }
 
-func (s *Stream) put(ctx context.Context, frames []byte) error {
+func (s *Stream) writeAndFlush(ctx context.Context, frames []byte) error {
 	if _, err := s.conn.Write(frames); err != nil {
 		return session.ErrLost
 	}
 	return s.queue.flush(ctx)
 }
 
-// heartbeat is for an idle sender, whose buffers it gives up.
-func (s *Stream) heartbeat() {
+// sendHeartbeat sends a heartbeat unless a send is in progress, and frees the idle send buffers.
+func (s *Stream) sendHeartbeat() {
 	select {
-	case s.sending <- struct{}{}:
+	case s.sendLock <- struct{}{}:
 	default:
 		return
 	}
-	defer func() { <-s.sending }()
+	defer func() { <-s.sendLock }()
+
 	if s.ending.Load() {
 		return
 	}
-	if err := s.put(context.Background(), []byte{frameHeartbeat, 0, 0}); err != nil && !s.ending.Load() {
-		s.markLost() // what has arrived stays readable
+	if err := s.writeAndFlush(context.Background(), []byte{frameHeartbeat, 0, 0}); err != nil && !s.ending.Load() {
+		s.markLost() // data that has already arrived stays readable
 	}
+
 	s.frames = nil
 	s.queue.spare = nil
 }
 
-// queue holds what is written to a connection until flush. So many TLS records
-// leave in one system call, and TLS never sees the timeout after which it would
-// refuse to go on.
-type queue struct {
+// writeQueue buffers the writes to a connection until flush. Many TLS records then leave in one
+// system call, and TLS never sees a write timeout, after which it would refuse to continue.
+type writeQueue struct {
 	net.Conn
-	holding bool // from the end of the handshake
+	buffering bool // set once the handshake is over
 
 	mu      sync.Mutex // TLS also writes when it reads
 	pending []byte
 
-	unsent, spare []byte // belong to whoever sends
+	unsent, spare []byte // guarded by the stream's send lock
 }
 
-func (q *queue) Write(p []byte) (int, error) {
-	if !q.holding {
+func (q *writeQueue) Write(p []byte) (int, error) {
+	if !q.buffering {
 		return q.Conn.Write(p)
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.pending) > 4*batch { // a peer that asks for new keys and reads none
+	if len(q.pending) > 4*batchSize { // the peer requests new TLS keys, but reads no replies
 		return 0, session.ErrLost
 	}
 	q.pending = append(q.pending, p...)
 	return len(p), nil
 }
 
-func (q *queue) flush(ctx context.Context) error {
-	for q.next() {
+func (q *writeQueue) flush(ctx context.Context) error {
+	for q.refillUnsent() {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		stop := context.AfterFunc(ctx, func() { _ = q.SetWriteDeadline(past()) })
+
+		stop := context.AfterFunc(ctx, func() { _ = q.SetWriteDeadline(pastDeadline()) })
 		n, err := q.Conn.Write(q.unsent)
 		stop()
+
 		q.unsent = q.unsent[n:]
-		if errors.Is(err, os.ErrDeadlineExceeded) { // of ctx, or a late one of a call before
+		if errors.Is(err, os.ErrDeadlineExceeded) { // interrupted by ctx, or by an earlier call's context
 			err = q.SetWriteDeadline(time.Time{})
 		}
 		if err != nil {
@@ -136,8 +143,9 @@ func (q *queue) flush(ctx context.Context) error {
 	return nil
 }
 
-// next tells whether anything is unsent.
-func (q *queue) next() bool {
+// refillUnsent moves the pending bytes to unsent if that is empty, and reports whether there is
+// anything to send.
+func (q *writeQueue) refillUnsent() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.unsent) == 0 && len(q.pending) > 0 {

@@ -23,45 +23,46 @@ const (
 
 const (
 	headerSize = 3
-	// batch is about the most that one system call moves, in bytes.
-	batch = 256 << 10
-	// beat is how often an idle side makes itself heard.
-	beat = 2 * time.Second
-	// linger is how long Close waits for the other side.
-	linger = 5 * time.Second
+	// batchSize is about the most that one system call moves, in bytes.
+	batchSize = 256 << 10
+	// heartbeatInterval is how often an idle side sends a heartbeat.
+	heartbeatInterval = 2 * time.Second
+	// closeTimeout is how long Close waits for the other side.
+	closeTimeout = 5 * time.Second
 )
 
-// Config says how a stream reads what is no message.
+// Config says how a stream handles silence, and the frames that are not messages.
 type Config struct {
-	// Silence is how long Receive waits without any frame before the other side
-	// counts as lost; nil is for ever.
+	// Silence returns how long Receive waits without any frame before the other side counts as
+	// lost. nil means no limit.
 	Silence func() time.Duration
-	// Ended turns what the other side gave End into the error of Receive. Without
-	// it, or without any words, that is io.EOF.
-	Ended func(words []byte) error
-	// Noted is called by Receive with what the other side gave Note, which it must
-	// not keep.
+	// Ended converts the reason that the other side passed to End into the error of Receive. If
+	// Ended is nil or the reason is empty, the error is io.EOF.
+	Ended func(reason []byte) error
+	// Noted is called by Receive with each note that the other side passed to Note. It must not
+	// keep the slice.
 	Noted func(note []byte)
 }
 
-// Stream is a session.Stream. Close, End or Drop it.
+// Stream is a session.Stream of length-prefixed frames on a connection. The owner must call Close,
+// End or Drop.
 type Stream struct {
 	cfg   Config
-	queue *queue
+	queue *writeQueue
 	conn  io.ReadWriter // queue, or TLS on it
 
-	sending chan struct{} // full while somebody sends; guards frames
-	frames  []byte
-	sent    atomic.Bool // since the last beat
+	sendLock chan struct{} // full during a send; guards frames
+	frames   []byte
+	sent     atomic.Bool // something was sent since the last tick
 
-	receiving sync.Mutex // guards the following three
+	receiveMu sync.Mutex // guards the following three
 	buffer    []byte
-	unread    []byte // of buffer
-	rest      []byte // of the message that ReadBytes has begun
+	unread    []byte // the unconsumed part of buffer
+	rest      []byte // the remainder of the message that ReadBytes has begun
 
-	waiting atomic.Bool  // for the other side's bytes
-	silent  atomic.Int64 // beats spent so
-	ending  atomic.Bool  // nothing more may be sent
+	waiting     atomic.Bool  // a read is waiting for the other side
+	silentTicks atomic.Int64 // ticks spent waiting since data last arrived
+	ending      atomic.Bool  // nothing more may be sent
 
 	mu    sync.Mutex
 	err   error // why nothing more is received
@@ -73,87 +74,92 @@ type Stream struct {
 
 // New makes a stream on a connection that needs no protection.
 func New(conn net.Conn, cfg Config) *Stream {
-	q := &queue{Conn: conn}
-	return start(q, q, cfg)
+	q := &writeQueue{Conn: conn}
+	return startStream(q, q, cfg)
 }
 
-// NewTLS makes a stream on the TLS connection that secure puts on conn, after its
-// handshake. Where that fails, conn is closed.
+// NewTLS wraps conn in TLS by calling secure, runs the handshake, and returns a stream on the
+// result. If the handshake fails, conn is closed.
 func NewTLS(ctx context.Context, conn net.Conn, secure func(net.Conn) *tls.Conn, cfg Config) (*Stream, tls.ConnectionState, error) {
-	q := &queue{Conn: conn}
+	q := &writeQueue{Conn: conn}
 	c := secure(q)
 	if err := c.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		return nil, tls.ConnectionState{}, err
 	}
-	return start(q, c, cfg), c.ConnectionState(), nil
+	return startStream(q, c, cfg), c.ConnectionState(), nil
 }
 
-func start(q *queue, conn io.ReadWriter, cfg Config) *Stream {
-	q.holding = true
-	s := &Stream{cfg: cfg, queue: q, conn: conn, sending: make(chan struct{}, 1), lost: make(chan struct{})}
+func startStream(q *writeQueue, conn io.ReadWriter, cfg Config) *Stream {
+	q.buffering = true
+	s := &Stream{cfg: cfg, queue: q, conn: conn, sendLock: make(chan struct{}, 1), lost: make(chan struct{})}
 	s.markLost = sync.OnceFunc(func() { close(s.lost) })
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.timer = time.AfterFunc(beat, s.tick)
+	s.timer = time.AfterFunc(heartbeatInterval, s.onTick)
 	return s
 }
 
-// Lost is closed when the other side turns out to have vanished, also while
-// nobody receives.
+// Lost returns a channel that is closed when the other side turns out to have vanished, even while
+// nobody calls Receive.
 func (s *Stream) Lost() <-chan struct{} { return s.lost }
 
-// tick counts beats instead of reading a clock, so that a process that was
-// stopped or starved does not blame its peer.
-func (s *Stream) tick() {
+// onTick detects a silent peer, and sends heartbeats. It counts ticks instead of reading a clock,
+// so that a process that was stopped or starved does not blame its peer.
+func (s *Stream) onTick() {
 	s.mu.Lock()
 	over := s.err != nil
 	if !over {
-		s.timer.Reset(beat)
+		s.timer.Reset(heartbeatInterval)
 	}
 	s.mu.Unlock()
+
 	switch {
 	case over:
-	case s.cfg.Silence != nil && s.waiting.Load() && time.Duration(s.silent.Add(1))*beat > s.cfg.Silence():
+	case s.cfg.Silence != nil && s.waiting.Load() && time.Duration(s.silentTicks.Add(1))*heartbeatInterval > s.cfg.Silence():
 		session.Reset(s.queue.Conn) // or the kernel would go on retransmitting
 		s.Drop()
 	case !s.sent.Swap(false):
-		s.heartbeat()
+		s.sendHeartbeat()
 	}
 }
 
 // Close implements session.Stream.
 func (s *Stream) Close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), linger)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	s.End(ctx, nil)
 	return nil
 }
 
-// End sends the end behind all that was sent, with words for the other side's
-// Config.Ended, and waits until that side has read it, is lost, or ctx ends.
-// Closing any earlier could reset the connection and lose what is on its way.
-func (s *Stream) End(ctx context.Context, words []byte) {
-	defer context.AfterFunc(ctx, func() { s.finish(io.EOF) })()
-	var told sync.WaitGroup
+// End sends the end frame after all other frames, with a reason for the other side's Config.Ended.
+// It waits until that side has read the frame or is lost, or until ctx ends. Closing earlier could
+// reset the connection and lose data in flight.
+func (s *Stream) End(ctx context.Context, reason []byte) {
+	defer context.AfterFunc(ctx, func() { s.closeWithError(io.EOF) })()
+
+	var sender sync.WaitGroup
 	if !s.ending.Swap(true) {
-		// Beside the reading, as the other side may be blocked in sending too.
-		told.Go(func() { _ = s.send(ctx, frameEnd, words[:min(len(words), session.MaxMessage)]) })
+		// Send while reading, because the other side may be blocked in a send too.
+		sender.Go(func() { _ = s.sendPayload(ctx, frameEnd, reason[:min(len(reason), session.MaxMessage)]) })
 	}
-	s.discard()
-	told.Wait()
+
+	s.discardInput()
+	sender.Wait()
 }
 
-// Drop closes the connection without an end: to the other side the stream is lost.
-func (s *Stream) Drop() { s.finish(session.ErrLost) }
+// Drop closes the connection without an end frame, so the other side sees the stream as lost.
+func (s *Stream) Drop() { s.closeWithError(session.ErrLost) }
 
-// finish closes the connection; the first reason stays.
-func (s *Stream) finish(err error) {
+// closeWithError closes the connection. Only the first error is kept.
+func (s *Stream) closeWithError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
 		return
 	}
+
 	if s.ending.Swap(true) {
 		err = io.EOF
 	}
@@ -165,11 +171,11 @@ func (s *Stream) finish(err error) {
 	}
 }
 
-func (s *Stream) ended() error {
+func (s *Stream) endError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-// past is a deadline that wakes a blocked call.
-func past() time.Time { return time.Unix(1, 0) }
+// pastDeadline returns an expired deadline, which wakes a blocked call.
+func pastDeadline() time.Time { return time.Unix(1, 0) }

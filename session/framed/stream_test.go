@@ -44,7 +44,7 @@ func TestBytesArriveWholeThroughARelay(t *testing.T) {
 					return
 				}
 				rest = rest[n:]
-				time.Sleep(time.Duration(sizes.IntN(4)) * beat) // buffers come and go
+				time.Sleep(time.Duration(sizes.IntN(4)) * heartbeatInterval) // buffers come and go
 			}
 		}()
 		go func() {
@@ -72,7 +72,7 @@ func TestOnlySilenceIsLoss(t *testing.T) {
 		near, _ := net.Pipe()
 		s, began := New(near, config()), time.Now()
 		_, err := s.Receive(t.Context())
-		if took := time.Since(began); !errors.Is(err, session.ErrLost) || took < silence || took > silence+beat {
+		if took := time.Since(began); !errors.Is(err, session.ErrLost) || took < silence || took > silence+heartbeatInterval {
 			t.Errorf("beside a silent peer: %v after %s", err, took)
 		}
 	})
@@ -84,7 +84,7 @@ func TestLossIsNoticedWithoutReading(t *testing.T) {
 		b.Drop()
 		select {
 		case <-a.Lost():
-		case <-time.After(3 * beat):
+		case <-time.After(3 * heartbeatInterval):
 			t.Error("the peer is not missed")
 		}
 	})
