@@ -1,3 +1,3 @@
-// Package wts asks Windows about its sessions, for terminals and screens alike.
-// It is empty on other systems.
+// Package wts queries Windows' logon sessions through the WTS API, for terminals and remote
+// desktops. It is empty on other systems.
 package wts

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Session is a session of Windows, with or without a user.
+// Session is a Windows session, with or without a logged-in user.
 type Session struct {
 	ID uint32
-	// State is windows.WTSActive or one of its siblings.
+	// State is the connection state, such as windows.WTSActive.
 	State uint32
 }
 
-// Sessions lists all of this machine's.
+// Sessions lists all sessions of this machine.
 func Sessions() (all []Session, _ error) {
 	var first *windows.WTS_SESSION_INFO
 	var n uint32
@@ -23,6 +23,7 @@ func Sessions() (all []Session, _ error) {
 		return nil, err
 	}
 	defer windows.WTSFreeMemory(uintptr(unsafe.Pointer(first)))
+
 	for _, s := range unsafe.Slice(first, n) {
 		all = append(all, Session{s.SessionID, s.State})
 	}
@@ -36,26 +37,27 @@ const (
 	infoEx     = 25
 )
 
-// User is who is logged in. The name is empty at the log-in screen.
+// User returns the logged-in user. The name is empty at the login screen.
 func (s Session) User() (domain, name string, _ error) {
-	user, err := s.query(userName)
+	user, err := s.queryInfo(userName)
 	if err != nil {
 		return "", "", err
 	}
-	of, err := s.query(domainName)
-	return windows.UTF16ToString(of), windows.UTF16ToString(user), err
+
+	userDomain, err := s.queryInfo(domainName)
+	return windows.UTF16ToString(userDomain), windows.UTF16ToString(user), err
 }
 
-// Locked is false where Windows does not tell.
+// Locked reports whether the session is locked. It returns false if the query fails.
 func (s Session) Locked() bool {
 	// WTSINFOEXW has SessionFlags at byte 16; 0 is WTS_SESSIONSTATE_LOCK.
-	info, _ := s.query(infoEx)
+	info, _ := s.queryInfo(infoEx)
 	return len(info) >= 10 && info[8] == 0 && info[9] == 0
 }
 
 var querySession = windows.NewLazySystemDLL("wtsapi32.dll").NewProc("WTSQuerySessionInformationW") //nolint:gochecknoglobals // an entry point
 
-func (s Session) query(class uintptr) ([]uint16, error) {
+func (s Session) queryInfo(class uintptr) ([]uint16, error) {
 	var buffer *uint16
 	var size uint32
 	if ok, _, err := querySession.Call(0, uintptr(s.ID), class, uintptr(unsafe.Pointer(&buffer)), uintptr(unsafe.Pointer(&size))); ok == 0 {
