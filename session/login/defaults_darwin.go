@@ -1,7 +1,7 @@
 package login
 
-// The PATH of a login, as the sshd of macOS has it. Root's must lack /usr/local/bin, which
-// Homebrew gives to a user. Login shells add the folders of /etc/paths.
+// The PATH of a login, as in macOS's sshd. Root's PATH must not include /usr/local/bin, which
+// Homebrew makes a user's folder. Login shells add the folders of /etc/paths.
 const (
 	pathOfRoot = "/usr/bin:/bin:/usr/sbin:/sbin"
 	pathOfUser = pathOfRoot

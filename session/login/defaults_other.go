@@ -2,7 +2,7 @@
 
 package login
 
-// The PATH of a login, as Debian's login.defs has it.
+// The PATH of a login, as in Debian's login.defs.
 const (
 	pathOfRoot = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 	pathOfUser = "/usr/local/bin:/usr/bin:/bin:/usr/local/games:/usr/games"

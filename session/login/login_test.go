@@ -9,7 +9,7 @@ import (
 // TestAssignments wants what pam_env of Debian 12 made of the same file, but for
 // the blanks behind a value.
 func TestAssignments(t *testing.T) {
-	got := assignments(`# a comment
+	got := parseAssignments(`# a comment
 PATH="/usr/bin:/bin:/opt/x"
 http_proxy=http://proxy:3128   # office
 export https_proxy='http://proxy:3128'

@@ -2,5 +2,5 @@
 
 package login
 
-// Runtime sets nothing: users have no services of their own here.
+// Runtime sets nothing, because this system has no per-user runtime folder or session bus.
 func (Variables) Runtime(uint32) {}

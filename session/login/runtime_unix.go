@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// Runtime names the folder and the bus of a user's own services, where they run:
-// systemctl --user asks for them, and pam_systemd tells them.
+// Runtime sets the variables for the user's runtime folder and session bus, if these exist.
+// systemctl --user needs them, and pam_systemd normally sets them.
 func (v Variables) Runtime(uid uint32) {
 	folder := filepath.Join("/run/user", strconv.FormatUint(uint64(uid), 10))
 	info, err := os.Lstat(folder)
@@ -20,6 +20,7 @@ func (v Variables) Runtime(uid uint32) {
 	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || owner.Uid != uid {
 		return
 	}
+
 	v.Set("XDG_RUNTIME_DIR=" + folder)
 	bus := filepath.Join(folder, "bus")
 	if info, err := os.Lstat(bus); err == nil && info.Mode()&os.ModeSocket != 0 {
