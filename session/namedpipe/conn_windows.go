@@ -14,8 +14,8 @@ import (
 	"warren/internal/retry"
 )
 
-// Conn is one end of a pipe. Package os gives an overlapped handle deadlines; the
-// errors are made those of a connection, by which net/http tells a timeout.
+// Conn is one end of a named pipe, as a net.Conn. Package os provides deadlines for the overlapped
+// handle. Errors are converted to network errors, so that net/http recognises a timeout.
 type Conn struct{ *os.File }
 
 func newConn(h windows.Handle, name string) Conn {
@@ -23,28 +23,28 @@ func newConn(h windows.Handle, name string) Conn {
 }
 
 // LocalAddr implements net.Conn.
-func (c Conn) LocalAddr() net.Addr { return addr(c.Name()) }
+func (c Conn) LocalAddr() net.Addr { return pipeAddr(c.Name()) }
 
 // RemoteAddr implements net.Conn.
-func (c Conn) RemoteAddr() net.Addr { return addr(c.Name()) }
+func (c Conn) RemoteAddr() net.Addr { return pipeAddr(c.Name()) }
 
 func (c Conn) Read(b []byte) (int, error) {
 	n, err := c.File.Read(b)
 	if errors.Is(err, io.EOF) || errors.Is(err, windows.ERROR_PIPE_NOT_CONNECTED) {
 		return n, io.EOF
 	}
-	return n, c.failure("read", err)
+	return n, c.toNetError("read", err)
 }
 
 func (c Conn) Write(b []byte) (int, error) {
-	if len(b) == 0 { // the other end would take it for the end
+	if len(b) == 0 { // the other end would take an empty write for EOF
 		return 0, nil
 	}
 	n, err := c.File.Write(b)
-	return n, c.failure("write", err)
+	return n, c.toNetError("write", err)
 }
 
-func (c Conn) failure(op string, err error) error {
+func (c Conn) toNetError(op string, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -58,22 +58,23 @@ func (c Conn) failure(op string, err error) error {
 	return &net.OpError{Op: op, Net: "pipe", Addr: c.RemoteAddr(), Err: err}
 }
 
-type addr string
+type pipeAddr string
 
-func (addr) Network() string  { return "pipe" }
-func (a addr) String() string { return string(a) }
+func (pipeAddr) Network() string  { return "pipe" }
+func (a pipeAddr) String() string { return string(a) }
 
-// ClientRights are reading and writing. GENERIC_WRITE would include
-// FILE_CREATE_PIPE_INSTANCE, with which a client could serve the next one.
+// ClientRights allow reading and writing. GENERIC_WRITE would include FILE_CREATE_PIPE_INSTANCE,
+// with which a client could pose as the server for the next client.
 const ClientRights = windows.FILE_GENERIC_READ | windows.FILE_WRITE_DATA
 
-// Dial connects, and returns the error of check if that does not accept the pipe's
-// owner, who may be nil. The server learns who this is, but cannot act as this user.
+// Dial connects to a pipe, and calls check with the pipe's owner, which may be nil. An error from
+// check fails the dial. The server can identify the calling user, but cannot impersonate them.
 func Dial(ctx context.Context, name string, check func(owner *windows.SID) error) (Conn, error) {
-	h, err := open(ctx, name)
+	h, err := openPipe(ctx, name)
 	if err != nil {
 		return Conn{}, fmt.Errorf("open pipe %s: %w", name, err)
 	}
+
 	var owner *windows.SID
 	sd, err := windows.GetSecurityInfo(h, windows.SE_KERNEL_OBJECT, windows.OWNER_SECURITY_INFORMATION)
 	if err == nil {
@@ -84,6 +85,7 @@ func Dial(ctx context.Context, name string, check func(owner *windows.SID) error
 	} else {
 		err = check(owner)
 	}
+
 	if err != nil {
 		_ = windows.CloseHandle(h)
 		return Conn{}, err
@@ -91,14 +93,16 @@ func Dial(ctx context.Context, name string, check func(owner *windows.SID) error
 	return newConn(h, name), nil
 }
 
-// open waits while the server is between two instances.
-func open(ctx context.Context, name string) (windows.Handle, error) {
+// openPipe opens the client's end, and retries while the server has no free instance.
+func openPipe(ctx context.Context, name string) (windows.Handle, error) {
 	wide, err := windows.UTF16PtrFromString(name)
 	if err != nil {
 		return 0, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+
 	const flags = windows.FILE_FLAG_OVERLAPPED | windows.SECURITY_SQOS_PRESENT | windows.SECURITY_IDENTIFICATION
 	for {
 		h, err := windows.CreateFile(wide, ClientRights, 0, nil, windows.OPEN_EXISTING, flags, 0)

@@ -1,10 +1,9 @@
-// Package namedpipe is what a Unix socket is elsewhere: a listener and connections
-// over a named pipe of Windows. The node's own pipe and that of the holder of
-// terminals are made with it.
+// Package namedpipe provides a listener and connections over a Windows named pipe, in place of a
+// Unix socket. The node and the process that holds terminals both listen with it.
 //
-// Promises: no client on another machine is accepted; the name is never free while
-// the listener is open; a client sends nothing before it has checked the pipe's owner,
-// and a server cannot act as its client; connections heed deadlines.
+// Clients on other machines are rejected. The pipe's name is never free while the listener is open.
+// A client sends nothing before it has checked the pipe's owner, and a server cannot impersonate
+// its client. Connections support deadlines.
 //
-// It chooses neither names nor access lists, and has no code for other systems.
+// The package chooses neither names nor access lists, and has no code for other systems.
 package namedpipe

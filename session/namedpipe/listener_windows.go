@@ -17,7 +17,7 @@ import (
 type Listener struct {
 	name    string
 	access  *windows.SecurityAttributes
-	closing windows.Handle // an event
+	closing windows.Handle // an event that Close sets
 	close   func()
 
 	mu      sync.Mutex     // held while Accept waits; guards the following
@@ -25,10 +25,11 @@ type Listener struct {
 	pending windows.Overlapped
 }
 
-// Listen fails with ERROR_ACCESS_DENIED where the pipe exists.
+// Listen creates the pipe. It fails with ERROR_ACCESS_DENIED if the pipe already exists.
 func Listen(name string, sd *windows.SECURITY_DESCRIPTOR) (_ *Listener, err error) {
 	l := &Listener{name: name, access: &windows.SecurityAttributes{SecurityDescriptor: sd}}
 	l.access.Length = uint32(unsafe.Sizeof(*l.access))
+
 	l.close = sync.OnceFunc(func() {
 		_ = windows.SetEvent(l.closing)
 		l.mu.Lock()
@@ -40,11 +41,12 @@ func Listen(name string, sd *windows.SECURITY_DESCRIPTOR) (_ *Listener, err erro
 		}
 		l.next = 0
 	})
+
 	if l.closing, err = windows.CreateEvent(nil, 1, 0, nil); err == nil {
 		l.pending.HEvent, err = windows.CreateEvent(nil, 1, 0, nil)
 	}
 	if err == nil {
-		l.next, err = l.instance(windows.FILE_FLAG_FIRST_PIPE_INSTANCE)
+		l.next, err = l.createInstance(windows.FILE_FLAG_FIRST_PIPE_INSTANCE)
 	}
 	if err != nil {
 		l.close()
@@ -53,11 +55,12 @@ func Listen(name string, sd *windows.SECURITY_DESCRIPTOR) (_ *Listener, err erro
 	return l, nil
 }
 
-func (l *Listener) instance(flags uint32) (windows.Handle, error) {
+func (l *Listener) createInstance(flags uint32) (windows.Handle, error) {
 	name, err := windows.UTF16PtrFromString(l.name)
 	if err != nil {
 		return 0, err
 	}
+
 	const buffer = 256 << 10 // a quota, not an allocation
 	h, err := windows.CreateNamedPipe(name, flags|windows.PIPE_ACCESS_DUPLEX|windows.FILE_FLAG_OVERLAPPED,
 		windows.PIPE_TYPE_BYTE|windows.PIPE_REJECT_REMOTE_CLIENTS, windows.PIPE_UNLIMITED_INSTANCES, buffer, buffer, 0, l.access)
@@ -68,35 +71,38 @@ func (l *Listener) instance(flags uint32) (windows.Handle, error) {
 }
 
 // Accept implements net.Listener.
-func (l *Listener) Accept() (net.Conn, error) { return l.accept(windows.INFINITE) }
+func (l *Listener) Accept() (net.Conn, error) { return l.acceptClient(windows.INFINITE) }
 
-// AcceptWithin is Accept that gives os.ErrDeadlineExceeded after d without a client.
+// AcceptWithin is like Accept, but returns os.ErrDeadlineExceeded if no client connects within d.
 func (l *Listener) AcceptWithin(d time.Duration) (net.Conn, error) {
-	return l.accept(uint32(d.Milliseconds()))
+	return l.acceptClient(uint32(d.Milliseconds()))
 }
 
-func (l *Listener) accept(milliseconds uint32) (net.Conn, error) {
+func (l *Listener) acceptClient(milliseconds uint32) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for l.next != 0 {
-		err := l.connect(milliseconds)
+		err := l.waitForClient(milliseconds)
 		if errors.Is(err, net.ErrClosed) {
 			break
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil, err
 		}
+
 		var next windows.Handle
 		if err == nil {
-			next, err = l.instance(0)
+			next, err = l.createInstance(0)
 		}
 		if err == nil {
 			conn := newConn(l.next, l.name)
 			l.next = next
 			return conn, nil
 		}
-		// The client has gone already, or there is no room for another: the instance
-		// waits for the next one.
+
+		// The client has already gone, or no further instance could be created. Reuse this instance
+		// for the next client.
 		if derr := windows.DisconnectNamedPipe(l.next); derr != nil {
 			return nil, fmt.Errorf("accept on pipe %s: %w", l.name, errors.Join(err, derr))
 		}
@@ -104,8 +110,8 @@ func (l *Listener) accept(milliseconds uint32) (net.Conn, error) {
 	return nil, &net.OpError{Op: "accept", Net: "pipe", Addr: l.Addr(), Err: net.ErrClosed}
 }
 
-// connect waits for a client of the next instance.
-func (l *Listener) connect(milliseconds uint32) error {
+// waitForClient waits for a client of the next instance.
+func (l *Listener) waitForClient(milliseconds uint32) error {
 	l.pending = windows.Overlapped{HEvent: l.pending.HEvent}
 	err := windows.ConnectNamedPipe(l.next, &l.pending)
 	if errors.Is(err, windows.ERROR_PIPE_CONNECTED) {
@@ -114,17 +120,19 @@ func (l *Listener) connect(milliseconds uint32) error {
 	if !errors.Is(err, windows.ERROR_IO_PENDING) {
 		return err
 	}
+
 	which, err := windows.WaitForMultipleObjects([]windows.Handle{l.closing, l.pending.HEvent}, false, milliseconds)
 	closed := err != nil || which == windows.WAIT_OBJECT_0
-	late := which == uint32(windows.WAIT_TIMEOUT)
-	if closed || late {
+	timedOut := which == uint32(windows.WAIT_TIMEOUT)
+	if closed || timedOut {
 		_ = windows.CancelIoEx(l.next, &l.pending)
 	}
+
 	err = windows.GetOverlappedResult(l.next, &l.pending, new(uint32), true)
 	switch {
 	case closed:
 		return net.ErrClosed
-	case late && errors.Is(err, windows.ERROR_OPERATION_ABORTED): // else a client came just now
+	case timedOut && errors.Is(err, windows.ERROR_OPERATION_ABORTED): // otherwise a client connected just in time
 		return os.ErrDeadlineExceeded
 	}
 	return err
@@ -137,4 +145,4 @@ func (l *Listener) Close() error {
 }
 
 // Addr implements net.Listener.
-func (l *Listener) Addr() net.Addr { return addr(l.name) }
+func (l *Listener) Addr() net.Addr { return pipeAddr(l.name) }
