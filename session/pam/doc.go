@@ -1,8 +1,8 @@
 // Package pam runs a program in a PAM session of its user, on Linux.
 //
-// A static binary cannot load PAM's modules, so the system's su opens the session and
-// keeps it open around a placeholder. The program starts beside su, and copies the settings
-// that the modules have given su's process:
+// A static binary cannot load PAM's modules, so the system's su opens the session, and keeps it
+// open by running a placeholder script. The program starts beside su, and copies the settings that
+// the modules have applied to su's process:
 //
 //	caller --+-- su ---- sh       reports umask and environment, and waits for Close
 //	         |    :
@@ -10,13 +10,13 @@
 //	         |    v
 //	         +-- helper, which becomes the user and executes the program
 //
-// The helper is this program, run again. It also sets the login UID, and a terminal is
-// entered in utmp and wtmp; su does neither.
+// The helper is warren's own binary, started again. The helper sets the login UID, and a terminal
+// is recorded in utmp and wtmp; su does neither.
 //
-// Promises: the program is the caller's own child and leads its own session, as with
-// account.Start. Nothing that PAM prints reaches its output, and PAM reads none of its
-// input. The session is closed when the caller dies.
+// The program is the caller's own child and leads its own session, as with account.Start. Nothing
+// that PAM prints reaches the program's output, and PAM reads none of its input. The session is
+// closed when the caller dies.
 //
-// It does not take over keyrings, capabilities, a changed root directory, terminal
-// auditing, or the labels of SELinux and AppArmor.
+// The program does not inherit keyrings, capabilities, a changed root directory, terminal auditing,
+// or the labels of SELinux and AppArmor.
 package pam

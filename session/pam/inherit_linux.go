@@ -12,28 +12,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inherit gives the calling thread what a child of su would have. su runs as root, so
-// the user cannot have changed any of it.
-func inherit(su int) error {
-	process := "/proc/" + strconv.Itoa(su)
-	joinControlGroups(process)
-	if err := copyPrivileges(process); err != nil {
+// inheritFromSu gives the calling thread the settings that PAM has applied to the su process, as if
+// the thread were its child. su runs as root, so the user cannot have changed any of them.
+func inheritFromSu(suPID int) error {
+	procDir := "/proc/" + strconv.Itoa(suPID)
+	joinControlGroups(procDir)
+	if err := copyPrivileges(procDir); err != nil {
 		return fmt.Errorf("take over the groups: %w", err)
 	}
-	if err := joinMounts(process); err != nil {
+	if err := joinMounts(procDir); err != nil {
 		return fmt.Errorf("take over the mounts: %w", err)
 	}
-	if err := copyLimits(su); err != nil {
+	if err := copyLimits(suPID); err != nil {
 		return fmt.Errorf("take over the limits: %w", err)
 	}
 	return nil
 }
 
-// joinControlGroups follows a process that pam_systemd has moved (cgroups(7)). That
-// module is optional in every usual stack, so a failure is no reason to refuse.
-func joinControlGroups(process string) {
+// joinControlGroups joins the control groups to which pam_systemd has moved a process (cgroups(7)).
+// That module is optional in every usual PAM stack, so failures are ignored.
+func joinControlGroups(procDir string) {
 	own, _ := os.ReadFile("/proc/self/cgroup")
-	theirs, _ := os.ReadFile(process + "/cgroup")
+	theirs, _ := os.ReadFile(procDir + "/cgroup")
 	for line := range strings.SplitSeq(string(theirs), "\n") {
 		fields := strings.SplitN(line, ":", 3)
 		if len(fields) < 3 || slices.Contains(strings.Split(string(own), "\n"), line) {
@@ -49,11 +49,12 @@ func joinControlGroups(process string) {
 }
 
 // copyPrivileges copies the supplementary groups and no_new_privs (proc_pid_status(5)).
-func copyPrivileges(process string) error {
-	status, err := os.ReadFile(process + "/status")
+func copyPrivileges(procDir string) error {
+	status, err := os.ReadFile(procDir + "/status")
 	if err != nil {
 		return err
 	}
+
 	if strings.Contains(string(status), "\nNoNewPrivs:\t1") {
 		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 			return err
@@ -74,17 +75,18 @@ func copyPrivileges(process string) error {
 }
 
 // joinMounts enters the mount namespace that pam_namespace may have made.
-func joinMounts(process string) error {
+func joinMounts(procDir string) error {
 	own, _ := os.Readlink("/proc/self/ns/mnt")
-	if theirs, _ := os.Readlink(process + "/ns/mnt"); theirs == own {
+	if theirs, _ := os.Readlink(procDir + "/ns/mnt"); theirs == own {
 		return nil
 	}
 
-	namespace, err := os.Open(process + "/ns/mnt")
+	namespace, err := os.Open(procDir + "/ns/mnt")
 	if err != nil {
 		return err
 	}
 	defer namespace.Close()
+
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return err
 	}

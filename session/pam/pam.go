@@ -17,11 +17,11 @@ type Config struct {
 	Account account.Account
 	// Terminal is the program's end of its terminal, or nil.
 	Terminal *os.File
-	// From is what who(1) shows in the place of a remote host.
+	// From is the text that who(1) shows as the remote host.
 	From string
-	// Mark is a variable, as NAME=value, by which the processes of the login are found.
+	// Mark is an environment variable, as NAME=value, that identifies the login's processes.
 	Mark string
-	// Helper starts this program so that it calls RunHelper: its path and its name.
+	// Helper is the command that starts this binary so that it calls RunHelper: its path and name.
 	Helper []string
 	// Timeout bounds Open, and each Start.
 	Timeout time.Duration

@@ -19,28 +19,29 @@ import (
 )
 
 const (
-	// placeholder is what su runs. Its output is a socket, on which it ends each field
-	// with a zero byte: PAM's messages, the umask, each variable, and an empty field.
+	// placeholder is the script that su runs to keep the PAM session open. It writes a report to a
+	// socket, with a zero byte after each field: PAM's messages, the umask, each variable, and an
+	// empty field.
 	placeholder = `printf '\0' && umask && printf '\0' && /usr/bin/env -0 && printf '\0' && read end <&1`
 	// maxReport bounds that output, in bytes.
 	maxReport = 1 << 20
-	// closeTime is how long PAM may take to close a session.
-	closeTime = time.Minute
+	// closeTimeout is how long PAM may take to close a session.
+	closeTimeout = time.Minute
 )
 
-// Session is an open PAM session. It is not safe for concurrent use.
+// Session is a PAM session that an su process keeps open. It is not safe for concurrent use.
 type Session struct {
 	// Environment has the variables that PAM has set, as NAME=value.
 	Environment []string
 
 	cfg    Config
 	su     *os.Process
-	socket *os.File // to the placeholder, which ends when it is closed
+	socket *os.File // closing it ends the placeholder
 	umask  int
 	record *loginRecord
 }
 
-// Open opens a session; ctx bounds only that. It needs root. The error is
+// Open opens a session, and needs root. ctx limits only the opening. The error is
 // errors.ErrUnsupported on a system without PAM, and otherwise ErrNoSession.
 func Open(ctx context.Context, cfg Config) (*Session, error) {
 	su := firstExisting("/usr/bin/su", "/bin/su")
@@ -53,7 +54,7 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 
-	_ = s.socket.SetReadDeadline(time.Now().Add(cfg.Timeout)) // socketPair has made it heed deadlines
+	_ = s.socket.SetReadDeadline(time.Now().Add(cfg.Timeout)) // this end supports deadlines
 	stop := context.AfterFunc(ctx, func() { _ = s.socket.SetReadDeadline(time.Now()) })
 	defer stop()
 	if err := s.readReport(); err != nil {
@@ -65,8 +66,8 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 }
 
 func (s *Session) startSu(su string) error {
-	// su tells PAM the name of the terminal that is its input. That is open for writing
-	// only, so a module that asks for a password fails at once.
+	// su passes PAM the name of the terminal on its standard input. The terminal is opened for
+	// writing only, so a module that asks for a password fails at once.
 	inputName := os.DevNull
 	if s.cfg.Terminal != nil {
 		inputName = s.cfg.Terminal.Name()
@@ -86,7 +87,7 @@ func (s *Session) startSu(su string) error {
 	argv := append(leaveOwnLogin(), su, "-s", "/bin/sh", "-c", placeholder, "--", s.cfg.Account.Name)
 	s.su, err = account.Account{Home: "/"}.Start(account.Command{
 		Path: argv[0], Argv: argv, Files: []*os.File{input, theirs, theirs},
-		// Without a terminal, pam_systemd would take the session for one of cron's kind.
+		// Without a terminal, pam_systemd would otherwise treat the session like a cron job's.
 		Env: []string{"XDG_SESSION_TYPE=tty", "XDG_SESSION_CLASS=user", s.cfg.Mark},
 	})
 	if err != nil {
@@ -97,8 +98,8 @@ func (s *Session) startSu(su string) error {
 	return nil
 }
 
-// leaveOwnLogin returns the words to put before a command where somebody has started this
-// process from a login, since logind makes no session inside another one.
+// leaveOwnLogin returns a command prefix that escapes the login from which this process was
+// started, or nil if none is needed. logind creates no session inside another.
 func leaveOwnLogin() []string {
 	groups, _ := os.ReadFile("/proc/self/cgroup") // without control groups there is no logind
 	run := firstExisting("/usr/bin/systemd-run", "/bin/systemd-run")
@@ -109,7 +110,7 @@ func leaveOwnLogin() []string {
 	return []string{run, "--quiet", "--scope", "--description=Login through warren", "--"}
 }
 
-// readReport waits for the placeholder's report. If su ends instead, its words are the error.
+// readReport waits for the placeholder's report. If su exits instead, its output becomes the error.
 func (s *Session) readReport() error {
 	report := bufio.NewReader(io.LimitReader(s.socket, maxReport))
 	var fields []string
@@ -140,20 +141,20 @@ func describesPlaceholder(pair string) bool {
 	return slices.Contains([]string{"SHELL", "PWD", "OLDPWD", "SHLVL", "_", "INVOCATION_ID"}, name)
 }
 
-// Close logs the user out. It does not wait for PAM, so that a module that hangs holds
-// back no exit code. Call it once.
+// Close logs the user out. It does not wait for PAM, so that a hanging module cannot delay the
+// program's exit code. Call it once.
 func (s *Session) Close() {
 	s.record.logOut()
 	_ = s.socket.Close()
 
-	overdue := time.AfterFunc(closeTime, func() { _ = s.su.Kill() })
-	go func() { // reaps su, within closeTime
+	overdue := time.AfterFunc(closeTimeout, func() { _ = s.su.Kill() })
+	go func() { // reaps su, within closeTimeout
 		_, _ = s.su.Wait()
 		overdue.Stop()
 	}()
 }
 
-// socketPair returns an end that heeds deadlines, and one for a child.
+// socketPair returns one end that supports deadlines, and one end for a child.
 func socketPair() (ours, theirs *os.File, _ error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

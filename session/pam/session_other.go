@@ -10,7 +10,7 @@ import (
 	"warren/session/account"
 )
 
-// Session is never open on this system.
+// Session is a stub: PAM sessions are supported on Linux only.
 type Session struct{ Environment []string }
 
 // Open returns errors.ErrUnsupported.
@@ -22,5 +22,5 @@ func (*Session) Start(account.Command) (*os.Process, error) { return nil, errors
 // Close does nothing.
 func (*Session) Close() {}
 
-// RunHelper knows no command line here.
-func RunHelper([]string) (code int, ours bool) { return 0, false }
+// RunHelper reports that the command line is not the PAM helper's, which exists on Linux only.
+func RunHelper([]string) (code int, isHelper bool) { return 0, false }

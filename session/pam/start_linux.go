@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	// helperWord is the helper's first argument. The home, the program's path and its
-	// argv follow.
-	helperWord = "enter-login"
-	// helperSocket is the descriptor on which the helper gets its request. It answers
-	// with the number of exec's error, with the text of another error, or with executing alone.
+	// helperArg makes this binary run as the helper, which enters the PAM session and then executes
+	// the user's program. The home folder, the program's path and its argv follow.
+	helperArg = "enter-login"
+	// helperSocket is the descriptor on which the helper gets its request. It responds with exec's
+	// error number, with the text of another error, or on success with execMarker alone.
 	helperSocket = 3
-	// executing is what the helper writes just before exec, so that its death is not taken for success.
-	executing = "!"
+	// execMarker is written just before exec, so that the helper's death is not taken for success.
+	execMarker = "!"
 )
 
-// request is what the helper is told besides its arguments.
+// request is sent to the helper in addition to its arguments. Su is the PID of the su process.
 type request struct {
 	Su, UID, GID, Umask int
 	// Environment is separated by zero bytes. The helper runs as root, so it must not
@@ -37,8 +37,8 @@ type request struct {
 	Environment []byte
 }
 
-// Start is account.Start inside the session, for a command with three files. An error
-// that is not the program's own is ErrNoSession.
+// Start is like account.Start, but runs the command inside the PAM session. The command must have
+// three files. Any error other than the program's own is ErrNoSession.
 func (s *Session) Start(c account.Command) (*os.Process, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -48,7 +48,7 @@ func (s *Session) Start(c account.Command) (*os.Process, error) {
 
 	user := s.cfg.Account
 	child, err := account.Account{Home: "/"}.Start(account.Command{
-		Path: s.cfg.Helper[0], Argv: slices.Concat(s.cfg.Helper[1:], []string{helperWord, user.Home, c.Path}, c.Argv),
+		Path: s.cfg.Helper[0], Argv: slices.Concat(s.cfg.Helper[1:], []string{helperArg, user.Home, c.Path}, c.Argv),
 		Files: append(slices.Clone(c.Files), theirs), Terminal: c.Terminal,
 		Env: []string{"GOMAXPROCS=1", "GOGC=off"}, // its threads count towards the user's limit of processes
 	})
@@ -57,11 +57,12 @@ func (s *Session) Start(c account.Command) (*os.Process, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 
-	// The helper waits for its request, so the program finds itself in utmp.
+	// The helper waits for its request, so the utmp entry exists before the program starts.
 	if s.cfg.Terminal != nil {
 		s.record = recordLogin(s.cfg, child.Pid)
 	}
-	_ = ours.SetDeadline(time.Now().Add(s.cfg.Timeout)) // socketPair has made it heed deadlines
+
+	_ = ours.SetDeadline(time.Now().Add(s.cfg.Timeout)) // this end supports deadlines
 	err = askHelper(ours, request{
 		Su: s.su.Pid, UID: int(user.UID), GID: int(user.GID), Umask: s.umask, Environment: []byte(strings.Join(c.Env, "\x00")),
 	})
@@ -82,41 +83,43 @@ func askHelper(socket *os.File, r request) error {
 		return fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 
-	answer, err := io.ReadAll(socket)
+	response, err := io.ReadAll(socket)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("%w: the program did not start in time, perhaps because the home folder hangs", ErrNoSession)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
-	switch string(answer) {
-	case executing:
+
+	switch string(response) {
+	case execMarker:
 		return nil
 	case "":
 		return fmt.Errorf("%w: the login's process ended early, perhaps at a limit", ErrNoSession)
 	}
-	if errno, err := strconv.Atoi(strings.TrimPrefix(string(answer), executing)); err == nil {
+	if errno, err := strconv.Atoi(strings.TrimPrefix(string(response), execMarker)); err == nil {
 		return syscall.Errno(errno)
 	}
-	return fmt.Errorf("%w: %s", ErrNoSession, answer)
+	return fmt.Errorf("%w: %s", ErrNoSession, response)
 }
 
-// RunHelper is main for the process that Start starts, and returns only if that fails.
-// For any other command line ours is false.
-func RunHelper(args []string) (code int, ours bool) {
-	if len(args) < 5 || args[1] != helperWord {
+// RunHelper is the main function of the helper process, and returns only if it cannot execute the
+// program. For any other command line it does nothing, and isHelper is false.
+func RunHelper(args []string) (code int, isHelper bool) {
+	if len(args) < 5 || args[1] != helperArg {
 		return 0, false
 	}
+
 	syscall.CloseOnExec(helperSocket)
 	socket := os.NewFile(helperSocket, "socket")
 	var r request
 	if json.NewDecoder(socket).Decode(&r) != nil {
-		fmt.Fprintf(os.Stderr, "warren: %s is only for the node to run\n", helperWord)
+		fmt.Fprintf(os.Stderr, "warren: %s is only for the node to run\n", helperArg)
 		return 2, true
 	}
 
 	runtime.LockOSThread() // mounts, priority and login UID belong to a thread
-	if errno, err := r.execute(args[2], args[3], args[4:]); err != nil {
+	if errno, err := r.enterAndExec(args[2], args[3], args[4:]); err != nil {
 		fmt.Fprint(socket, err)
 	} else {
 		fmt.Fprint(socket, int(errno))
@@ -124,9 +127,9 @@ func RunHelper(args []string) (code int, ours bool) {
 	return 1, true
 }
 
-// execute enters the session and replaces this process. The Errno is why the program
-// cannot be run.
-func (r request) execute(home, path string, argv []string) (syscall.Errno, error) {
+// enterAndExec enters the session and replaces this process with the program. It returns an Errno
+// if the program cannot be run, and an error if entering the session fails.
+func (r request) enterAndExec(home, path string, argv []string) (syscall.Errno, error) {
 	// syscall.Exec would allocate these later, when the user's limits may leave Go no
 	// memory. None of the strings can hold a zero byte.
 	rawPath, _ := syscall.BytePtrFromString(path)
@@ -136,7 +139,7 @@ func (r request) execute(home, path string, argv []string) (syscall.Errno, error
 
 	// Kernels without auditing, and some containers, have no login UID to set.
 	_ = os.WriteFile(fmt.Sprintf("/proc/self/task/%d/loginuid", syscall.Gettid()), fmt.Append(nil, uint32(r.UID)), 0)
-	if err := inherit(r.Su); err != nil {
+	if err := inheritFromSu(r.Su); err != nil {
 		return 0, err
 	}
 	syscall.Umask(r.Umask)
@@ -147,13 +150,14 @@ func (r request) execute(home, path string, argv []string) (syscall.Errno, error
 		return 0, os.NewSyscallError("setuid", err)
 	}
 
-	if err := syscall.Chdir(home); err != nil && !errors.Is(err, syscall.ENOENT) { // the caller names a missing home
-		if !filepath.IsAbs(path) { // it would name another program there
+	if err := syscall.Chdir(home); err != nil && !errors.Is(err, syscall.ENOENT) { // the caller reports a missing home
+		if !filepath.IsAbs(path) { // from /, a relative path would name another program
 			return syscall.EACCES, nil
 		}
 		_, _ = syscall.Write(syscall.Stderr, homeWarning)
 	}
-	_, _ = syscall.Write(helperSocket, []byte(executing)) // without it the caller ends this process
+
+	_, _ = syscall.Write(helperSocket, []byte(execMarker)) // without it the caller ends this process
 	_, _, errno := syscall.RawSyscall(syscall.SYS_EXECVE,
 		uintptr(unsafe.Pointer(rawPath)), uintptr(unsafe.Pointer(&rawArgv[0])), uintptr(unsafe.Pointer(&rawEnvironment[0])))
 	return errno, nil

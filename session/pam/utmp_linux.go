@@ -25,19 +25,19 @@ const (
 	exitOffset = 332
 )
 
-// wideRecords tells that glibc's records have 64-bit times on this processor.
+// wideRecords is true if glibc's records have 64-bit times on this architecture.
 const wideRecords = runtime.GOARCH == "arm64" || runtime.GOARCH == "s390x" || runtime.GOARCH == "loong64"
 
-// loginRecord is a terminal's entry for who(1) and last(1). As with sshd, a login goes
-// ahead if it cannot be written. The files stay open, because a confined node can open
-// them only while it starts a program.
+// loginRecord is a terminal's entry for who(1) and last(1). As with sshd, a login proceeds even if
+// the entry cannot be written. The files stay open, because a confined node can open them only
+// while it starts a program.
 type loginRecord struct {
 	utmp, wtmp *os.File // wtmp may be nil
 	line       string
 	pid        int
 }
 
-// recordLogin returns nil on systems that have given up utmp, where logind lists logins.
+// recordLogin writes the entry. It returns nil on systems without utmp, where logind lists logins.
 func recordLogin(cfg Config, pid int) *loginRecord {
 	utmp, err := os.OpenFile("/run/utmp", os.O_RDWR, 0)
 	if err != nil {
@@ -46,7 +46,7 @@ func recordLogin(cfg Config, pid int) *loginRecord {
 
 	r := &loginRecord{utmp: utmp, line: strings.TrimPrefix(cfg.Terminal.Name(), "/dev/"), pid: pid}
 	r.wtmp, _ = os.OpenFile("/var/log/wtmp", os.O_WRONLY, 0)
-	r.write(r.encode(userProcess, cfg.Account.Name, cfg.From))
+	r.writeRecord(r.encodeRecord(userProcess, cfg.Account.Name, cfg.From))
 	return r
 }
 
@@ -54,12 +54,12 @@ func (r *loginRecord) logOut() {
 	if r == nil {
 		return
 	}
-	r.write(r.encode(deadProcess, "", ""))
+	r.writeRecord(r.encodeRecord(deadProcess, "", ""))
 	_ = r.utmp.Close()
 	_ = r.wtmp.Close()
 }
 
-func (r *loginRecord) encode(kind uint16, user, host string) []byte {
+func (r *loginRecord) encodeRecord(kind uint16, user, host string) []byte {
 	record := make([]byte, 400)
 	binary.NativeEndian.PutUint16(record, kind)
 	binary.NativeEndian.PutUint32(record[pidOffset:], uint32(r.pid))
@@ -76,9 +76,9 @@ func (r *loginRecord) encode(kind uint16, user, host string) []byte {
 	return record[:384]
 }
 
-// write replaces the terminal's record in utmp, and appends to wtmp. Both overwrite half
-// a record that a full disk has left at the end.
-func (r *loginRecord) write(record []byte) {
+// writeRecord replaces the terminal's record in utmp, and appends to wtmp. In both files it
+// overwrites an incomplete last record, which a full disk may have left.
+func (r *loginRecord) writeRecord(record []byte) {
 	size := int64(len(record))
 	whileLocked(r.utmp, func() {
 		old := make([]byte, size)
@@ -102,7 +102,7 @@ func (r *loginRecord) write(record []byte) {
 }
 
 // whileLocked runs write under the lock that glibc takes. Any user can hold that lock for
-// ever, so after a moment it writes without.
+// ever, so after a moment write runs without the lock.
 func whileLocked(f *os.File, write func()) {
 	for range 20 {
 		if unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}) == nil {
@@ -110,6 +110,7 @@ func whileLocked(f *os.File, write func()) {
 		}
 		<-time.After(5 * time.Millisecond)
 	}
+
 	write()
 	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK})
 }
