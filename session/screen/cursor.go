@@ -14,7 +14,8 @@ const (
 	// maxCachedCursors is how many cursor shapes a viewer has to remember.
 	maxCachedCursors = 256
 	// cursorInterval is the shortest time between two shapes, and cursorRate is the bandwidth for
-	// their pixels, in bytes a second. Shapes need limits of their own, since they bypass the pacer.
+	// their pixels, in bytes a second. Shapes need limits of their own, since they bypass the
+	// pacer.
 	cursorInterval = 20 * time.Millisecond
 	cursorRate     = 128 << 10
 )

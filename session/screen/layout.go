@@ -91,7 +91,8 @@ func (v *viewer) restartPicture(ctx context.Context) error {
 		v.region = layout.Monitors[v.monitor-1].Bounds
 	}
 
-	// A player shows a first snapshot whatever its time, so the replay is black until the picture begins.
+	// A player shows a first snapshot whatever its time, so the replay is black until the picture
+	// begins.
 	recordAs := session.EventSnapshot
 	if v.encoder != nil {
 		recordAs = session.EventScreen

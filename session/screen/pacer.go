@@ -79,8 +79,8 @@ type frameInFlight struct {
 
 func newPacer() *pacer { return &pacer{window: initialWindow, slowStart: true} }
 
-// frameBudget returns how many bytes a frame may have now, within the window and the viewer's limit.
-// 0 means that no frame may be sent yet.
+// frameBudget returns how many bytes a frame may have now, within the window and the viewer's
+// limit. 0 means that no frame may be sent yet.
 func (p *pacer) frameBudget(now time.Time) int {
 	n := p.linkBudget(now)
 	if available, limited := p.budget.availableBytes(now); limited {

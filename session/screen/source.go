@@ -75,8 +75,8 @@ type Want struct {
 // Backend opens the displays of one window system.
 type Backend interface {
 	// Open connects to a display for one session; a Display is never shared. If there is no
-	// display, the error is an *Unavailable. Once ctx ends, all calls on the Display return ErrGone,
-	// but Close is still called.
+	// display, the error is an *Unavailable. Once ctx ends, all calls on the Display return
+	// ErrGone, but Close is still called.
 	Open(ctx context.Context, want Want) (Display, error)
 }
 
