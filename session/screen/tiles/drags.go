@@ -8,7 +8,8 @@ import (
 const (
 	// Dragged windows are detected with a grid of anchors. An anchor is a horizontal run of pixels
 	// in the new picture, which is searched for in the old picture within searchRadius. A run must
-	// be long enough to be unique in mostly white text, where runs of 16 pixels have dozens of twins.
+	// be long enough to be unique in mostly white text, where runs of 16 pixels have dozens of
+	// twins.
 	anchorLength = 64 // pixels, no more than minStripWidth
 	anchorGrid   = 12
 	searchRadius = 64
