@@ -232,7 +232,8 @@ func (c *Chooser) reviewVideo(now time.Duration, link Link) {
 		region = c.mainRegion()
 	}
 
-	// The region grows to take in new motion, and shrinks once the motion covers less than half of it.
+	// The region grows to take in new motion, and shrinks once the motion covers less than half of
+	// it.
 	grown := region.Union(c.current.Region)
 	switch {
 	case area(region)*2 < area(c.current.Region):
