@@ -7,8 +7,8 @@ import (
 	"warren/session"
 )
 
-// Connections are side connections without a session, on loopback: what connect
-// opens, accept gives as session.Request.Accept does.
+// Connections fakes a session's side connections on loopback. Each connection that connect opens is
+// returned by accept, which can serve as session.Request.Accept.
 func Connections() (
 	connect func(ctx context.Context, label []byte) (session.Conn, error),
 	accept func(ctx context.Context) (session.Conn, []byte, error),
@@ -18,11 +18,13 @@ func Connections() (
 		label []byte
 	}
 	queue := make(chan opened)
+
 	connect = func(ctx context.Context, label []byte) (session.Conn, error) {
 		near, far, err := session.ConnPair(ctx)
 		if err != nil {
 			return nil, err
 		}
+
 		select {
 		case queue <- opened{far, label}:
 			return near, nil
@@ -30,6 +32,7 @@ func Connections() (
 			return nil, errors.Join(context.Cause(ctx), near.Close(), far.Close())
 		}
 	}
+
 	accept = func(ctx context.Context) (session.Conn, []byte, error) {
 		select {
 		case o := <-queue:

@@ -12,26 +12,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// profiles are what login shells read and write at home.
-func profiles() []string {
+// profileFiles returns the files in the home folder that login shells use.
+func profileFiles() []string {
 	return []string{".profile", ".bash_profile", ".bash_login", ".bashrc", ".bash_logout", ".zshenv", ".zprofile", ".zshrc", ".zlogin"}
 }
 
-// variables are the files from which every login gets some.
-func variables() []string {
+// environmentFiles returns the files from which every login gets variables.
+func environmentFiles() []string {
 	return []string{"/etc/environment", "/etc/default/locale", "/etc/locale.conf"}
 }
 
-// PlainLogin hides what this user's login shells read at home, and the
-// variables this machine gives every login, so that no test waits for, or is
-// broken by, the machine it runs on. It starts the program anew in a mount
-// namespace of its own, for which it takes root and the right to; else it does
-// nothing. Call it first in TestMain.
+// PlainLogin hides this user's shell profiles and the machine's environment files, so that the
+// machine's configuration can neither slow down nor break a test. It executes the test binary again
+// in its own mount namespace. Without root and the right to create one, it does nothing. Call it
+// first in TestMain.
 func PlainLogin() {
 	if os.Geteuid() != 0 {
 		return
 	}
-	runtime.LockOSThread() // the namespace is the thread's, and goes on in what it executes
+
+	runtime.LockOSThread() // the namespace belongs to the thread, and survives its exec
 	defer runtime.UnlockOSThread()
 	if err := plainLogin(); err != nil {
 		fmt.Fprintln(os.Stderr, "hide the profiles at home:", err)
@@ -44,9 +44,10 @@ func plainLogin() error {
 	if err != nil {
 		return err
 	}
+
 	files := []string(nil)
-	all := variables()
-	for _, name := range profiles() {
+	all := environmentFiles()
+	for _, name := range profileFiles() {
 		all = append(all, filepath.Join(me.HomeDir, name))
 	}
 	for _, path := range all {
@@ -57,9 +58,10 @@ func plainLogin() error {
 	if len(files) == 0 {
 		return nil // there are none, or they are hidden already
 	}
+
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		if errors.Is(err, unix.EPERM) {
-			return nil // a container's root
+			return nil // root in a container may lack the right
 		}
 		return err
 	}
@@ -71,6 +73,7 @@ func plainLogin() error {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		return err

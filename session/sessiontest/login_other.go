@@ -2,5 +2,5 @@
 
 package sessiontest
 
-// PlainLogin hides what this user's login shells read at home; only on Linux.
+// PlainLogin does nothing here. On Linux it hides the user's shell profiles from tests.
 func PlainLogin() {}

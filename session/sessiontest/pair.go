@@ -16,8 +16,8 @@ import (
 	"warren/session/broker"
 )
 
-// Pair is a technician and a device, each with a socket on loopback, and
-// nothing between them but a function call for hello and offer.
+// Pair is a technician and a device for tests, each with a socket on loopback. The hello and the
+// offer are passed by direct function calls.
 type Pair struct {
 	Mesh           identity.MeshID
 	TechnicianKey  ed25519.PrivateKey
@@ -26,7 +26,7 @@ type Pair struct {
 	Broker         *broker.Broker
 	// TechnicianHub and DeviceHub are the two sockets.
 	TechnicianHub, DeviceHub *broker.Hub
-	// TCP makes sessions take TCP instead of WebRTC.
+	// TCP makes sessions use TCP instead of WebRTC.
 	TCP bool
 	// Host makes sessions ask for an adopted host.
 	Host string
@@ -36,25 +36,26 @@ type Pair struct {
 }
 
 // NewPair makes a Pair that runs until the test ends, with a Plan that grants
-// the technician every verb as every user and as nobody.
+// the technician every verb, as any user or with no user.
 func NewPair(t testing.TB, kinds ...session.Kind) *Pair {
 	t.Helper()
 	return NewPairWith(t, func(*broker.Config) {}, kinds...)
 }
 
-// NewPairWith is NewPair with a broker that change has configured further.
+// NewPairWith is like NewPair, but lets change adjust the broker's configuration.
 func NewPairWith(t testing.TB, change func(*broker.Config), kinds ...session.Kind) *Pair {
 	t.Helper()
 	return newPair(t, NewHub(t), NewHub(t), change, kinds)
 }
 
-// NewGateway is a Pair whose sessions go over TCP to an adopted host, on which the
+// NewGateway returns a Pair whose sessions go over TCP to an adopted host, on which the
 // technician has every verb.
 func NewGateway(t testing.TB, host session.Host, kinds ...session.Kind) *Pair {
 	t.Helper()
 	p := NewPairWith(t, func(c *broker.Config) { c.HostKinds = kinds })
 	p.TCP = true
 	p.Host = host.Name
+
 	plan := p.Plan()
 	plan.Hosts = []session.Host{host}
 	plan.Grants[0].Host = host.Name
@@ -62,7 +63,7 @@ func NewGateway(t testing.TB, host session.Host, kinds ...session.Kind) *Pair {
 	return p
 }
 
-// NewPairOver is NewPair over hubs of the test's own.
+// NewPairOver is like NewPair, but uses the given hubs.
 func NewPairOver(t testing.TB, technician, device *broker.Hub, kinds ...session.Kind) *Pair {
 	t.Helper()
 	return newPair(t, technician, device, func(*broker.Config) {}, kinds)
@@ -74,22 +75,25 @@ func newPair(t testing.TB, technicianHub, deviceHub *broker.Hub, change func(*br
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := &Pair{
 		TechnicianKey: technician, TechnicianNode: newKey(t).ID(), DeviceKey: newKey(t),
 		TechnicianHub: technicianHub, DeviceHub: deviceHub,
 	}
 	rand.Read(p.Mesh[:])
-	cfg := broker.Config{Key: p.DeviceKey, Mesh: p.Mesh, Hub: p.DeviceHub, Kinds: kinds, Audit: p.record}
+
+	cfg := broker.Config{Key: p.DeviceKey, Mesh: p.Mesh, Hub: p.DeviceHub, Kinds: kinds, Audit: p.recordEvent}
 	change(&cfg)
 	if p.Broker, err = broker.New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	start(t, p.Broker.Run)
+
+	runInBackground(t, p.Broker.Run)
 	p.Broker.Apply(p.Plan())
 	return p
 }
 
-// Plan grants the technician every verb as every user.
+// Plan returns a plan that grants the technician every verb as every user.
 func (p *Pair) Plan() session.Plan {
 	key, _ := p.TechnicianKey.Public().(ed25519.PublicKey)
 	return session.Plan{
@@ -99,7 +103,7 @@ func (p *Pair) Plan() session.Plan {
 	}
 }
 
-// Config is what the technician's node dials with.
+// Config returns the technician's configuration for broker.Dial.
 func (p *Pair) Config(verb, user string, payload []byte) broker.DialConfig {
 	cfg := broker.DialConfig{
 		Key: p.TechnicianKey, Node: p.TechnicianNode, Mesh: p.Mesh,
@@ -127,13 +131,13 @@ func (p *Pair) Open(ctx context.Context, r *warrenv1.OpenRequest) (*warrenv1.Ope
 	return p.Broker.Open(ctx, p.TechnicianNode, r)
 }
 
-func (p *Pair) record(e broker.Event) {
+func (p *Pair) recordEvent(e broker.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.events = append(p.events, e)
 }
 
-// Events are what the broker's audit was told so far.
+// Events returns the broker's audit events so far.
 func (p *Pair) Events() []broker.Event {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +154,7 @@ func NewHub(t testing.TB) *broker.Hub {
 	return NewHubOn(t, socket, 0)
 }
 
-// NewHubOn is NewHub on a socket of the test's own, with a HubConfig.Silence.
+// NewHubOn is like NewHub, but uses the given socket and silence timeout.
 func NewHubOn(t testing.TB, socket net.PacketConn, silence time.Duration) *broker.Hub {
 	t.Helper()
 	cfg := broker.HubConfig{Socket: socket, AllowCandidate: netip.Addr.IsLoopback, Silence: silence}
@@ -158,15 +162,17 @@ func NewHubOn(t testing.TB, socket net.PacketConn, silence time.Duration) *broke
 	if err != nil {
 		t.Fatal(err)
 	}
-	start(t, h.Run)
+
+	runInBackground(t, h.Run)
 	return h
 }
 
-// start runs f until the test ends, and fails the test where f does.
-func start(t testing.TB, f func(context.Context) error) {
+// runInBackground runs f until the test ends, and fails the test if f returns an error.
+func runInBackground(t testing.TB, f func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- f(ctx) }()
+
 	t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {

@@ -9,75 +9,76 @@ import (
 	"warren/session"
 )
 
-// pipeRoom is how many bytes wait in one direction of a Pipe before Send
-// blocks.
-const pipeRoom = 256 << 10
+// pipeCapacity is how many bytes can wait in one direction of a Pipe before Send blocks.
+const pipeCapacity = 256 << 10
 
-// Pipe gives the two ends of a session.Stream in memory, with the bounds of a
-// real one. Cut ends both as a lost connection does; what was sent and not
-// received is gone.
+// Pipe returns the two ends of an in-memory session.Stream, with the limits of a real stream. cut
+// ends both like a lost connection, and discards the messages that were not yet received.
 func Pipe() (technician, device session.Stream, cut func()) {
-	there := newLane()
-	back := newLane()
-	return &end{in: back, out: there}, &end{in: there, out: back}, func() {
-		// Both at once: an end that sees the loss closes, which must not reach the other.
-		there.mu.Lock()
-		defer there.mu.Unlock()
-		back.mu.Lock()
-		defer back.mu.Unlock()
-		there.finishLocked(session.ErrLost)
-		back.finishLocked(session.ErrLost)
+	toDevice := newMessageQueue()
+	toTechnician := newMessageQueue()
+	return &pipeEnd{in: toTechnician, out: toDevice}, &pipeEnd{in: toDevice, out: toTechnician}, func() {
+		// Hold both locks: an end that sees the loss closes, and the other must not see that as
+		// EOF.
+		toDevice.mu.Lock()
+		defer toDevice.mu.Unlock()
+		toTechnician.mu.Lock()
+		defer toTechnician.mu.Unlock()
+		toDevice.finishLocked(session.ErrLost)
+		toTechnician.finishLocked(session.ErrLost)
 	}
 }
 
-// lane is one direction.
-type lane struct {
+// messageQueue is one direction of a Pipe.
+type messageQueue struct {
 	mu       sync.Mutex
 	messages [][]byte
 	bytes    int
-	err      error         // what follows the messages; loss is at once
+	err      error         // returned after the last message; ErrLost discards them
 	changed  chan struct{} // closed and renewed on every change
 }
 
-func newLane() *lane { return &lane{changed: make(chan struct{})} }
+func newMessageQueue() *messageQueue { return &messageQueue{changed: make(chan struct{})} }
 
-func (l *lane) notify() {
-	close(l.changed)
-	l.changed = make(chan struct{})
+func (q *messageQueue) notifyChange() {
+	close(q.changed)
+	q.changed = make(chan struct{})
 }
 
-func (l *lane) finish(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.finishLocked(err)
+func (q *messageQueue) finish(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.finishLocked(err)
 }
 
-func (l *lane) finishLocked(err error) {
-	if l.err != nil {
+func (q *messageQueue) finishLocked(err error) {
+	if q.err != nil {
 		return
 	}
-	l.err = err
+
+	q.err = err
 	if err == session.ErrLost { //nolint:errorlint // the sentinel itself
-		l.messages = nil
-		l.bytes = 0
+		q.messages = nil
+		q.bytes = 0
 	}
-	l.notify()
+	q.notifyChange()
 }
 
-type end struct{ in, out *lane }
+type pipeEnd struct{ in, out *messageQueue }
 
-func (e *end) Send(ctx context.Context, message []byte) error {
+func (e *pipeEnd) Send(ctx context.Context, message []byte) error {
 	if n := len(message); n == 0 || n > session.MaxMessage {
 		return fmt.Errorf("message of %d bytes: %w", n, session.ErrInvalid)
 	}
+
 	for {
 		e.out.mu.Lock()
 		err := e.out.err
 		changed := e.out.changed
-		if err == nil && (e.out.bytes == 0 || e.out.bytes+len(message) <= pipeRoom) {
+		if err == nil && (e.out.bytes == 0 || e.out.bytes+len(message) <= pipeCapacity) {
 			e.out.messages = append(e.out.messages, append([]byte(nil), message...))
 			e.out.bytes += len(message)
-			e.out.notify()
+			e.out.notifyChange()
 			e.out.mu.Unlock()
 			return nil
 		}
@@ -93,7 +94,7 @@ func (e *end) Send(ctx context.Context, message []byte) error {
 	}
 }
 
-func (e *end) Receive(ctx context.Context) ([]byte, error) {
+func (e *pipeEnd) Receive(ctx context.Context) ([]byte, error) {
 	for {
 		e.in.mu.Lock()
 		err := e.in.err
@@ -102,7 +103,7 @@ func (e *end) Receive(ctx context.Context) ([]byte, error) {
 			m := e.in.messages[0]
 			e.in.messages = e.in.messages[1:]
 			e.in.bytes -= len(m)
-			e.in.notify()
+			e.in.notifyChange()
 			e.in.mu.Unlock()
 			return m, nil
 		}
@@ -118,7 +119,7 @@ func (e *end) Receive(ctx context.Context) ([]byte, error) {
 	}
 }
 
-func (e *end) Close() error {
+func (e *pipeEnd) Close() error {
 	e.out.finish(io.EOF)
 	e.in.finish(io.EOF)
 	return nil

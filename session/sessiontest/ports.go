@@ -6,7 +6,7 @@ import (
 	"warren/session"
 )
 
-// AllPorts is every port of TCP and UDP.
+// AllPorts returns the set of all TCP and UDP ports.
 func AllPorts() session.Ports {
 	return session.Ports{{Last: math.MaxUint16}, {UDP: true, Last: math.MaxUint16}}
 }

@@ -11,7 +11,7 @@ import (
 type Recorded struct {
 	Kind session.EventKind
 	Data []byte
-	// Seek tells that a seek point comes before it.
+	// Seek means that a seek point precedes the event.
 	Seek bool
 }
 
