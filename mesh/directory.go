@@ -15,25 +15,25 @@ import (
 	"warren/mesh/identity"
 )
 
-// MaxFact bounds the payload of a key or endpoint statement, in bytes. The
-// largest honest one, with all endpoints and public names, has about 1,900.
+// MaxFact limits the payload of a key or endpoint statement, in bytes. The largest legitimate
+// payload, with all endpoints and public names, has about 1,900 bytes.
 const MaxFact = 2 << 10
 
-// ErrStranger is returned for a statement of a machine that is no member. It
-// may be one later: a statement can overtake the record it belongs to.
+// ErrStranger is returned for a statement from a machine that is not a member. The machine may turn
+// out to be a member later, because a statement can arrive before its membership record.
 var ErrStranger = errors.New("not a member")
 
-// Directory holds the newest verified key and endpoint statement of each
-// member.
+// Directory holds the newest verified key statement and endpoint statement of each member. In these
+// signed statements a machine publishes its tunnel keys and its underlay addresses.
 type Directory struct {
-	mesh  identity.MeshID
-	known func(identity.NodeID) bool
+	mesh     identity.MeshID
+	isMember func(identity.NodeID) bool
 
 	mu      sync.Mutex
 	facts   map[factID]*list.Element // of *fact
 	order   *list.List               // oldest change first
 	version uint64
-	digest  [sha256.Size]byte // of all marks, by exclusive or
+	digest  [sha256.Size]byte // XOR of the fingerprints of all facts
 	changed chan struct{}
 }
 
@@ -43,68 +43,70 @@ type factID struct {
 	kind identity.Type
 }
 
+// fact is a verified statement with its decoded content.
 type fact struct {
 	id        factID
 	statement *warrenv1.Statement
-	counter   uint64
-	version   uint64
-	// One of the two, by id.kind.
+	counter   uint64 // orders the statements of one node
+	version   uint64 // the directory's version when the fact was stored
+	// Either keys or endpoints is set, depending on id.kind.
 	keys      identity.Keys
 	endpoints identity.Endpoints
 }
 
-// mark names the statement: of one node, kind and counter there is one.
-func (f *fact) mark() [sha256.Size]byte {
+// fingerprint identifies the statement. There is only one for each node, kind and counter.
+func (f *fact) fingerprint() [sha256.Size]byte {
 	b := append(f.id.node[:len(f.id.node):len(f.id.node)], f.id.kind...)
 	return sha256.Sum256(binary.BigEndian.AppendUint64(b, f.counter))
 }
 
-// toggle adds f to the digest, or takes it out. The caller holds mu.
-func (d *Directory) toggle(f *fact) {
-	mark := f.mark()
-	subtle.XORBytes(d.digest[:], d.digest[:], mark[:])
+// toggleInDigest adds f to the digest, or removes it if it was added before. The caller holds mu.
+func (d *Directory) toggleInDigest(f *fact) {
+	fingerprint := f.fingerprint()
+	subtle.XORBytes(d.digest[:], d.digest[:], fingerprint[:])
 }
 
-// NewDirectory makes an empty directory of mesh. Strangers must not be able to
-// fill memory: only statements of nodes for which known says yes are kept.
-// known must answer at once, may be called from any goroutine and must not
-// call the directory.
-func NewDirectory(mesh identity.MeshID, known func(identity.NodeID) bool) *Directory {
+// NewDirectory returns an empty directory for mesh. It keeps only statements of nodes for which
+// isMember returns true, so that non-members cannot fill memory. isMember may be called from any
+// goroutine, and must neither block nor call the directory.
+func NewDirectory(mesh identity.MeshID, isMember func(identity.NodeID) bool) *Directory {
 	return &Directory{
-		mesh: mesh, known: known,
+		mesh: mesh, isMember: isMember,
 		facts: map[factID]*list.Element{}, order: list.New(), changed: make(chan struct{}),
 	}
 }
 
-// Merge takes in a statement of type identity.TypeKeys or
-// identity.TypeEndpoints and reports whether it is news. Errors wrap
-// ErrStranger or identity.ErrStatement. A statement that is not newer than the
-// one held is no error, and costs no signature check. The directory keeps s;
-// nobody may change it afterwards.
+// Merge adds a statement of type identity.TypeKeys or identity.TypeEndpoints, and reports whether
+// it changed the directory. Errors wrap ErrStranger or identity.ErrStatement. A statement that is
+// not newer than the stored one is not an error, and costs no signature check. The directory keeps
+// s, so the caller must not change it afterwards.
 func (d *Directory) Merge(s *warrenv1.Statement) (changed bool, err error) {
-	id, counter, err := glance(s)
+	id, counter, err := peekStatement(s)
 	if err != nil {
 		return false, err
 	}
-	if !d.known(id.node) {
+
+	if !d.isMember(id.node) {
 		return false, fmt.Errorf("%s of %s: %w", id.kind, id.node.Short(), ErrStranger)
 	}
-	if d.holds(id, counter) {
+	if d.hasSameOrNewer(id, counter) {
 		return false, nil
 	}
-	f, err := d.open(id, s)
+
+	f, err := d.verifyStatement(id, s)
 	if err != nil {
 		return false, err
 	}
-	return d.put(f), nil
+	return d.storeIfNewer(f), nil
 }
 
-// glance reads whom a statement speaks of and its counter, and believes
-// neither: it only saves the work of checking what would be dropped anyway.
-func glance(s *warrenv1.Statement) (factID, uint64, error) {
+// peekStatement decodes the node, kind and counter of a statement without verifying it. The result
+// serves only to skip the signature check for a statement that would be dropped anyway.
+func peekStatement(s *warrenv1.Statement) (factID, uint64, error) {
 	if n := len(s.GetPayload()); n > MaxFact {
 		return factID{}, 0, fmt.Errorf("statement of %d bytes is over %d: %w", n, MaxFact, identity.ErrStatement)
 	}
+
 	var m interface {
 		proto.Message
 		GetNode() []byte
@@ -119,13 +121,14 @@ func glance(s *warrenv1.Statement) (factID, uint64, error) {
 	default:
 		return factID{}, 0, fmt.Errorf("type %.40q is neither keys nor endpoints: %w", kind, identity.ErrStatement)
 	}
+
 	if err := proto.Unmarshal(s.GetPayload(), m); err != nil {
 		return factID{}, 0, fmt.Errorf("decode %s: %w", kind, errors.Join(identity.ErrStatement, err))
 	}
 	return factID{identity.NodeIDOf(m.GetNode()), kind}, m.GetCounter(), nil
 }
 
-func (d *Directory) open(id factID, s *warrenv1.Statement) (*fact, error) {
+func (d *Directory) verifyStatement(id factID, s *warrenv1.Statement) (*fact, error) {
 	f := &fact{id: id, statement: s}
 	var err error
 	if id.kind == identity.TypeKeys {
@@ -141,34 +144,37 @@ func (d *Directory) open(id factID, s *warrenv1.Statement) (*fact, error) {
 	return f, nil
 }
 
-func (d *Directory) holds(id factID, counter uint64) bool {
+// hasSameOrNewer reports whether the statement stored under id has at least the given counter.
+func (d *Directory) hasSameOrNewer(id factID, counter uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f := d.find(id)
+	f := d.findLocked(id)
 	return f != nil && counter <= f.counter
 }
 
-// put keeps f unless something newer came in between.
-func (d *Directory) put(f *fact) bool {
+// storeIfNewer stores f and returns true, unless a statement at least as new has arrived meanwhile.
+func (d *Directory) storeIfNewer(f *fact) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if e, ok := d.facts[f.id]; ok {
-		have, _ := e.Value.(*fact)
-		if f.counter <= have.counter {
+		stored, _ := e.Value.(*fact)
+		if f.counter <= stored.counter {
 			return false
 		}
-		d.toggle(have)
+		d.toggleInDigest(stored)
 		d.order.Remove(e)
 	}
-	d.toggle(f)
+
+	d.toggleInDigest(f)
 	d.version++
 	f.version = d.version
 	d.facts[f.id] = d.order.PushBack(f)
-	d.wake()
+	d.notifyWatchers()
 	return true
 }
 
-func (d *Directory) find(id factID) *fact {
+func (d *Directory) findLocked(id factID) *fact {
 	if e, ok := d.facts[id]; ok {
 		f, _ := e.Value.(*fact)
 		return f
@@ -176,51 +182,52 @@ func (d *Directory) find(id factID) *fact {
 	return nil
 }
 
-func (d *Directory) wake() {
+func (d *Directory) notifyWatchers() {
 	close(d.changed)
 	d.changed = make(chan struct{})
 }
 
-// Keys gives the keys node stated last.
+// Keys returns the keys in the newest key statement of node.
 func (d *Directory) Keys(node identity.NodeID) (identity.Keys, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f := d.find(factID{node, identity.TypeKeys}); f != nil {
+	if f := d.findLocked(factID{node, identity.TypeKeys}); f != nil {
 		return f.keys, true
 	}
 	return identity.Keys{}, false
 }
 
-// Endpoints gives the underlay addresses node stated last. The slice is
-// shared: read only.
+// Endpoints returns the underlay addresses in the newest endpoint statement of node. The slice is
+// shared, and must not be changed.
 func (d *Directory) Endpoints(node identity.NodeID) (identity.Endpoints, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f := d.find(factID{node, identity.TypeEndpoints}); f != nil {
+	if f := d.findLocked(factID{node, identity.TypeEndpoints}); f != nil {
 		return f.endpoints, true
 	}
 	return identity.Endpoints{}, false
 }
 
-// Of gives the statements held of one node: keys first.
+// Of returns the stored statements of one node, with the key statement first.
 func (d *Directory) Of(node identity.NodeID) []*warrenv1.Statement {
 	out, _ := d.OfSince([]identity.NodeID{node}, 0)
 	return out
 }
 
-// Subject is the node that a statement out of a Directory speaks of.
+// Subject returns the node that a statement describes. The statement must come from a Directory.
 func Subject(s *warrenv1.Statement) identity.NodeID {
 	return identity.NodeIDOf(s.GetSignatures()[0].GetKey())
 }
 
-// OfSince gives the statements of some nodes that came after version, and the version
-// that they lead to. It takes no longer in a larger mesh.
-func (d *Directory) OfSince(nodes []identity.NodeID, version uint64) (out []*warrenv1.Statement, now uint64) {
+// OfSince returns the statements of the given nodes that were stored after version, and the current
+// version. Its cost does not grow with the size of the mesh.
+func (d *Directory) OfSince(nodes []identity.NodeID, version uint64) (out []*warrenv1.Statement, current uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, node := range nodes {
 		for _, kind := range []identity.Type{identity.TypeKeys, identity.TypeEndpoints} {
-			if f := d.find(factID{node, kind}); f != nil && f.version > version {
+			if f := d.findLocked(factID{node, kind}); f != nil && f.version > version {
 				out = append(out, f.statement)
 			}
 		}
@@ -228,18 +235,18 @@ func (d *Directory) OfSince(nodes []identity.NodeID, version uint64) (out []*war
 	return out, d.version
 }
 
-// All gives every statement held, those that changed last at the end.
+// All returns every stored statement, with the most recently changed last.
 func (d *Directory) All() []*warrenv1.Statement {
 	all, _ := d.Since(0)
 	return all
 }
 
-// Since gives the statements that came after version, in that order, and the
-// version they lead to. Versions begin at 0, grow with each change and mean
-// nothing to another Directory.
+// Since returns the statements that were stored after version, oldest first, and the current
+// version. Versions begin at 0, grow with each change, and mean nothing to another Directory.
 func (d *Directory) Since(version uint64) ([]*warrenv1.Statement, uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	first := d.order.Back()
 	n := 0
 	for e := first; e != nil; e = e.Prev() {
@@ -249,6 +256,7 @@ func (d *Directory) Since(version uint64) ([]*warrenv1.Statement, uint64) {
 		first = e
 		n++
 	}
+
 	out := make([]*warrenv1.Statement, 0, n)
 	for e := first; len(out) < n; e = e.Next() {
 		f, _ := e.Value.(*fact)
@@ -257,53 +265,57 @@ func (d *Directory) Since(version uint64) ([]*warrenv1.Statement, uint64) {
 	return out, d.version
 }
 
-// Digest is short for the statements held: two that hold the same have the same.
-// It comes with the version at which that was so.
+// Digest returns a hash of the stored statements, and the version to which it applies. Directories
+// that hold the same statements have the same digest.
 func (d *Directory) Digest() (digest [sha256.Size]byte, version uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.digest, d.version
 }
 
-// Watch gives a channel that is closed at the next change. Take it before
-// reading, or a change in between is missed.
+// Watch returns a channel that is closed at the next change. Call it before reading the directory,
+// or a change in between is missed.
 func (d *Directory) Watch() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.changed
 }
 
-// Prune drops the statements of machines that are members no more, and reports
-// how many. Call it when the membership has changed.
+// Prune drops the statements of machines that are no longer members, and returns how many it
+// dropped. Call it when the membership has changed.
 func (d *Directory) Prune() int {
 	var gone []factID
-	for _, id := range d.ids() {
-		if !d.known(id.node) {
+	for _, id := range d.factIDs() {
+		if !d.isMember(id.node) {
 			gone = append(gone, id)
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	n := 0
 	for _, id := range gone {
 		if e, ok := d.facts[id]; ok {
 			f, _ := e.Value.(*fact)
-			d.toggle(f)
+			d.toggleInDigest(f)
 			d.order.Remove(e)
 			delete(d.facts, id)
 			n++
 		}
 	}
+
 	if n > 0 {
 		d.version++
-		d.wake()
+		d.notifyWatchers()
 	}
 	return n
 }
 
-func (d *Directory) ids() []factID {
+func (d *Directory) factIDs() []factID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	out := make([]factID, 0, len(d.facts))
 	for id := range d.facts {
 		out = append(out, id)

@@ -1,27 +1,27 @@
-// Package mesh is the contract of the subsystem that moves packets: what a machine
-// must be told to take part in the overlay, and what machines say of
-// themselves.
+// Package mesh is the contract of the subsystem that moves packets. It defines the configuration
+// that a machine needs to take part in the overlay, and stores the statements that machines publish
+// about themselves.
 //
-// Config is the part of a Plan that concerns packets:
-// who this machine is, whom it may meet, and what may enter. It is computed
-// from what all agree on and given to mesh/engine, which converges to it.
-// Directory holds what nobody needs to agree on because each machine vouches
-// for it alone: its WireGuard and disco keys and the addresses at which it can
-// be reached, as statements signed by its node key.
+// Config is the part of a node's Plan that concerns packets: this machine's identity, its peers,
+// and the packets that may enter. It is computed from the state that all machines agree on, and
+// passed to mesh/engine, which converges to it.
+//
+// Directory holds each machine's WireGuard and disco (path discovery) keys and the addresses at
+// which it can be reached. These need no agreement, because each machine vouches for its own in
+// statements signed by its node key.
 //
 //	trust log, policy -> node/plan -> Config -> mesh/engine
 //	statements (controllers, gossip, disk) -> Directory -> node/plan
 //
-// Pong, PathKind and Forwarder are what mesh/engine exchanges with its users.
-// They stand here so that those need not import it, which is slow to compile.
+// Pong, PathKind and Forwarder are types that mesh/engine exchanges with its callers. They are
+// declared here so that the callers need not import mesh/engine, which is slow to compile.
 //
-// Promises: a Config is a value that nobody changes once it is handed over. A
-// Directory keeps at most two statements a member, of at most MaxFact bytes
-// each, verified before they are kept; a statement with a lower or equal
-// counter never replaces a newer one, so the order of arrival does not matter.
-// Its methods may be called from any goroutine and do not block on anything
-// but each other.
+// Guarantees: a Config is not changed once it has been handed over. A Directory keeps at most two
+// statements for each member, of at most MaxFact bytes each, and verifies them first. A statement
+// with a lower or equal counter never replaces the stored one, so the order of arrival does not
+// matter. The methods of a Directory may be called from any goroutine, and wait only for each
+// other.
 //
-// The package does no I/O, and it does not decide who is a member: that is
-// asked through a function given to NewDirectory.
+// The package does no I/O. It does not decide who is a member, but calls a function that is passed
+// to NewDirectory.
 package mesh
