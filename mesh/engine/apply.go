@@ -14,120 +14,130 @@ import (
 	"warren/mesh/filter"
 )
 
-// Apply makes the engine be cfg. It compares with what runs and touches only
-// what differs, so that it may be called as often as one likes. What cannot
-// be applied, a peer with another's key, say, is left out and reported; the
-// rest takes effect all the same.
+// Apply converges the engine to cfg. It changes only the settings that differ from the running
+// configuration, so it may be called any number of times. A part that cannot be applied, such as a
+// peer with another peer's key, is skipped and reported; the rest still takes effect.
 func (e *Engine) Apply(cfg Config) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
 		return ErrClosed
 	}
-	cfg, bad := normalise(cfg, e.WireGuardPublic(), e.opts.Loopback)
-	errs := []error{bad}
-	was := e.view.Load()
-	now := newView(cfg, e.public, was)
+
+	cfg, configErr := normaliseConfig(cfg, e.WireGuardPublic(), e.opts.Loopback)
+	errs := []error{configErr}
+	prev := e.view.Load()
+	next := newView(cfg, e.public, prev)
 	if len(cfg.Forwarded) > 0 && !e.guard.kernel {
-		errs = append(errs, e.guard.transit.start(e.guard.fromStack, e.opts.MTU))
+		errs = append(errs, e.guard.transit.ensureStack(e.guard.routeFromStack, e.opts.MTU))
 	}
 
-	// The look-ups change first: a removed peer gets no further packet while
-	// the rest is being undone.
-	e.view.Store(now)
-	for id, p := range was.byID {
-		if q, ok := now.byID[id]; !ok || q.key != p.key {
-			e.sync(p.key)
-			e.tunnels.forget(p.key)
+	// Replace the packet path's look-up tables first, so that a removed peer gets no further packet
+	// while the rest of its state is torn down.
+	e.view.Store(next)
+	for id, p := range prev.byID {
+		if q, ok := next.byID[id]; !ok || q.key != p.key {
+			e.syncPeer(p.key)
+			e.tunnels.forgetPeer(p.key)
 		}
 	}
-	filtered, err := e.applyFilter(was, now)
+
+	rulesChanged, err := e.applyFilter(prev, next)
 	errs = append(errs, err)
-	errs = append(errs, e.applySelf(was, now))
-	e.applyRelays(was, now)
-	e.applyPeers(was, now)
-	if filtered {
-		// Last, so that no packet is still under way between the old rules
-		// and the list of what they let in.
-		e.guard.flows.review(now.cfg.Filter)
-		e.guard.transit.review(now.cfg.Filter)
+	errs = append(errs, e.applySelf(prev, next))
+	e.applyRelays(prev, next)
+	e.applyPeers(prev, next)
+	if rulesChanged {
+		// This comes last, so that no packet that the old rules admitted is still on its way to the
+		// list of tracked flows.
+		e.guard.flows.enforceRules(next.cfg.Filter)
+		e.guard.transit.enforceRules(next.cfg.Filter)
 	}
-	e.ends.refresh()
+
+	e.endpoints.refresh()
 	return errors.Join(errs...)
 }
 
-func (e *Engine) applySelf(was, now *view) error {
+// applySelf applies this machine's own addresses and routes.
+func (e *Engine) applySelf(prev, next *view) error {
 	var errs []error
-	if !was.self.Equal(now.self) {
-		e.wg.SetSelfNode(now.self)
+	if !prev.self.Equal(next.self) {
+		e.wg.SetSelfNode(next.self)
 	}
 	err := e.wg.Reconfig(
-		&wgcfg.Config{PrivateKey: e.key, Addresses: now.cfg.Addresses},
-		&router.Config{LocalAddrs: now.cfg.Addresses, Routes: slices.DeleteFunc(slices.Clone(now.cfg.Routes), isIPv4)},
+		&wgcfg.Config{PrivateKey: e.key, Addresses: next.cfg.Addresses},
+		&router.Config{LocalAddrs: next.cfg.Addresses, Routes: slices.DeleteFunc(slices.Clone(next.cfg.Routes), isIPv4)},
 		&dns.Config{},
 	)
 	if err != nil && !errors.Is(err, wgengine.ErrNoChanges) {
 		errs = append(errs, fmt.Errorf("configure wireguard: %w", err))
 	}
-	errs = append(errs, e.routeNetworks(now))
-	if !slices.Equal(was.cfg.Addresses, now.cfg.Addresses) {
-		errs = append(errs, e.stack.setAddresses(now.cfg.Addresses))
+
+	errs = append(errs, e.routeNetworks(next))
+	if !slices.Equal(prev.cfg.Addresses, next.cfg.Addresses) {
+		errs = append(errs, e.stack.setAddresses(next.cfg.Addresses))
 	}
 	return errors.Join(errs...)
 }
 
-// applyPeers tells magicsock. Keys may move between peers, and magicsock
-// refuses a key that it still knows under another number: so old ones go first.
-func (e *Engine) applyPeers(was, now *view) {
-	for id, p := range was.byID {
-		if q, ok := now.byID[id]; !ok || q.key != p.key {
+// applyPeers passes the peers to magicsock, the library's path finder. Old peers are removed first,
+// because keys may move between peers, and magicsock refuses a key that it still knows under
+// another node number.
+func (e *Engine) applyPeers(prev, next *view) {
+	for id, p := range prev.byID {
+		if q, ok := next.byID[id]; !ok || q.key != p.key {
 			e.sock.RemovePeer(p.node.ID())
 		}
 	}
-	selfChanged := !was.self.Equal(now.self)
+
+	selfChanged := !prev.self.Equal(next.self)
 	if selfChanged {
-		all := make([]tailcfg.NodeView, 0, len(now.byID))
-		for _, p := range now.byID {
+		all := make([]tailcfg.NodeView, 0, len(next.byID))
+		for _, p := range next.byID {
 			all = append(all, p.node)
 		}
-		e.sock.SetNetworkMap(now.self, all)
+		e.sock.SetNetworkMap(next.self, all)
 	}
-	for id, p := range now.byID {
-		old, known := was.byID[id]
+
+	for id, p := range next.byID {
+		old, known := prev.byID[id]
 		if old == p {
 			continue
 		}
+
 		if !selfChanged {
 			e.sock.UpsertPeer(p.node)
 		}
-		if known && old.Home != p.Home && e.hasKeys(p.key) {
+		if known && old.Home != p.Home && e.hasSessionKeys(p.key) {
 			e.peerMoved(old.Home)
 		}
 		switch {
 		case known && old.key == p.key && old.Disco != p.Disco:
-			// Another disco key means that it began anew, without sessions.
-			e.anew(p.key)
-			e.tunnels.forget(p.key)
+			// A new disco key means that the peer has restarted and lost its WireGuard sessions.
+			e.resetTunnel(p.key)
+			e.tunnels.forgetPeer(p.key)
 		case known && !slices.Equal(old.allowed, p.allowed):
-			e.sync(p.key)
+			e.syncPeer(p.key)
 		}
 	}
 }
 
-// applyFilter reports whether the rules changed.
-func (e *Engine) applyFilter(was, now *view) (bool, error) {
-	if was.cfg.Filter != nil && was.cfg.Filter.Equal(now.cfg.Filter) &&
-		slices.Equal(was.destinations(), now.destinations()) && was.sameRelays(now) {
+// applyFilter installs the new packet rules, and reports whether they changed.
+func (e *Engine) applyFilter(prev, next *view) (bool, error) {
+	sameRules := prev.cfg.Filter != nil && prev.cfg.Filter.Equal(next.cfg.Filter)
+	if sameRules && slices.Equal(prev.localDestinations(), next.localDestinations()) && prev.sameRelays(next) {
 		return false, nil
 	}
-	before := e.wg.GetFilter()
-	if !now.cfg.Filter.Covers(was.cfg.Filter) {
-		before = nil
+
+	oldFilter := e.wg.GetFilter()
+	if !next.cfg.Filter.Covers(prev.cfg.Filter) {
+		oldFilter = nil
 	}
-	f, err := filter.Compile(now.cfg.Filter, now.destinations(), before, now.capabilities()...)
+	f, err := filter.Compile(next.cfg.Filter, next.localDestinations(), oldFilter, next.relayCapabilities()...)
 	if err != nil {
 		return false, fmt.Errorf("compile packet rules: %w", err)
 	}
+
 	e.wg.SetFilter(f)
 	e.sock.SetFilter(f)
 	return true, nil

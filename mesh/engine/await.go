@@ -10,21 +10,22 @@ import (
 	"warren/internal/retry"
 )
 
-// Await is New, tried again for as long as it fails with ErrNoAdapters and ctx lasts.
-// waiting is called with that error once, before the first pause.
-func Await(ctx context.Context, opts Options, waiting func(error)) (*Engine, error) {
-	return await(ctx, opts, netmon.New, waiting)
+// Await calls New, and retries with back-off while it fails with ErrNoAdapters, until ctx ends.
+// It calls onWait with that error once, before the first pause.
+func Await(ctx context.Context, opts Options, onWait func(error)) (*Engine, error) {
+	return openWithRetry(ctx, opts, netmon.New, onWait)
 }
 
-func await(ctx context.Context, opts Options, watch watcher, waiting func(error)) (*Engine, error) {
-	const first, longest = 100 * time.Millisecond, 5 * time.Second
-	for pause := first; ; pause = min(2*pause, longest) {
-		e, err := open(opts, watch)
+func openWithRetry(ctx context.Context, opts Options, newMonitor monitorFactory, onWait func(error)) (*Engine, error) {
+	const minPause, maxPause = 100 * time.Millisecond, 5 * time.Second
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
+		e, err := openEngine(opts, newMonitor)
 		if !errors.Is(err, ErrNoAdapters) {
 			return e, err
 		}
-		if pause == first {
-			waiting(err)
+
+		if pause == minPause {
+			onWait(err)
 		}
 		if !retry.Pause(ctx, pause) {
 			return nil, context.Cause(ctx)

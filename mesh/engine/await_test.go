@@ -20,7 +20,7 @@ func TestAwaitOutlastsAdaptersThatCannotBeListed(t *testing.T) {
 	}
 	opts := Options{Loopback: true, WireGuard: random32(), Disco: random32()}
 	var told []error
-	e, err := await(t.Context(), opts, watch, func(err error) { told = append(told, err) })
+	e, err := openWithRetry(t.Context(), opts, watch, func(err error) { told = append(told, err) })
 	if err == nil {
 		e.Close()
 	}
@@ -32,7 +32,7 @@ func TestAwaitOutlastsAdaptersThatCannotBeListed(t *testing.T) {
 	failures = 1000
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	if _, err := await(ctx, opts, watch, func(error) { stop() }); !errors.Is(err, context.Canceled) {
+	if _, err := openWithRetry(ctx, opts, watch, func(error) { stop() }); !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped while it waits: %v", err)
 	}
 }

@@ -17,21 +17,22 @@ import (
 )
 
 const (
-	// bridgeTimeout bounds what a proxy may take to reach a relay.
+	// bridgeTimeout is how long a proxy may take to connect to a relay.
 	bridgeTimeout = 10 * time.Second
 	// maxBridged bounds the connections of one bridge, to which every local user can connect.
 	maxBridged = 16
 )
 
-// bridges lead the library to relays through a web proxy. Each listens on loopback and passes
-// bytes on to one relay's address; TLS still runs from the library to the relay. The library's
-// own support for proxies is one setting for the whole process, and never tries the direct way.
-type bridges struct {
+// proxyBridges connect the tunnel library to relays through a web proxy. Each bridge listens on
+// loopback and forwards bytes to one relay address; TLS still runs from the library to the relay.
+// The library's own proxy support is one setting for the whole process, and never tries a direct
+// connection.
+type proxyBridges struct {
 	proxy *webproxy.Proxy
 	log   *slog.Logger
 
 	mu      sync.Mutex
-	open    map[string]bridge // by the relay's address; nil once they are closed
+	open    map[string]bridge // keyed by the relay's address; nil after close
 	running sync.WaitGroup
 }
 
@@ -40,19 +41,22 @@ type bridge struct {
 	stop context.CancelFunc
 }
 
-// add gives each region but own the nodes that lead through the proxy. They come after the direct
-// ones, which serve only STUN where the proxy is the only way. Bridges that m has no use for end.
-func (b *bridges) add(m *tailcfg.DERPMap, own int) {
+// addProxyNodes adds DERP nodes that lead through the proxy to each region of m except ownRegion.
+// They come after the direct nodes, which serve only STUN if the proxy is the only route. Bridges
+// that m no longer needs are stopped.
+func (b *proxyBridges) addProxyNodes(m *tailcfg.DERPMap, ownRegion int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.proxy == nil || b.open == nil || m == nil {
 		return
 	}
+
 	used := map[string]bool{}
 	for number, region := range m.Regions {
-		if number&^twin == own {
+		if number&^twinRegionBit == ownRegion {
 			continue
 		}
+
 		added := map[string]bool{}
 		for _, n := range region.Nodes {
 			address := net.JoinHostPort(strings.Trim(n.HostName, "[]"), strconv.Itoa(n.DERPPort))
@@ -61,18 +65,21 @@ func (b *bridges) add(m *tailcfg.DERPMap, own int) {
 			if !proxied || added[address] {
 				continue
 			}
-			port, err := b.port(address)
+
+			port, err := b.ensureBridge(address)
 			if err != nil {
 				b.log.Warn("opened no way to a relay through the proxy", "err", err)
 				continue
 			}
-			used[address], added[address] = true, true
+			used[address] = true
+			added[address] = true
 			region.Nodes = append(region.Nodes, &tailcfg.DERPNode{
 				Name: n.Name + "-proxy", RegionID: number, HostName: n.HostName, CertName: n.CertName,
 				IPv4: "127.0.0.1", IPv6: "none", DERPPort: port, STUNPort: -1,
 			})
 		}
 	}
+
 	for address, unused := range b.open {
 		if !used[address] {
 			unused.stop()
@@ -81,64 +88,69 @@ func (b *bridges) add(m *tailcfg.DERPMap, own int) {
 	}
 }
 
-// port is where the bridge to an address listens. It opens one where there is none.
-func (b *bridges) port(address string) (int, error) {
+// ensureBridge returns the loopback port of the bridge to address, and opens the bridge if needed.
+func (b *proxyBridges) ensureBridge(address string) (int, error) {
 	if known, ok := b.open[address]; ok {
 		return known.port, nil
 	}
+
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return 0, err
 	}
+
 	at, _ := l.Addr().(*net.TCPAddr)
 	ctx, stop := context.WithCancel(context.Background())
 	b.open[address] = bridge{at.Port, stop}
-	b.running.Go(func() { b.serve(ctx, l, address) })
+	b.running.Go(func() { b.acceptConns(ctx, l, address) })
 	return at.Port, nil
 }
 
-func (b *bridges) serve(ctx context.Context, l net.Listener, address string) {
+func (b *proxyBridges) acceptConns(ctx context.Context, l net.Listener, address string) {
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 	slots := make(chan struct{}, maxBridged)
 	for ctx.Err() == nil {
-		near, err := l.Accept()
+		local, err := l.Accept()
 		if err != nil { // closed, or out of descriptors
 			retry.Pause(ctx, time.Second)
 			continue
 		}
+
 		select {
 		case slots <- struct{}{}:
 			b.running.Go(func() {
-				b.carry(ctx, near, address)
+				b.forwardConn(ctx, local, address)
 				<-slots
 			})
 		default:
-			_ = near.Close()
+			_ = local.Close()
 		}
 	}
 }
 
-// carry passes one connection on, until either side or ctx ends.
-func (b *bridges) carry(ctx context.Context, near net.Conn, address string) {
+// forwardConn forwards one connection through the proxy, until either side closes or ctx ends.
+func (b *proxyBridges) forwardConn(ctx context.Context, local net.Conn, address string) {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	context.AfterFunc(ctx, func() { _ = near.Close() })
+	context.AfterFunc(ctx, func() { _ = local.Close() })
+
 	dialling, cancel := context.WithTimeout(ctx, bridgeTimeout)
 	defer cancel()
-	far, err := b.proxy.Dial(dialling, address)
+	upstream, err := b.proxy.Dial(dialling, address)
 	if err != nil {
 		b.log.Debug("reached no relay through the proxy", "err", err)
 		return
 	}
-	context.AfterFunc(ctx, func() { _ = far.Close() })
+	context.AfterFunc(ctx, func() { _ = upstream.Close() })
+
 	b.running.Go(func() {
-		_, _ = io.Copy(far, near)
+		_, _ = io.Copy(upstream, local)
 		hangUp()
 	})
-	_, _ = io.Copy(near, far)
+	_, _ = io.Copy(local, upstream)
 }
 
-func (b *bridges) close() {
+func (b *proxyBridges) close() {
 	b.mu.Lock()
 	for _, open := range b.open {
 		open.stop()

@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	// maxBurst is the most packets that wait for each other: a message of a session
-	// has 15.
+	// maxBurst limits the packets that are held back to form one batch. A session's message has 15.
 	maxBurst = 16
 	// burstWait is how long full packets wait for the short one that ends a message.
 	burstWait = 200 * time.Microsecond
@@ -20,96 +19,103 @@ const (
 	maxPending = 2048
 )
 
-// bursts is the kernel's device, from which the tunnel also reads runs of this
-// process's own packets. What is read together is encrypted together and leaves in one
-// system call, while the library takes injected packets one at a time.
-type bursts struct {
+// burstDevice wraps the kernel's TUN device, so that the tunnel also reads batches of this
+// process's own packets from it. Packets that are read together are encrypted together and sent in
+// one system call, whereas the tunnel library handles injected packets one at a time.
+type burstDevice struct {
 	tun.GRODevice
-	// full is the size from which a packet is likely to be followed by more.
-	full int
-	// inject hands a lone packet to the tunnel, by the shortest way.
+	// fullSize is the size from which a packet is likely to be followed by more.
+	fullSize int
+	// inject hands a single packet directly to the tunnel.
 	inject func(packet []byte) error
-	// own is set while the tunnel works on packets of this process and not the kernel's.
-	own atomic.Bool
+	// readingOwn is set while the tunnel handles packets of this process rather than the kernel's.
+	readingOwn atomic.Bool
 
 	mu      sync.Mutex
 	pending [][]byte
-	ready   int // how many of them the tunnel may read
+	ready   int // how many pending packets the tunnel may read
 	timer   *time.Timer
 }
 
-func newBursts(dev tun.GRODevice, mtu int) *bursts {
-	b := &bursts{GRODevice: dev, full: mtu * 9 / 10}
+func newBurstDevice(dev tun.GRODevice, mtu int) *burstDevice {
+	b := &burstDevice{GRODevice: dev, fullSize: mtu * 9 / 10}
 	b.timer = time.AfterFunc(burstWait, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.release()
+		b.releasePending()
 	})
 	return b
 }
 
 // Write implements tun.Device.
-func (b *bursts) Write(packets [][]byte, offset int) (int, error) {
+func (b *burstDevice) Write(packets [][]byte, offset int) (int, error) {
 	defer forgetBuffers(packets)
 	return b.GRODevice.Write(packets, offset)
 }
 
-// send takes ownership of a packet. Packets reach the tunnel in the order given.
-func (b *bursts) send(packet []byte) error {
+// sendPacket takes ownership of a packet. Packets reach the tunnel in the order given.
+func (b *burstDevice) sendPacket(packet []byte) error {
 	b.mu.Lock()
-	short := len(packet) < b.full
-	if short && len(b.pending) == 0 && !b.own.Load() {
+	short := len(packet) < b.fullSize
+	if short && len(b.pending) == 0 && !b.readingOwn.Load() {
 		b.mu.Unlock()
 		return b.inject(packet)
 	}
+
 	defer b.mu.Unlock()
 	if len(b.pending) == maxPending {
 		return nil
 	}
+
 	b.pending = append(b.pending, packet)
 	switch waiting := len(b.pending) - b.ready; {
 	case short || waiting == maxBurst:
 		b.timer.Stop()
-		b.release()
+		b.releasePending()
 	case waiting == 1:
 		b.timer.Reset(burstWait)
 	}
 	return nil
 }
 
-// release makes Read return all that is pending, b.mu held.
-func (b *bursts) release() {
+// releasePending makes Read return all pending packets. A deadline in the past wakes a Read that is
+// blocked on the device. The caller holds b.mu.
+func (b *burstDevice) releasePending() {
 	if b.ready < len(b.pending) {
 		b.ready = len(b.pending)
 		_ = b.File().SetReadDeadline(time.Unix(1, 0)) // fails only while closing
 	}
 }
 
-// Read gives packets of this process or of the kernel, never both. The tunnel calls it
-// again only when it is done with them.
-func (b *bursts) Read(buffers [][]byte, sizes []int, offset int) (int, error) {
+// Read returns packets of this process or of the kernel, never both. The tunnel calls it again only
+// when it has finished with them.
+func (b *burstDevice) Read(buffers [][]byte, sizes []int, offset int) (int, error) {
 	for {
-		if n := b.take(buffers, sizes, offset); n > 0 {
+		if n := b.readReleased(buffers, sizes, offset); n > 0 {
 			return n, nil
 		}
+
 		n, err := b.GRODevice.Read(buffers, sizes, offset)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
-		_ = b.File().SetReadDeadline(time.Time{}) // likewise
+		_ = b.File().SetReadDeadline(time.Time{}) // fails only while closing
 	}
 }
 
-func (b *bursts) take(buffers [][]byte, sizes []int, offset int) int {
+// readReleased moves released packets into buffers, and returns how many it moved.
+func (b *burstDevice) readReleased(buffers [][]byte, sizes []int, offset int) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	n := min(b.ready, len(buffers))
 	for i, packet := range b.pending[:n] {
 		sizes[i] = copy(buffers[i][offset:], packet)
 	}
+
 	clear(b.pending[:n])
 	b.pending = b.pending[n:]
 	b.ready -= n
-	b.own.Store(n > 0)
+	b.readingOwn.Store(n > 0)
 	return n
 }

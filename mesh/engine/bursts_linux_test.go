@@ -27,7 +27,7 @@ func (d pipeDevice) Read(buffers [][]byte, sizes []int, offset int) (n int, err 
 func (pipeDevice) Write(packets [][]byte, _ int) (int, error) { return len(packets), nil }
 
 func TestAPeerHoldsNoBuffersAfterItsPacketsAreWritten(t *testing.T) {
-	for name, device := range map[string]tun.Device{"kernel": newBursts(pipeDevice{}, 1280), "userspace": newIntake(new(guard))} {
+	for name, device := range map[string]tun.Device{"kernel": newBurstDevice(pipeDevice{}, 1280), "userspace": newUserDevice(new(guard))} {
 		batch := [][]byte{make([]byte, 40), make([]byte, 40)}
 		n, err := device.Write(batch[:1], 0)
 		if n != 1 || err != nil || batch[0] != nil || batch[1] != nil {
@@ -47,14 +47,14 @@ func TestBursts(t *testing.T) {
 	defer device.Close()
 	defer kernel.Close()
 	var injected []byte
-	b := newBursts(pipeDevice{file: device}, mtu)
+	b := newBurstDevice(pipeDevice{file: device}, mtu)
 	b.inject = func(packet []byte) error {
 		injected = append(injected, packet[0])
 		return nil
 	}
 	send := func(size int, names string) {
 		for _, name := range []byte(names) {
-			if err := b.send(bytes.Repeat([]byte{name}, size)); err != nil {
+			if err := b.sendPacket(bytes.Repeat([]byte{name}, size)); err != nil {
 				t.Error(err)
 			}
 		}
@@ -65,8 +65,8 @@ func TestBursts(t *testing.T) {
 		var got []byte
 		for len(got) < len(want) {
 			n, err := b.Read(buffers, sizes, offset)
-			if err != nil || b.own.Load() != own {
-				t.Fatalf("reading %q: %v, and own is %t", want, err, b.own.Load())
+			if err != nil || b.readingOwn.Load() != own {
+				t.Fatalf("reading %q: %v, and own is %t", want, err, b.readingOwn.Load())
 			}
 			for _, buffer := range buffers[:n] {
 				got = append(got, buffer[offset])

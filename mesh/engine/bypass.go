@@ -47,18 +47,18 @@ type bypass struct {
 	probing      sync.WaitGroup
 
 	mu         sync.RWMutex // guards the following
-	admissions map[inbound]admission
+	admissions map[inboundKey]admission
 	probeCount int
 	closed     bool
 }
 
-// inbound stands for the connections of one member to one of the node's ports.
-type inbound struct {
+// inboundKey identifies the connections of one member to one of the node's ports.
+type inboundKey struct {
 	from netip.Addr
 	port uint16
 }
 
-// admission is what is known of how the firewall treats an inbound.
+// admission records how the firewall has treated the connections of one inboundKey.
 type admission struct {
 	// usedKernel is set once the kernel has been given a connection.
 	usedKernel   bool
@@ -66,14 +66,14 @@ type admission struct {
 }
 
 func newBypass(dev tun.GRODevice, name string, g *guard, mtu int) (*bypass, error) {
-	user, err := newUserStack(g.fromStack, mtu, true)
+	user, err := newUserStack(g.routeFromStack, mtu, true)
 	if err != nil {
 		return nil, err
 	}
 	_ = user.ip.SetPortRange(firstBypassPort, 1<<16-1) // fails only for an empty range
 
-	host := &hostStack{device: name, own: &g.own}
-	return &bypass{GRODevice: dev, guard: g, host: host, user: user, admissions: map[inbound]admission{}}, nil
+	host := &hostStack{device: name, nodeDials: &g.nodeDials}
+	return &bypass{GRODevice: dev, guard: g, host: host, user: user, admissions: map[inboundKey]admission{}}, nil
 }
 
 func (b *bypass) setAddresses(want []netip.Prefix) error {
@@ -125,12 +125,13 @@ func (b *bypass) Write(packets [][]byte, offset int) (int, error) {
 	return b.GRODevice.Write(forKernel, offset)
 }
 
-// isNodeSegment reports whether p goes to a port that the node serves, or comes from one that it dials.
+// isNodeSegment reports whether p goes to a TCP port that the node serves, or comes from a port
+// that the node dials.
 func isNodeSegment(p *packet.Parsed) bool {
 	return p.IPProto == ipproto.TCP && (mesh.BypassesFirewall(p.Dst.Port()) || mesh.OwnPort(p.Src.Port()))
 }
 
-// receiver is where a segment goes.
+// receiver says which stack gets a segment.
 type receiver int
 
 const (
@@ -148,7 +149,7 @@ func (b *bypass) chooseReceiver(p *packet.Parsed) receiver {
 		return userReceives
 	}
 
-	key := inbound{p.Src.Addr(), p.Dst.Port()}
+	key := inboundKey{p.Src.Addr(), p.Dst.Port()}
 	if p.IsTCPSyn() {
 		return b.startProbe(key, p)
 	}
@@ -158,13 +159,14 @@ func (b *bypass) chooseReceiver(p *packet.Parsed) receiver {
 	if b.admissions[key].usedKernel {
 		return kernelReceives
 	}
-	// gVisor resets a connection from before the node's start, which a firewall would leave hanging.
+	// gVisor resets a connection from before the node's start, which a firewall would leave
+	// hanging.
 	return userReceives
 }
 
-// startProbe holds a SYN back while the firewall is probed, unless that is known to block it.
+// startProbe holds a SYN back while the firewall is probed, unless the port is known to be blocked.
 // A successful probe is never remembered, since a firewall can be switched on at any moment.
-func (b *bypass) startProbe(key inbound, p *packet.Parsed) receiver {
+func (b *bypass) startProbe(key inboundKey, p *packet.Parsed) receiver {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed || b.probeCount == maxProbes || time.Now().Before(b.admissions[key].blockedUntil) {
@@ -178,9 +180,10 @@ func (b *bypass) startProbe(key inbound, p *packet.Parsed) receiver {
 	return heldForProbe
 }
 
-// deliverAfterProbe lets the probe go on after the SYN has stopped waiting for it. So a
-// machine that is only busy is not taken for one with a firewall.
-func (b *bypass) deliverAfterProbe(key inbound, to netip.AddrPort, syn []byte) {
+// deliverAfterProbe probes the firewall, and gives the SYN to the kernel if the probe succeeds
+// within maxSynDelay, or else to gVisor. The probe continues after that delay, so that a busy
+// machine is not mistaken for one with a firewall.
+func (b *bypass) deliverAfterProbe(key inboundKey, to netip.AddrPort, syn []byte) {
 	useBypass := func() { b.writeToUser([][]byte{syn}, 0) }
 	timeout := time.AfterFunc(maxSynDelay, useBypass)
 	accepted := b.probeTCP(context.Background(), key.from, to) == mesh.ProbeAccepted
@@ -207,13 +210,14 @@ func (b *bypass) deliverAfterProbe(key inbound, to netip.AddrPort, syn []byte) {
 
 func (b *bypass) writeToUser(packets [][]byte, offset int) {
 	for len(packets) > 0 {
-		r := gather(packets, offset)
-		r.deliver(b.user.link.attached())
+		r := gatherRun(packets, offset)
+		r.deliverTo(b.user.link.currentDispatcher())
 		packets = packets[r.count:]
 	}
 }
 
 func (b *bypass) writeToKernel(p []byte) {
-	const offset = 16                                                                  // the device puts its virtio header before the packet
+	// The device puts its virtio header before the packet.
+	const offset = 16
 	_, _ = b.GRODevice.Write([][]byte{slices.Concat(make([]byte, offset), p)}, offset) // fails only while the device is down
 }

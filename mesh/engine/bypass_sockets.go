@@ -15,22 +15,23 @@ import (
 const (
 	// kernelHeadStart is how long the kernel dials alone. It repeats a lost SYN after a second.
 	kernelHeadStart = 1500 * time.Millisecond
-	// blockedHeadStart replaces it while the kernel's dials are blocked.
+	// blockedHeadStart replaces kernelHeadStart while the kernel's dials are blocked.
 	blockedHeadStart = 20 * time.Millisecond
 )
 
-// connResult is what a dial or an accept has returned.
+// connResult is the result of a dial or an accept.
 type connResult struct {
 	conn net.Conn
 	err  error
 }
 
-// dial also tries the mesh's own ports from gVisor, for a firewall that drops outgoing
-// connections or their answers.
+// dial connects through the kernel. For the mesh's own ports it also tries gVisor, the userspace
+// stack, in case the host's firewall drops outgoing connections or their responses.
 func (b *bypass) dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	if !mesh.OwnPort(to.Port()) {
 		return b.host.dial(ctx, network, to)
 	}
+
 	headStart := kernelHeadStart
 	if b.dialsBlocked.Load() {
 		headStart = blockedHeadStart
@@ -73,11 +74,14 @@ func (b *bypass) dial(ctx context.Context, network string, to netip.AddrPort) (n
 	return nil, err
 }
 
+// listen listens in the kernel, and also in gVisor if the port must work despite the host's
+// firewall.
 func (b *bypass) listen(ctx context.Context, at netip.AddrPort) (net.Listener, error) {
 	host, err := b.host.listen(ctx, at)
 	if err != nil || !mesh.BypassesFirewall(at.Port()) {
 		return host, err
 	}
+
 	user, err := b.user.listen(ctx, at)
 	if err != nil {
 		_ = host.Close()

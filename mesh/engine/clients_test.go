@@ -24,7 +24,7 @@ var phoneAddresses = []netip.Addr{netip.MustParseAddr("10.77.0.50"), testMesh.Ad
 func fakePhone(t *testing.T, gateway *machine) *userStack {
 	t.Helper()
 	phone, err := newUserStack(func(pkt *gstack.PacketBuffer) error {
-		packets, err := split(pkt)
+		packets, err := splitSegments(pkt)
 		for _, b := range packets {
 			gateway.FromClient(b)
 		}
@@ -37,8 +37,8 @@ func fakePhone(t *testing.T, gateway *machine) *userStack {
 	if err := phone.setAddresses(allowedIPs(Peer{Addresses: phoneAddresses})); err != nil {
 		t.Fatal(err)
 	}
-	in, queue := &intake{guard: new(guard)}, make(chan []byte, 4096)
-	in.own.Store(phone)
+	in, queue := &userDevice{guard: new(guard)}, make(chan []byte, 4096)
+	in.ownStack.Store(phone)
 	gateway.ToClients(func(b []byte) {
 		select {
 		case queue <- slices.Clone(b):
@@ -131,7 +131,7 @@ func TestClientsDoNotSpeakOnTheMeshsOwnPorts(t *testing.T) {
 	for _, from := range []netip.Addr{phoneAddresses[1], gateway.addr} {
 		var p packet.Parsed
 		p.Decode(udpPacket(netip.AddrPortFrom(from, 1), server.at(mesh.GossipPort), []byte("x"), header.IPv6MinimumSize+header.UDPMinimumSize+1))
-		server.guard.in(&p, nil, nil)
+		server.guard.filterInbound(&p, nil, nil)
 	}
 	if _, from, err := gossip.ReadFrom(make([]byte, 8)); err != nil || from.String() != gateway.at(1).String() {
 		t.Errorf("heard %v first: %v", from, err)

@@ -22,22 +22,26 @@ type (
 	Config = mesh.Config
 )
 
-// nodeNumber is the 63-bit number magicsock knows a node by: the first eight
-// bytes of the NodeID, which is a hash already. Zero stands for no node, and
-// becomes one.
+// nodeNumber returns the 63-bit number by which the tunnel library knows a node. It uses the first
+// eight bytes of the NodeID, which is already a hash. Zero would mean no node, so it becomes 1.
 func nodeNumber(id identity.NodeID) tailcfg.NodeID {
 	n := int64(binary.BigEndian.Uint64(id[:8]) &^ (1 << 63))
 	return tailcfg.NodeID(max(n, 1))
 }
 
 func samePeer(p, o Peer) bool {
-	return p.ID == o.ID && p.WireGuard == o.WireGuard && p.Disco == o.Disco &&
-		slices.Equal(p.Addresses, o.Addresses) &&
-		slices.Equal(p.AllowedIPs, o.AllowedIPs) &&
-		slices.Equal(p.Endpoints, o.Endpoints) && p.Home == o.Home && p.Limited == o.Limited && p.InPool == o.InPool
+	sameIdentity := p.ID == o.ID && p.WireGuard == o.WireGuard && p.Disco == o.Disco
+	sameSettings := p.Home == o.Home && p.Limited == o.Limited && p.InPool == o.InPool
+	return sameIdentity && sameAddresses(p, o) && sameSettings
 }
 
-// allowedIPs are the prefixes the peer may send from.
+func sameAddresses(p, o Peer) bool {
+	return slices.Equal(p.Addresses, o.Addresses) &&
+		slices.Equal(p.AllowedIPs, o.AllowedIPs) &&
+		slices.Equal(p.Endpoints, o.Endpoints)
+}
+
+// allowedIPs returns the prefixes that the peer may send from.
 func allowedIPs(p Peer) []netip.Prefix {
 	out := make([]netip.Prefix, 0, len(p.Addresses)+len(p.AllowedIPs))
 	for _, a := range p.Addresses {
@@ -51,10 +55,9 @@ func allowedIPs(p Peer) []netip.Prefix {
 	return out
 }
 
-// normalise returns the config with its peers in a fixed order, without those
-// that cannot be, and with the endpoints that may be tried. It says what is
-// wrong with what it left out.
-func normalise(c Config, selfKey [32]byte, loopback bool) (Config, error) {
+// normaliseConfig returns c with its peers sorted, without invalid peers, and with only the
+// endpoints that may be tried. The error explains which peers and prefixes were left out, and why.
+func normaliseConfig(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 	c.Addresses = slices.Clone(c.Addresses)
 	c.Routes = slices.Clone(c.Routes)
 	slices.SortFunc(c.Routes, comparePrefix)
@@ -76,40 +79,47 @@ func normalise(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 	for _, a := range c.Addresses {
 		addrs[a.Addr()] = c.Self
 	}
+
 	for _, p := range peers {
 		if err := checkPeer(p, c.Self, c.Mesh, numbers, keys, addrs); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		numbers[nodeNumber(p.ID)] = p.ID
-		keys[p.WireGuard], keys[p.Disco] = p.ID, p.ID
+		keys[p.WireGuard] = p.ID
+		keys[p.Disco] = p.ID
 		for _, a := range p.Addresses {
 			addrs[a] = p.ID
 		}
 		p.Endpoints = slices.Clone(p.Endpoints)
 		kept = append(kept, p)
 	}
+
 	prefixes := map[netip.Prefix]identity.NodeID{}
 	for i := range kept {
-		var bad error
-		kept[i].AllowedIPs, bad = keepPrefixes(c, kept[i], prefixes, addrs)
-		errs = append(errs, bad)
+		var prefixErr error
+		kept[i].AllowedIPs, prefixErr = validPrefixes(c, kept[i], prefixes, addrs)
+		errs = append(errs, prefixErr)
 		kept[i].Endpoints = slices.DeleteFunc(kept[i].Endpoints, func(ep netip.AddrPort) bool {
 			_, overlay := addrs[ep.Addr()]
-			return overlay || meshPrefix.Contains(ep.Addr()) || !usable(ep) ||
-				(loopback && !ep.Addr().IsLoopback())
+			if overlay || meshPrefix.Contains(ep.Addr()) || !isUsableEndpoint(ep) {
+				return true
+			}
+			return loopback && !ep.Addr().IsLoopback()
 		})
 	}
 	c.Peers = kept
-	networks, bad := keepNetworks(c)
+
+	networks, prefixErr := validNetworks(c)
 	c.Networks = networks
-	errs = append(errs, bad)
+	errs = append(errs, prefixErr)
 	c.Relays = usableRelays(c, addrs, loopback)
 	return c, errors.Join(errs...)
 }
 
-// usableRelays leaves out addresses that lead into the tunnel, or to the wrong
-// side of loopback, and relays that have no other.
+// usableRelays returns the relays without their unusable TLS addresses, and omits relays that have
+// none left. An address must not lead into the tunnel, and must be a loopback address if and only
+// if the engine is in loopback mode.
 func usableRelays(c Config, overlay map[netip.Addr]identity.NodeID, loopback bool) []mesh.Relay {
 	var kept []mesh.Relay
 	for _, r := range c.Relays {
@@ -119,20 +129,25 @@ func usableRelays(c Config, overlay map[netip.Addr]identity.NodeID, loopback boo
 				return true
 			}
 			a, err := netip.ParseAddr(host)
-			if err != nil { // a name
+			if err != nil { // a host name
 				return loopback
 			}
+
 			_, inside := overlay[a]
-			return inside || c.Mesh.Prefix().Contains(a) || a.IsUnspecified() || a.IsLoopback() != loopback
+			leadsIntoTunnel := inside || c.Mesh.Prefix().Contains(a)
+			return leadsIntoTunnel || a.IsUnspecified() || a.IsLoopback() != loopback
 		})
 		if len(r.TLS) > 0 {
 			kept = append(kept, r)
 		}
 	}
+
 	slices.SortFunc(kept, func(a, b mesh.Relay) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return kept
 }
 
+// checkPeer returns an error if p is invalid, or has a node number, key or address that the given
+// maps already assign to another machine.
 func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[tailcfg.NodeID]identity.NodeID,
 	keys map[[32]byte]identity.NodeID, addrs map[netip.Addr]identity.NodeID,
 ) error {
@@ -142,6 +157,7 @@ func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[t
 	if other, ok := numbers[nodeNumber(p.ID)]; ok {
 		return fmt.Errorf("peer %s: named like %s", p.ID, other)
 	}
+
 	for _, k := range [][32]byte{p.WireGuard, p.Disco} {
 		if k == [32]byte{} {
 			return fmt.Errorf("peer %s: a key is missing", p.ID.Short())
@@ -150,6 +166,7 @@ func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[t
 			return fmt.Errorf("peer %s: has a key of %s", p.ID.Short(), other.Short())
 		}
 	}
+
 	own := mesh.Address(p.ID)
 	for _, a := range p.Addresses {
 		if a != own && a.Is6() && mesh.Prefix().Contains(a) {
@@ -162,10 +179,10 @@ func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[t
 	return nil
 }
 
-// keepPrefixes leaves out of a peer's AllowedIPs what would let it speak for
-// others. WireGuard's own table does not help against that, as it holds only
-// peers that have been spoken with.
-func keepPrefixes(c Config, p Peer, taken map[netip.Prefix]identity.NodeID,
+// validPrefixes returns a peer's AllowedIPs without the prefixes that would let it impersonate
+// other machines, and records the rest in taken. WireGuard's own table does not prevent this,
+// because it holds only the peers with which packets have been exchanged.
+func validPrefixes(c Config, p Peer, taken map[netip.Prefix]identity.NodeID,
 	addrs map[netip.Addr]identity.NodeID,
 ) ([]netip.Prefix, error) {
 	var kept []netip.Prefix
@@ -175,20 +192,22 @@ func keepPrefixes(c Config, p Peer, taken map[netip.Prefix]identity.NodeID,
 			kept = append(kept, r)
 			continue
 		}
+
 		_, overlay := addrs[r.Addr()]
-		if !r.IsSingleIP() { // a client's address is one of the overlay that no peer has
+		if !r.IsSingleIP() { // a client has a single overlay address that no peer has
 			overlay = r.Overlaps(c.Mesh.Prefix())
 			for a := range addrs {
 				overlay = overlay || r.Contains(a)
 			}
 		}
-		other, twice := taken[r]
+
+		other, isTaken := taken[r]
 		switch {
 		case !r.IsValid() || r != r.Masked():
 			errs = append(errs, fmt.Errorf("peer %s: %s is no prefix", p.ID.Short(), r))
 		case overlay:
 			errs = append(errs, fmt.Errorf("peer %s: prefix %s holds addresses of the overlay", p.ID.Short(), r))
-		case twice:
+		case isTaken:
 			errs = append(errs, fmt.Errorf("peer %s: has prefix %s of %s", p.ID.Short(), r, other.Short()))
 		default:
 			taken[r] = p.ID
@@ -198,9 +217,10 @@ func keepPrefixes(c Config, p Peer, taken map[netip.Prefix]identity.NodeID,
 	return kept, errors.Join(errs...)
 }
 
-func usable(ep netip.AddrPort) bool {
+func isUsableEndpoint(ep netip.AddrPort) bool {
 	a := ep.Addr()
-	return ep.IsValid() && ep.Port() != 0 && !a.IsUnspecified() && !a.IsMulticast()
+	isUnicast := !a.IsUnspecified() && !a.IsMulticast()
+	return ep.IsValid() && ep.Port() != 0 && isUnicast
 }
 
 func comparePrefix(a, b netip.Prefix) int {

@@ -126,7 +126,7 @@ func TestEndpointsThatLeadIntoTheTunnelAreLeftOut(t *testing.T) {
 		false: "[192.0.2.1:1 127.0.0.1:1]",
 		true:  "[127.0.0.1:1]",
 	} {
-		got, err := normalise(cfg, [32]byte{}, loopback)
+		got, err := normaliseConfig(cfg, [32]byte{}, loopback)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,7 +152,7 @@ func TestNobodySpeaksForOthers(t *testing.T) {
 		peerWith(1, "10.77.0.1/32", "192.168.1.0/24"),
 		peerWith(2, "192.168.1.0/24", "192.168.2.0/24", "0.0.0.0/0", "::/0", testMesh.Prefix().String(), "10.77.0.1/32", "10.77.0.8/31"),
 	}
-	got, err := normalise(cfg, [32]byte{}, false)
+	got, err := normaliseConfig(cfg, [32]byte{}, false)
 	if err == nil || strings.Count(err.Error(), "peer 02000000") != 6 {
 		t.Errorf("want six complaints about peer 2: %v", err)
 	}

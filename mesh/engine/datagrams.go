@@ -19,14 +19,14 @@ import (
 // backlog is how many datagrams wait for a reader; more are dropped.
 const backlog = 1024
 
-// datagrams are the UDP sockets of this process on the overlay, in either
-// mode. They take what guard.in shows them and hand the tunnel whole packets:
-// no stack stands between, neither the system's nor gVisor, and no other
-// program of the machine can have their ports.
-type datagrams struct {
+// udpSockets holds this process's UDP sockets on the overlay, in kernel and userspace mode alike.
+// They receive packets directly from the tunnel's inbound filter, and hand whole IP packets to the
+// tunnel. Neither the operating system's stack nor gVisor is involved, so no other program on the
+// machine can take their ports.
+type udpSockets struct {
 	mtu int
-	// inject hands a packet to the tunnel and takes ownership of it; isSelf
-	// tells own addresses.
+	// inject hands a packet to the tunnel and takes ownership of it. isSelf reports whether an
+	// address belongs to this machine.
 	inject func(packet []byte) error
 	isSelf func(netip.Addr) bool
 
@@ -34,60 +34,62 @@ type datagrams struct {
 	open map[netip.AddrPort]*datagramConn
 }
 
-// listen opens a socket at a definite address and port.
-func (d *datagrams) listen(at netip.AddrPort) (net.PacketConn, error) {
+// listen opens a socket at a specific address and a non-zero port.
+func (s *udpSockets) listen(at netip.AddrPort) (net.PacketConn, error) {
 	fail := func(err error) (net.PacketConn, error) {
 		return nil, &net.OpError{Op: "listen", Net: "udp", Addr: net.UDPAddrFromAddrPort(at), Err: err}
 	}
 	if at.Port() == 0 {
 		return fail(syscall.EINVAL)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, taken := d.open[at]; taken {
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, taken := s.open[at]; taken {
 		return fail(syscall.EADDRINUSE)
 	}
+
 	c := &datagramConn{
-		all: d, at: at,
+		sockets: s, local: at,
 		queue: make(chan *datagram, backlog), done: make(chan struct{}),
 	}
 	c.deadline.wake = make(chan struct{})
-	if d.open == nil {
-		d.open = make(map[netip.AddrPort]*datagramConn)
+	if s.open == nil {
+		s.open = make(map[netip.AddrPort]*datagramConn)
 	}
-	d.open[at] = c
+	s.open[at] = c
 	return c, nil
 }
 
-// take gives a packet to the socket it is for, and tells whether there is one.
-func (d *datagrams) take(p *packet.Parsed) bool {
-	d.mu.RLock()
-	c := d.open[p.Dst]
-	d.mu.RUnlock()
+// deliverPacket passes p to the socket at its destination, and reports whether there is one.
+func (s *udpSockets) deliverPacket(p *packet.Parsed) bool {
+	s.mu.RLock()
+	c := s.open[p.Dst]
+	s.mu.RUnlock()
 	if c == nil {
 		return false
 	}
+
 	if segment := p.Transport(); len(segment) >= header.UDPMinimumSize {
 		if n := int(binary.BigEndian.Uint16(segment[4:])); n >= header.UDPMinimumSize && n <= len(segment) {
-			c.deliver(segment[header.UDPMinimumSize:n], p.Src)
+			c.enqueueDatagram(segment[header.UDPMinimumSize:n], p.Src)
 		}
 	}
 	return true
 }
 
-// datagram is one that waits.
+// datagram is a received datagram that waits for a reader.
 type datagram struct {
 	from netip.AddrPort
 	n    int
 	data []byte
 }
 
-// datagramConn is one socket. It has the methods of *net.UDPConn that its
-// users look for.
+// datagramConn is one socket. It has those methods of *net.UDPConn that its callers need.
 type datagramConn struct {
-	all  *datagrams
-	at   netip.AddrPort
-	free sync.Pool // of *datagram
+	sockets *udpSockets
+	local   netip.AddrPort
+	free    sync.Pool // of *datagram
 
 	queue  chan *datagram
 	closed atomic.Bool
@@ -96,43 +98,48 @@ type datagramConn struct {
 	deadline deadline
 }
 
-func (c *datagramConn) deliver(payload []byte, from netip.AddrPort) {
-	if len(c.queue) == cap(c.queue) || len(payload) > c.all.mtu {
+// enqueueDatagram queues a copy of payload, or drops it if it is too large or the queue is full.
+func (c *datagramConn) enqueueDatagram(payload []byte, from netip.AddrPort) {
+	if len(c.queue) == cap(c.queue) || len(payload) > c.sockets.mtu {
 		return
 	}
-	g, ok := c.free.Get().(*datagram)
+
+	dgram, ok := c.free.Get().(*datagram)
 	if !ok {
-		g = &datagram{data: make([]byte, c.all.mtu)}
+		dgram = &datagram{data: make([]byte, c.sockets.mtu)}
 	}
-	g.from, g.n = from, copy(g.data, payload)
+	dgram.from = from
+	dgram.n = copy(dgram.data, payload)
+
 	select {
-	case c.queue <- g:
+	case c.queue <- dgram:
 	default:
-		c.free.Put(g)
+		c.free.Put(dgram)
 	}
 }
 
-// ReadFromUDPAddrPort waits for a datagram; what b does not hold of it is lost.
+// ReadFromUDPAddrPort waits for a datagram. Bytes that do not fit in b are discarded.
 func (c *datagramConn) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {
 	for {
-		passed, wake := c.deadline.state()
+		passed, wake := c.deadline.checkPassed()
 		if passed {
-			return 0, netip.AddrPort{}, c.fail("read", os.ErrDeadlineExceeded)
+			return 0, netip.AddrPort{}, c.opError("read", os.ErrDeadlineExceeded)
 		}
+
 		select {
 		case <-c.done:
-			return 0, netip.AddrPort{}, c.fail("read", net.ErrClosed)
+			return 0, netip.AddrPort{}, c.opError("read", net.ErrClosed)
 		case <-wake:
-		case g := <-c.queue:
-			n := copy(b, g.data[:g.n])
-			from := g.from
-			c.free.Put(g)
+		case dgram := <-c.queue:
+			n := copy(b, dgram.data[:dgram.n])
+			from := dgram.from
+			c.free.Put(dgram)
 			return n, from, nil
 		}
 	}
 }
 
-// ReadFrom does the same for net.PacketConn.
+// ReadFrom implements net.PacketConn.
 func (c *datagramConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	n, from, err := c.ReadFromUDPAddrPort(b)
 	if err != nil {
@@ -143,59 +150,62 @@ func (c *datagramConn) ReadFrom(b []byte) (int, net.Addr, error) {
 
 // WriteToUDPAddrPort sends a datagram, which must fit a packet of the tunnel.
 func (c *datagramConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
-	to = unmap(to)
+	to = unmapAddrPort(to)
 	size := packetSize(to.Addr(), len(b))
 	switch {
 	case c.closed.Load():
-		return 0, c.fail("write", net.ErrClosed)
-	case !to.IsValid() || to.Addr().Is4() != c.at.Addr().Is4():
-		return 0, c.fail("write", syscall.EINVAL)
-	case size > c.all.mtu:
-		return 0, c.fail("write", syscall.EMSGSIZE)
+		return 0, c.opError("write", net.ErrClosed)
+	case !to.IsValid() || to.Addr().Is4() != c.local.Addr().Is4():
+		return 0, c.opError("write", syscall.EINVAL)
+	case size > c.sockets.mtu:
+		return 0, c.opError("write", syscall.EMSGSIZE)
 	}
-	if c.all.isSelf(to.Addr()) {
-		c.all.mu.RLock()
-		other := c.all.open[to]
-		c.all.mu.RUnlock()
+
+	if c.sockets.isSelf(to.Addr()) {
+		c.sockets.mu.RLock()
+		other := c.sockets.open[to]
+		c.sockets.mu.RUnlock()
 		if other != nil {
-			other.deliver(b, c.at)
+			other.enqueueDatagram(b, c.local)
 		}
 		return len(b), nil
 	}
-	if err := c.all.inject(udpPacket(c.at, to, b, size)); err != nil {
-		return 0, c.fail("write", err)
+
+	if err := c.sockets.inject(udpPacket(c.local, to, b, size)); err != nil {
+		return 0, c.opError("write", err)
 	}
 	return len(b), nil
 }
 
-// WriteTo does the same for net.PacketConn.
+// WriteTo implements net.PacketConn.
 func (c *datagramConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	u, ok := to.(*net.UDPAddr)
 	if !ok || u == nil {
-		return 0, c.fail("write", syscall.EINVAL)
+		return 0, c.opError("write", syscall.EINVAL)
 	}
 	return c.WriteToUDPAddrPort(b, u.AddrPort())
 }
 
-// Close wakes who reads.
+// Close frees the port, and wakes blocked readers.
 func (c *datagramConn) Close() error {
 	if c.closed.Swap(true) {
 		return nil
 	}
-	c.all.mu.Lock()
-	delete(c.all.open, c.at)
-	c.all.mu.Unlock()
+
+	c.sockets.mu.Lock()
+	delete(c.sockets.open, c.local)
+	c.sockets.mu.Unlock()
 	close(c.done)
 	return nil
 }
 
-// LocalAddr is a *net.UDPAddr.
-func (c *datagramConn) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(c.at) }
+// LocalAddr returns a *net.UDPAddr.
+func (c *datagramConn) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(c.local) }
 
-// SetDeadline is for reading; nothing waits to be written.
+// SetDeadline sets only the read deadline, because writes do not wait.
 func (c *datagramConn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
 
-// SetReadDeadline ends waits at t; the zero time is never.
+// SetReadDeadline makes reads fail from t on. The zero time means no deadline.
 func (c *datagramConn) SetReadDeadline(t time.Time) error {
 	c.deadline.set(t)
 	return nil
@@ -204,21 +214,21 @@ func (c *datagramConn) SetReadDeadline(t time.Time) error {
 // SetWriteDeadline does nothing: see SetDeadline.
 func (c *datagramConn) SetWriteDeadline(time.Time) error { return nil }
 
-func (c *datagramConn) fail(op string, err error) error {
+func (c *datagramConn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "udp", Addr: c.LocalAddr(), Err: err}
 }
 
-// deadline is one that can be moved under who waits for it.
+// deadline is a read deadline that can be changed while a reader waits.
 type deadline struct {
 	mu    sync.Mutex // guards the following
 	at    time.Time
 	timer *time.Timer
-	wake  chan struct{} // closed when at has passed or moved
+	wake  chan struct{} // closed when the deadline passes or changes
 }
 
-// state tells whether it has passed, and gives what is closed when that may
-// have changed.
-func (d *deadline) state() (passed bool, wake <-chan struct{}) {
+// checkPassed reports whether the deadline has passed, and returns a channel that is closed when
+// that may have changed.
+func (d *deadline) checkPassed() (passed bool, wake <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !d.at.IsZero() && !time.Now().Before(d.at), d.wake
@@ -231,6 +241,7 @@ func (d *deadline) set(t time.Time) {
 		d.timer.Stop()
 		d.timer = nil
 	}
+
 	close(d.wake)
 	d.at = t
 	d.wake = make(chan struct{})
@@ -239,7 +250,7 @@ func (d *deadline) set(t time.Time) {
 		d.timer = time.AfterFunc(time.Until(t), func() {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			if d.wake == wake { // not moved since
+			if d.wake == wake { // the deadline has not been changed since
 				close(d.wake)
 				d.wake = make(chan struct{})
 			}
@@ -261,6 +272,7 @@ func udpPacket(from, to netip.AddrPort, payload []byte, size int) []byte {
 	b := make([]byte, size)
 	length := uint16(header.UDPMinimumSize + len(payload))
 	segment := b[size-int(length):]
+
 	if to.Addr().Is4() {
 		ip := header.IPv4(b)
 		ip.Encode(&header.IPv4Fields{
@@ -274,12 +286,13 @@ func udpPacket(from, to netip.AddrPort, payload []byte, size int) []byte {
 			TransportProtocol: header.UDPProtocolNumber, SrcAddr: src, DstAddr: dst,
 		})
 	}
+
 	udp := header.UDP(segment)
 	udp.Encode(&header.UDPFields{SrcPort: from.Port(), DstPort: to.Port(), Length: length})
 	copy(segment[header.UDPMinimumSize:], payload)
 	sum := header.PseudoHeaderChecksum(header.UDPProtocolNumber, src, dst, length)
 	if sum = ^checksum.Checksum(segment, sum); sum == 0 {
-		sum = 0xFFFF // zero is "none" (RFC 768)
+		sum = 0xFFFF // zero means "no checksum" (RFC 768)
 	}
 	udp.SetChecksum(sum)
 	return b

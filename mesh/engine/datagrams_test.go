@@ -13,14 +13,14 @@ import (
 )
 
 // wires is a datagrams whose packets come back to another.
-func wires(mine netip.Addr, to *datagrams) *datagrams {
-	return &datagrams{
+func wires(mine netip.Addr, to *udpSockets) *udpSockets {
+	return &udpSockets{
 		mtu:    1280,
 		isSelf: func(a netip.Addr) bool { return a == mine },
 		inject: func(b []byte) error {
 			var p packet.Parsed
 			p.Decode(b)
-			to.take(&p)
+			to.deliverPacket(&p)
 			return nil
 		},
 	}
@@ -30,7 +30,7 @@ func TestDatagrams(t *testing.T) {
 	for _, family := range [][2]string{{"fd00::1", "fd00::2"}, {"10.77.0.1", "10.77.0.2"}} {
 		here, there := netip.MustParseAddr(family[0]), netip.MustParseAddr(family[1])
 		a, b := netip.AddrPortFrom(here, 420), netip.AddrPortFrom(there, 421)
-		var left, right datagrams
+		var left, right udpSockets
 		left, right = *wires(here, &right), *wires(there, &left)
 		ca, err := left.listen(a)
 		if err != nil {
@@ -76,7 +76,7 @@ func TestDatagrams(t *testing.T) {
 			raw[len(raw)-3-8+5] = length
 			var p packet.Parsed
 			p.Decode(raw)
-			if !right.take(&p) {
+			if !right.deliverPacket(&p) {
 				t.Error("a bad datagram went on to the system")
 			}
 		}

@@ -10,13 +10,16 @@ import (
 	"tailscale.com/wgengine/router"
 )
 
+// openDevice always fails, because the kernel's TUN device is supported only on Linux.
 func openDevice(Options) (tun.GRODevice, router.Router, error) {
-	return nil, nil, &noDevice{"this system has no tunnel device for warren yet", ErrUnsupported}
+	return nil, nil, &noDeviceError{"this system has no tunnel device for warren yet", ErrUnsupported}
 }
 
-// keepDevice has nothing to keep.
-func (e *Engine) keepDevice(context.Context) error { return nil }
+// monitorDevice does nothing, because there is no TUN device to repair.
+func (e *Engine) monitorDevice(context.Context) error { return nil }
 
 func bindToDevice(uintptr, string) error { return ErrUnsupported }
 
-func claim(uintptr, netip.Addr) (netip.AddrPort, error) { return netip.AddrPort{}, ErrUnsupported }
+func bindFreePort(uintptr, netip.Addr) (netip.AddrPort, error) {
+	return netip.AddrPort{}, ErrUnsupported
+}

@@ -8,29 +8,31 @@ import (
 	"tailscale.com/net/packet"
 )
 
-// onDisco sees every path discovery message that a peer has sealed for us.
-// magicsock offers them for packet captures only; it is the one place that
-// tells who pings us. The frame is what disco.ToPCAPFrame writes:
+// onDisco records which peers ping this machine. It sees every disco (path discovery) message that
+// a peer has encrypted for us. It is installed as magicsock's packet capture hook, because the
+// library reveals incoming pings nowhere else. The frame has the format of disco.ToPCAPFrame:
 //
 //	flag 1 | relay key 32 | port 2 | length 2 | address | length 2 | message
 func (e *Engine) onDisco(_ packet.CapturePath, _ time.Time, frame []byte, _ packet.CaptureMeta) {
-	const addrLen = 1 + 32 + 2
-	if len(frame) < addrLen+2 {
+	const addrLenOffset = 1 + 32 + 2
+	if len(frame) < addrLenOffset+2 {
 		return
 	}
-	at := addrLen + 2 + int(binary.LittleEndian.Uint16(frame[addrLen:])) + 2
-	if len(frame) < at {
+	messageOffset := addrLenOffset + 2 + int(binary.LittleEndian.Uint16(frame[addrLenOffset:])) + 2
+	if len(frame) < messageOffset {
 		return
 	}
-	msg, err := disco.Parse(frame[at:])
+
+	msg, err := disco.Parse(frame[messageOffset:])
 	if err != nil {
 		return
 	}
-	// The key is the sender's claim. A false one makes us ping the peer it
-	// names, at most once a second.
+
+	// The node key is not verified. A false key only makes us ping the peer that it names, at most
+	// once a second.
 	if ping, ok := msg.(*disco.Ping); ok {
 		if _, known := e.view.Load().byKey[ping.NodeKey]; known {
-			e.tunnels.heard(ping.NodeKey)
+			e.tunnels.onPing(ping.NodeKey)
 		}
 	}
 }

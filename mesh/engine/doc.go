@@ -1,9 +1,8 @@
 // Package engine carries packets between this machine and its peers.
 //
-// It is the only package that knows Tailscale's wgengine and magicsock, and it
-// drives them without Tailscale's servers: who the peers are, where they may
-// be found and what they may send comes in through Apply; where this machine
-// can be found goes out through Endpoints.
+// It is the only package that uses Tailscale's wgengine and magicsock ("the library"), and it
+// drives them without Tailscale's servers. Apply supplies the peers, their addresses and the packet
+// rules. Endpoints returns the addresses at which this machine can be reached.
 //
 //	              Apply(mesh.Config)            Endpoints, Peers
 //	                     |                             ^
@@ -12,31 +11,29 @@
 //	Listen, Dial <-+-> gVisor                                |
 //	               +----------------------------------------+
 //
-// Overlay packets meet IP in one of two places. In ModeKernel a TUN device
-// gives them to the system, and Listen and Dial are the system's sockets, except
-// where the host's firewall blocks the node's own ports (see bypass). In
-// ModeUserspace they end in a TCP/IP stack inside this process, and only
-// Listen, ListenPacket and Dial reach it; nothing is passed on to ports of the
-// host. With Options.Loopback nothing leaves the machine at all: the kernel
-// itself drops what comes from elsewhere, and only loopback endpoints are
-// published and tried.
+// Overlay packets end in one of two IP stacks. In ModeKernel a TUN device passes them to the
+// operating system, and Listen and Dial use its sockets, unless the host's firewall blocks the
+// node's own ports (see bypass). In ModeUserspace they end in gVisor, a TCP/IP stack inside this
+// process, which only Listen, ListenPacket and Dial reach; nothing is forwarded to ports of the
+// host. With Options.Loopback nothing leaves the machine: the kernel drops packets from elsewhere,
+// and only loopback endpoints are published and tried.
 //
-// Promises. Apply is idempotent, touches only what differs and never stops
-// half-way; a removed peer gets and sends no further packet once it returns,
-// and a TCP connection whose rule is gone is reset. Methods may be called from
-// any goroutine. Ping, Open and Dial block until ctx ends, five seconds at
-// most for a Ping without a deadline; nothing else blocks on the network. A
-// tunnel that works once works again within ten seconds after a restart or a
-// move of either side, if one of them has something to say. Run owns all
-// goroutines and returns after they have ended. New already opens the port and
-// the device, so that errors show before "ready"; Close is for callers that never Run.
+// Guarantees:
+//   - Apply is idempotent, changes only the settings that differ, and never stops half-way. Once it
+//     returns, no packet passes to or from a removed peer, and a TCP connection whose rule is gone
+//     is reset.
+//   - Methods may be called from any goroutine. Ping, Open and Dial can block until ctx ends, or
+//     for five seconds in a Ping without a deadline. Nothing else blocks on the network.
+//   - A tunnel that has worked recovers within ten seconds after either side restarts or moves,
+//     provided that one side has data to send.
+//   - Run owns all goroutines, and returns after they have ended. New already opens the port and
+//     the device, so that errors show before "ready". Close is for callers that never call Run.
 //
-// Two machines of which neither can reach the other meet through a relay
-// of Config: a member that carries their messages, and their packets where no
-// NAT opens. Each waits at the nearest one, its Home, and tells where. A home
-// that carries nothing for two to four seconds is left for one that does.
+// Two machines that cannot reach each other connect through one of Config.Relays. A relay is a
+// member that carries their messages, and also their packets if NAT traversal fails. Each machine
+// waits for messages at its nearest relay, called its Home, and publishes which relay that is. If
+// the home relay carries nothing for two to four seconds, the machine moves to a working relay.
 //
-// Not done here: membership, names, presence (Peers tells of traffic, not of
-// who is up), and what a relay does (mesh/relay); ServeRelay alone
-// passes on what peers ask of this machine's packet relay.
+// The package does not handle membership, names or presence (Peers reports traffic, not who is up).
+// The relay server is in mesh/relay; ServeRelay only passes peers' requests to its packet relay.
 package engine

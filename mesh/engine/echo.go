@@ -12,8 +12,8 @@ import (
 	"tailscale.com/types/ipproto"
 )
 
-// echoes are the calls of Echo that wait.
-type echoes struct {
+// pendingEchoes holds the calls of Echo that are waiting for an ICMP echo reply.
+type pendingEchoes struct {
 	waiting sync.Map // of echoID to chan struct{}
 }
 
@@ -22,8 +22,8 @@ type echoID struct {
 	number uint32
 }
 
-// take reports whether an echo reply was waited for.
-func (s *echoes) take(p *packet.Parsed) bool {
+// consumeReply wakes the call that waits for the echo reply p, and reports whether there was one.
+func (s *pendingEchoes) consumeReply(p *packet.Parsed) bool {
 	found, _ := s.waiting.LoadAndDelete(echoID{p.Src.Addr(), p.EchoIDSeq()})
 	answered, ok := found.(chan struct{})
 	if ok {
@@ -32,29 +32,34 @@ func (s *echoes) take(p *packet.Parsed) bool {
 	return ok
 }
 
-// Echo sends one ICMP echo request to a client or a host in a Network, and waits for
-// the reply until ctx ends. Members are asked by Ping, which also tells the path.
+// Echo sends one ICMP echo request to a stock WireGuard client or a host behind a gateway, waits
+// for the reply until ctx ends, and returns the round-trip time. For members use Ping, which also
+// reports the path.
 func (e *Engine) Echo(ctx context.Context, to netip.Addr) (time.Duration, error) {
-	to, v := to.Unmap(), e.view.Load()
+	to = to.Unmap()
+	v := e.view.Load()
 	if f := e.guard.transit.forwarder.Load(); f != nil && v.forwarded.Contains(to) {
 		began := time.Now()
 		err := f.Ping(ctx, to)
 		return time.Since(began), err
 	}
-	own := slices.IndexFunc(v.cfg.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() == to.Is4() })
-	if own < 0 {
+
+	sourceIndex := slices.IndexFunc(v.cfg.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() == to.Is4() })
+	if sourceIndex < 0 {
 		return 0, fmt.Errorf("ping %s: this machine has no overlay address of that family", to)
 	}
-	if err := e.openFor(ctx, to); err != nil {
+	if err := e.openTunnelFor(ctx, to); err != nil {
 		return 0, fmt.Errorf("ping %s: %w", to, err)
 	}
+
 	number, payload := packet.ICMPEchoPayload(nil)
 	id := echoID{to, number}
 	answered := make(chan struct{})
 	e.guard.echoes.waiting.Store(id, answered)
 	defer e.guard.echoes.waiting.Delete(id)
+
 	began := time.Now()
-	if err := e.guard.send(echoRequest(v.cfg.Addresses[own].Addr(), to, payload)); err != nil {
+	if err := e.guard.sendPacket(echoRequest(v.cfg.Addresses[sourceIndex].Addr(), to, payload)); err != nil {
 		return 0, fmt.Errorf("ping %s: %w", to, err)
 	}
 	select {
@@ -80,6 +85,7 @@ func echoReply(request *packet.Parsed) []byte {
 		h.ToResponse()
 		return packet.Generate(h, request.Payload())
 	}
+
 	h := request.ICMP6Header()
 	h.ToResponse()
 	return packet.Generate(h, request.Payload())

@@ -14,26 +14,26 @@ import (
 	"warren/mesh/cgnat"
 )
 
-// endpoints are this machine's own underlay addresses.
+// endpoints tracks the underlay addresses at which peers can reach this machine.
 type endpoints struct {
 	e *Engine
 
-	mu      sync.Mutex // guards the following
-	now     []netip.AddrPort
-	seen    []netip.AddrPort // where others see us, as relays tell by STUN
-	changed chan struct{}    // closed when now is replaced, or the home
+	mu       sync.Mutex // guards the following
+	current  []netip.AddrPort
+	fromSTUN []netip.AddrPort // our public addresses, as relays report them by STUN
+	changed  chan struct{}    // closed when current or the home relay changes
 }
 
-// Endpoints are the underlay addresses others may try, for publishing, and a
-// channel that closes when they or Home change. The slice is the caller's.
+// Endpoints returns the underlay addresses to publish to peers, and a channel that is closed when
+// they or Home change. The caller owns the slice.
 func (e *Engine) Endpoints() ([]netip.AddrPort, <-chan struct{}) {
-	e.ends.mu.Lock()
-	defer e.ends.mu.Unlock()
-	return slices.Clone(e.ends.now), e.ends.changed
+	e.endpoints.mu.Lock()
+	defer e.endpoints.mu.Unlock()
+	return slices.Clone(e.endpoints.current), e.endpoints.changed
 }
 
-// Refresh looks at this machine's addresses anew.
-func (e *Engine) Refresh() { e.ends.refresh() }
+// Refresh lists this machine's addresses again.
+func (e *Engine) Refresh() { e.endpoints.refresh() }
 
 func (s *endpoints) init(e *Engine) {
 	s.e = e
@@ -41,33 +41,36 @@ func (s *endpoints) init(e *Engine) {
 	s.refresh()
 }
 
-// watch follows changes of the network. The monitor forgets the callback when
-// it closes.
-func (s *endpoints) watch() {
+// watchNetwork refreshes the endpoints whenever the network changes. The network monitor drops the
+// callback when it closes.
+func (s *endpoints) watchNetwork() {
 	if !s.e.opts.Loopback {
 		s.e.monitor.RegisterChangeCallback(func(*netmon.ChangeDelta) { s.refresh() })
 	}
 }
 
-// maxSeen bounds the addresses taken from STUN. The library lists the present ones
-// first, then those of the last minutes, which must not crowd them out of a statement.
-const maxSeen = 6
+// maxSTUNEndpoints limits the addresses taken from STUN. The tunnel library lists the current
+// addresses first, and then older ones from the last few minutes, which must not crowd the current
+// addresses out of the published endpoint statement.
+const maxSTUNEndpoints = 6
 
-// onStatus is told by the library whenever STUN found something else.
+// onStatus is called by the tunnel library whenever the result of STUN changes.
 func (s *endpoints) onStatus(st *wgengine.Status, err error) {
 	if err != nil || s.e.opts.Loopback {
 		return
 	}
-	var seen []netip.AddrPort
+
+	var fromSTUN []netip.AddrPort
 	for _, ep := range st.LocalAddrs {
 		stun := ep.Type == tailcfg.EndpointSTUN || ep.Type == tailcfg.EndpointSTUN4LocalPort
-		if stun && !ep.Addr.Addr().IsLoopback() && len(seen) < maxSeen {
-			seen = append(seen, ep.Addr)
+		if stun && !ep.Addr.Addr().IsLoopback() && len(fromSTUN) < maxSTUNEndpoints {
+			fromSTUN = append(fromSTUN, ep.Addr)
 		}
 	}
+
 	s.mu.Lock()
-	same := slices.Equal(seen, s.seen)
-	s.seen = seen
+	same := slices.Equal(fromSTUN, s.fromSTUN)
+	s.fromSTUN = fromSTUN
 	s.mu.Unlock()
 	if !same {
 		s.refresh()
@@ -75,42 +78,45 @@ func (s *endpoints) onStatus(st *wgengine.Status, err error) {
 }
 
 func (s *endpoints) refresh() {
-	local := s.find()
-	// The library tells them to peers, over a relay, beside what STUN says.
+	local := s.localEndpoints()
+	// The library sends these to peers over a relay, together with the STUN results.
 	s.e.sock.SetStaticEndpoints(views.SliceOf(local))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.e.view.Load()
-	all := slices.DeleteFunc(append(local, s.seen...), func(ep netip.AddrPort) bool { return v.isOverlay(ep.Addr()) })
+	all := slices.DeleteFunc(append(local, s.fromSTUN...), func(ep netip.AddrPort) bool { return v.isOverlay(ep.Addr()) })
 	slices.SortFunc(all, netip.AddrPort.Compare)
-	if all = slices.Compact(all); !slices.Equal(all, s.now) {
-		s.now = all
-		s.wakeLocked()
+	if all = slices.Compact(all); !slices.Equal(all, s.current) {
+		s.current = all
+		s.notifyChangeLocked()
 	}
 }
 
-func (s *endpoints) wake() {
+func (s *endpoints) notifyChange() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wakeLocked()
+	s.notifyChangeLocked()
 }
 
-func (s *endpoints) wakeLocked() {
+func (s *endpoints) notifyChangeLocked() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// find lists what is known without asking anybody.
-func (s *endpoints) find() []netip.AddrPort {
+// localEndpoints returns the endpoints that are known without STUN.
+func (s *endpoints) localEndpoints() []netip.AddrPort {
 	e := s.e
 	port := e.sock.LocalPort()
 	if e.opts.Loopback {
 		return loopbackEndpoints(port)
 	}
+
 	addrs, _, err := netmon.LocalAddresses()
 	if err != nil {
 		e.opts.Log.Warn("listed no local addresses", "err", err)
 	}
+
 	var out []netip.AddrPort
 	if e.opts.ExtraEndpoints != nil {
 		out = slices.Clone(e.opts.ExtraEndpoints())
@@ -118,13 +124,15 @@ func (s *endpoints) find() []netip.AddrPort {
 	for _, a := range append(addrs, cgnat.OwnAddresses(e.device)...) {
 		out = append(out, netip.AddrPortFrom(a, port))
 	}
+
 	v := e.view.Load()
 	out = slices.DeleteFunc(out, func(ep netip.AddrPort) bool { return v.isOverlay(ep.Addr()) })
-	out = dropNarrow(out, e.opts.MTU)
+	out = dropLowMTUEndpoints(out, e.opts.MTU)
 	if len(out) == 0 {
-		// Cut off, but several nodes on this machine may still meet.
+		// The machine is offline, but several nodes on it can still reach each other.
 		return loopbackEndpoints(port)
 	}
+
 	slices.SortFunc(out, netip.AddrPort.Compare)
 	return slices.Compact(out)
 }
@@ -137,7 +145,7 @@ func loopbackEndpoints(port uint16) []netip.AddrPort {
 	return out
 }
 
-// loopback6Works tries, as a system may be without IPv6 or without ::1.
+// loopback6Works reports whether ::1 can be bound. A system may lack IPv6, or only that address.
 func loopback6Works() bool {
 	c, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
 	if err != nil {

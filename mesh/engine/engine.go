@@ -27,8 +27,8 @@ import (
 	"tailscale.com/wgengine/router"
 )
 
-// ipStack is where sockets on overlay addresses are made: the system's
-// sockets, or a stack in this process.
+// ipStack makes sockets on overlay addresses. It is either the operating system's stack, or a stack
+// inside this process.
 type ipStack interface {
 	setAddresses([]netip.Prefix) error
 	listen(ctx context.Context, at netip.AddrPort) (net.Listener, error)
@@ -36,71 +36,73 @@ type ipStack interface {
 	close()
 }
 
-// Engine carries packets between this machine and its peers.
+// Engine carries packets between this machine and its peers, over WireGuard tunnels. It is built on
+// Tailscale's wgengine and magicsock ("the library").
 type Engine struct {
 	opts   Options
 	device string
 	key    key.NodePrivate
-	public key.NodePublic // of key
+	public key.NodePublic // the public half of key
 	disco  key.DiscoPublic
 
-	bus     *eventbus.Bus
-	health  *health.Tracker
-	monitor *netmon.Monitor
-	wg      wgengine.Engine
-	sock    *magicsock.Conn
-	tun     *tstun.Wrapper
-	stack   ipStack
-	bypass  *bypass // nil in ModeUserspace
-	router  router.Router
-	trouble atomic.Pointer[error]
+	bus       *eventbus.Bus
+	health    *health.Tracker
+	monitor   *netmon.Monitor
+	wg        wgengine.Engine
+	sock      *magicsock.Conn
+	tun       *tstun.Wrapper
+	stack     ipStack
+	bypass    *bypass // nil in ModeUserspace
+	router    router.Router
+	deviceErr atomic.Pointer[error]
 
-	tunnels  *tunnels
-	carriers *carriers
-	bridges  bridges
-	guard    guard
-	firstUse chan struct{}
+	tunnels     *tunnelTracker
+	relayHealth *relayHealth
+	bridges     proxyBridges
+	guard       guard
+	firstUse    chan struct{}
 
-	view atomic.Pointer[view]
-	ends endpoints
-	home home
-	down func() // closes everything, once
+	view      atomic.Pointer[view] // the applied configuration, indexed for the packet path
+	endpoints endpoints
+	home      homeRelay
+	shutdown  func() // closes everything, once
 
 	mu     sync.Mutex // serialises Apply; guards the following
 	closed bool
-	// homeless is when any home is better than none.
-	homeless *time.Timer
+	// homeFallback picks a home relay if the library takes too long to find the nearest.
+	homeFallback *time.Timer
 }
 
-// New takes the port, the device and the keys, and is idle until Apply names
-// peers. It is the rare New that opens things: a taken port or a missing right
-// is known at once. Whoever does not get to Run calls Close.
-func New(opts Options) (*Engine, error) { return open(opts, netmon.New) }
+// New opens the port and the device, and returns an engine that is idle until Apply supplies peers.
+// Unlike most constructors it opens resources, so that a taken port or a missing privilege is
+// reported at once. A caller that does not go on to call Run must call Close.
+func New(opts Options) (*Engine, error) { return openEngine(opts, netmon.New) }
 
-// watcher is netmon.New.
-type watcher func(*eventbus.Bus, logger.Logf) (*netmon.Monitor, error)
+// monitorFactory has the signature of netmon.New.
+type monitorFactory func(*eventbus.Bus, logger.Logf) (*netmon.Monitor, error)
 
-func open(opts Options, watch watcher) (*Engine, error) {
+func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	if opts.Port, err = claimPort(opts.Port); err != nil {
+	if opts.Port, err = choosePort(opts.Port); err != nil {
 		return nil, err
 	}
+
 	e := &Engine{
 		opts: opts,
-		key:  key.NodePrivateFromRaw32(mem.B(opts.WireGuard[:])), //nolint:staticcheck // the library has no other way in
+		key:  key.NodePrivateFromRaw32(mem.B(opts.WireGuard[:])), //nolint:staticcheck // the only constructor from raw bytes
 		bus:  eventbus.New(),
 
-		tunnels:  newTunnels(),
-		carriers: newCarriers(),
-		firstUse: make(chan struct{}, 1),
+		tunnels:     newTunnelTracker(),
+		relayHealth: newRelayHealth(),
+		firstUse:    make(chan struct{}, 1),
 	}
-	undo := stack{}
+	undo := cleanupStack{}
 	defer func() { undo.run() }()
 	undo.push(e.bus.Close)
-	e.bridges = bridges{proxy: opts.Proxy, log: opts.Log, open: map[string]bridge{}}
+	e.bridges = proxyBridges{proxy: opts.Proxy, log: opts.Log, open: map[string]bridge{}}
 	undo.push(e.bridges.close)
 
 	e.public = e.key.Public()
@@ -109,31 +111,32 @@ func open(opts Options, watch watcher) (*Engine, error) {
 	e.view.Store(newView(Config{}, e.public, new(view)))
 	e.health = health.NewTracker(e.bus)
 	logf := libraryLog(opts.Log)
-	// Else it tells peers all local addresses, the overlay's among them. We
-	// give it those that others may try.
+
+	// Without this setting the library sends all local addresses to peers, including the overlay's.
+	// We supply the usable addresses ourselves.
 	const omit = "TS_DEBUG_OMIT_LOCAL_ADDRS"
 	if !envknob.Bool(omit) {
 		envknob.Setenv(omit, "true")
 	}
 
-	// Marking or binding sockets to an interface needs root, and is there to
-	// keep tunnel packets out of the tunnel, which our routing rules do.
+	// The library would mark its sockets or bind them to an interface, to keep tunnel packets out
+	// of the tunnel. That needs root, and our routing rules already do the job.
 	netns.SetEnabled(false)
 
-	if e.monitor, err = watch(e.bus, logf); err != nil {
+	if e.monitor, err = newMonitor(e.bus, logf); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoAdapters, err)
 	}
 	if opts.Loopback {
-		// A monitor that is closed before it starts knows how things are and
-		// never watches. (NewStatic makes one, but magicsock panics on it.)
+		// A monitor that is closed before it starts knows the current state but never watches for
+		// changes. (netmon.NewStatic makes such a monitor, but magicsock panics on it.)
 		e.monitor.Close()
 	} else {
 		undo.push(func() { e.monitor.Close() })
 	}
 
 	e.guard.view = &e.view
-	in := newIntake(&e.guard)
-	dev, rt, err := e.attach(in, logf)
+	userDev := newUserDevice(&e.guard)
+	dev, rt, err := e.attachDevice(userDev, logf)
 	if err != nil {
 		return nil, err
 	}
@@ -151,63 +154,65 @@ func open(opts Options, watch watcher) (*Engine, error) {
 		ListenPort:    opts.Port,
 		ForceDiscoKey: discoKey,
 		OnDERPRecv:    e.onRelayed,
-		SetSubsystem:  e.keep,
+		SetSubsystem:  e.captureSubsystem,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start wireguard engine: %w", err)
 	}
 	undo.push(e.wg.Close)
+
 	if e.sock.LocalPort() != opts.Port {
 		return nil, fmt.Errorf("listen on udp port %d: %w", opts.Port, ErrPortTaken)
 	}
 	if opts.Loopback {
-		if err := e.pin(opts.Port); err != nil {
+		if err := e.pinToLoopback(opts.Port); err != nil {
 			return nil, err
 		}
-		// Loopback alone counts as no network at all.
+		// The library would treat a machine that has only loopback as offline.
 		e.sock.SetNetworkUp(true)
 	}
-	e.ends.init(e)
-	e.watchPort(&undo)
+	e.endpoints.init(e)
+	e.subscribeToEvents(&undo)
 
 	e.wg.SetPeerByIPPacketFunc(e.peerByIP)
 	e.wg.SetPeerConfigFunc(e.peerConfig)
 	e.wg.SetPeerForIPFunc(e.peerNode)
-	e.wg.SetPeerSessionStateFunc(e.tunnels.note)
+	e.wg.SetPeerSessionStateFunc(e.tunnels.onSessionState)
 	e.sock.InstallCaptureHook(e.onDisco)
 	e.sock.SetHomeless(true)
-	e.wg.SetStatusCallback(e.ends.onStatus)
-	// The library changes homes only while its control server listens. Ours
-	// is told in other ways.
+	e.wg.SetStatusCallback(e.endpoints.onStatus)
+	// The library changes the home relay only while it believes that its control server is
+	// connected. We publish the home relay by other means.
 	e.health.GotStreamedMapResponse()
 
 	e.guard.port = e.sock.LocalPort
 	e.guard.kernel = e.opts.Mode == ModeKernel
-	e.guard.datagrams.mtu = opts.MTU
-	e.guard.datagrams.inject = e.guard.send
-	e.guard.datagrams.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
+	e.guard.udpSockets.mtu = opts.MTU
+	e.guard.udpSockets.inject = e.guard.sendPacket
+	e.guard.udpSockets.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
+
 	if e.opts.Mode == ModeKernel {
 		e.stack = e.bypass
 	} else {
-		us, err := newUserStack(e.guard.fromStack, opts.MTU, true)
+		us, err := newUserStack(e.guard.routeFromStack, opts.MTU, true)
 		if err != nil {
 			return nil, err
 		}
-		in.own.Store(us)
+		userDev.ownStack.Store(us)
 		e.stack = us
 	}
 	undo.push(e.stack.close)
 	undo.push(e.guard.transit.close)
-	e.guard.install(e.tun)
+	e.guard.installHooks(e.tun)
 	e.tun.Start()
 
-	e.ends.watch()
-	e.down = sync.OnceFunc(undo.take())
+	e.endpoints.watchNetwork()
+	e.shutdown = sync.OnceFunc(undo.handOver())
 	return e, nil
 }
 
-// keep catches the parts that wgengine makes and hands out no other way.
-func (e *Engine) keep(part any) {
+// captureSubsystem stores the parts that wgengine creates and exposes in no other way.
+func (e *Engine) captureSubsystem(part any) {
 	switch p := part.(type) {
 	case *magicsock.Conn:
 		e.sock = p
@@ -216,22 +221,22 @@ func (e *Engine) keep(part any) {
 	}
 }
 
-// watchPort follows magicsock when it closes and opens its sockets, as it does
-// on a new network and after some errors.
-func (e *Engine) watchPort(undo *stack) {
+// subscribeToEvents follows changes of the home relay, and the reopening of magicsock's sockets,
+// which happens on a new network and after some errors.
+func (e *Engine) subscribeToEvents(undo *cleanupStack) {
 	client := e.bus.Client("warren/engine")
 	undo.push(client.Close)
-	eventbus.SubscribeFunc(client, e.onHome)
+	eventbus.SubscribeFunc(client, e.onHomeChanged)
 	eventbus.SubscribeFunc(client, func(u router.PortUpdate) {
 		if u.UDPPort != e.opts.Port {
 			e.opts.Log.Warn("lost the udp port to another program", "port", e.opts.Port, "now", u.UDPPort)
 		}
 		if e.opts.Loopback {
-			if err := e.pin(u.UDPPort); err != nil {
+			if err := e.pinToLoopback(u.UDPPort); err != nil {
 				e.opts.Log.Error("bound no socket to loopback", "err", err)
 			}
 		}
-		e.ends.refresh()
+		e.endpoints.refresh()
 	})
 }
 
@@ -239,16 +244,17 @@ func (e *Engine) watchPort(undo *stack) {
 // sockets. It is called once.
 func (e *Engine) Run(ctx context.Context) error {
 	defer e.Close()
+
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		e.help(ctx)
+		e.assistTunnels(ctx)
 		return nil
 	})
 	g.Go(func() error {
 		e.monitorHome(ctx)
 		return nil
 	})
-	g.Go(func() error { return e.keepDevice(ctx) })
+	g.Go(func() error { return e.monitorDevice(ctx) })
 	g.Go(func() error {
 		select {
 		case <-ctx.Done():
@@ -263,49 +269,49 @@ func (e *Engine) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Close ends an engine that does not Run. It may be called twice.
+// Close shuts down an engine on which Run is not called. It may be called more than once.
 func (e *Engine) Close() {
 	e.mu.Lock()
 	e.closed = true
-	if e.homeless != nil {
-		e.homeless.Stop()
+	if e.homeFallback != nil {
+		e.homeFallback.Stop()
 	}
 	e.mu.Unlock()
-	e.down()
+	e.shutdown()
 }
 
-// WireGuardPublic is the public key of the tunnels.
-func (e *Engine) WireGuardPublic() [32]byte { return e.public.Raw32() } //nolint:staticcheck // nor another way out
+// WireGuardPublic returns the public key of the tunnels.
+func (e *Engine) WireGuardPublic() [32]byte { return e.public.Raw32() } //nolint:staticcheck // the only accessor for raw bytes
 
-// DiscoPublic is the public key of path discovery.
-func (e *Engine) DiscoPublic() [32]byte { return e.disco.Raw32() } //nolint:staticcheck // nor another way out
+// DiscoPublic returns the public key for path discovery.
+func (e *Engine) DiscoPublic() [32]byte { return e.disco.Raw32() } //nolint:staticcheck // the only accessor for raw bytes
 
-// Port is the UDP port in use.
+// Port returns the UDP port in use.
 func (e *Engine) Port() uint16 { return e.opts.Port }
 
 // Device names the TUN device; it is empty in ModeUserspace.
 func (e *Engine) Device() string { return e.device }
 
-// Mode tells where overlay packets meet IP: never ModeAuto.
+// Mode returns ModeKernel or ModeUserspace, never ModeAuto.
 func (e *Engine) Mode() Mode { return e.opts.Mode }
 
 // InKernel reports whether the mode is ModeKernel.
 func (e *Engine) InKernel() bool { return e.opts.Mode == ModeKernel }
 
-// stack undoes, last first.
-type stack struct{ fns []func() }
+// cleanupStack runs clean-up functions in reverse order.
+type cleanupStack struct{ fns []func() }
 
-func (s *stack) push(f func()) { s.fns = append(s.fns, f) }
+func (s *cleanupStack) push(f func()) { s.fns = append(s.fns, f) }
 
-func (s *stack) run() {
+func (s *cleanupStack) run() {
 	for i := len(s.fns) - 1; i >= 0; i-- {
 		s.fns[i]()
 	}
 }
 
-// take gives away the duty to undo.
-func (s *stack) take() func() {
-	taken := stack{s.fns}
+// handOver empties the stack, and returns a function that runs the removed clean-ups.
+func (s *cleanupStack) handOver() func() {
+	taken := cleanupStack{s.fns}
 	s.fns = nil
 	return taken.run
 }

@@ -9,79 +9,83 @@ import (
 	"warren/mesh/filter"
 )
 
-// maxFlows bounds what is remembered. The oldest is forgotten first: such a
-// connection is not cut when the rules change, and not harmed either.
+// maxFlows limits the tracked connections. The oldest is forgotten first. A forgotten connection
+// keeps working, and is not reset when the rules change.
 const maxFlows = 4096
 
 // flow is a TCP connection that a peer opened to us.
 type flow struct{ from, to netip.AddrPort }
 
-// flows remembers the TCP connections that the rules let in, because the
-// library compares only the first packet of a connection with the rules. When
-// the rules change, those that would no longer be let in are cut.
-type flows struct {
+// flowTable tracks the TCP connections that the packet rules have admitted, because the tunnel
+// library checks only the first packet of a connection. When the rules change, connections that are
+// no longer allowed are marked as denied, so that they can be reset.
+type flowTable struct {
 	mu   sync.Mutex // guards the following
 	open map[flow]struct{}
-	ring []flow // the same, in order of arrival, from next on
+	ring []flow // the flows of open in order of arrival, starting at index next
 	next int
 
-	// cut is replaced, never changed; it is nil when nothing is cut, which
-	// is all that a packet pays for as a rule.
-	cut atomic.Pointer[map[flow]struct{}]
+	// denied is replaced, never modified. It is nil when no flow is denied, so a packet usually
+	// costs only one atomic load.
+	denied atomic.Pointer[map[flow]struct{}]
 }
 
-// began notes a connection that the rules have just let in.
-func (s *flows) began(f flow) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.isCut(f) {
-		cut := maps.Clone(*s.cut.Load())
-		delete(cut, f)
-		s.setCut(cut)
+// trackFlow records a connection that the rules have just admitted.
+func (t *flowTable) trackFlow(f flow) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.isDenied(f) {
+		denied := maps.Clone(*t.denied.Load())
+		delete(denied, f)
+		t.setDenied(denied)
 	}
-	if _, ok := s.open[f]; ok {
+	if _, ok := t.open[f]; ok {
 		return
 	}
-	if s.open == nil {
-		s.open = make(map[flow]struct{})
+
+	if t.open == nil {
+		t.open = make(map[flow]struct{})
 	}
-	s.open[f] = struct{}{}
-	if len(s.ring) < maxFlows {
-		s.ring = append(s.ring, f)
+	t.open[f] = struct{}{}
+	if len(t.ring) < maxFlows {
+		t.ring = append(t.ring, f)
 		return
 	}
-	delete(s.open, s.ring[s.next])
-	s.ring[s.next] = f
-	s.next = (s.next + 1) % maxFlows
+
+	delete(t.open, t.ring[t.next])
+	t.ring[t.next] = f
+	t.next = (t.next + 1) % maxFlows
 }
 
-// review compares every remembered connection with new rules.
-func (s *flows) review(rules *filter.Rules) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	cut := make(map[flow]struct{})
-	for f := range s.open {
+// enforceRules marks every tracked connection that the new rules do not allow as denied.
+func (t *flowTable) enforceRules(rules *filter.Rules) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	denied := make(map[flow]struct{})
+	for f := range t.open {
 		if !rules.Allows(f.from.Addr(), f.to.Addr(), filter.TCP, f.to.Port()) {
-			cut[f] = struct{}{}
+			denied[f] = struct{}{}
 		}
 	}
-	s.setCut(cut)
+	t.setDenied(denied)
 }
 
-func (s *flows) setCut(cut map[flow]struct{}) {
-	if len(cut) == 0 {
-		s.cut.Store(nil)
+func (t *flowTable) setDenied(denied map[flow]struct{}) {
+	if len(denied) == 0 {
+		t.denied.Store(nil)
 		return
 	}
-	s.cut.Store(&cut)
+	t.denied.Store(&denied)
 }
 
-// isCut runs for every TCP packet that comes in.
-func (s *flows) isCut(f flow) bool {
-	cut := s.cut.Load()
-	if cut == nil {
+// isDenied reports whether f has lost its rule. It runs for every incoming TCP packet.
+func (t *flowTable) isDenied(f flow) bool {
+	denied := t.denied.Load()
+	if denied == nil {
 		return false
 	}
-	_, ok := (*cut)[f]
+	_, ok := (*denied)[f]
 	return ok
 }

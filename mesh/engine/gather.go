@@ -9,109 +9,117 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/header"
 )
 
-// maxGathered bounds a packet: its length is written in 16 bits.
+// maxGathered limits the size of a merged packet, whose length field has 16 bits.
 const maxGathered = 1<<16 - 1
 
-// run is one packet, or several segments of one TCP connection that continue
-// each other and say nothing else (generic receive offload).
-type run struct {
-	packets [][]byte // each from offset on
+// packetRun is a single packet, or consecutive data segments of one TCP connection that can be
+// merged into one packet (generic receive offload).
+type packetRun struct {
+	packets [][]byte // each packet starts at offset
 	offset  int
-	count   int
-	head    segment // of the first, with the length of all
+	count   int     // how many of the packets belong to the run
+	head    segment // the first segment, but with the size of the merged packet
 }
 
-// segment is a TCP segment that may be gathered: with data, and flags that
-// mean nothing for those around it. The zero value is any other packet.
+// segment describes a TCP segment that may be merged: it has data, and no flags but ACK and PSH.
+// The zero value stands for any other packet.
 type segment struct {
-	ip, tcp int // where the TCP header and the data begin
-	size    int // of the packet
-	seq     uint32
+	tcpStart, dataStart int // offsets of the TCP header and of its data
+	size                int // length of the whole IP packet
+	seq                 uint32
 }
 
-// gather is the run that a batch begins with.
-func gather(batch [][]byte, offset int) run {
+// gatherRun returns the longest run at the start of batch.
+func gatherRun(batch [][]byte, offset int) packetRun {
 	first := batch[0][offset:]
-	head := segmentOf(first)
-	r := run{packets: batch, offset: offset, count: 1, head: head}
+	head := parseSegment(first)
+	r := packetRun{packets: batch, offset: offset, count: 1, head: head}
 	r.head.size = len(first)
-	if head.tcp == 0 {
+	if head.dataStart == 0 {
 		return r
 	}
-	ends := pushes(first, head)
-	for !ends && r.count < len(batch) {
+
+	isLast := hasPushFlag(first, head)
+	for !isLast && r.count < len(batch) {
 		p := batch[r.count][offset:]
-		s := segmentOf(p)
-		data := s.size - s.tcp
+		s := parseSegment(p)
+		dataLen := s.size - s.dataStart
 		switch {
-		case s.tcp == 0, s.size > head.size, r.head.size+data > maxGathered,
-			s.seq != head.seq+uint32(r.head.size-head.tcp), !sameHeaders(first, p, head, s): // below maxGathered
+		case s.dataStart == 0, s.size > head.size, r.head.size+dataLen > maxGathered,
+			s.seq != head.seq+uint32(r.head.size-head.dataStart), !sameHeaders(first, p, head, s): // the size is below maxGathered, so it fits a uint32
 			return r
 		}
-		ends = s.size < head.size || pushes(p, s)
-		r.head.size += data
+		isLast = s.size < head.size || hasPushFlag(p, s)
+		r.head.size += dataLen
 		r.count++
 	}
 	return r
 }
 
-// segmentOf reads foreign bytes.
-func segmentOf(p []byte) segment {
+// parseSegment parses an untrusted packet. It returns the zero segment if p cannot be merged.
+func parseSegment(p []byte) segment {
 	s := segment{size: len(p)}
 	switch {
-	case len(p) >= header.IPv4MinimumSize && p[0] == 4<<4|5:
-		s.ip = header.IPv4MinimumSize
+	case len(p) >= header.IPv4MinimumSize && p[0] == 4<<4|5: // IPv4 without options
+		s.tcpStart = header.IPv4MinimumSize
 		ip := header.IPv4(p)
-		if ip.TransportProtocol() != header.TCPProtocolNumber || int(ip.TotalLength()) != len(p) || ip.More() || ip.FragmentOffset() != 0 {
+		isFragment := ip.More() || ip.FragmentOffset() != 0
+		if ip.TransportProtocol() != header.TCPProtocolNumber || int(ip.TotalLength()) != len(p) || isFragment {
 			return segment{}
 		}
 	case len(p) >= header.IPv6MinimumSize && p[0]>>4 == 6:
-		s.ip = header.IPv6MinimumSize
+		s.tcpStart = header.IPv6MinimumSize
 		ip := header.IPv6(p)
-		if ip.TransportProtocol() != header.TCPProtocolNumber || int(ip.PayloadLength()) != len(p)-s.ip {
+		if ip.TransportProtocol() != header.TCPProtocolNumber || int(ip.PayloadLength()) != len(p)-s.tcpStart {
 			return segment{}
 		}
 	default:
 		return segment{}
 	}
-	if len(p) < s.ip+header.TCPMinimumSize {
+
+	if len(p) < s.tcpStart+header.TCPMinimumSize {
 		return segment{}
 	}
-	tcp := header.TCP(p[s.ip:])
-	s.tcp, s.seq = s.ip+int(tcp.DataOffset()), tcp.SequenceNumber()
-	if tcp.DataOffset() < header.TCPMinimumSize || s.tcp >= len(p) || tcp.Flags()&^header.TCPFlagPsh != header.TCPFlagAck {
+	tcp := header.TCP(p[s.tcpStart:])
+	s.dataStart = s.tcpStart + int(tcp.DataOffset())
+	s.seq = tcp.SequenceNumber()
+	if tcp.DataOffset() < header.TCPMinimumSize || s.dataStart >= len(p) || tcp.Flags()&^header.TCPFlagPsh != header.TCPFlagAck {
 		return segment{}
 	}
 	return s
 }
 
-func pushes(p []byte, s segment) bool {
-	return header.TCP(p[s.ip:]).Flags()&header.TCPFlagPsh != 0
+func hasPushFlag(p []byte, s segment) bool {
+	return header.TCP(p[s.tcpStart:]).Flags()&header.TCPFlagPsh != 0
 }
 
-// sameHeaders compares all that stays for what is gathered: not lengths, not
-// IPv4's identification, not the sequence number, not checksums.
+// sameHeaders compares the header fields that merged segments must share. It ignores lengths,
+// IPv4's identification, the sequence number and checksums.
 func sameHeaders(a, b []byte, sa, sb segment) bool {
-	if sa.ip != sb.ip || sa.tcp != sb.tcp {
+	if sa.tcpStart != sb.tcpStart || sa.dataStart != sb.dataStart {
 		return false
 	}
-	ports := sa.ip
-	ack := sa.ip + 8
-	window := sa.ip + 14
-	options := sa.ip + header.TCPMinimumSize
+
+	ports := sa.tcpStart
+	ack := sa.tcpStart + 8
+	window := sa.tcpStart + 14
+	options := sa.tcpStart + header.TCPMinimumSize
 	same := func(from, to int) bool { return bytes.Equal(a[from:to], b[from:to]) }
-	if sa.ip == header.IPv4MinimumSize {
+
+	if sa.tcpStart == header.IPv4MinimumSize {
 		if !same(0, 2) || !same(6, 10) || !same(12, 20) {
 			return false
 		}
 	} else if !same(0, 4) || !same(6, 40) {
 		return false
 	}
-	return same(ports, ports+4) && same(ack, ack+4) && same(window, window+2) && same(options, sa.tcp)
+
+	sameFixedFields := same(ports, ports+4) && same(ack, ack+4) && same(window, window+2)
+	return sameFixedFields && same(options, sa.dataStart)
 }
 
-// protocol is the IP version, if it is one.
-func (r run) protocol() (tcpip.NetworkProtocolNumber, bool) {
+// networkProtocol returns the run's IP version, or false if it is neither IPv4 nor IPv6.
+func (r packetRun) networkProtocol() (tcpip.NetworkProtocolNumber, bool) {
 	switch p := r.packets[0][r.offset:]; {
 	case len(p) > 0 && p[0]>>4 == 4:
 		return header.IPv4ProtocolNumber, true
@@ -121,24 +129,26 @@ func (r run) protocol() (tcpip.NetworkProtocolNumber, bool) {
 	return 0, false
 }
 
-// view is a copy of the run as one packet.
-func (r run) view() *buffer.View {
+// mergedPacket returns a copy of the run as one packet.
+func (r packetRun) mergedPacket() *buffer.View {
 	v := buffer.NewView(r.head.size)
-	_, _ = v.Write(r.packets[0][r.offset:]) // memory
+	_, _ = v.Write(r.packets[0][r.offset:]) // writing to memory cannot fail
 	if r.count == 1 {
 		return v
 	}
+
 	for _, p := range r.packets[1:r.count] {
-		_, _ = v.Write(p[r.offset+r.head.tcp:])
+		_, _ = v.Write(p[r.offset+r.head.dataStart:])
 	}
+
 	whole := v.AsSlice()
-	if last := r.packets[r.count-1][r.offset:]; pushes(last, r.head) {
-		header.TCP(whole[r.head.ip:]).SetFlags(uint8(header.TCPFlagAck | header.TCPFlagPsh))
+	if last := r.packets[r.count-1][r.offset:]; hasPushFlag(last, r.head) {
+		header.TCP(whole[r.head.tcpStart:]).SetFlags(uint8(header.TCPFlagAck | header.TCPFlagPsh))
 	}
-	if r.head.ip == header.IPv4MinimumSize {
+	if r.head.tcpStart == header.IPv4MinimumSize {
 		binary.BigEndian.PutUint16(whole[2:], uint16(len(whole)))
 	} else {
-		binary.BigEndian.PutUint16(whole[4:], uint16(len(whole)-r.head.ip))
+		binary.BigEndian.PutUint16(whole[4:], uint16(len(whole)-r.head.tcpStart))
 	}
 	return v
 }

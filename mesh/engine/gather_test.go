@@ -82,12 +82,12 @@ func TestSegmentsAreGathered(t *testing.T) {
 			"an odd data offset": {[][]byte{next(5, nil), next(1005, func(_, tcp []byte) { tcp[12] = 0xf0 })}, 1},
 			"as many as fit":     {long, 65},
 		} {
-			if got := gather(c.batch, gap); got.count != c.want {
+			if got := gatherRun(c.batch, gap); got.count != c.want {
 				t.Errorf("IPv6 %v, %s: %d packets gathered, not %d", v6, name, got.count, c.want)
 			}
 		}
 	}
-	if got := gather([][]byte{
+	if got := gatherRun([][]byte{
 		tcpPacket(false, 5, ack, kilo, nil),
 		tcpPacket(false, 1005, ack, kilo, func(ip, _ []byte) { ip[6] |= 0x20 }), // more fragments
 	}, gap); got.count != 1 {
@@ -119,15 +119,15 @@ func TestGatheredStream(t *testing.T) {
 		}
 		var got []byte
 		for rest := packets; len(rest) > 0; {
-			r := gather(rest[:min(len(rest), 1+rnd.IntN(128))], gap)
+			r := gatherRun(rest[:min(len(rest), 1+rnd.IntN(128))], gap)
 			last := rest[r.count-1][gap:]
 			rest = rest[r.count:]
-			whole := r.view().AsSlice()
-			s := segmentOf(whole)
-			if s.tcp == 0 || s.size != len(whole) || s.seq != uint32(len(got)) || pushes(whole, s) != pushes(last, s) {
+			whole := r.mergedPacket().AsSlice()
+			s := parseSegment(whole)
+			if s.dataStart == 0 || s.size != len(whole) || s.seq != uint32(len(got)) || hasPushFlag(whole, s) != hasPushFlag(last, s) {
 				t.Fatalf("%d packets were joined to %+v of %d bytes", r.count, s, len(whole))
 			}
-			got = append(got, whole[s.tcp:]...)
+			got = append(got, whole[s.dataStart:]...)
 		}
 		if !bytes.Equal(got, text) {
 			t.Fatalf("%d bytes became %d, or others", len(text), len(got))
@@ -146,9 +146,9 @@ func FuzzGather(f *testing.F) {
 			return
 		}
 		batch := [][]byte{append(make([]byte, gap), a...), append(make([]byte, gap), b...)}
-		r := gather(batch, gap)
-		_, ip := r.protocol()
-		v := r.view()
+		r := gatherRun(batch, gap)
+		_, ip := r.networkProtocol()
+		v := r.mergedPacket()
 		defer v.Release()
 		whole := v.AsSlice()
 		switch {
@@ -159,8 +159,8 @@ func FuzzGather(f *testing.F) {
 		case r.count != 2 || !ip || len(whole) > maxGathered:
 			t.Errorf("%d of two were gathered to %d bytes", r.count, len(whole))
 		default:
-			s := segmentOf(whole)
-			if s.tcp == 0 || len(whole) != len(a)+len(b)-s.tcp || binary.BigEndian.Uint16(whole[s.ip:]) != binary.BigEndian.Uint16(a[s.ip:]) || !bytes.HasSuffix(whole, b[s.tcp:]) {
+			s := parseSegment(whole)
+			if s.dataStart == 0 || len(whole) != len(a)+len(b)-s.dataStart || binary.BigEndian.Uint16(whole[s.tcpStart:]) != binary.BigEndian.Uint16(a[s.tcpStart:]) || !bytes.HasSuffix(whole, b[s.dataStart:]) {
 				t.Errorf("joined to %x", whole)
 			}
 		}

@@ -17,134 +17,155 @@ import (
 	"warren/mesh"
 )
 
-// guard stands between the packet rules and whoever receives the packets:
+// guard checks and dispatches packets between the packet rules and their local receivers:
 //
-//	tunnel -> rules -> guard.in -> datagrams, clients, else intake (userspace) or device (kernel)
-//	tunnel <- rules <- guard.out <------------------------------------------------- device (kernel)
+//	tunnel -> rules -> filterInbound  -> UDP sockets, stock WireGuard clients, gVisor or TUN device
+//	tunnel <- rules <- filterOutbound <- TUN device
 //
-// It does what the library's rules do not: cut connections whose rule is
-// gone, keep the tunnel's own datagrams out of the tunnel, and let only nodes
-// speak to the mesh's own ports: no other program, client or LAN host.
+// It adds three checks that the tunnel library's rules lack. It resets connections whose rule is
+// gone, and keeps the tunnel's own datagrams out of the tunnel. And it lets only warren nodes send
+// to the mesh's own ports, not other programs, clients or LAN hosts.
 type guard struct {
-	dev       *tstun.Wrapper
-	view      *atomic.Pointer[view]
-	toClients atomic.Pointer[func(packet []byte)]
-	transit   transit
-	echoes    echoes
-	flows     flows
-	own       speakers
-	probes    probes
-	datagrams datagrams
-	bursts    *bursts // nil without a kernel's device
-	port      func() uint16
-	// kernel is ModeKernel: the system's own stack sends and receives.
+	dev        *tstun.Wrapper
+	view       *atomic.Pointer[view]
+	toClients  atomic.Pointer[func(packet []byte)]
+	transit    transit
+	echoes     pendingEchoes
+	flows      flowTable
+	nodeDials  nodeDials
+	probes     probes
+	udpSockets udpSockets
+	bursts     *burstDevice  // nil without a TUN device
+	port       func() uint16 // returns the tunnel's UDP port
+	// kernel is set in ModeKernel, in which the operating system's stack sends and receives.
 	kernel bool
 }
 
-func (s *guard) install(dev *tstun.Wrapper) {
+func (s *guard) installHooks(dev *tstun.Wrapper) {
 	s.dev = dev
 	if s.bursts != nil {
 		s.bursts.inject = dev.InjectOutbound
 	}
-	dev.PostFilterPacketInboundFromWireGuard = s.in
+	dev.PostFilterPacketInboundFromWireGuard = s.filterInbound
 	if s.kernel {
-		dev.PreFilterPacketOutboundToWireGuardNetstackIntercept = s.out
+		dev.PreFilterPacketOutboundToWireGuardNetstackIntercept = s.filterOutbound
 	}
 }
 
-// in runs on the receiving goroutine of the peer.
-func (s *guard) in(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Response, *gro.GRO) {
-	return s.receive(s.view.Load(), p), g
+// filterInbound runs on the peer's receiving goroutine.
+func (s *guard) filterInbound(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Response, *gro.GRO) {
+	return s.dispatchInbound(s.view.Load(), p), g
 }
 
-// receive takes what the rules have let in, or leaves it to this machine's stack.
-func (s *guard) receive(v *view, p *packet.Parsed) filter.Response {
+// dispatchInbound handles a packet that the rules have admitted. It returns Accept to leave the
+// packet to this machine's IP stack, and DropSilently if it has refused the packet or delivered it
+// itself.
+func (s *guard) dispatchInbound(v *view, p *packet.Parsed) filter.Response {
 	if mesh.OwnPort(p.Dst.Port()) && v.byAddr[p.Src.Addr()] == nil {
 		return filter.DropSilently
 	}
-	if from := p.Src.Addr(); v.limited[from] && !ofPort(p, mesh.PeerPort) && (!v.byAddr[from].InPool || !ofGossip(p)) {
+	if from := p.Src.Addr(); v.limited[from] && !allowedFromLimited(v.byAddr[from], p) {
 		return filter.DropSilently
 	}
+
 	switch p.IPProto {
 	case ipproto.TCP:
 		f := flow{p.Src, p.Dst}
 		if p.IsTCPSyn() {
-			s.flows.began(f)
-		} else if s.flows.isCut(f) {
-			s.refuse(v, p)
+			s.flows.trackFlow(f)
+		} else if s.flows.isDenied(f) {
+			s.resetConnection(v, p)
 			return filter.DropSilently
 		}
 	case ipproto.UDP:
-		// With the system's stack, our own socket listens here as well.
+		// In kernel mode, the tunnel's own socket also listens on the overlay addresses.
 		if s.kernel && p.Dst.Port() == s.port() && !v.clients[p.Dst.Addr()] {
 			return filter.DropSilently
 		}
-		if s.datagrams.take(p) {
-			return filter.DropSilently // it has arrived
+		if s.udpSockets.deliverPacket(p) {
+			return filter.DropSilently // already delivered
 		}
 	default:
-		if p.IsEchoResponse() && s.echoes.take(p) {
+		if p.IsEchoResponse() && s.echoes.consumeReply(p) {
 			return filter.DropSilently
 		}
 		if !s.kernel && p.IsEchoRequest() && v.forwarded.Contains(p.Dst.Addr()) {
-			s.transit.ping(p, s.send)
+			s.transit.forwardPing(p, s.sendPacket)
 			return filter.DropSilently
 		}
 	}
+
 	if v.clients[p.Dst.Addr()] {
-		s.toClient(p.Buffer())
+		s.deliverToClient(p.Buffer())
 		return filter.DropSilently
 	}
 	return filter.Accept
 }
 
-// ofPort tells whether p goes to a TCP port of this machine, or answers from the sender's.
-func ofPort(p *packet.Parsed, port uint16) bool {
-	return p.IPProto == ipproto.TCP && (p.Dst.Port() == port || p.Src.Port() == port && !p.IsTCPSyn())
+// allowedFromLimited reports whether a Limited peer may send p. It may use the peer port, and also
+// the gossip port if it is in this machine's gossip pool.
+func allowedFromLimited(sender *peer, p *packet.Parsed) bool {
+	if usesTCPPort(p, mesh.PeerPort) {
+		return true
+	}
+	return sender.InPool && isGossip(p)
 }
 
-func ofGossip(p *packet.Parsed) bool {
-	return ofPort(p, mesh.GossipPort) || p.IPProto == ipproto.UDP && p.Dst.Port() == mesh.GossipPort
+// usesTCPPort reports whether p goes to the given TCP port on this machine, or is a reply from that
+// port on the sender.
+func usesTCPPort(p *packet.Parsed, port uint16) bool {
+	if p.IPProto != ipproto.TCP {
+		return false
+	}
+	return p.Dst.Port() == port || (p.Src.Port() == port && !p.IsTCPSyn())
 }
 
-// out sees what the system sends into the device. An endpoint that some route
-// leads back into the tunnel gets no answer, and so is never chosen. A peer
-// takes this machine's address for its node's word: others do not get there.
-func (s *guard) out(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Response, *gro.GRO) {
-	if s.bursts != nil && s.bursts.own.Load() { // these come from route, not from the kernel
+func isGossip(p *packet.Parsed) bool {
+	return usesTCPPort(p, mesh.GossipPort) || (p.IPProto == ipproto.UDP && p.Dst.Port() == mesh.GossipPort)
+}
+
+// filterOutbound checks the packets that the operating system sends into the TUN device. It drops
+// the tunnel's own datagrams, so an endpoint that is routed back into the tunnel never responds and
+// is never chosen. It also drops other programs' packets to the mesh's own ports, because peers
+// trust that a packet from this machine's address comes from its node.
+func (s *guard) filterOutbound(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Response, *gro.GRO) {
+	if s.bursts != nil && s.bursts.readingOwn.Load() { // built by this process, not by the kernel
 		return filter.Accept, g
 	}
+
 	if p.IPProto == ipproto.UDP && p.Src.Port() == s.port() {
 		return filter.DropSilently, g
 	}
-	if s.probes.take(p) {
+	if s.probes.consumeResponse(p) {
 		return filter.DropSilently, g
 	}
-	if mesh.OwnPort(p.Dst.Port()) && !s.own.may(p) {
+	if mesh.OwnPort(p.Dst.Port()) && !s.nodeDials.allowsPacket(p) {
 		return filter.DropSilently, g
 	}
+
 	if v := s.view.Load(); v.clients[p.Dst.Addr()] {
-		s.within(v, p)
+		s.deliverLocally(v, p)
 		return filter.DropSilently, g
 	}
 	return filter.Accept, g
 }
 
-// refuse ends a cut connection at both ends: to each it says what the other
-// would say if it knew of no such connection (RFC 9293, section 3.5.2).
-func (s *guard) refuse(v *view, p *packet.Parsed) {
+// resetConnection ends a denied connection. It sends each end the reset that the other end would
+// send if it knew of no such connection (RFC 9293, section 3.5.2).
+func (s *guard) resetConnection(v *view, p *packet.Parsed) {
 	segment := p.Transport()
 	if len(segment) < header.TCPMinimumSize || p.TCPFlags&packet.TCPRst != 0 {
 		return
 	}
+
 	seq := binary.BigEndian.Uint32(segment[4:])
 	ack := binary.BigEndian.Uint32(segment[8:])
-	_ = s.route(v, reset(p.Src, p.Dst, seq)) // fails only while closing
-	_ = s.route(v, reset(p.Dst, p.Src, ack)) // likewise
+	_ = s.routePacket(v, resetPacket(p.Src, p.Dst, seq)) // fails only while closing
+	_ = s.routePacket(v, resetPacket(p.Dst, p.Src, ack)) // likewise
 }
 
-// reset makes an IP packet with a TCP segment of flag RST alone.
-func reset(from, to netip.AddrPort, seq uint32) []byte {
+// resetPacket makes an IP packet with a TCP segment that has only the RST flag.
+func resetPacket(from, to netip.AddrPort, seq uint32) []byte {
 	return emptySegment(from, to, seq, header.TCPFlagRst)
 }
 
@@ -160,6 +181,7 @@ func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []
 	if flags == header.TCPFlagSyn { // hardened firewalls drop a SYN without a usual MSS
 		tcpLen += header.TCPOptionMSSLength
 	}
+
 	b := make([]byte, ipLen+tcpLen)
 	if to.Addr().Is4() {
 		ip := header.IPv4(b)
@@ -174,6 +196,7 @@ func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []
 			TransportProtocol: header.TCPProtocolNumber, SrcAddr: src, DstAddr: dst,
 		})
 	}
+
 	t := header.TCP(b[ipLen:])
 	t.Encode(&header.TCPFields{
 		SrcPort: from.Port(), DstPort: to.Port(), SeqNum: seq,
@@ -182,6 +205,7 @@ func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []
 	if flags == header.TCPFlagSyn {
 		header.EncodeMSSOption(defaultMTU-header.IPv6MinimumSize-header.TCPMinimumSize, t.Options())
 	}
+
 	sum := header.PseudoHeaderChecksum(header.TCPProtocolNumber, src, dst, uint16(tcpLen))
 	t.SetChecksum(^checksum.Checksum(t, sum))
 	return b

@@ -13,86 +13,89 @@ import (
 	"warren/mesh/identity"
 )
 
-// homeWait is what the first measurement may take. With UDP it needs one round
-// trip, without it seconds.
+// homeWait is how long the tunnel library's first measurement of the relays' latency may take. It
+// needs one round trip with UDP, and seconds without.
 const homeWait = time.Second
 
-// home is the relay where this machine waits for messages.
-type home struct {
+// homeRelay holds the ID of the relay at which this machine waits for messages.
+type homeRelay struct {
 	mu sync.Mutex
 	id identity.NodeID
 }
 
-// Home is the relay where others leave messages for this machine, for
-// publishing; zero is none. The channel of Endpoints tells when it changes.
+// Home returns the relay through which peers send messages to this machine, or zero if there is
+// none. The caller publishes it. The channel from Endpoints is closed when it changes.
 func (e *Engine) Home() identity.NodeID {
 	e.home.mu.Lock()
 	defer e.home.mu.Unlock()
 	return e.home.id
 }
 
-// onHome is told by the library, one after the other.
-func (e *Engine) onHome(c magicsock.HomeDERPChanged) {
-	r, _ := e.view.Load().regions.of(c.New)
+// onHomeChanged is called by the library, never concurrently.
+func (e *Engine) onHomeChanged(c magicsock.HomeDERPChanged) {
+	r, _ := e.view.Load().regions.relayOf(c.New)
 	e.setHome(r.ID)
 }
 
 func (e *Engine) setHome(id identity.NodeID) {
 	e.home.mu.Lock()
-	was := e.home.id
+	prev := e.home.id
 	e.home.id = id
 	e.home.mu.Unlock()
-	if was != id {
-		e.ends.wake()
+
+	if prev != id {
+		e.endpoints.notifyChange()
 	}
 }
 
-// applyRelays gives the library its regions. With the first of them it
-// begins to look for the nearest.
-func (e *Engine) applyRelays(was, now *view) {
-	m := e.derpMap(now)
+// applyRelays passes the relays to the library as DERP regions. Once there is a relay, the library
+// starts to look for the nearest.
+func (e *Engine) applyRelays(prev, next *view) {
+	m := e.derpMap(next)
 	e.sock.SetDERPMap(m)
 	switch {
-	case m == nil && len(was.regions.member) > 0:
+	case m == nil && len(prev.regions.relays) > 0:
 		e.sock.SetHomeless(true)
 		e.setHome(identity.NodeID{})
-	case m != nil && len(was.regions.member) == 0:
+	case m != nil && len(prev.regions.relays) == 0:
 		e.sock.SetHomeless(false)
-		e.homeless = time.AfterFunc(homeWait, e.anyHome)
+		e.homeFallback = time.AfterFunc(homeWait, e.pickFallbackHome)
 	}
 }
 
-// derpMap is the library's map of the relays as they are known here.
+// derpMap returns the library's map of the relays, adjusted for their health and for a web proxy.
 func (e *Engine) derpMap(v *view) *tailcfg.DERPMap {
-	cuts, gone := e.carriers.known()
-	m := v.derpMap(e.ownRelayAddress(), cuts, gone)
-	e.bridges.add(m, v.regions.number[v.cfg.Self])
+	disconnects, abandoned := e.relayHealth.copyState()
+	m := v.derpMap(e.ownRelayAddress(), disconnects, abandoned)
+	e.bridges.addProxyNodes(m, v.regions.numberByID[v.cfg.Self])
 	return m
 }
 
-// anyHome takes the home of last time, or any, where the first measurement
-// takes long, as it does without UDP. It comes after a moment only: the
-// library must not be measuring and be told at the same time.
-func (e *Engine) anyHome() {
+// pickFallbackHome chooses the previous home relay, or else the first relay, if the first
+// measurement is slow, as it is without UDP. It runs only after homeWait, because the library must
+// not be given a home while it is measuring.
+func (e *Engine) pickFallbackHome() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	now := e.view.Load()
-	if e.closed || !e.Home().IsZero() || len(now.cfg.Relays) == 0 {
+
+	v := e.view.Load()
+	if e.closed || !e.Home().IsZero() || len(v.cfg.Relays) == 0 {
 		return
 	}
 	if e.sock.GetLastNetcheckReport(context.Background()) != nil {
-		return // measured, and the library is choosing
+		return // the measurement is done, and the library is choosing
 	}
-	first := now.cfg.Relays[0].ID
-	for _, r := range now.cfg.Relays {
-		if r.ID == now.cfg.Home {
-			first = r.ID
+
+	chosen := v.cfg.Relays[0].ID
+	for _, r := range v.cfg.Relays {
+		if r.ID == v.cfg.Home {
+			chosen = r.ID
 		}
 	}
-	e.sock.ForceSetNearestDERP(now.regions.number[first])
+	e.sock.ForceSetNearestDERP(v.regions.numberByID[chosen])
 }
 
-// ownRelayAddress is where this machine finds its own relay, if it runs one.
+// ownRelayAddress returns the address at which this machine reaches its own relay, if it runs one.
 func (e *Engine) ownRelayAddress() string {
 	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if !e.opts.Loopback {

@@ -16,308 +16,327 @@ import (
 const (
 	// homeTick is how often the monitor checks, unless all is well.
 	homeTick = time.Second
-	// echoEvery is how often the home is asked.
-	echoEvery = 2 * time.Second
-	// echoRarely is the same in a large mesh, whose relays would do little else.
-	echoRarely = 20 * time.Second
-	// patience is what an answer may take; a tick is not on time to the
-	// millisecond.
-	patience = echoEvery - 200*time.Millisecond
-	// othersAtOnce are asked each second while the home does not answer, the
-	// nearest first. othersPause is the pause once all were asked in vain.
-	othersAtOnce = 3
-	othersPause  = 10 * time.Second
-	// homeHold is for how long the library is kept from going back: it
-	// believes in a home that it has heard of in the last eight seconds.
+	// echoInterval is how often an echo is sent through the home relay.
+	echoInterval = 2 * time.Second
+	// largeMeshEchoInterval replaces echoInterval in a large mesh, whose relays would otherwise do
+	// little but return echoes.
+	largeMeshEchoInterval = 20 * time.Second
+	// echoTimeout is how long an echo may take. It is below echoInterval because ticks are not
+	// exact.
+	echoTimeout = echoInterval - 200*time.Millisecond
+	// While the home relay is silent, candidatesPerTick other relays are tried each second, the
+	// nearest first. candidatesPause is the pause after all of them have been tried in vain.
+	candidatesPerTick = 3
+	candidatesPause   = 10 * time.Second
+	// homeHold is how long the tunnel library is kept from returning to the old home relay. The
+	// library trusts a home relay that it has heard from in the last eight seconds.
 	homeHold = 12 * time.Second
-	// goneFirst is when a home that was left is asked again; it doubles up to
-	// goneLast.
-	goneFirst, goneLast = 15 * time.Second, 5 * time.Minute
+	// An abandoned home relay is tried again after minRetryDelay, which doubles up to
+	// maxRetryDelay.
+	minRetryDelay, maxRetryDelay = 15 * time.Second, 5 * time.Minute
 )
 
-// echo is what this machine sends itself. Neither WireGuard nor disco begins
-// so, and it goes no further than onRelayed.
-const echo = "warren: do you carry packets?"
+// echoPayload is the packet that this machine sends to itself through a relay. No WireGuard or
+// disco message begins like it, and onRelayed consumes it.
+const echoPayload = "warren: do you carry packets?"
 
-// carriers is what is known of the relays as carriers of packets, by the
-// number of their regions.
-type carriers struct {
-	mu    sync.Mutex // guards the following
-	heard map[int]time.Time
-	gone  map[int]absent
-	cuts  map[int]int // how often the connection was cut off
+// relayHealth records whether the relays carry packets. Relays are keyed by their DERP region
+// number.
+type relayHealth struct {
+	mu          sync.Mutex // guards the following
+	heardAt     map[int]time.Time
+	abandoned   map[int]abandonedRelay
+	disconnects map[int]int // how often the connection was dropped on purpose
 
-	echoes chan int // where an echo came from
-	left   chan int // regions that a peer has left
+	echoes     chan int // regions from which an echo has returned
+	leftByPeer chan int // regions that a peer no longer uses as its home
 }
 
-// absent is a home that was left and has not answered since.
-type absent struct {
-	ask  time.Time // when it is asked again
-	wait time.Duration
+// abandonedRelay is a former home relay that has not responded since this machine left it.
+type abandonedRelay struct {
+	retryAt    time.Time
+	retryDelay time.Duration
 }
 
-func newCarriers() *carriers {
-	return &carriers{
-		heard: map[int]time.Time{}, gone: map[int]absent{}, cuts: map[int]int{},
-		echoes: make(chan int, 64), left: make(chan int, 64),
+func newRelayHealth() *relayHealth {
+	return &relayHealth{
+		heardAt: map[int]time.Time{}, abandoned: map[int]abandonedRelay{}, disconnects: map[int]int{},
+		echoes: make(chan int, 64), leftByPeer: make(chan int, 64),
 	}
 }
 
-// onRelayed sees each packet that comes over a relay's TLS, path discovery
-// apart. It reports that a packet goes no further.
+// onRelayed sees each packet that arrives over a relay's TLS connection, except for path discovery.
+// It returns true for this machine's own echoes, which the library then drops.
 func (e *Engine) onRelayed(region int, from key.NodePublic, _ []byte) bool {
-	c := e.carriers
-	c.mu.Lock()
-	c.heard[region] = time.Now()
-	c.mu.Unlock()
+	h := e.relayHealth
+	h.mu.Lock()
+	h.heardAt[region] = time.Now()
+	h.mu.Unlock()
+
 	if from != e.public {
 		return false
 	}
 	select {
-	case c.echoes <- region:
-	default: // many wait already
+	case h.echoes <- region:
+	default: // many echoes are queued already
 	}
 	return true
 }
 
-func (c *carriers) lastHeard(region int) time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.heard[region]
+func (h *relayHealth) lastHeard(region int) time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.heardAt[region]
 }
 
-func (c *carriers) isGone(region int) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, gone := c.gone[region]
-	return gone
+func (h *relayHealth) isAbandoned(region int) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, abandoned := h.abandoned[region]
+	return abandoned
 }
 
-func (c *carriers) anyGone() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.gone) > 0
+func (h *relayHealth) anyAbandoned() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.abandoned) > 0
 }
 
-// due are those gone that are to be asked again, ever more rarely.
-func (c *carriers) due(now time.Time) (out []int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for region, g := range c.gone {
-		if now.After(g.ask) {
-			g.wait = min(2*g.wait, goneLast)
-			c.gone[region] = absent{now.Add(g.wait), g.wait}
+// dueForRetry returns the abandoned relays that should be tried now, and doubles their delays.
+func (h *relayHealth) dueForRetry(now time.Time) (out []int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	for region, relay := range h.abandoned {
+		if now.After(relay.retryAt) {
+			relay.retryDelay = min(2*relay.retryDelay, maxRetryDelay)
+			h.abandoned[region] = abandonedRelay{now.Add(relay.retryDelay), relay.retryDelay}
 			out = append(out, region)
 		}
 	}
 	return out
 }
 
-// known are copies, for the library's map.
-func (c *carriers) known() (cuts map[int]int, gone map[int]absent) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return maps.Clone(c.cuts), maps.Clone(c.gone)
+// copyState returns copies of the state that goes into the library's DERP map.
+func (h *relayHealth) copyState() (disconnects map[int]int, abandoned map[int]abandonedRelay) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return maps.Clone(h.disconnects), maps.Clone(h.abandoned)
 }
 
-// peerMoved is told by Apply. The library may go on sending to the peer by a
-// connection to its old home that has been dead for long.
+// peerMoved has the monitor test a peer's old home relay. Apply calls it, because the library may
+// keep sending to the peer over a long-dead connection to that relay.
 func (e *Engine) peerMoved(from identity.NodeID) {
-	region := e.view.Load().regions.number[from]
+	region := e.view.Load().regions.numberByID[from]
 	if region == 0 {
 		return
 	}
+
 	select {
-	case e.carriers.left <- region:
-	default: // the monitor has much to ask
+	case e.relayHealth.leftByPeer <- region:
+	default: // the monitor's queue is full
 	}
 }
 
-// remap changes what is known of a region and tells the library.
-func (e *Engine) remap(change func(*carriers)) {
+// updateRelayHealth applies change, and passes the resulting DERP map to the library.
+func (e *Engine) updateRelayHealth(change func(*relayHealth)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.carriers.mu.Lock()
-	change(e.carriers)
-	e.carriers.mu.Unlock()
+	e.relayHealth.mu.Lock()
+	change(e.relayHealth)
+	e.relayHealth.mu.Unlock()
+
 	if m := e.derpMap(e.view.Load()); m != nil && !e.closed {
 		e.sock.SetDERPMapWithoutReSTUN(m)
 	}
 }
 
-// homeMonitor checks that the home relay carries packets, and moves to another where it
-// does not. Only a packet proves that:
+// homeMonitor checks that the home relay, at which this machine waits for messages, carries
+// packets. If it does not, the monitor moves to another relay. Only a real packet is proof:
 //
 //	this machine -- echo, to itself --> home
 //	             <----- the same ------
 //
-// The library judges by STUN, and without UDP by ICMP, which the host of a
-// process that has died goes on answering; and a connection to a home without
-// power looks well for minutes.
+// The library judges by STUN, or without UDP by ICMP, but a host still answers ICMP after its relay
+// process has died. And a connection to a relay that has lost power looks healthy for minutes.
 type homeMonitor struct {
-	e      *Engine
-	home   int               // its region
-	asked  map[int]time.Time // who was asked, and has not answered since
-	last   time.Time         // when the home was asked last
-	silent bool              // the home is
-	next   []int             // who is asked next to take its place
-	rest   time.Time         // until when nobody is
-	moved  time.Time         // when the library was last told where home is
+	e           *Engine
+	home        int               // the home relay's region
+	pending     map[int]time.Time // when the oldest unanswered echo was sent, by region
+	lastEchoAt  time.Time         // when the latest echo was sent through the home relay
+	homeSilent  bool              // the home relay's echo is overdue
+	candidates  []int             // the regions to try next as the new home
+	pausedUntil time.Time         // no candidate is tried before this time
+	movedAt     time.Time         // when the library was last forced to a new home
 }
 
 // monitorHome runs until ctx ends.
 func (e *Engine) monitorHome(ctx context.Context) {
-	m := &homeMonitor{e: e, asked: map[int]time.Time{}}
+	m := &homeMonitor{e: e, pending: map[int]time.Time{}}
 	tick := time.NewTimer(homeTick)
 	next := time.Now().Add(homeTick)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case region := <-e.carriers.echoes:
-			m.answered(region)
-		case region := <-e.carriers.left:
-			m.ask(region)
+		case region := <-e.relayHealth.echoes:
+			m.onEcho(region)
+		case region := <-e.relayHealth.leftByPeer:
+			m.sendEcho(region)
 			if time.Until(next) > homeTick {
 				next = time.Now().Add(homeTick)
 				tick.Reset(homeTick)
 			}
 		case <-tick.C:
 			now := time.Now()
-			m.tick(now)
-			next = now.Add(m.pause(now))
+			m.checkRelays(now)
+			next = now.Add(m.nextCheckDelay(now))
 			tick.Reset(time.Until(next))
 		}
 	}
 }
 
-// pause is the time until the next check. Where only the home's answer is awaited, a check
-// before that is overdue would wake the machine for nothing.
-func (m *homeMonitor) pause(now time.Time) time.Duration {
-	_, waits := m.asked[m.home]
+// nextCheckDelay returns the time until the next check. If only the home relay's echo is pending, a
+// check before it is overdue would wake the machine for nothing.
+func (m *homeMonitor) nextCheckDelay(now time.Time) time.Duration {
+	_, isPending := m.pending[m.home]
 	switch {
-	case m.silent || !m.moved.IsZero() || m.e.carriers.anyGone():
-	case waits && len(m.asked) == 1 && !m.last.Before(now):
-		return echoEvery
-	case len(m.asked) == 0 && m.home != 0 && m.e.view.Load().cfg.Large:
-		return max(homeTick, echoRarely-now.Sub(m.last))
+	case m.homeSilent || !m.movedAt.IsZero() || m.e.relayHealth.anyAbandoned():
+	case isPending && len(m.pending) == 1 && !m.lastEchoAt.Before(now):
+		return echoInterval
+	case len(m.pending) == 0 && m.home != 0 && m.e.view.Load().cfg.Large:
+		return max(homeTick, largeMeshEchoInterval-now.Sub(m.lastEchoAt))
 	}
 	return homeTick
 }
 
-func (m *homeMonitor) tick(now time.Time) {
-	if !m.moved.IsZero() && now.Sub(m.moved) > homeHold {
+func (m *homeMonitor) checkRelays(now time.Time) {
+	if !m.movedAt.IsZero() && now.Sub(m.movedAt) > homeHold {
 		m.e.sock.DebugForcePreferDERP(0)
-		m.moved = time.Time{}
+		m.movedAt = time.Time{}
 	}
-	for _, region := range m.e.carriers.due(now) {
-		m.connect(region)
-		m.ask(region)
+
+	for _, region := range m.e.relayHealth.dueForRetry(now) {
+		m.ensureConnected(region)
+		m.sendEcho(region)
 	}
+
 	v := m.e.view.Load()
-	if at := v.regions.number[m.e.Home()]; at != m.home {
+	if at := v.regions.numberByID[m.e.Home()]; at != m.home {
 		m.home = at
-		m.last = time.Time{}
-		delete(m.asked, at)
+		m.lastEchoAt = time.Time{}
+		delete(m.pending, at)
 	}
-	m.judge(now)
+
+	m.checkPendingEchoes(now)
 	switch {
 	case m.home == 0:
-	case m.silent:
-		m.askOthers(v, now)
-		m.ask(m.home)
-	case now.Sub(m.last) >= echoRarely, now.Sub(m.last) >= patience && !v.cfg.Large:
-		m.ask(m.home)
+	case m.homeSilent:
+		m.tryCandidates(v, now)
+		m.sendEcho(m.home)
+	case now.Sub(m.lastEchoAt) >= largeMeshEchoInterval, now.Sub(m.lastEchoAt) >= echoTimeout && !v.cfg.Large:
+		m.sendEcho(m.home)
 	}
 }
 
-// judge goes through those that were asked.
-func (m *homeMonitor) judge(now time.Time) {
-	was := m.silent
-	m.silent = false
-	for region, since := range m.asked {
+// checkPendingEchoes finds overdue echoes. It marks the home relay as silent, and disconnects from
+// any other relay whose echo is overdue.
+func (m *homeMonitor) checkPendingEchoes(now time.Time) {
+	wasSilent := m.homeSilent
+	m.homeSilent = false
+	for region, since := range m.pending {
 		switch {
-		case m.e.carriers.lastHeard(region).After(since):
-			delete(m.asked, region)
-		case now.Sub(since) < patience:
+		case m.e.relayHealth.lastHeard(region).After(since):
+			delete(m.pending, region)
+		case now.Sub(since) < echoTimeout:
 		case region == m.home:
-			m.silent = true
+			m.homeSilent = true
 		default:
-			// Nothing more goes into a dead connection.
-			delete(m.asked, region)
-			m.cut(region)
+			// Stop the library from sending into a dead connection.
+			delete(m.pending, region)
+			m.dropConnection(region)
 		}
 	}
-	if m.silent && !was {
-		m.next = nil
-		m.rest = time.Time{}
+
+	if m.homeSilent && !wasSilent {
+		m.candidates = nil
+		m.pausedUntil = time.Time{}
 	}
 }
 
-// askOthers looks for a relay to take the place of a silent home.
-func (m *homeMonitor) askOthers(v *view, now time.Time) {
-	if now.Before(m.rest) {
+// tryCandidates looks for a relay to replace a silent home relay.
+func (m *homeMonitor) tryCandidates(v *view, now time.Time) {
+	if now.Before(m.pausedUntil) {
 		return
 	}
-	if len(m.next) == 0 {
-		// The home may be well and the connection dead, as after a restart of
-		// a router.
-		m.cut(m.home)
+
+	if len(m.candidates) == 0 {
+		// Reconnect first: the relay may be healthy and only the connection dead, as after a
+		// restart of a router.
+		m.dropConnection(m.home)
 		m.e.sock.ForceSetNearestDERP(m.home)
-		m.next = m.otherRelays(v)
+		m.candidates = m.otherRelays(v)
 	}
-	n := min(othersAtOnce, len(m.next))
-	for _, region := range m.next[:n] {
-		m.connect(region)
-		m.ask(region)
+
+	n := min(candidatesPerTick, len(m.candidates))
+	for _, region := range m.candidates[:n] {
+		m.ensureConnected(region)
+		m.sendEcho(region)
 	}
-	if m.next = m.next[n:]; len(m.next) == 0 {
-		// It may well be this machine's network, and not theirs.
-		m.rest = now.Add(othersPause)
+
+	m.candidates = m.candidates[n:]
+	if len(m.candidates) == 0 {
+		// The fault may well be in this machine's network rather than in the relays.
+		m.pausedUntil = now.Add(candidatesPause)
 	}
 }
 
-// answered is told that a packet came back.
-func (m *homeMonitor) answered(region int) {
-	delete(m.asked, region)
-	if m.e.carriers.isGone(region) {
-		m.e.remap(func(c *carriers) { delete(c.gone, region) })
+// onEcho handles an echo that has returned through region. If the home relay is silent, that region
+// becomes the new home.
+func (m *homeMonitor) onEcho(region int) {
+	delete(m.pending, region)
+	if m.e.relayHealth.isAbandoned(region) {
+		m.e.updateRelayHealth(func(h *relayHealth) { delete(h.abandoned, region) })
 	}
 	if region == m.home {
-		m.silent = false
+		m.homeSilent = false
 	}
-	if _, ok := m.e.view.Load().regions.of(region); !ok || !m.silent {
+	if _, ok := m.e.view.Load().regions.relayOf(region); !ok || !m.homeSilent {
 		return
 	}
-	was := m.home
+
+	oldHome := m.home
 	m.e.opts.Log.Info("home relay does not answer; moved to another", "node", m.e.Home().Short())
 	m.e.sock.DebugForcePreferDERP(region)
 	m.e.sock.ForceSetNearestDERP(region)
+
 	now := time.Now()
-	m.e.remap(func(c *carriers) {
-		c.cuts[was]++
-		c.gone[was] = absent{now.Add(goneFirst), goneFirst}
+	m.e.updateRelayHealth(func(h *relayHealth) {
+		h.disconnects[oldHome]++
+		h.abandoned[oldHome] = abandonedRelay{now.Add(minRetryDelay), minRetryDelay}
 	})
-	delete(m.asked, was)
+
+	delete(m.pending, oldHome)
 	m.home = region
-	m.silent = false
-	m.last = now
-	m.moved = now
+	m.homeSilent = false
+	m.lastEchoAt = now
+	m.movedAt = now
 }
 
-// otherRelays are the other relays, the nearest first.
+// otherRelays returns the regions of all relays but the home relay, the nearest first.
 func (m *homeMonitor) otherRelays(v *view) []int {
 	var out []int
-	for region := range v.regions.member {
+	for region := range v.regions.relays {
 		if region != m.home {
 			out = append(out, region)
 		}
 	}
-	far := m.e.sock.GetDERPRegionLatency()
+
+	latencies := m.e.sock.GetDERPRegionLatency()
 	distance := func(region int) time.Duration {
-		if d, measured := far[region]; measured {
+		if d, measured := latencies[region]; measured {
 			return d
 		}
 		return time.Hour
@@ -328,27 +347,26 @@ func (m *homeMonitor) otherRelays(v *view) []int {
 	return out
 }
 
-// ask sends this machine a packet through a region, by the connection there is.
-// Where there is none the library takes another, so that nothing is learnt. It
-// does not wait, and what is lost is not heard.
-func (m *homeMonitor) ask(region int) {
+// sendEcho sends this machine a packet over the existing connection to region. Without such a
+// connection the library uses another one, and the echo proves nothing. sendEcho does not wait, and
+// a failure shows only as a missing echo.
+func (m *homeMonitor) sendEcho(region int) {
 	now := time.Now()
-	if _, waits := m.asked[region]; !waits {
-		m.asked[region] = now
+	if _, isPending := m.pending[region]; !isPending {
+		m.pending[region] = now
 	}
 	if region == m.home {
-		m.last = now
+		m.lastEchoAt = now
 	}
-	_, _ = m.e.sock.SendDERPPacketTo(m.e.public, region, []byte(echo))
+	_, _ = m.e.sock.SendDERPPacketTo(m.e.public, region, []byte(echoPayload))
 }
 
-// connect makes a connection where there is none. A packet to nobody does.
-func (m *homeMonitor) connect(region int) {
-	_, _ = m.e.sock.SendDERPPacketTo(key.NodePublic{}, region, []byte(echo))
+// ensureConnected connects to region if needed, by sending a packet to the zero key.
+func (m *homeMonitor) ensureConnected(region int) {
+	_, _ = m.e.sock.SendDERPPacketTo(key.NodePublic{}, region, []byte(echoPayload))
 }
 
-// cut makes the library hang up, and connect anew when it has something to
-// send.
-func (m *homeMonitor) cut(region int) {
-	m.e.remap(func(c *carriers) { c.cuts[region]++ })
+// dropConnection makes the library disconnect from region. It reconnects when it has data to send.
+func (m *homeMonitor) dropConnection(region int) {
+	m.e.updateRelayHealth(func(h *relayHealth) { h.disconnects[region]++ })
 }

@@ -90,7 +90,7 @@ func (d *silencingProxy) fallSilent(forGood bool) {
 func (m *machine) hears(h *member, after time.Time) {
 	m.t.Helper()
 	waittest.Until(m.t, "something comes through the relay", func() bool {
-		return m.carriers.lastHeard(m.view.Load().regions.number[h.id]).After(after)
+		return m.relayHealth.lastHeard(m.view.Load().regions.numberByID[h.id]).After(after)
 	})
 }
 
@@ -127,7 +127,7 @@ func TestHomeFallsSilent(t *testing.T) {
 	proxies[home].fallSilent(false)
 	a.hears(home, time.Now())
 	waittest.Until(t, "the first home is worth being one again", func() bool {
-		return !a.carriers.isGone(a.view.Load().regions.number[home.id])
+		return !a.relayHealth.isAbandoned(a.view.Load().regions.numberByID[home.id])
 	})
 }
 

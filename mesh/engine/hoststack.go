@@ -11,11 +11,11 @@ import (
 	"warren/mesh"
 )
 
-// hostStack makes the system's own sockets, for ModeKernel. The router gives
-// the device its addresses.
+// hostStack makes operating system sockets on overlay addresses, for ModeKernel. It only remembers
+// the addresses; the router assigns them to the TUN device.
 type hostStack struct {
-	device string
-	own    *speakers
+	device    string
+	nodeDials *nodeDials
 
 	mu    sync.Mutex // guards the following
 	addrs []netip.Prefix
@@ -28,8 +28,8 @@ func (s *hostStack) setAddresses(want []netip.Prefix) error {
 	return nil
 }
 
-// address is this machine's own of the family of to.
-func (s *hostStack) address(to netip.Addr) netip.Addr {
+// sourceAddress returns this machine's overlay address in the same IP family as to.
+func (s *hostStack) sourceAddress(to netip.Addr) netip.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.addrs {
@@ -40,38 +40,41 @@ func (s *hostStack) address(to netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// config listens to what comes through the tunnel, and from this machine. The
-// system would take packets for the overlay address from a LAN as well, where
-// the source may be anybody's.
-func (s *hostStack) config() net.ListenConfig {
+// listenConfig restricts a listener to packets from the tunnel and from this machine. Otherwise the
+// system would also accept packets for the overlay address from a LAN, with any source address.
+func (s *hostStack) listenConfig() net.ListenConfig {
 	return net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return control(c, func(fd uintptr) error { return bindToDevice(fd, s.device) })
+		return withSocketFD(c, func(fd uintptr) error { return bindToDevice(fd, s.device) })
 	}}
 }
 
 func (s *hostStack) listen(ctx context.Context, at netip.AddrPort) (net.Listener, error) {
-	lc := s.config()
+	lc := s.listenConfig()
 	return lc.Listen(ctx, "tcp", at.String())
 }
 
-// dial to one of the mesh's own ports is TCP: packets come from datagrams.
+// dial connects to an address. To the mesh's own ports it always uses TCP, since the node's UDP
+// goes through udpSockets. It registers such a connection in nodeDials, so that the outbound filter
+// lets its SYN pass.
 func (s *hostStack) dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	var d net.Dialer
 	if !mesh.OwnPort(to.Port()) {
 		return d.DialContext(ctx, network, to.String())
 	}
-	from := s.address(to.Addr())
+
+	from := s.sourceAddress(to.Addr())
 	if !from.IsValid() {
 		return nil, fmt.Errorf("dial %s: this machine has no overlay address of that family", to)
 	}
-	done := func() {}
-	defer func() { done() }()
+
+	unregister := func() {}
+	defer func() { unregister() }()
 	d.Control = func(_, _ string, c syscall.RawConn) error {
-		return control(c, func(fd uintptr) error {
-			at, err := claim(fd, from)
+		return withSocketFD(c, func(fd uintptr) error {
+			at, err := bindFreePort(fd, from)
 			if err == nil {
-				done() // of an attempt before
-				done = s.own.add(speaker{at, to})
+				unregister() // an earlier attempt's registration
+				unregister = s.nodeDials.add(nodeDial{at, to})
 			}
 			return err
 		})
@@ -79,11 +82,11 @@ func (s *hostStack) dial(ctx context.Context, network string, to netip.AddrPort)
 	return d.DialContext(ctx, "tcp", to.String())
 }
 
-// control does something with a socket before it is used.
-func control(c syscall.RawConn, do func(fd uintptr) error) error {
-	var failed error
-	if err := c.Control(func(fd uintptr) { failed = do(fd) }); err != nil {
+// withSocketFD calls do with the descriptor of a socket before the socket is used.
+func withSocketFD(c syscall.RawConn, do func(fd uintptr) error) error {
+	var doErr error
+	if err := c.Control(func(fd uintptr) { doErr = do(fd) }); err != nil {
 		return err
 	}
-	return failed
+	return doErr
 }

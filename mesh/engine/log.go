@@ -8,8 +8,8 @@ import (
 	"tailscale.com/types/logger"
 )
 
-// libraryLog lets the library speak at level debug only: it says much, and
-// what a person must know we say ourselves.
+// libraryLog adapts log for the Tailscale library. All messages go to debug level, because the
+// library is verbose, and the engine itself logs everything that a user needs to know.
 func libraryLog(log *slog.Logger) logger.Logf {
 	log = log.With("from", "tailscale")
 	return func(format string, args ...any) {

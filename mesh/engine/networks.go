@@ -11,20 +11,21 @@ import (
 	"warren/mesh/identity"
 )
 
-// network is a mesh.Network in one view.
+// network is a mesh.Network (a remote LAN, or the internet behind an exit) with its gateways
+// resolved to peers. Each Apply builds a new view of the configuration, with new networks.
 type network struct {
 	gateways []*peer // at least one
 	*networkUse
 }
 
-// networkUse is handed on from view to view.
+// networkUse is the state of a network that is carried over from one view to the next.
 type networkUse struct {
 	preferred atomic.Pointer[identity.NodeID]
 	used      atomic.Bool
 }
 
-// gateway is where the network's packets go.
-func (n *network) gateway() *peer {
+// activeGateway returns the peer to which the network's packets are sent.
+func (n *network) activeGateway() *peer {
 	if id := n.preferred.Load(); id != nil {
 		for _, p := range n.gateways {
 			if p.ID == *id {
@@ -35,9 +36,10 @@ func (n *network) gateway() *peer {
 	return n.gateways[0]
 }
 
-// keepNetworks leaves out prefixes that would let a gateway speak for members, and
-// lets each gateway send from the others. c.Peers are sorted, and its own to change.
-func keepNetworks(c Config) ([]mesh.Network, error) {
+// validNetworks returns the networks without the prefixes that would let a gateway impersonate
+// members. It adds the remaining prefixes to each gateway's AllowedIPs, so it modifies c.Peers,
+// which must be sorted.
+func validNetworks(c Config) ([]mesh.Network, error) {
 	var errs []error
 	kept := slices.Clone(c.Networks)
 	for i := range kept {
@@ -49,6 +51,7 @@ func keepNetworks(c Config) ([]mesh.Network, error) {
 			}
 			return overlay
 		})
+
 		for _, id := range n.Gateways {
 			at, ok := slices.BinarySearchFunc(c.Peers, id, func(p Peer, id identity.NodeID) int { return slices.Compare(p.ID[:], id[:]) })
 			if ok {
@@ -59,12 +62,12 @@ func keepNetworks(c Config) ([]mesh.Network, error) {
 	return kept, errors.Join(errs...)
 }
 
-// addNetworks follows the peers.
-func (v *view) addNetworks(was *view) {
+// addNetworks indexes the configured networks. The view's peers must already have been added.
+func (v *view) addNetworks(prev *view) {
 	v.networks = make(map[string]*network, len(v.cfg.Networks))
 	for _, want := range v.cfg.Networks {
 		n := &network{networkUse: new(networkUse)}
-		if old, ok := was.networks[want.ID]; ok {
+		if old, ok := prev.networks[want.ID]; ok {
 			n.networkUse = old.networkUse
 		}
 		for _, id := range want.Gateways {
@@ -75,6 +78,7 @@ func (v *view) addNetworks(was *view) {
 		if n.gateways == nil {
 			continue
 		}
+
 		v.networks[want.ID] = n
 		for _, r := range want.Prefixes {
 			v.networkAt.Insert(r, n)
@@ -82,11 +86,12 @@ func (v *view) addNetworks(was *view) {
 	}
 }
 
-// use notes a packet for n.
-func (e *Engine) use(n *network) {
+// markUsed records that a packet was sent to n.
+func (e *Engine) markUsed(n *network) {
 	if n.used.Load() {
 		return
 	}
+
 	n.used.Store(true)
 	select {
 	case e.firstUse <- struct{}{}:
@@ -94,15 +99,15 @@ func (e *Engine) use(n *network) {
 	}
 }
 
-// Prefer sends the packets for a Network to another of its gateways than the
-// first, for as long as Apply lists both.
+// Prefer sends the packets for a Network to the given gateway instead of its first one, for as long
+// as the applied configuration lists both the network and the gateway.
 func (e *Engine) Prefer(network string, gateway identity.NodeID) {
 	if n, ok := e.view.Load().networks[network]; ok {
 		n.preferred.Store(&gateway)
 	}
 }
 
-// Used gives the IDs of the Networks that were sent a packet since the last call.
+// Used returns the IDs of the Networks that were sent a packet since the last call.
 func (e *Engine) Used() []string {
 	var out []string
 	for id, n := range e.view.Load().networks {
@@ -113,18 +118,20 @@ func (e *Engine) Used() []string {
 	return out
 }
 
-// FirstUse receives when Used has something to say. Under traffic that is right
-// after each call of Used.
+// FirstUse returns a channel that receives a value when Used has a network to report. Under steady
+// traffic that happens right after each call of Used.
 func (e *Engine) FirstUse() <-chan struct{} { return e.firstUse }
 
-// Routed reports whether an address is for Dial, rather than for the system: in the
-// overlay, in a Network, or in a LAN that this machine forwards to. An address of the mesh's
-// IPv4 range is left to the system unless it is this machine's or has a peer's route.
+// Routed reports whether an address should be reached by Dial rather than by the system's sockets.
+// That is so in the overlay, in a Network, and in a LAN that this machine forwards to. An address
+// of the mesh's IPv4 range is left to the system unless it is this machine's or has a peer's route.
 func (e *Engine) Routed(a netip.Addr) bool {
 	a = a.Unmap()
 	v := e.view.Load()
 	f := e.guard.transit.forwarder.Load()
-	ofPeer := slices.ContainsFunc(v.peerRoutes, func(r netip.Prefix) bool { return r.Contains(a) })
+
+	hasPeerRoute := slices.ContainsFunc(v.peerRoutes, func(r netip.Prefix) bool { return r.Contains(a) })
 	inOwnLAN := v.forwarded.Contains(a) && f != nil && f.InLAN(a)
-	return v.isOverlay(a) || ofPeer || v.networkAt.Contains(a) || inOwnLAN
+	inOverlay := v.isOverlay(a) || hasPeerRoute
+	return inOverlay || v.networkAt.Contains(a) || inOwnLAN
 }

@@ -14,31 +14,31 @@ import (
 var (
 	// ErrPortTaken says that the UDP port belongs to another program.
 	ErrPortTaken = errors.New("port is taken")
-	// ErrNoAdapters says that the system does not list its network adapters, or does
-	// not let them be watched, as may be early in a boot.
+	// ErrNoAdapters says that the system's network adapters cannot be listed or watched, which can
+	// happen early during boot.
 	ErrNoAdapters = errors.New("the network adapters cannot be listed")
 	// ErrClosed says that the engine has ended.
 	ErrClosed = errors.New("engine closed")
 	// ErrNoPath says that a peer answered on none of its endpoints.
 	ErrNoPath = errors.New("no path")
-	// ErrUnsupported says that this system cannot do it.
+	// ErrUnsupported says that the operation is not implemented for this operating system.
 	ErrUnsupported = loopback.ErrUnsupported
 )
 
-// Mode is where overlay packets meet IP.
+// Mode selects the IP stack that handles overlay packets.
 type Mode uint8
 
 const (
 	// ModeKernel gives packets to the system through a TUN device; needs root.
 	ModeKernel Mode = iota
-	// ModeUserspace ends them in this process, in a TCP/IP stack of its own.
+	// ModeUserspace handles packets in a TCP/IP stack inside this process.
 	ModeUserspace
-	// ModeAuto is ModeKernel where the system lets this process have a device
-	// with an IPv6 address, else ModeUserspace. Engine.Trouble tells why.
+	// ModeAuto becomes ModeKernel if this process can create a TUN device with an IPv6 address.
+	// Otherwise it becomes ModeUserspace, and Engine.Trouble returns the reason.
 	ModeAuto
 )
 
-// String gives the word of the --tun flag.
+// String returns the mode as a value of the --tun flag.
 func (m Mode) String() string {
 	switch m {
 	case ModeUserspace:
@@ -53,8 +53,8 @@ func (m Mode) String() string {
 const (
 	// defaultDevice names the TUN device.
 	defaultDevice = "warren0"
-	// defaultMTU passes any path that IPv6 passes: 1280 is the least an IPv6
-	// link may offer (RFC 8200, section 5).
+	// defaultMTU fits any path that carries IPv6, because 1280 is the smallest MTU that an IPv6
+	// link may have (RFC 8200, section 5).
 	defaultMTU = 1280
 )
 
@@ -76,17 +76,17 @@ type Options struct {
 	// WireGuard is the X25519 private key of the tunnels.
 	WireGuard [32]byte
 	// Disco is the X25519 private key of path discovery. Keep it across
-	// restarts: peers drop what comes from a disco key they do not know.
+	// restarts, because peers drop messages from a disco key that they do not know.
 	Disco [32]byte
-	// ExtraEndpoints are published beside those that are found; nil is none.
-	// It must answer at once. Call Refresh when they change.
+	// ExtraEndpoints returns endpoints to publish in addition to the discovered ones. It may be
+	// nil, and must not block. Call Refresh when its result changes.
 	ExtraEndpoints func() []netip.AddrPort
-	// Controllers are TCP addresses that no route may lead into the tunnel; nil is
-	// none. Apply asks for them.
+	// Controllers returns the controllers' TCP addresses, which must never be routed into the
+	// tunnel. Apply calls it. It may be nil.
 	Controllers func() []netip.AddrPort
-	// Proxy is the web proxy for the TLS of relays; nil is none.
+	// Proxy is the web proxy for TLS connections to relays; nil means none.
 	Proxy *webproxy.Proxy
-	// Log is where the engine speaks; nil is silence.
+	// Log receives the engine's messages; nil discards them.
 	Log *slog.Logger
 }
 
@@ -105,6 +105,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.WireGuard == [32]byte{} || o.Disco == [32]byte{} {
 		return o, errors.New("engine options: WireGuard and disco keys are needed")
 	}
+
 	if o.Loopback {
 		o.Mode = ModeUserspace
 	}
@@ -117,6 +118,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.MTU < 1280 || o.MTU > 65535 {
 		return o, fmt.Errorf("engine options: mtu %d is outside 1280 to 65535", o.MTU)
 	}
+
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
@@ -124,10 +126,10 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// claimPort finds out whether the port is free, as magicsock would take
-// another one without a word. For 0 it picks one that is free in both
-// families, where magicsock would take two.
-func claimPort(port uint16) (uint16, error) {
+// choosePort checks that port is free, because the tunnel library would silently take another. For
+// 0 it picks a port that is free in both IP families, because the library would take two different
+// ports.
+func choosePort(port uint16) (uint16, error) {
 	for try := 0; ; try++ {
 		got, err := tryPort(port)
 		if err == nil || port != 0 || try == 20 {
@@ -136,6 +138,7 @@ func claimPort(port uint16) (uint16, error) {
 	}
 }
 
+// tryPort briefly binds a UDP port in both IP families, and returns its number.
 func tryPort(port uint16) (uint16, error) {
 	c4, err := net.ListenUDP("udp4", &net.UDPAddr{Port: int(port)})
 	if err != nil {
@@ -145,12 +148,13 @@ func tryPort(port uint16) (uint16, error) {
 	if a, ok := c4.LocalAddr().(*net.UDPAddr); ok {
 		port = uint16(a.Port)
 	}
+
 	c6, err := net.ListenUDP("udp6", &net.UDPAddr{Port: int(port)})
 	if err == nil {
 		c6.Close()
 	} else if errors.Is(err, errAddrInUse) {
 		return 0, portError(port, err)
-	} // else there is no IPv6 here
+	} // any other error means that the system has no IPv6
 	return port, nil
 }
 

@@ -10,14 +10,16 @@ const maxPeerRoutes = 1024
 
 func isIPv4(p netip.Prefix) bool { return p.Addr().Is4() }
 
-// peerRoutes leaves the unused addresses of the mesh's IPv4 range to the machine's own networks.
-// Earlier routes stay while there is room: a program that keeps calling a former peer would
-// otherwise send its data to the default route, unencrypted.
+// peerRoutes returns the routes to the IPv4 addresses of peers and clients, which leaves the unused
+// addresses of the mesh's range to the machine's own networks. Beyond maxPeerRoutes it returns the
+// whole range. Earlier routes are kept up to that limit, because a program that keeps calling a
+// former peer would otherwise send its data to the default route, unencrypted.
 func peerRoutes(cfg Config, earlier []netip.Prefix) (routes []netip.Prefix) {
 	i := slices.IndexFunc(cfg.Routes, isIPv4)
 	if i < 0 {
 		return nil
 	}
+
 	meshRange := cfg.Routes[i]
 	added := map[netip.Prefix]bool{}
 	add := func(prefixes ...netip.Prefix) {

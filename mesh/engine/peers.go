@@ -11,24 +11,25 @@ import (
 	"warren/mesh/identity"
 )
 
-// PeerStatus is what the tunnel to one peer has done.
+// PeerStatus describes the traffic and the path of the tunnel to one peer.
 type PeerStatus struct {
 	ID               identity.NodeID
 	RxBytes, TxBytes uint64
 	LastHandshake    time.Time
-	// Seen is the last proof of life: a handshake, a ping, an answer. Who is
-	// not spoken with is not seen; presence is for gossip to tell.
+	// Seen is the time of the peer's last handshake, ping or response. It does not advance without
+	// traffic, so use gossip to learn whether a peer is up.
 	Seen time.Time
-	// Endpoint is where packets are sent, invalid when there is no path. It
-	// is as fresh as Seen: an idle path is not looked after.
+	// Endpoint is the address to which packets are sent, and is invalid if there is no path. It is
+	// only as fresh as Seen, because idle paths are not checked.
 	Endpoint netip.AddrPort
 }
 
-// Peers tells about every configured peer, in the order of their ids.
+// Peers returns the status of every configured peer, sorted by ID.
 func (e *Engine) Peers() []PeerStatus {
 	sb := &ipnstate.StatusBuilder{WantPeers: true}
 	e.wg.UpdateStatus(sb)
 	st := sb.Status()
+
 	v := e.view.Load()
 	out := make([]PeerStatus, 0, len(v.byID))
 	for id, p := range v.byID {
@@ -44,11 +45,12 @@ func (e *Engine) Peers() []PeerStatus {
 		}
 		out = append(out, ps)
 	}
+
 	slices.SortFunc(out, func(a, b PeerStatus) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return out
 }
 
-// PathKind names the kind of path that ends at an underlay address.
+// PathKind classifies the direct path to an underlay address.
 func (e *Engine) PathKind(ep netip.AddrPort) mesh.PathKind {
 	a := ep.Addr().Unmap()
 	switch {
@@ -63,11 +65,13 @@ func (e *Engine) PathKind(ep netip.AddrPort) mesh.PathKind {
 	}
 }
 
+// onLink reports whether a is in the subnet of a local interface other than the TUN device.
 func (e *Engine) onLink(a netip.Addr) bool {
 	st := e.monitor.InterfaceState()
 	if st == nil {
 		return false
 	}
+
 	for name, prefixes := range st.InterfaceIPs {
 		if name == e.device && e.device != "" {
 			continue

@@ -19,76 +19,81 @@ import (
 const (
 	// pingTimeout bounds a Ping whose context has no deadline.
 	pingTimeout = 5 * time.Second
-	// pingEvery is when to try all endpoints again. Two ends behind plain
-	// NATs meet when both do this at the same time.
-	pingEvery = 400 * time.Millisecond
-	// pingSoon is pingEvery while a better path may come up at any moment.
-	pingSoon = 50 * time.Millisecond
-	// betterWithin is how long a better path than one through a member may
-	// take to be found, once the member has answered: both ends tell each
-	// other their addresses and open their NATs.
-	betterWithin = 600 * time.Millisecond
-	// betterAgain is how long a path through a member is then taken as it is.
-	betterAgain = 20 * time.Second
+	// pingInterval is how often all endpoints are tried. Two machines behind plain NATs connect
+	// when both do this at the same time.
+	pingInterval = 400 * time.Millisecond
+	// fastPingInterval replaces pingInterval while a better path may appear at any moment.
+	fastPingInterval = 50 * time.Millisecond
+	// betterPathWait is how long to wait for a better path after a relayed response. In this time
+	// both ends exchange their addresses and open their NATs.
+	betterPathWait = 600 * time.Millisecond
+	// betterPathInterval is how long a relayed path is then accepted without another wait.
+	betterPathInterval = 20 * time.Second
 )
 
-// worse orders answers: straight ones first, TLS last, then the slower.
-func worse(p, q mesh.Pong) int {
+// comparePongs orders responses from best to worst: direct, relayed by UDP, relayed by TLS, and
+// within each kind by round-trip time.
+func comparePongs(p, q mesh.Pong) int {
 	rank := map[mesh.PathKind]int{mesh.PathMemberUDP: 1, mesh.PathMemberTLS: 2, mesh.PathNone: 3}
 	return cmp.Or(cmp.Compare(rank[p.Kind], rank[q.Kind]), cmp.Compare(p.RTT, q.RTT))
 }
 
-// Ping asks a peer for a sign of life on all its endpoints at once, and again
-// until it answers or ctx ends; without a deadline it gives up after five
-// seconds with ErrNoPath. The answer also opens the path for data. Where it
-// comes through a member, a better path is looked for before that is told.
+// Ping pings a peer on all its endpoints at once, and repeats that until the peer responds or ctx
+// ends. Without a deadline it gives up after five seconds with ErrNoPath. A response also opens the
+// path for data. If the response was relayed, Ping waits briefly for a better path before it
+// returns.
 func (e *Engine) Ping(ctx context.Context, id identity.NodeID) (mesh.Pong, error) {
-	return e.ping(ctx, id, true)
+	return e.pingPeer(ctx, id, true)
 }
 
-func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (mesh.Pong, error) {
+func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPath bool) (mesh.Pong, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, pingTimeout)
 		defer cancel()
 	}
-	answers := make(chan *ipnstate.PingResult, 8)
-	again := time.NewTicker(pingEvery)
-	defer again.Stop()
+
+	responses := make(chan *ipnstate.PingResult, 8)
+	resend := time.NewTicker(pingInterval)
+	defer resend.Stop()
 	best := mesh.Pong{Kind: mesh.PathNone}
-	var settled <-chan time.Time
+	var searchEnded <-chan time.Time
 	for {
 		p, ok := e.view.Load().byID[id]
 		if !ok {
 			return mesh.Pong{}, fmt.Errorf("ping %s: %w", id.Short(), mesh.ErrUnknownPeer)
 		}
+
 		e.sock.Ping(p.node, new(ipnstate.PingResult), 0, func(r *ipnstate.PingResult) {
 			select {
-			case answers <- r:
+			case responses <- r:
 			default:
 			}
 		})
+
 		for waiting := true; waiting; {
 			select {
-			case r := <-answers:
+			case r := <-responses:
 				if r.Err != "" {
 					return mesh.Pong{}, fmt.Errorf("ping %s: %s", id.Short(), r.Err)
 				}
+
 				e.tunnels.setSeen(p.key)
-				pong := e.pong(r)
-				if pong.Via == "" || !patient {
+				pong := e.toPong(r)
+				if pong.Via == "" || !awaitBetterPath {
 					return pong, nil
 				}
+
 				if best.Kind == mesh.PathNone {
-					settled = time.After(e.better(p, pong))
-					again.Reset(pingSoon)
+					searchEnded = time.After(e.seekBetterPath(p, pong))
+					resend.Reset(fastPingInterval)
 				}
-				if worse(best, pong) > 0 {
+				if comparePongs(best, pong) > 0 {
 					best = pong
 				}
-			case <-settled:
+			case <-searchEnded:
 				return best, nil
-			case <-again.C:
+			case <-resend.C:
 				waiting = false
 			case <-e.wg.Done():
 				return mesh.Pong{}, fmt.Errorf("ping %s: %w", id.Short(), ErrClosed)
@@ -106,27 +111,30 @@ func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (me
 	}
 }
 
-// better says how long to wait for a better path than through a member. The
-// library looks for one when there is something to carry, so it gets that.
-func (e *Engine) better(p *peer, through mesh.Pong) time.Duration {
-	if !e.tunnels.mayImprove(p.key) {
-		return through.RTT/2 + 20*time.Millisecond // what races it
+// seekBetterPath returns how long to wait for a better path after a relayed response. The tunnel
+// library looks for one only when it has traffic to carry, so this sends a ping through the tunnel.
+func (e *Engine) seekBetterPath(p *peer, relayed mesh.Pong) time.Duration {
+	if !e.tunnels.maySeekBetterPath(p.key) {
+		return relayed.RTT/2 + 20*time.Millisecond // wait only for responses that are already under way
 	}
-	if to, ok := e.reachable(p); ok {
+
+	if to, ok := e.reachableAddress(p); ok {
 		e.wg.Ping(to, tailcfg.PingTSMP, 0, func(*ipnstate.PingResult) {})
 	}
-	return 2*through.RTT + betterWithin
+	return 2*relayed.RTT + betterPathWait
 }
 
-func (e *Engine) pong(r *ipnstate.PingResult) mesh.Pong {
+func (e *Engine) toPong(r *ipnstate.PingResult) mesh.Pong {
 	pong := mesh.Pong{RTT: time.Duration(r.LatencySeconds * float64(time.Second))}
 	regions := e.view.Load().regions
 	switch {
 	case r.DERPRegionID != 0:
-		m, _ := regions.of(r.DERPRegionID)
-		pong.Kind, pong.Via = mesh.PathMemberTLS, memberName(m.Name)
+		m, _ := regions.relayOf(r.DERPRegionID)
+		pong.Kind = mesh.PathMemberTLS
+		pong.Via = memberName(m.Name)
 	case r.PeerRelay != "":
-		pong.Kind, pong.Endpoint = mesh.PathMemberUDP, relayAddress(r.PeerRelay)
+		pong.Kind = mesh.PathMemberUDP
+		pong.Endpoint = relayAddress(r.PeerRelay)
 		pong.Via = memberName(regions.relayAt(pong.Endpoint).Name)
 	default:
 		pong.Endpoint, _ = netip.ParseAddrPort(r.Endpoint)
@@ -135,10 +143,11 @@ func (e *Engine) pong(r *ipnstate.PingResult) mesh.Pong {
 	return pong
 }
 
-// memberName names a member that has just ceased to be a relay.
+// memberName returns name, or a placeholder if it is empty because the member has just stopped
+// being a relay.
 func memberName(name string) string { return cmp.Or(name, "a member") }
 
-// relayAddress reads the library's "ADDRESS:PORT:vni:NUMBER".
+// relayAddress parses the library's "ADDRESS:PORT:vni:NUMBER".
 func relayAddress(text string) netip.AddrPort {
 	at, _, _ := strings.Cut(text, ":vni:")
 	ap, _ := netip.ParseAddrPort(at)

@@ -23,7 +23,7 @@ const (
 	// probeTimeout is how long the kernel may take over a probe. It needs microseconds, but its
 	// answer waits in the device's queue behind other traffic.
 	probeTimeout = time.Second
-	// Probes come from ports below those that systems and gVisor give to connections.
+	// The source ports of probes lie below the ephemeral ports of operating systems and of gVisor.
 	firstProbePort, probePorts = 8192, 4096
 )
 
@@ -41,13 +41,14 @@ func (e *Engine) Probe(ctx context.Context, protocol filter.Protocol, from netip
 }
 
 // OpenTo reports whether the host's firewall lets this node and the member at an overlay
-// address connect to each other, so that neither direction needs the bypass.
+// address connect to each other, so that neither direction needs the bypass through gVisor.
 func (e *Engine) OpenTo(ctx context.Context, member netip.Addr) bool {
 	b := e.bypass
 	if b == nil {
 		return true
 	}
-	own := netip.AddrPortFrom(b.host.address(member), mesh.PeerPort)
+
+	own := netip.AddrPortFrom(b.host.sourceAddress(member), mesh.PeerPort)
 	return own.IsValid() && b.probeTCP(ctx, member, own) == mesh.ProbeAccepted && e.LetsOutTo(ctx, member)
 }
 
@@ -57,7 +58,7 @@ func (e *Engine) LetsOutTo(ctx context.Context, member netip.Addr) bool {
 	if b == nil {
 		return true
 	}
-	if e.openFor(ctx, member) != nil {
+	if e.openTunnelFor(ctx, member) != nil {
 		return false
 	}
 
@@ -85,11 +86,13 @@ func (s *probes) nextSource(from netip.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(from, uint16(firstProbePort+s.count.Add(1)%probePorts))
 }
 
-// take reports whether a packet of the kernel's answers a probe, and so stays out of the tunnel.
-func (s *probes) take(p *packet.Parsed) bool {
+// consumeResponse reports whether a packet from the kernel responds to a probe, and if so wakes
+// that probe. Such a packet must stay out of the tunnel.
+func (s *probes) consumeResponse(p *packet.Parsed) bool {
 	if p.IPProto != ipproto.TCP || p.TCPFlags&(packet.TCPSyn|packet.TCPRst) == 0 || len(p.Transport()) < header.TCPMinimumSize {
 		return false
 	}
+
 	found, _ := s.waiting.LoadAndDelete(probeID{flow{p.Dst, p.Src}, header.TCP(p.Transport()).AckNumber()})
 	answer, ok := found.(chan mesh.ProbeResult)
 	switch {
@@ -102,21 +105,22 @@ func (s *probes) take(p *packet.Parsed) bool {
 	return ok
 }
 
-// probeTCP never completes the handshake, so the listening program notices nothing.
+// probeTCP writes a SYN to the kernel and classifies the response. It never completes the
+// handshake, so the listening program notices nothing.
 func (b *bypass) probeTCP(ctx context.Context, from netip.Addr, to netip.AddrPort) mesh.ProbeResult {
-	all := &b.guard.probes
-	source := all.nextSource(from)
+	pending := &b.guard.probes
+	source := pending.nextSource(from)
 	seq := rand.Uint32()
 	id := probeID{flow{source, to}, seq + 1}
 	answer := make(chan mesh.ProbeResult, 1)
-	all.waiting.Store(id, answer)
-	defer all.waiting.Delete(id)
+	pending.waiting.Store(id, answer)
+	defer pending.waiting.Delete(id)
 
 	b.writeToKernel(emptySegment(source, to, seq, header.TCPFlagSyn))
 	select {
 	case result := <-answer:
 		if result == mesh.ProbeAccepted {
-			b.writeToKernel(reset(source, to, id.ack))
+			b.writeToKernel(resetPacket(source, to, id.ack))
 		}
 		return result
 	case <-time.After(probeTimeout):

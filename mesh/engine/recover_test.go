@@ -29,14 +29,14 @@ func TestRestartWithTheSameKeysReconnects(t *testing.T) {
 // TestAnswersAreTrustedForAWhile is how long that takes at most.
 func TestAnswersAreTrustedForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, peer := newTunnels(), key.NewNode().Public()
-		all.setWorks(peer)
+		all, peer := newTunnelTracker(), key.NewNode().Public()
+		all.markVerified(peer)
 		time.Sleep(10*time.Second - 1)
-		if !all.works(peer) {
+		if !all.isVerified(peer) {
 			t.Error("a tunnel that has answered is not trusted")
 		}
 		time.Sleep(time.Nanosecond)
-		if all.works(peer) {
+		if all.isVerified(peer) {
 			t.Error("an answer of ten seconds ago is trusted still")
 		}
 	})

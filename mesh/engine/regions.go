@@ -17,52 +17,55 @@ import (
 	"warren/mesh/identity"
 )
 
-// regions are the relays in the library's terms: a DERP region each, known
-// by a number that means nothing to another machine. It is never changed.
-type regions struct {
-	// number holds every member that ever was a relay or somebody's
-	// home: a number in use must not come to mean another.
-	number map[identity.NodeID]int
-	member map[int]mesh.Relay
+// regionTable maps relays to the tunnel library's DERP regions, one region for each relay. Region
+// numbers mean nothing to another machine. A table is never modified.
+type regionTable struct {
+	// numberByID holds every member that has ever been a relay or a peer's home relay, because a
+	// number that is in use must not be reassigned.
+	numberByID map[identity.NodeID]int
+	relays     map[int]mesh.Relay
 }
 
-// twin marks the second region of a lone relay; see derpMap.
-const twin = 1 << 15
+// twinRegionBit marks the number of the second region of a sole relay; see derpMap.
+const twinRegionBit = 1 << 15
 
-func (r regions) next(cfg Config) regions {
-	n := regions{number: maps.Clone(r.number), member: map[int]mesh.Relay{}}
-	if n.number == nil || len(n.number) > twin/2 {
-		n.number = map[identity.NodeID]int{}
+// forConfig returns the table for cfg, keeping the numbers that r has assigned.
+func (r regionTable) forConfig(cfg Config) regionTable {
+	n := regionTable{numberByID: maps.Clone(r.numberByID), relays: map[int]mesh.Relay{}}
+	if n.numberByID == nil || len(n.numberByID) > twinRegionBit/2 {
+		n.numberByID = map[identity.NodeID]int{}
 	}
-	give := func(id identity.NodeID) int {
-		if _, ok := n.number[id]; !ok {
-			n.number[id] = len(n.number) + 1
+
+	assignNumber := func(id identity.NodeID) int {
+		if _, ok := n.numberByID[id]; !ok {
+			n.numberByID[id] = len(n.numberByID) + 1
 		}
-		return n.number[id]
+		return n.numberByID[id]
 	}
+
 	for _, m := range cfg.Relays {
-		n.member[give(m.ID)] = m
+		n.relays[assignNumber(m.ID)] = m
 	}
 	for _, p := range cfg.Peers {
 		if !p.Home.IsZero() {
-			give(p.Home)
+			assignNumber(p.Home)
 		}
 	}
 	return n
 }
 
-// of is the relay behind a region's number.
-func (r regions) of(number int) (mesh.Relay, bool) {
-	m, ok := r.member[number&^twin]
+// relayOf returns the relay that has a region number.
+func (r regionTable) relayOf(number int) (mesh.Relay, bool) {
+	m, ok := r.relays[number&^twinRegionBit]
 	return m, ok
 }
 
-// relayAt is the relay whose packet relay has an address. One that is
-// public by a name has more of them than it states; where it is the only relay,
-// it is meant.
-func (r regions) relayAt(at netip.AddrPort) (only mesh.Relay) {
+// relayAt returns the relay whose packet relay has the given address. A relay with a public host
+// name has more addresses than it publishes, so if there is only one packet relay, that is returned
+// for any address.
+func (r regionTable) relayAt(at netip.AddrPort) (only mesh.Relay) {
 	relays := 0
-	for _, m := range r.member {
+	for _, m := range r.relays {
 		if slices.Contains(m.PacketRelay, at) {
 			return m
 		}
@@ -71,67 +74,75 @@ func (r regions) relayAt(at netip.AddrPort) (only mesh.Relay) {
 			relays++
 		}
 	}
+
 	if relays > 1 {
 		return mesh.Relay{}
 	}
 	return only
 }
 
-// derpMap gives the library its regions; nil where there are none, as an empty
-// map makes it forget its paths. It tells a NAT that maps
-// each destination to another port by asking two regions. Where there is but
-// one relay, a twin region asks its second STUN port; it is never worth
-// being the home, and would work if it were. This machine finds its own
-// relay at own: not every NAT turns packets round. Who is gone is not
-// worth being the home either, however well its host answers.
-func (v *view) derpMap(own string, cuts map[int]int, gone map[int]absent) *tailcfg.DERPMap {
-	if len(v.regions.member) == 0 {
+// derpMap returns the regions for the library. It returns nil if there are none, because an empty
+// map makes the library forget its paths.
+//
+// The library detects a NAT that maps each destination to a different port by querying two regions.
+// So a sole relay gets a twin region on its second STUN port. The twin is scored so that it never
+// becomes the home relay, although it would work. Abandoned relays get the same score, however well
+// their hosts respond. This machine reaches its own relay at ownAddress, because not every NAT
+// supports hairpinning.
+func (v *view) derpMap(ownAddress string, disconnects map[int]int, abandoned map[int]abandonedRelay) *tailcfg.DERPMap {
+	if len(v.regions.relays) == 0 {
 		return nil
 	}
-	const never = 1e6
+
+	const neverHome = 1e6
 	score := map[int]float64{}
 	m := &tailcfg.DERPMap{
 		OmitDefaultRegions: true, Regions: map[int]*tailcfg.DERPRegion{},
 		HomeParams: &tailcfg.DERPHomeParams{RegionScore: score},
 	}
-	for number, r := range v.regions.member {
+
+	for number, r := range v.regions.relays {
 		if r.ID == v.cfg.Self {
-			r.TLS = []string{own}
+			r.TLS = []string{ownAddress}
 		}
-		m.Regions[number] = region(number, r, 0)
-		withoutDNS(v.cfg, r, m.Regions[number])
-		if len(v.regions.member) == 1 && len(r.STUN) > 1 {
-			m.Regions[number|twin] = region(number|twin, r, 1)
-			score[number|twin] = never
+		m.Regions[number] = newRegion(number, r, 0)
+		addResolvedNodes(v.cfg, r, m.Regions[number])
+		if len(v.regions.relays) == 1 && len(r.STUN) > 1 {
+			m.Regions[number|twinRegionBit] = newRegion(number|twinRegionBit, r, 1)
+			score[number|twinRegionBit] = neverHome
 		}
-		if _, ok := gone[number]; ok {
-			score[number] = never
+		if _, ok := abandoned[number]; ok {
+			score[number] = neverHome
 		}
-		// By another name it is another region, and the library hangs up.
-		m.Regions[number].RegionName += " " + strconv.Itoa(cuts[number])
+
+		// The library treats a renamed region as a new one, and drops its connection.
+		m.Regions[number].RegionName += " " + strconv.Itoa(disconnects[number])
 	}
 	return m
 }
 
-// region has a node for each address; they are one server, tried in turn.
-func region(number int, r mesh.Relay, stun int) *tailcfg.DERPRegion {
+// newRegion returns a region with a node for each TLS address of r. The nodes are all the same
+// server, and are tried in turn.
+func newRegion(number int, r mesh.Relay, stunIndex int) *tailcfg.DERPRegion {
 	out := &tailcfg.DERPRegion{RegionID: number, RegionCode: r.ID.Short(), RegionName: r.ID.Short()}
 	for _, address := range r.TLS {
-		host, text, _ := net.SplitHostPort(address) // Apply has looked at it
+		host, text, _ := net.SplitHostPort(address) // Apply has validated the address
 		port, err := strconv.ParseUint(text, 10, 16)
 		if err != nil {
 			continue
 		}
+
 		n := &tailcfg.DERPNode{
 			Name: strconv.Itoa(number) + "-" + strconv.Itoa(len(out.Nodes)), RegionID: number,
 			HostName: host, DERPPort: int(port), STUNPort: -1,
 			CertName: "sha256-raw:" + hex.EncodeToString(r.Certificate[:]),
 		}
-		if stun < len(r.STUN) {
-			n.STUNPort = int(r.STUN[stun])
+		if stunIndex < len(r.STUN) {
+			n.STUNPort = int(r.STUN[stunIndex])
 		}
+
 		if a, err := netip.ParseAddr(host); err == nil {
-			// Of either family "none" keeps the library from asking DNS.
+			// "none" keeps the library from looking up that IP family in DNS.
 			n.IPv4 = "none"
 			n.IPv6 = "none"
 			if a = a.Unmap(); a.Is4() {
@@ -140,7 +151,7 @@ func region(number int, r mesh.Relay, stun int) *tailcfg.DERPRegion {
 				n.IPv6 = a.String()
 			}
 			if n.DERPPort == 443 && a.Is6() {
-				n.HostName = "[" + host + "]" // goes into an URL as it is
+				n.HostName = "[" + host + "]" // the library puts this into a URL unchanged
 			}
 		}
 		out.Nodes = append(out.Nodes, n)
@@ -151,10 +162,10 @@ func region(number int, r mesh.Relay, stun int) *tailcfg.DERPRegion {
 // packetRelay is a member that relays packets.
 type packetRelay struct {
 	id        identity.NodeID
-	addresses []netip.Addr // in the overlay; none where it is this machine
+	addresses []netip.Addr // overlay addresses; empty if the relay is this machine
 }
 
-func (v *view) relays() []packetRelay {
+func (v *view) packetRelays() []packetRelay {
 	var out []packetRelay
 	for _, r := range v.cfg.Relays {
 		switch p, ok := v.byID[r.ID]; {
@@ -168,26 +179,26 @@ func (v *view) relays() []packetRelay {
 	return out
 }
 
-// sameRelays reports whether capabilities would say the same of w.
+// sameRelays reports whether v and w have the same packet relays, as relayCapabilities sees them.
 func (v *view) sameRelays(w *view) bool {
-	return slices.EqualFunc(v.relays(), w.relays(), func(a, b packetRelay) bool {
+	return slices.EqualFunc(v.packetRelays(), w.packetRelays(), func(a, b packetRelay) bool {
 		return a.id == b.id && slices.Equal(a.addresses, b.addresses)
 	})
 }
 
-// capabilities are what path discovery needs to know of the packet relays:
-// whose this machine may use, and, where it is one itself, that every peer may
-// use it.
-func (v *view) capabilities() []wgfilter.Match {
+// relayCapabilities returns the grants that path discovery needs for packet relays. They say which
+// relays this machine may use and, if it is a relay itself, that every peer may use it.
+func (v *view) relayCapabilities() []wgfilter.Match {
 	var out []wgfilter.Match
-	grant := func(from []netip.Prefix, what tailcfg.PeerCapability) {
+	grant := func(from []netip.Prefix, capability tailcfg.PeerCapability) {
 		m := wgfilter.Match{Srcs: from, SrcsContains: ipset.NewContainsIPFunc(views.SliceOf(from))}
 		for _, own := range v.cfg.Addresses {
-			m.Caps = append(m.Caps, wgfilter.CapMatch{Dst: own, Cap: what})
+			m.Caps = append(m.Caps, wgfilter.CapMatch{Dst: own, Cap: capability})
 		}
 		out = append(out, m)
 	}
-	for _, r := range v.relays() {
+
+	for _, r := range v.packetRelays() {
 		if r.id == v.cfg.Self {
 			grant(v.cfg.Routes, tailcfg.PeerCapabilityRelay)
 			continue

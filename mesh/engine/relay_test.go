@@ -229,7 +229,7 @@ func TestUnusableRelayAddresses(t *testing.T) {
 		{false, "[192.0.2.1:443 hq.example:443]"},
 		{true, "[127.0.0.1:443 [::1]:443]"},
 	} {
-		got, err := normalise(Config{Mesh: testMesh, Relays: []mesh.Relay{{ID: id, TLS: addresses}, {ID: identity.NodeID{1}}}}, [32]byte{}, c.loopback)
+		got, err := normaliseConfig(Config{Mesh: testMesh, Relays: []mesh.Relay{{ID: id, TLS: addresses}, {ID: identity.NodeID{1}}}}, [32]byte{}, c.loopback)
 		if err != nil || len(got.Relays) != 1 || fmt.Sprint(got.Relays[0].TLS) != c.want {
 			t.Errorf("loopback %v: %+v, %v; want %s", c.loopback, got.Relays, err, c.want)
 		}

@@ -11,25 +11,28 @@ import (
 	"warren/mesh"
 )
 
-// remote is what a router needs to know of peers and of the networks behind gateways.
-type remote struct {
-	// peers are the parts of the mesh's IPv4 range that are in use here, and rangeBits is the length of that range.
+// remoteConfig describes the peers and the networks behind gateways that the operating system must
+// route into the tunnel.
+type remoteConfig struct {
+	// peers are the parts of the mesh's IPv4 range that are in use here, and rangeBits is the
+	// prefix length of that range.
 	peers     []netip.Prefix
 	rangeBits int
 
+	// lans are the prefixes of remote LANs, and exit the prefixes of the internet behind an exit.
 	lans, exit []netip.Prefix
-	// shared are the lans that the underlay may lead into too: every LAN's own prefix, and
-	// a virtual one in which a peer, a relay or a controller has an address.
+	// shared marks the lans that may also contain underlay addresses: every LAN's real prefix, and
+	// any virtual prefix in which a peer, a relay or a controller has an address.
 	shared map[netip.Prefix]bool
-	// port is the tunnel's; servers are the TCP addresses of controllers and relays.
+	// port is the tunnel's UDP port. servers are the TCP addresses of controllers and relays.
 	port    uint16
 	servers []netip.AddrPort
 }
 
 // networkRouter is the router of ModeKernel.
 type networkRouter interface {
-	setRemote(remote) error
-	unrouted() ([]netip.Prefix, error)
+	setRemote(remoteConfig) error
+	unroutedNetworks() ([]netip.Prefix, error)
 }
 
 func (e *Engine) routeNetworks(v *view) error {
@@ -38,13 +41,13 @@ func (e *Engine) routeNetworks(v *view) error {
 		return nil
 	}
 
-	var want remote
+	var want remoteConfig
 	if len(v.cfg.Networks) > 0 {
 		var servers []netip.AddrPort
 		if e.opts.Controllers != nil {
 			servers = e.opts.Controllers()
 		}
-		want = remoteOf(v.cfg, e.opts.Port, servers)
+		want = newRemoteConfig(v.cfg, e.opts.Port, servers)
 	}
 	if i := slices.IndexFunc(v.cfg.Routes, isIPv4); i >= 0 {
 		want.peers = v.peerRoutes
@@ -53,32 +56,36 @@ func (e *Engine) routeNetworks(v *view) error {
 	return r.setRemote(want)
 }
 
-// Unrouted tells what of the Networks the system does not route into the tunnel: the
-// prefixes that overlap a network that it reaches by itself, and why it refused others.
+// Unrouted reports which parts of the Networks the system does not route into the tunnel. hidden
+// lists the prefixes that overlap a network that the machine reaches by itself. refused is the
+// error with which the system rejected other routes.
 func (e *Engine) Unrouted() (hidden []netip.Prefix, refused error) {
 	if r, ok := e.router.(networkRouter); ok {
-		return r.unrouted()
+		return r.unroutedNetworks()
 	}
 	return nil, nil
 }
 
-func remoteOf(cfg Config, port uint16, servers []netip.AddrPort) remote {
+func newRemoteConfig(cfg Config, port uint16, servers []netip.AddrPort) remoteConfig {
 	for _, r := range cfg.Relays {
 		for _, address := range r.TLS {
-			host, digits, _ := net.SplitHostPort(address) // Apply has looked at it
+			host, digits, _ := net.SplitHostPort(address) // Apply has validated the address
 			port, _ := strconv.ParseUint(digits, 10, 16)
 			for _, a := range relayAddresses(cfg, r, host) {
 				servers = append(servers, netip.AddrPortFrom(a, uint16(port)))
 			}
 		}
 	}
+
 	slices.SortFunc(servers, netip.AddrPort.Compare)
-	out := remote{port: port, servers: slices.Compact(servers), shared: map[netip.Prefix]bool{}}
+	out := remoteConfig{port: port, servers: slices.Compact(servers), shared: map[netip.Prefix]bool{}}
+
 	underlay := slices.Clone(out.servers)
 	for _, p := range cfg.Peers {
 		underlay = append(underlay, p.Endpoints...)
 	}
 	slices.SortFunc(underlay, netip.AddrPort.Compare)
+
 	for _, n := range cfg.Networks {
 		if n.ID == mesh.ExitNetwork {
 			out.exit = n.Prefixes
@@ -87,7 +94,9 @@ func remoteOf(cfg Config, port uint16, servers []netip.AddrPort) remote {
 		for at, p := range n.Prefixes {
 			out.lans = append(out.lans, p)
 			i, _ := slices.BinarySearchFunc(underlay, netip.AddrPortFrom(p.Addr(), 0), netip.AddrPort.Compare)
-			if own := at > 0; own || i < len(underlay) && p.Contains(underlay[i].Addr()) {
+			isRealPrefix := at > 0 // the virtual prefix comes first
+			containsUnderlay := i < len(underlay) && p.Contains(underlay[i].Addr())
+			if isRealPrefix || containsUnderlay {
 				out.shared[p] = true
 			}
 		}
@@ -95,12 +104,13 @@ func remoteOf(cfg Config, port uint16, servers []netip.AddrPort) remote {
 	return out
 }
 
-// relayAddresses are those that one of a relay's hosts may stand for. A relay looks
-// up its own names, and states what it finds among its endpoints.
+// relayAddresses returns the IP addresses that one of a relay's hosts may resolve to. It needs no
+// DNS, because a relay resolves its own names and publishes the results among its endpoints.
 func relayAddresses(cfg Config, r mesh.Relay, host string) []netip.Addr {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{a.Unmap()}
 	}
+
 	var out []netip.Addr
 	if i := slices.IndexFunc(cfg.Peers, func(p Peer) bool { return p.ID == r.ID }); i >= 0 {
 		for _, e := range cfg.Peers[i].Endpoints {
@@ -112,13 +122,15 @@ func relayAddresses(cfg Config, r mesh.Relay, host string) []netip.Addr {
 	return out
 }
 
-// withoutDNS lets a machine that uses an exit reach a relay that is known by name:
-// its name server may lie behind the exit, and the exit behind the relay.
-func withoutDNS(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
+// addResolvedNodes adds nodes with IP addresses to the region of a relay that is known by name, if
+// this machine uses an exit. Its name server may lie behind the exit, and the exit behind the
+// relay.
+func addResolvedNodes(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 	if !slices.ContainsFunc(cfg.Networks, func(n mesh.Network) bool { return n.ID == mesh.ExitNetwork }) {
 		return
 	}
-	var known []*tailcfg.DERPNode
+
+	var resolved []*tailcfg.DERPNode
 	for _, named := range region.Nodes {
 		if named.IPv4 != "" {
 			continue
@@ -127,6 +139,7 @@ func withoutDNS(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 			if a.IsPrivate() {
 				continue
 			}
+
 			n := *named
 			n.Name = n.Name + "-" + a.String()
 			n.IPv4 = a.String()
@@ -134,8 +147,9 @@ func withoutDNS(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 			if a.Is6() {
 				n.IPv4, n.IPv6 = n.IPv6, n.IPv4
 			}
-			known = append(known, &n)
+			resolved = append(resolved, &n)
 		}
 	}
-	region.Nodes = append(known, region.Nodes...)
+
+	region.Nodes = append(resolved, region.Nodes...)
 }

@@ -96,7 +96,7 @@ func TestRouterKeepsTrafficAtHome(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- e.keepDevice(ctx) }()
+	go func() { done <- e.monitorDevice(ctx) }()
 	netnstest.Sh(t, "ip rule del priority 5303")
 	waittest.Until(t, "the rule is back", func() bool {
 		netnstest.Sh(t, "ip rule add priority 9; ip rule del priority 9") // it may not have listened yet
@@ -179,7 +179,7 @@ func TestRouterExit(t *testing.T) {
 
 func TestRouterExitNeedsNoDNSForRelays(t *testing.T) {
 	cfg := exitConfig()
-	v := &view{cfg: cfg, regions: regions{}.next(cfg)}
+	v := &view{cfg: cfg, regions: regionTable{}.forConfig(cfg)}
 	if n := v.derpMap("", nil, nil).Regions[1].Nodes; len(n) != 2 || n[0].IPv4 != "203.0.113.2" || n[0].HostName != "relay.example" {
 		t.Errorf("%d nodes, the first %+v", len(n), n[0])
 	}

@@ -10,25 +10,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The priorities of the routing rules, after Tailscale's and before the main table.
-// What is not for our tables jumps to the end, and goes on as if they were not there.
+// These are the priorities of the policy routing rules ("ip rule") that send traffic for remote
+// LANs and an exit into the tunnel, but keep the tunnel's own packets out. They come after
+// Tailscale's rules and before the main table. A packet that is not for our tables jumps to
+// ruleEnd, and is routed as if they did not exist.
 const (
-	ruleUnderlay = 5300 + iota // the node's own packets: to the end
-	ruleOverlay                // from an overlay address, or none yet: to the tables
-	ruleAnswers                // from another address of the machine: to the end
-	ruleShared                 // sharedTable
-	ruleHome                   // the main table without its default routes
-	ruleExit                   // exitTable
+	ruleUnderlay = 5300 + iota // the node's own underlay packets: jump to ruleEnd
+	ruleOverlay                // from an overlay address, or no source yet: jump to ruleShared
+	ruleReplies                // from another address of the machine: jump to ruleEnd
+	ruleShared                 // look up sharedTable, which has remote LANs
+	ruleMain                   // look up the main table, without its default routes
+	ruleExit                   // look up exitTable, which has the internet behind an exit
 	ruleEnd
 )
 
-// relayPorts follow the tunnel's on a relay: two for STUN, one for packets.
+// relayPorts is how many UDP ports a relay uses after the tunnel's: two for STUN and one for
+// packets.
 const relayPorts = 3
 
-// lastRulePort is the highest port that the kernel takes in a rule.
+// lastRulePort is the highest port that the kernel accepts in a rule.
 const lastRulePort = 65534
 
-// rule is a routing rule. Its priority says what it does.
+// rule is a routing rule. Its priority determines its action, and the other fields select packets.
 type rule struct {
 	family   uint8
 	priority uint32
@@ -39,9 +42,10 @@ type rule struct {
 
 func (u rule) String() string { return strconv.Itoa(int(u.priority)) }
 
-// rulesFor gives none while all routes are in the main table. They select by port
-// and address, not by mark, so that a strict reverse-path filter agrees with them.
-func rulesFor(routes []tableRoute, own []netip.Prefix, want remote) []rule {
+// rulesFor returns the rules that routes need, which is none if all routes are in the main table.
+// The rules select by port and address, not by mark, so that a strict reverse-path filter agrees
+// with them.
+func rulesFor(routes []tableRoute, overlayAddrs []netip.Prefix, want remoteConfig) []rule {
 	var out []rule
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		ours := slices.DeleteFunc(slices.Clone(routes), func(t tableRoute) bool {
@@ -50,11 +54,13 @@ func rulesFor(routes []tableRoute, own []netip.Prefix, want remote) []rule {
 		if len(ours) == 0 {
 			continue
 		}
+
 		add := func(priority uint32, u rule) {
 			u.family = family
 			u.priority = priority
 			out = append(out, u)
 		}
+
 		add(ruleEnd, rule{})
 		add(ruleUnderlay, rule{udpFrom: want.port})
 		for _, s := range want.servers {
@@ -63,42 +69,47 @@ func rulesFor(routes []tableRoute, own []netip.Prefix, want remote) []rule {
 				add(ruleUnderlay, rule{tcpTo: s})
 			}
 		}
-		for _, p := range own {
+
+		for _, p := range overlayAddrs {
 			if a := p.Addr(); familyOf(a) == family {
 				add(ruleOverlay, rule{from: netip.PrefixFrom(a, a.BitLen())})
 			}
 		}
+
 		// A source that is not chosen yet is 0.0.0.0 in IPv4, and matches no prefix in IPv6.
 		if family == unix.AF_INET {
 			add(ruleOverlay, rule{from: netip.MustParsePrefix("0.0.0.0/32")})
-			add(ruleAnswers, rule{})
+			add(ruleReplies, rule{})
 		} else {
-			add(ruleAnswers, rule{from: netip.MustParsePrefix("::/1")})
-			add(ruleAnswers, rule{from: netip.MustParsePrefix("8000::/1")})
+			add(ruleReplies, rule{from: netip.MustParsePrefix("::/1")})
+			add(ruleReplies, rule{from: netip.MustParsePrefix("8000::/1")})
 		}
+
 		add(ruleShared, rule{})
 		if len(want.exit) > 0 {
-			add(ruleHome, rule{})
+			add(ruleMain, rule{})
 			add(ruleExit, rule{})
 		}
 	}
 	return out
 }
 
-func (u rule) message() *rtnetlink.RuleMessage {
-	// "iif lo" is what the machine sends itself.
+func (u rule) netlinkMessage() *rtnetlink.RuleMessage {
+	// "iif lo" selects the packets that originate on this machine.
 	a := &rtnetlink.RuleAttributes{Priority: &u.priority, Protocol: new(uint8(routeProtocol)), IIFName: new("lo")}
 	m := &rtnetlink.RuleMessage{Family: u.family, Action: unix.FR_ACT_TO_TBL, Attributes: a}
+
 	switch u.priority {
-	case ruleUnderlay, ruleAnswers:
+	case ruleUnderlay, ruleReplies:
 		m.Action = unix.FR_ACT_GOTO
 		a.Goto = new(uint32(ruleEnd))
 	case ruleOverlay:
 		m.Action = unix.FR_ACT_GOTO
 		a.Goto = new(uint32(ruleShared))
 	case ruleShared:
-		a.Table, a.IIFName = new(uint32(sharedTable)), nil // also for a gateway's LAN
-	case ruleHome:
+		a.Table = new(uint32(sharedTable))
+		a.IIFName = nil // also applies to packets from a gateway's LAN
+	case ruleMain:
 		a.Table = new(uint32(unix.RT_TABLE_MAIN))
 		a.SuppressPrefixLen = new(uint32(defaultBits))
 	case ruleExit:
@@ -106,26 +117,29 @@ func (u rule) message() *rtnetlink.RuleMessage {
 	case ruleEnd:
 		m.Action = unix.FR_ACT_NOP
 	}
+
 	switch {
 	case u.from.IsValid():
-		m.SrcLength, a.Src = uint8(u.from.Bits()), new(net.IP(u.from.Addr().AsSlice()))
+		m.SrcLength = uint8(u.from.Bits())
+		a.Src = new(net.IP(u.from.Addr().AsSlice()))
 	case u.udpFrom != 0:
 		a.IPProto = new(uint8(unix.IPPROTO_UDP))
 		a.SPortRange = &rtnetlink.RulePortRange{Start: u.udpFrom, End: uint16(min(int(u.udpFrom)+relayPorts, lastRulePort))}
 	case u.tcpTo.IsValid():
-		m.DstLength, a.Dst = uint8(u.tcpTo.Addr().BitLen()), new(net.IP(u.tcpTo.Addr().AsSlice()))
+		m.DstLength = uint8(u.tcpTo.Addr().BitLen())
+		a.Dst = new(net.IP(u.tcpTo.Addr().AsSlice()))
 		a.IPProto = new(uint8(unix.IPPROTO_TCP))
 		a.DPortRange = &rtnetlink.RulePortRange{Start: u.tcpTo.Port(), End: u.tcpTo.Port()}
 	}
 	return m
 }
 
-func (r *linkRouter) addRule(u rule) error { return r.nl.Rule.Add(u.message()) }
-func (r *linkRouter) delRule(u rule) error { return r.nl.Rule.Delete(u.message()) }
+func (r *linkRouter) addRule(u rule) error { return r.nl.Rule.Add(u.netlinkMessage()) }
+func (r *linkRouter) delRule(u rule) error { return r.nl.Rule.Delete(u.netlinkMessage()) }
 
-// sweepRules removes the rules of a process that was killed. They did no harm
-// meanwhile: their tables were emptied when its device went.
-func (r *linkRouter) sweepRules() {
+// removeStaleRules removes the rules that a killed process left behind. They did no harm meanwhile,
+// because their tables were emptied when its device disappeared.
+func (r *linkRouter) removeStaleRules() {
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		for priority := uint32(ruleUnderlay); priority <= ruleEnd; priority++ {
 			ours := &rtnetlink.RuleAttributes{Priority: &priority, Protocol: new(uint8(routeProtocol))}

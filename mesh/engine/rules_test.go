@@ -143,27 +143,27 @@ func TestRemovedPeerIsCutOffAtOnce(t *testing.T) {
 }
 
 func TestFlowsForgetTheOldest(t *testing.T) {
-	var s flows
+	var s flowTable
 	to := netip.MustParseAddrPort("10.0.0.1:22")
 	at := func(i int) flow {
 		return flow{netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), 1), to}
 	}
 	for i := range maxFlows + 10 {
-		s.began(at(i))
+		s.trackFlow(at(i))
 	}
 	if len(s.open) != maxFlows || len(s.ring) != maxFlows {
 		t.Errorf("remembers %d and %d, want %d", len(s.open), len(s.ring), maxFlows)
 	}
-	s.review(nil)
-	if s.isCut(at(9)) || !s.isCut(at(10)) || !s.isCut(at(maxFlows+9)) {
+	s.enforceRules(nil)
+	if s.isDenied(at(9)) || !s.isDenied(at(10)) || !s.isDenied(at(maxFlows+9)) {
 		t.Error("cut the wrong ones")
 	}
-	s.began(at(10)) // the same ports again, let in by newer rules
-	if s.isCut(at(10)) || !s.isCut(at(11)) {
+	s.trackFlow(at(10)) // the same ports again, let in by newer rules
+	if s.isDenied(at(10)) || !s.isDenied(at(11)) {
 		t.Error("a new connection is not cut, others stay cut")
 	}
-	s.review(allowAll())
-	if s.cut.Load() != nil {
+	s.enforceRules(allowAll())
+	if s.denied.Load() != nil {
 		t.Error("nothing is cut once all is allowed")
 	}
 }
@@ -172,7 +172,7 @@ func TestResetsAreWellFormed(t *testing.T) {
 	for _, pair := range [][2]string{{"10.0.0.1:1", "10.0.0.2:2"}, {"[fd00::1]:1", "[fd00::2]:2"}} {
 		from, to := netip.MustParseAddrPort(pair[0]), netip.MustParseAddrPort(pair[1])
 		var p packet.Parsed
-		p.Decode(reset(from, to, 0xfffefdfc))
+		p.Decode(resetPacket(from, to, 0xfffefdfc))
 		if p.Src != from || p.Dst != to || p.TCPFlags != packet.TCPRst {
 			t.Errorf("made %v with flags %v", &p, p.TCPFlags)
 		}

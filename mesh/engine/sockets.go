@@ -9,48 +9,48 @@ import (
 	"warren/mesh"
 )
 
-// Listen accepts TCP connections on an own overlay address. The packet rules
-// decide who gets through to it.
+// Listen accepts TCP connections on one of this machine's overlay addresses. The packet rules
+// decide who may connect.
 func (e *Engine) Listen(ctx context.Context, at netip.AddrPort) (net.Listener, error) {
-	at = unmap(at)
+	at = unmapAddrPort(at)
 	if !e.view.Load().isSelf(at.Addr()) {
 		return nil, fmt.Errorf("listen on %s: not an overlay address of this machine", at)
 	}
 	return e.stack.listen(ctx, at)
 }
 
-// ListenPacket opens UDP on an own overlay address; LocalAddr is a
-// *net.UDPAddr with that address. A datagram fits a packet of the tunnel.
+// ListenPacket opens a UDP socket on one of this machine's overlay addresses. Its LocalAddr is a
+// *net.UDPAddr with that address. Each datagram must fit in one packet of the tunnel.
 func (e *Engine) ListenPacket(at netip.AddrPort) (net.PacketConn, error) {
-	at = unmap(at)
+	at = unmapAddrPort(at)
 	if !e.view.Load().isSelf(at.Addr()) {
 		return nil, fmt.Errorf("listen on %s: not an overlay address of this machine", at)
 	}
 	if e.opts.Mode == ModeKernel && at.Port() == e.Port() {
-		// The tunnel's socket has that port on all addresses, these too.
+		// The tunnel's socket has that port on all addresses, including the overlay's.
 		return nil, fmt.Errorf("listen on udp %s: the tunnel has this port itself: %w", at, ErrPortTaken)
 	}
-	return e.guard.datagrams.listen(at)
+	return e.guard.udpSockets.listen(at)
 }
 
-// Dial connects over "tcp" or "udp" to an address that is Routed. It opens the
-// tunnel to a peer first where it is not open yet, and says ErrNoPath where it
-// cannot be.
+// Dial connects over "tcp" or "udp" to an address for which Routed returns true. It first opens the
+// tunnel to the peer if needed, and returns ErrNoPath if the peer cannot be reached.
 func (e *Engine) Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
-	to = unmap(to)
+	to = unmapAddrPort(to)
 	if f := e.guard.transit.forwarder.Load(); f != nil && e.view.Load().forwarded.Contains(to.Addr()) {
 		return f.Dial(ctx, network, to)
 	}
-	if err := e.openFor(ctx, to.Addr()); err != nil {
+
+	if err := e.openTunnelFor(ctx, to.Addr()); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", to, err)
 	}
 	return e.stack.dial(ctx, network, to)
 }
 
-// openFor opens the tunnel that packets for an address take. Where they may take
-// one of several, the packets open it: waiting for a dead gateway would miss the
-// fail-over.
-func (e *Engine) openFor(ctx context.Context, to netip.Addr) error {
+// openTunnelFor opens the tunnel that carries packets to an address. If the address has several
+// gateways, it leaves that to the packets themselves, because waiting for a dead gateway would miss
+// the fail-over.
+func (e *Engine) openTunnelFor(ctx context.Context, to netip.Addr) error {
 	v := e.view.Load()
 	switch p, n := v.peerFor(to); {
 	case v.isSelf(to), v.clients[to], n != nil && len(n.gateways) > 1:
@@ -58,11 +58,12 @@ func (e *Engine) openFor(ctx context.Context, to netip.Addr) error {
 	case p == nil:
 		return mesh.ErrUnknownPeer
 	default:
-		return e.open(ctx, p)
+		return e.openTunnel(ctx, p)
 	}
 }
 
-// unmap takes ::ffff:10.0.0.1, as net.UDPAddr may hold it, for 10.0.0.1.
-func unmap(ap netip.AddrPort) netip.AddrPort {
+// unmapAddrPort turns an IPv4-mapped address such as ::ffff:10.0.0.1, which a net.UDPAddr may hold,
+// into 10.0.0.1.
+func unmapAddrPort(ap netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
 }

@@ -22,99 +22,109 @@ import (
 )
 
 const (
-	// maxTransits bounds the connections, UDP flows and pings under way, and
-	// maxTransitsEach those of one source address.
-	maxTransits, maxTransitsEach = 8192, 2048
-	// transitPatience is how long a host may take to answer.
-	transitPatience = 10 * time.Second
-	// A UDP flow ends after so much silence. Each DNS query has a flow of its own.
+	// maxTransits limits the forwarded connections, UDP flows and pings in progress.
+	// maxTransitsPerSource is the limit for one source address.
+	maxTransits, maxTransitsPerSource = 8192, 2048
+	// transitTimeout is how long a destination host may take to respond.
+	transitTimeout = 10 * time.Second
+	// A UDP flow ends after it has been idle for this long. Each DNS query has a flow of its own.
 	udpIdle, dnsIdle = 2 * time.Minute, 10 * time.Second
-	// maxDatagram is the longest that is forwarded.
+	// maxDatagram is the size in bytes of the longest datagram that is forwarded.
 	maxDatagram = 9000
-	// keepAlive finds connections whose member has gone without a word.
+	// keepAlive is the idle time before TCP keep-alives, which detect members that have vanished.
 	keepAlive = time.Minute
 )
 
-// Forward names the way to Config.Forwarded: for Dial and Echo, and in ModeUserspace
-// for what peers and clients begin.
+// Forward sets the Forwarder that reaches the destinations in Config.Forwarded. Dial and Echo use
+// it, and in ModeUserspace so do the flows that peers and clients open.
 func (e *Engine) Forward(f mesh.Forwarder) { e.guard.transit.forwarder.Store(&f) }
 
-// transit forwards in ModeUserspace: it ends what is sent to Config.Forwarded, and
-// begins it again by the Forwarder. It has a stack of its own, which takes every
-// address for its own, and which only gateways pay for.
+// transit forwards a gateway's traffic in ModeUserspace, as a proxy. It terminates each flow to
+// Config.Forwarded, and opens a matching flow through the Forwarder. It has a separate gVisor stack
+// that accepts every destination address, and that is created only on gateways.
 type transit struct {
 	forwarder atomic.Pointer[mesh.Forwarder]
 	stack     atomic.Pointer[userStack]
 	running   sync.WaitGroup
 
-	mu     sync.Mutex // guards the following
-	closed bool
-	open   map[*transitFlow]struct{}
-	from   map[netip.Addr]int
+	mu            sync.Mutex // guards the following
+	closed        bool
+	open          map[*transitFlow]struct{}
+	countBySource map[netip.Addr]int
 }
 
 type transitFlow struct {
 	flow
 	protocol filter.Protocol
-	end      context.CancelFunc
+	cancel   context.CancelFunc
 }
 
-// start makes the stack, unless there is one.
-func (t *transit) start(out func(*gstack.PacketBuffer) error, mtu int) error {
+// ensureStack creates the stack, unless it exists.
+func (t *transit) ensureStack(out func(*gstack.PacketBuffer) error, mtu int) error {
 	if t.stack.Load() != nil {
 		return nil
 	}
+
 	s, err := newUserStack(out, mtu, false)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(problem(s.ip.SetPromiscuousMode(nic, true)), problem(s.ip.SetSpoofing(nic, true))); err != nil {
+	if err := errors.Join(toError(s.ip.SetPromiscuousMode(nic, true)), toError(s.ip.SetSpoofing(nic, true))); err != nil {
 		s.close()
 		return err
 	}
-	s.ip.SetTransportProtocolHandler(tcp.ProtocolNumber, tcp.NewForwarder(s.ip, largestWindow, maxTransits, t.connection).HandlePacket)
-	s.ip.SetTransportProtocolHandler(udp.ProtocolNumber, udp.NewForwarder(s.ip, t.datagrams).HandlePacket)
+
+	s.ip.SetTransportProtocolHandler(tcp.ProtocolNumber, tcp.NewForwarder(s.ip, largestWindow, maxTransits, t.forwardTCP).HandlePacket)
+	s.ip.SetTransportProtocolHandler(udp.ProtocolNumber, udp.NewForwarder(s.ip, t.forwardUDP).HandlePacket)
 	t.stack.Store(s)
 	return nil
 }
 
-// begin runs work beside the packet path, unless too much is under way.
-func (t *transit) begin(f flow, protocol filter.Protocol, work func(context.Context, *mesh.Forwarder)) bool {
-	by := t.forwarder.Load()
+// startFlow runs work in a goroutine, off the packet path. It returns false if a limit is reached,
+// there is no Forwarder, or t is closed.
+func (t *transit) startFlow(f flow, protocol filter.Protocol, work func(context.Context, *mesh.Forwarder)) bool {
+	forwarder := t.forwarder.Load()
 	source := f.from.Addr()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if by == nil || t.closed || len(t.open) >= maxTransits || t.from[source] >= maxTransitsEach {
+	if forwarder == nil || t.closed {
 		return false
 	}
+	if len(t.open) >= maxTransits || t.countBySource[source] >= maxTransitsPerSource {
+		return false
+	}
+
 	if t.open == nil {
 		t.open = map[*transitFlow]struct{}{}
-		t.from = map[netip.Addr]int{}
+		t.countBySource = map[netip.Addr]int{}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	one := &transitFlow{f, protocol, cancel}
-	t.open[one] = struct{}{}
-	t.from[source]++
+	entry := &transitFlow{f, protocol, cancel}
+	t.open[entry] = struct{}{}
+	t.countBySource[source]++
+
 	t.running.Go(func() {
-		work(ctx, by)
+		work(ctx, forwarder)
 		cancel()
+
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		delete(t.open, one)
-		if t.from[source]--; t.from[source] == 0 {
-			delete(t.from, source)
+		delete(t.open, entry)
+		t.countBySource[source]--
+		if t.countBySource[source] == 0 {
+			delete(t.countBySource, source)
 		}
 	})
 	return true
 }
 
-// review ends what new rules would not let begin.
-func (t *transit) review(rules *filter.Rules) {
+// enforceRules cancels the flows that the new rules do not allow. Nil rules allow nothing.
+func (t *transit) enforceRules(rules *filter.Rules) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for f := range t.open {
 		if !rules.Allows(f.from.Addr(), f.to.Addr(), f.protocol, f.to.Port()) {
-			f.end()
+			f.cancel()
 		}
 	}
 }
@@ -123,106 +133,115 @@ func (t *transit) close() {
 	t.mu.Lock()
 	t.closed = true
 	t.mu.Unlock()
-	t.review(nil)
+
+	t.enforceRules(nil)
 	if s := t.stack.Load(); s != nil {
 		s.close()
 	}
 	t.running.Wait()
 }
 
-// connection answers a SYN once the host has, so that a closed port looks closed.
-func (t *transit) connection(r *tcp.ForwarderRequest) {
+// forwardTCP proxies a connection. It answers the SYN only after the destination host has, so that
+// a closed port looks closed.
+func (t *transit) forwardTCP(r *tcp.ForwarderRequest) {
 	f := flowOf(r.ID())
-	began := t.begin(f, filter.TCP, func(ctx context.Context, by *mesh.Forwarder) {
-		bounded, cancel := context.WithTimeout(ctx, transitPatience)
-		far, err := by.Dial(bounded, "tcp", f.to)
+	started := t.startFlow(f, filter.TCP, func(ctx context.Context, forwarder *mesh.Forwarder) {
+		bounded, cancel := context.WithTimeout(ctx, transitTimeout)
+		hostConn, err := forwarder.Dial(bounded, "tcp", f.to)
 		cancel()
 		if err != nil {
 			r.Complete(true)
 			return
 		}
-		defer far.Close()
+		defer hostConn.Close()
+
 		var events waiter.Queue
-		ep, failed := r.CreateEndpoint(&events)
-		r.Complete(failed != nil)
-		if failed != nil {
+		ep, endpointErr := r.CreateEndpoint(&events)
+		r.Complete(endpointErr != nil)
+		if endpointErr != nil {
 			return
 		}
+
 		idle := tcpip.KeepaliveIdleOption(keepAlive)
-		_ = ep.SetSockOpt(&idle) // TCP has that option
+		_ = ep.SetSockOpt(&idle) // cannot fail for TCP
 		ep.SocketOptions().SetKeepAlive(true)
 		defer context.AfterFunc(ctx, func() {
 			ep.Abort()
-			far.Close()
+			hostConn.Close()
 		})()
-		_ = by.Join(newUserConn(gonet.NewTCPConn(&events, ep), t.stack.Load().ip), far) // both ends get a reset
+		_ = forwarder.Join(newUserConn(gonet.NewTCPConn(&events, ep), t.stack.Load().ip), hostConn) // on an error both ends get a reset
 	})
-	if !began {
+	if !started {
 		r.Complete(true)
 	}
 }
 
-// datagrams takes the first datagram of a flow.
-func (t *transit) datagrams(r *udp.ForwarderRequest) bool {
+// forwardUDP starts to proxy a UDP flow when its first datagram arrives.
+func (t *transit) forwardUDP(r *udp.ForwarderRequest) bool {
 	var events waiter.Queue
-	ep, failed := r.CreateEndpoint(&events)
-	if failed != nil {
+	ep, endpointErr := r.CreateEndpoint(&events)
+	if endpointErr != nil {
 		return false
 	}
+
 	f := flowOf(r.ID())
-	near := gonet.NewUDPConn(&events, ep)
-	began := t.begin(f, filter.UDP, func(ctx context.Context, by *mesh.Forwarder) {
-		defer near.Close()
-		if far, err := by.Dial(ctx, "udp", f.to); err == nil {
+	memberConn := gonet.NewUDPConn(&events, ep)
+	started := t.startFlow(f, filter.UDP, func(ctx context.Context, forwarder *mesh.Forwarder) {
+		defer memberConn.Close()
+		if hostConn, err := forwarder.Dial(ctx, "udp", f.to); err == nil {
 			idle := udpIdle
 			if f.to.Port() == 53 {
 				idle = dnsIdle
 			}
-			joinDatagrams(ctx, near, far, idle)
+			joinDatagrams(ctx, memberConn, hostConn, idle)
 		}
 	})
-	if !began {
-		near.Close()
+	if !started {
+		memberConn.Close()
 	}
-	return began
+	return started
 }
 
 // joinDatagrams copies both ways until either fails or both are idle, and closes both.
 func joinDatagrams(ctx context.Context, a, b net.Conn, idle time.Duration) {
-	end := sync.OnceFunc(func() {
+	closeBoth := sync.OnceFunc(func() {
 		a.Close()
 		b.Close()
 	})
-	defer context.AfterFunc(ctx, end)()
-	silence := time.AfterFunc(idle, end)
-	defer silence.Stop()
-	pour := func(to, from net.Conn) {
-		defer end()
+	defer context.AfterFunc(ctx, closeBoth)()
+	idleTimer := time.AfterFunc(idle, closeBoth)
+	defer idleTimer.Stop()
+
+	copyDatagrams := func(to, from net.Conn) {
+		defer closeBoth()
 		buffer := make([]byte, maxDatagram+1)
 		for {
 			n, err := from.Read(buffer)
 			if err != nil {
 				return
 			}
-			silence.Reset(idle)
+			idleTimer.Reset(idle)
 			if n <= maxDatagram {
-				_, _ = to.Write(buffer[:n]) // datagrams get lost
+				_, _ = to.Write(buffer[:n]) // UDP may lose datagrams
 			}
 		}
 	}
+
 	var back sync.WaitGroup
-	back.Go(func() { pour(a, b) })
-	pour(b, a)
+	back.Go(func() { copyDatagrams(a, b) })
+	copyDatagrams(b, a)
 	back.Wait()
 }
 
-// ping answers an echo request once the host has. gVisor would answer for any address.
-func (t *transit) ping(request *packet.Parsed, send func([]byte) error) {
-	f, reply := flow{request.Src, request.Dst}, echoReply(request)
-	t.begin(f, filter.ICMP, func(ctx context.Context, by *mesh.Forwarder) {
-		ctx, cancel := context.WithTimeout(ctx, transitPatience)
+// forwardPing answers an echo request only after the destination host has. gVisor itself would
+// answer for any address.
+func (t *transit) forwardPing(request *packet.Parsed, send func([]byte) error) {
+	f := flow{request.Src, request.Dst}
+	reply := echoReply(request)
+	t.startFlow(f, filter.ICMP, func(ctx context.Context, forwarder *mesh.Forwarder) {
+		ctx, cancel := context.WithTimeout(ctx, transitTimeout)
 		defer cancel()
-		if by.Ping(ctx, f.to.Addr()) == nil {
+		if forwarder.Ping(ctx, f.to.Addr()) == nil {
 			_ = send(reply) // fails only while closing
 		}
 	})

@@ -175,7 +175,7 @@ func TestPreferredGatewayCarries(t *testing.T) {
 
 func TestNoNetworkHoldsTheOverlay(t *testing.T) {
 	overlay := netip.MustParsePrefix("10.77.0.0/24")
-	got, err := normalise(Config{Mesh: testMesh, Routes: []netip.Prefix{overlay}, Networks: []mesh.Network{{
+	got, err := normaliseConfig(Config{Mesh: testMesh, Routes: []netip.Prefix{overlay}, Networks: []mesh.Network{{
 		Prefixes: append([]netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("fd00::/8"), overlay}, branch...),
 	}}}, [32]byte{}, false)
 	if err == nil || !slices.Equal(got.Networks[0].Prefixes, branch) {
@@ -189,10 +189,10 @@ func TestOneSourceCannotFillTheGateway(t *testing.T) {
 	all.forwarder.Store(new(mesh.Forwarder))
 	hold := func(ctx context.Context, _ *mesh.Forwarder) { <-ctx.Done() }
 	began := 0
-	for all.begin(flow{from: servers[0]}, filter.TCP, hold) {
+	for all.startFlow(flow{from: servers[0]}, filter.TCP, hold) {
 		began++
 	}
-	if began != maxTransitsEach || !all.begin(flow{from: servers[1]}, filter.TCP, hold) {
+	if began != maxTransitsPerSource || !all.startFlow(flow{from: servers[1]}, filter.TCP, hold) {
 		t.Errorf("one source began %d, and left no room", began)
 	}
 }

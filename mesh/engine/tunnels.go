@@ -19,30 +19,28 @@ import (
 )
 
 const (
-	// provedFor is how long an answer through a tunnel is trusted to come
-	// again. A peer that began anew has forgotten its keys, and WireGuard
-	// alone notices only after 15 s.
-	provedFor = 10 * time.Second
-	// answerGrace is what a handshake and an answer may take beyond two
-	// round trips before the tunnel is begun anew; it doubles each time.
-	answerGrace = 50 * time.Millisecond
-	// pingBackEvery bounds how often one peer can make us ping it, and
-	// quietFor how often if the tunnel has keys: its pings are then a matter
-	// of course, every 3 s while it sends.
-	pingBackEvery = time.Second
-	quietFor      = 30 * time.Second
-	// helpFor bounds how long a handshake that traffic began is helped.
-	helpFor = 3 * time.Second
-	// rejoinAfter is how long a peer that pings us may take to shake hands
-	// before we do: it may hold keys that we lost when we began anew.
-	rejoinAfter = time.Second
+	// verifiedFor is how long a tunnel is assumed to work after a response through it. A peer that
+	// restarts loses its session keys, which WireGuard alone notices only after 15 s.
+	verifiedFor = 10 * time.Second
+	// responseGrace is how long a handshake and a response may take beyond two round trips before
+	// the tunnel is reset. It doubles with each attempt.
+	responseGrace = 50 * time.Millisecond
+	// pingBackInterval limits how often one peer can make us ping it. establishedPingBackInterval
+	// applies instead if the tunnel has session keys, because the peer then pings routinely, every
+	// 3 s while it sends.
+	pingBackInterval            = time.Second
+	establishedPingBackInterval = 30 * time.Second
+	// assistTimeout limits how long the engine assists a handshake that traffic has started.
+	assistTimeout = 3 * time.Second
+	// reopenDelay is how long a peer that pings us may take to start a handshake before we do. It
+	// may hold session keys that we lost in a restart.
+	reopenDelay = time.Second
 )
 
-// tunnels knows which tunnels work, and helps those that do not yet.
+// tunnelTracker records which tunnels work, and queues the ones that need help to come up.
 //
-// A path is found by the one who pings, for its own direction only, and where
-// no server carries messages between two machines the first handshake falls
-// into that gap:
+// A disco (path discovery) ping finds a path only for its sender. So if no relay carries messages
+// between two machines, the response to the first handshake is lost:
 //
 //	A                                  B
 //	| -- disco ping -----------------> |
@@ -50,145 +48,148 @@ const (
 //	| -- handshake ------------------> |
 //	|        (no path to A)  answer -x |  lost; WireGuard asks again after 5 s
 //
-// So whoever is pinged pings back (heard), whoever opens a tunnel waits a
-// moment for that (open), and begins anew at once if no answer comes.
+// Therefore a machine that is pinged pings back (onPing). A machine that opens a tunnel waits
+// briefly for that ping (openTunnel), and repeats the handshake at once if no response comes.
 //
-// A machine that restarts has lost its keys, and its peers go on with theirs
-// for up to 15 s. Their pings, every 3 s while they send, tell it that they
-// want something, and it shakes hands with them itself (rejoin).
-type tunnels struct {
-	mu       sync.Mutex                   // guards the following
-	seen     map[key.NodePublic]time.Time // last authentic message
-	proved   map[key.NodePublic]time.Time // last answer through the tunnel
-	backed   map[key.NodePublic]time.Time // when we last pinged back
-	improved map[key.NodePublic]time.Time // when a better path was looked for
-	waiting  map[key.NodePublic]chan struct{}
-	opening  map[key.NodePublic]chan struct{} // closed when done
-	toHelp   chan key.NodePublic
-	toAnswer chan pinged
+// A machine that restarts loses its session keys, while its peers keep using theirs for up to 15 s.
+// Their pings, every 3 s while they send, show that they have traffic for it, so it starts a
+// handshake with them itself (reopenTunnel).
+type tunnelTracker struct {
+	mu           sync.Mutex                       // guards the following
+	seenAt       map[key.NodePublic]time.Time     // last authentic message
+	verifiedAt   map[key.NodePublic]time.Time     // last response through the tunnel
+	pingedBackAt map[key.NodePublic]time.Time     // when we last pinged back
+	pathSearchAt map[key.NodePublic]time.Time     // last search for a path without a relay
+	pingWaiters  map[key.NodePublic]chan struct{} // closed at the peer's next ping
+	opening      map[key.NodePublic]chan struct{} // closed when the attempt to open the tunnel ends
+	handshakes   chan key.NodePublic
+	pings        chan incomingPing
 }
 
-// pinged is a peer's ping; steady if the peer was heard just before.
-type pinged struct {
-	by     key.NodePublic
-	steady bool
+// incomingPing is a ping from a peer. recentlySeen is set if the peer was heard shortly before.
+type incomingPing struct {
+	from         key.NodePublic
+	recentlySeen bool
 }
 
-func newTunnels() *tunnels {
-	return &tunnels{
-		seen:     make(map[key.NodePublic]time.Time),
-		proved:   make(map[key.NodePublic]time.Time),
-		backed:   make(map[key.NodePublic]time.Time),
-		improved: make(map[key.NodePublic]time.Time),
-		waiting:  make(map[key.NodePublic]chan struct{}),
-		opening:  make(map[key.NodePublic]chan struct{}),
-		toHelp:   make(chan key.NodePublic, 64),
-		toAnswer: make(chan pinged, 64),
+func newTunnelTracker() *tunnelTracker {
+	return &tunnelTracker{
+		seenAt:       make(map[key.NodePublic]time.Time),
+		verifiedAt:   make(map[key.NodePublic]time.Time),
+		pingedBackAt: make(map[key.NodePublic]time.Time),
+		pathSearchAt: make(map[key.NodePublic]time.Time),
+		pingWaiters:  make(map[key.NodePublic]chan struct{}),
+		opening:      make(map[key.NodePublic]chan struct{}),
+		handshakes:   make(chan key.NodePublic, 64),
+		pings:        make(chan incomingPing, 64),
 	}
 }
 
-// note is called by WireGuard, with its locks held, when the keys of a tunnel
-// come and go. Handshake is said of the side that begins.
-func (t *tunnels) note(k key.NodePublic, state wgengine.PeerWireGuardState) {
+// onSessionState is called by WireGuard, with its locks held, when a tunnel gains or loses its
+// session keys. Only the side that initiates gets the state Handshake.
+func (t *tunnelTracker) onSessionState(k key.NodePublic, state wgengine.PeerWireGuardState) {
 	if state != wgengine.PeerWireGuardStateHandshake {
 		return
 	}
+
 	select {
-	case t.toHelp <- k:
-	default: // busy; this one goes at WireGuard's own pace
+	case t.handshakes <- k:
+	default: // the queue is full, so this handshake goes at WireGuard's own pace
 	}
 }
 
-// heard is called by magicsock, with its locks held, when a peer pings us.
-func (t *tunnels) heard(k key.NodePublic) {
+// onPing is called by magicsock, with its locks held, when a peer pings us.
+func (t *tunnelTracker) onPing(k key.NodePublic) {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	steady := now.Sub(t.seen[k]) < provedFor
-	t.seen[k] = now
-	if c, ok := t.waiting[k]; ok {
+
+	recentlySeen := now.Sub(t.seenAt[k]) < verifiedFor
+	t.seenAt[k] = now
+	if c, ok := t.pingWaiters[k]; ok {
 		close(c)
-		delete(t.waiting, k)
+		delete(t.pingWaiters, k)
 	}
-	if now.Sub(t.proved[k]) < provedFor || now.Sub(t.backed[k]) < pingBackEvery {
+
+	if now.Sub(t.verifiedAt[k]) < verifiedFor || now.Sub(t.pingedBackAt[k]) < pingBackInterval {
 		return
 	}
 	select {
-	case t.toAnswer <- pinged{k, steady}:
-		t.backed[k] = now
+	case t.pings <- incomingPing{k, recentlySeen}:
+		t.pingedBackAt[k] = now
 	default:
 	}
 }
 
-// quiet stops pinging back for a while.
-func (t *tunnels) quiet(k key.NodePublic) {
+// pausePingBack stops pinging the peer back for establishedPingBackInterval.
+func (t *tunnelTracker) pausePingBack(k key.NodePublic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.backed[k] = time.Now().Add(quietFor - pingBackEvery)
+	t.pingedBackAt[k] = time.Now().Add(establishedPingBackInterval - pingBackInterval)
 }
 
-// nextPing closes when the peer pings us.
-func (t *tunnels) nextPing(k key.NodePublic) <-chan struct{} {
+// nextPing returns a channel that is closed when the peer next pings us.
+func (t *tunnelTracker) nextPing(k key.NodePublic) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c, ok := t.waiting[k]
+	c, ok := t.pingWaiters[k]
 	if !ok {
 		c = make(chan struct{})
-		t.waiting[k] = c
+		t.pingWaiters[k] = c
 	}
 	return c
 }
 
-func (t *tunnels) works(k key.NodePublic) bool {
+func (t *tunnelTracker) isVerified(k key.NodePublic) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return time.Since(t.proved[k]) < provedFor
+	return time.Since(t.verifiedAt[k]) < verifiedFor
 }
 
-func (t *tunnels) setWorks(k key.NodePublic) {
+func (t *tunnelTracker) markVerified(k key.NodePublic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.proved[k] = time.Now()
-	t.seen[k] = t.proved[k]
+	t.verifiedAt[k] = time.Now()
+	t.seenAt[k] = t.verifiedAt[k]
 }
 
-func (t *tunnels) setSeen(k key.NodePublic) {
+func (t *tunnelTracker) setSeen(k key.NodePublic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.seen[k] = time.Now()
+	t.seenAt[k] = time.Now()
 }
 
-// mayImprove reports, once in betterAgain, that a path through a member is
-// worth waiting for a better one.
-func (t *tunnels) mayImprove(k key.NodePublic) bool {
+// maySeekBetterPath reports whether to wait for a better path than a relayed one. It returns true
+// at most once in betterPathInterval for each peer.
+func (t *tunnelTracker) maySeekBetterPath(k key.NodePublic) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if time.Since(t.improved[k]) < betterAgain {
+	if time.Since(t.pathSearchAt[k]) < betterPathInterval {
 		return false
 	}
-	t.improved[k] = time.Now()
+	t.pathSearchAt[k] = time.Now()
 	return true
 }
 
-func (t *tunnels) lastSeen(k key.NodePublic) time.Time {
+func (t *tunnelTracker) lastSeen(k key.NodePublic) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.seen[k]
+	return t.seenAt[k]
 }
 
-func (t *tunnels) forget(k key.NodePublic) {
+func (t *tunnelTracker) forgetPeer(k key.NodePublic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.seen, k)
-	delete(t.proved, k)
-	delete(t.backed, k)
-	delete(t.improved, k)
-	delete(t.waiting, k)
+	delete(t.seenAt, k)
+	delete(t.verifiedAt, k)
+	delete(t.pingedBackAt, k)
+	delete(t.pathSearchAt, k)
+	delete(t.pingWaiters, k)
 }
 
-// enter makes the caller the only one to open the tunnel k, and waits for
-// another to finish; leave is its end.
-func (t *tunnels) enter(ctx context.Context, k key.NodePublic) error {
+// beginOpening waits until no other goroutine is opening the tunnel to k, and reserves that task
+// for the caller, which must then call endOpening.
+func (t *tunnelTracker) beginOpening(ctx context.Context, k key.NodePublic) error {
 	for {
 		t.mu.Lock()
 		busy, ok := t.opening[k]
@@ -198,6 +199,7 @@ func (t *tunnels) enter(ctx context.Context, k key.NodePublic) error {
 			return nil
 		}
 		t.mu.Unlock()
+
 		select {
 		case <-busy:
 		case <-ctx.Done():
@@ -206,68 +208,74 @@ func (t *tunnels) enter(ctx context.Context, k key.NodePublic) error {
 	}
 }
 
-func (t *tunnels) leave(k key.NodePublic) {
+func (t *tunnelTracker) endOpening(k key.NodePublic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	close(t.opening[k])
 	delete(t.opening, k)
 }
 
-func (t *tunnels) busy(k key.NodePublic) bool {
+func (t *tunnelTracker) isOpening(k key.NodePublic) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_, ok := t.opening[k]
 	return ok
 }
 
-// open makes sure that packets reach p and come back.
-func (e *Engine) open(ctx context.Context, p *peer) error {
-	if e.tunnels.works(p.key) {
+// openTunnel makes sure that packets reach p and come back.
+func (e *Engine) openTunnel(ctx context.Context, p *peer) error {
+	if e.tunnels.isVerified(p.key) {
 		return nil
 	}
-	if err := e.tunnels.enter(ctx, p.key); err != nil {
+
+	if err := e.tunnels.beginOpening(ctx, p.key); err != nil {
 		return fmt.Errorf("open tunnel to %s: %w", p.ID.Short(), err)
 	}
-	defer e.tunnels.leave(p.key)
-	grace := answerGrace
+	defer e.tunnels.endOpening(p.key)
+
+	grace := responseGrace
 	if self := e.view.Load().cfg.Self; slices.Compare(self[:], p.ID[:]) > 0 {
-		// Two handshakes that cross undo each other. One side must be the
-		// first to try again.
+		// Simultaneous handshakes cancel each other, so one side must retry earlier than the other.
 		grace *= 3
 	}
-	for first := true; !e.tunnels.works(p.key); first = false {
-		theirs := e.tunnels.nextPing(p.key)
-		pong, err := e.ping(ctx, p.ID, false)
+
+	for first := true; !e.tunnels.isVerified(p.key); first = false {
+		pingedBack := e.tunnels.nextPing(p.key)
+		pong, err := e.pingPeer(ctx, p.ID, false)
 		if err != nil {
 			return err
 		}
 		if first {
 			select {
-			case <-theirs:
+			case <-pingedBack:
 			case <-time.After(pong.RTT + 10*time.Millisecond):
 			}
 		}
-		answered, err := e.askThrough(ctx, p, 2*pong.RTT+grace)
+
+		answered, err := e.pingThroughTunnel(ctx, p, 2*pong.RTT+grace)
 		if err != nil {
 			return err
 		}
 		if answered {
-			e.tunnels.setWorks(p.key)
+			e.tunnels.markVerified(p.key)
 			break
 		}
-		e.anew(p.key)
+
+		e.resetTunnel(p.key)
 		grace *= 2
 	}
 	return nil
 }
 
-// askThrough sends a packet into the tunnel that the other engine answers by
-// itself (TSMP, Tailscale's own protocol, IP protocol 99).
-func (e *Engine) askThrough(ctx context.Context, p *peer, wait time.Duration) (bool, error) {
-	to, ok := e.reachable(p)
+// pingThroughTunnel sends a ping inside the tunnel, and reports whether the response came in time.
+// It uses TSMP (Tailscale's own protocol, IP protocol 99), which the peer's engine answers by
+// itself.
+func (e *Engine) pingThroughTunnel(ctx context.Context, p *peer, wait time.Duration) (bool, error) {
+	to, ok := e.reachableAddress(p)
 	if !ok {
-		return true, nil // nobody to ask; the path alone must do
+		return true, nil // there is no address to ping, so the path alone must suffice
 	}
+
 	answer := make(chan string, 1)
 	e.wg.Ping(to, tailcfg.PingTSMP, 0, func(r *ipnstate.PingResult) {
 		select {
@@ -275,6 +283,7 @@ func (e *Engine) askThrough(ctx context.Context, p *peer, wait time.Duration) (b
 		default:
 		}
 	})
+
 	select {
 	case text := <-answer:
 		if text != "" {
@@ -290,8 +299,9 @@ func (e *Engine) askThrough(ctx context.Context, p *peer, wait time.Duration) (b
 	}
 }
 
-// reachable is an address of p in a family that we have an address in.
-func (e *Engine) reachable(p *peer) (netip.Addr, bool) {
+// reachableAddress returns an overlay address of p in an IP family in which this machine has one
+// too.
+func (e *Engine) reachableAddress(p *peer) (netip.Addr, bool) {
 	own := e.view.Load().cfg.Addresses
 	for _, a := range p.Addresses {
 		for _, o := range own {
@@ -303,38 +313,41 @@ func (e *Engine) reachable(p *peer) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// help serves tunnels until ctx ends and all helpers have.
-func (e *Engine) help(ctx context.Context) {
+// assistTunnels pings peers back and speeds up handshakes, until ctx ends. It waits for the
+// goroutines that it has started.
+func (e *Engine) assistTunnels(ctx context.Context) {
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
+
 	for {
 		select {
-		case ping := <-e.tunnels.toAnswer:
-			p, ok := e.view.Load().byKey[ping.by]
+		case ping := <-e.tunnels.pings:
+			p, ok := e.view.Load().byKey[ping.from]
 			if !ok {
 				continue
 			}
-			// One ping has the library send more for 45 s. If both ends answered those,
-			// an idle tunnel would never come to rest.
-			keys := e.hasKeys(p.key)
-			if !keys || !ping.steady {
+
+			// One ping makes the library send more for 45 s. If both ends pinged back for each of
+			// them, an idle tunnel would never fall silent.
+			established := e.hasSessionKeys(p.key)
+			if !established || !ping.recentlySeen {
 				e.sock.Ping(p.node, new(ipnstate.PingResult), 0, func(*ipnstate.PingResult) {})
 			}
-			if keys {
-				e.tunnels.quiet(p.key)
+			if established {
+				e.tunnels.pausePingBack(p.key)
 			} else {
-				helpers.Go(func() { e.rejoin(ctx, p) })
+				helpers.Go(func() { e.reopenTunnel(ctx, p) })
 			}
-		case k := <-e.tunnels.toHelp:
+		case k := <-e.tunnels.handshakes:
 			p, ok := e.view.Load().byKey[k]
-			if !ok || e.tunnels.busy(k) {
+			if !ok || e.tunnels.isOpening(k) {
 				continue
 			}
 			helpers.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, helpFor)
+				ctx, cancel := context.WithTimeout(ctx, assistTimeout)
 				defer cancel()
-				// Without success WireGuard goes on at its own pace.
-				_ = e.open(ctx, p)
+				// If this fails, WireGuard continues at its own pace.
+				_ = e.openTunnel(ctx, p)
 			})
 		case <-ctx.Done():
 			return
@@ -342,32 +355,33 @@ func (e *Engine) help(ctx context.Context) {
 	}
 }
 
-// rejoin opens the tunnel to p, unless p does.
-func (e *Engine) rejoin(ctx context.Context, p *peer) {
-	if !retry.Pause(ctx, rejoinAfter) {
+// reopenTunnel opens the tunnel to p, unless p does so within reopenDelay.
+func (e *Engine) reopenTunnel(ctx context.Context, p *peer) {
+	if !retry.Pause(ctx, reopenDelay) {
 		return
 	}
-	if e.hasKeys(p.key) {
+	if e.hasSessionKeys(p.key) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, helpFor)
+
+	ctx, cancel := context.WithTimeout(ctx, assistTimeout)
 	defer cancel()
-	_ = e.open(ctx, p) // the next ping is the next chance
+	_ = e.openTunnel(ctx, p) // the peer's next ping causes a retry
 }
 
-func (e *Engine) hasKeys(k key.NodePublic) bool {
+func (e *Engine) hasSessionKeys(k key.NodePublic) bool {
 	s, ok := e.wg.PeerByKey(k)
 	return ok && !s.LastHandshake().IsZero()
 }
 
-// Open makes sure that packets reach a peer and come back: it finds a path,
-// sees to the handshake, and waits for an answer through the tunnel. Dial does
-// so by itself; users of ListenPacket may want to before they send. It costs
-// one round trip where the tunnel has not been used for ten seconds.
+// Open makes sure that packets reach a peer and come back: it finds a path, completes the
+// handshake, and waits for a response through the tunnel. Dial does this by itself; users of
+// ListenPacket may want to call Open before they send. It costs one round trip if the tunnel has
+// not been used for ten seconds.
 func (e *Engine) Open(ctx context.Context, id identity.NodeID) error {
 	p, ok := e.view.Load().byID[id]
 	if !ok {
 		return fmt.Errorf("open tunnel to %s: %w", id.Short(), mesh.ErrUnknownPeer)
 	}
-	return e.open(ctx, p)
+	return e.openTunnel(ctx, p)
 }

@@ -23,18 +23,19 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/transport/udp"
 )
 
+// nic identifies the only network interface of a stack.
 const nic tcpip.NICID = 1
 
-// largestWindow of a TCP connection, in bytes.
+// largestWindow is the maximum window of a TCP connection, in bytes.
 const largestWindow = 2 << 20
 
-// userStack ends overlay packets in this process, in gVisor's TCP/IP:
+// userStack terminates overlay packets inside this process, in gVisor's TCP/IP stack:
 //
-//	tunnel -> rules -> guard.in -> intake -> gVisor -> Listen, Dial
-//	tunnel <- link.WritePackets <----------- gVisor
+//	tunnel -> rules -> guard -> userDevice -> gVisor -> Listen, Dial
+//	tunnel <- link.WritePackets <------------ gVisor
 //
-// Nothing reaches the system: what nobody listens for is refused here, and
-// never passed on to a port of the host.
+// Nothing reaches the operating system. A packet for a port without a listener is refused here, and
+// never forwarded to a port of the host.
 type userStack struct {
 	ip   *gstack.Stack
 	link *link
@@ -43,49 +44,52 @@ type userStack struct {
 	addrs map[netip.Addr]bool
 }
 
-// silence takes gVisor's own log, which goes to standard error otherwise and
-// tells of every connection that was given up.
-type silence struct{}
+// discardLog discards gVisor's log, which would go to standard error and report every abandoned
+// connection.
+type discardLog struct{}
 
-func (silence) Emit(int, glog.Level, time.Time, string, ...any) {}
+func (discardLog) Emit(int, glog.Level, time.Time, string, ...any) {}
 
-// newUserStack makes a stack that hands its packets to out. With loops, those for
-// its own addresses stay inside.
-func newUserStack(out func(*gstack.PacketBuffer) error, mtu int, loops bool) (*userStack, error) {
-	glog.SetTarget(silence{})
+// newUserStack makes a stack that passes its outgoing packets to out. If handleLocal is set,
+// packets for the stack's own addresses stay inside it.
+func newUserStack(out func(*gstack.PacketBuffer) error, mtu int, handleLocal bool) (*userStack, error) {
+	glog.SetTarget(discardLog{})
 	s := &userStack{
 		ip: gstack.New(gstack.Options{
 			NetworkProtocols: []gstack.NetworkProtocolFactory{ipv4.NewProtocol, ipv6.NewProtocol},
 			TransportProtocols: []gstack.TransportProtocolFactory{
 				tcp.NewProtocol, udp.NewProtocol, icmp.NewProtocol4, icmp.NewProtocol6,
 			},
-			HandleLocal: loops,
+			HandleLocal: handleLocal,
 		}),
 		link:  &link{out: out, mtu: uint32(mtu)},
 		addrs: make(map[netip.Addr]bool),
 	}
+
 	sack := tcpip.TCPSACKEnabled(true)
-	rack := tcpip.TCPRecovery(0) // its acknowledgements come late, and cost throughput
-	// A window is what lies in the tunnel's queues at most, each packet in a
-	// buffer of 64 KiB: 4 MiB, gVisor's own bound, made 230 MB of buffers and a
-	// third less throughput. 2 MiB is 168 Mbit/s for each connection at 100 ms.
+	rack := tcpip.TCPRecovery(0) // turns off RACK, whose late acknowledgements cost throughput
+	// Up to one window of data waits in the tunnel's queues, with each packet in a 64 KiB buffer.
+	// gVisor's own limit of 4 MiB takes 230 MB of buffers and costs a third of the throughput.
+	// 2 MiB allows 168 Mbit/s for each connection at a round-trip time of 100 ms.
 	receive := tcpip.TCPReceiveBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: largestWindow, Max: largestWindow}
 	send := tcpip.TCPSendBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: largestWindow, Max: largestWindow}
-	// After an outage of up to two minutes a connection goes on within two seconds.
+	// After an outage of up to two minutes, a connection resumes within two seconds.
 	backOff := tcpip.TCPMaxRTOOption(2 * time.Second)
 	retries := tcpip.TCPMaxRetriesOption(64)
+
 	if err := errors.Join(
-		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &backOff)),
-		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &retries)),
-		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &sack)),
-		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &rack)),
-		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &receive)),
-		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &send)),
-		problem(s.ip.CreateNIC(nic, s.link)),
+		toError(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &backOff)),
+		toError(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &retries)),
+		toError(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &sack)),
+		toError(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &rack)),
+		toError(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &receive)),
+		toError(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &send)),
+		toError(s.ip.CreateNIC(nic, s.link)),
 	); err != nil {
 		s.ip.Destroy()
 		return nil, fmt.Errorf("make userspace network: %w", err)
 	}
+
 	s.ip.SetRouteTable([]tcpip.Route{
 		{Destination: header.IPv4EmptySubnet, NIC: nic},
 		{Destination: header.IPv6EmptySubnet, NIC: nic},
@@ -96,6 +100,7 @@ func newUserStack(out func(*gstack.PacketBuffer) error, mtu int, loops bool) (*u
 func (s *userStack) setAddresses(want []netip.Prefix) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	keep := make(map[netip.Addr]bool, len(want))
 	var errs []error
 	for _, p := range want {
@@ -104,6 +109,7 @@ func (s *userStack) setAddresses(want []netip.Prefix) error {
 		if s.addrs[a] {
 			continue
 		}
+
 		err := s.ip.AddProtocolAddress(nic, tcpip.ProtocolAddress{
 			Protocol:          protocolOf(a),
 			AddressWithPrefix: tcpip.AddrFromSlice(a.AsSlice()).WithPrefix(),
@@ -114,6 +120,7 @@ func (s *userStack) setAddresses(want []netip.Prefix) error {
 		}
 		s.addrs[a] = true
 	}
+
 	for a := range s.addrs {
 		if keep[a] {
 			continue
@@ -141,7 +148,7 @@ func (s *userStack) dial(ctx context.Context, network string, to netip.AddrPort)
 	case "tcp", "tcp4", "tcp6":
 		c, err := gonet.DialContextTCP(ctx, s.ip, remote, proto)
 		if err != nil {
-			return nil, fmt.Errorf("dial tcp %s: %w", to, translate("dial", "tcp", new(atomic.Bool), err))
+			return nil, fmt.Errorf("dial tcp %s: %w", to, translateError("dial", "tcp", new(atomic.Bool), err))
 		}
 		return newUserConn(c, s.ip), nil
 	case "udp", "udp4", "udp6":
@@ -162,9 +169,8 @@ func (s *userStack) close() {
 	s.ip.Destroy()
 }
 
-// link is gVisor's network card. It has no queue: a packet is handed to
-// WireGuard when it takes it, so that a full tunnel slows senders down
-// rather than lose their packets.
+// link is gVisor's network card. It has no queue: a write waits until WireGuard accepts the packet,
+// so a full tunnel slows senders down rather than losing their packets.
 type link struct {
 	out func(*gstack.PacketBuffer) error
 	mtu uint32
@@ -189,7 +195,7 @@ func (l *link) WritePackets(list gstack.PacketBufferList) (int, tcpip.Error) {
 	return n, nil
 }
 
-func (l *link) attached() gstack.NetworkDispatcher {
+func (l *link) currentDispatcher() gstack.NetworkDispatcher {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.dispatcher
@@ -201,7 +207,7 @@ func (l *link) Attach(d gstack.NetworkDispatcher) {
 	l.dispatcher = d
 }
 
-func (l *link) IsAttached() bool                        { return l.attached() != nil }
+func (l *link) IsAttached() bool                        { return l.currentDispatcher() != nil }
 func (l *link) MTU() uint32                             { return l.mtu }
 func (l *link) SetMTU(uint32)                           {}
 func (l *link) MaxHeaderLength() uint16                 { return 0 }
@@ -215,8 +221,7 @@ func (l *link) AddHeader(*gstack.PacketBuffer)          {}
 func (l *link) ParseHeader(*gstack.PacketBuffer) bool   { return true }
 func (l *link) GSOMaxSize() uint32                      { return 1<<16 - 1 }
 
-// Capabilities says that nobody needs to compare checksums: WireGuard's tag
-// vouches for every byte.
+// Capabilities tells gVisor not to verify checksums, because WireGuard authenticates every byte.
 func (l *link) Capabilities() gstack.LinkEndpointCapabilities {
 	return gstack.CapabilityRXChecksumOffload
 }
@@ -240,7 +245,8 @@ func protocolOf(a netip.Addr) tcpip.NetworkProtocolNumber {
 	return ipv6.ProtocolNumber
 }
 
-func problem(err tcpip.Error) error {
+// toError converts gVisor's error type, which does not implement error.
+func toError(err tcpip.Error) error {
 	if err == nil {
 		return nil
 	}

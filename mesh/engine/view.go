@@ -13,8 +13,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// view is what the packet path looks things up in. Apply replaces it; it is
-// never changed.
+// view is an immutable snapshot of the configuration, indexed for look-ups in the packet path.
+// Apply replaces it.
 type view struct {
 	cfg    Config
 	self   tailcfg.NodeView
@@ -32,10 +32,10 @@ type view struct {
 	forwarded bart.Table[struct{}]
 	clients   map[netip.Addr]bool
 
-	regions regions
+	regions regionTable
 }
 
-// peer is a Peer in the library's terms.
+// peer is a Peer together with its representation in the tunnel library.
 type peer struct {
 	Peer
 	key     key.NodePublic
@@ -43,8 +43,8 @@ type peer struct {
 	allowed []netip.Prefix
 }
 
-// newView takes over from was the peers that are as they were.
-func newView(cfg Config, self key.NodePublic, was *view) *view {
+// newView builds the view of cfg. It reuses the unchanged peers of the previous view.
+func newView(cfg Config, self key.NodePublic, prev *view) *view {
 	v := &view{
 		cfg:    cfg,
 		byID:   make(map[identity.NodeID]*peer, len(cfg.Peers)),
@@ -54,21 +54,23 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 
 		limited: map[netip.Addr]bool{},
 	}
-	v.regions = was.regions.next(cfg)
+	v.regions = prev.regions.forConfig(cfg)
 	v.self = (&tailcfg.Node{
 		ID:         nodeNumber(cfg.Self),
 		Key:        self,
 		Addresses:  cfg.Addresses,
 		AllowedIPs: cfg.Addresses,
 		Cap:        tailcfg.CurrentCapabilityVersion,
-		HomeDERP:   v.regions.number[cfg.Self],
+		HomeDERP:   v.regions.numberByID[cfg.Self],
 	}).View()
+
 	for _, p := range cfg.Peers {
-		pr, ok := was.byID[p.ID]
+		pr, ok := prev.byID[p.ID]
 		if !ok || !samePeer(pr.Peer, p) {
-			pr = newPeer(p, v.regions.number[p.Home])
+			pr = newPeer(p, v.regions.numberByID[p.Home])
 		}
-		v.byID[p.ID], v.byKey[pr.key] = pr, pr
+		v.byID[p.ID] = pr
+		v.byKey[pr.key] = pr
 		for _, a := range p.Addresses {
 			v.byAddr[a] = pr
 			if p.Limited {
@@ -79,8 +81,9 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 			v.routes.Insert(r, pr)
 		}
 	}
-	v.peerRoutes = peerRoutes(cfg, was.peerRoutes)
-	v.addNetworks(was)
+
+	v.peerRoutes = peerRoutes(cfg, prev.peerRoutes)
+	v.addNetworks(prev)
 	for _, r := range cfg.Forwarded {
 		v.forwarded.Insert(r, struct{}{})
 	}
@@ -91,7 +94,7 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 	return v
 }
 
-func newPeer(p Peer, home int) *peer {
+func newPeer(p Peer, homeRegion int) *peer {
 	pr := &peer{
 		Peer:    p,
 		key:     key.NodePublicFromRaw32(mem.B(p.WireGuard[:])),
@@ -101,29 +104,30 @@ func newPeer(p Peer, home int) *peer {
 	for _, a := range p.Addresses {
 		hosts = append(hosts, netip.PrefixFrom(a, a.BitLen()))
 	}
+
 	pr.node = (&tailcfg.Node{
 		ID:         nodeNumber(p.ID),
-		Name:       p.ID.Short() + ".", // magicsock.Ping panics on a node without
+		Name:       p.ID.Short() + ".", // magicsock.Ping panics on a node without a name
 		Key:        pr.key,
 		DiscoKey:   key.DiscoPublicFromRaw32(mem.B(p.Disco[:])),
 		Addresses:  hosts,
 		AllowedIPs: pr.allowed,
 		Endpoints:  p.Endpoints,
-		HomeDERP:   home,
-		// Less than the current version is taken to be unable to relay.
+		HomeDERP:   homeRegion,
+		// The library assumes that a node with an older version cannot relay.
 		Cap: tailcfg.CurrentCapabilityVersion,
 	}).View()
 	return pr
 }
 
-// peerFor finds who is sent the packets for an address, nil for nobody, and the
-// network that it lies in, if any.
+// peerFor returns the peer that is sent the packets for an address, and the network that contains
+// the address. Each is nil if there is none.
 func (v *view) peerFor(a netip.Addr) (*peer, *network) {
 	if p, ok := v.byAddr[a]; ok {
 		return p, nil
 	}
 	if n, ok := v.networkAt.Lookup(a); ok {
-		return n.gateway(), n
+		return n.activeGateway(), n
 	}
 	p, _ := v.routes.Lookup(a)
 	return p, nil
@@ -132,8 +136,8 @@ func (v *view) peerFor(a netip.Addr) (*peer, *network) {
 // isLocal reports whether packets for a go to this machine's own stack.
 func (v *view) isLocal(a netip.Addr) bool { return v.isSelf(a) || v.forwarded.Contains(a) }
 
-// destinations are all that the packet rules may let packets in for.
-func (v *view) destinations() []netip.Prefix {
+// localDestinations returns all destinations for which the packet rules may admit packets.
+func (v *view) localDestinations() []netip.Prefix {
 	out := slices.Concat(v.cfg.Addresses, v.cfg.Forwarded)
 	for _, a := range v.cfg.Clients {
 		out = append(out, netip.PrefixFrom(a, a.BitLen()))
@@ -152,8 +156,8 @@ func (v *view) isSelf(a netip.Addr) bool {
 
 // isOverlay reports whether a leads into the tunnel, as far as is known here.
 func (v *view) isOverlay(a netip.Addr) bool {
-	_, peers := v.byAddr[a]
-	return peers || v.isSelf(a) || v.cfg.Mesh.Prefix().Contains(a)
+	_, isPeer := v.byAddr[a]
+	return isPeer || v.isSelf(a) || v.cfg.Mesh.Prefix().Contains(a)
 }
 
 // The three look-ups below run in the packet path, on any goroutine.
@@ -164,7 +168,7 @@ func (e *Engine) peerByIP(dst netip.Addr) (key.NodePublic, bool) {
 		return key.NodePublic{}, false
 	}
 	if n != nil {
-		e.use(n)
+		e.markUsed(n)
 	}
 	return p.key, true
 }

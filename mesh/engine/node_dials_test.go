@@ -18,10 +18,10 @@ func TestSpeakers(t *testing.T) {
 	g.view.Store(new(view))
 	out := func(proto ipproto.Proto, flags packet.TCPFlag, from, to uint16) bool {
 		p := &packet.Parsed{IPVersion: 6, IPProto: proto, TCPFlags: flags, Src: at(here, from), Dst: at(there, to)}
-		res, _ := g.out(p, nil, nil)
+		res, _ := g.filterOutbound(p, nil, nil)
 		return !res.IsDrop()
 	}
-	connected := g.own.add(speaker{at(here, 50000), at(there, mesh.PeerPort)})
+	connected := g.nodeDials.add(nodeDial{at(here, 50000), at(there, mesh.PeerPort)})
 	for _, c := range []struct {
 		name     string
 		proto    ipproto.Proto

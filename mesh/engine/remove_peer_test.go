@@ -31,7 +31,7 @@ func TestPeerIsForgottenWhileItIsAnswered(t *testing.T) {
 	go func() {
 		defer close(done)
 		for range 100 {
-			b.anew(a.key.Public())
+			b.resetTunnel(a.key.Public())
 			time.Sleep(20 * time.Millisecond)
 		}
 	}()
