@@ -11,13 +11,14 @@ import (
 	wgfilter "tailscale.com/wgengine/filter"
 )
 
-// Compile makes the filter the tunnel runs. Only packets to local, this
-// machine's overlay addresses and the prefixes it serves, are considered at
-// all. A filter that replaces an earlier one takes it as before, and then
-// goes on accepting replies to flows begun under it; give nil where the new
-// rules allow less, because the flow table also holds flows that peers began.
-// Capabilities say who may ask what of path discovery and let no packet in.
-func Compile(r *Rules, local []netip.Prefix, before *wgfilter.Filter, capabilities ...wgfilter.Match) (*wgfilter.Filter, error) {
+// Compile builds the packet filter that the tunnel runs. The filter considers only packets to
+// local, which lists this machine's overlay addresses and the prefixes that it serves.
+//
+// If previous is the filter that is being replaced, the new filter shares its flow table and keeps
+// accepting replies to existing flows. Pass nil if the new rules allow less, because that table
+// also holds flows that peers opened. The capabilities say which requests peers may make in path
+// discovery; they admit no packets.
+func Compile(r *Rules, local []netip.Prefix, previous *wgfilter.Filter, capabilities ...wgfilter.Match) (*wgfilter.Filter, error) {
 	var b netipx.IPSetBuilder
 	for _, p := range local {
 		b.AddPrefix(p)
@@ -26,19 +27,21 @@ func Compile(r *Rules, local []netip.Prefix, before *wgfilter.Filter, capabiliti
 	if err != nil {
 		return nil, err
 	}
-	return wgfilter.New(append(Matches(r), capabilities...), nil, set, nil, before, logger.Discard), nil
+
+	return wgfilter.New(append(Matches(r), capabilities...), nil, set, nil, previous, logger.Discard), nil
 }
 
-// Matches translates the rules, one Match for each.
+// Matches translates each rule into one Match of the tunnel library.
 func Matches(r *Rules) []wgfilter.Match {
-	out := make([]wgfilter.Match, 0, len(r.list()))
-	for _, rule := range r.list() {
+	out := make([]wgfilter.Match, 0, len(r.listOrNil()))
+	for _, rule := range r.listOrNil() {
 		ports := wgfilter.PortRange(rule.Ports)
 		if rule.Protocol == ICMP {
 			ports = wgfilter.PortRange{First: 0, Last: 65535}
 		}
+
 		m := wgfilter.Match{
-			IPProto:      views.SliceOf(rule.Protocol.numbers()),
+			IPProto:      views.SliceOf(rule.Protocol.ipProtocols()),
 			Srcs:         rule.Srcs,
 			SrcsContains: ipset.NewContainsIPFunc(views.SliceOf(rule.Srcs)),
 		}
@@ -50,8 +53,8 @@ func Matches(r *Rules) []wgfilter.Match {
 	return out
 }
 
-// numbers are IP protocol numbers (IANA "Assigned Internet Protocol Numbers").
-func (p Protocol) numbers() []ipproto.Proto {
+// ipProtocols returns the IP protocol numbers of p (IANA "Assigned Internet Protocol Numbers").
+func (p Protocol) ipProtocols() []ipproto.Proto {
 	switch p {
 	case Any:
 		return []ipproto.Proto{ipproto.TCP, ipproto.UDP, ipproto.ICMPv4, ipproto.ICMPv6}

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Protocol is what a Rule speaks about.
+// Protocol selects the IP protocols to which a Rule applies.
 type Protocol uint8
 
 const (
@@ -18,7 +18,7 @@ const (
 	ICMP
 )
 
-// String gives the word policies use.
+// String returns the protocol's name as policies write it.
 func (p Protocol) String() string {
 	switch p {
 	case Any:
@@ -33,14 +33,14 @@ func (p Protocol) String() string {
 	return fmt.Sprintf("protocol(%d)", uint8(p))
 }
 
-// Ports is an inclusive range. The zero value is port 0 alone, which nothing
-// uses: a forgotten range closes rather than opens.
+// Ports is an inclusive range. The zero value contains only port 0, which nothing uses, so a
+// forgotten range opens no port.
 type Ports struct{ First, Last uint16 }
 
-// AllPorts is every port.
+// AllPorts returns the range of all ports.
 func AllPorts() Ports { return Ports{0, 65535} }
 
-// Port is a range of one.
+// Port returns the range that contains only n.
 func Port(n uint16) Ports { return Ports{n, n} }
 
 // Contains reports whether n lies in the range.
@@ -53,18 +53,18 @@ type Rule struct {
 	Ports      Ports
 }
 
-// Rules are the rules of one machine. The zero value, like a nil pointer,
+// Rules are the packet rules of one machine. The zero value, like a nil pointer,
 // allows nothing. Rules are not changed once they are shared.
 type Rules struct{ List []Rule }
 
-// Allows reports whether a flow from src to port on dst may begin. It is the
-// reference: slow, and obviously what the rules mean. For ICMP the port is
-// ignored, and every Rule between the two addresses counts, whatever its
-// protocol.
+// Allows reports whether src may open a flow to port on dst. It is the reference implementation:
+// slow, but obviously correct. For ICMP the port is ignored, and every Rule between the two
+// addresses counts, whatever its protocol.
 func (r *Rules) Allows(src, dst netip.Addr, proto Protocol, port uint16) bool {
 	if r == nil || src.Is4() != dst.Is4() {
 		return false
 	}
+
 	for _, rule := range r.List {
 		if !containsAddr(rule.Srcs, src) || !containsAddr(rule.Dsts, dst) {
 			continue
@@ -82,58 +82,61 @@ func (r *Rules) Allows(src, dst netip.Addr, proto Protocol, port uint16) bool {
 	return false
 }
 
-// Equal reports whether both are the same rules in the same order.
-func (r *Rules) Equal(o *Rules) bool {
-	return slices.EqualFunc(r.list(), o.list(), Rule.equal)
+// Equal reports whether r and other have the same rules in the same order.
+func (r *Rules) Equal(other *Rules) bool {
+	return slices.EqualFunc(r.listOrNil(), other.listOrNil(), Rule.equalsRule)
 }
 
-// Covers reports that r certainly allows all that o allows: each rule of o
-// lies within one rule of r. False means "perhaps not".
-func (r *Rules) Covers(o *Rules) bool {
-	for _, theirs := range o.list() {
-		within := func(mine Rule) bool { return mine.covers(theirs) }
-		if !slices.ContainsFunc(r.list(), within) {
+// Covers reports whether each rule of other lies within one rule of r, so that r certainly allows
+// everything that other allows. A false result does not prove the opposite.
+func (r *Rules) Covers(other *Rules) bool {
+	for _, theirs := range other.listOrNil() {
+		within := func(mine Rule) bool { return mine.coversRule(theirs) }
+		if !slices.ContainsFunc(r.listOrNil(), within) {
 			return false
 		}
 	}
 	return true
 }
 
-func (r *Rules) list() []Rule {
+func (r *Rules) listOrNil() []Rule {
 	if r == nil {
 		return nil
 	}
 	return r.List
 }
 
-func (r Rule) equal(o Rule) bool {
-	return r.Protocol == o.Protocol && r.Ports == o.Ports &&
-		slices.Equal(r.Srcs, o.Srcs) && slices.Equal(r.Dsts, o.Dsts)
+func (r Rule) equalsRule(other Rule) bool {
+	return r.Protocol == other.Protocol && r.Ports == other.Ports &&
+		slices.Equal(r.Srcs, other.Srcs) && slices.Equal(r.Dsts, other.Dsts)
 }
 
-func (r Rule) covers(o Rule) bool {
-	if r.Protocol != Any && r.Protocol != o.Protocol {
+func (r Rule) coversRule(other Rule) bool {
+	if r.Protocol != Any && r.Protocol != other.Protocol {
 		return false
 	}
-	// ICMP knows no ports.
-	if o.Protocol != ICMP && (o.Ports.First < r.Ports.First || o.Ports.Last > r.Ports.Last) {
+
+	// ICMP has no ports.
+	if other.Protocol != ICMP && (other.Ports.First < r.Ports.First || other.Ports.Last > r.Ports.Last) {
 		return false
 	}
-	return coverPrefixes(r.Srcs, o.Srcs) && coverPrefixes(r.Dsts, o.Dsts)
+	return coverPrefixes(r.Srcs, other.Srcs) && coverPrefixes(r.Dsts, other.Dsts)
 }
 
-// coverPrefixes looks for equal prefixes first: lists mostly grow by a few
-// entries, and a list of 5,000 peers must not be compared pair by pair.
+// coverPrefixes reports whether each inner prefix lies within an outer prefix. It looks for equal
+// prefixes first, because lists mostly grow by a few entries, and a list of 5,000 peers must not be
+// compared pair by pair.
 func coverPrefixes(outer, inner []netip.Prefix) bool {
-	have := make(map[netip.Prefix]struct{}, len(outer))
+	outerSet := make(map[netip.Prefix]struct{}, len(outer))
 	for _, p := range outer {
-		have[p.Masked()] = struct{}{}
+		outerSet[p.Masked()] = struct{}{}
 	}
+
 	for _, p := range inner {
 		p = p.Masked()
 		covered := false
 		for bits := p.Bits(); bits >= 0 && !covered; bits-- {
-			_, covered = have[netip.PrefixFrom(p.Addr(), bits).Masked()]
+			_, covered = outerSet[netip.PrefixFrom(p.Addr(), bits).Masked()]
 		}
 		if !covered {
 			return false
