@@ -11,103 +11,116 @@ import (
 )
 
 const (
-	// A new head concerns all members at the same time, and with a hundred of
-	// them their words would fill the library's queue for half a minute. So the
-	// first say it within firstShare a member, and those who hear it said take
-	// announceShare a member. announceLeast lies between two words of one.
-	firstShare      = 20 * time.Millisecond
-	firstLongest    = 2 * time.Second
-	announceShare   = 500 * time.Millisecond
-	announceLongest = time.Minute
-	announceLeast   = time.Second
-	// slowEvery is how old the digest of our facts may become.
-	slowEvery = 5 * time.Minute
+	// A new head of the trust log changes the metadata of all members at once, and a hundred
+	// announcements would fill memberlist's queue for half a minute. So each member first waits a
+	// random time of up to firstDelayPerMember for each online member. If another member has
+	// announced the same state by then, it waits again, for up to repeatDelayPerMember for each
+	// online member. minAnnounceInterval is the least time between two announcements of one member.
+	firstDelayPerMember  = 20 * time.Millisecond
+	maxFirstDelay        = 2 * time.Second
+	repeatDelayPerMember = 500 * time.Millisecond
+	maxRepeatDelay       = time.Minute
+	minAnnounceInterval  = time.Second
+	// digestRefreshInterval is how old the announced digest of our stored statements may become.
+	digestRefreshInterval = 5 * time.Minute
 )
 
-// announce tells the others when what we have to say has changed.
-func (p *Pool) announce(ctx context.Context, list *memberlist.Memberlist) error {
-	last := time.Now()
-	slow := time.NewTicker(slowEvery)
-	defer slow.Stop()
+// announceChanges gossips this machine's signed metadata (Told) whenever it changes, until ctx
+// ends. While the machine is stranded, that is, reaches no controller, it also announces regularly
+// as a sign of life.
+func (p *Pool) announceChanges(ctx context.Context, list *memberlist.Memberlist) error {
+	announcedAt := time.Now()
+	refresh := time.NewTicker(digestRefreshInterval)
+	defer refresh.Stop()
+
 	for {
-		all := false
-		alive := false
-		var beat <-chan time.Time
+		isRefresh := false
+		isSignOfLife := false
+		var signOfLifeDue <-chan time.Time
 		if p.state.Load().Stranded {
-			beat = time.After(time.Until(last.Add(StrandedEvery)))
+			signOfLifeDue = time.After(time.Until(announcedAt.Add(StrandedEvery)))
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-beat:
-			alive = true
-		case <-p.stale:
-			if !p.hold(ctx, p.firstWait()) {
+		case <-signOfLifeDue:
+			isSignOfLife = true
+		case <-p.metaChanged:
+			if !p.delayAnnouncement(ctx, p.firstDelay()) {
 				return nil
 			}
-			if p.said() && !p.hold(ctx, p.share()) {
+			if p.isAlreadyAnnounced() && !p.delayAnnouncement(ctx, p.repeatDelay()) {
 				return nil
 			}
-		case <-slow.C:
-			all = true
-			if !p.hold(ctx, p.share()) {
+		case <-refresh.C:
+			isRefresh = true
+			if !p.delayAnnouncement(ctx, p.repeatDelay()) {
 				return nil
 			}
-		case <-p.renew:
+		case <-p.announceNow:
 		}
-		if !retry.Pause(ctx, max(0, time.Until(last.Add(announceLeast)))) {
+
+		if !retry.Pause(ctx, max(0, time.Until(announcedAt.Add(minAnnounceInterval)))) {
 			return nil
 		}
-		spoken, again := p.peers.spoken()
-		now := p.told()
-		if !all {
-			spoken.Facts = now.Facts
-			spoken.Peers = now.Peers
+
+		announced, mustRenew := p.peers.lastAnnounced()
+		current := p.currentMeta()
+		if !isRefresh {
+			// A change in only these fields waits for the periodic refresh.
+			announced.Facts = current.Facts
+			announced.Peers = current.Peers
 		}
-		if !again && !alive && spoken == now {
+		if !mustRenew && !isSignOfLife && announced == current {
 			continue
 		}
-		last = time.Now()
-		p.speak(list)
+
+		announcedAt = time.Now()
+		p.publishMeta(list)
 	}
 }
 
-// hold waits, unless our word has to be renewed whatever it is. It tells
-// whether to go on.
-func (p *Pool) hold(ctx context.Context, d time.Duration) bool {
+// delayAnnouncement waits for d, or until an immediate announcement is requested. It returns false
+// if ctx has ended.
+func (p *Pool) delayAnnouncement(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-p.renew:
+	case <-p.announceNow:
 	case <-time.After(d):
 	}
 	return true
 }
 
-// firstWait lets those who order the log say first what is new in it.
-func (p *Pool) firstWait() time.Duration {
+// firstDelay returns how long to wait before announcing a change. Controllers do not wait: they
+// order the log, and should be the first to announce its new entries.
+func (p *Pool) firstDelay() time.Duration {
 	if p.state.Load().Roles&Controller != 0 {
 		return 0
 	}
-	online, _ := p.peers.count()
-	return rand.N(min(time.Duration(online+1)*firstShare, firstLongest))
+	online, _ := p.peers.countPeers()
+	return rand.N(min(time.Duration(online+1)*firstDelayPerMember, maxFirstDelay))
 }
 
-// share is this member's part of the time in which all say the same.
-func (p *Pool) share() time.Duration {
-	online, _ := p.peers.count()
-	return rand.N(min(time.Duration(online+1)*announceShare, announceLongest))
+// repeatDelay returns a random delay that spreads out the members' announcements of the same state.
+func (p *Pool) repeatDelay() time.Duration {
+	online, _ := p.peers.countPeers()
+	return rand.N(min(time.Duration(online+1)*repeatDelayPerMember, maxRepeatDelay))
 }
 
-// said tells whether somebody who is up says already what we would: then it
-// is known where to get it, and our word is not urgent.
-func (p *Pool) said() bool {
-	h := p.state.Load()
-	if h.Roles&Controller != 0 {
+// isAlreadyAnnounced reports whether an online peer has announced the same state as ours. The
+// others then know where to fetch it, so our announcement is not urgent. It is always false on a
+// controller.
+func (p *Pool) isAlreadyAnnounced() bool {
+	state := p.state.Load()
+	if state.Roles&Controller != 0 {
 		return false
 	}
-	for _, m := range p.peers.all() {
-		if m.Online && m.Head == h.Head && m.Policy == h.Policy && m.Changes == h.Changes && m.Revocations == h.digest {
+
+	for _, m := range p.peers.listMembers() {
+		sameVersions := m.Head == state.Head && m.Policy == state.Policy && m.Changes == state.Changes
+		if m.Online && sameVersions && m.Revocations == state.digest {
 			return true
 		}
 	}

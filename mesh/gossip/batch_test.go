@@ -12,7 +12,7 @@ func TestBatchingDesks(t *testing.T) {
 	simulate(t, n, 1, func(t *testing.T, f *fleet) {
 		f.batch = func(machine int) bool { return machine > 0 }
 		f.startAll()
-		if c := f.machines[1].pool.library(nil); c.GossipInterval != c.ProbeInterval {
+		if c := f.machines[1].pool.memberlistConfig(nil); c.GossipInterval != c.ProbeInterval {
 			t.Errorf("a desk wakes every %v for news, and every %v to probe", c.GossipInterval, c.ProbeInterval)
 		}
 		join := f.until(time.Minute, "all join", func() bool { return f.pairs() == 1 })

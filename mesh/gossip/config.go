@@ -15,9 +15,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// Config is what a Pool is made of. Fields without a default are needed.
+// Config configures a gossip Pool. Fields without a documented default are required.
 type Config struct {
-	// Key signs what this machine says of itself.
+	// Key signs the metadata that this machine announces.
 	Key  identity.NodeKey
 	Mesh identity.MeshID
 
@@ -29,112 +29,112 @@ type Config struct {
 	// up when ctx ends.
 	Dial func(ctx context.Context, peer identity.NodeID) (net.Conn, error)
 
-	// Member says whether a machine is a live member of the trust log. It is
-	// asked for every packet, from any goroutine, and answers at once.
+	// Member reports whether a machine is a live member according to the trust log. It is called
+	// for every packet, from any goroutine, and must not block.
 	Member func(identity.NodeID) bool
 
-	// Facts gives the key and endpoint statements held, those that changed
-	// last at the end.
+	// Facts returns the stored key and endpoint statements, with the most recently changed last.
 	Facts func() []*warrenv1.Statement
-	// Merge verifies and takes in a statement, a fact or a revocation, and
-	// reports whether it was news. Only what was news goes on to others. It is
-	// called by one goroutine and may take its time: meanwhile statements
-	// queue, and beyond the queue they are dropped and come again by push/pull.
-	Merge func(*warrenv1.Statement) (news bool, err error)
-	// Behind is called when a peer seems to hold more of the log, of the changes
-	// of its records, of the policy or of the revocations, to fetch that from it. One call at a time;
-	// the next comes when it has returned. Nil: nobody asks.
+	// Merge verifies and stores a fact or a revocation, and reports whether it was new. Only new
+	// statements are passed on to other peers. One goroutine calls it, and it may be slow:
+	// statements queue meanwhile, and any that overflow the queue are dropped and arrive again by
+	// push/pull.
+	Merge func(*warrenv1.Statement) (isNew bool, err error)
+	// Behind fetches from a peer that seems to be ahead of this machine in the trust log, the
+	// record changes, the policy or the revocations. Calls do not overlap. If it is nil, nothing is
+	// fetched.
 	Behind func(ctx context.Context, peer identity.NodeID) error
-	// Known reports whether a log that has entries entries and ends in hash is
-	// this machine's own or the beginning of it. It is asked for heads no
-	// longer than ours. Nil: heads are not compared.
+	// Known reports whether a log with the given final hash and number of entries equals this
+	// machine's log or is a prefix of it. It is called only for logs no longer than ours. If it is
+	// nil, logs are not compared.
 	Known func(hash [32]byte, entries uint64) bool
-	// Notice is told what a person should know; nil: nobody is. One call at a
-	// time.
+	// Notice receives the events that an operator should know of. Calls do not overlap. It may be
+	// nil.
 	Notice func(Event)
 
-	// Online tells whether the controllers say that a quiet peer is up. It answers at once.
+	// Online reports whether the controllers say that a peer in State.Quiet is up. It must not
+	// block.
 	Online func(identity.NodeID) bool
-	// Stranded is given each new metadata in which a quiet peer says that it reaches no
-	// controller. It must not block. Both are needed where State has quiet peers.
+	// Stranded receives each new metadata in which a quiet peer says that it reaches no controller.
+	// It must not block. Online and Stranded are required only if State has quiet peers.
 	Stranded func(peer identity.NodeID, metadata []byte)
 
-	// Batch passes the library's news on once a second, when the machine wakes for its
-	// probe anyway, and to five times as many peers. Otherwise it wakes five times a
-	// second to look for some. Probes and statements are the same either way.
+	// Batch makes memberlist gossip once a second, when the machine wakes for its probe anyway, and
+	// to five times as many peers. Otherwise the machine wakes five times a second to check for
+	// updates. Probes and statements are not affected.
 	Batch bool
 
 	// Log is silent by default.
 	Log *slog.Logger
 }
 
-// State is what the rest of the machine knows, as far as it matters here.
+// State is the part of the node's state that gossip needs.
 type State struct {
-	// Peers are the members this machine may meet; itself left out.
+	// Peers are the members that this machine may talk to, excluding itself.
 	Peers []identity.NodeID
-	// Quiet are those of the peers for which the controllers answer; sorted. They are sent
-	// no probes and no news but revocations, unless they speak first.
+	// Quiet lists, sorted, the peers whose presence the controllers report. Unless they send first,
+	// they are sent no probes, and no updates except revocations.
 	Quiet []identity.NodeID
 	// Stranded is set while a member of a small pool reaches no controller.
 	Stranded bool
 	Roles    Roles
 	Head     Head
-	// Policy is the revision of the policy text held.
+	// Policy is the revision of the stored policy text.
 	Policy uint64
-	// Changes is the number of changes of members' records held.
+	// Changes is the number of stored changes to members' records.
 	Changes uint64
-	// SinceSites is as in Told.
+	// SinceSites is how many of those changes a warren version without sites cannot read.
 	SinceSites uint64
-	// Revocations are all that are held, newest at the end. Read only.
+	// Revocations are all stored revocations, with the newest last. They must not be modified.
 	Revocations []*warrenv1.Statement
 }
 
-// EventKind is what happened.
+// EventKind is the type of an Event.
 type EventKind int
 
-// HeadBackwards: a member that held Was says now that it holds less. Its disk
-// was set back, or somebody plays with its log.
-// HeadForked: a member holds Now, and that is not the beginning of our log.
 const (
+	// HeadBackwards means that a member whose log ended at Was now announces a shorter log. Its
+	// disk was rolled back, or somebody has tampered with its log.
 	HeadBackwards EventKind = iota + 1
+	// HeadForked means that a member's log ends at Now, and is not a prefix of our log.
 	HeadForked
 )
 
-// Event is something a person should know.
+// Event is an anomaly in a member's trust log that an operator should know of.
 type Event struct {
 	Kind     EventKind
 	Node     identity.NodeID
 	Was, Now Head
 }
 
-// Member is how a peer is, as far as heard.
+// Member is the last known status of a peer.
 type Member struct {
 	ID     identity.NodeID
 	Online bool
-	// Since is when Online became what it is; zero where it never changed.
+	// Since is when Online last changed; zero if it never has.
 	Since time.Time
-	// Told is what the member said of itself last; zero before.
+	// Told is the latest metadata that the member announced; zero before the first.
 	Told
 }
 
-// Stats counts what went through a pool since New.
+// Stats counts the traffic of a pool since New.
 type Stats struct {
-	// Packets and Streams of peers that were let through.
+	// Packets and Streams count the accepted traffic from peers.
 	Packets, Streams uint64
-	// Strangers are packets and streams from addresses that are no peer's.
+	// Strangers counts packets and streams from addresses that belong to no peer.
 	Strangers uint64
-	// Malformed could not be read. Forged said what the one it speaks of did
-	// not say, Replayed what it says no more, Unknown speaks of no peer.
+	// Malformed messages could not be decoded. Forged messages made a claim that their subject did
+	// not make, and Replayed messages an outdated claim. Unknown messages were not about a peer.
 	Malformed, Forged, Replayed, Unknown uint64
-	// Limited came from peers that sent too much, Dropped met a full queue,
-	// Unsent was not taken by the socket.
+	// Limited messages exceeded a peer's rate limit, Dropped messages found a queue full, and
+	// Unsent messages were refused by the socket.
 	Limited, Dropped, Unsent uint64
-	// Statements by what Merge said of them.
+	// Merged, Old and Refused count the statements that were new, already known and rejected.
 	Merged, Old, Refused uint64
 	// Oversize statements were too long for a packet and went over streams.
 	Oversize uint64
-	// Expelled counts members put out of the list because they are peers no
-	// more.
+	// Expelled counts the members that were removed from memberlist because they are no longer
+	// peers.
 	Expelled uint64
 }
 
@@ -144,10 +144,10 @@ type counters struct {
 	expelled                                                          atomic.Uint64
 }
 
-// refuse counts what was understood and not let through.
-func (c *counters) refuse(err error) {
+// countRefusal counts a well-formed message that was rejected with err.
+func (c *counters) countRefusal(err error) {
 	switch {
-	case errors.Is(err, errStranger):
+	case errors.Is(err, errNotPeer):
 		c.unknown.Add(1)
 	case errors.Is(err, errReplayed):
 		c.replayed.Add(1)
@@ -156,7 +156,7 @@ func (c *counters) refuse(err error) {
 	}
 }
 
-// New checks cfg. It starts nothing.
+// New checks cfg and returns a Pool. It starts nothing.
 func New(cfg Config) (*Pool, error) {
 	switch {
 	case cfg.Key.IsZero() || cfg.Mesh.IsZero():
@@ -166,6 +166,7 @@ func New(cfg Config) (*Pool, error) {
 	case cfg.Member == nil || cfg.Facts == nil || cfg.Merge == nil:
 		return nil, errors.New("gossip: Member, Facts and Merge are needed")
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -173,29 +174,31 @@ func New(cfg Config) (*Pool, error) {
 	return newPool(cfg), nil
 }
 
-// library is the configuration of memberlist.
-func (p *Pool) library(t *transport) *memberlist.Config {
+// memberlistConfig returns the configuration for memberlist, the library that detects failures.
+func (p *Pool) memberlistConfig(t *transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	// The library makes a member slow to judge when others do not confirm what
-	// it sees. Where most machines meet a few only, that is the rule.
+	// memberlist is slower to declare a failure when other members do not confirm its suspicions.
+	// That is the usual case if most machines have only a few peers, so the slowdown is limited.
 	c.SuspicionMaxTimeoutMult = 3
 	c.AwarenessMaxMultiplier = 3
 	if p.cfg.Batch {
 		c.GossipNodes *= int(c.ProbeInterval / c.GossipInterval)
 		c.GossipInterval = c.ProbeInterval
 	}
+
 	c.Name = p.peers.self.String()
 	c.BindPort = mesh.GossipPort
 	c.AdvertisePort = mesh.GossipPort
 	c.AdvertiseAddr = p.cfg.Mesh.Address(p.peers.self).String()
 	c.Transport = t
 	c.Label = p.guard.label
-	c.ProtocolVersion = protocol
-	c.DelegateProtocolMin = states
-	c.DelegateProtocolVersion = states
-	c.DelegateProtocolMax = states
-	// One key on every laptop would guard nothing, and the tunnel encrypts
-	// already. Compression would let a small packet become a large one.
+	c.ProtocolVersion = protocolVersion
+	c.DelegateProtocolMin = delegateVersion
+	c.DelegateProtocolVersion = delegateVersion
+	c.DelegateProtocolMax = delegateVersion
+
+	// A key that every laptop shares would protect nothing, and the tunnel already encrypts.
+	// Compression would let a small packet expand into a large one.
 	c.SecretKey = nil
 	c.Keyring = nil
 	c.EnableCompression = false
@@ -203,11 +206,12 @@ func (p *Pool) library(t *transport) *memberlist.Config {
 	c.HandoffQueueDepth = 4096
 	c.RequireNodeNames = true
 	c.DeadNodeReclaimTime = 30 * time.Second
+
 	d := &delegate{pool: p, peers: p.peers}
 	c.Delegate = d
 	c.Events = d
 	c.Alive = d
 	c.Merge = d
-	c.LogOutput = said{p.cfg.Log}
+	c.LogOutput = logWriter{p.cfg.Log}
 	return c
 }

@@ -13,96 +13,97 @@ import (
 	"warren/mesh/identity"
 )
 
-// delegate is how the library asks and tells. It calls from its own goroutines
-// and partly under its locks: nothing here may call it back, or block.
+// delegate implements memberlist's callbacks. memberlist calls them from its own goroutines,
+// sometimes with its locks held, so they must neither block nor call memberlist. All input has
+// already passed the guard, which validates each message from the network.
 type delegate struct {
 	pool  *Pool
 	peers *peerTable
 }
 
-// NodeMeta gives what this machine says of itself.
+// NodeMeta signs and returns this machine's current metadata.
 func (d *delegate) NodeMeta(int) []byte {
-	return d.peers.renew(d.pool.cfg.Key, d.pool.told(), time.Now())
+	return d.peers.signNextMeta(d.pool.cfg.Key, d.pool.currentMeta(), time.Now())
 }
 
-// NotifyMsg gets statements, and the name of the peer they came from before
-// them.
+// NotifyMsg receives a list of statements, prefixed with the ID of the peer that sent it.
 func (d *delegate) NotifyMsg(b []byte) {
-	if from, rest, ok := sender(b); ok {
-		d.pool.take(from, rest)
+	if from, rest, ok := splitSender(b); ok {
+		d.pool.queueReceived(from, rest)
 	}
 }
 
-// GetBroadcasts adds nothing: statements have packets of their own, as the
-// library's news would crowd them out just when there is much of it.
+// GetBroadcasts returns nothing. Statements have packets of their own, because memberlist's updates
+// would crowd them out in busy periods.
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState tells which statements are held.
-func (d *delegate) LocalState(bool) []byte { return d.pool.summary().encode() }
+// LocalState returns a summary of the statements that this machine has, for a push/pull.
+func (d *delegate) LocalState(bool) []byte { return d.pool.localSummary().encode() }
 
-// MergeRemoteState gets what a peer holds.
+// MergeRemoteState receives a peer's summary, and sends the peer the statements that it lacks.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {
-	if from, rest, ok := sender(b); ok {
-		d.pool.compare(from, rest)
+	if from, rest, ok := splitSender(b); ok {
+		d.pool.sendMissing(from, rest)
 	}
 }
 
-// sender takes off the name that the guard has put before the bytes.
-func sender(b []byte) (from identity.NodeID, rest []byte, ok bool) {
+// splitSender removes the sender's ID, which the guard has put before the message.
+func splitSender(b []byte) (from identity.NodeID, rest []byte, ok bool) {
 	if len(b) < len(from) {
 		return from, nil, false
 	}
 	return identity.NodeID(b[:len(from)]), b[len(from):], true
 }
 
-// NotifyAlive decides whether a member may be listed. The guard has seen the
-// message, but a plan may have changed since.
+// NotifyAlive decides whether a member may be listed. The guard has checked the message, but the
+// set of peers may have changed since.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	id, err := parseNode(n.Name)
 	if err != nil {
 		return err
 	}
-	if !bytes.Equal(n.Addr, d.pool.guard.address(id)) || n.Port != mesh.GossipPort {
+
+	if !bytes.Equal(n.Addr, d.pool.guard.overlayIP(id)) || n.Port != mesh.GossipPort {
 		return errors.New("address that does not follow from the name")
 	}
-	return d.peers.vouched(id, n.Meta)
+	return d.peers.checkListable(id, n.Meta)
 }
 
-// NotifyMerge decides whether a peer's list may be joined with ours. Whom we
-// do not know is left out one by one; a list of nobody we know is none.
+// NotifyMerge decides whether a peer's member list may be merged with ours. It refuses only a list
+// without any of our peers, because unknown members are filtered out individually.
 func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, n := range nodes {
 		if id, err := parseNode(n.Name); err == nil && d.peers.isPeer(id) {
 			return nil
 		}
 	}
-	return errStranger
+	return errNotPeer
 }
 
-// NotifyJoin notes a member that is up.
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.mark(n, true) }
+// NotifyJoin records that a member is online.
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.setOnline(n, true) }
 
-// NotifyLeave notes a member that is not.
-func (d *delegate) NotifyLeave(n *memberlist.Node) { d.mark(n, false) }
+// NotifyLeave records that a member is offline.
+func (d *delegate) NotifyLeave(n *memberlist.Node) { d.setOnline(n, false) }
 
-// NotifyUpdate needs nothing: the guard has read the new meta.
+// NotifyUpdate does nothing, because the guard has already stored the new metadata.
 func (d *delegate) NotifyUpdate(*memberlist.Node) {}
 
-func (d *delegate) mark(n *memberlist.Node, online bool) {
+func (d *delegate) setOnline(n *memberlist.Node, online bool) {
 	if id, err := parseNode(n.Name); err == nil && id != d.peers.self {
-		d.peers.mark(id, online, time.Now())
+		d.peers.setOnline(id, online, time.Now())
 	}
 }
 
-// said takes the library's own log lines. All of them are for who debugs it;
-// what a person must know is told by Events.
-type said struct{ log *slog.Logger }
+// logWriter logs memberlist's own output at debug level. Anything that an operator must know is
+// reported as an Event instead.
+type logWriter struct{ log *slog.Logger }
 
-func (s said) Write(b []byte) (int, error) {
-	const stamp = len("2006/01/02 15:04:05 ")
-	if s.log.Enabled(context.Background(), slog.LevelDebug) {
+func (w logWriter) Write(b []byte) (int, error) {
+	const timestampLen = len("2006/01/02 15:04:05 ")
+	if w.log.Enabled(context.Background(), slog.LevelDebug) {
 		line := string(bytes.TrimSpace(b))
-		s.log.Debug("memberlist said", "text", line[min(stamp, len(line)):])
+		w.log.Debug("memberlist said", "text", line[min(timestampLen, len(line)):])
 	}
 	return len(b), nil
 }

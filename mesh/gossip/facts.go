@@ -15,147 +15,158 @@ import (
 )
 
 const (
-	// Statements spread in packets: every tellEvery to tellTo peers, tellMax
-	// full packets each, until every statement went out tellMult times, twice
-	// or three times that in pools of ten and a hundred.
-	tellEvery = 200 * time.Millisecond
-	tellTo    = 3
-	tellMax   = 4
-	tellMult  = 6
-	tellRoom  = MaxBroadcast + perStatement
-	// queueMax bounds the statements on their way.
-	queueMax = 1024
-	// feeders send over streams at a time, at most feedMax batches to one peer.
-	feeders = 3
-	feedMax = 4
+	// Signed statements are facts (keys and endpoints) or revocations, and spread in packets. In
+	// each gossipInterval, gossipFanout peers get up to packetsPerPeer full packets each. Every
+	// statement is sent retransmitMult times, or twice or three times as often in pools of ten or a
+	// hundred members.
+	gossipInterval = 200 * time.Millisecond
+	gossipFanout   = 3
+	packetsPerPeer = 4
+	retransmitMult = 6
+	packetCapacity = MaxBroadcast + lengthPrefixSize
+	// maxQueued limits the statements that wait to be sent.
+	maxQueued = 1024
+	// batchSenders goroutines send batches over streams. A peer gets at most maxBatches at a time.
+	batchSenders = 3
+	maxBatches   = 4
 )
 
-// arrival is a statement that came in.
-type arrival struct {
+// receivedStatement is an unverified statement from a peer.
+type receivedStatement struct {
 	from      identity.NodeID
 	statement *warrenv1.Statement
 	hash      [32]byte
 }
 
-// feed is a batch for one peer, as a message.
-type feed struct {
+// outgoingBatch is an encoded list of statements for one peer.
+type outgoingBatch struct {
 	to   identity.NodeID
 	data []byte
 }
 
-// Broadcast spreads a statement that this machine has merged already: its own
-// new keys and endpoints, a revocation.
+// Broadcast spreads a statement that this machine has already merged, such as its own new keys or
+// endpoints, or a revocation.
 func (p *Pool) Broadcast(s *warrenv1.Statement) error {
-	if !travels(s) {
+	if !isGossipType(s) {
 		return fmt.Errorf("broadcast: a statement of type %.40q does not travel by gossip", s.GetType())
 	}
 	if n := proto.Size(s); n > MaxStatement {
 		return fmt.Errorf("broadcast: statement of %d bytes is over %d", n, MaxStatement)
 	}
+
 	p.mu.Lock()
 	p.seen.add(identity.HashOf(s))
 	p.mu.Unlock()
-	return p.spread(s, true)
+	return p.spreadStatement(s, true)
 }
 
-// take queues what a message brings. It does not block: what finds no room is
-// counted and comes again.
-func (p *Pool) take(from identity.NodeID, b []byte) {
+// queueReceived queues the statements of a message for verification. It does not block: a statement
+// that finds its queue full is counted as dropped, and arrives again later.
+func (p *Pool) queueReceived(from identity.NodeID, b []byte) {
 	list, err := decodeStatements(b)
 	if err != nil {
 		p.stats.malformed.Add(1)
 		return
 	}
+
 	for _, s := range list {
-		a := arrival{from, s, identity.HashOf(s)}
+		received := receivedStatement{from, s, identity.HashOf(s)}
 		p.mu.Lock()
-		known := p.seen.has(a.hash)
+		known := p.seen.has(received.hash)
 		p.mu.Unlock()
 		if known {
 			p.stats.old.Add(1)
 			continue
 		}
-		lane := p.plain
-		revokes := s.GetType() == string(identity.TypeRevocation)
-		if !p.peers.mayState(from, revokes) {
+
+		queue := p.factQueue
+		isRevocation := s.GetType() == string(identity.TypeRevocation)
+		if !p.peers.allowStatement(from, isRevocation) {
 			p.stats.limited.Add(1)
 			continue
 		}
-		if revokes {
-			lane = p.urgent
+
+		if isRevocation {
+			queue = p.revocationQueue
 		}
 		select {
-		case lane <- a:
+		case queue <- received:
 		default:
 			p.stats.dropped.Add(1)
 		}
 	}
 }
 
-// mayState tells whether one more statement of a peer may be verified. Otherwise a peer that sends
-// forgeries would keep the queues full, and the others' statements out.
-func (t *peerTable) mayState(id identity.NodeID, revokes bool) bool {
+// allowStatement reports whether a peer's rate limit lets one more of its statements be verified.
+// Without the limit, a peer that sends forgeries could keep the queues full and other peers'
+// statements out.
+func (t *peerTable) allowStatement(id identity.NodeID, isRevocation bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[id]
-	if p != nil && revokes {
+	if p != nil && isRevocation {
 		return p.revocations.Allow()
 	}
 	return p != nil && p.facts.Allow()
 }
 
-// merge hands statements over one by one, revocations first.
-func (p *Pool) merge(ctx context.Context) error {
+// mergeReceived passes queued statements to Config.Merge one by one, revocations first, until ctx
+// ends.
+func (p *Pool) mergeReceived(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-p.urgent:
-			p.mergeOne(a)
+		case received := <-p.revocationQueue:
+			p.mergeOne(received)
 			continue
 		default:
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-p.urgent:
-			p.mergeOne(a)
-		case a := <-p.plain:
-			p.mergeOne(a)
+		case received := <-p.revocationQueue:
+			p.mergeOne(received)
+		case received := <-p.factQueue:
+			p.mergeOne(received)
 		}
 	}
 }
 
-func (p *Pool) mergeOne(a arrival) {
+func (p *Pool) mergeOne(received receivedStatement) {
 	p.mu.Lock()
-	known := p.seen.has(a.hash)
+	known := p.seen.has(received.hash)
 	p.mu.Unlock()
 	if known {
 		p.stats.old.Add(1)
 		return
 	}
-	news, err := p.cfg.Merge(a.statement)
+
+	isNew, err := p.cfg.Merge(received.statement)
 	if err != nil {
-		// It may be good later, when the member's record has come.
+		// The statement may be accepted later, once the member's record has arrived.
 		p.stats.refused.Add(1)
-		p.cfg.Log.Debug("statement was refused", "node", a.from.Short(), "err", err)
+		p.cfg.Log.Debug("statement was refused", "node", received.from.Short(), "err", err)
 		return
 	}
+
 	p.mu.Lock()
-	p.seen.add(a.hash)
+	p.seen.add(received.hash)
 	p.mu.Unlock()
-	if !news {
+	if !isNew {
 		p.stats.old.Add(1)
 		return
 	}
+
 	p.stats.merged.Add(1)
-	if err := p.spread(a.statement, false); err != nil {
+	if err := p.spreadStatement(received.statement, false); err != nil {
 		p.cfg.Log.Warn("statement was not passed on", "err", err)
 	}
 }
 
-// broadcast is a statement on its way to all. A newer one on the same subject
-// takes its place.
+// broadcast is a statement in the retransmit queue. A newer statement on the same subject replaces
+// it.
 type broadcast struct {
 	name string
 	data []byte
@@ -169,9 +180,9 @@ func (b *broadcast) Name() string    { return b.name }
 func (b *broadcast) Message() []byte { return b.data }
 func (b *broadcast) Finished()       {}
 
-// spread sends a statement on its way. first tells that it begins here.
-func (p *Pool) spread(s *warrenv1.Statement, first bool) error {
-	name, _, err := glance(s)
+// spreadStatement queues a statement for the peers. isOrigin is set if it starts at this machine.
+func (p *Pool) spreadStatement(s *warrenv1.Statement, isOrigin bool) error {
+	name, _, err := peekSubject(s)
 	if err != nil {
 		return err
 	}
@@ -179,58 +190,65 @@ func (p *Pool) spread(s *warrenv1.Statement, first bool) error {
 	if err != nil {
 		return fmt.Errorf("encode statement: %w", err)
 	}
-	if h := p.state.Load(); s.GetType() == string(identity.TypeRevocation) && (len(h.Quiet) > 0 || h.Stranded) {
+
+	state := p.state.Load()
+	gossipMayMissPeers := len(state.Quiet) > 0 || state.Stranded
+	if s.GetType() == string(identity.TypeRevocation) && gossipMayMissPeers {
 		select {
-		case p.insisted <- s:
+		case p.revocationsToPush <- s:
 		default:
 			p.stats.dropped.Add(1)
 		}
 	}
+
 	if len(data) > MaxBroadcast {
 		p.stats.oversize.Add(1)
-		p.spreadLong(appendStatements(nil, data), first)
+		p.spreadOversize(appendStatements(nil, data), isOrigin)
 		return nil
 	}
+
 	p.queue.QueueBroadcast(&broadcast{string(name[:]), data})
-	p.queue.Prune(queueMax)
-	signal(p.wakeTell)
-	p.leaves.add(p.peers.leaves(), name, data)
+	p.queue.Prune(maxQueued)
+	trySignal(p.wakeGossip)
+	p.leaves.add(p.peers.leafPeers(), name, data)
 	return nil
 }
 
-// spreadLong sends over streams what is too long for a packet: to all where it
-// begins; from then on to a few, should the first have failed, and to those who
-// meet fewer members than we do, and may not have met the first.
-func (p *Pool) spreadLong(message []byte, first bool) {
-	if first {
-		for _, id := range p.peers.pick(-1, true) {
-			p.feedTo(id, message)
+// spreadOversize sends a message that is too long for a packet over streams. Its origin sends it to
+// all online peers. Any other member sends it to a few peers, in case the origin failed, and to the
+// less connected peers, which may not be peers of the origin.
+func (p *Pool) spreadOversize(message []byte, isOrigin bool) {
+	if isOrigin {
+		for _, id := range p.peers.pickRandom(-1, true) {
+			p.queueBatch(id, message)
 		}
 		return
 	}
-	to := append(p.peers.pick(tellTo, true), p.peers.lesser()...)
+
+	to := append(p.peers.pickRandom(gossipFanout, true), p.peers.lessConnectedPeers()...)
 	slices.SortFunc(to, func(a, b identity.NodeID) int { return slices.Compare(a[:], b[:]) })
 	for _, id := range slices.Compact(to) {
-		p.feedTo(id, message)
+		p.queueBatch(id, message)
 	}
 }
 
-// tell sends what is queued to a few peers at a time until each statement was
-// sent often enough. These packets are ours alone: in the library's own, its
-// news come first, and with a hundred members a change of all metas takes half
-// a minute to drain.
-func (p *Pool) tell(ctx context.Context, list *memberlist.Memberlist) error {
-	tick := time.NewTicker(tellEvery)
+// gossipStatements sends the queued statements to a few peers at a time, until each has been sent
+// often enough. It uses separate packets because memberlist puts its own updates first, and those
+// take half a minute to drain when a hundred members change their metadata.
+func (p *Pool) gossipStatements(ctx context.Context, list *memberlist.Memberlist) error {
+	tick := time.NewTicker(gossipInterval)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-p.wakeTell:
+		case <-p.wakeGossip:
 		}
+
 		for p.queue.NumQueued() > 0 {
-			watch := p.peers.watch()
-			to := p.peers.pick(tellTo, true)
+			watch := p.peers.watchChanges()
+			to := p.peers.pickRandom(gossipFanout, true)
 			if len(to) == 0 {
 				select {
 				case <-ctx.Done():
@@ -239,8 +257,9 @@ func (p *Pool) tell(ctx context.Context, list *memberlist.Memberlist) error {
 				}
 				continue
 			}
+
 			for _, id := range to {
-				p.tellOne(list, id)
+				p.sendQueued(list, id)
 			}
 			select {
 			case <-ctx.Done():
@@ -251,13 +270,13 @@ func (p *Pool) tell(ctx context.Context, list *memberlist.Memberlist) error {
 	}
 }
 
-// tellOne sends one peer what is due, each statement once.
-func (p *Pool) tellOne(list *memberlist.Memberlist, to identity.NodeID) {
-	p.send(list, to, p.queue.GetBroadcasts(perStatement, tellMax*tellRoom))
+// sendQueued sends one peer the statements that are due, each once.
+func (p *Pool) sendQueued(list *memberlist.Memberlist, to identity.NodeID) {
+	p.sendInPackets(list, to, p.queue.GetBroadcasts(lengthPrefixSize, packetsPerPeer*packetCapacity))
 }
 
-// send fits encoded statements into packets.
-func (p *Pool) send(list *memberlist.Memberlist, to identity.NodeID, statements [][]byte) {
+// sendInPackets packs encoded statements into packets, and sends them to one peer.
+func (p *Pool) sendInPackets(list *memberlist.Memberlist, to identity.NodeID, statements [][]byte) {
 	at := memberlist.Address{Addr: p.guard.addrPort(to).String(), Name: to.String()}
 	var parts [][]byte
 	size := 0
@@ -271,62 +290,66 @@ func (p *Pool) send(list *memberlist.Memberlist, to identity.NodeID, statements 
 		parts = parts[:0]
 		size = 0
 	}
+
 	for _, data := range statements {
-		if size+len(data)+perStatement > tellRoom {
+		if size+len(data)+lengthPrefixSize > packetCapacity {
 			flush()
 		}
 		parts = append(parts, data)
-		size += len(data) + perStatement
+		size += len(data) + lengthPrefixSize
 	}
 	flush()
 }
 
-// summary is what this machine holds.
-func (p *Pool) summary() summary {
-	h := p.state.Load()
+// localSummary summarises the statements that this machine has.
+func (p *Pool) localSummary() summary {
+	state := p.state.Load()
 	s := summary{
-		facts: map[subject]uint64{}, recent: make(map[subject]bool, len(h.recent)),
-		revoked: uint32(len(h.Revocations)), revocations: h.digest,
+		facts: map[subject]uint64{}, recent: make(map[subject]bool, len(state.recent)),
+		revoked: uint32(len(state.Revocations)), revocations: state.digest,
 	}
-	for _, f := range p.facts.of(p.cfg.Facts()) {
+
+	for _, f := range p.factCache.entriesFor(p.cfg.Facts()) {
 		s.facts[f.subject] = max(s.facts[f.subject], f.counter)
 	}
-	for key := range h.recent {
+	for key := range state.recent {
 		s.recent[key] = true
 	}
 	return s
 }
 
-// compare sends a peer what its summary lacks: revocations first, then facts,
-// the newest first.
-func (p *Pool) compare(peer identity.NodeID, b []byte) {
+// sendMissing sends a peer the statements that its summary b lacks: first revocations, and then
+// facts from newest to oldest.
+func (p *Pool) sendMissing(peer identity.NodeID, b []byte) {
 	theirs, err := decodeSummary(b)
 	if err != nil {
 		p.stats.malformed.Add(1)
 		return
 	}
-	h := p.state.Load()
+
+	state := p.state.Load()
 	var lacking []*warrenv1.Statement
-	if theirs.revocations != h.digest {
-		for key, r := range h.recent {
+	if theirs.revocations != state.digest {
+		for key, r := range state.recent {
 			if !theirs.recent[key] {
 				lacking = append(lacking, r)
 			}
 		}
 	}
-	for _, f := range slices.Backward(p.facts.of(p.cfg.Facts())) {
+	for _, f := range slices.Backward(p.factCache.entriesFor(p.cfg.Facts())) {
 		if have, ok := theirs.facts[f.subject]; !ok || have < f.counter {
 			lacking = append(lacking, f.statement)
 		}
 	}
-	for _, message := range batches(lacking) {
-		p.feedTo(peer, message)
+
+	for _, message := range encodeBatches(lacking) {
+		p.queueBatch(peer, message)
 	}
 }
 
-// batches fits statements into feedMax messages; what is over comes with the
-// next push/pull.
-func batches(list []*warrenv1.Statement) [][]byte {
+// encodeBatches packs statements into at most maxBatches messages. The rest wait for the next
+// push/pull.
+func encodeBatches(list []*warrenv1.Statement) [][]byte {
 	var out [][]byte
 	var parts [][]byte
 	size := 0
@@ -337,49 +360,51 @@ func batches(list []*warrenv1.Statement) [][]byte {
 		parts = nil
 		size = 0
 	}
+
 	for _, s := range list {
 		data, err := proto.Marshal(s)
-		if err != nil || len(data) > MaxStatement || !travels(s) {
+		if err != nil || len(data) > MaxStatement || !isGossipType(s) {
 			continue
 		}
-		if size+len(data)+perStatement > maxBatch-1 || len(parts) == maxStatements {
+		if size+len(data)+lengthPrefixSize > maxBatch-1 || len(parts) == maxStatements {
 			flush()
-			if len(out) == feedMax {
+			if len(out) == maxBatches {
 				return out
 			}
 		}
 		parts = append(parts, data)
-		size += len(data) + perStatement
+		size += len(data) + lengthPrefixSize
 	}
+
 	flush()
 	return out
 }
 
-func (p *Pool) feedTo(to identity.NodeID, message []byte) {
+func (p *Pool) queueBatch(to identity.NodeID, message []byte) {
 	select {
-	case p.feeds <- feed{to, message}:
+	case p.batches <- outgoingBatch{to, message}:
 	default:
 		p.stats.dropped.Add(1)
 	}
 }
 
-// feed sends batches over streams.
-func (p *Pool) feed(ctx context.Context, list *memberlist.Memberlist) error {
+// sendBatches sends queued batches over streams, until ctx ends.
+func (p *Pool) sendBatches(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case f := <-p.feeds:
-			p.stream(list, f)
+		case batch := <-p.batches:
+			p.sendBatch(list, batch)
 		}
 	}
 }
 
-func (p *Pool) stream(list *memberlist.Memberlist, f feed) {
-	defer p.peers.allowDials(f.to)()
-	n := &memberlist.Node{Name: f.to.String(), Addr: p.guard.address(f.to), Port: mesh.GossipPort}
-	if err := list.SendReliable(n, f.data); err != nil {
+func (p *Pool) sendBatch(list *memberlist.Memberlist, batch outgoingBatch) {
+	defer p.peers.allowDials(batch.to)()
+	n := &memberlist.Node{Name: batch.to.String(), Addr: p.guard.overlayIP(batch.to), Port: mesh.GossipPort}
+	if err := list.SendReliable(n, batch.data); err != nil {
 		p.stats.unsent.Add(1)
-		p.cfg.Log.Debug("batch was not sent", "node", f.to.Short(), "err", err)
+		p.cfg.Log.Debug("batch was not sent", "node", batch.to.Short(), "err", err)
 	}
 }

@@ -188,7 +188,7 @@ func TestFaultAStrandedMemberWhoseClockJumps(t *testing.T) {
 
 			ahead := time.Now().Add(time.Hour + time.Duration(chance.Int64N(int64(365*24*time.Hour))))
 			m.pool.peers.mu.Lock()
-			m.pool.peers.me.counter = uint64(ahead.UnixMilli())
+			m.pool.peers.local.counter = uint64(ahead.UnixMilli())
 			m.pool.peers.mu.Unlock()
 			heard("with its clock ahead and back", uint64(ahead.UnixMilli()))
 

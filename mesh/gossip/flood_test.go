@@ -81,7 +81,7 @@ func TestFaultAMemberFloodsItsPool(t *testing.T) {
 					}
 					for _, s := range news {
 						honest[0].say(s)
-						worst = max(worst, f.until(insistAfter+time.Second, "a statement of an honest member", func() bool {
+						worst = max(worst, f.until(revocationPushDelay+time.Second, "a statement of an honest member", func() bool {
 							return !slices.ContainsFunc(honest, func(m *machine) bool { return !m.has(s) })
 						}))
 					}
@@ -111,8 +111,8 @@ func (f *fleet) flood(ctx context.Context, streams *sync.WaitGroup) {
 	}
 	batch := appendStatements(nil, forged...)
 	var head packer
-	head.begin(kindUser, 1)
-	head.number("UserMsgLen", uint64(len(batch)))
+	head.beginMessage(kindUser, 1)
+	head.putNumber("UserMsgLen", uint64(len(batch)))
 	message, flooder := slices.Concat(head, batch), &attacker{f, 0}
 	for i := uint64(0); retry.Pause(ctx, time.Second/packetRate); i++ {
 		own := f.endpointsOf(0, i+1, false)
@@ -136,16 +136,16 @@ func TestBombs(t *testing.T) {
 		f.calm(30*time.Second, 3)
 		head := func(nodes, state uint64) []byte {
 			var p packer
-			p.begin(kindPushPull, 3)
-			p.number("Nodes", nodes)
-			p.number("UserStateLen", state)
-			p.flag("Join", true)
+			p.beginMessage(kindPushPull, 3)
+			p.putNumber("Nodes", nodes)
+			p.putNumber("UserStateLen", state)
+			p.putFlag("Join", true)
 			return p
 		}
 		user := func(n uint64) []byte {
 			var p packer
-			p.begin(kindUser, 1)
-			p.number("UserMsgLen", n)
+			p.beginMessage(kindUser, 1)
+			p.putNumber("UserMsgLen", n)
 			return p
 		}
 		deep := append([]byte{kindPushPull}, bytes.Repeat([]byte{0x91}, 1<<20)...)

@@ -17,9 +17,9 @@ import (
 func FuzzMeta(f *testing.F) {
 	k := testKey(1, 1)
 	var mesh identity.MeshID
-	f.Add(seal(k, mesh, meta{Told: Told{Head: headOf(3), Roles: Device}, counter: 7, ceiling: 300}))
-	f.Add(seal(k, mesh, meta{Told: Told{Changes: 5}}))
-	f.Add(seal(k, mesh, meta{}))
+	f.Add(signMeta(k, mesh, meta{Told: Told{Head: headOf(3), Roles: Device}, counter: 7, ceiling: 300}))
+	f.Add(signMeta(k, mesh, meta{Told: Told{Changes: 5}}))
+	f.Add(signMeta(k, mesh, meta{}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, key, err := decodeMeta(b)
 		if _, err := openMeta(mesh, b); err == nil && m.node != identity.NodeIDOf(key) {
@@ -31,7 +31,7 @@ func FuzzMeta(f *testing.F) {
 			}
 			return
 		}
-		again := seal(k, mesh, m)
+		again := signMeta(k, mesh, m)
 		if len(again) > MaxMeta {
 			t.Fatalf("%d bytes", len(again))
 		}
@@ -57,7 +57,7 @@ func FuzzSummary(f *testing.F) {
 			t.Fatalf("%d facts, %d recent", len(s.facts), len(s.recent))
 		}
 		again, err := decodeSummary(s.encode())
-		if err != nil || again.digest() != s.digest() || again.revoked != s.revoked || len(again.recent) != len(s.recent) {
+		if err != nil || again.factsDigest() != s.factsDigest() || again.revoked != s.revoked || len(again.recent) != len(s.recent) {
 			t.Fatalf("it did not come back: %v", err)
 		}
 	})
@@ -79,10 +79,10 @@ func FuzzStatements(f *testing.F) {
 		}
 		var parts [][]byte
 		for _, s := range list {
-			if !travels(s) {
+			if !isGossipType(s) {
 				t.Fatalf("type %q", s.GetType())
 			}
-			_, _, _ = glance(s)
+			_, _, _ = peekSubject(s)
 			parts = append(parts, encoded(t, s))
 		}
 		if again, err := decodeStatements(appendStatements(nil, parts...)); err == nil && len(again) != len(list) {
@@ -95,24 +95,24 @@ func FuzzStatements(f *testing.F) {
 func fuzzGuard(t testing.TB) (*guard, *fleet) {
 	fl := newFleet(t, 3, 1)
 	r := newPeerTable(fl.ids[0], fl.mesh, func(id identity.NodeID) bool { return slices.Contains(fl.ids, id) })
-	r.urgent, r.notice = func() {}, func(Event) {}
-	r.expel, r.heard = func(identity.NodeID, uint32) {}, func(identity.NodeID) {}
-	r.apply(fl.ids)
-	r.renew(fl.keys[0], Told{}, epoch())
+	r.requestRenewal, r.onEvent = func() {}, func(Event) {}
+	r.expel, r.onOfflineHeard = func(identity.NodeID, uint32) {}, func(identity.NodeID) {}
+	r.setPeers(fl.ids)
+	r.signNextMeta(fl.keys[0], Told{}, epoch())
 	g := &guard{peers: r, mesh: fl.mesh, label: string(fl.mesh[:]), port: mesh.GossipPort, stats: &counters{}}
 	g.nack = func(identity.NodeID, uint32) {}
 	return g, fl
 }
 
 func seeds(fl *fleet) [][]byte {
-	raw := seal(fl.keys[1], fl.mesh, meta{counter: 1, ceiling: 300})
+	raw := signMeta(fl.keys[1], fl.mesh, meta{counter: 1, ceiling: 300})
 	var ping packer
-	ping.begin(kindPing, 5)
-	ping.number("SeqNo", 70000)
-	ping.text("Node", []byte(fl.ids[0].String()))
-	ping.text("SourceAddr", fl.mesh.Address(fl.ids[1]).AsSlice())
-	ping.number("SourcePort", mesh.GossipPort)
-	ping.text("SourceNode", []byte(fl.ids[1].String()))
+	ping.beginMessage(kindPing, 5)
+	ping.putNumber("SeqNo", 70000)
+	ping.putText("Node", []byte(fl.ids[0].String()))
+	ping.putText("SourceAddr", fl.mesh.Address(fl.ids[1]).AsSlice())
+	ping.putNumber("SourcePort", mesh.GossipPort)
+	ping.putText("SourceNode", []byte(fl.ids[1].String()))
 	alive := packAlive(fl.ids[1], fl.mesh, 2, raw, versions())
 	dead := packAccusation(kindDead, 2, fl.ids[1], fl.ids[2])
 	compound := []byte{kindCompound, 3, 0, byte(len(ping)), byte(len(alive) >> 8), byte(len(alive)), 0, byte(len(dead))}
@@ -129,11 +129,11 @@ func FuzzPacket(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		g, fl := fuzzGuard(t)
-		out, err := g.packet(fl.ids[1], append(g.labelled(), b...))
+		out, err := g.checkPacket(fl.ids[1], append(g.labelPrefix(), b...))
 		if err != nil || out == nil {
 			return
 		}
-		parts, err := split(out[2+len(g.label):])
+		parts, err := splitCompound(out[2+len(g.label):])
 		if err != nil {
 			t.Fatalf("what came out: %v", err)
 		}
@@ -148,7 +148,7 @@ func FuzzPacket(f *testing.F) {
 			if p[0] != kindAck && p[0] != kindNack && !slices.ContainsFunc(fl.ids, func(id identity.NodeID) bool { return id.String() == m.node }) {
 				t.Fatalf("a message of type %d names %q", p[0], m.node)
 			}
-			again, err := g.part(fl.ids[1], p)
+			again, err := g.checkMessage(fl.ids[1], p)
 			// A second voice makes a suspicion a death; the rest stays.
 			if p[0] != kindSuspect && p[0] != kindDead && (err != nil || !bytes.Equal(again, p)) {
 				t.Fatalf("%x became %x: %v", p, again, err)
@@ -165,27 +165,27 @@ func FuzzStream(f *testing.F) {
 		f.Add(b)
 	}
 	var entry packer
-	entry.begin(kindPushPull, 3)
-	entry.number("Nodes", 1)
-	entry.number("UserStateLen", 2)
-	entry.flag("Join", true)
-	entry.fields(7)
-	entry.text("Name", []byte(fl.ids[1].String()))
-	entry.text("Addr", fl.mesh.Address(fl.ids[1]).AsSlice())
-	entry.number("Port", mesh.GossipPort)
-	entry.text("Meta", seal(fl.keys[1], fl.mesh, meta{counter: 1, ceiling: 300}))
-	entry.number("Incarnation", 2)
-	entry.number("State", stateAlive)
-	entry.text("Vsn", versions())
+	entry.beginMessage(kindPushPull, 3)
+	entry.putNumber("Nodes", 1)
+	entry.putNumber("UserStateLen", 2)
+	entry.putFlag("Join", true)
+	entry.beginMap(7)
+	entry.putText("Name", []byte(fl.ids[1].String()))
+	entry.putText("Addr", fl.mesh.Address(fl.ids[1]).AsSlice())
+	entry.putNumber("Port", mesh.GossipPort)
+	entry.putText("Meta", signMeta(fl.keys[1], fl.mesh, meta{counter: 1, ceiling: 300}))
+	entry.putNumber("Incarnation", 2)
+	entry.putNumber("State", stateAlive)
+	entry.putText("Vsn", versions())
 	f.Add([]byte(append(entry, 1, 2)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		g, fl := fuzzGuard(t)
-		in := append(g.labelled(), b...)
-		out, err := g.inbound(fl.ids[1], bounded(bytes.NewReader(in)))
+		in := append(g.labelPrefix(), b...)
+		out, err := g.checkRequest(fl.ids[1], limitStream(bytes.NewReader(in)))
 		if err == nil && len(out) > len(in)+1024 {
 			t.Fatalf("%d bytes became %d", len(in), len(out))
 		}
-		answer, err := g.response(fl.ids[1], bufio.NewReader(bytes.NewReader(b)))
+		answer, err := g.checkResponse(fl.ids[1], bufio.NewReader(bytes.NewReader(b)))
 		if err == nil && len(answer) > len(b)+1024 {
 			t.Fatalf("%d bytes became %d", len(b), len(answer))
 		}

@@ -11,20 +11,19 @@ import (
 	"warren/mesh/identity"
 )
 
-// maxPacket is the longest packet taken: the library fills 1,200 bytes and
-// adds a checksum.
+// maxPacket is the size of the longest accepted packet. memberlist fills 1,200 bytes and adds a
+// checksum.
 const maxPacket = 1400
 
-// protocol is the only version of the library's protocol in use, and states
-// the only version of what we put into it. A member that claimed others would
-// keep everybody from exchanging state with everybody (memberlist v0.7.0,
-// state.go, verifyProtocol).
+// protocolVersion is the only version of memberlist's protocol in use, and delegateVersion the only
+// version of our payloads. A member that claimed other versions would stop all members from
+// exchanging state (memberlist v0.7.0, state.go, verifyProtocol).
 const (
-	protocol = 2
-	states   = 1
+	protocolVersion = 2
+	delegateVersion = 1
 )
 
-// The library's states of a member.
+// These are memberlist's states of a member.
 const (
 	stateAlive   = 0
 	stateSuspect = 1
@@ -32,27 +31,27 @@ const (
 	stateLeft    = 3
 )
 
-// guard reads everything before the library does, and writes it anew. The
-// library trusts whoever reaches it; with the guard, what it sees is well
-// formed, speaks of members, and says of a member only what that member
-// signed.
+// guard decodes, checks and re-encodes every incoming message before memberlist sees it, because
+// memberlist trusts all input. A message that passes is well formed, concerns only members, and
+// carries only metadata that its member has signed.
 type guard struct {
 	peers *peerTable
 	mesh  identity.MeshID
-	label string
+	label string // identifies the mesh at the start of each packet and stream
 	port  uint16
 	stats *counters
-	// nack answers for a ping we cannot make on another's behalf.
+	// nack tells a peer that we cannot make the indirect ping that it requested.
 	nack func(to identity.NodeID, seq uint32)
 }
 
-// packet checks a packet of source. It returns what is left of it for the
-// library, nil where nothing is.
-func (g *guard) packet(source identity.NodeID, b []byte) ([]byte, error) {
+// checkPacket checks a packet from source, and returns a packet with its acceptable messages for
+// memberlist. It returns nil if there are none.
+func (g *guard) checkPacket(source identity.NodeID, b []byte) ([]byte, error) {
 	if len(b) > maxPacket {
 		return nil, fmt.Errorf("packet of %d bytes: %w", len(b), errMalformed)
 	}
-	b, err := g.unlabel(b)
+
+	b, err := g.stripLabel(b)
 	if err != nil {
 		return nil, err
 	}
@@ -62,39 +61,43 @@ func (g *guard) packet(source identity.NodeID, b []byte) ([]byte, error) {
 		}
 		b = b[5:]
 	}
-	parts, err := split(b)
+
+	parts, err := splitCompound(b)
 	if err != nil {
 		return nil, err
 	}
+
 	kept := make([][]byte, 0, len(parts))
 	for _, part := range parts {
-		out, err := g.part(source, part)
+		out, err := g.checkMessage(source, part)
 		switch {
 		case errors.Is(err, errMalformed):
 			return nil, err
 		case err != nil:
-			g.stats.refuse(err)
+			g.stats.countRefusal(err)
 		case out != nil:
 			kept = append(kept, out)
 		}
 	}
-	return g.join(kept), nil
+	return g.joinParts(kept), nil
 }
 
-func (g *guard) labelled() []byte {
+func (g *guard) labelPrefix() []byte {
 	return append([]byte{kindLabel, byte(len(g.label))}, g.label...)
 }
 
-func (g *guard) unlabel(b []byte) ([]byte, error) {
+func (g *guard) stripLabel(b []byte) ([]byte, error) {
 	n := 2 + len(g.label)
-	if len(b) <= n || b[0] != kindLabel || int(b[1]) != len(g.label) || string(b[2:n]) != g.label {
+	hasLabel := len(b) > n && b[0] == kindLabel
+	if !hasLabel || int(b[1]) != len(g.label) || string(b[2:n]) != g.label {
 		return nil, fmt.Errorf("label of another pool: %w", errMalformed)
 	}
 	return b[n:], nil
 }
 
-// split takes a compound message apart. There are none inside each other.
-func split(b []byte) ([][]byte, error) {
+// splitCompound returns the parts of a compound message, or b alone if it is not compound. Compound
+// messages do not nest.
+func splitCompound(b []byte) ([][]byte, error) {
 	if len(b) == 0 {
 		return nil, fmt.Errorf("empty: %w", errMalformed)
 	}
@@ -104,33 +107,37 @@ func split(b []byte) ([][]byte, error) {
 	if len(b) < 2 {
 		return nil, fmt.Errorf("compound without a length: %w", errMalformed)
 	}
+
 	n := int(b[1])
-	at := b[2:]
-	if len(at) < 2*n {
+	rest := b[2:]
+	if len(rest) < 2*n {
 		return nil, fmt.Errorf("compound of %d parts in %d bytes: %w", n, len(b), errMalformed)
 	}
-	sizes, at := at[:2*n], at[2*n:]
+
+	sizes := rest[:2*n]
+	rest = rest[2*n:]
 	parts := make([][]byte, 0, n)
 	for i := range n {
 		size := int(binary.BigEndian.Uint16(sizes[2*i:]))
-		if size == 0 || size > len(at) {
+		if size == 0 || size > len(rest) {
 			return nil, fmt.Errorf("part of %d bytes: %w", size, errMalformed)
 		}
-		parts = append(parts, at[:size])
-		at = at[size:]
+		parts = append(parts, rest[:size])
+		rest = rest[size:]
 	}
 	return parts, nil
 }
 
-// join makes the packet the library sees.
-func (g *guard) join(parts [][]byte) []byte {
+// joinParts builds the packet that memberlist sees.
+func (g *guard) joinParts(parts [][]byte) []byte {
 	if len(parts) == 0 {
 		return nil
 	}
-	out := g.labelled()
+	out := g.labelPrefix()
 	if len(parts) == 1 {
 		return append(out, parts[0]...)
 	}
+
 	out = append(out, kindCompound, byte(len(parts)))
 	for _, p := range parts {
 		out = binary.BigEndian.AppendUint16(out, uint16(len(p)))
@@ -138,13 +145,15 @@ func (g *guard) join(parts [][]byte) []byte {
 	return append(out, bytes.Join(parts, nil)...)
 }
 
-// part checks one message of a packet.
-func (g *guard) part(source identity.NodeID, b []byte) ([]byte, error) {
+// checkMessage checks and re-encodes one message of a packet.
+func (g *guard) checkMessage(source identity.NodeID, b []byte) ([]byte, error) {
 	kind := b[0]
 	if kind == kindUser {
-		// The library hands this to us; say on the way who sent it.
+		// memberlist passes this message to our delegate without its sender, so prefix the sender's
+		// ID.
 		return append(append([]byte{kindUser}, source[:]...), b[1:]...), nil
 	}
+
 	r := bytes.NewReader(b[1:])
 	m, err := readMessage(r)
 	if err != nil {
@@ -153,46 +162,48 @@ func (g *guard) part(source identity.NodeID, b []byte) ([]byte, error) {
 	if r.Len() > 0 {
 		return nil, fmt.Errorf("%d bytes too many: %w", r.Len(), errMalformed)
 	}
+
 	var p packer
 	switch kind {
 	case kindPing:
-		return g.ping(source, m)
+		return g.checkPing(source, m)
 	case kindIndirectPing:
-		return g.indirectPing(source, m)
+		return g.checkIndirectPing(source, m)
 	case kindAck:
-		p.begin(kindAck, 2)
-		p.number("SeqNo", uint64(m.seq))
-		p.text("Payload", nil)
+		p.beginMessage(kindAck, 2)
+		p.putNumber("SeqNo", uint64(m.seq))
+		p.putText("Payload", nil)
 	case kindNack:
-		p.begin(kindNack, 1)
-		p.number("SeqNo", uint64(m.seq))
+		p.beginMessage(kindNack, 1)
+		p.putNumber("SeqNo", uint64(m.seq))
 	case kindAlive:
-		return g.alive(source, m)
+		return g.checkAlive(source, m)
 	case kindSuspect, kindDead:
-		return g.accusation(source, kind, m)
+		return g.checkAccusation(source, kind, m)
 	default:
 		return nil, fmt.Errorf("message of type %d: %w", kind, errMalformed)
 	}
 	return p, nil
 }
 
-// ping lets a peer ask whether we are here: for itself only, as the answer
-// goes to the name inside.
-func (g *guard) ping(source identity.NodeID, m message) ([]byte, error) {
+// checkPing accepts a ping only if it is addressed to this machine and names its real sender,
+// because the response goes to the node named in it.
+func (g *guard) checkPing(source identity.NodeID, m message) ([]byte, error) {
 	if m.node != g.peers.self.String() || m.sourceNode != source.String() {
 		return nil, errForged
 	}
+
 	var p packer
-	p.begin(kindPing, 5)
-	p.number("SeqNo", uint64(m.seq))
-	p.text("Node", []byte(m.node))
-	p.text("SourceAddr", g.address(source))
-	p.number("SourcePort", uint64(g.port))
-	p.text("SourceNode", []byte(m.sourceNode))
+	p.beginMessage(kindPing, 5)
+	p.putNumber("SeqNo", uint64(m.seq))
+	p.putText("Node", []byte(m.node))
+	p.putText("SourceAddr", g.overlayIP(source))
+	p.putNumber("SourcePort", uint64(g.port))
+	p.putText("SourceNode", []byte(m.sourceNode))
 	return p, nil
 }
 
-func (g *guard) indirectPing(source identity.NodeID, m message) ([]byte, error) {
+func (g *guard) checkIndirectPing(source identity.NodeID, m message) ([]byte, error) {
 	if m.sourceNode != source.String() {
 		return nil, errForged
 	}
@@ -200,36 +211,39 @@ func (g *guard) indirectPing(source identity.NodeID, m message) ([]byte, error) 
 	if err != nil || target == g.peers.self || target == source {
 		return nil, errForged
 	}
+
 	if quiet, _ := g.peers.isQuiet(target); quiet || !g.peers.isPeer(target) {
-		// Not everybody may meet everybody, or probes them. Without the answer,
-		// the one who asks takes itself to be ill.
+		// We may not talk to the target, or do not probe it. Without a nack, the requester would
+		// consider itself unhealthy.
 		if m.nack {
 			g.nack(source, m.seq)
 		}
 		return nil, nil
 	}
+
 	var p packer
-	p.begin(kindIndirectPing, 8)
-	p.number("SeqNo", uint64(m.seq))
-	p.text("Target", g.address(target))
-	p.number("Port", uint64(g.port))
-	p.text("Node", []byte(m.node))
-	p.flag("Nack", m.nack)
-	p.text("SourceAddr", g.address(source))
-	p.number("SourcePort", uint64(g.port))
-	p.text("SourceNode", []byte(m.sourceNode))
+	p.beginMessage(kindIndirectPing, 8)
+	p.putNumber("SeqNo", uint64(m.seq))
+	p.putText("Target", g.overlayIP(target))
+	p.putNumber("Port", uint64(g.port))
+	p.putText("Node", []byte(m.node))
+	p.putFlag("Nack", m.nack)
+	p.putText("SourceAddr", g.overlayIP(source))
+	p.putNumber("SourcePort", uint64(g.port))
+	p.putText("SourceNode", []byte(m.sourceNode))
 	return p, nil
 }
 
-func (g *guard) alive(source identity.NodeID, m message) ([]byte, error) {
+func (g *guard) checkAlive(source identity.NodeID, m message) ([]byte, error) {
 	id, err := parseNode(m.node)
 	if err != nil {
 		return nil, err
 	}
-	if !goodVersions(m.versions) {
+	if !supportsVersions(m.versions) {
 		return nil, fmt.Errorf("protocol versions %v: %w", m.versions, errForged)
 	}
-	if err := g.peers.vouch(source, id, m.meta, m.incarnation); err != nil {
+
+	if err := g.peers.acceptAlive(source, id, m.meta, m.incarnation); err != nil {
 		return nil, err
 	}
 	return g.packAlive(id, m.incarnation, m.meta, m.versions), nil
@@ -237,17 +251,19 @@ func (g *guard) alive(source identity.NodeID, m message) ([]byte, error) {
 
 func (g *guard) packAlive(id identity.NodeID, incarnation uint32, meta, versions []byte) []byte {
 	var p packer
-	p.begin(kindAlive, 6)
-	p.number("Incarnation", uint64(incarnation))
-	p.text("Node", []byte(id.String()))
-	p.text("Addr", g.address(id))
-	p.number("Port", uint64(g.port))
-	p.text("Meta", meta)
-	p.text("Vsn", versions)
+	p.beginMessage(kindAlive, 6)
+	p.putNumber("Incarnation", uint64(incarnation))
+	p.putText("Node", []byte(id.String()))
+	p.putText("Addr", g.overlayIP(id))
+	p.putNumber("Port", uint64(g.port))
+	p.putText("Meta", meta)
+	p.putText("Vsn", versions)
 	return p
 }
 
-func (g *guard) accusation(source identity.NodeID, kind byte, m message) ([]byte, error) {
+// checkAccusation checks a claim that a member is suspect or dead. An unconfirmed claim of death is
+// downgraded to a suspicion.
+func (g *guard) checkAccusation(source identity.NodeID, kind byte, m message) ([]byte, error) {
 	id, err := parseNode(m.node)
 	if err != nil {
 		return nil, err
@@ -256,10 +272,11 @@ func (g *guard) accusation(source identity.NodeID, kind byte, m message) ([]byte
 	if err != nil {
 		return nil, err
 	}
-	if err := g.peers.accuse(id, from, m.incarnation, nil); err != nil {
+
+	if err := g.peers.acceptAccusation(id, from, m.incarnation, nil); err != nil {
 		return nil, err
 	}
-	if kind == kindDead && !g.peers.buried(source, id, m.incarnation) {
+	if kind == kindDead && !g.peers.confirmDeath(source, id, m.incarnation) {
 		kind = kindSuspect
 	}
 	return packAccusation(kind, m.incarnation, id, from), nil
@@ -267,41 +284,43 @@ func (g *guard) accusation(source identity.NodeID, kind byte, m message) ([]byte
 
 func packAccusation(kind byte, incarnation uint32, id, from identity.NodeID) []byte {
 	var p packer
-	p.begin(kind, 3)
-	p.number("Incarnation", uint64(incarnation))
-	p.text("Node", []byte(id.String()))
-	p.text("From", []byte(from.String()))
+	p.beginMessage(kind, 3)
+	p.putNumber("Incarnation", uint64(incarnation))
+	p.putText("Node", []byte(id.String()))
+	p.putText("From", []byte(from.String()))
 	return p
 }
 
-// sent reads a packet of our own for the kind of its first message, and for the number
-// of a ping.
-func (g *guard) sent(b []byte) (kind byte, seq uint32) {
-	b, err := g.unlabel(b)
+// peekOutgoing returns the kind of the first message in one of our own packets, and its sequence
+// number if it is a ping.
+func (g *guard) peekOutgoing(b []byte) (kind byte, seq uint32) {
+	b, err := g.stripLabel(b)
 	if err != nil {
 		return kindCompound, 0
 	}
 	if len(b) > 5 && b[0] == kindCRC {
 		b = b[5:]
 	}
-	parts, err := split(b)
+
+	parts, err := splitCompound(b)
 	if err != nil {
 		return kindCompound, 0
 	}
+
 	if kind = parts[0][0]; kind == kindPing {
-		m, _ := readMessage(bytes.NewReader(parts[0][1:])) // the library has written it
+		m, _ := readMessage(bytes.NewReader(parts[0][1:])) // memberlist has encoded it, so it is well formed
 		seq = m.seq
 	}
 	return kind, seq
 }
 
-func (g *guard) address(id identity.NodeID) []byte { return g.mesh.Address(id).AsSlice() }
+func (g *guard) overlayIP(id identity.NodeID) []byte { return g.mesh.Address(id).AsSlice() }
 
 func (g *guard) addrPort(id identity.NodeID) netip.AddrPort {
 	return netip.AddrPortFrom(g.mesh.Address(id), g.port)
 }
 
-// parseNode reads a member's name in the one form it has.
+// parseNode parses a member's name, which must be a node ID in canonical form.
 func parseNode(s string) (identity.NodeID, error) {
 	id, err := identity.ParseNodeID(s)
 	if err != nil || id.String() != s || id.IsZero() {
@@ -310,7 +329,14 @@ func parseNode(s string) (identity.NodeID, error) {
 	return id, nil
 }
 
-func goodVersions(v []byte) bool {
-	return len(v) == 6 && v[0] >= 1 && v[0] <= protocol && v[1] >= protocol && v[2] == protocol &&
-		v[3] <= states && v[4] >= states && v[5] == states
+// supportsVersions reports whether a member's version list is compatible with ours. The list has
+// the minimum, maximum and current version of the protocol, and then the same for the delegate.
+func supportsVersions(v []byte) bool {
+	if len(v) != 6 || v[0] < 1 {
+		return false
+	}
+
+	protocolOK := v[0] <= protocolVersion && v[1] >= protocolVersion && v[2] == protocolVersion
+	delegateOK := v[3] <= delegateVersion && v[4] >= delegateVersion && v[5] == delegateVersion
+	return protocolOK && delegateOK
 }

@@ -57,13 +57,13 @@ func versions() []byte { return []byte{1, 5, 2, 1, 1, 1} }
 
 func packAlive(id identity.NodeID, in identity.MeshID, incarnation uint32, meta, vsn []byte) []byte {
 	var p packer
-	p.begin(kindAlive, 6)
-	p.number("Incarnation", uint64(incarnation))
-	p.text("Node", []byte(id.String()))
-	p.text("Addr", in.Address(id).AsSlice())
-	p.number("Port", mesh.GossipPort)
-	p.text("Meta", meta)
-	p.text("Vsn", vsn)
+	p.beginMessage(kindAlive, 6)
+	p.putNumber("Incarnation", uint64(incarnation))
+	p.putText("Node", []byte(id.String()))
+	p.putText("Addr", in.Address(id).AsSlice())
+	p.putNumber("Port", mesh.GossipPort)
+	p.putText("Meta", meta)
+	p.putText("Vsn", vsn)
 	return p
 }
 
@@ -107,14 +107,14 @@ func (r *recorder) metaOf(f *fleet, id identity.NodeID) []byte {
 	defer r.mu.Unlock()
 	g := &guard{label: string(f.mesh[:])}
 	for _, b := range slices.Backward(r.seen) {
-		b, err := g.unlabel(b)
+		b, err := g.stripLabel(b)
 		if err != nil {
 			continue
 		}
 		if b[0] == kindCRC {
 			b = b[5:]
 		}
-		parts, _ := split(b)
+		parts, _ := splitCompound(b)
 		for _, p := range parts {
 			if p[0] != kindAlive {
 				continue
@@ -170,7 +170,7 @@ func TestForgedAlive(t *testing.T) {
 			t.Fatal("no meta was recorded")
 		}
 		before, _ := f.machines[0].sees(victim)
-		own := seal(f.keys[5], f.mesh, meta{Told: Told{Head: headOf(99)}, counter: math.MaxUint64, ceiling: math.MaxUint32})
+		own := signMeta(f.keys[5], f.mesh, meta{Told: Told{Head: headOf(99)}, counter: math.MaxUint64, ceiling: math.MaxUint32})
 		altered := bytes.Clone(genuine)
 		altered[60] ^= 1
 		poison := []byte{5, 5, 5, 1, 1, 1}
@@ -233,7 +233,7 @@ func TestForgedDeath(t *testing.T) {
 		for range 600 {
 			s := f.machines[1].pool.peers
 			s.mu.Lock()
-			incarnation := s.me.incarnation
+			incarnation := s.local.incarnation
 			s.mu.Unlock()
 			for to := range 9 {
 				evil.packet(to, packAccusation(kindDead, incarnation, victim, f.ids[9]))
@@ -255,25 +255,25 @@ func TestForgedList(t *testing.T) {
 		}
 		evil := f.attacker(7)
 		f.calm(30*time.Second, 7)
-		own := seal(f.keys[7], f.mesh, meta{counter: 1, ceiling: 1000})
+		own := signMeta(f.keys[7], f.mesh, meta{counter: 1, ceiling: 1000})
 		entry := func(id identity.NodeID, state uint64, incarnation uint32, raw []byte) []byte {
 			var p packer
-			p.fields(7)
-			p.text("Name", []byte(id.String()))
-			p.text("Addr", f.mesh.Address(id).AsSlice())
-			p.number("Port", mesh.GossipPort)
-			p.text("Meta", raw)
-			p.number("Incarnation", uint64(incarnation))
-			p.number("State", state)
-			p.text("Vsn", versions())
+			p.beginMap(7)
+			p.putText("Name", []byte(id.String()))
+			p.putText("Addr", f.mesh.Address(id).AsSlice())
+			p.putNumber("Port", mesh.GossipPort)
+			p.putText("Meta", raw)
+			p.putNumber("Incarnation", uint64(incarnation))
+			p.putNumber("State", state)
+			p.putText("Vsn", versions())
 			return p
 		}
 		list := func(entries ...[]byte) []byte {
 			var p packer
-			p.begin(kindPushPull, 3)
-			p.number("Nodes", uint64(len(entries)))
-			p.number("UserStateLen", 0)
-			p.flag("Join", true)
+			p.beginMessage(kindPushPull, 3)
+			p.putNumber("Nodes", uint64(len(entries)))
+			p.putNumber("UserStateLen", 0)
+			p.putFlag("Join", true)
 			return append(p, bytes.Join(entries, nil)...)
 		}
 		self := entry(f.ids[7], stateAlive, 1, own)
@@ -371,17 +371,17 @@ func TestReflection(t *testing.T) {
 		f.net.mu.Unlock()
 		for _, kind := range []byte{kindPing, kindIndirectPing} {
 			var p packer
-			p.begin(kind, 6)
-			p.number("SeqNo", 0x11223344)
+			p.beginMessage(kind, 6)
+			p.putNumber("SeqNo", 0x11223344)
 			node := f.ids[0]
 			if kind == kindIndirectPing {
 				node = f.ids[2]
 			}
-			p.text("Node", []byte(node.String()))
-			p.text("Target", to.AsSlice())
-			p.text("SourceAddr", to.AsSlice())
-			p.number("SourcePort", mesh.GossipPort)
-			p.text("SourceNode", []byte(f.ids[1].String()))
+			p.putText("Node", []byte(node.String()))
+			p.putText("Target", to.AsSlice())
+			p.putText("SourceAddr", to.AsSlice())
+			p.putNumber("SourcePort", mesh.GossipPort)
+			p.putText("SourceNode", []byte(f.ids[1].String()))
 			evil.packet(0, p)
 		}
 		time.Sleep(3 * time.Second)

@@ -12,76 +12,84 @@ import (
 )
 
 const (
-	// Leaves are told leavesAtOnce at a time, every leavesEvery.
-	leavesAtOnce = 16
-	leavesEvery  = 100 * time.Millisecond
-	// leafMost bounds what waits for one of them.
-	leafMost = 256
+	// Statements are sent to leavesPerRound leaves in each leafRoundInterval.
+	leavesPerRound    = 16
+	leafRoundInterval = 100 * time.Millisecond
+	// maxQueuedPerLeaf limits the statements that wait for one leaf.
+	maxQueuedPerLeaf = 256
 )
 
-// leafQueue holds statements for peers that are told one by one. Where policy
-// lets most machines meet a few only, chance does not reach them: each has it
-// from one of the few, or not at all.
+// leafQueue holds statements for leaves, which are peers that have few peers of their own. Random
+// gossip tends to miss a leaf, because only those few peers can reach it, so each leaf is sent
+// every statement directly.
 type leafQueue struct {
-	mu    sync.Mutex // guards the following
-	wait  map[identity.NodeID]map[subject][]byte
-	order []identity.NodeID
-	wake  chan struct{}
+	mu      sync.Mutex // guards the following
+	pending map[identity.NodeID]map[subject][]byte
+	order   []identity.NodeID
+	wake    chan struct{}
 }
 
+// add queues an encoded statement for each leaf in to. It replaces a queued statement on the same
+// subject.
 func (q *leafQueue) add(to []identity.NodeID, name subject, data []byte) {
 	if len(to) == 0 {
 		return
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.wait == nil {
-		q.wait = map[identity.NodeID]map[subject][]byte{}
+	if q.pending == nil {
+		q.pending = map[identity.NodeID]map[subject][]byte{}
 	}
+
 	for _, id := range to {
-		m := q.wait[id]
+		m := q.pending[id]
 		if m == nil {
 			m = map[subject][]byte{}
-			q.wait[id] = m
+			q.pending[id] = m
 			q.order = append(q.order, id)
 		}
-		if _, ok := m[name]; ok || len(m) < leafMost {
+		if _, ok := m[name]; ok || len(m) < maxQueuedPerLeaf {
 			m[name] = data
 		}
 	}
-	signal(q.wake)
+
+	trySignal(q.wake)
 }
 
-// next takes out what waits for the one whose turn it is.
-func (q *leafQueue) next() (to identity.NodeID, statements [][]byte, ok bool) {
+// popLeaf removes and returns the statements for the leaf that has waited longest.
+func (q *leafQueue) popLeaf() (to identity.NodeID, statements [][]byte, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.order) == 0 {
 		return to, nil, false
 	}
+
 	to = q.order[0]
 	q.order = q.order[1:]
-	for _, data := range q.wait[to] {
+	for _, data := range q.pending[to] {
 		statements = append(statements, data)
 	}
-	delete(q.wait, to)
+	delete(q.pending, to)
 	return to, statements, true
 }
 
-func (p *Pool) tellLeaves(ctx context.Context, list *memberlist.Memberlist) error {
+// sendToLeaves sends the queued statements to the leaves, until ctx ends.
+func (p *Pool) sendToLeaves(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-p.leaves.wake:
 		}
+
 		for n := 1; ; n++ {
-			to, statements, ok := p.leaves.next()
+			to, statements, ok := p.leaves.popLeaf()
 			if !ok {
 				break
 			}
-			p.send(list, to, statements)
-			if n%leavesAtOnce == 0 && !retry.Pause(ctx, leavesEvery) {
+			p.sendInPackets(list, to, statements)
+			if n%leavesPerRound == 0 && !retry.Pause(ctx, leafRoundInterval) {
 				return nil
 			}
 		}

@@ -10,22 +10,20 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of what a member says of itself.
-const (
-	// MaxMeta is memberlist's own limit, in bytes. Ours has 197 to 206.
-	MaxMeta = 512
-)
+// MaxMeta is memberlist's limit on a member's metadata, in bytes. Our metadata has 197 to 206
+// bytes.
+const MaxMeta = 512
 
 const (
 	metaFormat = 1
-	// metaDomain keeps the signature from being worth anything elsewhere.
-	metaDomain = "warren/gossip-meta/v1\n"
-	metaFixed  = 1 + ed25519.PublicKeySize + 8 + 4 + 2 + 8 + 32 + 8 + 4 + 16 + 2 + 8
+	// metaDomain is signed with the metadata, so that the signature is valid for no other purpose.
+	metaDomain    = "warren/gossip-meta/v1\n"
+	metaFixedSize = 1 + ed25519.PublicKeySize + 8 + 4 + 2 + 8 + 32 + 8 + 4 + 16 + 2 + 8
 )
 
 var errMeta = errors.New("meta not acceptable")
 
-// Roles are what a member's record makes it, as bits.
+// Roles is a bit set of the roles in a member's record.
 type Roles uint16
 
 // The roles of the trust log.
@@ -43,8 +41,8 @@ type Head struct {
 	Entries uint64
 }
 
-// Told is what a member says of itself: true or not, it is only a reason to
-// ask.
+// Told is the metadata that a member announces about itself. It may be untrue, and serves only as a
+// hint that there is something to fetch from the member.
 type Told struct {
 	Roles Roles
 	Head  Head
@@ -54,24 +52,23 @@ type Told struct {
 	// digest of them.
 	Revoked     uint32
 	Revocations [16]byte
-	// Peers is how many members it may meet, and Facts a digest of the key and
-	// endpoint statements it held, when it spoke; both may be minutes old.
+	// Peers is how many peers the member had, and Facts a digest of its key and endpoint
+	// statements, at the time of the announcement. Both may be minutes old.
 	Peers uint16
 	Facts [8]byte
-	// Changes counts the changes of members' records that it holds. Versions
-	// that knew of none say none.
+	// Changes counts the changes to members' records that the member holds. It is zero for warren
+	// versions without such changes.
 	Changes uint64
-	// SinceSites is how many of them versions without sites cannot read. They travel
-	// in a field of their own, or those versions would keep asking for them.
+	// SinceSites is how many of those changes a version without sites cannot read. They are counted
+	// in a separate field on the wire, or those versions would keep asking for them.
 	SinceSites uint64
 	// Power is zero for versions that do not announce sleep.
 	Power Power
 }
 
-// meta is Told as it travels: signed by the member, so that nobody else says
-// it, with a counter, so that it is not said again later, and with the highest
-// incarnation it is good for, so that nobody can push memberlist's numbers for
-// the member to where its own word is not heard any more.
+// meta is the wire form of Told. The member signs it, so that nobody can forge it. counter prevents
+// replays. ceiling is the highest memberlist incarnation number for which it is valid, so that
+// nobody can raise the member's incarnation until its own messages are ignored. The layout is:
 //
 //	format key counter ceiling roles entries head policy revoked
 //	revocations peers facts [changes [since-sites [power [later fields]]]] signature
@@ -82,9 +79,9 @@ type meta struct {
 	ceiling uint32
 }
 
-// seal encodes and signs m.
-func seal(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
-	b := make([]byte, 0, metaFixed+17+ed25519.SignatureSize)
+// signMeta encodes and signs m.
+func signMeta(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
+	b := make([]byte, 0, metaFixedSize+17+ed25519.SignatureSize)
 	b = append(b, metaFormat)
 	b = append(b, key.Public()...)
 	b = binary.BigEndian.AppendUint64(b, m.counter)
@@ -97,6 +94,7 @@ func seal(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
 	b = append(b, m.Revocations[:]...)
 	b = binary.BigEndian.AppendUint16(b, m.Peers)
 	b = append(b, m.Facts[:]...)
+
 	b = binary.BigEndian.AppendUint64(b, m.Changes-m.SinceSites)
 	if m.SinceSites > 0 || m.Power != 0 {
 		b = binary.BigEndian.AppendUint64(b, m.SinceSites)
@@ -104,42 +102,46 @@ func seal(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
 	if m.Power != 0 {
 		b = append(b, byte(m.Power))
 	}
-	return append(b, ed25519.Sign(key.Signer(), signedMeta(mesh, b))...)
+
+	return append(b, ed25519.Sign(key.Signer(), metaSigningInput(mesh, b))...)
 }
 
-func signedMeta(mesh identity.MeshID, body []byte) []byte {
+func metaSigningInput(mesh identity.MeshID, body []byte) []byte {
 	return bytes.Join([][]byte{[]byte(metaDomain), mesh[:], body}, nil)
 }
 
-// openMeta decodes b and checks that the node it speaks of signed it for mesh.
-// What a later version appends is passed over.
+// openMeta decodes b, and verifies that the node that it describes has signed it for mesh. Fields
+// that a later version appends are ignored.
 func openMeta(mesh identity.MeshID, b []byte) (meta, error) {
 	m, key, err := decodeMeta(b)
 	if err != nil {
 		return meta{}, err
 	}
+
 	body := b[:len(b)-ed25519.SignatureSize]
 	signature := b[len(b)-ed25519.SignatureSize:]
-	if !ed25519.Verify(key, signedMeta(mesh, body), signature) {
+	if !ed25519.Verify(key, metaSigningInput(mesh, body), signature) {
 		return meta{}, fmt.Errorf("bad signature: %w", errMeta)
 	}
 	return m, nil
 }
 
-// decodeMeta reads b and believes nothing of it.
+// decodeMeta decodes b without verifying its signature.
 func decodeMeta(b []byte) (meta, ed25519.PublicKey, error) {
-	if len(b) > MaxMeta || len(b) < metaFixed+ed25519.SignatureSize {
+	if len(b) > MaxMeta || len(b) < metaFixedSize+ed25519.SignatureSize {
 		return meta{}, nil, fmt.Errorf("%d bytes: %w", len(b), errMeta)
 	}
 	if b[0] != metaFormat {
 		return meta{}, nil, fmt.Errorf("format %d: %w", b[0], errMeta)
 	}
-	at := b[1:]
+
+	rest := b[1:]
 	next := func(n int) []byte {
-		out := at[:n]
-		at = at[n:]
+		out := rest[:n]
+		rest = rest[n:]
 		return out
 	}
+
 	var m meta
 	key := ed25519.PublicKey(bytes.Clone(next(ed25519.PublicKeySize)))
 	m.node = identity.NodeIDOf(key)
@@ -153,13 +155,14 @@ func decodeMeta(b []byte) (meta, ed25519.PublicKey, error) {
 	copy(m.Revocations[:], next(16))
 	m.Peers = binary.BigEndian.Uint16(next(2))
 	copy(m.Facts[:], next(8))
-	if len(at) >= 8+ed25519.SignatureSize {
+
+	if len(rest) >= 8+ed25519.SignatureSize {
 		m.Changes = binary.BigEndian.Uint64(next(8))
 	}
-	if len(at) >= 8+ed25519.SignatureSize {
+	if len(rest) >= 8+ed25519.SignatureSize {
 		m.SinceSites = binary.BigEndian.Uint64(next(8))
 		m.Changes += m.SinceSites
-		if len(at) > ed25519.SignatureSize {
+		if len(rest) > ed25519.SignatureSize {
 			m.Power = Power(next(1)[0])
 		}
 	}

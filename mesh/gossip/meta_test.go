@@ -11,12 +11,12 @@ import (
 func TestMetaOfEarlierVersions(t *testing.T) {
 	var mesh identity.MeshID
 	k := testKey(1, 1)
-	ours := seal(k, mesh, meta{Told: Told{Head: headOf(3), Facts: [8]byte{9}, Changes: 5}, counter: 7})
+	ours := signMeta(k, mesh, meta{Told: Told{Head: headOf(3), Facts: [8]byte{9}, Changes: 5}, counter: 7})
 	if m, err := openMeta(mesh, ours); err != nil || m.Changes != 5 || m.Facts != [8]byte{9} {
 		t.Errorf("ours is %+v, %v", m, err)
 	}
-	theirs := append([]byte(nil), ours[:metaFixed]...)
-	theirs = append(theirs, ed25519.Sign(k.Signer(), signedMeta(mesh, theirs))...)
+	theirs := append([]byte(nil), ours[:metaFixedSize]...)
+	theirs = append(theirs, ed25519.Sign(k.Signer(), metaSigningInput(mesh, theirs))...)
 	if m, err := openMeta(mesh, theirs); err != nil || m.Changes != 0 || m.Facts != [8]byte{9} {
 		t.Errorf("an earlier version's is %+v, %v", m, err)
 	}
@@ -25,7 +25,7 @@ func TestMetaOfEarlierVersions(t *testing.T) {
 func TestMetaHidesChangesFromVersionsWithoutSites(t *testing.T) {
 	var mesh identity.MeshID
 	k := testKey(1, 1)
-	ours := seal(k, mesh, meta{Told: Told{Changes: 5, SinceSites: 3}})
+	ours := signMeta(k, mesh, meta{Told: Told{Changes: 5, SinceSites: 3}})
 	if m, err := openMeta(mesh, ours); err != nil || m.Changes != 5 {
 		t.Errorf("this version reads %d changes, %v", m.Changes, err)
 	}

@@ -2,9 +2,6 @@ package gossip
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
-	"math"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -17,119 +14,112 @@ import (
 	"warren/mesh/identity"
 )
 
-// What one peer may ask of us. An honest one of a pool of two needs a tenth.
+// These are the limits for each peer. An honest peer in a pool of two needs a tenth of them.
 const (
-	packetRate  = 100 // a second
-	packetBurst = 300
-	streamRate  = 10 // a second
-	streamBurst = 30
-	streamsEach = 4 // at a time
+	packetRate        = 100 // a second
+	packetBurst       = 300
+	streamRate        = 10 // a second
+	streamBurst       = 30
+	maxStreamsPerPeer = 4 // at a time
 	// These count statements that have to be verified. A burst fills half of their queue.
 	factRate, factBurst             = 200, 1024
 	revocationRate, revocationBurst = 50, 128
 )
 
-// fewPeers is how many members are told one by one.
+// fewPeers is the number of peers up to which a member counts as a leaf; see leafPeers.
 const fewPeers = 16
 
-// greetAgain lies between two attempts to meet a peer because it was heard.
-const greetAgain = 5 * time.Second
+// heardJoinInterval is the least time between two attempts to join an offline peer that sends us
+// packets.
+const heardJoinInterval = 5 * time.Second
 
-// headroom is how many incarnations one meta is good for. Each refuted lie
-// costs one; near the end the member signs a new meta.
-const (
-	headroom = 256
-	nearEnd  = 32
-)
-
-var (
-	errStranger = errors.New("not a member of this pool")
-	errForged   = errors.New("not said by the one it speaks of")
-	errReplayed = errors.New("older than what is known")
-	errSuperior = errors.New("incarnation beyond what the member signed")
-)
-
-// peerTable is what is known of this pool: whom the plan lets us meet, what they said
-// of themselves, and who is up.
+// peerTable is the state of the gossip pool: the configured peers, the signed metadata (Told) that
+// each has announced, and which of them are online.
 type peerTable struct {
-	self   identity.NodeID
-	mesh   identity.MeshID
-	member func(identity.NodeID) bool
-	// urgent asks for a new meta of our own; notice takes an event; expel wants
-	// a member out of the library's list. None of them may block.
-	// heard gets a peer that speaks although it is not listed.
-	urgent func()
-	notice func(Event)
-	expel  func(identity.NodeID, uint32)
-	heard  func(identity.NodeID)
-	// stranded is Config.Stranded, and remind is Pool.remind.
-	stranded, remind func(identity.NodeID, []byte)
+	self     identity.NodeID
+	mesh     identity.MeshID
+	isMember func(identity.NodeID) bool
 
-	mu      sync.Mutex // guards the following; never held while calling out
-	peers   map[identity.NodeID]*peer
-	byAddr  map[netip.Addr]identity.NodeID
-	gone    map[identity.NodeID]uint32 // incarnation of those put out
-	me      own
-	changed chan struct{}
-	patient bool // State.Stranded
+	// None of the following callbacks may block.
+
+	// requestRenewal asks for this machine's metadata to be signed again at once.
+	requestRenewal func()
+	onEvent        func(Event)
+	// expel removes a member, with the given incarnation, from memberlist.
+	expel func(identity.NodeID, uint32)
+	// onOfflineHeard is called when a peer that is listed as offline sends a packet.
+	onOfflineHeard func(identity.NodeID)
+	// onStranded receives the new metadata of a peer that reaches no controller. sendNewestMeta
+	// sends such a peer its own newest metadata when its counter has fallen behind.
+	onStranded, sendNewestMeta func(identity.NodeID, []byte)
+
+	mu           sync.Mutex // guards the following; never held while calling out
+	peers        map[identity.NodeID]*peer
+	byAddr       map[netip.Addr]identity.NodeID
+	removed      map[identity.NodeID]uint32 // the last incarnation of each removed peer
+	local        localMeta
+	changed      chan struct{}
+	graceEnabled bool // set while this machine reaches no controller; see gracePeriod
 }
 
-// own is this machine as the others may see it.
-type own struct {
+// localMeta is the metadata that this machine has announced.
+type localMeta struct {
 	raw         []byte
-	told        Told
-	counter     uint64 // the highest used, by earlier runs too as far as known
-	spoken      uint64 // the one in raw
-	ceiling     uint32
-	incarnation uint32 // no lower than the library's
-	again       bool   // raw is not heard: an earlier run had a higher counter
+	content     Told
+	counter     uint64 // the highest used, including by earlier runs as far as known
+	rawCounter  uint64 // the counter in raw
+	ceiling     uint32 // the highest incarnation for which raw is valid
+	incarnation uint32 // no lower than memberlist's
+	superseded  bool   // peers ignore raw, because an earlier run had a higher counter
 }
 
 type peer struct {
 	Member
-	raw         []byte // the meta the Told of Member came from; nil before
-	counter     uint64
-	ceiling     uint32
-	incarnation uint32 // the highest let through
-	packets     *rate.Limiter
-	streams     *rate.Limiter
-	facts       *rate.Limiter
-	revocations *rate.Limiter
-	open        int             // streams
-	greeted     time.Time       // when it was last to be met because it was heard
-	announced   time.Time       // when it last began or ceased to say Rebooting
-	powered     time.Time       // when it last began or ceased to say Suspending, if that was heard live
-	buriedBy    identity.NodeID // who said first that it is dead, in
-	buriedAs    uint32          // this incarnation
-	newest      statedHead      // of its meta with the highest counter
-	quiet       bool            // as in State
-	spoke       time.Time       // when a packet last came from it
-	upSince     time.Time       // Since from before memberlist declared the peer dead
-	graceEnds   time.Time       // until then the peer is still shown as online
-	dials       int             // streams that may be opened to it although it is quiet
+	raw              []byte // the signed metadata that Member.Told came from; nil before the first
+	counter          uint64
+	ceiling          uint32
+	incarnation      uint32 // the highest accepted
+	packets          *rate.Limiter
+	streams          *rate.Limiter
+	facts            *rate.Limiter
+	revocations      *rate.Limiter
+	openStreams      int
+	joinPromptedAt   time.Time       // when a packet from it last prompted a join
+	rebootFlagAt     time.Time       // when its Rebooting flag last changed
+	suspendFlagAt    time.Time       // when its Suspending flag last changed, if it was online then
+	deathClaimedBy   identity.NodeID // the first peer to claim that it is dead
+	deathIncarnation uint32          // the incarnation in that claim
+	newest           statedHead      // its metadata with the highest counter
+	quiet            bool            // the controllers report its presence, so it is not probed
+	lastPacketAt     time.Time       // when a packet last came from it
+	upSince          time.Time       // Since from before memberlist declared the peer dead
+	graceEnds        time.Time       // until then the peer is still shown as online
+	allowedDials     int             // streams that may be opened to it although it is quiet
 }
 
-// statedHead is a meta with its counter, and the head that it names.
+// statedHead is signed metadata, with its counter and the head of the trust log that it announces.
 type statedHead struct {
 	counter uint64
 	head    Head
 	raw     []byte
 }
 
-func newPeerTable(self identity.NodeID, mesh identity.MeshID, member func(identity.NodeID) bool) *peerTable {
+func newPeerTable(self identity.NodeID, mesh identity.MeshID, isMember func(identity.NodeID) bool) *peerTable {
 	return &peerTable{
-		self: self, mesh: mesh, member: member,
-		peers: map[identity.NodeID]*peer{}, gone: map[identity.NodeID]uint32{}, changed: make(chan struct{}),
+		self: self, mesh: mesh, isMember: isMember,
+		peers: map[identity.NodeID]*peer{}, removed: map[identity.NodeID]uint32{}, changed: make(chan struct{}),
 	}
 }
 
-// apply makes ids the peers. It reports whether there are more of them to meet.
-func (t *peerTable) apply(ids []identity.NodeID, quiet ...identity.NodeID) (added bool) {
+// setPeers replaces the peers with ids, and expels the removed peers from memberlist. It reports
+// whether there is a peer to join, because it is new or no longer quiet.
+func (t *peerTable) setPeers(ids []identity.NodeID, quiet ...identity.NodeID) (added bool) {
 	type expelled struct {
 		id          identity.NodeID
 		incarnation uint32
 	}
-	var out []expelled
+	var toExpel []expelled
+
 	t.mu.Lock()
 	next := make(map[identity.NodeID]*peer, len(ids))
 	byAddr := make(map[netip.Addr]identity.NodeID, len(ids))
@@ -137,6 +127,7 @@ func (t *peerTable) apply(ids []identity.NodeID, quiet ...identity.NodeID) (adde
 		if id == t.self {
 			continue
 		}
+
 		p := t.peers[id]
 		if p == nil {
 			p = &peer{
@@ -147,82 +138,93 @@ func (t *peerTable) apply(ids []identity.NodeID, quiet ...identity.NodeID) (adde
 				revocations: rate.NewLimiter(revocationRate, revocationBurst),
 			}
 			added = true
-			delete(t.gone, id)
+			delete(t.removed, id)
 		}
+
 		isQuiet := mesh.Among(quiet, id)
-		added = added || p.quiet && !isQuiet
-		next[id], p.quiet = p, isQuiet
+		if p.quiet && !isQuiet {
+			added = true
+		}
+		p.quiet = isQuiet
+		next[id] = p
 		byAddr[t.mesh.Address(id)] = id
 	}
+
 	for id, p := range t.peers {
 		if next[id] == nil && p.raw != nil {
-			t.gone[id] = p.incarnation
-			out = append(out, expelled{id, p.incarnation})
+			t.removed[id] = p.incarnation
+			toExpel = append(toExpel, expelled{id, p.incarnation})
 		}
 	}
+
 	if added || len(next) != len(t.peers) {
-		t.wake()
+		t.notifyWatchers()
 	}
 	t.peers = next
 	t.byAddr = byAddr
 	t.mu.Unlock()
-	for _, e := range out {
+
+	for _, e := range toExpel {
 		t.expel(e.id, e.incarnation)
 	}
 	return added
 }
 
-func (t *peerTable) wake() {
+func (t *peerTable) notifyWatchers() {
 	close(t.changed)
 	t.changed = make(chan struct{})
 }
 
-func (t *peerTable) watch() <-chan struct{} {
+func (t *peerTable) watchChanges() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.changed
 }
 
-// admits tells whether a packet of a peer may be looked at.
-func (t *peerTable) admits(id identity.NodeID, now time.Time) (isPeer, ok bool) {
+// admitPacket reports whether id is a peer, and whether its rate limit allows another packet.
+func (t *peerTable) admitPacket(id identity.NodeID, now time.Time) (isPeer, ok bool) {
 	t.mu.Lock()
 	p := t.peers[id]
 	isPeer = p != nil
 	ok = isPeer && p.packets.AllowN(now, 1)
 	if ok {
-		p.spoke = now
+		p.lastPacketAt = now
 	}
-	unlisted := ok && !p.Online && now.Sub(p.greeted) > greetAgain
-	if unlisted {
-		p.greeted = now
+
+	shouldJoin := ok && !p.Online && now.Sub(p.joinPromptedAt) > heardJoinInterval
+	if shouldJoin {
+		p.joinPromptedAt = now
 	}
 	t.mu.Unlock()
-	if unlisted {
-		t.heard(id)
+
+	if shouldJoin {
+		t.onOfflineHeard(id)
 	}
 	return isPeer, ok
 }
 
+// openStream reports whether id is a peer, and whether its limits allow another stream. If so, the
+// caller must call closeStream later.
 func (t *peerTable) openStream(id identity.NodeID) (isPeer, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[id]
-	if p == nil || p.open >= streamsEach || !p.streams.Allow() {
+	if p == nil || p.openStreams >= maxStreamsPerPeer || !p.streams.Allow() {
 		return p != nil, false
 	}
-	p.open++
+	p.openStreams++
 	return true, true
 }
 
 func (t *peerTable) closeStream(id identity.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if p := t.peers[id]; p != nil && p.open > 0 {
-		p.open--
+	if p := t.peers[id]; p != nil && p.openStreams > 0 {
+		p.openStreams--
 	}
 }
 
-// peerAt names the peer that has an overlay address.
+// peerAt returns the peer that has an overlay address.
 func (t *peerTable) peerAt(a netip.Addr) (identity.NodeID, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -236,270 +238,27 @@ func (t *peerTable) isPeer(id identity.NodeID) bool {
 	return t.peers[id] != nil
 }
 
-// vouch checks that id may be said to be alive with meta raw and incarnation,
-// as source says. Peers may speak of each other; the words must be the
-// subject's own.
-func (t *peerTable) vouch(source, id identity.NodeID, raw []byte, incarnation uint32) error {
-	if id == t.self {
-		return t.vouchSelf(raw, incarnation)
-	}
-	if !t.member(id) {
-		return errStranger
-	}
-	t.mu.Lock()
-	p := t.peers[id]
-	known := p != nil && bytes.Equal(p.raw, raw)
-	var held meta
-	if known {
-		held = meta{counter: p.counter, ceiling: p.ceiling}
-	}
-	t.mu.Unlock()
-	switch {
-	case p == nil:
-		return errStranger
-	case !known:
-		var err error
-		if held, err = openMeta(t.mesh, raw); err != nil {
-			return errors.Join(errForged, err)
-		}
-		if held.node != id {
-			return fmt.Errorf("%w: meta of %s", errForged, held.node.Short())
-		}
-	}
-	if incarnation > held.ceiling || incarnation == math.MaxUint32 {
-		return errSuperior
-	}
-	return t.take(source, id, raw, held, incarnation, known)
-}
-
-// take keeps a meta that proved genuine unless a newer one is known. From the
-// member itself even an older one counts: its clock may have been set back,
-// and no third party can send from its address.
-func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarnation uint32, known bool) error {
+// setOnline records that a member has come online or gone offline.
+func (t *peerTable) setOnline(id identity.NodeID, online bool, now time.Time) {
 	t.mu.Lock()
 	p := t.peers[id]
 	if p == nil {
+		incarnation, gone := t.removed[id]
 		t.mu.Unlock()
-		return errStranger
-	}
-	if m.counter < p.counter && (source != id || time.Since(p.announced) < announcementHold) {
-		t.mu.Unlock()
-		return errReplayed
-	}
-	p.incarnation = max(p.incarnation, incarnation)
-	if known {
-		t.mu.Unlock()
-		return nil
-	}
-	// A message that comes late names an older head, and that is no reason for alarm.
-	was := p.Told
-	before := p.newest
-	newer := m.counter > p.newest.counter
-	p.raw = bytes.Clone(raw)
-	if newer {
-		p.newest = statedHead{m.counter, m.Head, p.raw}
-	}
-	stranded := p.quiet && m.Power&Stranded != 0
-	p.Told = m.Told
-	p.counter = m.counter
-	p.ceiling = m.ceiling
-	if (was.Power^m.Power)&Rebooting != 0 {
-		p.announced = time.Now()
-	}
-	if (was.Power^m.Power)&Suspending != 0 {
-		p.powered = time.Time{}
-		if p.Online {
-			p.powered = time.Now()
-		}
-	}
-	if was != p.Told {
-		t.wake()
-	}
-	t.mu.Unlock()
-	if newer && m.Head.Entries < before.head.Entries {
-		t.notice(Event{Kind: HeadBackwards, Node: id, Was: before.head, Now: m.Head})
-	}
-	if stranded && newer {
-		t.stranded(id, bytes.Clone(raw))
-	} else if stranded && source == id {
-		t.remind(id, before.raw)
-	}
-	return nil
-}
-
-// vouchSelf judges what others say of this machine. Words of an earlier run
-// are genuine too; the library answers them with a higher incarnation.
-func (t *peerTable) vouchSelf(raw []byte, incarnation uint32) error {
-	t.mu.Lock()
-	same := bytes.Equal(raw, t.me.raw)
-	t.mu.Unlock()
-	var earlier meta
-	if !same {
-		var err error
-		if earlier, err = openMeta(t.mesh, raw); err != nil {
-			return errors.Join(errForged, err)
-		}
-		if earlier.node != t.self {
-			return errForged
-		}
-	}
-	t.mu.Lock()
-	ceiling := t.me.ceiling
-	if !same {
-		ceiling = earlier.ceiling
-		// Our clock was set back since: the next meta must count on from here.
-		t.me.counter = max(t.me.counter, earlier.counter)
-	}
-	if incarnation > ceiling || incarnation == math.MaxUint32 {
-		t.mu.Unlock()
-		return errSuperior
-	}
-	if !same && earlier.counter >= t.me.spoken {
-		t.me.again = true
-	}
-	again := t.refuted(incarnation)
-	t.mu.Unlock()
-	if again {
-		t.urgent()
-	}
-	return nil
-}
-
-// refuted follows the library, which answers an accusation of its own
-// incarnation or above with the one after it. It tells whether a new meta is
-// due.
-func (t *peerTable) refuted(incarnation uint32) bool {
-	if incarnation >= t.me.incarnation {
-		t.me.incarnation = incarnation + 1
-	}
-	return t.due()
-}
-
-// due tells whether this machine has to speak again, whatever it says.
-func (t *peerTable) due() bool { return t.me.again || t.me.incarnation+nearEnd > t.me.ceiling }
-
-// accuse checks that id may be said to be suspect, dead or gone by from, as
-// source says. In a push/pull the accusation carries the subject's meta, else
-// raw is nil.
-func (t *peerTable) accuse(id, from identity.NodeID, incarnation uint32, raw []byte) error {
-	if from != t.self && !t.member(from) {
-		return errStranger
-	}
-	if id == t.self {
-		if raw != nil {
-			return t.vouchSelf(raw, incarnation)
-		}
-		return t.accuseSelf(incarnation)
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p := t.peers[id]
-	if p == nil || p.raw == nil {
-		return errStranger
-	}
-	if incarnation > max(p.ceiling, p.incarnation) || incarnation == math.MaxUint32 {
-		return errSuperior
-	}
-	p.incarnation = max(p.incarnation, incarnation)
-	return nil
-}
-
-// buried tells whether id may be taken for dead or gone at once, for source
-// says so: if it speaks of itself, or a second one says the same. Who is really
-// dead is said to be so by many within a second; what one alone says is a
-// suspicion, which the living refute in time.
-func (t *peerTable) buried(source, id identity.NodeID, incarnation uint32) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p := t.peers[id]
-	if source == id || p == nil {
-		return true
-	}
-	if p.buriedAs == incarnation && !p.buriedBy.IsZero() && p.buriedBy != source {
-		return true
-	}
-	p.buriedBy = source
-	p.buriedAs = incarnation
-	return false
-}
-
-func (t *peerTable) accuseSelf(incarnation uint32) error {
-	t.mu.Lock()
-	if incarnation > t.me.ceiling {
-		t.mu.Unlock()
-		return errSuperior
-	}
-	again := t.refuted(incarnation)
-	t.mu.Unlock()
-	if again {
-		t.urgent()
-	}
-	return nil
-}
-
-// vouched is the last look, when the library is about to list a member.
-func (t *peerTable) vouched(id identity.NodeID, raw []byte) error {
-	if id == t.self {
-		return nil
-	}
-	if !t.member(id) {
-		return errStranger
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p := t.peers[id]
-	if p == nil {
-		return errStranger
-	}
-	if !bytes.Equal(p.raw, raw) {
-		return errReplayed
-	}
-	return nil
-}
-
-// renew makes the next meta of this machine. The library takes the next
-// incarnation with each.
-func (t *peerTable) renew(key identity.NodeKey, told Told, now time.Time) []byte {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.me.told = told
-	t.me.counter = max(t.me.counter+1, uint64(max(now.UnixMilli(), 0)))
-	t.me.spoken = t.me.counter
-	t.me.again = false
-	t.me.incarnation++
-	t.me.ceiling = min(t.me.incarnation, math.MaxUint32-2*headroom) + headroom
-	t.me.raw = seal(key, t.mesh, meta{Told: told, counter: t.me.counter, ceiling: t.me.ceiling})
-	return t.me.raw
-}
-
-// spoken is what this machine said of itself last, and whether it should say
-// it anew whatever it is.
-func (t *peerTable) spoken() (told Told, again bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.me.told, t.due()
-}
-
-// mark notes who came and who went.
-func (t *peerTable) mark(id identity.NodeID, online bool, now time.Time) {
-	t.mu.Lock()
-	p := t.peers[id]
-	if p == nil {
-		incarnation, gone := t.gone[id]
-		t.mu.Unlock()
-		if gone && online { // it slipped in while it was put out
+		if gone && online { // memberlist listed it again while it was being expelled
 			t.expel(id, incarnation)
 		}
 		return
 	}
+
 	defer t.mu.Unlock()
 	if p.Online != online {
-		t.turn(p, now)
+		t.toggleOnline(p, now)
 	}
 }
 
-// all lists the peers in no order.
-func (t *peerTable) all() []Member {
+// listMembers returns the peers in no particular order.
+func (t *peerTable) listMembers() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make([]Member, 0, len(t.peers))
@@ -509,19 +268,20 @@ func (t *peerTable) all() []Member {
 	return out
 }
 
-// picture lists the peers by id.
-func (t *peerTable) picture() []Member {
+// displayedMembers returns the peers as users see them, sorted by ID.
+func (t *peerTable) displayedMembers() []Member {
 	t.mu.Lock()
 	out := make([]Member, 0, len(t.peers))
 	for _, p := range t.peers {
-		out = append(out, p.shown())
+		out = append(out, p.displayedStatus())
 	}
 	t.mu.Unlock()
+
 	slices.SortFunc(out, func(a, b Member) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 	return out
 }
 
-func (t *peerTable) one(id identity.NodeID) (Member, bool) {
+func (t *peerTable) findMember(id identity.NodeID) (Member, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p := t.peers[id]; p != nil {
@@ -530,23 +290,25 @@ func (t *peerTable) one(id identity.NodeID) (Member, bool) {
 	return Member{}, false
 }
 
-// leaves are the peers online that have few peers themselves, so that they may
-// not hear from others what we say to some.
-func (t *peerTable) leaves() []identity.NodeID {
-	return t.online(func(peers, ours int) bool { return peers <= fewPeers || peers < ours/4 })
+// leafPeers returns the online peers that have few peers themselves, so that random gossip may miss
+// them.
+func (t *peerTable) leafPeers() []identity.NodeID {
+	return t.filterOnline(func(peers, ours int) bool { return peers <= fewPeers || peers < ours/4 })
 }
 
-// lesser are the peers online that have clearly fewer peers than we.
-func (t *peerTable) lesser() []identity.NodeID {
-	return t.online(func(peers, ours int) bool { return peers < ours*3/4 })
+// lessConnectedPeers returns the online peers that have clearly fewer peers than this machine.
+func (t *peerTable) lessConnectedPeers() []identity.NodeID {
+	return t.filterOnline(func(peers, ours int) bool { return peers < ours*3/4 })
 }
 
-func (t *peerTable) online(want func(peers, ours int) bool) []identity.NodeID {
+// filterOnline returns the online peers whose number of peers satisfies want. It skips silent
+// peers, which are quiet and have sent nothing recently.
+func (t *peerTable) filterOnline(want func(peers, ours int) bool) []identity.NodeID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []identity.NodeID
 	for id, p := range t.peers {
-		if p.Online && !p.silent() && want(int(p.Peers), len(t.peers)) {
+		if p.Online && !p.isSilent() && want(int(p.Peers), len(t.peers)) {
 			out = append(out, id)
 		}
 	}
@@ -560,17 +322,18 @@ func (t *peerTable) isOnline(id identity.NodeID) bool {
 	return p != nil && p.Online
 }
 
-// pick chooses up to n peers at random, of those that are online or of those
-// that are not, but no silent one. n below zero is all.
-func (t *peerTable) pick(n int, online bool) []identity.NodeID {
+// pickRandom returns up to n random peers with the given online state, skipping silent peers. A
+// negative n returns all of them.
+func (t *peerTable) pickRandom(n int, online bool) []identity.NodeID {
 	t.mu.Lock()
 	var out []identity.NodeID
 	for id, p := range t.peers {
-		if p.Online == online && !p.silent() {
+		if p.Online == online && !p.isSilent() {
 			out = append(out, id)
 		}
 	}
 	t.mu.Unlock()
+
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
 	if n >= 0 && len(out) > n {
 		out = out[:n]
@@ -578,12 +341,12 @@ func (t *peerTable) pick(n int, online bool) []identity.NodeID {
 	return out
 }
 
-// count tells how many peers are online, and how many there are, without the silent.
-func (t *peerTable) count() (online, all int) {
+// countPeers returns the number of online peers and of all peers, not counting silent peers.
+func (t *peerTable) countPeers() (online, all int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
-		if p.silent() {
+		if p.isSilent() {
 			continue
 		}
 		all++

@@ -18,164 +18,171 @@ import (
 	"warren/mesh/identity"
 )
 
-// leaveWait is how long the others are given to hear that we go.
-const leaveWait = 2 * time.Second
+// leaveTimeout is how long Run waits for the announcement of its departure to go out.
+const leaveTimeout = 2 * time.Second
 
-// Pool is one gossip pool, seen from this machine. Its methods may be called
-// from any goroutine, before Run as well.
+// Pool is this machine's membership in a gossip pool. It tracks which peers are online, announces
+// this machine's signed metadata (Told), and spreads signed statements. Its methods may be called
+// from any goroutine, even before Run.
 type Pool struct {
 	cfg   Config
 	peers *peerTable
 	guard *guard
 	stats counters
 
-	applying sync.Mutex // one Apply at a time
-	state    atomic.Pointer[held]
-	list     atomic.Pointer[memberlist.Memberlist] // nil until Run
+	applyMu sync.Mutex // one Apply at a time
+	state   atomic.Pointer[appliedState]
+	list    atomic.Pointer[memberlist.Memberlist] // nil until Run
 	// transport is set before list.
 	transport atomic.Pointer[transport]
 	power     atomic.Uint32
-	speaking  sync.Mutex // one new meta at a time, so that counters and incarnations rise together
+	publishMu sync.Mutex // serialises new metadata, so that counters and incarnations rise together
 
-	queue    memberlist.TransmitLimitedQueue
-	leaves   leafQueue
-	wakeTell chan struct{}
-	urgent   chan arrival // revocations
-	plain    chan arrival // facts
-	feeds    chan feed
-	expelled chan expelled
-	events   chan Event
-	stale    chan struct{} // something to say of ourselves
-	renew    chan struct{} // and at once
-	wanted   chan struct{} // peers that were none before
-	applied  chan struct{} // a new state
-	heard    chan identity.NodeID
-	insisted chan *warrenv1.Statement // revocations for silent peers
-	facts    glances
-	mu       sync.Mutex // guards seen
-	seen     *recentlySeen
+	queue             memberlist.TransmitLimitedQueue
+	leaves            leafQueue
+	wakeGossip        chan struct{}
+	revocationQueue   chan receivedStatement // received, not yet verified
+	factQueue         chan receivedStatement // likewise, for keys and endpoints
+	batches           chan outgoingBatch
+	expulsions        chan expulsion
+	events            chan Event
+	metaChanged       chan struct{}            // our metadata has changed
+	announceNow       chan struct{}            // our metadata must be announced at once
+	peersAdded        chan struct{}            // there are new peers to join
+	applied           chan struct{}            // Apply has stored a new state
+	heard             chan identity.NodeID     // offline peers that have sent a packet
+	revocationsToPush chan *warrenv1.Statement // revocations for peers that gossip packets miss
+	factCache         statementCache
+	mu                sync.Mutex // guards seen
+	seen              *recentlySeen
 }
 
-// held is a State, and what was computed from it.
-type held struct {
+// appliedState is a State with a digest of its revocations and an index of the most recent ones.
+type appliedState struct {
 	State
 	digest [16]byte
 	recent map[subject]*warrenv1.Statement
 }
 
-type expelled struct {
+// expulsion is a request to remove a former peer from memberlist.
+type expulsion struct {
 	id          identity.NodeID
 	incarnation uint32
-	again       bool
+	isRepeat    bool
 }
 
 func newPool(cfg Config) *Pool {
 	p := &Pool{
-		cfg:      cfg,
-		wakeTell: make(chan struct{}, 1),
-		urgent:   make(chan arrival, 2*revocationBurst),
-		plain:    make(chan arrival, 2*factBurst),
-		feeds:    make(chan feed, 512),
-		expelled: make(chan expelled, 1024),
-		events:   make(chan Event, 64),
-		stale:    make(chan struct{}, 1),
-		renew:    make(chan struct{}, 1),
-		wanted:   make(chan struct{}, 1),
-		applied:  make(chan struct{}, 1),
-		heard:    make(chan identity.NodeID, 256),
-		insisted: make(chan *warrenv1.Statement, 256),
-		seen:     newRecentlySeen(4096),
+		cfg:               cfg,
+		wakeGossip:        make(chan struct{}, 1),
+		revocationQueue:   make(chan receivedStatement, 2*revocationBurst),
+		factQueue:         make(chan receivedStatement, 2*factBurst),
+		batches:           make(chan outgoingBatch, 512),
+		expulsions:        make(chan expulsion, 1024),
+		events:            make(chan Event, 64),
+		metaChanged:       make(chan struct{}, 1),
+		announceNow:       make(chan struct{}, 1),
+		peersAdded:        make(chan struct{}, 1),
+		applied:           make(chan struct{}, 1),
+		heard:             make(chan identity.NodeID, 256),
+		revocationsToPush: make(chan *warrenv1.Statement, 256),
+		seen:              newRecentlySeen(4096),
 	}
+
 	self := cfg.Key.ID()
 	p.peers = newPeerTable(self, cfg.Mesh, cfg.Member)
-	p.peers.urgent = func() { signal(p.renew) }
-	p.peers.notice = p.notice
-	p.peers.stranded = cfg.Stranded
-	p.peers.remind = p.remind
-	p.peers.expel = func(id identity.NodeID, incarnation uint32) { p.expel(expelled{id, incarnation, false}) }
-	p.peers.heard = func(id identity.NodeID) {
+	p.peers.requestRenewal = func() { trySignal(p.announceNow) }
+	p.peers.onEvent = p.queueEvent
+	p.peers.onStranded = cfg.Stranded
+	p.peers.sendNewestMeta = p.sendNewestMeta
+	p.peers.expel = func(id identity.NodeID, incarnation uint32) { p.queueExpulsion(expulsion{id, incarnation, false}) }
+	p.peers.onOfflineHeard = func(id identity.NodeID) {
 		select {
 		case p.heard <- id:
 		default:
 		}
 	}
+
 	p.guard = &guard{
 		peers: p.peers, mesh: cfg.Mesh, label: string(cfg.Mesh[:]), port: mesh.GossipPort, stats: &p.stats,
 	}
-	p.queue.RetransmitMult = tellMult
+	p.queue.RetransmitMult = retransmitMult
 	p.queue.NumNodes = func() int {
-		online, _ := p.peers.count()
+		online, _ := p.peers.countPeers()
 		return online + 1
 	}
 	p.leaves.wake = make(chan struct{}, 1)
-	p.state.Store(&held{})
+	p.state.Store(&appliedState{})
 	return p
 }
 
-func signal(c chan struct{}) {
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// Apply takes over what has changed. Peers that are none any more vanish from
-// the picture before it returns, and nothing of theirs is read after that.
-// Call it before Run, and whenever the plan, the log, the policy or the
-// revocations change; what is as it was costs little.
+// Apply updates the pool's state. Removed peers vanish from Picture before it returns, and none of
+// their messages is read after that. Call it before Run, and whenever the plan, the log, the policy
+// or the revocations change. Unchanged parts cost little.
 func (p *Pool) Apply(s State) {
-	p.applying.Lock()
-	defer p.applying.Unlock()
-	was := p.state.Load()
-	h := &held{State: s, digest: was.digest, recent: was.recent}
-	if !slices.Equal(was.Revocations, s.Revocations) {
-		h.digest = DigestRevocations(s.Revocations)
-		h.recent = map[subject]*warrenv1.Statement{}
+	p.applyMu.Lock()
+	defer p.applyMu.Unlock()
+
+	prev := p.state.Load()
+	state := &appliedState{State: s, digest: prev.digest, recent: prev.recent}
+	if !slices.Equal(prev.Revocations, s.Revocations) {
+		state.digest = DigestRevocations(s.Revocations)
+		state.recent = map[subject]*warrenv1.Statement{}
 		for _, r := range s.Revocations[max(0, len(s.Revocations)-maxRecent):] {
-			if key, _, err := glance(r); err == nil {
-				h.recent[key] = r
+			if key, _, err := peekSubject(r); err == nil {
+				state.recent[key] = r
 			}
 		}
 	}
-	p.state.Store(h)
-	if p.peers.apply(s.Peers, s.Quiet...) {
-		signal(p.wanted)
+	p.state.Store(state)
+
+	if p.peers.setPeers(s.Peers, s.Quiet...) {
+		trySignal(p.peersAdded)
 	}
-	if was.Head != s.Head || was.Policy != s.Policy || was.Changes != s.Changes || was.Roles != s.Roles || was.digest != h.digest {
-		signal(p.stale)
+	versionsChanged := prev.Head != s.Head || prev.Policy != s.Policy || prev.Changes != s.Changes
+	if versionsChanged || prev.Roles != s.Roles || prev.digest != state.digest {
+		trySignal(p.metaChanged)
 	}
-	if was.Stranded != s.Stranded {
-		p.peers.setPatient(s.Stranded)
-		signal(p.renew)
+	if prev.Stranded != s.Stranded {
+		p.peers.setGraceEnabled(s.Stranded)
+		trySignal(p.announceNow)
 	}
-	signal(p.applied)
+	trySignal(p.applied)
 }
 
-// told is what this machine has to say of itself now.
-func (p *Pool) told() Told {
-	h := p.state.Load()
+// currentMeta returns the metadata that this machine should announce now.
+func (p *Pool) currentMeta() Told {
+	state := p.state.Load()
 	power := Power(p.power.Load())
-	if h.Stranded {
+	if state.Stranded {
 		power |= Stranded
 	}
+
 	return Told{
-		Roles: h.Roles, Head: h.Head, Policy: h.Policy, Changes: h.Changes, SinceSites: h.SinceSites, Power: power,
-		Revoked: uint32(len(h.Revocations)), Revocations: h.digest,
-		Facts: p.summary().digest(), Peers: uint16(min(len(h.Peers), math.MaxUint16)),
+		Roles: state.Roles, Head: state.Head, Policy: state.Policy, Changes: state.Changes, SinceSites: state.SinceSites, Power: power,
+		Revoked: uint32(len(state.Revocations)), Revocations: state.digest,
+		Facts: p.localSummary().factsDigest(), Peers: uint16(min(len(state.Peers), math.MaxUint16)),
 	}
 }
 
-// RevocationsDigest is the digest of the revocations that were applied last.
+// RevocationsDigest returns the digest of the revocations that were applied last.
 func (p *Pool) RevocationsDigest() [16]byte { return p.state.Load().digest }
 
-// Picture tells how every peer is, sorted by id.
-func (p *Pool) Picture() []Member { return p.peers.picture() }
+// Picture returns the status of every peer, sorted by ID.
+func (p *Pool) Picture() []Member { return p.peers.displayedMembers() }
 
-// Watch gives a channel that is closed when the picture changes next. Take it
-// before reading.
-func (p *Pool) Watch() <-chan struct{} { return p.peers.watch() }
+// Watch returns a channel that is closed when the result of Picture next changes. Call it before
+// Picture.
+func (p *Pool) Watch() <-chan struct{} { return p.peers.watchChanges() }
 
-// Stats gives the counters.
+// Stats returns the current counters.
 func (p *Pool) Stats() Stats {
 	s := &p.stats
 	return Stats{
@@ -187,57 +194,61 @@ func (p *Pool) Stats() Stats {
 	}
 }
 
-// Run takes part until ctx ends, then tells the others and returns, with no
-// goroutine left. That nobody answers is no error; a socket that fails is.
-// Run can be called once.
+// Run takes part in the pool until ctx ends. It then announces its departure, and returns with no
+// goroutine left. A failed socket is an error, but unresponsive peers are not. Run may be called
+// only once.
 func (p *Pool) Run(ctx context.Context) error {
 	t := newTransport(&p.cfg, p.guard, &p.stats)
-	p.guard.nack = t.nack
-	sockets := make(chan error, 1)
-	go func() { sockets <- t.run() }() // ends with Shutdown, and is waited for below
-	list, err := memberlist.Create(p.library(t))
+	p.guard.nack = t.sendNack
+	transportDone := make(chan error, 1)
+	go func() { transportDone <- t.run() }() // ends with Shutdown, and is waited for below
+
+	list, err := memberlist.Create(p.memberlistConfig(t))
 	if err != nil {
 		_ = t.Shutdown()
-		return errors.Join(fmt.Errorf("gossip: %w", err), <-sockets)
+		return errors.Join(fmt.Errorf("gossip: %w", err), <-transportDone)
 	}
 	p.transport.Store(t)
 	p.list.Store(list)
+
 	work, stop := context.WithCancel(ctx)
 	defer stop()
 	g, work := errgroup.WithContext(work)
-	g.Go(func() error { return p.meet(work, list) })
-	g.Go(func() error { return p.merge(work) })
-	g.Go(func() error { return p.tell(work, list) })
-	g.Go(func() error { return p.tellLeaves(work, list) })
-	for range feeders {
-		g.Go(func() error { return p.feed(work, list) })
+	g.Go(func() error { return p.keepJoining(work, list) })
+	g.Go(func() error { return p.mergeReceived(work) })
+	g.Go(func() error { return p.gossipStatements(work, list) })
+	g.Go(func() error { return p.sendToLeaves(work, list) })
+	for range batchSenders {
+		g.Go(func() error { return p.sendBatches(work, list) })
 	}
-	g.Go(func() error { return p.announce(work, list) })
-	g.Go(func() error { return p.insist(work, list) })
-	g.Go(func() error { return p.compareRarely(work, list) })
-	g.Go(func() error { return p.follow(work) })
-	g.Go(func() error { return p.report(work) })
-	g.Go(func() error { return p.sweep(work, t) })
+	g.Go(func() error { return p.announceChanges(work, list) })
+	g.Go(func() error { return p.pushRevocations(work, list) })
+	g.Go(func() error { return p.syncQuietPeers(work, list) })
+	g.Go(func() error { return p.catchUp(work) })
+	g.Go(func() error { return p.deliverEvents(work) })
+	g.Go(func() error { return p.expelMembers(work, t) })
 
-	var failed error
+	var socketErr error
 	select {
 	case <-work.Done():
-	case failed = <-sockets:
-		sockets <- nil
+	case socketErr = <-transportDone:
+		transportDone <- nil
 	}
+
 	stop()
-	t.halt()
+	t.stopStreams()
 	err = g.Wait()
-	if failed == nil {
-		_ = list.Leave(leaveWait) // it says no more than that some may not have heard
+
+	if socketErr == nil {
+		_ = list.Leave(leaveTimeout) // an error only means that some peers may not have heard
 	}
-	t.hush()
-	_ = list.Shutdown() // shuts the transport, and has no other error
-	return errors.Join(err, failed, <-sockets)
+	t.stopPackets()
+	_ = list.Shutdown() // only the transport's shutdown could fail
+	return errors.Join(err, socketErr, <-transportDone)
 }
 
-// report passes events on.
-func (p *Pool) report(ctx context.Context) error {
+// deliverEvents passes queued events to Config.Notice, until ctx ends.
+func (p *Pool) deliverEvents(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -250,7 +261,7 @@ func (p *Pool) report(ctx context.Context) error {
 	}
 }
 
-func (p *Pool) notice(e Event) {
+func (p *Pool) queueEvent(e Event) {
 	select {
 	case p.events <- e:
 	default:
@@ -258,33 +269,34 @@ func (p *Pool) notice(e Event) {
 	}
 }
 
-func (p *Pool) expel(e expelled) {
+func (p *Pool) queueExpulsion(e expulsion) {
 	select {
-	case p.expelled <- e:
+	case p.expulsions <- e:
 	default:
 		p.stats.dropped.Add(1)
 	}
 }
 
-// sweep tells the library, which has no word for it, that somebody is out: as
-// a message of our own that the member is dead. It is said twice, as an older
-// word in the library's queue may bring the member back once.
-func (p *Pool) sweep(ctx context.Context, t *transport) error {
-	const again = time.Second
+// expelMembers removes former peers from memberlist. memberlist has no call for that, so this
+// injects a message that the member is dead. It does so twice, because an older message in
+// memberlist's queue may revive the member once.
+func (p *Pool) expelMembers(ctx context.Context, t *transport) error {
+	const repeatAfter = time.Second
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case e := <-p.expelled:
+		case e := <-p.expulsions:
 			if p.peers.isPeer(e.id) {
 				continue
 			}
-			b := append(p.guard.labelled(), packAccusation(kindDead, e.incarnation, e.id, p.peers.self)...)
-			t.inject(b, p.peers.self, time.Now())
-			if !e.again {
+
+			b := append(p.guard.labelPrefix(), packAccusation(kindDead, e.incarnation, e.id, p.peers.self)...)
+			t.injectPacket(b, p.peers.self, time.Now())
+			if !e.isRepeat {
 				p.stats.expelled.Add(1)
-				e.again = true
-				time.AfterFunc(again, func() { p.expel(e) })
+				e.isRepeat = true
+				time.AfterFunc(repeatAfter, func() { p.queueExpulsion(e) })
 			}
 		}
 	}

@@ -13,33 +13,35 @@ import (
 	"warren/mesh/identity"
 )
 
+// In a large mesh, peers are "quiet": the controllers report their presence, so they are not probed
+// and their tunnels can stay idle. A member that reaches no controller is "stranded".
 const (
-	// StrandedEvery is how often a member that reaches no controller signs a sign of life,
-	// which the others in its pool hand on to theirs.
+	// StrandedEvery is how often a stranded member signs a sign of life, which the other members of
+	// its pool pass on to their controllers.
 	StrandedEvery = 8 * time.Second
-	// spokeFor is how long a quiet peer is answered after its last packet.
-	spokeFor = 30 * time.Second
-	// insistAfter lets the controllers bring a revocation first. It is then no news to
-	// those who are told, and goes no further.
-	insistAfter  = 2 * time.Second
-	insistAtOnce = 32
-	// compareEvery is how often a member compares what it holds with one quiet peer.
-	compareEvery = 15 * time.Minute
+	// silentAfter is how long a quiet peer still gets responses after its last packet.
+	silentAfter = 30 * time.Second
+	// revocationPushDelay gives the controllers time to deliver a revocation first. The recipients
+	// then know it already, and do not pass it on.
+	revocationPushDelay = 2 * time.Second
+	maxConcurrentPushes = 32
+	// quietSyncInterval is how often, on average, a member compares its state with one quiet peer.
+	quietSyncInterval = 15 * time.Minute
 )
 
-// silent tells that the peer is quiet and has not spoken either: nothing is sent to it
-// unasked. The caller holds the table's lock.
-func (p *peer) silent() bool { return p.quiet && time.Since(p.spoke) > spokeFor }
+// isSilent reports whether the peer is quiet and has sent nothing recently. Such a peer is sent no
+// routine gossip. The caller holds the table's lock.
+func (p *peer) isSilent() bool { return p.quiet && time.Since(p.lastPacketAt) > silentAfter }
 
 func (t *peerTable) isQuiet(id identity.NodeID) (quiet, silent bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[id]
-	return p != nil && p.quiet, p != nil && p.silent()
+	return p != nil && p.quiet, p != nil && p.isSilent()
 }
 
-// allowDials lets streams be opened to a quiet peer until done is called. The library's own
-// push/pull every half minute does not ask, and so opens no tunnel.
+// allowDials permits streams to a quiet peer until done is called. memberlist's own push/pull,
+// every half minute, has no such permission, and so opens no tunnel.
 func (t *peerTable) allowDials(id identity.NodeID) (done func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -47,65 +49,70 @@ func (t *peerTable) allowDials(id identity.NodeID) (done func()) {
 	if p == nil {
 		return func() {}
 	}
-	p.dials++
+
+	p.allowedDials++
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		p.dials--
+		p.allowedDials--
 	}
 }
 
-// mayDial tells whether a stream may be opened to id.
+// mayDial reports whether a stream may be opened to id.
 func (t *peerTable) mayDial(id identity.NodeID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[id]
-	return p != nil && (!p.quiet || p.dials > 0)
+	return p != nil && (!p.quiet || p.allowedDials > 0)
 }
 
-// remind sends a stranded peer the metadata with its highest counter, so that it counts on from there.
-// If it has started with its clock set back, its signs of life would otherwise pass for replays.
-func (p *Pool) remind(id identity.NodeID, metadata []byte) {
+// sendNewestMeta sends a stranded peer its own metadata with the highest counter, so that it
+// continues from that counter. If it started with its clock set back, its signs of life would
+// otherwise look like replays.
+func (p *Pool) sendNewestMeta(id identity.NodeID, metadata []byte) {
 	if t := p.transport.Load(); t != nil {
-		t.send(id, p.metaPacket(id, metadata))
+		t.sendPacket(id, p.metaPacket(id, metadata))
 	}
 }
 
-// untold are the peers that gossip in packets does not reach.
-func (t *peerTable) untold() (out []identity.NodeID) {
+// missedByGossip returns the peers that are sent no gossip packets.
+func (t *peerTable) missedByGossip() (out []identity.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, p := range t.peers {
-		if !p.Online || p.silent() {
+		if !p.Online || p.isSilent() {
 			out = append(out, id)
 		}
 	}
 	return out
 }
 
-// insist brings revocations to the rest of a small pool over streams, which wait for
-// their tunnel. So a controller cannot keep one back, nor lose it by dying unnoticed.
-func (p *Pool) insist(ctx context.Context, list *memberlist.Memberlist) error {
+// pushRevocations sends revocations to the peers that gossip misses, over streams, which wait for
+// their tunnel to open. So a controller can neither withhold a revocation nor lose it by dying
+// unnoticed.
+func (p *Pool) pushRevocations(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		var due []*warrenv1.Statement
 		select {
 		case <-ctx.Done():
 			return nil
-		case s := <-p.insisted:
+		case s := <-p.revocationsToPush:
 			due = append(due, s)
 		}
-		if !p.state.Load().Stranded && !retry.Pause(ctx, insistAfter) {
+
+		if !p.state.Load().Stranded && !retry.Pause(ctx, revocationPushDelay) {
 			return nil
 		}
-		for len(p.insisted) > 0 {
-			due = append(due, <-p.insisted)
+		for len(p.revocationsToPush) > 0 {
+			due = append(due, <-p.revocationsToPush)
 		}
+
 		var g errgroup.Group
-		g.SetLimit(insistAtOnce)
-		for _, message := range batches(due) {
-			for _, id := range p.peers.untold() {
+		g.SetLimit(maxConcurrentPushes)
+		for _, message := range encodeBatches(due) {
+			for _, id := range p.peers.missedByGossip() {
 				g.Go(func() error {
-					p.stream(list, feed{id, message})
+					p.sendBatch(list, outgoingBatch{id, message})
 					return nil
 				})
 			}
@@ -114,13 +121,14 @@ func (p *Pool) insist(ctx context.Context, list *memberlist.Memberlist) error {
 	}
 }
 
-// compareRarely keeps a quiet pool together. Its members list each other, and find out
-// where the controllers have told them different things.
-func (p *Pool) compareRarely(ctx context.Context, list *memberlist.Memberlist) error {
-	for retry.Pause(ctx, compareEvery/2+rand.N(compareEvery)) {
+// syncQuietPeers occasionally exchanges state with a random quiet peer. This keeps the members of a
+// quiet pool listed with each other, and reveals whether the controllers have told them different
+// things.
+func (p *Pool) syncQuietPeers(ctx context.Context, list *memberlist.Memberlist) error {
+	for retry.Pause(ctx, quietSyncInterval/2+rand.N(quietSyncInterval)) {
 		if quiet := p.state.Load().Quiet; len(quiet) > 0 {
 			if id := quiet[rand.IntN(len(quiet))]; p.cfg.Online(id) {
-				p.join(ctx, list, []identity.NodeID{id}, 1)
+				p.joinPeers(ctx, list, []identity.NodeID{id}, 1)
 			}
 		}
 	}

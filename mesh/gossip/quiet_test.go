@@ -34,11 +34,11 @@ func TestAQuietPoolOnlyComparesNowAndThen(t *testing.T) {
 		f.startResting()
 		f.machines[0].say(f.endpointsOf(0, 1, false))
 		f.machines[1].holds(headOf(5))
-		time.Sleep(compareEvery/2 - time.Second)
+		time.Sleep(quietSyncInterval/2 - time.Second)
 		if packets, streamed := f.net.carried(); packets+streamed > 0 {
 			t.Fatalf("%d packets and %d bytes in streams", packets, streamed)
 		}
-		f.until(12*compareEvery, "all have the longest log", func() bool {
+		f.until(12*quietSyncInterval, "all have the longest log", func() bool {
 			return f.all(func(m *machine) bool { return m.pool.state.Load().Head == headOf(5) })
 		})
 		if packets, _ := f.net.carried(); packets > 0 {
@@ -152,14 +152,14 @@ func TestALateMessageIsNoAlarm(t *testing.T) {
 	key, id := testKey(1, 1), identity.MeshID{1}
 	table := newPeerTable(testKey(1, 0).ID(), id, func(identity.NodeID) bool { return true })
 	var alarms []Event
-	table.notice = func(e Event) { alarms = append(alarms, e) }
-	table.apply([]identity.NodeID{key.ID()})
+	table.onEvent = func(e Event) { alarms = append(alarms, e) }
+	table.setPeers([]identity.NodeID{key.ID()})
 	for _, said := range []struct {
 		counter, entries uint64
 		alarms           int
 	}{{10, 5, 0}, {30, 9, 0}, {20, 7, 0}, {10, 5, 0}, {40, 9, 0}, {15, 6, 0}, {50, 8, 1}} {
-		raw := seal(key, id, meta{Told: Told{Head: headOf(said.entries)}, counter: said.counter, ceiling: 9})
-		if err := table.vouch(key.ID(), key.ID(), raw, 1); err != nil || len(alarms) != said.alarms {
+		raw := signMeta(key, id, meta{Told: Told{Head: headOf(said.entries)}, counter: said.counter, ceiling: 9})
+		if err := table.acceptAlive(key.ID(), key.ID(), raw, 1); err != nil || len(alarms) != said.alarms {
 			t.Fatalf("after %+v: %v, alarms %+v", said, err, alarms)
 		}
 	}

@@ -118,7 +118,7 @@ func TestWhoStartsLaterRecallsWhoSleeps(t *testing.T) {
 
 func TestEarlierVersionsReadPastPower(t *testing.T) {
 	var mesh identity.MeshID
-	ours := seal(testKey(1, 1), mesh, meta{Told: Told{Changes: 5, Power: Standby}})
+	ours := signMeta(testKey(1, 1), mesh, meta{Told: Told{Changes: 5, Power: Standby}})
 	if m, err := openMeta(mesh, ours); err != nil || m.Power != Standby || m.Changes != 5 {
 		t.Errorf("this version reads %+v, %v", m, err)
 	}

@@ -14,24 +14,25 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of what carries statements.
+// These are the size limits of the messages that carry or summarise signed statements.
 const (
 	// MaxBroadcast is the longest encoded statement that fits a packet. Longer
 	// ones go over streams.
 	MaxBroadcast = 1100
-	// MaxStatement is the longest encoded statement taken at all: a key or
+	// MaxStatement is the longest encoded statement that is accepted. A key or
 	// endpoint statement has 2 KiB of payload at most, a revocation less.
 	MaxStatement = 4 << 10
-	// maxStatements bounds one message, maxFacts and maxRecent a summary.
+	// maxStatements limits one message. maxFacts limits the key and endpoint statements ("facts")
+	// in a summary, and maxRecent its revocations.
 	maxStatements = 512
 	maxFacts      = 4096
 	maxRecent     = 512
 )
 
 const (
-	listFormat    = 1
-	summaryFormat = 1
-	perStatement  = 2 // bytes of length before a statement
+	listFormat       = 1
+	summaryFormat    = 1
+	lengthPrefixSize = 2 // bytes before each statement
 )
 
 var (
@@ -52,37 +53,40 @@ func appendStatements(b []byte, encoded ...[]byte) []byte {
 	return b
 }
 
-// decodeStatements reads such a message. What is in it is not verified, but is
-// of a type that may travel by gossip.
+// decodeStatements decodes a message from appendStatements. It checks that gossip may carry each
+// statement's type, but verifies no signature.
 func decodeStatements(b []byte) ([]*warrenv1.Statement, error) {
 	if len(b) < 1 || b[0] != listFormat {
 		return nil, fmt.Errorf("format: %w", errList)
 	}
+
 	var out []*warrenv1.Statement
-	for at := b[1:]; len(at) > 0; {
-		if len(at) < perStatement || len(out) == maxStatements {
+	for rest := b[1:]; len(rest) > 0; {
+		if len(rest) < lengthPrefixSize || len(out) == maxStatements {
 			return nil, fmt.Errorf("after %d statements: %w", len(out), errList)
 		}
-		n := int(binary.BigEndian.Uint16(at))
-		at = at[perStatement:]
-		if n == 0 || n > MaxStatement || n > len(at) {
+		n := int(binary.BigEndian.Uint16(rest))
+		rest = rest[lengthPrefixSize:]
+		if n == 0 || n > MaxStatement || n > len(rest) {
 			return nil, fmt.Errorf("statement of %d bytes: %w", n, errList)
 		}
+
 		s := &warrenv1.Statement{}
-		if err := (proto.UnmarshalOptions{RecursionLimit: 8}).Unmarshal(at[:n], s); err != nil {
+		if err := (proto.UnmarshalOptions{RecursionLimit: 8}).Unmarshal(rest[:n], s); err != nil {
 			return nil, errors.Join(errList, err)
 		}
-		if !travels(s) {
+		if !isGossipType(s) {
 			return nil, fmt.Errorf("statement of type %.40q: %w", s.GetType(), errList)
 		}
+
 		out = append(out, s)
-		at = at[n:]
+		rest = rest[n:]
 	}
 	return out, nil
 }
 
-// travels tells whether gossip carries statements of that type.
-func travels(s *warrenv1.Statement) bool {
+// isGossipType reports whether gossip carries statements of the type of s.
+func isGossipType(s *warrenv1.Statement) bool {
 	switch identity.Type(s.GetType()) {
 	case identity.TypeKeys, identity.TypeEndpoints, identity.TypeRevocation, identity.TypeCheckpoint:
 		return true
@@ -91,15 +95,14 @@ func travels(s *warrenv1.Statement) bool {
 	}
 }
 
-// subject names what a statement is the newest word on: the eight bytes hold
-// seven of the NodeID, which is a hash, and the type. Revocations, of which
-// none replaces another, are named by their own hash, and so are checkpoints:
-// two that differ must meet.
+// subject is the key under which a newer statement replaces an older one. For a fact it is seven
+// bytes of the NodeID, which is a hash, and one byte for the type. Revocations never replace each
+// other, so they are keyed by their own hash. So are audit checkpoints, because two that differ
+// must both spread to be compared.
 type subject [8]byte
 
-// glance reads whom a statement speaks of and its counter, and believes
-// neither.
-func glance(s *warrenv1.Statement) (subject, uint64, error) {
+// peekSubject returns the subject and counter of a statement, without verifying it.
+func peekSubject(s *warrenv1.Statement) (subject, uint64, error) {
 	var m interface {
 		proto.Message
 		GetNode() []byte
@@ -116,6 +119,7 @@ func glance(s *warrenv1.Statement) (subject, uint64, error) {
 		h := identity.HashOf(s)
 		return subject(h[:8]), 0, nil
 	}
+
 	if err := proto.Unmarshal(s.GetPayload(), m); err != nil {
 		return subject{}, 0, errors.Join(errList, err)
 	}
@@ -123,54 +127,57 @@ func glance(s *warrenv1.Statement) (subject, uint64, error) {
 	return subject(append(id[:7:7], kind)), m.GetCounter(), nil
 }
 
-// glanced is a statement, and what glance reads in it.
-type glanced struct {
+// cachedStatement is a statement with its result from peekSubject.
+type cachedStatement struct {
 	statement *warrenv1.Statement
 	subject   subject
 	counter   uint64
 }
 
-// glances remembers what glance read in the statements held. All of them are
-// compared with a peer's several times a minute, and few ever change.
-type glances struct {
-	mu   sync.Mutex
-	list []*warrenv1.Statement
-	read []glanced
+// statementCache caches peekSubject for the stored statements. They are all compared with a peer's
+// several times a minute, and few ever change.
+type statementCache struct {
+	mu      sync.Mutex
+	list    []*warrenv1.Statement
+	entries []cachedStatement
 }
 
-// of gives the newest maxFacts of list without those that cannot be read. The
-// result is shared: read only.
-func (g *glances) of(list []*warrenv1.Statement) []glanced {
+// entriesFor returns the entries for the newest maxFacts statements of list, skipping any that
+// cannot be decoded. The result is shared, and must not be modified.
+func (c *statementCache) entriesFor(list []*warrenv1.Statement) []cachedStatement {
 	list = list[max(0, len(list)-maxFacts):]
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if slices.Equal(list, g.list) {
-		return g.read
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if slices.Equal(list, c.list) {
+		return c.entries
 	}
-	known := make(map[*warrenv1.Statement]glanced, len(g.read))
-	for _, f := range g.read {
-		known[f.statement] = f
+
+	known := make(map[*warrenv1.Statement]cachedStatement, len(c.entries))
+	for _, entry := range c.entries {
+		known[entry.statement] = entry
 	}
-	read := make([]glanced, 0, len(list))
+
+	entries := make([]cachedStatement, 0, len(list))
 	for _, s := range list {
-		f, ok := known[s]
+		entry, ok := known[s]
 		if !ok {
 			var err error
-			if f.subject, f.counter, err = glance(s); err != nil {
+			if entry.subject, entry.counter, err = peekSubject(s); err != nil {
 				continue
 			}
-			f.statement = s
+			entry.statement = s
 		}
-		read = append(read, f)
+		entries = append(entries, entry)
 	}
-	g.list = list
-	g.read = read
-	return read
+
+	c.list = list
+	c.entries = entries
+	return entries
 }
 
-// summary is what a member tells of its statements in a push/pull, so that
-// the other can send what it lacks: the counter held of every fact, a digest
-// of all revocations, and the newest of these by name.
+// summary describes a member's statements in a push/pull (memberlist's periodic state exchange), so
+// that the peer can send the missing ones. It has the counter of every fact, the number and digest
+// of all revocations, and the subjects of the newest revocations:
 //
 //	format facts { subject counter } revoked revocations recent { subject }
 type summary struct {
@@ -183,10 +190,11 @@ type summary struct {
 func (s summary) encode() []byte {
 	b := []byte{summaryFormat}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(s.facts))) // at most maxFacts
-	for _, k := range s.order() {
+	for _, k := range s.sortedSubjects() {
 		b = append(b, k[:]...)
 		b = binary.BigEndian.AppendUint64(b, s.facts[k])
 	}
+
 	b = binary.BigEndian.AppendUint32(b, s.revoked)
 	b = append(b, s.revocations[:]...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(s.recent))) // at most maxRecent
@@ -196,7 +204,7 @@ func (s summary) encode() []byte {
 	return b
 }
 
-func (s summary) order() []subject {
+func (s summary) sortedSubjects() []subject {
 	out := make([]subject, 0, len(s.facts))
 	for k := range s.facts {
 		out = append(out, k)
@@ -205,10 +213,10 @@ func (s summary) order() []subject {
 	return out
 }
 
-// digest is short for the facts of the summary.
-func (s summary) digest() (out [8]byte) {
+// factsDigest returns a short hash of the summary's facts.
+func (s summary) factsDigest() (out [8]byte) {
 	h := sha256.New()
-	for _, k := range s.order() {
+	for _, k := range s.sortedSubjects() {
 		h.Write(k[:])
 		h.Write(binary.BigEndian.AppendUint64(nil, s.facts[k]))
 	}
@@ -224,39 +232,43 @@ func decodeSummary(b []byte) (summary, error) {
 	if len(b) < 3 || len(b) > maxSummary || b[0] != summaryFormat {
 		return bad()
 	}
+
 	n := int(binary.BigEndian.Uint16(b[1:]))
-	at := b[3:]
-	if n > maxFacts || len(at) < 16*n+22 {
+	rest := b[3:]
+	if n > maxFacts || len(rest) < 16*n+22 {
 		return bad()
 	}
 	for range n {
-		s.facts[subject(at[:8])] = binary.BigEndian.Uint64(at[8:])
-		at = at[16:]
+		s.facts[subject(rest[:8])] = binary.BigEndian.Uint64(rest[8:])
+		rest = rest[16:]
 	}
-	s.revoked = binary.BigEndian.Uint32(at)
-	copy(s.revocations[:], at[4:])
-	n = int(binary.BigEndian.Uint16(at[20:]))
-	at = at[22:]
-	if n > maxRecent || len(at) != 8*n {
+
+	s.revoked = binary.BigEndian.Uint32(rest)
+	copy(s.revocations[:], rest[4:])
+	n = int(binary.BigEndian.Uint16(rest[20:]))
+	rest = rest[22:]
+	if n > maxRecent || len(rest) != 8*n {
 		return bad()
 	}
 	for range n {
-		s.recent[subject(at[:8])] = true
-		at = at[8:]
+		s.recent[subject(rest[:8])] = true
+		rest = rest[8:]
 	}
 	return s, nil
 }
 
-// DigestRevocations is short for a set of revocations.
+// DigestRevocations returns a hash of a set of revocations that does not depend on their order.
 func DigestRevocations(all []*warrenv1.Statement) (out [16]byte) {
 	if len(all) == 0 {
 		return out
 	}
+
 	hashes := make([][32]byte, len(all))
 	for i, s := range all {
 		hashes[i] = identity.HashOf(s)
 	}
 	slices.SortFunc(hashes, func(a, b [32]byte) int { return slices.Compare(a[:], b[:]) })
+
 	h := sha256.New()
 	for _, x := range hashes {
 		h.Write(x[:])
@@ -265,17 +277,17 @@ func DigestRevocations(all []*warrenv1.Statement) (out [16]byte) {
 	return out
 }
 
-// recentlySeen remembers the last statements merged, so that their many copies
-// cost a hash each and no more.
+// recentlySeen holds the hashes of the latest merged statements, so that each of their many
+// duplicates costs only one hash.
 type recentlySeen struct {
-	most int
-	set  map[[32]byte]struct{}
-	ring [][32]byte
-	next int
+	limit int
+	set   map[[32]byte]struct{}
+	ring  [][32]byte
+	next  int
 }
 
 func newRecentlySeen(n int) *recentlySeen {
-	return &recentlySeen{most: n, set: map[[32]byte]struct{}{}}
+	return &recentlySeen{limit: n, set: map[[32]byte]struct{}{}}
 }
 
 func (r *recentlySeen) has(h [32]byte) bool {
@@ -287,7 +299,8 @@ func (r *recentlySeen) add(h [32]byte) {
 	if r.has(h) {
 		return
 	}
-	if len(r.ring) < r.most {
+
+	if len(r.ring) < r.limit {
 		r.ring = append(r.ring, h)
 	} else {
 		delete(r.set, r.ring[r.next])

@@ -9,25 +9,35 @@ import (
 	"warren/mesh/identity"
 )
 
-// Tell sends a statement to one peer, once and at once: the last word to a
-// machine that is about to be put out. It does not say whether it arrived.
+// Tell sends a statement directly to one peer, once. It is meant for the last message to a machine
+// that is about to be removed from the pool, such as its revocation. It does not report whether the
+// statement arrived.
 func (p *Pool) Tell(to identity.NodeID, s *warrenv1.Statement) {
 	list := p.list.Load()
-	if data, err := proto.Marshal(s); list != nil && err == nil && travels(s) && len(data) <= MaxBroadcast {
-		p.send(list, to, [][]byte{data})
+	data, err := proto.Marshal(s)
+	if list == nil || err != nil {
+		return
+	}
+
+	if isGossipType(s) && len(data) <= MaxBroadcast {
+		p.sendInPackets(list, to, [][]byte{data})
 	}
 }
 
-// TellAndWait is Tell, and returns when the peer has answered a ping sent behind the
-// statement. It tries twice, half a second each, and does not wait for a peer that
-// is known to be down.
+// TellAndWait calls Tell, and waits until the peer has responded to a ping sent after the
+// statement. It tries twice, for half a second each, and does not wait for a peer that is known to
+// be down.
 func (p *Pool) TellAndWait(to identity.NodeID, s *warrenv1.Statement) {
 	for range 2 {
 		p.Tell(to, s)
+
 		list := p.list.Load()
-		if m, ok := p.peers.one(to); list == nil || !ok || !m.Online && !m.Since.IsZero() {
+		m, ok := p.peers.findMember(to)
+		isKnownDown := !m.Online && !m.Since.IsZero()
+		if list == nil || !ok || isKnownDown {
 			return
 		}
+
 		if _, err := list.Ping(to.String(), net.UDPAddrFromAddrPort(p.guard.addrPort(to))); err == nil {
 			return
 		}

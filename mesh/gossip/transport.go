@@ -19,20 +19,20 @@ import (
 )
 
 const (
-	// queueDepth bounds the packets waiting, each way.
+	// queueDepth limits the queued packets in each direction.
 	queueDepth = 1024
-	// streamsAtOnce bounds the streams of all peers.
-	streamsAtOnce = 64
-	// streamWait is how long a peer may take to send its part of a stream.
-	streamWait = 10 * time.Second
-	// packetWait is how long a packet may stand before a socket that takes
-	// none. It is lost then, as on any network.
-	packetWait = 100 * time.Millisecond
+	// maxStreams limits the concurrent incoming streams of all peers together.
+	maxStreams = 64
+	// streamTimeout is how long a peer may take to send its part of a stream.
+	streamTimeout = 10 * time.Second
+	// packetTimeout is how long a write may block on the socket. The packet is then lost, as on any
+	// network.
+	packetTimeout = 100 * time.Millisecond
 )
 
-// transport carries the library's packets and streams over the sockets of the
-// overlay, to and from peers of the plan only. Peers are addressed by name;
-// the addresses the library knows follow from the names.
+// transport carries memberlist's packets and streams over overlay sockets, to and from configured
+// peers only. Peers are addressed by name (their node ID), from which their addresses are derived.
+// The guard validates and re-encodes all input before memberlist sees it.
 type transport struct {
 	guard   *guard
 	peers   *peerTable
@@ -43,20 +43,20 @@ type transport struct {
 	packets net.PacketConn
 	streams net.Listener
 
-	in      chan *memberlist.Packet
-	arrived chan net.Conn
-	out     chan outgoing
-	places  chan struct{}
-	// done closes at Shutdown. within makes contexts that end with halt.
-	done   <-chan struct{}
-	shut   context.CancelFunc
-	within func(time.Duration) (context.Context, context.CancelFunc)
-	cancel context.CancelFunc
+	in          chan *memberlist.Packet
+	accepted    chan net.Conn
+	out         chan outgoing
+	streamSlots chan struct{}
+	// done is closed by Shutdown. dialContext returns a context that stopStreams cancels.
+	done        <-chan struct{}
+	closeDone   context.CancelFunc
+	dialContext func(time.Duration) (context.Context, context.CancelFunc)
+	cancelDials context.CancelFunc
 
 	mu       sync.Mutex            // guards the following
 	open     map[net.Conn]struct{} // nil once closed
-	lastPing uint32
-	quiet    bool
+	lastPing uint32                // sequence number of the latest outgoing ping
+	stopped  bool                  // set by stopPackets
 }
 
 type outgoing struct {
@@ -72,26 +72,26 @@ func newTransport(c *Config, g *guard, s *counters) *transport {
 	return &transport{
 		guard: g, peers: g.peers, stats: s, log: c.Log, dial: c.Dial, online: c.Online,
 		packets: c.Packets, streams: c.Streams,
-		in:      make(chan *memberlist.Packet, queueDepth),
-		arrived: make(chan net.Conn),
-		out:     make(chan outgoing, queueDepth),
-		places:  make(chan struct{}, streamsAtOnce),
-		done:    untilShut.Done(),
-		shut:    shut,
-		within: func(d time.Duration) (context.Context, context.CancelFunc) {
+		in:          make(chan *memberlist.Packet, queueDepth),
+		accepted:    make(chan net.Conn),
+		out:         make(chan outgoing, queueDepth),
+		streamSlots: make(chan struct{}, maxStreams),
+		done:        untilShut.Done(),
+		closeDone:   shut,
+		dialContext: func(d time.Duration) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(dialling, d)
 		},
-		cancel: cancel,
-		open:   map[net.Conn]struct{}{},
+		cancelDials: cancel,
+		open:        map[net.Conn]struct{}{},
 	}
 }
 
 // run serves the sockets until Shutdown, and returns after every goroutine it
-// started has ended. A socket that fails before is an error.
+// started has ended. It returns an error if a socket fails before Shutdown.
 func (t *transport) run() error {
 	var g errgroup.Group
-	g.Go(func() error { return t.failed(t.readPackets()) })
-	g.Go(func() error { return t.failed(t.accept(&g)) })
+	g.Go(func() error { return t.shutdownOnError(t.readPackets()) })
+	g.Go(func() error { return t.shutdownOnError(t.acceptStreams(&g)) })
 	g.Go(func() error {
 		t.writePackets()
 		return nil
@@ -99,7 +99,9 @@ func (t *transport) run() error {
 	return g.Wait()
 }
 
-func (t *transport) failed(err error) error {
+// shutdownOnError shuts the transport down and returns err, or returns nil if it was shut down
+// already.
+func (t *transport) shutdownOnError(err error) error {
 	select {
 	case <-t.done:
 		return nil
@@ -109,7 +111,7 @@ func (t *transport) failed(err error) error {
 	}
 }
 
-// sourceOf names the peer at the other end.
+// sourceOf returns the peer and the port of a remote address.
 func (t *transport) sourceOf(a net.Addr) (id identity.NodeID, port uint16, ok bool) {
 	var at netip.AddrPort
 	switch a := a.(type) {
@@ -122,6 +124,7 @@ func (t *transport) sourceOf(a net.Addr) (id identity.NodeID, port uint16, ok bo
 	default:
 		at, _ = netip.ParseAddrPort(a.String())
 	}
+
 	id, ok = t.peers.peerAt(at.Addr().Unmap())
 	return id, at.Port(), ok
 }
@@ -131,17 +134,17 @@ func (t *transport) readPackets() error {
 	for {
 		n, from, err := t.packets.ReadFrom(buf)
 		if err != nil {
-			if errors.Is(err, net.ErrClosed) || !t.pause() {
+			if errors.Is(err, net.ErrClosed) || !t.pauseAfterError() {
 				return fmt.Errorf("read packets: %w", err)
 			}
 			continue
 		}
-		t.arrive(buf[:n], from, time.Now())
+		t.receivePacket(buf[:n], from, time.Now())
 	}
 }
 
-// pause keeps a failing socket from spinning.
-func (t *transport) pause() (goOn bool) {
+// pauseAfterError keeps a loop on a failing socket from spinning. It returns false after Shutdown.
+func (t *transport) pauseAfterError() (goOn bool) {
 	select {
 	case <-t.done:
 		return false
@@ -150,15 +153,16 @@ func (t *transport) pause() (goOn bool) {
 	}
 }
 
-func (t *transport) arrive(b []byte, from net.Addr, now time.Time) {
+func (t *transport) receivePacket(b []byte, from net.Addr, now time.Time) {
 	source, port, ok := t.sourceOf(from)
-	// Whoever may open a port below 1024 is root of the peer's machine: its
-	// other users must not speak for it.
+	// Only root on the peer's machine may open a port below 1024. Checking the source port keeps
+	// its other users from impersonating the node.
 	if !ok || port != t.guard.port {
 		t.stats.strangers.Add(1)
 		return
 	}
-	switch isPeer, ok := t.peers.admits(source, now); {
+
+	switch isPeer, ok := t.peers.admitPacket(source, now); {
 	case !isPeer:
 		t.stats.strangers.Add(1)
 		return
@@ -166,20 +170,22 @@ func (t *transport) arrive(b []byte, from net.Addr, now time.Time) {
 		t.stats.limited.Add(1)
 		return
 	}
-	checked, err := t.guard.packet(source, b)
+
+	checked, err := t.guard.checkPacket(source, b)
 	if err != nil {
 		t.stats.malformed.Add(1)
 		t.log.Debug("packet was refused", "node", source.Short(), "err", err)
 		return
 	}
+
 	t.stats.packets.Add(1)
-	if checked != nil && t.speaks(0, false) {
-		t.inject(checked, source, now)
+	if checked != nil && t.checkActive(0, false) {
+		t.injectPacket(checked, source, now)
 	}
 }
 
-// inject hands the library a packet.
-func (t *transport) inject(b []byte, source identity.NodeID, now time.Time) {
+// injectPacket hands a packet to memberlist.
+func (t *transport) injectPacket(b []byte, source identity.NodeID, now time.Time) {
 	at := net.UDPAddrFromAddrPort(t.guard.addrPort(source))
 	select {
 	case t.in <- &memberlist.Packet{Buf: b, From: at, Timestamp: now}:
@@ -188,35 +194,38 @@ func (t *transport) inject(b []byte, source identity.NodeID, now time.Time) {
 	}
 }
 
-func (t *transport) accept(g *errgroup.Group) error {
+func (t *transport) acceptStreams(g *errgroup.Group) error {
 	for {
 		conn, err := t.streams.Accept()
 		if err != nil {
-			if errors.Is(err, net.ErrClosed) || !t.pause() {
+			if errors.Is(err, net.ErrClosed) || !t.pauseAfterError() {
 				return fmt.Errorf("accept streams: %w", err)
 			}
 			continue
 		}
+
 		source, _, ok := t.sourceOf(conn.RemoteAddr())
-		if !ok || !t.admit(source) {
+		if !ok || !t.admitStream(source) {
 			if !ok {
 				t.stats.strangers.Add(1)
 			}
 			conn.Close()
 			continue
 		}
+
 		g.Go(func() error {
 			defer func() {
-				<-t.places
+				<-t.streamSlots
 				t.peers.closeStream(source)
 			}()
-			t.receive(conn, source)
+			t.serveStream(conn, source)
 			return nil
 		})
 	}
 }
 
-func (t *transport) admit(source identity.NodeID) bool {
+// admitStream reserves a slot for a stream from source, and reports whether the limits allow it.
+func (t *transport) admitStream(source identity.NodeID) bool {
 	switch isPeer, ok := t.peers.openStream(source); {
 	case !isPeer:
 		t.stats.strangers.Add(1)
@@ -225,8 +234,9 @@ func (t *transport) admit(source identity.NodeID) bool {
 		t.stats.limited.Add(1)
 		return false
 	}
+
 	select {
-	case t.places <- struct{}{}:
+	case t.streamSlots <- struct{}{}:
 		return true
 	default:
 		t.peers.closeStream(source)
@@ -235,78 +245,81 @@ func (t *transport) admit(source identity.NodeID) bool {
 	}
 }
 
-// receive reads a stream to its end before the library sees its beginning, and
-// returns when the library has done with it.
-func (t *transport) receive(conn net.Conn, source identity.NodeID) {
-	c, ok := t.keep(conn, source)
+// serveStream reads and checks a whole request before memberlist sees any of it. It returns when
+// memberlist has closed the stream.
+func (t *transport) serveStream(conn net.Conn, source identity.NodeID) {
+	c, ok := t.trackConn(conn, source)
 	if !ok {
 		return
 	}
-	_ = conn.SetDeadline(time.Now().Add(streamWait))
-	checked, err := t.guard.inbound(source, bounded(conn))
+
+	_ = conn.SetDeadline(time.Now().Add(streamTimeout))
+	checked, err := t.guard.checkRequest(source, limitStream(conn))
 	if err != nil {
-		t.refused(source, err)
+		t.recordRefusal(source, err)
 		c.Close()
 		return
 	}
+
 	t.stats.streams.Add(1)
 	c.checked = bytes.NewReader(checked)
 	select {
-	case t.arrived <- c:
+	case t.accepted <- c:
 		<-c.closed
 	case <-t.done:
 		c.Close()
 	}
 }
 
-func (t *transport) refused(source identity.NodeID, err error) {
+func (t *transport) recordRefusal(source identity.NodeID, err error) {
 	if errors.Is(err, errMalformed) {
 		t.stats.malformed.Add(1)
 	} else {
-		t.stats.refuse(err)
+		t.stats.countRefusal(err)
 	}
 	t.log.Debug("stream was refused", "node", source.Short(), "err", err)
 }
 
-// keep remembers a connection so that Shutdown can close it.
-func (t *transport) keep(conn net.Conn, source identity.NodeID) (*checkedConn, bool) {
+// trackConn remembers a connection so that Shutdown can close it.
+func (t *transport) trackConn(conn net.Conn, source identity.NodeID) (*checkedConn, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
 		conn.Close()
 		return nil, false
 	}
+
 	t.open[conn] = struct{}{}
 	return &checkedConn{Conn: conn, t: t, source: source, closed: make(chan struct{})}, true
 }
 
-// checkedConn gives the library what the guard made of the peer's bytes.
+// checkedConn is a stream from which memberlist reads the guard's re-encoded copy of the peer's
+// bytes.
 type checkedConn struct {
 	net.Conn
-	t       *transport
-	source  identity.NodeID
-	checked *bytes.Reader // nil on a stream we opened, until the answer is read
-	end     sync.Once
-	closed  chan struct{}
+	t         *transport
+	source    identity.NodeID
+	checked   *bytes.Reader // nil on a stream that we opened, until the response is read
+	closeOnce sync.Once
+	closed    chan struct{}
 }
 
 // Read is called by one goroutine at a time.
 func (c *checkedConn) Read(b []byte) (int, error) {
 	if c.checked == nil {
-		answer, err := c.t.guard.response(c.source, bounded(c.Conn))
+		response, err := c.t.guard.checkResponse(c.source, limitStream(c.Conn))
 		if err != nil {
 			if !errors.Is(err, io.EOF) {
-				c.t.refused(c.source, err)
+				c.t.recordRefusal(c.source, err)
 			}
 			return 0, err
 		}
-		c.checked = bytes.NewReader(answer)
+		c.checked = bytes.NewReader(response)
 	}
 	return c.checked.Read(b)
 }
 
-// Write closes what failed: the library forgets to where its label does not
-// get through.
+// Write closes the connection on failure, because memberlist does not if writing its label fails.
 func (c *checkedConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
@@ -315,10 +328,10 @@ func (c *checkedConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close may be called again.
+// Close may be called more than once.
 func (c *checkedConn) Close() error {
 	var err error
-	c.end.Do(func() {
+	c.closeOnce.Do(func() {
 		err = c.Conn.Close()
 		c.t.mu.Lock()
 		delete(c.t.open, c.Conn)
@@ -334,7 +347,7 @@ func (t *transport) writePackets() {
 		case <-t.done:
 			return
 		case o := <-t.out:
-			_ = t.packets.SetWriteDeadline(time.Now().Add(packetWait))
+			_ = t.packets.SetWriteDeadline(time.Now().Add(packetTimeout))
 			to := net.UDPAddrFromAddrPort(t.guard.addrPort(o.to))
 			if _, err := t.packets.WriteTo(o.data, to); err != nil {
 				t.stats.unsent.Add(1)
@@ -345,10 +358,10 @@ func (t *transport) writePackets() {
 
 // FinalAdvertiseAddr implements memberlist.Transport.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return t.guard.address(t.peers.self), int(t.guard.port), nil
+	return t.guard.overlayIP(t.peers.self), int(t.guard.port), nil
 }
 
-// WriteTo implements memberlist.Transport. Nobody is known by address alone.
+// WriteTo implements memberlist.Transport. It always fails, because peers are addressed by name.
 func (t *transport) WriteTo([]byte, string) (time.Time, error) {
 	return time.Time{}, errors.New("a packet needs the name of a peer")
 }
@@ -358,49 +371,54 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 	now := time.Now()
 	id, err := parseNode(to.Name)
 	if err != nil || !t.peers.isPeer(id) {
-		// In this form the library takes it for a failure of the other side,
-		// and begins to suspect.
-		return now, &net.OpError{Op: "write", Net: "udp", Err: errStranger}
+		// memberlist treats an error of this form as the remote member's failure, and starts to
+		// suspect it.
+		return now, &net.OpError{Op: "write", Net: "udp", Err: errNotPeer}
 	}
-	kind, seq := t.guard.sent(b)
-	ping := kind == kindPing
-	if t.speaks(seq, ping) {
+
+	kind, seq := t.guard.peekOutgoing(b)
+	isPing := kind == kindPing
+	if t.checkActive(seq, isPing) {
+		// A quiet peer's presence comes from the controllers, so pings to it are answered locally.
+		// If it is also silent (has sent nothing recently), it is sent only statements.
 		switch quiet, silent := t.peers.isQuiet(id); {
-		case quiet && ping:
+		case quiet && isPing:
 			if !silent || t.online(id) {
-				t.answer(seq)
+				t.injectAck(seq)
 			}
 		case !silent || kind == kindUser:
-			t.send(id, bytes.Clone(b))
+			t.sendPacket(id, bytes.Clone(b))
 		}
 		return now, nil
 	}
-	if ping {
-		t.answer(seq)
+
+	if isPing {
+		t.injectAck(seq)
 	}
 	return now, net.ErrClosed
 }
 
-// speaks remembers the last ping, and tells whether we still send.
-func (t *transport) speaks(seq uint32, ping bool) bool {
+// checkActive reports whether the transport still carries packets. If so, it records the number of
+// a ping.
+func (t *transport) checkActive(seq uint32, isPing bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if ping && !t.quiet {
+	if isPing && !t.stopped {
 		t.lastPing = seq
 	}
-	return !t.quiet
+	return !t.stopped
 }
 
-// answer ends the library's wait for a ping.
-func (t *transport) answer(seq uint32) {
+// injectAck fakes the response to a ping, which ends memberlist's wait for it.
+func (t *transport) injectAck(seq uint32) {
 	var p packer
-	p.begin(kindAck, 2)
-	p.number("SeqNo", uint64(seq))
-	p.text("Payload", nil)
-	t.inject(append(t.guard.labelled(), p...), t.peers.self, time.Now())
+	p.beginMessage(kindAck, 2)
+	p.putNumber("SeqNo", uint64(seq))
+	p.putText("Payload", nil)
+	t.injectPacket(append(t.guard.labelPrefix(), p...), t.peers.self, time.Now())
 }
 
-func (t *transport) send(to identity.NodeID, b []byte) {
+func (t *transport) sendPacket(to identity.NodeID, b []byte) {
 	select {
 	case t.out <- outgoing{to, b}:
 	default:
@@ -408,12 +426,12 @@ func (t *transport) send(to identity.NodeID, b []byte) {
 	}
 }
 
-// nack tells a peer that a ping on its behalf came to nothing.
-func (t *transport) nack(to identity.NodeID, seq uint32) {
+// sendNack tells a peer that the indirect ping that it requested has failed.
+func (t *transport) sendNack(to identity.NodeID, seq uint32) {
 	var p packer
-	p.begin(kindNack, 1)
-	p.number("SeqNo", uint64(seq))
-	t.send(to, append(t.guard.labelled(), p...))
+	p.beginMessage(kindNack, 1)
+	p.putNumber("SeqNo", uint64(seq))
+	t.sendPacket(to, append(t.guard.labelPrefix(), p...))
 }
 
 // DialTimeout implements memberlist.Transport.
@@ -425,17 +443,19 @@ func (t *transport) DialTimeout(string, time.Duration) (net.Conn, error) {
 func (t *transport) DialAddressTimeout(to memberlist.Address, wait time.Duration) (net.Conn, error) {
 	id, err := parseNode(to.Name)
 	if err != nil || !t.peers.mayDial(id) {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errStranger}
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errNotPeer}
 	}
-	ctx, cancel := t.within(wait)
+
+	ctx, cancel := t.dialContext(wait)
 	defer cancel()
 	conn, err := t.dial(ctx, id)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", id.Short(), err)
 	}
-	// The library sets a deadline only after it has written the label.
+
+	// memberlist sets a deadline only after it has written the label.
 	_ = conn.SetDeadline(time.Now().Add(wait))
-	c, ok := t.keep(conn, id)
+	c, ok := t.trackConn(conn, id)
 	if !ok {
 		return nil, net.ErrClosed
 	}
@@ -446,22 +466,24 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, wait time.Duration
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.in }
 
 // StreamCh implements memberlist.Transport.
-func (t *transport) StreamCh() <-chan net.Conn { return t.arrived }
+func (t *transport) StreamCh() <-chan net.Conn { return t.accepted }
 
-// hush stops sending and receiving, and answers the pings the library still
-// waits for, so that its goroutines end at once and not with their time-outs.
-// It returns when the library has read that.
-func (t *transport) hush() {
-	const recent, maxLooks = 64, 100
+// stopPackets stops sending and receiving. It acknowledges the pings that memberlist still waits
+// for, so that its goroutines end at once instead of timing out. It returns when memberlist has
+// read the acknowledgements.
+func (t *transport) stopPackets() {
+	const recentPings, maxPolls = 64, 100
 	t.mu.Lock()
-	t.quiet = true
+	t.stopped = true
 	last := t.lastPing
 	t.mu.Unlock()
-	for i := range uint32(recent) {
-		t.answer(last - i)
+
+	for i := range uint32(recentPings) {
+		t.injectAck(last - i)
 	}
+
 	idle := 0
-	for range maxLooks {
+	for range maxPolls {
 		<-time.After(time.Millisecond)
 		idle++
 		if len(t.in) > 0 {
@@ -473,22 +495,23 @@ func (t *transport) hush() {
 	}
 }
 
-// halt ends all streams and lets none begin. Packets still come and go.
-func (t *transport) halt() {
-	t.cancel()
+// stopStreams closes all streams and refuses new ones. Packets are still sent and received.
+func (t *transport) stopStreams() {
+	t.cancelDials()
 	t.mu.Lock()
 	open := t.open
 	t.open = nil
 	t.mu.Unlock()
+
 	for c := range open {
 		c.Close()
 	}
 }
 
-// Shutdown implements memberlist.Transport. It may be called again.
+// Shutdown implements memberlist.Transport. It may be called more than once.
 func (t *transport) Shutdown() error {
-	t.halt()
-	t.shut()
+	t.stopStreams()
+	t.closeDone()
 	t.packets.Close()
 	t.streams.Close()
 	return nil

@@ -7,8 +7,8 @@ import (
 	"math"
 )
 
-// The library's messages (memberlist v0.7.0): a type byte, then a map
-// in MessagePack. Only these types are ever let through.
+// A message of memberlist v0.7.0 is a type byte followed by a MessagePack map. This file has a
+// strict decoder and an encoder for such messages. Only the following types are accepted.
 const (
 	kindPing         = 0
 	kindIndirectPing = 1
@@ -25,7 +25,7 @@ const (
 	kindLabel        = 244
 )
 
-// Bounds of the fields.
+// These limit the number of fields in a message, and the bytes in a key and in a text value.
 const (
 	maxFields = 16
 	maxKey    = 32
@@ -34,13 +34,13 @@ const (
 
 var errMalformed = errors.New("malformed")
 
-// wireSource is what MessagePack is read from.
+// wireSource is a reader of MessagePack bytes.
 type wireSource interface {
 	io.Reader
 	io.ByteReader
 }
 
-// message holds the fields of every type; which of them count, the type says.
+// message holds the fields of all message types. The type determines which of them are meaningful.
 type message struct {
 	seq, incarnation          uint32
 	node, from, sourceNode    string
@@ -60,15 +60,16 @@ type value struct {
 	text   []byte
 }
 
-// readMessage reads one map of scalars. A field it does not know is passed
-// over, so that a later library can add one; arrays, maps, floats, negative
-// numbers and extensions are refused, for no message has them.
+// readMessage reads one map of scalars. It skips unknown fields, so that a later memberlist can add
+// some. It refuses arrays, maps, floats, negative numbers and extensions, because no message has
+// them.
 func readMessage(r wireSource) (message, error) {
 	var m message
 	n, err := readMapLen(r)
 	if err != nil {
 		return m, err
 	}
+
 	for range n {
 		key, err := readValue(r)
 		if err != nil {
@@ -77,23 +78,26 @@ func readMessage(r wireSource) (message, error) {
 		if key.kind != 't' || len(key.text) > maxKey {
 			return m, fmt.Errorf("a key that is no text: %w", errMalformed)
 		}
+
 		v, err := readValue(r)
 		if err != nil {
 			return m, err
 		}
-		if !m.set(string(key.text), v) {
+		if !m.setField(string(key.text), v) {
 			return m, fmt.Errorf("field %q: %w", key.text, errMalformed)
 		}
 	}
 	return m, nil
 }
 
-func (m *message) set(key string, v value) bool {
+// setField stores v in the field named key, and returns false if v has the wrong type or is out of
+// range.
+func (m *message) setField(key string, v value) bool {
 	switch key {
 	case "SeqNo":
-		return v.to32(&m.seq)
+		return v.toUint32(&m.seq)
 	case "Incarnation":
-		return v.to32(&m.incarnation)
+		return v.toUint32(&m.incarnation)
 	case "Node", "Name":
 		return v.toText(&m.node)
 	case "From":
@@ -113,12 +117,12 @@ func (m *message) set(key string, v value) bool {
 	case "Payload":
 		return v.toBytes(&m.payload)
 	case "Port":
-		return v.to16(&m.port)
+		return v.toUint16(&m.port)
 	case "SourcePort":
-		return v.to16(&m.sourcePort)
+		return v.toUint16(&m.sourcePort)
 	case "State":
 		var n uint32
-		ok := v.to32(&n) && n <= math.MaxUint8
+		ok := v.toUint32(&n) && n <= math.MaxUint8
 		m.state = uint8(n)
 		return ok
 	case "Nack":
@@ -126,25 +130,25 @@ func (m *message) set(key string, v value) bool {
 	case "Join":
 		return v.toFlag(&m.join)
 	case "Nodes":
-		return v.to32(&m.nodes)
+		return v.toUint32(&m.nodes)
 	case "UserStateLen":
-		return v.to32(&m.userState)
+		return v.toUint32(&m.userState)
 	case "UserMsgLen":
-		return v.to32(&m.userLen)
+		return v.toUint32(&m.userLen)
 	case "Error":
 		return v.toText(&m.failure)
 	}
 	return true
 }
 
-func (v value) to32(to *uint32) bool {
+func (v value) toUint32(to *uint32) bool {
 	*to = uint32(v.number)
-	return v.kind == '0' || v.kind == 'n' && v.number <= math.MaxUint32
+	return v.kind == '0' || (v.kind == 'n' && v.number <= math.MaxUint32)
 }
 
-func (v value) to16(to *uint16) bool {
+func (v value) toUint16(to *uint16) bool {
 	*to = uint16(v.number)
-	return v.kind == '0' || v.kind == 'n' && v.number <= math.MaxUint16
+	return v.kind == '0' || (v.kind == 'n' && v.number <= math.MaxUint16)
 }
 
 func (v value) toBytes(to *[]byte) bool {
@@ -167,47 +171,51 @@ func readMapLen(r wireSource) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	n := uint64(lead & 0x0f)
 	switch {
-	case lead == 0xde:
+	case lead == 0xde: // map 16
 		if n, err = readUint(r, 2); err != nil {
 			return 0, err
 		}
-	case lead&0xf0 != 0x80:
+	case lead&0xf0 != 0x80: // not a fixmap either
 		return 0, fmt.Errorf("no map: %w", errMalformed)
 	}
+
 	if n > maxFields {
 		return 0, fmt.Errorf("%d fields: %w", n, errMalformed)
 	}
 	return n, nil
 }
 
-// readValue reads a scalar. The old forms of the specification count too: the
-// library writes bytes as raw text.
+// readValue reads a scalar. It also accepts the forms of the old MessagePack specification, because
+// memberlist writes bytes as raw text.
 func readValue(r wireSource) (value, error) {
 	lead, err := r.ReadByte()
 	if err != nil {
 		return value{}, err
 	}
+
 	switch {
-	case lead < 0x80:
+	case lead < 0x80: // positive fixint
 		return value{kind: 'n', number: uint64(lead)}, nil
-	case lead&0xe0 == 0xa0:
+	case lead&0xe0 == 0xa0: // fixstr
 		return readText(r, uint64(lead&0x1f))
 	}
+
 	switch lead {
-	case 0xc0:
+	case 0xc0: // nil
 		return value{kind: '0'}, nil
-	case 0xc2, 0xc3:
+	case 0xc2, 0xc3: // false, true
 		return value{kind: 'f', number: uint64(lead - 0xc2)}, nil
-	case 0xc4, 0xc5, 0xc6:
+	case 0xc4, 0xc5, 0xc6: // bin 8, 16, 32
 		return readSized(r, 1<<(lead-0xc4))
-	case 0xd9, 0xda, 0xdb:
+	case 0xd9, 0xda, 0xdb: // str 8, 16, 32
 		return readSized(r, 1<<(lead-0xd9))
-	case 0xcc, 0xcd, 0xce, 0xcf:
+	case 0xcc, 0xcd, 0xce, 0xcf: // uint 8, 16, 32, 64
 		n, err := readUint(r, 1<<(lead-0xcc))
 		return value{kind: 'n', number: n}, err
-	case 0xd0, 0xd1, 0xd2, 0xd3:
+	case 0xd0, 0xd1, 0xd2, 0xd3: // int 8, 16, 32, 64
 		size := 1 << (lead - 0xd0)
 		n, err := readUint(r, size)
 		if err == nil && n>>(8*size-1) != 0 {
@@ -230,6 +238,7 @@ func readText(r wireSource, n uint64) (value, error) {
 	if n > maxText {
 		return value{}, fmt.Errorf("text of %d bytes: %w", n, errMalformed)
 	}
+
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {
 		return value{}, err
@@ -249,19 +258,19 @@ func readUint(r wireSource, size int) (uint64, error) {
 	return n, nil
 }
 
-// packer writes messages anew, always in the same form, so that the library
-// never reads a byte that was not understood here.
+// packer re-encodes messages in one canonical form, so that memberlist never reads a byte that was
+// not validated.
 type packer []byte
 
-func (p *packer) begin(kind byte, fields int) {
+func (p *packer) beginMessage(kind byte, fields int) {
 	*p = append(*p, kind)
-	p.fields(fields)
+	p.beginMap(fields)
 }
 
-func (p *packer) fields(n int) { *p = append(*p, 0x80|byte(n)) }
+func (p *packer) beginMap(n int) { *p = append(*p, 0x80|byte(n)) }
 
-func (p *packer) number(key string, n uint64) {
-	p.raw([]byte(key))
+func (p *packer) putNumber(key string, n uint64) {
+	p.putRaw([]byte(key))
 	switch {
 	case n < 0x80:
 		*p = append(*p, byte(n))
@@ -272,13 +281,13 @@ func (p *packer) number(key string, n uint64) {
 	}
 }
 
-func (p *packer) text(key string, b []byte) {
-	p.raw([]byte(key))
-	p.raw(b)
+func (p *packer) putText(key string, b []byte) {
+	p.putRaw([]byte(key))
+	p.putRaw(b)
 }
 
-func (p *packer) flag(key string, v bool) {
-	p.raw([]byte(key))
+func (p *packer) putFlag(key string, v bool) {
+	p.putRaw([]byte(key))
 	b := byte(0xc2)
 	if v {
 		b = 0xc3
@@ -286,7 +295,7 @@ func (p *packer) flag(key string, v bool) {
 	*p = append(*p, b)
 }
 
-func (p *packer) raw(b []byte) {
+func (p *packer) putRaw(b []byte) {
 	if len(b) < 32 {
 		*p = append(*p, 0xa0|byte(len(b)))
 	} else {
