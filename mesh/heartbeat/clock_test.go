@@ -45,16 +45,16 @@ func TestFaultAControllersClockJumps(t *testing.T) {
 		r.Attend(stranded, gossip.Sign(key, meshID, 1, 0))()
 		r.Hear(attending, gossip.Sign(key, meshID, 2, gossip.Stranded))
 		for _, m := range r.waiting {
-			m.left = beforeJump(t, m.left, jump)
-			m.until = beforeJump(t, m.until, jump)
+			m.heardAt = beforeJump(t, m.heardAt, jump)
+			m.offlineAt = beforeJump(t, m.offlineAt, jump)
 		}
 		noted, follower := time.Now(), NewTable(meshID)
 		for _, due := range []struct {
 			id    identity.NodeID
 			after time.Duration
-		}{{left, grace}, {stranded, signLasts}, {awaited, firstSign}} {
+		}{{left, gracePeriod}, {stranded, signOfLifeTimeout}, {awaited, firstContactTimeout}} {
 			offlineAt := func(now time.Time) bool {
-				r.expire(now)
+				r.expireWaiting(now)
 				news, _ := r.table.Since(0, nil)
 				follower.Take(news)
 				s := follower.Get(due.id)
@@ -76,7 +76,7 @@ func TestFaultAClockThatJumpsIsNoOverload(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		woke := make(chan bool)
 		const pause = 30 * time.Second // ended by cancel, so that a busy machine is not late
-		go func() { woke <- l.wait(ctx, pause) }()
+		go func() { woke <- l.pauseAndMeasure(ctx, pause) }()
 		for jumped := false; !jumped; time.Sleep(time.Millisecond) {
 			l.mu.Lock()
 			if !l.due.IsZero() {
@@ -117,7 +117,7 @@ func TestFaultADevicesClockJumps(t *testing.T) {
 				r.is(t, id, gossip.StrandedEvery, "online")
 			}
 			r.Hear(neighbour, last)
-			r.is(t, id, signLasts-gossip.StrandedEvery+tick, "offline") // a sign from the future lasts no longer
+			r.is(t, id, signOfLifeTimeout-gossip.StrandedEvery+tick, "offline") // a sign from the future lasts no longer
 		})
 	}
 }

@@ -11,18 +11,21 @@ import (
 )
 
 const (
-	// grace is how long a machine has to connect again. A connection that falls silent ends
+	// gracePeriod is how long a machine has to connect again. A connection that falls silent ends
 	// after 20 s, and an alert waits 10 s more: together that stays below 45 s.
-	grace = 10 * time.Second
-	// signLasts is how long a sign of life keeps a machine online. It allows for one lost sign.
-	signLasts = 3 * gossip.StrandedEvery
-	// firstSign is how long a machine has to show up, after this controller has started or
+	gracePeriod = 10 * time.Second
+	// signOfLifeTimeout is how long a sign of life keeps a machine online. A machine that reaches
+	// no controller signs these regularly, and its gossip peers forward them. The timeout allows
+	// for one lost sign.
+	signOfLifeTimeout = 3 * gossip.StrandedEvery
+	// firstContactTimeout is how long a machine has to connect after this controller has started or
 	// has been overloaded.
-	firstSign = 40 * time.Second
-	tick      = time.Second
+	firstContactTimeout = 40 * time.Second
+	tick                = time.Second
 )
 
-// Register tracks which machines are connected to the controllers, and writes their presence to a Table.
+// Register tracks which machines are connected to the controllers, and writes their presence to a
+// Table. A machine "attends" a controller by keeping a stream open to it.
 type Register struct {
 	table, attending *Table
 	load             Load
@@ -34,29 +37,31 @@ type Register struct {
 }
 
 type machine struct {
-	// streams counts its streams to this controller, and witnesses the other controllers that it attends.
+	// streams counts its streams to this controller, and witnesses the other controllers that it
+	// attends.
 	streams, witnesses int
-	// left is when it was last heard, and until is when it will be declared offline.
-	left, until time.Time
-	// counter is that of the newest metadata that it has signed.
+	// heardAt is when the machine was last heard, and offlineAt is when it will be declared
+	// offline.
+	heardAt, offlineAt time.Time
+	// counter is the counter in the newest gossip metadata that the machine has signed.
 	counter uint64
 }
 
-func (m *machine) connected() bool { return m.streams+m.witnesses > 0 }
+func (m *machine) isConnected() bool { return m.streams+m.witnesses > 0 }
 
 // NewRegister returns an empty Register that writes to t.
 func NewRegister(t *Table) *Register {
 	return &Register{table: t, attending: NewTable(t.mesh), machines: map[identity.NodeID]*machine{}, waiting: map[identity.NodeID]*machine{}}
 }
 
-// Load is how busy this controller is.
+// Load returns this controller's overload detector.
 func (r *Register) Load() *Load { return &r.load }
 
 // Attending lists as online only the machines with a stream to this controller. The other
 // controllers are sent this table, so that none of them passes on second-hand presence.
 func (r *Register) Attending() *Table { return r.attending }
 
-func (r *Register) of(id identity.NodeID) *machine {
+func (r *Register) ensureMachine(id identity.NodeID) *machine {
 	if r.machines[id] == nil {
 		r.machines[id] = &machine{}
 	}
@@ -65,42 +70,49 @@ func (r *Register) of(id identity.NodeID) *machine {
 
 // Attend counts a machine as online until leave is called. Its metadata may be nil.
 func (r *Register) Attend(id identity.NodeID, metadata []byte) (leave func()) {
-	sleep := r.table.sleep(id, metadata)
+	sleep := r.table.verifiedSleep(id, metadata)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m := r.of(id)
+
+	m := r.ensureMachine(id)
 	m.streams++
-	if a, ok := gossip.Glance(metadata); ok && a.ID == id {
-		m.counter = a.Counter // even a lower one: its clock may have been set back
+	if meta, ok := gossip.Glance(metadata); ok && meta.ID == id {
+		m.counter = meta.Counter // even if lower, since its clock may have been set back
 	}
 	delete(r.waiting, id)
-	r.heard(id, sleep)
+	r.markHeard(id, sleep)
+
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if m.streams--; m.streams == 0 {
+		m.streams--
+		if m.streams == 0 {
 			r.attending.set(id, State{})
 		}
-		r.left(id, m)
+		r.onStreamEnded(id, m)
 	}
 }
 
-// left starts the grace period if the machine's last stream to any controller has ended.
-func (r *Register) left(id identity.NodeID, m *machine) {
-	if !m.connected() {
-		r.await(id, m, time.Now(), grace)
+// onStreamEnded starts the grace period if the machine's last stream to any controller has ended.
+func (r *Register) onStreamEnded(id identity.NodeID, m *machine) {
+	if !m.isConnected() {
+		r.scheduleOffline(id, m, time.Now(), gracePeriod)
 	}
 }
 
-func (r *Register) await(id identity.NodeID, m *machine, left time.Time, patience time.Duration) {
-	if until := time.Now().Add(patience); until.After(m.until) || r.waiting[id] == nil {
-		m.until = until
+// scheduleOffline has a machine declared offline after timeout, unless it already has a later
+// deadline.
+func (r *Register) scheduleOffline(id identity.NodeID, m *machine, heardAt time.Time, timeout time.Duration) {
+	if until := time.Now().Add(timeout); until.After(m.offlineAt) || r.waiting[id] == nil {
+		m.offlineAt = until
 	}
-	m.left, r.waiting[id] = left, m
+	m.heardAt = heardAt
+	r.waiting[id] = m
 }
 
-// heard notes a machine that has just spoken. One that suspends is offline at once.
-func (r *Register) heard(id identity.NodeID, sleep *gossip.Absentee) {
+// markHeard records that a machine has just been heard, and so is online. If it announces that it
+// is suspending, it is offline at once. sleep is its announcement of sleep or a reboot, or nil.
+func (r *Register) markHeard(id identity.NodeID, sleep *gossip.Absentee) {
 	s := r.table.Get(id)
 	online := sleep == nil || sleep.Power&gossip.Suspending == 0
 	if s.Online != online || s.Since.IsZero() {
@@ -108,6 +120,7 @@ func (r *Register) heard(id identity.NodeID, sleep *gossip.Absentee) {
 		s.Since = time.Now()
 	}
 	s.Sleep = sleep
+
 	r.table.set(id, s)
 	if r.machines[id].streams > 0 {
 		r.attending.set(id, State{Online: true, Since: s.Since, Sleep: sleep})
@@ -117,38 +130,47 @@ func (r *Register) heard(id identity.NodeID, sleep *gossip.Absentee) {
 // Hear accepts a machine's metadata if it is newer than the last: its own announcement of sleep or
 // waking, or a sign of life that its pool has forwarded.
 func (r *Register) Hear(from identity.NodeID, metadata []byte) {
-	a, ok := gossip.Glance(metadata)
-	news := func() bool {
-		m := r.machines[a.ID]
-		return m != nil && a.Counter > m.counter && (a.ID == from || !m.connected() && a.Power&gossip.Stranded != 0)
+	meta, ok := gossip.Glance(metadata) // decoded, but not verified yet
+	isAcceptable := func() bool {
+		m := r.machines[meta.ID]
+		if m == nil || meta.Counter <= m.counter {
+			return false
+		}
+		if meta.ID == from {
+			return true
+		}
+		return !m.isConnected() && meta.Power&gossip.Stranded != 0
 	}
+
 	r.mu.Lock()
-	ok = ok && news()
+	ok = ok && isAcceptable()
 	r.mu.Unlock()
 	if !ok || !gossip.Verify(r.table.mesh, metadata) {
 		return
 	}
-	sleep := r.table.sleep(a.ID, metadata)
+
+	sleep := r.table.verifiedSleep(meta.ID, metadata)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !news() {
+	if !isAcceptable() {
 		return
 	}
-	m := r.machines[a.ID]
-	m.counter = a.Counter
-	r.heard(a.ID, sleep)
-	if !m.connected() {
-		r.await(a.ID, m, time.Now(), signLasts)
+
+	m := r.machines[meta.ID]
+	m.counter = meta.Counter
+	r.markHeard(meta.ID, sleep)
+	if !m.isConnected() {
+		r.scheduleOffline(meta.ID, m, time.Now(), signOfLifeTimeout)
 	}
 }
 
-// Expect gives a machine that has been up before firstSign to connect, unless it is known here
-// already. seen returns when it was last up, or zero.
+// Expect starts to wait, for firstContactTimeout, for a machine that has been up before. It does
+// nothing if the machine is already known here. seen returns when the machine was last up, or zero.
 func (r *Register) Expect(id identity.NodeID, seen func() time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.machines[id] == nil {
-		r.await(id, r.of(id), cmp.Or(seen(), time.Now()), firstSign)
+		r.scheduleOffline(id, r.ensureMachine(id), cmp.Or(seen(), time.Now()), firstContactTimeout)
 	}
 }
 
@@ -157,7 +179,7 @@ func (r *Register) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, m := range r.machines {
-		if !m.connected() {
+		if !m.isConnected() {
 			delete(r.machines, id)
 			delete(r.waiting, id)
 			r.table.set(id, State{})
@@ -165,40 +187,45 @@ func (r *Register) Forget() {
 	}
 }
 
-// Recall takes the metadata of a machine that went to sleep before it could attend here.
+// Recall stores the metadata of a machine that went to sleep before it could attend this
+// controller.
 func (r *Register) Recall(metadata []byte) {
-	a, _ := gossip.Glance(metadata)
-	sleep := r.table.sleep(a.ID, metadata)
+	meta, _ := gossip.Glance(metadata)
+	sleep := r.table.verifiedSleep(meta.ID, metadata)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s := r.table.Get(a.ID); sleep != nil && s == (State{}) {
-		r.table.set(a.ID, State{Sleep: sleep})
+	if s := r.table.Get(meta.ID); sleep != nil && s == (State{}) {
+		r.table.set(meta.ID, State{Sleep: sleep})
 	}
 }
 
 // Run declares silent machines offline and measures this controller's load, until ctx ends.
 func (r *Register) Run(ctx context.Context) error {
-	for r.load.wait(ctx, tick) {
-		r.expire(time.Now())
+	for r.load.pauseAndMeasure(ctx, tick) {
+		r.expireWaiting(time.Now())
 	}
 	return nil
 }
 
-func (r *Register) expire(now time.Time) {
+func (r *Register) expireWaiting(now time.Time) {
 	overloaded := !r.load.Since().IsZero()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for id, m := range r.waiting {
 		switch s := r.table.Get(id); {
-		case now.Before(m.until) && (!overloaded || s.Online):
-		case !s.Online && !s.Since.IsZero(): // it has said that it suspends
+		case now.Before(m.offlineAt) && (!overloaded || s.Online):
+			// Keep waiting.
+		case !s.Online && !s.Since.IsZero(): // it has announced that it is suspending
 			delete(r.waiting, id)
 		case overloaded:
-			m.until = now.Add(firstSign)
+			// The silence may be this controller's fault, so the machine becomes unknown.
+			m.offlineAt = now.Add(firstContactTimeout)
 			r.table.set(id, State{Sleep: s.Sleep})
 		default:
 			delete(r.waiting, id)
-			since := m.left
+			since := m.heardAt
 			if s.Online {
 				since = now // gossip also dates a death from its detection, so alerts wait equally long
 			}

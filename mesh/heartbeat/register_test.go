@@ -59,7 +59,7 @@ func TestAMachineIsOnlineWhileItAttends(t *testing.T) {
 	run(t, func(t *testing.T, r *Register) {
 		id, seen := identity.NodeID{1}, time.Now().Add(-time.Hour)
 		r.Expect(id, func() time.Time { return seen })
-		r.is(t, id, firstSign-tick, "unknown")
+		r.is(t, id, firstContactTimeout-tick, "unknown")
 		r.is(t, id, 2*tick, "offline")
 		if since := r.table.Get(id).Since; !since.Equal(seen) {
 			t.Errorf("offline since %s", since)
@@ -68,7 +68,7 @@ func TestAMachineIsOnlineWhileItAttends(t *testing.T) {
 		r.is(t, id, time.Hour, "online")
 		_, version := r.table.Since(0, nil)
 		leave()
-		r.is(t, id, grace-tick, "online")
+		r.is(t, id, gracePeriod-tick, "online")
 		first, second := r.Attend(id, nil), r.Attend(id, nil)
 		first()
 		r.is(t, id, time.Hour, "online")
@@ -76,7 +76,7 @@ func TestAMachineIsOnlineWhileItAttends(t *testing.T) {
 			t.Errorf("connecting again was news: %v", news)
 		}
 		second()
-		r.is(t, id, grace+tick, "offline")
+		r.is(t, id, gracePeriod+tick, "offline")
 	})
 }
 
@@ -103,13 +103,13 @@ func TestAMachineThatReachesOneControllerIsOnlineAtAll(t *testing.T) {
 		leave()
 		tell()
 		tell() // the two do not keep it alive for each other
-		r.is(t, id, grace+tick, "offline")
+		r.is(t, id, gracePeriod+tick, "offline")
 
 		other.Attend(id, nil)
 		tell()
 		r.is(t, id, 0, "online")
 		here.Close()
-		r.is(t, id, grace+tick, "offline")
+		r.is(t, id, gracePeriod+tick, "offline")
 		r.Forget()
 		r.is(t, id, 0, "unknown")
 	})
@@ -164,7 +164,7 @@ func TestAnOverloadedControllerCallsNobodyOffline(t *testing.T) {
 		late := func(d time.Duration) {
 			r.load.mu.Lock()
 			defer r.load.mu.Unlock()
-			r.load.note(d)
+			r.load.recordDelay(d)
 		}
 		dead, silent := identity.NodeID{1}, identity.NodeID{2}
 		r.Attend(dead, nil)()
@@ -184,7 +184,7 @@ func TestAnOverloadedControllerCallsNobodyOffline(t *testing.T) {
 		}
 		r.is(t, silent, 0, "unknown")
 		r.is(t, dead, 0, "offline")
-		r.is(t, silent, firstSign, "unknown")
+		r.is(t, silent, firstContactTimeout, "unknown")
 		if !r.Load().Since().IsZero() {
 			t.Error("the overload does not end")
 		}

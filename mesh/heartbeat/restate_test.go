@@ -48,9 +48,9 @@ func TestAControllerThatMissedAWakingIsToldAgain(t *testing.T) {
 		r.is(t, id, 0, "asleep")
 		deaf.Store(true)
 		change(5, 0)
-		r.is(t, id, 3*restateTime, "asleep")
+		r.is(t, id, 3*reportTimeout, "asleep")
 		deaf.Store(false)
-		r.is(t, id, 3*restateTime, "online")
+		r.is(t, id, 3*reportTimeout, "online")
 
 		calls.Store(0)
 		r.is(t, id, time.Hour, "online")

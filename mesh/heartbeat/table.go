@@ -15,7 +15,8 @@ type State struct {
 	Online bool
 	// Since is when the machine went online or offline. It is zero if its presence is unknown.
 	Since time.Time
-	// Sleep is its verified metadata while that announces sleep or a reboot.
+	// Sleep is the machine's verified gossip metadata if that announces sleep or a reboot, and
+	// otherwise nil.
 	Sleep *gossip.Absentee
 }
 
@@ -40,7 +41,8 @@ func (s State) Wire(id identity.NodeID) *warrenv1.MemberPresence {
 	return out
 }
 
-// Table has the state of machines, and tells what has changed. Safe for concurrent use.
+// Table holds the presence of machines, and tracks which rows have changed. It is safe for
+// concurrent use.
 type Table struct {
 	mesh    identity.MeshID
 	changed wake.Signal
@@ -60,7 +62,7 @@ func NewTable(mesh identity.MeshID) *Table {
 	return &Table{mesh: mesh, rows: map[identity.NodeID]row{}}
 }
 
-// Get is the state of one machine.
+// Get returns the state of one machine.
 func (t *Table) Get(id identity.NodeID) State {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -73,75 +75,82 @@ func (t *Table) set(id identity.NodeID, s State) {
 	if t.rows[id].State == s {
 		return
 	}
+
 	t.version++
 	t.rows[id] = row{s, t.version}
 	t.changed.Raise()
 }
 
-// Watch gives a channel that is closed at the next change. Take it before reading.
+// Watch returns a channel that is closed at the next change. Call it before reading the table.
 func (t *Table) Watch() <-chan struct{} { return t.changed.Watch() }
 
 // Since returns the rows that changed after version, and the current version. If only is not nil,
 // it returns the rows of those machines only.
-func (t *Table) Since(version uint64, only []identity.NodeID) (news []*warrenv1.MemberPresence, now uint64) {
+func (t *Table) Since(version uint64, only []identity.NodeID) (updates []*warrenv1.MemberPresence, current uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, id := range only {
 		if r := t.rows[id]; r.version > version {
-			news = append(news, r.Wire(id))
+			updates = append(updates, r.Wire(id))
 		}
 	}
 	if only == nil && version < t.version {
 		for id, r := range t.rows {
 			if r.version > version {
-				news = append(news, r.Wire(id))
+				updates = append(updates, r.Wire(id))
 			}
 		}
 	}
-	return news, t.version
+	return updates, t.version
 }
 
-// Take stores the presence that another machine has sent. Machines that news omits keep their state.
-func (t *Table) Take(news []*warrenv1.MemberPresence) {
-	for _, p := range news {
+// Take stores the presence updates that another machine has sent. Machines that they omit keep
+// their state.
+func (t *Table) Take(updates []*warrenv1.MemberPresence) {
+	for _, p := range updates {
 		if len(p.GetNode()) != len(identity.NodeID{}) {
 			continue
 		}
+
 		id := identity.NodeID(p.GetNode())
 		var s State
 		if p.GetSince() > 0 {
-			s = State{Online: p.GetOnline(), Since: time.UnixMilli(p.GetSince()), Sleep: t.sleep(id, p.GetMetadata())}
+			s = State{Online: p.GetOnline(), Since: time.UnixMilli(p.GetSince()), Sleep: t.verifiedSleep(id, p.GetMetadata())}
 		}
 		t.set(id, s)
 	}
 }
 
-// sleep verifies and decodes metadata in which a machine announces sleep or a reboot.
-// It returns nil for any other.
-func (t *Table) sleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
-	a, ok := gossip.Glance(metadata)
-	if !ok || a.ID != id || !a.AnnouncedAbsence() {
+// verifiedSleep verifies and decodes metadata in which a machine announces sleep or a reboot.
+// It returns nil for any other metadata.
+func (t *Table) verifiedSleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
+	meta, ok := gossip.Glance(metadata) // decodes without verifying
+	if !ok || meta.ID != id || !meta.AnnouncedAbsence() {
 		return nil
 	}
-	if held := t.Get(id).Sleep; held != nil && held.Counter == a.Counter {
-		return held
+
+	if stored := t.Get(id).Sleep; stored != nil && stored.Counter == meta.Counter {
+		return stored
 	}
 	if !gossip.Verify(t.mesh, metadata) {
 		return nil
 	}
-	return &a
+	return &meta
 }
 
 // Replace is Take for a message that names every machine whose presence its sender knows. Online
 // machines that it omits become unknown. If only is not nil, that holds for those machines only.
-func (t *Table) Replace(news []*warrenv1.MemberPresence, only []identity.NodeID) {
-	t.Take(news)
-	named := make(map[string]bool, len(news))
-	for _, p := range news {
+func (t *Table) Replace(updates []*warrenv1.MemberPresence, only []identity.NodeID) {
+	t.Take(updates)
+
+	named := make(map[string]bool, len(updates))
+	for _, p := range updates {
 		named[string(p.GetNode())] = true
 	}
-	held, _ := t.Since(0, only)
-	for _, p := range held {
+
+	stored, _ := t.Since(0, only)
+	for _, p := range stored {
 		if p.GetOnline() && !named[string(p.GetNode())] {
 			t.set(identity.NodeID(p.GetNode()), State{})
 		}
@@ -155,6 +164,7 @@ func (t *Table) Doubt() { t.Replace(nil, nil) }
 func (t *Table) Asleep() (out []gossip.Absentee) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, r := range t.rows {
 		if !r.Online && r.Sleep != nil {
 			out = append(out, *r.Sleep)
