@@ -7,35 +7,40 @@ import (
 	"strings"
 )
 
-// unaccented has a byte for each of U+00C0 to U+017F. Labels are keys that all
-// versions have to agree on, so they cannot depend on Go's Unicode tables.
+// unaccented has the ASCII replacement for each of U+00C0 to U+017F. Labels are keys that all
+// versions must agree on, so they cannot depend on Go's Unicode tables.
 const unaccented = "aaaaaaaceeeeiiiidnooooo-ouuuuyts" + "aaaaaaaceeeeiiiidnooooo-ouuuuyty" +
 	"aaaaaaccccccccddddeeeeeeeeeegggg" + "gggghhhhiiiiiiiiiiiijjkkklllllll" +
 	"lllnnnnnnnnnoooooooorrrrrrssssss" + "ssttttttuuuuuuuuuuuuwwyyyzzzzzzs"
 
-// Label is a name as a DNS label: "Paris Nord" is "paris-nord" and
-// "Zürich" is "zurich". A name with letters of another script ends in a hash of the
-// name. Only the empty name has an empty label, and a label is its own label.
+// Label converts a name to a DNS label: "Paris Nord" becomes "paris-nord" and "Zürich" becomes
+// "zurich". If the name has letters of another script, the label ends in a hash of the name. Only
+// the empty name has an empty label, and converting a label again does not change it.
 func Label(name string) string {
 	if ValidName(name) && !strings.Contains(name, "--") {
 		return name
 	}
+
 	var letters strings.Builder
 	lossy := false
 	for _, r := range name {
-		s, ok := transliterate(r)
+		s, ok := transliterateRune(r)
 		letters.WriteString(s)
 		lossy = lossy || !ok
 	}
+
 	label := strings.Join(strings.FieldsFunc(letters.String(), func(r rune) bool { return r == '-' }), "-")
-	if lossy || label == "" && name != "" {
+	nothingLeft := label == "" && name != ""
+	if lossy || nothingLeft {
 		sum := sha256.Sum256([]byte(name))
 		return Suffixed(cmp.Or(label, "site"), "-"+hex.EncodeToString(sum[:3]))
 	}
 	return Suffixed(label, "")
 }
 
-func transliterate(r rune) (string, bool) {
+// transliterateRune returns the replacement for r in a label, and false if r has no ASCII
+// equivalent.
+func transliterateRune(r rune) (string, bool) {
 	switch r {
 	case 'ß':
 		return "ss", true
@@ -50,6 +55,7 @@ func transliterate(r rune) (string, bool) {
 	case 'Ț', 'ț':
 		return "t", true
 	}
+
 	switch {
 	case 'a' <= r && r <= 'z', '0' <= r && r <= '9':
 		return string(r), true
@@ -65,7 +71,7 @@ func transliterate(r rune) (string, bool) {
 	return "-", false
 }
 
-// Suffixed shortens a name as far as the suffix requires.
+// Suffixed appends suffix to name, and shortens name if needed to stay within MaxName.
 func Suffixed(name, suffix string) string {
 	return strings.TrimRight(name[:min(len(name), MaxName-len(suffix))], "-") + suffix
 }

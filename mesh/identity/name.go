@@ -16,11 +16,17 @@ const MaxName = 63
 // ValidName reports whether s may name a mesh, a machine, a technician or a
 // tag: 1 to 63 of a-z, 0-9 and '-', with no '-' at either end.
 func ValidName(s string) bool {
-	if len(s) == 0 || len(s) > MaxName || s[0] == '-' || s[len(s)-1] == '-' {
+	if len(s) == 0 || len(s) > MaxName {
 		return false
 	}
+	if s[0] == '-' || s[len(s)-1] == '-' {
+		return false
+	}
+
 	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
+		isLower := 'a' <= c && c <= 'z'
+		isDigit := '0' <= c && c <= '9'
+		if !isLower && !isDigit && c != '-' {
 			return false
 		}
 	}
@@ -28,21 +34,25 @@ func ValidName(s string) bool {
 }
 
 // ValidText reports whether s is at most max bytes of printable Unicode and
-// plain spaces: nothing that moves a terminal's cursor or turns text around.
+// plain spaces, so that it can neither move a terminal's cursor nor reverse the direction of text.
 func ValidText(s string, max int) bool {
 	return len(s) <= max && !strings.ContainsFunc(s, func(r rune) bool {
 		return r == utf8.RuneError || !unicode.IsPrint(r)
 	})
 }
 
-// maxHostPort is the longest DNS name, a colon and a port.
+// maxHostPort is the length of the longest DNS name with a colon and a port.
 const maxHostPort = 253 + 6
 
-// hostName takes letters, digits, dashes and dots: what a name is made of, and
-// nothing that means something to a shell into which a link is pasted.
-func hostName(s string) bool {
+// isHostName reports whether s has only letters, digits, dashes and dots. None of these has a
+// special meaning in a shell into which a link is pasted.
+func isHostName(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '.'
+		isLower := 'a' <= r && r <= 'z'
+		isUpper := 'A' <= r && r <= 'Z'
+		isDigit := '0' <= r && r <= '9'
+		isAlphanumeric := isLower || isUpper || isDigit
+		return !isAlphanumeric && r != '-' && r != '.'
 	})
 }
 
@@ -53,9 +63,10 @@ func ValidHostPort(s string) bool {
 	if err != nil || host == "" || len(s) > maxHostPort {
 		return false
 	}
-	if _, err := netip.ParseAddr(host); err != nil && !hostName(host) {
+	if _, err := netip.ParseAddr(host); err != nil && !isHostName(host) {
 		return false
 	}
+
 	n, err := strconv.ParseUint(port, 10, 16)
 	return err == nil && n != 0
 }

@@ -13,12 +13,11 @@ import (
 	"strings"
 )
 
-// NodeID names a machine: the first 16 bytes of
-// SHA-256("warren/node/v1" || Ed25519 public key). Whoever holds the key can
-// prove the name, and nobody hands names out.
+// NodeID names a machine: the first 16 bytes of SHA-256("warren/node/v1" || Ed25519 public key).
+// The key's holder can prove that the ID is its own, so no authority has to assign IDs.
 type NodeID [16]byte
 
-// MinNodePrefix is how many characters of a NodeID people must type at least.
+// MinNodePrefix is the least number of characters to which a user may abbreviate a NodeID.
 const MinNodePrefix = 8
 
 // NodeIDOf derives the NodeID of a 32-byte Ed25519 public key.
@@ -26,6 +25,7 @@ func NodeIDOf(pub ed25519.PublicKey) NodeID {
 	h := sha256.New()
 	h.Write([]byte("warren/node/v1"))
 	h.Write(pub)
+
 	var id NodeID
 	copy(id[:], h.Sum(nil))
 	return id
@@ -38,25 +38,26 @@ func ParseNodeID(s string) (NodeID, error) {
 	if err != nil || len(b) != len(id) {
 		return id, fmt.Errorf("node id %q: want %d hexadecimal characters", s, 2*len(id))
 	}
+
 	copy(id[:], b)
 	return id, nil
 }
 
-// String gives 32 lower-case hexadecimal characters.
+// String returns 32 lower-case hexadecimal characters.
 func (id NodeID) String() string { return hex.EncodeToString(id[:]) }
 
-// Short is what lists and logs show: the first eight characters.
+// Short returns the first eight characters, as shown in lists and logs.
 func (id NodeID) Short() string { return id.String()[:MinNodePrefix] }
 
-// IsZero tells that no node is named.
+// IsZero reports whether id is the zero value, which means no node.
 func (id NodeID) IsZero() bool { return id == NodeID{} }
 
-// HasPrefix reports whether s, of MinNodePrefix characters or more, begins id.
+// HasPrefix reports whether s is a prefix of id with at least MinNodePrefix characters.
 func (id NodeID) HasPrefix(s string) bool {
 	return len(s) >= MinNodePrefix && strings.HasPrefix(id.String(), strings.ToLower(s))
 }
 
-// MeshID is the hash of a mesh's genesis entry: 32 bytes that invites pin and
+// MeshID is the hash of the first entry in a mesh's trust log: 32 bytes that invites pin and
 // that every signed statement names.
 type MeshID [32]byte
 
@@ -67,31 +68,32 @@ func ParseMeshID(s string) (MeshID, error) {
 	if err != nil || len(b) != len(id) {
 		return id, fmt.Errorf("mesh id %q: want %d hexadecimal characters", s, 2*len(id))
 	}
+
 	copy(id[:], b)
 	return id, nil
 }
 
-// String gives 64 lower-case hexadecimal characters.
+// String returns 64 lower-case hexadecimal characters.
 func (m MeshID) String() string { return hex.EncodeToString(m[:]) }
 
-// IsZero tells that no mesh is named.
+// IsZero reports whether m is the zero value, which means no mesh.
 func (m MeshID) IsZero() bool { return m == MeshID{} }
 
-// Prefix is the mesh's own IPv6 /48 out of fd00::/8 (RFC 4193), taken from
-// the mesh id.
+// Prefix returns the mesh's IPv6 /48 in fd00::/8 (RFC 4193), which is derived from the mesh ID.
 func (m MeshID) Prefix() netip.Prefix {
 	h := sha256.New()
 	h.Write([]byte("warren/ula/v1"))
 	h.Write(m[:])
 	sum := h.Sum(nil)
+
 	var a [16]byte
 	a[0] = 0xfd
 	copy(a[1:6], sum)
 	return netip.PrefixFrom(netip.AddrFrom16(a), 48)
 }
 
-// Address is node id's overlay IPv6 address in mesh m: the mesh's /48 and the
-// first 80 bits of the NodeID, so that an address proves itself.
+// Address returns a node's overlay IPv6 address in mesh m. It is the mesh's /48 followed by the
+// first 80 bits of the NodeID, so anyone can verify which node an address belongs to.
 func (m MeshID) Address(id NodeID) netip.Addr {
 	a := m.Prefix().Addr().As16()
 	copy(a[6:], id[:10])
@@ -111,7 +113,7 @@ func NewNodeKey() (NodeKey, error) {
 	return NodeKey{priv}, nil
 }
 
-// NodeKeyFromSeed restores the key that Seed gave. A seed is 32 bytes.
+// NodeKeyFromSeed restores a key from the 32 bytes that Seed returned.
 func NodeKeyFromSeed(seed []byte) (NodeKey, error) {
 	if len(seed) != ed25519.SeedSize {
 		return NodeKey{}, errors.New("node key: want a seed of 32 bytes")
@@ -119,31 +121,31 @@ func NodeKeyFromSeed(seed []byte) (NodeKey, error) {
 	return NodeKey{ed25519.NewKeyFromSeed(seed)}, nil
 }
 
-// Seed is the secret to store.
+// Seed returns the secret to store, from which the key can be restored.
 func (k NodeKey) Seed() []byte { return k.private.Seed() }
 
-// Public is the 32-byte public key.
+// Public returns the 32-byte public key.
 func (k NodeKey) Public() ed25519.PublicKey {
 	pub, _ := k.private.Public().(ed25519.PublicKey)
 	return pub
 }
 
-// ID is the NodeID of the key.
+// ID returns the NodeID of the key.
 func (k NodeKey) ID() NodeID { return NodeIDOf(k.Public()) }
 
-// Signer is the key in the form TLS and Sign take.
+// Signer returns the private key in the form that TLS and Sign need.
 func (k NodeKey) Signer() ed25519.PrivateKey { return k.private }
 
-// IsZero tells that there is no key.
+// IsZero reports whether k holds no key.
 func (k NodeKey) IsZero() bool { return k.private == nil }
 
-// Format keeps every verb of fmt from printing the key; it shows whose it is.
-func (k NodeKey) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, k.describe()) }
+// Format prints the node's short ID instead of the key, for every verb of fmt.
+func (k NodeKey) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, k.redactedText()) }
 
 // LogValue keeps slog from printing the key.
-func (k NodeKey) LogValue() slog.Value { return slog.StringValue(k.describe()) }
+func (k NodeKey) LogValue() slog.Value { return slog.StringValue(k.redactedText()) }
 
-func (k NodeKey) describe() string {
+func (k NodeKey) redactedText() string {
 	if k.IsZero() {
 		return "no node key"
 	}

@@ -15,7 +15,7 @@ const SealOverhead = 32 + 16
 
 // Seal encrypts a secret to a machine's node key, which unlike its tunnel key never
 // rotates. It is HPKE (RFC 9180, base mode) with the key in X25519 form (RFC 7748,
-// 4.1), and says nothing about the sender. Unseal needs the same purpose.
+// 4.1), and does not authenticate the sender. Unseal needs the same purpose.
 func Seal(to ed25519.PublicKey, purpose string, secret []byte) ([]byte, error) {
 	point, err := new(edwards25519.Point).SetBytes(to)
 	if err != nil {
@@ -25,6 +25,7 @@ func Seal(to ed25519.PublicKey, purpose string, secret []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("node key: %w", err)
 	}
+
 	return hpke.Seal(public, hpke.HKDFSHA256(), hpke.ChaCha20Poly1305(), []byte(purpose), secret)
 }
 

@@ -14,7 +14,8 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Bounds of a statement that comes from elsewhere.
+// These limit a statement's payload, in bytes, and its number of signatures. A statement is an
+// envelope with a type, a protobuf payload, and Ed25519 signatures over both.
 const (
 	MaxPayload    = 64 << 10
 	MaxSignatures = 16
@@ -24,7 +25,7 @@ const (
 // for another.
 type Type string
 
-// The closed list of statement types.
+// These are all the statement types.
 const (
 	TypeEntry      Type = "warren/entry/v1"
 	TypeRevocation Type = "warren/revocation/v1"
@@ -60,12 +61,13 @@ const (
 	TypeRecording Type = "warren/recording/v1"
 )
 
-// ErrStatement is what every refusal of a statement wraps.
+// ErrStatement is wrapped by every error that rejects a statement.
 var ErrStatement = errors.New("statement not acceptable")
 
-// encode is DSSE's pre-authentication encoding, PAE (github.com/secure-systems-lab/dsse,
-// version 1): unambiguous, because both lengths are inside.
-func encode(t Type, payload []byte) []byte {
+// signingInput returns the bytes that signatures cover. They are DSSE's pre-authentication
+// encoding, PAE (github.com/secure-systems-lab/dsse, version 1), which is unambiguous because it
+// includes both lengths.
+func signingInput(t Type, payload []byte) []byte {
 	var b bytes.Buffer
 	b.Grow(len(payload) + len(t) + 32)
 	b.WriteString("DSSEv1 ")
@@ -91,7 +93,8 @@ func Sign(t Type, message proto.Message, keys ...ed25519.PrivateKey) (*warrenv1.
 	if len(keys) == 0 || len(keys) > MaxSignatures {
 		return nil, fmt.Errorf("%s with %d signatures, want 1 to %d: %w", t, len(keys), MaxSignatures, ErrStatement)
 	}
-	signed := encode(t, payload)
+
+	signed := signingInput(t, payload)
 	s := &warrenv1.Statement{Type: string(t), Payload: payload}
 	for _, k := range keys {
 		pub, _ := k.Public().(ed25519.PublicKey)
@@ -100,15 +103,15 @@ func Sign(t Type, message proto.Message, keys ...ed25519.PrivateKey) (*warrenv1.
 	return s, nil
 }
 
-// Countersign gives a copy of s that also carries the signature of key.
+// Countersign returns a copy of s that also carries the signature of key.
 func Countersign(s *warrenv1.Statement, key ed25519.PrivateKey) *warrenv1.Statement {
 	s = proto.CloneOf(s)
 	pub, _ := key.Public().(ed25519.PublicKey)
-	s.Signatures = append(s.Signatures, &warrenv1.Signature{Key: pub, Signature: ed25519.Sign(key, encode(Type(s.GetType()), s.GetPayload()))})
+	s.Signatures = append(s.Signatures, &warrenv1.Signature{Key: pub, Signature: ed25519.Sign(key, signingInput(Type(s.GetType()), s.GetPayload()))})
 	return s
 }
 
-// Signers are the keys whose signatures a statement carries, each checked.
+// Signers are the keys whose signatures on a statement have been verified.
 type Signers []ed25519.PublicKey
 
 // Has reports whether pub signed.
@@ -121,25 +124,26 @@ func (s Signers) Has(pub []byte) bool {
 	return false
 }
 
-// Verify checks type, bounds and every signature. One bad signature, or two
-// by the same key, spoil the whole. Who had to sign is the caller's question.
-func Verify(s *warrenv1.Statement, t Type) (Signers, error) { return verify(s, t, ed25519.Verify) }
+// Verify checks a statement's type, size limits and signatures. One bad signature, or two by the
+// same key, invalidate the whole statement. The caller must check that the right keys have signed.
+func Verify(s *warrenv1.Statement, t Type) (Signers, error) { return verifyWith(s, t, ed25519.Verify) }
 
-// Check takes the place of ed25519.Verify for a caller that has checked the signature before, or that
-// checks many together before it uses the result. It may keep its arguments.
+// Check takes the place of ed25519.Verify for a caller that has checked the signature before, or
+// that checks many together before it uses the result. It may keep its arguments.
 type Check func(key ed25519.PublicKey, message, signature []byte) bool
 
-func verify(s *warrenv1.Statement, t Type, check Check) (Signers, error) {
+func verifyWith(s *warrenv1.Statement, t Type, check Check) (Signers, error) {
 	if s == nil {
 		return nil, fmt.Errorf("no %s: %w", t, ErrStatement)
 	}
 	if s.GetType() != string(t) {
 		return nil, fmt.Errorf("type %.40q where %s is due: %w", s.GetType(), t, ErrStatement)
 	}
-	if err := bounds(s); err != nil {
+	if err := checkLimits(s); err != nil {
 		return nil, err
 	}
-	signed := encode(t, s.GetPayload())
+
+	signed := signingInput(t, s.GetPayload())
 	signers := make(Signers, 0, len(s.GetSignatures()))
 	for _, sig := range s.GetSignatures() {
 		pub := ed25519.PublicKey(sig.GetKey())
@@ -154,10 +158,11 @@ func verify(s *warrenv1.Statement, t Type, check Check) (Signers, error) {
 	return signers, nil
 }
 
-func bounds(s *warrenv1.Statement) error {
+func checkLimits(s *warrenv1.Statement) error {
 	if n := len(s.GetPayload()); n > MaxPayload {
 		return fmt.Errorf("payload of %d bytes is over %d: %w", n, MaxPayload, ErrStatement)
 	}
+
 	n := len(s.GetSignatures())
 	if n == 0 || n > MaxSignatures {
 		return fmt.Errorf("%d signatures, want 1 to %d: %w", n, MaxSignatures, ErrStatement)
@@ -171,14 +176,14 @@ func bounds(s *warrenv1.Statement) error {
 }
 
 // Open verifies s and decodes its payload into message. Unknown fields are
-// refused: a field nobody here understands must not ride on a signature.
+// refused, because a signature must not vouch for data that the reader does not understand.
 func Open(s *warrenv1.Statement, t Type, message proto.Message) (Signers, error) {
 	return OpenWith(ed25519.Verify, s, t, message)
 }
 
-// OpenWith is Open with another check of the signatures.
+// OpenWith is like Open, but verifies the signatures with check.
 func OpenWith(check Check, s *warrenv1.Statement, t Type, message proto.Message) (Signers, error) {
-	signers, err := verify(s, t, check)
+	signers, err := verifyWith(s, t, check)
 	if err != nil {
 		return nil, err
 	}
@@ -188,8 +193,8 @@ func OpenWith(check Check, s *warrenv1.Statement, t Type, message proto.Message)
 	return signers, nil
 }
 
-// Decode is Open without the signatures: for who has to look into a statement
-// to find whose signatures it needs.
+// Decode is like Open, but does not verify the signatures. It is for callers that must read a
+// statement to learn whose signatures it needs.
 func Decode(s *warrenv1.Statement, t Type, message proto.Message) error {
 	if s.GetType() != string(t) {
 		return fmt.Errorf("type %.40q where %s is due: %w", s.GetType(), t, ErrStatement)
@@ -197,6 +202,7 @@ func Decode(s *warrenv1.Statement, t Type, message proto.Message) error {
 	if n := len(s.GetPayload()); n > MaxPayload {
 		return fmt.Errorf("payload of %d bytes is over %d: %w", n, MaxPayload, ErrStatement)
 	}
+
 	if err := (proto.UnmarshalOptions{RecursionLimit: 16}).Unmarshal(s.GetPayload(), message); err != nil {
 		return fmt.Errorf("decode %s: %w", t, errors.Join(ErrStatement, err))
 	}
@@ -206,13 +212,14 @@ func Decode(s *warrenv1.Statement, t Type, message proto.Message) error {
 	return nil
 }
 
-// Unknown reports whether m or a message inside has fields its schema lacks.
+// Unknown reports whether m or any nested message has fields that its schema lacks.
 func Unknown(m protoreflect.Message) bool {
 	found := len(m.GetUnknown()) > 0
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.Message() == nil || f.IsMap():
-			// Scalars hold nothing, and so do the maps here: of string to string.
+			// Scalars contain no messages, and neither do our maps, which are from string to
+			// string.
 		case f.IsList():
 			for i := range v.List().Len() {
 				found = found || Unknown(v.List().Get(i).Message())
@@ -225,8 +232,8 @@ func Unknown(m protoreflect.Message) bool {
 	return found
 }
 
-// HashOf is SHA-256 over what the signatures cover. Signatures are not part
-// of it, so that adding one does not rename a statement.
+// HashOf returns the SHA-256 of the signed bytes. It excludes the signatures, so that adding one
+// does not change a statement's identity.
 func HashOf(s *warrenv1.Statement) [32]byte {
-	return sha256.Sum256(encode(Type(s.GetType()), s.GetPayload()))
+	return sha256.Sum256(signingInput(Type(s.GetType()), s.GetPayload()))
 }

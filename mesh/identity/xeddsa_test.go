@@ -59,11 +59,11 @@ func TestXVectors(t *testing.T) {
 		},
 	} {
 		key := x25519(t, bytes.Repeat([]byte{v.private}, 32))
-		sig, err := signX(key, v.message)
+		sig, err := signXEdDSA(key, v.message)
 		if err != nil || hex.EncodeToString(sig) != v.signature || hex.EncodeToString(key.PublicKey().Bytes()) != v.public {
 			t.Errorf("key %d: public %x, signature %x, %v", v.private, key.PublicKey().Bytes(), sig, err)
 		}
-		if !verifyX(public32(key), v.message, sig) {
+		if !verifyXEdDSA(public32(key), v.message, sig) {
 			t.Errorf("key %d: refused", v.private)
 		}
 	}
@@ -88,23 +88,23 @@ func TestXAgreesWithEd25519(t *testing.T) {
 			t.Fatalf("seed %d: two Montgomery forms", i)
 		}
 		message := fmt.Appendf(nil, "message %d", i)
-		sig, err := signX(key, message)
+		sig, err := signXEdDSA(key, message)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !verifyX(public32(key), message, sig) {
+		if !verifyXEdDSA(public32(key), message, sig) {
 			t.Fatalf("seed %d: own signature refused", i)
 		}
 		flat := bytes.Clone(public)
 		flat[31] &= 0x7f
-		if got, err := edwardsOf(public32(key)); err != nil || !bytes.Equal(got, flat) {
+		if got, err := toEdwardsKey(public32(key)); err != nil || !bytes.Equal(got, flat) {
 			t.Fatalf("seed %d: Edwards form %x, %v; want %x", i, got, err, flat)
 		}
 		isEven := public[31]>>7 == 0
 		if isEven {
 			even++
 		}
-		if verifyX(public32(key), message, ed25519.Sign(signer, message)) != isEven {
+		if verifyXEdDSA(public32(key), message, ed25519.Sign(signer, message)) != isEven {
 			t.Errorf("seed %d: an Ed25519 signature of sign bit 0 is %t good", i, isEven)
 		}
 		if ed25519.Verify(public, message, sig) != isEven {
@@ -123,7 +123,7 @@ func TestXRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		key, message := x25519(t, private), []byte("the statement")
-		sig, err := signX(key, message)
+		sig, err := signXEdDSA(key, message)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,26 +131,26 @@ func TestXRefuses(t *testing.T) {
 		for bit := range 8 * len(sig) {
 			bad := bytes.Clone(sig)
 			bad[bit/8] ^= 1 << (bit % 8)
-			if verifyX(public, message, bad) {
+			if verifyXEdDSA(public, message, bad) {
 				t.Errorf("key %x: bit %d of the signature does not count", private, bit)
 			}
 		}
 		for bit := range 8 * len(public) {
 			other := public
 			other[bit/8] ^= 1 << (bit % 8)
-			if verifyX(other, message, sig) {
+			if verifyXEdDSA(other, message, sig) {
 				t.Errorf("key %x: bit %d of the key does not count", private, bit)
 			}
 		}
 		for bit := range 8 * len(message) {
 			other := bytes.Clone(message)
 			other[bit/8] ^= 1 << (bit % 8)
-			if verifyX(public, other, sig) {
+			if verifyXEdDSA(public, other, sig) {
 				t.Errorf("key %x: bit %d of the message does not count", private, bit)
 			}
 		}
 		for _, bad := range [][]byte{nil, sig[:63], append(bytes.Clone(sig), 0)} {
-			if verifyX(public, message, bad) {
+			if verifyXEdDSA(public, message, bad) {
 				t.Errorf("key %x: %d bytes taken", private, len(bad))
 			}
 		}
@@ -183,26 +183,26 @@ func TestXKeysThatCannotSign(t *testing.T) {
 		"on the twist":        {2},
 		"all ones":            [32]byte(bytes.Repeat([]byte{0xff}, 32)),
 	} {
-		if got, err := edwardsOf(key); err == nil {
+		if got, err := toEdwardsKey(key); err == nil {
 			t.Errorf("%s: point %x", name, got)
 		}
 		// R and s of 0 and the identity verify for small-order points in careless
 		// verifiers.
-		if verifyX(key, nil, append([]byte{1}, make([]byte, 63)...)) {
+		if verifyXEdDSA(key, nil, append([]byte{1}, make([]byte, 63)...)) {
 			t.Errorf("%s: a made-up signature passes", name)
 		}
 	}
-	if _, err := edwardsOf(honest); err != nil {
+	if _, err := toEdwardsKey(honest); err != nil {
 		t.Errorf("an honest key: %v", err)
 	}
 }
 
 func BenchmarkVerifyX(b *testing.B) {
 	key := x25519(b, bytes.Repeat([]byte{1}, 32))
-	sig, _ := signX(key, []byte("m"))
+	sig, _ := signXEdDSA(key, []byte("m"))
 	public := public32(key)
 	for b.Loop() {
-		if !verifyX(public, []byte("m"), sig) {
+		if !verifyXEdDSA(public, []byte("m"), sig) {
 			b.Fatal()
 		}
 	}
