@@ -10,7 +10,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// X25519 is the tunnel key that follows from a word.
+// X25519 returns a private tunnel key that is derived deterministically from word.
 func X25519(t testing.TB, word string) *ecdh.PrivateKey {
 	t.Helper()
 	seed := sha256.Sum256([]byte(word))
@@ -21,14 +21,14 @@ func X25519(t testing.TB, word string) *ecdh.PrivateKey {
 	return k
 }
 
-// Public is the public half of X25519.
+// Public returns the public half of the key that X25519 derives from word.
 func Public(t testing.TB, word string) [32]byte {
 	t.Helper()
 	return [32]byte(X25519(t, word).PublicKey().Bytes())
 }
 
-// Keys is node's key statement with the keys X25519 gives for "wireguard
-// WORD" and "disco WORD".
+// Keys returns a key statement signed by node, with the keys that X25519 derives from
+// "wireguard WORD" and "disco WORD".
 func Keys(t testing.TB, node identity.NodeKey, mesh identity.MeshID, word string, counter uint64, now time.Time) *warrenv1.Statement {
 	t.Helper()
 	s, err := identity.SignKeys(node, mesh, X25519(t, "wireguard "+word), X25519(t, "disco "+word), counter, now)
