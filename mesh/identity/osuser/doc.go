@@ -1,9 +1,9 @@
-// Package osuser says which OS users the wildcard of a grant covers.
+// Package osuser defines which OS users the wildcard "*" in a policy's grant covers.
 //
-// Two sides answer that question: consensus/policy, when it explains, tests and
-// compares a policy, and session, when a device admits a terminal, a file transfer
-// or a job. Both ask here, so they cannot disagree.
+// Two packages need this rule: consensus/policy, to explain, test and compare policies, and
+// session, when a device admits a terminal, a file transfer or a job. Both call this package, so
+// they cannot disagree.
 //
-// The rule is the same on every system. The package knows no accounts: whom a name
-// means on a machine is the business of session/account.
+// The rule is the same on every operating system. The package does not look up accounts;
+// session/account resolves a name on a particular machine.
 package osuser

@@ -1,16 +1,18 @@
 package osuser
 
-// These users must be named in a grant, in exactly this spelling.
+// The wildcard "*" does not cover these privileged users. A policy's grant must name them, in
+// exactly this spelling.
 const (
-	// Root is LocalSystem on Windows.
+	// Root stands for LocalSystem on Windows.
 	Root = "root"
-	// LocalService and NetworkService, of Windows, may impersonate their clients, and
-	// so are a step away from LocalSystem.
+	// The Windows accounts LocalService and NetworkService may impersonate their clients, and so
+	// can easily become LocalSystem.
 	LocalService   = `NT AUTHORITY\LocalService`
 	NetworkService = `NT AUTHORITY\NetworkService`
 )
 
-// CoveredByAny reports whether "*" among a grant's users means name.
+// CoveredByAny reports whether "*" in a grant's list of users includes name.
 func CoveredByAny(name string) bool {
-	return name != "" && name != Root && name != LocalService && name != NetworkService
+	isPrivileged := name == Root || name == LocalService || name == NetworkService
+	return name != "" && !isPrivileged
 }
