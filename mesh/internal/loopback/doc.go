@@ -1,9 +1,8 @@
-// Package loopback keeps the sockets of libraries that offer no hook to this
-// machine: the kernel drops what they would send or receive elsewhere. Linux
-// only.
+// Package loopback confines a library's sockets to this machine when the library has no option for
+// that. The kernel then drops their packets on all other interfaces. It works only on Linux.
 package loopback
 
 import "errors"
 
-// ErrUnsupported says that this system cannot do it.
+// ErrUnsupported means that the operation is not implemented for this operating system.
 var ErrUnsupported = errors.New("not supported on this system yet")

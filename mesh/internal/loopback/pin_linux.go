@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pin binds this process's UDP sockets on port to the loopback
-// interface: the kernel then neither delivers what arrives elsewhere nor
-// sends anything out elsewhere. The libraries listen on all addresses and tell
-// nobody their sockets, so they are found among the open files. Unprivileged
-// processes may do this since Linux 5.7.
+// Pin binds this process's UDP sockets on port to the loopback interface, so that they neither
+// receive nor send on any other interface. Unprivileged processes may do this since Linux 5.7.
+// The tunnel and relay libraries listen on all addresses and do not expose their sockets, so Pin
+// searches the process's open file descriptors.
 func Pin(port uint16) error {
 	const dir = "/proc/self/fd"
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("find own sockets: %w", err)
 	}
+
 	pinned := 0
 	var errs []error
 	for _, entry := range entries {
@@ -33,6 +33,7 @@ func Pin(port uint16) error {
 		}
 		pinned++
 	}
+
 	if pinned == 0 {
 		errs = append(errs, fmt.Errorf("bind socket to loopback: found none on port %d", port))
 	}
@@ -45,10 +46,12 @@ func IsUDPOn(fd int, port uint16) bool {
 	if err != nil || kind != unix.SOCK_DGRAM {
 		return false
 	}
+
 	sa, err := unix.Getsockname(fd)
 	if err != nil {
 		return false
 	}
+
 	switch sa := sa.(type) {
 	case *unix.SockaddrInet4:
 		return sa.Port == int(port)

@@ -4,8 +4,8 @@ package loopback
 
 import "fmt"
 
-// Pin needs to reach the libraries' sockets, which we know how to do on Linux
-// only.
+// Pin would bind this process's UDP sockets on a port to the loopback interface. It always fails
+// here, because finding a library's sockets is implemented only for Linux.
 func Pin(uint16) error {
 	return fmt.Errorf("keep to loopback: %w", ErrUnsupported)
 }
