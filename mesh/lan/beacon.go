@@ -18,67 +18,67 @@ import (
 )
 
 const (
-	// lookEvery is when interfaces are looked at anew.
-	lookEvery = 15 * time.Second
-	// askFirst and askLast bound how often a lonely machine asks. A big LAN
-	// whose internet is down has hundreds that ask.
-	askFirst = time.Second
-	askLast  = time.Minute
-	// answerEvery and answerBurst bound answers: one reaches all who ask.
-	answerEvery = 10 * time.Second
-	answerBurst = 3
-	// answerSpread keeps those who answer the same question apart.
-	answerSpread = 100 * time.Millisecond
-	// settle collects changes of the own statements.
-	settle = 50 * time.Millisecond
-	// staleAfter is when a question is too old, or too new, to be answered:
-	// what was recorded elsewhere must not find out who is here. A machine
-	// whose clock is off by more is answered where it says something new.
-	staleAfter = 5 * time.Minute
+	// rescanInterval is how often the interfaces are listed again.
+	rescanInterval = 15 * time.Second
+	// A machine that has lost its peers repeats its query with a back-off between these limits. In
+	// a big LAN whose internet is down, hundreds of machines send queries.
+	minQueryInterval = time.Second
+	maxQueryInterval = time.Minute
+	// responseInterval and responseBurst limit the responses. One response reaches all who queried.
+	responseInterval = 10 * time.Second
+	responseBurst    = 3
+	// responseJitter spreads out different machines' responses to the same query.
+	responseJitter = 100 * time.Millisecond
+	// settleDelay lets several changes to this machine's statements accumulate.
+	settleDelay = 50 * time.Millisecond
+	// maxClockSkew is how far a query's timestamp may be from our clock, so that a query recorded
+	// elsewhere cannot be replayed to find out who is here. A machine whose clock is further off
+	// still gets a response if its query carries a new statement.
+	maxClockSkew = 5 * time.Minute
 )
 
-// Config of a Beacon. Every field is needed but Log.
+// Config configures a Beacon. All fields but Log are required.
 type Config struct {
 	Mesh identity.MeshID
-	// Own gives this machine's statements. It is called by one goroutine.
+	// Own returns this machine's signed key and endpoint statements. One goroutine calls it.
 	Own func() []*warrenv1.Statement
-	// Changed gives a channel that is closed when Own may have changed.
+	// Changed returns a channel that is closed when the result of Own may have changed.
 	Changed func() <-chan struct{}
-	// Take takes in what another machine says of itself, and reports whether
-	// it is news. It verifies. It may be called by several goroutines at once.
+	// Take verifies and stores another machine's statement, and reports whether it was new. Several
+	// goroutines may call it at once.
 	Take func(*warrenv1.Statement) (bool, error)
 	// Missing reports whether this machine has to find others by itself.
 	Missing func() bool
-	// Ours reports whether an address is of the overlay: there is no calling
-	// into the tunnel.
+	// Ours reports whether an address belongs to the overlay. No announcements are sent into the
+	// tunnel.
 	Ours func(netip.Addr) bool
 	Log  *slog.Logger
 }
 
-// Beacon calls, asks and answers in the networks this machine is in.
+// Beacon finds members in this machine's LANs. It multicasts announcements (warrenv1.Call) that
+// carry this machine's statements. An announcement can also be a query, to which other members
+// respond with their own.
 type Beacon struct {
-	cfg    Config
-	sealer sealer
-	caller []byte
-	air    air
-	meter  *meter
-	asked  chan struct{} // somebody is to be answered
+	cfg       Config
+	sealer    sealer
+	senderID  []byte // random; identifies our own announcements when they loop back
+	transport transport
+	limiter   *sourceLimiter
+	queried   chan struct{} // signals that a query needs a response
 }
 
-// air is what calls travel through: the groups on all interfaces.
-type air interface {
-	// look joins the groups on interfaces that have come, and reports whether
-	// any has.
-	look() bool
-	// send sends to all.
+// transport carries announcements, through the multicast groups on all interfaces.
+type transport interface {
+	// rescanInterfaces joins the groups on new interfaces, and reports whether there were any.
+	rescanInterfaces() bool
+	// send multicasts a datagram on all interfaces.
 	send(datagram []byte)
-	// receive hands on what comes from on-link sources until ctx ends. got may
-	// be called by several goroutines at once, and must not keep the bytes.
-	receive(ctx context.Context, got func(from netip.Addr, datagram []byte)) error
+	// receive passes datagrams from on-link sources to handle until ctx ends. Several goroutines
+	// may call handle at once, and it must not keep the bytes.
+	receive(ctx context.Context, handle func(from netip.Addr, datagram []byte)) error
 }
 
-// New opens the sockets. A machine without multicast gets a Beacon that hears
-// and says nothing.
+// New opens the sockets. On a machine without multicast, the Beacon neither receives nor sends.
 func New(cfg Config) (*Beacon, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -87,45 +87,50 @@ func New(cfg Config) (*Beacon, error) {
 	return newBeacon(cfg, openGroups(cfg.Ours, cfg.Log))
 }
 
-func newBeacon(cfg Config, through air) (*Beacon, error) {
+func newBeacon(cfg Config, t transport) (*Beacon, error) {
 	s, err := newSealer(cfg.Mesh)
 	if err != nil {
 		return nil, err
 	}
-	b := &Beacon{cfg: cfg, sealer: s, caller: make([]byte, callerSize), air: through, meter: newMeter(), asked: make(chan struct{}, 1)}
-	_, _ = crand.Read(b.caller) // never fails
+
+	b := &Beacon{cfg: cfg, sealer: s, senderID: make([]byte, senderIDSize), transport: t, limiter: newSourceLimiter(), queried: make(chan struct{}, 1)}
+	_, _ = crand.Read(b.senderID) // never fails
 	return b, nil
 }
 
-// Run calls until ctx ends.
+// Run sends and receives announcements until ctx ends.
 func (b *Beacon) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return b.air.receive(ctx, b.hear) })
-	g.Go(func() error { return b.speak(ctx) })
+	g.Go(func() error { return b.transport.receive(ctx, b.receiveDatagram) })
+	g.Go(func() error { return b.sendLoop(ctx) })
 	return g.Wait()
 }
 
-// speak is all that sends.
-func (b *Beacon) speak(ctx context.Context) error {
-	var told []*warrenv1.Statement // what was called out last
-	answers := rate.NewLimiter(rate.Every(answerEvery), answerBurst)
-	answering := false
-	wait := askFirst
-	asked := time.Time{}
-	answer := time.NewTimer(time.Hour)
-	again := time.NewTimer(0)
-	defer answer.Stop()
-	defer again.Stop()
+// sendLoop does all the sending. It announces changed statements, repeats the query while
+// Config.Missing is true, and responds to other machines' queries.
+func (b *Beacon) sendLoop(ctx context.Context) error {
+	var announced []*warrenv1.Statement // the statements that were last announced
+	responseLimit := rate.NewLimiter(rate.Every(responseInterval), responseBurst)
+	responsePending := false
+	queryInterval := minQueryInterval
+	queriedAt := time.Time{}
+
+	responseTimer := time.NewTimer(time.Hour)
+	checkTimer := time.NewTimer(0)
+	defer responseTimer.Stop()
+	defer checkTimer.Stop()
+
 	for {
 		changed := b.cfg.Changed()
-		if own := b.cfg.Own(); !slices.Equal(own, told) {
-			b.air.look() // new endpoints come with new interfaces
-			told = own
-			wait = askFirst
-			asked = time.Now()
-			b.call(told, b.cfg.Missing())
-			again.Reset(spread(wait))
+		if own := b.cfg.Own(); !slices.Equal(own, announced) {
+			b.transport.rescanInterfaces() // new endpoints come with new interfaces
+			announced = own
+			queryInterval = minQueryInterval
+			queriedAt = time.Now()
+			b.sendAnnouncement(announced, b.cfg.Missing())
+			checkTimer.Reset(withJitter(queryInterval))
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -133,52 +138,54 @@ func (b *Beacon) speak(ctx context.Context) error {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-time.After(settle):
+			case <-time.After(settleDelay):
 			}
-		case <-again.C:
-			if b.air.look() {
-				told = nil // there is somebody new to tell
+		case <-checkTimer.C:
+			if b.transport.rescanInterfaces() {
+				announced = nil // announce again, for the new interface
 			}
-			switch since := time.Since(asked); {
+
+			switch since := time.Since(queriedAt); {
 			case !b.cfg.Missing():
-				wait = askFirst
-				again.Reset(lookEvery)
-			case since >= wait*3/4:
-				b.call(told, true)
-				wait = min(2*wait, askLast)
-				asked = time.Now()
-				again.Reset(min(spread(wait), lookEvery))
+				queryInterval = minQueryInterval
+				checkTimer.Reset(rescanInterval)
+			case since >= queryInterval*3/4:
+				b.sendAnnouncement(announced, true)
+				queryInterval = min(2*queryInterval, maxQueryInterval)
+				queriedAt = time.Now()
+				checkTimer.Reset(min(withJitter(queryInterval), rescanInterval))
 			default:
-				again.Reset(min(spread(wait-since), lookEvery))
+				checkTimer.Reset(min(withJitter(queryInterval-since), rescanInterval))
 			}
-		case <-b.asked:
-			if answering {
-				continue // one answer reaches all who ask
+		case <-b.queried:
+			if responsePending {
+				continue // one response serves all queries
 			}
-			answering = true
-			answer.Reset(max(answers.Reserve().Delay(), draw(answerSpread)))
-		case <-answer.C:
-			if answering {
-				b.call(told, false)
+			responsePending = true
+			responseTimer.Reset(max(responseLimit.Reserve().Delay(), randomDelay(responseJitter)))
+		case <-responseTimer.C:
+			if responsePending {
+				b.sendAnnouncement(announced, false)
 			}
-			answering = false
+			responsePending = false
 		}
 	}
 }
 
-// call sends statements in as few datagrams as hold them.
-func (b *Beacon) call(own []*warrenv1.Statement, question bool) {
+// sendAnnouncement sends statements in as few datagrams as possible.
+func (b *Beacon) sendAnnouncement(own []*warrenv1.Statement, isQuery bool) {
 	for len(own) > 0 {
 		n := min(len(own), maxStatements)
 		for ; n > 0; n-- {
-			datagram, err := b.sealer.seal(&warrenv1.Call{
-				Caller: b.caller, Time: time.Now().UnixMilli(), Question: question, Statements: own[:n],
+			datagram, err := b.sealer.sealAnnouncement(&warrenv1.Call{
+				Caller: b.senderID, Time: time.Now().UnixMilli(), Question: isQuery, Statements: own[:n],
 			})
 			if err == nil {
-				b.air.send(datagram)
+				b.transport.send(datagram)
 				break
 			}
 		}
+
 		if n == 0 {
 			b.cfg.Log.Warn("own statement is too long to be called out", "type", own[0].GetType())
 			n = 1
@@ -187,41 +194,45 @@ func (b *Beacon) call(own []*warrenv1.Statement, question bool) {
 	}
 }
 
-// hear takes in a datagram. Nothing tells a stranger that it was heard.
-func (b *Beacon) hear(from netip.Addr, datagram []byte) {
-	if !b.meter.allow(from, time.Now()) {
+// receiveDatagram handles an incoming announcement. It never responds to a non-member.
+func (b *Beacon) receiveDatagram(from netip.Addr, datagram []byte) {
+	if !b.limiter.allow(from, time.Now()) {
 		return
 	}
-	c, err := b.sealer.open(datagram)
-	if err != nil || bytes.Equal(c.GetCaller(), b.caller) {
+	c, err := b.sealer.openDatagram(datagram)
+	if err != nil || bytes.Equal(c.GetCaller(), b.senderID) {
 		return
 	}
-	news := false
-	member := false
+
+	anyNew := false
+	fromMember := false
 	for _, s := range c.GetStatements() {
-		fresh, err := b.cfg.Take(s)
+		isNew, err := b.cfg.Take(s)
 		if err != nil {
 			b.cfg.Log.Debug("statement was not accepted", "from", from, "err", err)
 			continue
 		}
-		news = news || fresh
-		member = true
+		anyNew = anyNew || isNew
+		fromMember = true
 	}
-	if news {
+	if anyNew {
 		b.cfg.Log.Info("a member called", "from", from)
 	}
-	off := time.Since(time.UnixMilli(c.GetTime())).Abs()
-	if c.GetQuestion() && member && (news || off < staleAfter) {
+
+	skew := time.Since(time.UnixMilli(c.GetTime())).Abs()
+	isFresh := anyNew || skew < maxClockSkew
+	if c.GetQuestion() && fromMember && isFresh {
 		select {
-		case b.asked <- struct{}{}:
-		default: // will be answered together
+		case b.queried <- struct{}{}:
+		default: // the pending response covers this query too
 		}
 	}
 }
 
-// spread keeps machines that came up together from asking together.
-func spread(d time.Duration) time.Duration { return d*3/4 + draw(d/2) }
+// withJitter varies d by up to a quarter, so that machines that started together do not query
+// together.
+func withJitter(d time.Duration) time.Duration { return d*3/4 + randomDelay(d/2) }
 
-func draw(limit time.Duration) time.Duration {
+func randomDelay(limit time.Duration) time.Duration {
 	return time.Duration(rand.Int64N(int64(limit) + 1))
 }

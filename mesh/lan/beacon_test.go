@@ -66,7 +66,7 @@ func TestNewAddressesAreCalledOut(t *testing.T) {
 		defer run(t, a, b)()
 		after(time.Minute)
 		b.at(t, "192.168.1.61")
-		after(settle)
+		after(settleDelay)
 		if !a.sees(b, "192.168.1.61") {
 			t.Error("a does not know where b has gone")
 		}
@@ -87,7 +87,7 @@ func TestAPulledPlugIsPutInAgain(t *testing.T) {
 			t.Fatal("a was heard without a plug")
 		}
 		a.plug.pull(false)
-		after(lookEvery)
+		after(rescanInterval)
 		if !b.sees(a, "192.168.1.50") {
 			t.Error("a is not heard on its new interface")
 		}
@@ -134,9 +134,9 @@ func TestControllersGo(t *testing.T) {
 		after(time.Hour)
 		a.setLonely(true)
 		before := s.count()
-		after(lookEvery + time.Second)
+		after(rescanInterval + time.Second)
 		if s.count() == before {
-			t.Errorf("has not asked within %s", lookEvery+time.Second)
+			t.Errorf("has not asked within %s", rescanInterval+time.Second)
 		}
 	})
 }
@@ -153,12 +153,12 @@ func TestAnswersAreBounded(t *testing.T) {
 		before := s.count()
 		const asked = 3600
 		for range asked {
-			asker.beacon.call(asker.own(), true)
+			asker.beacon.sendAnnouncement(asker.own(), true)
 			<-asker.plug.heard
 			after(time.Second)
 		}
 		answers := s.count() - before - asked
-		if most := int(asked*time.Second/answerEvery) + answerBurst; answers < most/2 || answers > most {
+		if most := int(asked*time.Second/responseInterval) + responseBurst; answers < most/2 || answers > most {
 			t.Errorf("%d answers to %d questions, want at most %d", answers, asked, most)
 		}
 	})
@@ -185,13 +185,13 @@ func TestOldQuestions(t *testing.T) {
 				b := s.join(t, 2, "192.168.1.60", 1)
 				defer run(t, a)()
 				after(time.Second)
-				b.beacon.call(b.own(), false) // a knows b
+				b.beacon.sendAnnouncement(b.own(), false) // a knows b
 				after(time.Second)
 				if c.news {
 					b.at(t, "192.168.1.61")
 				}
-				question, err := b.beacon.sealer.seal(&warrenv1.Call{
-					Caller: b.beacon.caller, Time: time.Now().Add(c.off).UnixMilli(), Question: true, Statements: b.own(),
+				question, err := b.beacon.sealer.sealAnnouncement(&warrenv1.Call{
+					Caller: b.beacon.senderID, Time: time.Now().Add(c.off).UnixMilli(), Question: true, Statements: b.own(),
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -224,7 +224,7 @@ func TestStrangers(t *testing.T) {
 		after(5 * time.Minute)
 		before := s.count()
 		for i := range 100 {
-			stranger.beacon.call(stranger.own(), true)
+			stranger.beacon.sendAnnouncement(stranger.own(), true)
 			stranger.plug.send(append(make([]byte, 100), byte(i)))
 			after(time.Second)
 		}
@@ -236,7 +236,7 @@ func TestStrangers(t *testing.T) {
 
 func TestMeter(t *testing.T) {
 	now := time.Now()
-	m := newMeter()
+	m := newSourceLimiter()
 	flood := netip.MustParseAddr("192.168.1.66")
 	passed := 0
 	for range 10_000 {
@@ -255,7 +255,7 @@ func TestMeter(t *testing.T) {
 			passed++
 		}
 	}
-	if passed > perSourceBurst+inAllBurst {
+	if passed > perSourceBurst+totalBurst {
 		t.Errorf("%d passed in all", passed)
 	}
 	if len(m.sources) > maxSources {

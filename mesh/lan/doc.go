@@ -1,35 +1,31 @@
-// Package lan lets members of a mesh find each other in a network they share
-// when nobody else can tell them where the others are: no controller is up,
-// and the addresses on disk are old.
+// Package lan lets the members of a mesh find each other in a shared LAN by multicast. They need
+// this when no controller is up and the addresses on disk are outdated.
 //
-//	own statements ──► seal ──► 239.255.119.97, ff12::7761:7272:656e
-//	                            UDP 41824, one hop, every interface
-//	others' datagrams ──► on-link? ──► rate ──► open ──► Directory ──► plan
+//	own statements ──► encrypt ──► 239.255.119.97, ff12::7761:7272:656e
+//	                               UDP 41824, one hop, every interface
+//	others' datagrams ──► on-link? ──► rate limit ──► decrypt ──► Directory ──► plan
 //
-// A machine calls out its own key and endpoint statements when it comes up and
-// whenever they change, asks while it misses the others, and answers those who
-// ask. Calls carry signed statements and nothing else that counts: they are
-// believed as far as the directory believes their signatures, so a call can
-// neither grant nor redirect.
+// A machine announces its own key and endpoint statements when it starts and whenever they change.
+// It sends queries while it has lost the other members, and responds to their queries. Only the
+// signed statements in an announcement have any effect, and mesh.Directory verifies them, so an
+// announcement can neither grant access nor redirect traffic.
 //
-// A call is sealed under a key that follows from the mesh's id. To a stranger
-// in a café it is noise: it tells that somebody runs warren, not which mesh,
-// whose machine or what addresses. It tells more to those who know the mesh's
-// id: members, former members, and holders of an invite. They can listen, and
-// learn that members of this mesh are here, their node ids, public keys and
-// addresses. Only members are answered. A replayed question is answered within the clocks'
-// tolerance of five minutes, later only where its statements are news.
+// An announcement is encrypted with XChaCha20-Poly1305, under a key derived from the mesh ID. A
+// stranger in a café learns that somebody runs warren, but not the mesh, the machine or its
+// addresses. Members, former members and holders of an invite know the mesh ID. They can learn that
+// members of this mesh are present, and their node IDs, public keys and addresses. Only members get
+// a response. A replayed query gets one within the clock tolerance of five minutes, and later only
+// if its statements are new.
 //
-// Promises: a datagram has at most 1,200 bytes; one machine sends at most one
-// answer in ten seconds after a burst of three; what is read is bounded for
-// each source and in all; what does not open is dropped without a word.
-// Everything is sent to groups with scopes of one link, with a hop limit of 1.
+// Guarantees: a datagram has at most 1,200 bytes. A machine sends at most one response in ten
+// seconds after a burst of three, and that response goes to the group and serves all queries. Input
+// is rate-limited for each source and in total. A datagram that cannot be decrypted is dropped
+// silently. Everything is sent to groups whose scope is one link, with a hop limit of 1.
 //
-// The seal is XChaCha20-Poly1305. One answer to the group serves all who ask.
-// Discovery fails where a network drops multicast, as guest networks often do, and
-// with a warning for statements beyond 1,200 bytes, about 15 long IPv6 endpoints. A
-// machine asks only while no controller answers it, even one with outdated endpoints.
+// Discovery fails if a network drops multicast, as guest networks often do. It fails with a warning
+// for statements beyond 1,200 bytes, which is about 15 long IPv6 endpoints. A machine sends no
+// queries while any controller responds to it, even a controller with outdated endpoints.
 //
-// It does not route, and does not speak for others. What two machines then do
-// with each other's endpoints is the tunnel's affair.
+// The package does not route, and does not pass on other machines' statements. Connecting to the
+// discovered endpoints is left to the tunnel.
 package lan

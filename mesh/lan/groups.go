@@ -18,30 +18,30 @@ import (
 	"warren/internal/retry"
 )
 
-// Where calls go: an administratively scoped group of IPv4 (RFC 2365, section
-// 6.1: local scope) and a transient link-local one of IPv6 (RFC 4291, section
-// 2.7), both spelling warren as far as there is room.
+// LAN announcements go to an administratively scoped IPv4 group (RFC 2365, section 6.1: local
+// scope) and a transient link-local IPv6 group (RFC 4291, section 2.7). Both addresses spell as
+// much of "warren" in ASCII as fits.
 const (
 	Group4 = "239.255.119.97"
 	Group6 = "ff12::7761:7272:656e"
 	Port   = 41824
 )
 
-// writeTime bounds a write to a socket whose buffer is full.
-const writeTime = time.Second
+// writeTimeout bounds a write to a socket whose buffer is full.
+const writeTimeout = time.Second
 
-// groups is the air of a real machine.
-type groups struct {
-	ours func(netip.Addr) bool
-	log  *slog.Logger
-	list []*group
-	seen sameness
+// multicastTransport sends and receives announcements on the machine's real network interfaces.
+type multicastTransport struct {
+	isOverlay  func(netip.Addr) bool
+	log        *slog.Logger
+	groups     []*group
+	interfaces interfaceCache
 
 	mu     sync.Mutex
-	onlink []netip.Prefix // of the interfaces that are joined
+	onlink []netip.Prefix // the subnets of the joined interfaces
 }
 
-// group is one of the two, and its socket.
+// group is the IPv4 or the IPv6 multicast group, with its socket.
 type group struct {
 	conn    *net.UDPConn
 	addr    netip.AddrPort
@@ -53,48 +53,51 @@ type group struct {
 	joined []net.Interface
 }
 
-// openGroups opens what this machine has. Listening on a group's address makes
-// package net share the port, so that several nodes on a machine hear.
-func openGroups(ours func(netip.Addr) bool, log *slog.Logger) *groups {
-	g := &groups{ours: ours, log: log}
+// openGroups opens a socket for each IP family that this machine supports. Listening on a group's
+// address makes package net share the port, so that several nodes on one machine all receive.
+func openGroups(isOverlay func(netip.Addr) bool, log *slog.Logger) *multicastTransport {
+	t := &multicastTransport{isOverlay: isOverlay, log: log}
 	for _, open := range []func() (*group, error){openGroup4, openGroup6} {
-		one, err := open()
+		grp, err := open()
 		if err != nil {
 			log.Warn("multicast is not to be had", "err", err)
 			continue
 		}
-		g.list = append(g.list, one)
+		t.groups = append(t.groups, grp)
 	}
-	return g
+	return t
 }
 
 func openGroup4() (*group, error) {
-	one, err := listen("udp4", Group4)
+	grp, err := listenOnGroup("udp4", Group4)
 	if err != nil {
 		return nil, err
 	}
-	p := ipv4.NewPacketConn(one.conn)
-	one.options = p
-	return one, one.check(p.SetMulticastTTL(1), p.SetMulticastLoopback(true))
+
+	p := ipv4.NewPacketConn(grp.conn)
+	grp.options = p
+	return grp, grp.closeOnError(p.SetMulticastTTL(1), p.SetMulticastLoopback(true))
 }
 
 func openGroup6() (*group, error) {
-	one, err := listen("udp6", Group6)
+	grp, err := listenOnGroup("udp6", Group6)
 	if err != nil {
 		return nil, err
 	}
-	p := ipv6.NewPacketConn(one.conn)
-	one.options = p
-	return one, one.check(p.SetMulticastHopLimit(1), p.SetMulticastLoopback(true))
+
+	p := ipv6.NewPacketConn(grp.conn)
+	grp.options = p
+	return grp, grp.closeOnError(p.SetMulticastHopLimit(1), p.SetMulticastLoopback(true))
 }
 
-func listen(network, address string) (*group, error) {
+func listenOnGroup(network, address string) (*group, error) {
 	at := netip.AddrPortFrom(netip.MustParseAddr(address), Port)
 	var lc net.ListenConfig
 	c, err := lc.ListenPacket(context.Background(), network, at.String())
 	if err != nil {
 		return nil, err
 	}
+
 	conn, ok := c.(*net.UDPConn)
 	if !ok {
 		return nil, errors.Join(errors.ErrUnsupported, c.Close())
@@ -102,63 +105,67 @@ func listen(network, address string) (*group, error) {
 	return &group{conn: conn, addr: at}, nil
 }
 
-func (o *group) check(errs ...error) error {
+func (grp *group) closeOnError(errs ...error) error {
 	err := errors.Join(errs...)
 	if err != nil {
-		err = errors.Join(err, o.conn.Close())
+		err = errors.Join(err, grp.conn.Close())
 	}
 	return err
 }
 
-// look implements air.
-func (g *groups) look() bool {
+// rescanInterfaces joins the groups on new interfaces, and reports whether there were any.
+func (t *multicastTransport) rescanInterfaces() bool {
 	all, err := net.Interfaces()
 	if err != nil {
-		g.log.Warn("listed no interfaces", "err", err)
+		t.log.Warn("listed no interfaces", "err", err)
 		return false
 	}
-	if addrs, err := net.InterfaceAddrs(); err == nil && g.seen.again(fmt.Sprint(all, addrs)) {
+	if addrs, err := net.InterfaceAddrs(); err == nil && t.interfaces.canSkipScan(fmt.Sprint(all, addrs)) {
 		return false
 	}
+
 	var usable []net.Interface
 	var onlink []netip.Prefix
 	for _, ifi := range all {
-		if prefixes := g.prefixes(ifi); len(prefixes) > 0 {
+		if prefixes := t.lanPrefixes(ifi); len(prefixes) > 0 {
 			usable = append(usable, ifi)
 			onlink = append(onlink, prefixes...)
 		}
 	}
-	g.mu.Lock()
-	g.onlink = onlink
-	g.mu.Unlock()
-	came := false
-	for _, one := range g.list {
-		came = one.join(usable, g.log) || came
+
+	t.mu.Lock()
+	t.onlink = onlink
+	t.mu.Unlock()
+
+	joinedNew := false
+	for _, grp := range t.groups {
+		joinedNew = grp.syncMemberships(usable, t.log) || joinedNew
 	}
-	return came
+	return joinedNew
 }
 
-// sameness spares most looks the addresses of each interface: for every one of them the
-// system lists those of all, which takes Windows milliseconds.
-type sameness struct {
+// interfaceCache lets most rescans skip listing each interface's addresses. For each such call the
+// system lists the addresses of all interfaces, which takes milliseconds on Windows.
+type interfaceCache struct {
 	last    string
 	skipped int
 }
 
-// again tells that the interfaces are as they were. Each fourth time it does not, so that
-// a group that could not be joined is tried anew.
-func (s *sameness) again(now string) bool {
-	if now == s.last && s.skipped < 3 {
-		s.skipped++
+// canSkipScan reports whether the description of the interfaces is unchanged. Every fourth call
+// returns false anyway, so that a group that could not be joined is tried again.
+func (c *interfaceCache) canSkipScan(current string) bool {
+	if current == c.last && c.skipped < 3 {
+		c.skipped++
 		return true
 	}
-	*s = sameness{last: now}
+
+	*c = interfaceCache{last: current}
 	return false
 }
 
-// prefixes are an interface's own, if it is one to call on: not the overlay's,
-// nor a point-to-point one, behind which is no LAN.
-func (g *groups) prefixes(ifi net.Interface) []netip.Prefix {
+// lanPrefixes returns an interface's subnets if announcements should be sent on it. That excludes
+// the overlay's device, and point-to-point interfaces, which lead to no LAN.
+func (t *multicastTransport) lanPrefixes(ifi net.Interface) []netip.Prefix {
 	const wanted, unwanted = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
 	if ifi.Flags&wanted != wanted || ifi.Flags&unwanted != 0 {
 		return nil
@@ -167,13 +174,14 @@ func (g *groups) prefixes(ifi net.Interface) []netip.Prefix {
 	if err != nil {
 		return nil
 	}
+
 	var out []netip.Prefix
 	for _, a := range addrs {
 		p, err := netip.ParsePrefix(a.String())
 		if err != nil {
 			continue
 		}
-		if g.ours(p.Addr()) {
+		if t.isOverlay(p.Addr()) {
 			return nil
 		}
 		out = append(out, p.Masked())
@@ -181,88 +189,92 @@ func (g *groups) prefixes(ifi net.Interface) []netip.Prefix {
 	return out
 }
 
-// join makes usable the interfaces on which the group is heard.
-func (o *group) join(usable []net.Interface, log *slog.Logger) bool {
-	o.joined = slices.DeleteFunc(o.joined, func(old net.Interface) bool {
-		gone := !slices.ContainsFunc(usable, func(now net.Interface) bool { return same(old, now) })
+// syncMemberships joins the group on the usable interfaces and leaves it on all others. It reports
+// whether it joined on a new interface.
+func (grp *group) syncMemberships(usable []net.Interface, log *slog.Logger) bool {
+	grp.joined = slices.DeleteFunc(grp.joined, func(old net.Interface) bool {
+		gone := !slices.ContainsFunc(usable, func(current net.Interface) bool { return sameInterface(old, current) })
 		if gone {
-			// Fails where the interface itself is gone, and the kernel has left.
-			_ = o.options.LeaveGroup(&old, o.udp())
+			// This fails if the interface itself is gone, but then the kernel has left the group.
+			_ = grp.options.LeaveGroup(&old, grp.udpAddr())
 		}
 		return gone
 	})
-	came := false
+
+	joinedNew := false
 	for _, ifi := range usable {
-		if slices.ContainsFunc(o.joined, func(old net.Interface) bool { return same(old, ifi) }) {
+		if slices.ContainsFunc(grp.joined, func(old net.Interface) bool { return sameInterface(old, ifi) }) {
 			continue
 		}
-		if err := o.options.JoinGroup(&ifi, o.udp()); err != nil {
-			log.Debug("did not join", "group", o.addr, "interface", ifi.Name, "err", err)
+		if err := grp.options.JoinGroup(&ifi, grp.udpAddr()); err != nil {
+			log.Debug("did not join", "group", grp.addr, "interface", ifi.Name, "err", err)
 			continue
 		}
-		o.joined = append(o.joined, ifi)
-		came = true
+		grp.joined = append(grp.joined, ifi)
+		joinedNew = true
 	}
-	return came
+	return joinedNew
 }
 
-func same(a, b net.Interface) bool { return a.Index == b.Index && a.Name == b.Name }
+func sameInterface(a, b net.Interface) bool { return a.Index == b.Index && a.Name == b.Name }
 
-func (o *group) udp() *net.UDPAddr { return net.UDPAddrFromAddrPort(o.addr) }
+func (grp *group) udpAddr() *net.UDPAddr { return net.UDPAddrFromAddrPort(grp.addr) }
 
-// send implements air.
-func (g *groups) send(datagram []byte) {
-	for _, one := range g.list {
-		for _, ifi := range one.joined {
-			err := one.options.SetMulticastInterface(&ifi)
+// send multicasts a datagram to both groups on every joined interface.
+func (t *multicastTransport) send(datagram []byte) {
+	for _, grp := range t.groups {
+		for _, ifi := range grp.joined {
+			err := grp.options.SetMulticastInterface(&ifi)
 			if err == nil {
-				_ = one.conn.SetWriteDeadline(time.Now().Add(writeTime))
-				_, err = one.conn.WriteToUDPAddrPort(datagram, one.addr)
+				_ = grp.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+				_, err = grp.conn.WriteToUDPAddrPort(datagram, grp.addr)
 			}
 			if err != nil {
-				g.log.Debug("did not call", "group", one.addr, "interface", ifi.Name, "err", err)
+				t.log.Debug("did not call", "group", grp.addr, "interface", ifi.Name, "err", err)
 			}
 		}
 	}
 }
 
-// receive implements air.
-func (g *groups) receive(ctx context.Context, got func(netip.Addr, []byte)) error {
-	var all errgroup.Group
-	for _, one := range g.list {
-		all.Go(func() error {
-			defer one.conn.Close()
-			defer context.AfterFunc(ctx, func() { _ = one.conn.SetReadDeadline(time.Now()) })()
-			buf := make([]byte, 64<<10) // what is cut off is an error on some systems
+// receive passes datagrams from on-link sources to handle, until ctx ends.
+func (t *multicastTransport) receive(ctx context.Context, handle func(netip.Addr, []byte)) error {
+	var readers errgroup.Group
+	for _, grp := range t.groups {
+		readers.Go(func() error {
+			defer grp.conn.Close()
+			defer context.AfterFunc(ctx, func() { _ = grp.conn.SetReadDeadline(time.Now()) })()
+
+			buf := make([]byte, 64<<10) // a truncated datagram is an error on some systems
 			for {
-				n, from, err := one.conn.ReadFromUDPAddrPort(buf)
+				n, from, err := grp.conn.ReadFromUDPAddrPort(buf)
 				switch {
 				case ctx.Err() != nil:
 					return nil
 				case err != nil:
-					// A datagram the system could not deliver; the socket stays.
-					g.log.Debug("read nothing", "group", one.addr, "err", err)
-					if !retry.Pause(ctx, 100*time.Millisecond) { // a socket that fails for good must not burn the processor
+					// The system could not deliver one datagram, but the socket is still usable.
+					t.log.Debug("read nothing", "group", grp.addr, "err", err)
+					if !retry.Pause(ctx, 100*time.Millisecond) { // do not spin if the socket has failed for good
 						return nil
 					}
-				case n <= MaxDatagram && g.near(from.Addr()):
-					got(from.Addr().Unmap().WithZone(""), buf[:n])
+				case n <= MaxDatagram && t.isOnLink(from.Addr()):
+					handle(from.Addr().Unmap().WithZone(""), buf[:n])
 				}
 			}
 		})
 	}
-	return all.Wait()
+	return readers.Wait()
 }
 
-// near reports whether a source is in a network this machine is in. What is
-// sent to the port from elsewhere is nobody's call.
-func (g *groups) near(a netip.Addr) bool {
+// isOnLink reports whether a source address is in one of this machine's subnets. A datagram from
+// anywhere else cannot be a LAN announcement.
+func (t *multicastTransport) isOnLink(a netip.Addr) bool {
 	a = a.Unmap()
 	if a.IsLinkLocalUnicast() {
 		return true
 	}
+
 	a = a.WithZone("")
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.ContainsFunc(g.onlink, func(p netip.Prefix) bool { return p.Contains(a) })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(t.onlink, func(p netip.Prefix) bool { return p.Contains(a) })
 }

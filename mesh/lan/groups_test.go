@@ -6,10 +6,10 @@ import (
 )
 
 func TestEachChangeAndEachFourthLookIsAFullOne(t *testing.T) {
-	var seen sameness
+	var seen interfaceCache
 	var full []int
 	for i, interfaces := range "aaaaaabab" {
-		if !seen.again(string(interfaces)) {
+		if !seen.canSkipScan(string(interfaces)) {
 			full = append(full, i)
 		}
 	}

@@ -15,22 +15,22 @@ import (
 	"warren/mesh/identity"
 )
 
-// Bounds of a call.
+// These are the size limits of a LAN announcement, whose protobuf message is named Call.
 const (
-	// MaxDatagram passes every link without fragments.
+	// MaxDatagram is a size that passes every link without fragmentation.
 	MaxDatagram   = 1200
 	maxStatements = 4
-	callerSize    = 8
+	senderIDSize  = 8
 
 	overhead = chacha20poly1305.NonceSizeX + chacha20poly1305.Overhead
 )
 
-// errCall is what every refusal of a datagram wraps.
-var errCall = errors.New("call not acceptable")
+// errAnnouncement is wrapped by every error that rejects a datagram.
+var errAnnouncement = errors.New("call not acceptable")
 
-// sealer hides calls from who does not know the mesh. XChaCha20-Poly1305
-// (draft-irtf-cfrg-xchacha) has nonces long enough to be drawn by many
-// machines under one key.
+// sealer encrypts announcements, to hide them from anyone who does not know the mesh ID. The nonces
+// of XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha) are long enough for many machines to choose them
+// at random under one key.
 type sealer struct{ aead cipher.AEAD }
 
 func newSealer(mesh identity.MeshID) (sealer, error) {
@@ -38,6 +38,7 @@ func newSealer(mesh identity.MeshID) (sealer, error) {
 	if err != nil {
 		return sealer{}, fmt.Errorf("derive key: %w", err)
 	}
+
 	aead, err := chacha20poly1305.NewX(key)
 	if err != nil {
 		return sealer{}, fmt.Errorf("derive key: %w", err)
@@ -45,45 +46,49 @@ func newSealer(mesh identity.MeshID) (sealer, error) {
 	return sealer{aead}, nil
 }
 
-// seal gives the datagram of a call, if it fits into one.
-func (s sealer) seal(c *warrenv1.Call) ([]byte, error) {
-	text, err := proto.Marshal(c)
+// sealAnnouncement encodes and encrypts c. It fails if the result does not fit in one datagram.
+func (s sealer) sealAnnouncement(c *warrenv1.Call) ([]byte, error) {
+	plaintext, err := proto.Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("encode call: %w", err)
 	}
-	if n := len(text) + overhead; n > MaxDatagram {
-		return nil, fmt.Errorf("%d bytes are over %d: %w", n, MaxDatagram, errCall)
+	if n := len(plaintext) + overhead; n > MaxDatagram {
+		return nil, fmt.Errorf("%d bytes are over %d: %w", n, MaxDatagram, errAnnouncement)
 	}
+
 	nonce := make([]byte, chacha20poly1305.NonceSizeX, MaxDatagram)
 	_, _ = rand.Read(nonce) // never fails
-	return s.aead.Seal(nonce, nonce, text, nil), nil
+	return s.aead.Seal(nonce, nonce, plaintext, nil), nil
 }
 
-// open gives the call in a datagram.
-func (s sealer) open(datagram []byte) (*warrenv1.Call, error) {
+// openDatagram decrypts and decodes the announcement in a datagram.
+func (s sealer) openDatagram(datagram []byte) (*warrenv1.Call, error) {
 	if n := len(datagram); n > MaxDatagram || n < overhead {
-		return nil, fmt.Errorf("%d bytes: %w", n, errCall)
+		return nil, fmt.Errorf("%d bytes: %w", n, errAnnouncement)
 	}
+
 	nonce := datagram[:chacha20poly1305.NonceSizeX]
 	sealed := datagram[chacha20poly1305.NonceSizeX:]
-	text, err := s.aead.Open(nil, nonce, sealed, nil)
+	plaintext, err := s.aead.Open(nil, nonce, sealed, nil)
 	if err != nil {
-		return nil, fmt.Errorf("does not open: %w", errCall)
+		return nil, fmt.Errorf("does not open: %w", errAnnouncement)
 	}
-	return decode(text)
+	return decodeAnnouncement(plaintext)
 }
 
-// decode reads a call. Whoever ever knew the mesh's id can have written it.
-func decode(text []byte) (*warrenv1.Call, error) {
-	if len(text) > MaxDatagram {
-		return nil, fmt.Errorf("%d bytes: %w", len(text), errCall)
+// decodeAnnouncement decodes untrusted plaintext: anyone who has ever known the mesh ID could have
+// written it.
+func decodeAnnouncement(plaintext []byte) (*warrenv1.Call, error) {
+	if len(plaintext) > MaxDatagram {
+		return nil, fmt.Errorf("%d bytes: %w", len(plaintext), errAnnouncement)
 	}
+
 	c := &warrenv1.Call{}
-	if err := (proto.UnmarshalOptions{RecursionLimit: 16}).Unmarshal(text, c); err != nil {
-		return nil, errors.Join(errCall, err)
+	if err := (proto.UnmarshalOptions{RecursionLimit: 16}).Unmarshal(plaintext, c); err != nil {
+		return nil, errors.Join(errAnnouncement, err)
 	}
-	if len(c.GetCaller()) != callerSize || len(c.GetStatements()) > maxStatements {
-		return nil, fmt.Errorf("caller of %d bytes, %d statements: %w", len(c.GetCaller()), len(c.GetStatements()), errCall)
+	if len(c.GetCaller()) != senderIDSize || len(c.GetStatements()) > maxStatements {
+		return nil, fmt.Errorf("caller of %d bytes, %d statements: %w", len(c.GetCaller()), len(c.GetStatements()), errAnnouncement)
 	}
 	return c, nil
 }

@@ -50,7 +50,7 @@ func (p *plug) pull(out bool) {
 	p.out, p.came = out, !out
 }
 
-func (p *plug) look() bool {
+func (p *plug) rescanInterfaces() bool {
 	p.street.mu.Lock()
 	defer p.street.mu.Unlock()
 	came := p.came
