@@ -1,36 +1,36 @@
-// Package relay is what a publicly reachable member does for the others:
-// it tells them where they come from, carries their messages, and carries
-// their packets where nothing else does. Records call that role rendezvous.
+// Package relay implements the services that a publicly reachable member offers to the others. It
+// tells them their public addresses, carries their messages, and carries their packets if there is
+// no other path. Members' records call this role "rendezvous".
 //
-//	UDP port+1, port+2   STUN: what address and port a caller has outside
-//	TLS, /derp           DERP: messages, and packets where UDP is blocked
-//	UDP port+3           packet relay: packets of two members behind hard NATs
+//	UDP port+1, port+2   STUN: a caller's public address and port
+//	TLS, /derp           DERP: messages, and packets if UDP is blocked
+//	UDP port+3           packet relay: packets between two members behind hard NATs
 //
-// Two members that know no path to each other leave a message at the other's
-// home relay. Mostly it says "I have just opened my NAT for you, these are my
-// addresses", and from then on they talk directly. Where no NAT opens, the
-// packet relay forwards; where UDP is blocked altogether, DERP does.
+// A member that has no path to another sends a message to the other's home relay, where that member
+// keeps a connection. The message usually says "I have just opened my NAT for you, these are my
+// addresses", and from then on the two talk directly. If NAT traversal fails, the packet relay
+// forwards their packets. If UDP is blocked altogether, DERP does.
 //
-// What passes are WireGuard packets and sealed path discovery messages between
-// the members themselves. Keys of neither are here, and no code of this
-// package or of the library beneath could open them: a relay sees who talks
-// to whom, when and how much, and can drop it, but reads and alters nothing.
+// A relay carries only WireGuard packets and path discovery messages, both encrypted between the
+// members with keys that the relay does not have. It sees who talks to whom, when and how much, and
+// can drop traffic, but cannot read or alter it.
 //
-// Promises. DERP is for members: a caller proves its WireGuard key in the
-// first message, and only a key that Apply named gets further; a key that
-// Apply no longer names is thrown out before Apply returns. The packet relay is
-// for pairs of members of which one asked for it, through its tunnel's path
-// discovery. STUN answers anybody, with less than it was sent, and not often.
-// Everything is bounded: connections, handshakes, rates. New takes the ports,
-// so that a taken one is known at once; Run serves and returns after all has
-// ended.
+// Guarantees:
+//   - DERP serves only members. A client proves its WireGuard key in its first message, and Apply
+//     must have listed that key. A key that Apply no longer lists is disconnected before it
+//     returns.
+//   - The packet relay serves only a pair of members of which one has requested it, through its
+//     tunnel's path discovery.
+//   - STUN responds to anybody, at a limited rate and with fewer bytes than it received.
+//   - Connections, handshakes and rates are all limited.
+//   - New opens the ports, so that a taken port is reported at once. Run serves, and returns after
+//     everything has stopped.
 //
-// The limits: 32 relays in a mesh; 16,384 connections, the newest three of each member;
-// 12 MiB/s from each, with a burst of 4 MiB; 2,048 pairs on the packet relay, 128 for
-// one member; 200 STUN answers a second to one address.
+// The limits are: 32 relays in a mesh; 16,384 connections, with the newest three of each member;
+// 12 MiB/s from each, with a burst of 4 MiB; 2,048 pairs on the packet relay, 128 for one member;
+// and 200 STUN responses a second to one address.
 //
-// Not done here: choosing a home, which each machine does by itself
-// (mesh/engine), and telling others of this one (the endpoint statement,
-// mesh/identity). There is no limit to what one pair sends through the packet
-// relay, nor an end of a pair whose member is revoked, but the library's own.
+// Each machine chooses its own home relay (mesh/engine), and a relay is advertised in its endpoint
+// statement (mesh/identity). This package does not limit a pair's traffic on the packet relay, nor
+// end a pair when a member is revoked; only the limits of Tailscale's library apply.
 package relay

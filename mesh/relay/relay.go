@@ -19,47 +19,51 @@ import (
 )
 
 const (
-	// maxPairs bounds how many pairs the relay serves at a time, maxPairsEach
-	// those one member asked for: it may meet a pool of a hundred through this
-	// relay, and sixteen such members fill it.
-	maxPairs     = 2048
-	maxPairsEach = 128
-	// asks and asksBurst bound how often one member may ask for a pair, in a
-	// second: a technician may open many machines at once.
-	asks      = 2
-	asksBurst = 64
-	// maxAskers bounds the members whose asking is counted.
-	maxAskers = 8192
+	// maxPairs limits the pairs of members that the relay serves at a time, and maxPairsPerMember
+	// the pairs that one member has requested. One member may reach a gossip pool of a hundred
+	// through this relay, and sixteen such members fill it.
+	maxPairs          = 2048
+	maxPairsPerMember = 128
+	// requestRate, per second, and requestBurst limit one member's requests for pairs. A technician
+	// may connect to many machines at once.
+	requestRate  = 2
+	requestBurst = 64
+	// maxRequesters limits the members whose request rate is tracked.
+	maxRequesters = 8192
 )
 
 var (
-	// errBusy is the answer to who asks too much.
+	// errBusy is returned when a request exceeds a limit.
 	errBusy = errors.New("the packet relay is busy")
-	// errNotRequested is the answer to who asks for others.
+	// errNotRequested is returned unless the pair consists of the requesting member and another
+	// member.
 	errNotRequested = errors.New("a way is for a member that asks, and another member")
 )
 
-// relay forwards UDP between the two ends of a pair.
-type relay struct {
+// packetRelay forwards UDP packets between pairs of members. It adds limits to Tailscale's udprelay
+// library.
+type packetRelay struct {
 	cfg    Config
 	server *udprelay.Server
-	// live are the pairs that the library serves. It lets go, by the clock, of who
-	// does not come.
-	live func() map[uint32]bool
+	// liveVNIs returns the virtual network identifiers of the pairs that the library still serves.
+	// The library expires a pair whose members do not connect.
+	liveVNIs func() map[uint32]bool
 
-	mu     sync.Mutex // guards the following
-	askers map[[32]byte]*rate.Limiter
-	pairs  map[key.SortedPairOfDiscoPublic]held
+	mu         sync.Mutex // guards the following
+	requesters map[[32]byte]*rate.Limiter
+	pairs      map[key.SortedPairOfDiscoPublic]allocation
 }
 
-// held is a pair that the library serves, and who asked for it.
-type held struct {
-	vni uint32
-	by  [32]byte
+// allocation is a pair that the library serves, with the WireGuard key of the member that requested
+// it.
+type allocation struct {
+	vni       uint32
+	requester [32]byte
 }
 
-func openRelay(cfg Config) (*relay, error) {
-	// The library shares its port with whoever else asks for it so.
+func openPacketRelay(cfg Config) (*packetRelay, error) {
+	// Check first that the port is free, because the library would share it with any other socket
+	// that allows that.
 	for _, network := range []string{"udp4", "udp6"} {
 		c, err := net.ListenUDP(network, &net.UDPAddr{Port: int(cfg.Relay())})
 		if errors.Is(err, syscall.EADDRINUSE) {
@@ -69,15 +73,17 @@ func openRelay(cfg Config) (*relay, error) {
 			_ = c.Close()
 		}
 	}
-	// It would look for its addresses by itself, by asking all relays
-	// every half minute; ours are known.
-	const onlyOurs = true
-	server, err := udprelay.NewServer(libraryLog(cfg.Log), cfg.Relay(), onlyOurs, new(usermetric.Registry), nil)
+
+	// Our addresses are known. The library would otherwise discover them by querying all relays
+	// every half minute.
+	const onlyStaticAddresses = true
+	server, err := udprelay.NewServer(libraryLog(cfg.Log), cfg.Relay(), onlyStaticAddresses, new(usermetric.Registry), nil)
 	if err != nil {
 		return nil, fmt.Errorf("open packet relay: %w", err)
 	}
-	r := &relay{cfg: cfg, server: server, askers: map[[32]byte]*rate.Limiter{}, pairs: map[key.SortedPairOfDiscoPublic]held{}}
-	r.live = r.served
+
+	r := &packetRelay{cfg: cfg, server: server, requesters: map[[32]byte]*rate.Limiter{}, pairs: map[key.SortedPairOfDiscoPublic]allocation{}}
+	r.liveVNIs = r.sessionVNIs
 	if cfg.Loopback {
 		if err := loopback.Pin(cfg.Relay()); err != nil {
 			r.close()
@@ -87,59 +93,66 @@ func openRelay(cfg Config) (*relay, error) {
 	return r, nil
 }
 
-func (r *relay) close() { _ = r.server.Close() }
+func (r *packetRelay) close() { _ = r.server.Close() }
 
-// Allocate makes a way through the relay for two members, named by their disco
-// keys. One of them, with the WireGuard key from, asked for it.
+// Allocate reserves an endpoint on the packet relay for two members, identified by their disco
+// (path discovery) keys. from is the WireGuard key of the requester, which must be one of the two.
 func (s *Server) Allocate(from [32]byte, a, b key.DiscoPublic) (endpoint.ServerEndpoint, error) {
 	m := s.members.Load()
-	one, other := a.Raw32(), b.Raw32() //nolint:staticcheck // nor another way out
-	if m.discos[from] != one {
-		one, other = other, one
+	requester, other := a.Raw32(), b.Raw32() //nolint:staticcheck // the only accessor for raw bytes
+	if m.discoByWireGuard[from] != requester {
+		requester, other = other, requester
 	}
-	if own, ok := m.discos[from]; !ok || own != one || one == other || !m.disco(other) {
+
+	own, ok := m.discoByWireGuard[from]
+	requesterInPair := ok && own == requester
+	if !requesterInPair || requester == other || !m.hasDiscoKey(other) {
 		return endpoint.ServerEndpoint{}, errNotRequested
 	}
-	return s.relay.allocate(from, a, b)
+	return s.relay.allocatePair(from, a, b)
 }
 
-func (r *relay) allocate(from [32]byte, a, b key.DiscoPublic) (endpoint.ServerEndpoint, error) {
+func (r *packetRelay) allocatePair(from [32]byte, a, b key.DiscoPublic) (endpoint.ServerEndpoint, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	pair := key.NewSortedPairOfDiscoPublic(a, b)
-	if !r.mayAsk(from) || !r.mayHold(from, pair) {
+	if !r.allowRequest(from) || !r.hasCapacity(from, pair) {
 		return endpoint.ServerEndpoint{}, errBusy
 	}
-	var at []netip.AddrPort
-	for _, addr := range r.addresses() {
-		at = append(at, netip.AddrPortFrom(addr, r.cfg.Relay()))
+
+	var addrs []netip.AddrPort
+	for _, addr := range r.advertisedAddresses() {
+		addrs = append(addrs, netip.AddrPortFrom(addr, r.cfg.Relay()))
 	}
-	r.server.SetStaticAddrPorts(views.SliceOf(at))
-	way, err := r.server.AllocateEndpoint(a, b)
-	if _, again := r.pairs[pair]; err == nil && !again {
-		r.pairs[pair] = held{way.VNI, from}
+	r.server.SetStaticAddrPorts(views.SliceOf(addrs))
+
+	allocated, err := r.server.AllocateEndpoint(a, b)
+	if _, exists := r.pairs[pair]; err == nil && !exists {
+		r.pairs[pair] = allocation{allocated.VNI, from}
 	}
-	return way, err
+	return allocated, err
 }
 
-// mayHold forgets the pairs that the library has let go, and tells whether
-// there is a place for one more, or this one is there already.
-func (r *relay) mayHold(from [32]byte, pair key.SortedPairOfDiscoPublic) bool {
-	live := r.live()
-	theirs := 0
-	for p, h := range r.pairs {
+// hasCapacity forgets the pairs that the library has expired, and reports whether pair already
+// exists or fits within the limits.
+func (r *packetRelay) hasCapacity(from [32]byte, pair key.SortedPairOfDiscoPublic) bool {
+	live := r.liveVNIs()
+	requesterPairs := 0
+	for p, a := range r.pairs {
 		switch {
-		case !live[h.vni]:
+		case !live[a.vni]:
 			delete(r.pairs, p)
-		case h.by == from:
-			theirs++
+		case a.requester == from:
+			requesterPairs++
 		}
 	}
-	_, again := r.pairs[pair]
-	return again || (theirs < maxPairsEach && len(r.pairs) < maxPairs)
+
+	_, exists := r.pairs[pair]
+	return exists || (requesterPairs < maxPairsPerMember && len(r.pairs) < maxPairs)
 }
 
-func (r *relay) served() map[uint32]bool {
+func (r *packetRelay) sessionVNIs() map[uint32]bool {
 	live := make(map[uint32]bool, len(r.pairs))
 	for _, session := range r.server.GetSessions() {
 		live[session.VNI] = true
@@ -147,21 +160,21 @@ func (r *relay) served() map[uint32]bool {
 	return live
 }
 
-func (r *relay) addresses() []netip.Addr {
+func (r *packetRelay) advertisedAddresses() []netip.Addr {
 	if r.cfg.Loopback || r.cfg.Addresses == nil {
 		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	}
 	return r.cfg.Addresses()
 }
 
-func (r *relay) mayAsk(from [32]byte) bool {
-	l, ok := r.askers[from]
+func (r *packetRelay) allowRequest(from [32]byte) bool {
+	l, ok := r.requesters[from]
 	if !ok {
-		if len(r.askers) >= maxAskers {
-			clear(r.askers)
+		if len(r.requesters) >= maxRequesters {
+			clear(r.requesters)
 		}
-		l = rate.NewLimiter(asks, asksBurst)
-		r.askers[from] = l
+		l = rate.NewLimiter(requestRate, requestBurst)
+		r.requesters[from] = l
 	}
 	return l.Allow()
 }

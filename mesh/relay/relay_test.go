@@ -17,12 +17,12 @@ import (
 func TestRelayHoldsSoManyPairs(t *testing.T) {
 	r := openFreeRelay(t)
 	r.server.SetStaticAddrPorts(views.SliceOf([]netip.AddrPort{netip.AddrPortFrom(netip.IPv6Loopback(), r.cfg.Relay())}))
-	if way, err := r.allocate([32]byte{255}, key.NewDisco().Public(), key.NewDisco().Public()); err != nil || !r.served()[way.VNI] {
+	if way, err := r.allocatePair([32]byte{255}, key.NewDisco().Public(), key.NewDisco().Public()); err != nil || !r.sessionVNIs()[way.VNI] {
 		t.Fatalf("pair %d is not among those served: %v", way.VNI, err)
 	}
 	clear(r.pairs)
 	gone := map[uint32]bool{}
-	r.live = func() map[uint32]bool {
+	r.liveVNIs = func() map[uint32]bool {
 		live := map[uint32]bool{}
 		for _, h := range r.pairs {
 			live[h.vni] = !gone[h.vni]
@@ -31,10 +31,10 @@ func TestRelayHoldsSoManyPairs(t *testing.T) {
 	}
 	ask := func(from byte, a, b key.DiscoPublic) error {
 		by := [32]byte{from}
-		if r.askers[by] == nil {
-			r.askers[by] = rate.NewLimiter(rate.Inf, 0)
+		if r.requesters[by] == nil {
+			r.requesters[by] = rate.NewLimiter(rate.Inf, 0)
 		}
-		_, err := r.allocate(by, a, b)
+		_, err := r.allocatePair(by, a, b)
 		return err
 	}
 	// Most of a member's pairs are made without asking, which is quicker.
@@ -46,25 +46,25 @@ func TestRelayHoldsSoManyPairs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.pairs[key.NewSortedPairOfDiscoPublic(self, other)] = held{way.VNI, [32]byte{from}}
+			r.pairs[key.NewSortedPairOfDiscoPublic(self, other)] = allocation{way.VNI, [32]byte{from}}
 			got++
 			first = other
 		}
-		for range maxPairsEach + 10 - made {
+		for range maxPairsPerMember + 10 - made {
 			other := key.NewDisco().Public()
 			if ask(from, self, other) == nil {
 				got++
 				first = other
 			}
 		}
-		if err := ask(from, self, first); got == maxPairsEach && err != nil {
+		if err := ask(from, self, first); got == maxPairsPerMember && err != nil {
 			t.Errorf("a pair that is there already: %v", err)
 		}
 		return got, first
 	}
-	for from := range byte(maxPairs / maxPairsEach) {
-		if got, _ := fill(from, maxPairsEach-2); got != maxPairsEach {
-			t.Fatalf("member %d got %d pairs, want %d", from, got, maxPairsEach)
+	for from := range byte(maxPairs / maxPairsPerMember) {
+		if got, _ := fill(from, maxPairsPerMember-2); got != maxPairsPerMember {
+			t.Fatalf("member %d got %d pairs, want %d", from, got, maxPairsPerMember)
 		}
 	}
 	if got, _ := fill(200, 0); got != 0 {
@@ -80,7 +80,7 @@ func TestRelayHoldsSoManyPairs(t *testing.T) {
 	}
 }
 
-func openFreeRelay(t *testing.T) *relay {
+func openFreeRelay(t *testing.T) *packetRelay {
 	t.Helper()
 	for range 50 {
 		c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -90,7 +90,7 @@ func openFreeRelay(t *testing.T) *relay {
 		port := c.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 		c.Close()
 		cfg := Config{Port: port - 3, Loopback: true, Log: slog.New(slog.DiscardHandler)}
-		r, err := openRelay(cfg)
+		r, err := openPacketRelay(cfg)
 		if errors.Is(err, ErrPortTaken) {
 			continue
 		}

@@ -20,45 +20,49 @@ import (
 // ErrPortTaken says that a UDP port belongs to another program.
 var ErrPortTaken = errors.New("port is taken")
 
-// Config of a Server.
+// Config configures a Server.
 type Config struct {
 	// Port is the node's listen port; the three above it are used.
 	Port uint16
-	// Host is the address to listen on; invalid is all. The relay listens on
-	// all in any case: the library has no other way.
+	// Host is the address on which STUN listens; the zero value means all. The packet relay always
+	// listens on all addresses, because its library has no other option.
 	Host netip.Addr
 	// Loopback keeps everything on this machine.
 	Loopback bool
-	// Self is this machine's own WireGuard key: it is its own first client.
-	// Disco is its disco key.
+	// Self and Disco are this machine's public keys for WireGuard and path discovery. The machine
+	// is a client of its own relay.
 	Self, Disco [32]byte
-	// Addresses are where the relay can be reached, asked at each allocation.
+	// Addresses returns the addresses at which the packet relay can be reached. It is called for
+	// each allocation.
 	Addresses func() []netip.Addr
-	// Pages answers what is no path of DERP; nil answers with 404.
+	// Pages serves the HTTP paths that DERP does not use; nil responds with 404.
 	Pages http.Handler
-	// Log is where the server speaks; nil is silence.
+	// Log receives the server's messages; nil discards them.
 	Log *slog.Logger
 }
 
-// Server is the relay that this machine runs for others.
+// Server is the relay that this machine runs for other members: STUN, DERP over TLS, and a UDP
+// packet relay.
 type Server struct {
 	cfg     Config
-	members atomic.Pointer[members]
+	members atomic.Pointer[memberKeys]
 	stun    []*stunServer
 	derp    *derpServer
-	relay   *relay
+	relay   *packetRelay
 }
 
-// New takes the UDP ports. Whoever does not get to Run calls Close.
+// New opens the UDP ports. A caller that does not go on to call Run must call Close.
 func New(cfg Config) (*Server, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+
 	s := &Server{cfg: cfg}
 	s.Apply(mesh.Config{})
-	s.derp = newDERP(s.member, cfg.Pages, cfg.Log)
+	s.derp = newDERP(s.isMember, cfg.Pages, cfg.Log)
+
 	for _, port := range cfg.STUN() {
-		for _, host := range cfg.hosts() {
+		for _, host := range cfg.stunHosts() {
 			st, err := listenSTUN(netip.AddrPortFrom(host, port), s.derp.membersAt)
 			if err != nil {
 				s.Close()
@@ -67,21 +71,22 @@ func New(cfg Config) (*Server, error) {
 			s.stun = append(s.stun, st)
 		}
 	}
+
 	var err error
-	if s.relay, err = openRelay(cfg); err != nil {
+	if s.relay, err = openPacketRelay(cfg); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// STUN are the ports that answer STUN.
+// STUN returns the ports that answer STUN.
 func (c Config) STUN() []uint16 { return []uint16{c.Port + 1, c.Port + 2} }
 
-// Relay is the port of the packet relay.
+// Relay returns the port of the packet relay.
 func (c Config) Relay() uint16 { return c.Port + 3 }
 
-func (c Config) hosts() []netip.Addr {
+func (c Config) stunHosts() []netip.Addr {
 	switch {
 	case c.Loopback:
 		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
@@ -91,54 +96,56 @@ func (c Config) hosts() []netip.Addr {
 	return []netip.Addr{netip.IPv6Unspecified()} // IPv4 too
 }
 
-// members are those who may come in: the disco key of each WireGuard key.
-type members struct {
-	discos map[[32]byte][32]byte
-	known  map[[32]byte]struct{}
+// memberKeys holds the public keys of the members that may use the relay.
+type memberKeys struct {
+	discoByWireGuard map[[32]byte][32]byte
+	discoKeys        map[[32]byte]struct{}
 }
 
-// disco reports whether a member has that disco key.
-func (m *members) disco(key [32]byte) bool {
-	_, ok := m.known[key]
+// hasDiscoKey reports whether a member has that disco key.
+func (m *memberKeys) hasDiscoKey(key [32]byte) bool {
+	_, ok := m.discoKeys[key]
 	return ok
 }
 
-// Apply makes the peers of cfg, and this machine, those who may come in, and
-// throws out who is inside and no longer among them.
+// Apply allows the peers of cfg and this machine to use the relay, and disconnects all other DERP
+// clients.
 func (s *Server) Apply(cfg mesh.Config) {
-	m := &members{make(map[[32]byte][32]byte, len(cfg.Peers)+1), make(map[[32]byte]struct{}, len(cfg.Peers)+1)}
+	m := &memberKeys{make(map[[32]byte][32]byte, len(cfg.Peers)+1), make(map[[32]byte]struct{}, len(cfg.Peers)+1)}
 	add := func(wireGuard, disco [32]byte) {
-		m.discos[wireGuard] = disco
-		m.known[disco] = struct{}{}
+		m.discoByWireGuard[wireGuard] = disco
+		m.discoKeys[disco] = struct{}{}
 	}
 	add(s.cfg.Self, s.cfg.Disco)
 	for _, p := range cfg.Peers {
 		add(p.WireGuard, p.Disco)
 	}
+
 	s.members.Store(m)
 	if s.derp != nil {
-		s.derp.throwOut()
+		s.derp.disconnectFormerMembers()
 	}
 }
 
-func (s *Server) member(key [32]byte) bool {
-	_, ok := s.members.Load().discos[key]
+func (s *Server) isMember(key [32]byte) bool {
+	_, ok := s.members.Load().discoByWireGuard[key]
 	return ok
 }
 
-// Run serves until ctx ends. The listener gives connections whose TLS handshake is done; who
-// dials them has proven nothing.
+// Run serves until ctx ends. The listener must return connections whose TLS handshake is done;
+// their clients are not yet authenticated.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	defer s.Close()
+
 	g, ctx := errgroup.WithContext(ctx)
 	for _, st := range s.stun {
 		g.Go(func() error { return st.run(ctx) })
 	}
-	g.Go(func() error { return s.serve(ctx, listener) })
+	g.Go(func() error { return s.serveDERP(ctx, listener) })
 	return g.Wait()
 }
 
-func (s *Server) serve(ctx context.Context, listener net.Listener) error {
+func (s *Server) serveDERP(ctx context.Context, listener net.Listener) error {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true) // DERP takes the connection over
 	srv := &http.Server{
@@ -147,6 +154,7 @@ func (s *Server) serve(ctx context.Context, listener net.Listener) error {
 		ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second,
 		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 	}
+
 	defer context.AfterFunc(ctx, func() { _ = srv.Close() })()
 	err := srv.Serve(listener)
 	if ctx.Err() == nil {
@@ -155,7 +163,7 @@ func (s *Server) serve(ctx context.Context, listener net.Listener) error {
 	return nil
 }
 
-// Close ends a server that does not Run. It may be called twice.
+// Close shuts down a server on which Run is not called. It may be called more than once.
 func (s *Server) Close() {
 	for _, st := range s.stun {
 		_ = st.conn.Close()

@@ -13,38 +13,38 @@ import (
 )
 
 const (
-	// perSource bounds the answers to one address in a second: a branch
-	// behind one NAT asks a few times a minute for each machine.
-	perSource = 200
-	// perMember comes on top for each member that waits here from that address:
-	// after a power cut an office asks at once.
-	perMember = 10
-	// sources bounds how many addresses are counted in a second; beyond it
-	// nobody new is answered until the next.
-	sources = 8192
+	// responsesPerSource limits the responses to one address in a second. A branch behind one NAT
+	// sends a few requests a minute for each machine.
+	responsesPerSource = 200
+	// responsesPerMember is added for each member that is connected to this relay from that
+	// address, because after a power cut a whole office sends requests at once.
+	responsesPerMember = 10
+	// maxSources limits the addresses that are tracked in one second. Further addresses get no
+	// response until the next second.
+	maxSources = 8192
 )
 
-// stunServer tells callers what address and port they come from (RFC 8489).
-// The answer is shorter than the question, so that it is of no use to somebody
-// who writes another's address into it.
+// stunServer tells callers what address and port they come from (RFC 8489). The response is shorter
+// than the request, so it is useless for amplification with a spoofed source address.
 type stunServer struct {
 	conn *net.UDPConn
-	// members counts those that are connected from an address.
-	members func(netip.Addr) int
+	// membersAt counts the members that are connected to the relay from an address.
+	membersAt func(netip.Addr) int
 
-	second int64 // that asked counts
-	asked  map[netip.Addr]tally
+	second int64 // the Unix second that usage covers
+	usage  map[netip.Addr]sourceUsage
 }
 
-// tally is how often an address has asked, and how often it may beyond what
-// any address may.
-type tally struct{ asked, more int }
+// sourceUsage counts the requests from one address, and holds its allowance beyond
+// responsesPerSource.
+type sourceUsage struct{ requests, extraAllowed int }
 
-func listenSTUN(at netip.AddrPort, members func(netip.Addr) int) (*stunServer, error) {
+func listenSTUN(at netip.AddrPort, membersAt func(netip.Addr) int) (*stunServer, error) {
 	network := "udp"
 	if at.Addr().Is4() {
 		network = "udp4"
 	}
+
 	conn, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("listen on udp port %d: %w", at.Port(), ErrPortTaken)
@@ -52,11 +52,12 @@ func listenSTUN(at netip.AddrPort, members func(netip.Addr) int) (*stunServer, e
 	if err != nil {
 		return nil, fmt.Errorf("listen on udp port %d: %w", at.Port(), err)
 	}
-	return &stunServer{conn: conn, members: members}, nil
+	return &stunServer{conn: conn, membersAt: membersAt}, nil
 }
 
 func (s *stunServer) run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
+
 	buf := make([]byte, 1500)
 	for {
 		n, from, err := s.conn.ReadFromUDPAddrPort(buf)
@@ -67,38 +68,43 @@ func (s *stunServer) run(ctx context.Context) error {
 			if errors.Is(err, net.ErrClosed) {
 				return fmt.Errorf("stun: %w", err)
 			}
-			continue // an ICMP error of an earlier answer
+			continue // an ICMP error caused by an earlier response
 		}
-		if answer := s.answer(buf[:n], from, time.Now()); answer != nil {
-			_, _ = s.conn.WriteToUDPAddrPort(answer, from)
+
+		if response := s.responseTo(buf[:n], from, time.Now()); response != nil {
+			_, _ = s.conn.WriteToUDPAddrPort(response, from)
 		}
 	}
 }
 
-// answer is nil where there is none.
-func (s *stunServer) answer(question []byte, from netip.AddrPort, now time.Time) []byte {
-	if !stun.Is(question) {
+// responseTo returns the response to a request, or nil if the request is invalid or over a limit.
+func (s *stunServer) responseTo(request []byte, from netip.AddrPort, now time.Time) []byte {
+	if !stun.Is(request) {
 		return nil
 	}
-	id, err := stun.ParseBindingRequest(question)
+	id, err := stun.ParseBindingRequest(request)
 	if err != nil {
 		return nil
 	}
+
 	if second := now.Unix(); second != s.second {
 		s.second = second
-		s.asked = make(map[netip.Addr]tally)
+		s.usage = make(map[netip.Addr]sourceUsage)
 	}
 	addr := from.Addr().Unmap()
-	t, known := s.asked[addr]
-	if !known && len(s.asked) >= sources {
+	used, known := s.usage[addr]
+	if !known && len(s.usage) >= maxSources {
 		return nil
 	}
-	if t.asked++; t.asked == perSource+1 {
-		t.more = perMember * s.members(addr)
+
+	used.requests++
+	if used.requests == responsesPerSource+1 {
+		used.extraAllowed = responsesPerMember * s.membersAt(addr)
 	}
-	s.asked[addr] = t
-	if t.asked > perSource+t.more {
+	s.usage[addr] = used
+	if used.requests > responsesPerSource+used.extraAllowed {
 		return nil
 	}
+
 	return stun.Response(id, netip.AddrPortFrom(addr, from.Port()))
 }

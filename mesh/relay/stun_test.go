@@ -10,7 +10,7 @@ import (
 
 func TestSTUNAnswersOneSourceSoOften(t *testing.T) {
 	office := netip.MustParseAddr("192.0.2.3")
-	s := &stunServer{members: func(a netip.Addr) int {
+	s := &stunServer{membersAt: func(a netip.Addr) int {
 		if a == office {
 			return 140
 		}
@@ -19,18 +19,18 @@ func TestSTUNAnswersOneSourceSoOften(t *testing.T) {
 	question := stun.Request(stun.NewTxID())
 	now := time.Date(2026, 11, 27, 9, 0, 0, 0, time.UTC)
 	ask := func(from string, now time.Time) bool {
-		return s.answer(question, netip.MustParseAddrPort(from), now) != nil
+		return s.responseTo(question, netip.MustParseAddrPort(from), now) != nil
 	}
 	answered := 0
-	for range 3 * perSource {
+	for range 3 * responsesPerSource {
 		if ask("192.0.2.1:1", now) {
 			answered++
 		}
 	}
-	if answered != perSource {
-		t.Errorf("%d answers in a second, want %d", answered, perSource)
+	if answered != responsesPerSource {
+		t.Errorf("%d answers in a second, want %d", answered, responsesPerSource)
 	}
-	for i := range perSource + 140*perMember {
+	for i := range responsesPerSource + 140*responsesPerMember {
 		if !ask("192.0.2.3:1", now) {
 			t.Fatalf("an office of 140 members got %d answers", i)
 		}
@@ -44,11 +44,11 @@ func TestSTUNAnswersOneSourceSoOften(t *testing.T) {
 	if !ask("192.0.2.1:1", now.Add(time.Second)) {
 		t.Error("a second later there is no answer still")
 	}
-	for i := range 2 * sources {
+	for i := range 2 * maxSources {
 		a := netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})
-		s.answer(question, netip.AddrPortFrom(a, 1), now.Add(2*time.Second))
+		s.responseTo(question, netip.AddrPortFrom(a, 1), now.Add(2*time.Second))
 	}
-	if len(s.asked) > sources {
-		t.Errorf("%d addresses are counted", len(s.asked))
+	if len(s.usage) > maxSources {
+		t.Errorf("%d addresses are counted", len(s.usage))
 	}
 }
