@@ -16,16 +16,17 @@ import (
 	"tailscale.com/types/logger"
 )
 
-// Client waits at a relay, as a member does at its home.
+// Client is a DERP connection to a relay, like the connection that a member keeps to its home
+// relay.
 type Client struct {
 	conn net.Conn
 	derp *derp.Client
 }
 
-// Greet speaks TLS and DERP on raw, as the holder of a private WireGuard key. It accepts only the
-// certificate with the given SHA-256. The caller closes raw.
-func Greet(raw net.Conn, certificate [32]byte, wireguard []byte, patience time.Duration) (*Client, error) {
-	_ = raw.SetDeadline(time.Now().Add(patience))
+// Greet performs the TLS and DERP handshakes on raw, with a private WireGuard key. It accepts only
+// the certificate with the given SHA-256. The caller closes raw.
+func Greet(raw net.Conn, certificate [32]byte, wireguard []byte, timeout time.Duration) (*Client, error) {
+	_ = raw.SetDeadline(time.Now().Add(timeout))
 	conn := tls.Client(raw, &tls.Config{
 		InsecureSkipVerify: true, // VerifyConnection pins the certificate
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -35,6 +36,7 @@ func Greet(raw net.Conn, certificate [32]byte, wireguard []byte, patience time.D
 			return nil
 		},
 	})
+
 	if _, err := fmt.Fprint(conn, "GET /derp HTTP/1.1\r\nHost: relay\r\nUpgrade: DERP\r\nConnection: Upgrade\r\n\r\n"); err != nil {
 		return nil, err
 	}
@@ -47,7 +49,8 @@ func Greet(raw net.Conn, certificate [32]byte, wireguard []byte, patience time.D
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		return nil, fmt.Errorf("the relay answered %s", res.Status)
 	}
-	private := key.NodePrivateFromRaw32(mem.B(wireguard)) //nolint:staticcheck // there is no other way in
+
+	private := key.NodePrivateFromRaw32(mem.B(wireguard)) //nolint:staticcheck // the only constructor from raw bytes
 	client, err := derp.NewClient(private, conn, buffered, logger.Discard)
 	if err != nil {
 		return nil, err
@@ -57,16 +60,21 @@ func Greet(raw net.Conn, certificate [32]byte, wireguard []byte, patience time.D
 
 // Echo sends this client a packet through the relay and waits for it. After an error the
 // connection is closed or useless.
-func (c *Client) Echo(packet []byte, patience time.Duration) error {
-	late := time.AfterFunc(patience, func() { _ = c.conn.Close() })
-	defer late.Stop()
+func (c *Client) Echo(packet []byte, timeout time.Duration) error {
+	closeTimer := time.AfterFunc(timeout, func() { _ = c.conn.Close() })
+	defer closeTimer.Stop()
+
 	if err := c.derp.Send(c.derp.PublicKey(), packet); err != nil {
 		return err
 	}
+
 	for {
 		m, err := c.derp.Recv()
-		if p, ok := m.(derp.ReceivedPacket); err != nil || ok && p.Source == c.derp.PublicKey() {
+		if err != nil {
 			return err
+		}
+		if p, ok := m.(derp.ReceivedPacket); ok && p.Source == c.derp.PublicKey() {
+			return nil
 		}
 	}
 }
