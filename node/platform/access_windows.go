@@ -12,73 +12,81 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// access is what a file's security descriptor says of who may get at it.
-type access struct {
+// fileAccess summarises who may use a file, according to its Windows security descriptor.
+type fileAccess struct {
 	owner *windows.SID
-	// others are the accounts and groups, beside the trusted, that its list lets
-	// read or change it.
+	// others are the untrusted accounts and groups that the access list lets read or change the
+	// file.
 	others []string
-	// othersWrite tells that one of them may change it.
+	// othersWrite is set if any of others may change the file.
 	othersWrite bool
-	// protected tells that it inherits nothing from its folder.
+	// protected is set if the access list inherits nothing from the parent folder.
 	protected bool
 }
 
-// trusted are SYSTEM, Administrators and the account of this process.
-func trusted(sid *windows.SID) bool {
-	return sid.IsWellKnown(windows.WinLocalSystemSid) || sid.IsWellKnown(windows.WinBuiltinAdministratorsSid) || isOwn(sid)
+// isTrusted reports whether sid is SYSTEM, Administrators or the account of this process.
+func isTrusted(sid *windows.SID) bool {
+	return sid.IsWellKnown(windows.WinLocalSystemSid) || sid.IsWellKnown(windows.WinBuiltinAdministratorsSid) || isOwnAccount(sid)
 }
 
-func isOwn(sid *windows.SID) bool {
+func isOwnAccount(sid *windows.SID) bool {
 	own, err := ownSID()
 	return err == nil && own.Equals(sid)
 }
 
-// harmless are rights that show nothing of a file's contents and change nothing.
-const harmless = windows.SYNCHRONIZE | windows.READ_CONTROL | windows.FILE_READ_ATTRIBUTES | windows.FILE_TRAVERSE
+// harmlessRights neither reveal a file's contents nor change anything.
+const harmlessRights = windows.SYNCHRONIZE | windows.READ_CONTROL | windows.FILE_READ_ATTRIBUTES | windows.FILE_TRAVERSE
 
-// inspect reads the descriptor of the file itself, not of what it links to.
-func inspect(path string) (access, error) {
-	h, err := openItself(path, windows.READ_CONTROL)
+// readAccess reads the security descriptor of a file. It does not follow a link.
+func readAccess(path string) (fileAccess, error) {
+	h, err := openNoFollow(path, windows.READ_CONTROL)
 	if err != nil {
-		return access{}, err
+		return fileAccess{}, err
 	}
 	defer closeHandle(h)
+
 	sd, err := windows.GetSecurityInfo(h, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
-		return access{}, fmt.Errorf("read access list: %w", err)
+		return fileAccess{}, fmt.Errorf("read access list: %w", err)
 	}
 	return accessOf(sd)
 }
 
-func accessOf(sd *windows.SECURITY_DESCRIPTOR) (access, error) {
+func accessOf(sd *windows.SECURITY_DESCRIPTOR) (fileAccess, error) {
 	owner, _, err := sd.Owner()
 	if err != nil || owner == nil {
-		return access{}, errors.New("it has no owner; its file system may keep no access lists")
+		return fileAccess{}, errors.New("it has no owner; its file system may keep no access lists")
 	}
+
 	control, _, _ := sd.Control()
-	a := access{owner: owner, protected: control&windows.SE_DACL_PROTECTED != 0}
+	a := fileAccess{owner: owner, protected: control&windows.SE_DACL_PROTECTED != 0}
 	list, _, err := sd.DACL()
-	if err != nil || list == nil { // without a list everybody may do everything
+	if err != nil || list == nil { // without an access list, everybody has all rights
 		a.others = []string{"Everyone"}
 		a.othersWrite = true
 		return a, nil
 	}
+
 	for i := range uint32(list.AceCount) {
 		var ace *windows.ACCESS_ALLOWED_ACE
 		if err := windows.GetAce(list, i, &ace); err != nil {
-			return access{}, fmt.Errorf("read access list: %w", err)
+			return fileAccess{}, fmt.Errorf("read access list: %w", err)
 		}
-		const allowedIf = 9 // ACCESS_ALLOWED_CALLBACK_ACE_TYPE, which begins alike
-		if kind := ace.Header.AceType; kind != windows.ACCESS_ALLOWED_ACE_TYPE && kind != allowedIf || ace.Mask&^harmless == 0 {
+
+		const allowedCallback = 9 // ACCESS_ALLOWED_CALLBACK_ACE_TYPE, which starts with the same fields
+		kind := ace.Header.AceType
+		grantsAccess := kind == windows.ACCESS_ALLOWED_ACE_TYPE || kind == allowedCallback
+		if !grantsAccess || ace.Mask&^harmlessRights == 0 {
 			continue
 		}
+
 		sid := (*windows.SID)(unsafe.Pointer(&ace.SidStart))
-		if trusted(sid) || sid.IsWellKnown(windows.WinCreatorOwnerSid) || sid.IsWellKnown(windows.WinCreatorOwnerRightsSid) {
+		if isTrusted(sid) || sid.IsWellKnown(windows.WinCreatorOwnerSid) || sid.IsWellKnown(windows.WinCreatorOwnerRightsSid) {
 			continue
 		}
-		const reading = windows.FILE_GENERIC_READ | windows.FILE_GENERIC_EXECUTE | windows.GENERIC_READ | windows.GENERIC_EXECUTE
-		a.othersWrite = a.othersWrite || ace.Mask&^reading != 0
+
+		const readRights = windows.FILE_GENERIC_READ | windows.FILE_GENERIC_EXECUTE | windows.GENERIC_READ | windows.GENERIC_EXECUTE
+		a.othersWrite = a.othersWrite || ace.Mask&^readRights != 0
 		if name := accountName(sid); !slices.Contains(a.others, name) {
 			a.others = append(a.others, name)
 		}
@@ -86,94 +94,108 @@ func accessOf(sd *windows.SECURITY_DESCRIPTOR) (access, error) {
 	return a, nil
 }
 
-// private is a protected descriptor, which inherits nothing: all rights for SYSTEM
-// and Administrators and, where personal, for this process's account. What is made
-// in a folder inherits them.
-func private(personal, folder bool) (*windows.SECURITY_DESCRIPTOR, error) {
-	who := []string{"BA", "SY"}
-	if personal {
+// privateDescriptor returns a security descriptor that inherits nothing, and grants all rights to
+// SYSTEM and Administrators. With includeSelf it also grants them to this process's account. For a
+// folder, new entries inherit these rights.
+func privateDescriptor(includeSelf, folder bool) (*windows.SECURITY_DESCRIPTOR, error) {
+	trustees := []string{"BA", "SY"} // SDDL for Administrators and SYSTEM; the first entry is the owner
+	if includeSelf {
 		own, err := ownSID()
 		if err != nil {
 			return nil, err
 		}
-		who = slices.Insert(who, 0, own.String())
+		trustees = slices.Insert(trustees, 0, own.String())
 	}
+
 	inherit := ""
 	if folder {
 		inherit = "OICI"
 	}
+
 	var text strings.Builder
-	fmt.Fprintf(&text, "O:%sD:P", who[0])
-	for _, sid := range who {
+	fmt.Fprintf(&text, "O:%sD:P", trustees[0])
+	for _, sid := range trustees {
 		fmt.Fprintf(&text, "(A;%s;FA;;;%s)", inherit, sid)
 	}
 	return windows.SecurityDescriptorFromString(text.String())
 }
 
-// personal tells whether what is made in dir is for this process's account too. What
-// an administrator makes is not, unless the folder is that account's own.
-func personal(dir string) bool {
-	if !elevated() {
+// shouldIncludeSelf reports whether files created in dir should also grant access to this process's
+// account. For an elevated administrator they should not, unless the folder belongs to that
+// account.
+func shouldIncludeSelf(dir string) bool {
+	if !isElevated() {
 		return true
 	}
-	a, err := inspect(dir)
-	return err == nil && !Dir(dir).System() && isOwn(a.owner) && CallerUID() != 0
+
+	a, err := readAccess(dir)
+	if err != nil || Dir(dir).System() {
+		return false
+	}
+	return isOwnAccount(a.owner) && CallerUID() != 0
 }
 
-// OthersMayChange tells that a file, or a link itself, is not known to be safe from other users.
+// OthersMayChange reports whether other users may be able to change a file. It does not follow a
+// link, and returns true if the file cannot be inspected.
 func OthersMayChange(path string) bool {
-	a, err := inspect(path)
-	return err != nil || !trusted(a.owner) || a.othersWrite
+	a, err := readAccess(path)
+	return err != nil || !isTrusted(a.owner) || a.othersWrite
 }
 
-// Restrict closes a file or an empty folder to other users.
-func Restrict(path string, folder bool) error { return restrict(path, !elevated(), folder) }
+// Restrict denies other users access to a file or an empty folder.
+func Restrict(path string, folder bool) error { return makePrivate(path, !isElevated(), folder) }
 
-// restrict gives the file itself the owner and list of private.
-func restrict(path string, personal, folder bool) error {
-	sd, err := private(personal, folder)
+// makePrivate gives a file the owner and access list of privateDescriptor. It does not follow a
+// link.
+func makePrivate(path string, includeSelf, folder bool) error {
+	sd, err := privateDescriptor(includeSelf, folder)
 	if err != nil {
 		return err
 	}
-	h, err := openItself(path, windows.WRITE_DAC|windows.WRITE_OWNER)
+
+	h, err := openNoFollow(path, windows.WRITE_DAC|windows.WRITE_OWNER)
 	if err != nil {
 		return err
 	}
 	defer closeHandle(h)
-	const what = windows.OWNER_SECURITY_INFORMATION | windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
-	return windows.SetKernelObjectSecurity(h, what, sd)
+
+	const parts = windows.OWNER_SECURITY_INFORMATION | windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
+	return windows.SetKernelObjectSecurity(h, parts, sd)
 }
 
-// within visits what is in dir, folders first. It follows no link, and leaves out a
-// folder that an administrator has given a list of its own, as that of a user's job.
-func within(dir string, visit func(path string, e fs.DirEntry, a access) error) error {
+// walkContents visits everything in dir, each folder before its contents. It follows no links. It
+// skips a folder to which an administrator has given its own access list, such as the folder of a
+// job that runs as a user.
+func walkContents(dir string, visit func(path string, e fs.DirEntry, a fileAccess) error) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		var a access
+		var a fileAccess
 		if err == nil {
-			a, err = inspect(path)
+			a, err = readAccess(path)
 		}
+
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil
 		case err != nil || path == dir:
 			return err
-		case e.IsDir() && a.protected && trusted(a.owner):
+		case e.IsDir() && a.protected && isTrusted(a.owner):
 			return fs.SkipDir
 		}
 		return visit(path, e, a)
 	})
 }
 
-func attributes(sd *windows.SECURITY_DESCRIPTOR) *windows.SecurityAttributes {
+func securityAttributes(sd *windows.SECURITY_DESCRIPTOR) *windows.SecurityAttributes {
 	return &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: sd}
 }
 
-// openItself opens a file, a folder or a link, and is in nobody's way.
-func openItself(path string, rights uint32) (windows.Handle, error) {
+// openNoFollow opens a file, a folder or a link itself, without locking out other processes.
+func openNoFollow(path string, rights uint32) (windows.Handle, error) {
 	name, err := windows.UTF16PtrFromString(longPath(path))
 	if err != nil {
 		return 0, err
 	}
+
 	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 	h, err := windows.CreateFile(name, rights, share, nil, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS|windows.FILE_FLAG_OPEN_REPARSE_POINT, 0)
 	if err != nil {

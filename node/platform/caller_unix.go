@@ -8,26 +8,26 @@ import (
 	"strconv"
 )
 
-// Admin is who may do everything on this machine.
+// Admin is how messages refer to the user who may do everything on this machine.
 const Admin = "root"
 
-// StartCommand starts the node of the folder.
+// StartCommand returns the command that starts the node of this state folder.
 func (Dir) StartCommand() string { return "warren up" }
 
-// UIDSize is how many bytes the number of a local user takes.
+// UIDSize is the size of a local user ID, in bytes.
 const UIDSize = 4
 
-// OwnUID is the local user that this process runs as, as PeerUID would tell.
+// OwnUID returns the user ID of this process, as PeerUID would report it.
 func OwnUID() int { return os.Getuid() }
 
 // LookupUID finds the account of a local user.
 func LookupUID(uid int) (*user.User, error) { return user.LookupId(strconv.Itoa(uid)) }
 
-// UserLabel is what a message calls a local user.
+// UserLabel returns how messages refer to a local user.
 func UserLabel(uid int) string { return strconv.Itoa(uid) }
 
-// CallerUID is the local user on whose behalf this process runs: the one who
-// called sudo, where that is how it became root.
+// CallerUID returns the local user on whose behalf this process runs. If it became root through
+// sudo, that is the user who called sudo.
 func CallerUID() int { return callerUID(os.Getuid(), os.Geteuid(), os.Getenv("SUDO_UID")) }
 
 func callerUID(uid, effective int, sudo string) int {
@@ -40,5 +40,5 @@ func callerUID(uid, effective int, sudo string) int {
 	return uid
 }
 
-// LoginName is what the user would be called on another machine.
+// LoginName returns the name that the user would have on another machine.
 func LoginName(u *user.User) string { return u.Username }

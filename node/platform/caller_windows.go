@@ -12,20 +12,20 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Words and commands for hints, which differ between systems.
+// These words and commands appear in hints to the user, and differ between operating systems.
 const (
-	// Admin is who may do everything on this machine.
+	// Admin is how messages refer to a user who may do everything on this machine.
 	Admin = "an administrator"
-	// StartSystemNode starts the node of the system's folder.
+	// StartSystemNode starts the node that uses the system-wide state folder.
 	StartSystemNode = "warren install --now, as an administrator"
-	// RestartService restarts it where it is a service.
+	// RestartService restarts that node if it runs as a service.
 	RestartService = "Restart-Service warren, in PowerShell as an administrator"
-	// EnterMesh and JoinHint are how a machine comes into a mesh.
+	// EnterMesh and JoinHint name the command that adds a machine to a mesh.
 	EnterMesh = "warren join LINK"
 	JoinHint  = EnterMesh
 )
 
-// StartCommand starts the node of the folder.
+// StartCommand returns the command that starts the node of this state folder.
 func (d Dir) StartCommand() string {
 	if d.System() {
 		return "warren install --now"
@@ -33,31 +33,34 @@ func (d Dir) StartCommand() string {
 	return "warren up"
 }
 
-// UIDSize is how many bytes the number of a local user takes.
+// UIDSize is the size of a local user ID, in bytes.
 const UIDSize = 8
 
-// accounts are the SIDs behind the numbers that this process has given out.
-var accounts sync.Map //nolint:gochecknoglobals // the inverse of a pure function
+// sidsByUID maps each user ID that uidOf has returned in this process to its SID.
+var sidsByUID sync.Map //nolint:gochecknoglobals // the inverse of a pure function
 
-// uidOf gives an account a number: 0 for SYSTEM, else 63 bits of the SHA-256 of its
-// SID. The last part of a SID would not do: it repeats in every domain.
+// uidOf derives a numeric user ID for a Windows account: 0 for SYSTEM, and otherwise a 63-bit
+// number from the SHA-256 of its SID. The last part of the SID would not do, because it repeats in
+// every domain.
 func uidOf(sid *windows.SID) int {
 	if sid.IsWellKnown(windows.WinLocalSystemSid) {
 		return 0
 	}
+
 	text := sid.String()
 	sum := sha256.Sum256([]byte(text))
 	uid := int(binary.BigEndian.Uint64(sum[:])>>1 | 1<<62)
-	accounts.Store(uid, text)
+	sidsByUID.Store(uid, text)
 	return uid
 }
 
-// tokenUID is 0 for a token that has the rights of an administrator now, else the
-// number of its account.
+// tokenUID returns 0 for a token that currently has administrator rights, and otherwise the user ID
+// of its account.
 func tokenUID(token windows.Token) (int, error) {
-	if administers(token) {
+	if hasAdminRights(token) {
 		return 0, nil
 	}
+
 	u, err := token.GetTokenUser()
 	if err != nil {
 		return -1, fmt.Errorf("read the token's user: %w", err)
@@ -65,14 +68,15 @@ func tokenUID(token windows.Token) (int, error) {
 	return uidOf(u.User.Sid), nil
 }
 
-// administers tells whether Administrators is among the groups that count, which
-// under UAC it is after elevation only. TokenElevation would not do: it is also set
-// for service accounts and backup operators.
-func administers(token windows.Token) bool {
+// hasAdminRights reports whether the Administrators group is enabled in token, which under UAC
+// requires elevation. TokenElevation would not do, because it is also set for service accounts and
+// backup operators.
+func hasAdminRights(token windows.Token) bool {
 	groups, err := token.GetTokenGroups()
 	if restricted, _ := token.IsRestricted(); err != nil || restricted {
 		return false
 	}
+
 	for _, g := range groups.AllGroups() {
 		if g.Sid.IsWellKnown(windows.WinBuiltinAdministratorsSid) {
 			return g.Attributes&(windows.SE_GROUP_ENABLED|windows.SE_GROUP_USE_FOR_DENY_ONLY) == windows.SE_GROUP_ENABLED
@@ -81,9 +85,9 @@ func administers(token windows.Token) bool {
 	return false
 }
 
-func elevated() bool { return administers(windows.GetCurrentProcessToken()) }
+func isElevated() bool { return hasAdminRights(windows.GetCurrentProcessToken()) }
 
-// ownSID is the account of this process.
+// ownSID returns the account of this process.
 func ownSID() (*windows.SID, error) {
 	u, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
@@ -92,14 +96,14 @@ func ownSID() (*windows.SID, error) {
 	return u.User.Sid, nil
 }
 
-// OwnUID is the local user that this process runs as, as PeerUID would tell.
+// OwnUID returns the user ID of this process, as PeerUID would report it.
 func OwnUID() int {
-	uid, _ := tokenUID(windows.GetCurrentProcessToken()) // -1 is nobody
+	uid, _ := tokenUID(windows.GetCurrentProcessToken()) // -1 on failure, which matches no user
 	return uid
 }
 
-// CallerUID is the local user on whose behalf this process runs: its account, also
-// where it is elevated. So who joins from an elevated terminal works from any.
+// CallerUID returns the local user on whose behalf this process runs. That is its account even when
+// it is elevated, so a user who joins from an elevated terminal can then work from any terminal.
 func CallerUID() int {
 	sid, err := ownSID()
 	if err != nil {
@@ -108,14 +112,15 @@ func CallerUID() int {
 	return uidOf(sid)
 }
 
-// ProcessUID is the local user that a process runs as, as PeerUID would tell. Only
-// an administrator may ask about the processes of others.
+// ProcessUID returns the user ID of a process, as PeerUID would report it. Only an administrator
+// may query other users' processes.
 func ProcessUID(pid uint32) (int, error) {
 	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid)
 	if err != nil {
 		return -1, fmt.Errorf("open process %d: %w", pid, err)
 	}
 	defer closeHandle(process)
+
 	var token windows.Token
 	if err := windows.OpenProcessToken(process, windows.TOKEN_QUERY, &token); err != nil {
 		return -1, fmt.Errorf("open the token of process %d: %w", pid, err)
@@ -124,14 +129,16 @@ func ProcessUID(pid uint32) (int, error) {
 	return tokenUID(token)
 }
 
-// LookupUID finds the account of a local user whom this process has met.
+// LookupUID returns the account for a user ID, which must be 0 or have been derived in this
+// process.
 func LookupUID(uid int) (*user.User, error) {
-	text := "S-1-5-18"
-	if known, ok := accounts.Load(uid); ok {
+	text := "S-1-5-18" // SYSTEM
+	if known, ok := sidsByUID.Load(uid); ok {
 		text, _ = known.(string)
 	} else if uid != 0 {
 		return nil, user.UnknownUserIdError(uid)
 	}
+
 	sid, err := windows.StringToSid(text)
 	if err != nil {
 		return nil, fmt.Errorf("account %s: %w", text, err)
@@ -139,7 +146,7 @@ func LookupUID(uid int) (*user.User, error) {
 	return &user.User{Uid: text, Username: accountName(sid)}, nil
 }
 
-// accountName is DOMAIN\name, or the SID where Windows knows no name for it.
+// accountName returns DOMAIN\name, or the SID if Windows knows no name for it.
 func accountName(sid *windows.SID) string {
 	name, domain, _, err := sid.LookupAccount("")
 	switch {
@@ -151,7 +158,7 @@ func accountName(sid *windows.SID) string {
 	return domain + `\` + name
 }
 
-// UserLabel is what a message calls a local user.
+// UserLabel returns how messages refer to a local user.
 func UserLabel(uid int) string {
 	if u, err := LookupUID(uid); err == nil {
 		return u.Username
@@ -159,7 +166,7 @@ func UserLabel(uid int) string {
 	return strconv.Itoa(uid)
 }
 
-// LoginName is what the user would be called on another machine: without the domain,
+// LoginName returns the name that the user would have on another machine: without the domain,
 // and in lower case, which makes no difference to Windows and is usual elsewhere.
 func LoginName(u *user.User) string {
 	return strings.ToLower(u.Username[strings.LastIndexByte(u.Username, '\\')+1:])

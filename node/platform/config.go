@@ -25,8 +25,8 @@ const DefaultConsole = "localhost:7780"
 
 const maxPublic = 8
 
-// Config holds the options of up, as warren.yaml and the flags give them. The
-// zero value of a field means that it was not given.
+// Config holds the options of "warren up", from warren.yaml and the flags. The zero value of a
+// field means that the option was not given.
 type Config struct {
 	Listen    string   // "[IP]:PORT", UDP and TCP; PORT to PORT+3 are used
 	ListenTLS int      // port of a further TLS listener
@@ -35,19 +35,20 @@ type Config struct {
 	Tun       string   // "auto", "kernel" or "userspace"
 	Names     string   // "auto", "resolved", "hosts" or "off"
 	Console   string   // "localhost:PORT"
-	// Ingress is the domain below which this machine passes browsers on to technicians' nodes.
+	// Ingress is the domain under which this machine forwards browsers' connections to technicians'
+	// nodes.
 	Ingress string
 	// Proxy is the URL of a web proxy, which may hold a password, or "off".
 	Proxy string
 	// ClientsPort is the UDP port at which a gateway expects stock WireGuard clients.
 	ClientsPort int
-	// RefuseRoutes is accept-routes: false.
+	// RefuseRoutes is set by "accept-routes: false".
 	RefuseRoutes bool
-	// HostFiles is for services that see a part of the files: terminals see all.
+	// HostFiles lets terminals see the whole file system when the service itself sees only a part.
 	HostFiles bool
-	// DesktopUser is as whom virtual displays run, where the node is root.
+	// DesktopUser is the user that virtual displays run as, if the node runs as root.
 	DesktopUser string
-	// SampleSeconds is the time between two readings of this machine's series.
+	// SampleSeconds is the time between two samples of this machine's metrics.
 	SampleSeconds int
 	// JobsPerHour is how many new jobs this machine accepts in an hour.
 	JobsPerHour int
@@ -56,42 +57,42 @@ type Config struct {
 	WatchCertificates, WatchBackups []string
 }
 
-// option is one key of the file and flag of up.
+// option is one setting, which is both a key in warren.yaml and a flag of "warren up".
 type option struct {
 	name  string
-	read  func(*yaml.Node) error // from the file, where it stands there
-	check func() error           // of the value; an unset one is fine
+	read  func(*yaml.Node) error // stores the value from the file
+	check func() error           // validates the value; an unset value is valid
 }
 
-func (c *Config) options() []option {
+func (c *Config) optionTable() []option {
 	return []option{
-		{"listen", text(&c.Listen), func() error { return checkListen(c.Listen) }},
-		{"listen-tls", number(&c.ListenTLS), func() error { return checkListenTLS(c.ListenTLS, c.Listen) }},
-		{"public", texts(&c.Public), func() error { return checkPublic(c.Public) }},
-		{"loopback", truth(&c.Loopback), func() error { return nil }},
-		{"tun", text(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
-		{"console", text(&c.Console), func() error { return checkConsole(c.Console) }},
-		{"names", text(&c.Names), func() error { return checkNames(c.Names) }},
-		{"proxy", text(&c.Proxy), func() error {
+		{"listen", stringReader(&c.Listen), func() error { return checkListen(c.Listen) }},
+		{"listen-tls", intReader(&c.ListenTLS), func() error { return checkListenTLS(c.ListenTLS, c.Listen) }},
+		{"public", stringListReader(&c.Public), func() error { return checkPublic(c.Public) }},
+		{"loopback", boolReader(&c.Loopback), func() error { return nil }},
+		{"tun", stringReader(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
+		{"console", stringReader(&c.Console), func() error { return checkConsole(c.Console) }},
+		{"names", stringReader(&c.Names), func() error { return checkNames(c.Names) }},
+		{"proxy", stringReader(&c.Proxy), func() error {
 			_, err := webproxy.Parse(c.Proxy)
 			return err
 		}},
-		{"accept-routes", negated(&c.RefuseRoutes), func() error { return nil }},
-		{"host-files", truth(&c.HostFiles), func() error { return nil }},
-		{"clients-port", number(&c.ClientsPort), func() error { return checkClientsPort(c.ClientsPort, c.Listen) }},
-		{"desktop-user", text(&c.DesktopUser), func() error { return checkUser(c.DesktopUser) }},
-		{"sample-seconds", number(&c.SampleSeconds), func() error { return checkSampleSeconds(c.SampleSeconds) }},
-		{"jobs-per-hour", number(&c.JobsPerHour), func() error { return checkJobsPerHour(c.JobsPerHour) }},
-		{"watch-certificates", texts(&c.WatchCertificates), func() error { return checkPatterns(c.WatchCertificates) }},
-		{"watch-backups", texts(&c.WatchBackups), func() error { return checkPatterns(c.WatchBackups) }},
-		{"ingress", text(&c.Ingress), func() error { return checkDomain(c.Ingress) }},
+		{"accept-routes", negatedBoolReader(&c.RefuseRoutes), func() error { return nil }},
+		{"host-files", boolReader(&c.HostFiles), func() error { return nil }},
+		{"clients-port", intReader(&c.ClientsPort), func() error { return checkClientsPort(c.ClientsPort, c.Listen) }},
+		{"desktop-user", stringReader(&c.DesktopUser), func() error { return checkUser(c.DesktopUser) }},
+		{"sample-seconds", intReader(&c.SampleSeconds), func() error { return checkSampleSeconds(c.SampleSeconds) }},
+		{"jobs-per-hour", intReader(&c.JobsPerHour), func() error { return checkJobsPerHour(c.JobsPerHour) }},
+		{"watch-certificates", stringListReader(&c.WatchCertificates), func() error { return checkPatterns(c.WatchCertificates) }},
+		{"watch-backups", stringListReader(&c.WatchBackups), func() error { return checkPatterns(c.WatchBackups) }},
+		{"ingress", stringReader(&c.Ingress), func() error { return checkDomain(c.Ingress) }},
 	}
 }
 
-// Check tells whether every value can work and the values fit each other. The
-// error is invalid and names the flag.
+// Check validates each value, and the combination of values. Its error has the kind fault.Invalid,
+// and names the flag.
 func (c Config) Check() error {
-	for _, o := range c.options() {
+	for _, o := range c.optionTable() {
 		if err := o.check(); err != nil {
 			return fault.New(fault.Invalid, "--%s: %w", o.name, err)
 		}
@@ -99,7 +100,7 @@ func (c Config) Check() error {
 	return c.Settled().checkIngress()
 }
 
-// Given are the options that were given, by the names they have in warren.yaml.
+// Given returns the options that were set, keyed by their names in warren.yaml.
 func (c Config) Given() map[string]any {
 	out := map[string]any{}
 	set := func(name string, given bool, value any) {
@@ -107,6 +108,7 @@ func (c Config) Given() map[string]any {
 			out[name] = value
 		}
 	}
+
 	set("listen", c.Listen != "", c.Listen)
 	set("listen-tls", c.ListenTLS != 0, c.ListenTLS)
 	set("clients-port", c.ClientsPort != 0, c.ClientsPort)
@@ -127,19 +129,19 @@ func (c Config) Given() map[string]any {
 	return out
 }
 
-// checkSampleSeconds allows no longer pause than rules and charts expect.
+// checkSampleSeconds allows no longer interval than alert rules and charts expect.
 func checkSampleSeconds(n int) error {
-	const least, most = 5, 60
-	if n != 0 && (n < least || n > most) {
-		return fmt.Errorf("%d is not between %d and %d", n, least, most)
+	const minSeconds, maxSeconds = 5, 60
+	if n != 0 && (n < minSeconds || n > maxSeconds) {
+		return fmt.Errorf("%d is not between %d and %d", n, minSeconds, maxSeconds)
 	}
 	return nil
 }
 
 func checkJobsPerHour(n int) error {
-	const most = 10_000
-	if n < 0 || n > most {
-		return fmt.Errorf("%d is not between 1 and %d", n, most)
+	const limit = 10_000
+	if n < 0 || n > limit {
+		return fmt.Errorf("%d is not between 1 and %d", n, limit)
 	}
 	return nil
 }
@@ -153,8 +155,8 @@ func checkPatterns(all []string) error {
 	return nil
 }
 
-// checkUser takes any name that a system might have but root's: whoever works
-// on the display works as that user.
+// checkUser accepts any plausible user name except root, because anyone who works on the virtual
+// display acts as that user.
 func checkUser(name string) error {
 	switch {
 	case name == "root":
@@ -165,15 +167,16 @@ func checkUser(name string) error {
 	return nil
 }
 
-// portsAfterListen is how many ports above the listen port are in use: two of
-// STUN and one of the UDP relay.
+// portsAfterListen is how many ports above the listen port are in use: two for STUN and one for the
+// UDP relay.
 const portsAfterListen = 3
 
 func checkListen(s string) error {
 	if s == "" {
 		return nil
 	}
-	host, port, err := hostPort(s)
+
+	host, port, err := parseHostPort(s)
 	if err != nil {
 		return err
 	}
@@ -195,7 +198,7 @@ func checkListenTLS(port int, listen string) error {
 	if port < 0 || port > 65535 {
 		return fmt.Errorf("%d is no port", port)
 	}
-	if _, main, err := hostPort(cmp.Or(listen, DefaultListen)); err == nil && main == port {
+	if _, listenPort, err := parseHostPort(cmp.Or(listen, DefaultListen)); err == nil && listenPort == port {
 		return fmt.Errorf("port %d is the listen port already", port)
 	}
 	return nil
@@ -205,8 +208,8 @@ func checkClientsPort(port int, listen string) error {
 	if port < 0 || port > 65535 {
 		return fmt.Errorf("%d is no port", port)
 	}
-	if _, main, err := hostPort(cmp.Or(listen, DefaultListen)); err == nil && port >= main && port <= main+portsAfterListen {
-		return fmt.Errorf("the node itself uses the ports %d to %d", main, main+portsAfterListen)
+	if _, listenPort, err := parseHostPort(cmp.Or(listen, DefaultListen)); err == nil && port >= listenPort && port <= listenPort+portsAfterListen {
+		return fmt.Errorf("the node itself uses the ports %d to %d", listenPort, listenPort+portsAfterListen)
 	}
 	return nil
 }
@@ -223,24 +226,26 @@ func checkPublic(all []string) error {
 	return nil
 }
 
-// publicAddress is s as others are told it: a name in lower case and without
-// the dot at its end, which certificates do not have, and with a port. The
-// listen port is meant where none is given; then a name needs a dot, so that a
-// word is not taken for one.
-func publicAddress(s string, listen int) (string, error) {
-	host, port, err := hostPort(s)
+// publicAddress returns s as the "HOST:PORT" that is published to other machines. A name is
+// converted to lower case and loses its trailing dot, which certificates do not have. If s has no
+// port, listenPort is used; a name must then contain a dot, so that a stray word is not mistaken
+// for a host.
+func publicAddress(s string, listenPort int) (string, error) {
+	host, port, err := parseHostPort(s)
 	if err != nil {
 		bare := strings.TrimSuffix(strings.TrimPrefix(s, "["), "]")
-		_, noAddress := netip.ParseAddr(bare)
-		if noAddress != nil && (strings.Contains(s, ":") || !strings.Contains(strings.TrimSuffix(s, "."), ".")) {
+		_, addrErr := netip.ParseAddr(bare)
+		looksLikeName := !strings.Contains(s, ":") && strings.Contains(strings.TrimSuffix(s, "."), ".")
+		if addrErr != nil && !looksLikeName {
 			return "", err
 		}
 		host = bare
-		port = listen
+		port = listenPort
 	}
+
 	addr, err := netip.ParseAddr(host)
 	switch {
-	case err == nil && (addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != ""):
+	case err == nil && isUnreachable(addr):
 		return "", fmt.Errorf("%q: nobody can reach that address", s)
 	case err == nil:
 		host = addr.String()
@@ -252,19 +257,25 @@ func publicAddress(s string, listen int) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(port)), nil
 }
 
-// Settled is a configuration that Check accepts with each public address written
-// as others are told it.
+func isUnreachable(addr netip.Addr) bool {
+	return addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != ""
+}
+
+// Settled returns c with its public addresses and ingress domain in the canonical form that is
+// published. It expects values that Check accepts.
 func (c Config) Settled() Config {
-	_, port, err := hostPort(cmp.Or(c.Listen, DefaultListen))
+	_, port, err := parseHostPort(cmp.Or(c.Listen, DefaultListen))
 	if err != nil {
 		return c
 	}
+
 	var public []string
 	for _, s := range c.Public {
 		if s, err := publicAddress(s, port); err == nil && !slices.Contains(public, s) {
 			public = append(public, s)
 		}
 	}
+
 	c.Public = public
 	c.Ingress = strings.ToLower(strings.TrimSuffix(c.Ingress, "."))
 	return c
@@ -294,22 +305,25 @@ func checkConsole(s string) error {
 	if s == "" {
 		return nil
 	}
-	host, _, err := hostPort(s)
+	host, _, err := parseHostPort(s)
 	if err != nil {
 		return err
 	}
+
 	addr, err := netip.ParseAddr(host)
-	if host != "localhost" && (err != nil || addr != netip.AddrFrom4([4]byte{127, 0, 0, 1}) && addr != netip.IPv6Loopback()) {
+	isLoopbackIP := err == nil && (addr == netip.AddrFrom4([4]byte{127, 0, 0, 1}) || addr == netip.IPv6Loopback())
+	if host != "localhost" && !isLoopbackIP {
 		return fmt.Errorf("%.80q: the console is served on loopback only", s)
 	}
 	return nil
 }
 
-func hostPort(s string) (host string, port int, err error) {
+func parseHostPort(s string) (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(s)
 	if err != nil {
 		return "", 0, fmt.Errorf("%.80q: want HOST:PORT", s)
 	}
+
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || n == 0 || strings.HasPrefix(text, "+") {
 		return "", 0, fmt.Errorf("%.80q: want a port from 1 to 65535", s)
@@ -317,17 +331,25 @@ func hostPort(s string) (host string, port int, err error) {
 	return host, int(n), nil
 }
 
-// isHostname holds the letters, digits and hyphens of RFC 1123 names.
+// isHostname reports whether s is an RFC 1123 host name, whose labels have only letters, digits and
+// hyphens.
 func isHostname(s string) bool {
 	if s == "" || len(s) > 253 {
 		return false
 	}
+
 	for label := range strings.SplitSeq(strings.TrimSuffix(s, "."), ".") {
-		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
+		if label == "" || len(label) > 63 {
 			return false
 		}
+		if label[0] == '-' || label[len(label)-1] == '-' {
+			return false
+		}
+
 		for _, r := range label {
-			if r != '-' && (r < '0' || r > '9') && (r|0x20 < 'a' || r|0x20 > 'z') {
+			isDigit := '0' <= r && r <= '9'
+			isLetter := 'a' <= r|0x20 && r|0x20 <= 'z' // bit 0x20 makes a letter lower case
+			if r != '-' && !isDigit && !isLetter {
 				return false
 			}
 		}
@@ -335,7 +357,7 @@ func isHostname(s string) bool {
 	return true
 }
 
-// ConsolePort is the port of the console, which Check has found valid.
+// ConsolePort returns the port of the console. Check must have accepted c.
 func (c Config) ConsolePort() uint16 {
 	_, digits, _ := net.SplitHostPort(cmp.Or(c.Console, DefaultConsole))
 	port, _ := strconv.ParseUint(digits, 10, 16)

@@ -10,43 +10,44 @@ import (
 	"warren/node/fault"
 )
 
-// Dir is the state folder of one node: an absolute path.
+// Dir is the absolute path of one node's state folder. Most of its methods return the path of an
+// entry in it. A "state file" is written by WriteFile, with a checksum and a previous generation.
 type Dir string
 
-// Path is the place of name in the folder.
+// Path returns the path of name inside the folder.
 func (d Dir) Path(name ...string) string {
 	return filepath.Join(append([]string{string(d)}, name...)...)
 }
 
-// NodeKey is the machine's identity, a state file of mode 0600.
+// NodeKey is the state file, of mode 0600, with the machine's identity key.
 func (d Dir) NodeKey() string { return d.Path("node.key") }
 
-// TechnicianKey is the key of the technician who works from this node, a state
-// file of mode 0600; most nodes have none.
+// TechnicianKey is the state file, of mode 0600, with the key of the technician who works from this
+// node. Most nodes have none.
 func (d Dir) TechnicianKey() string { return d.Path("technician.key") }
 
-// Recovery is the recovery key as init wrote it, text for a person.
+// Recovery is the human-readable file in which "warren init" saves the recovery key.
 func (d Dir) Recovery() string { return d.Path("recovery.txt") }
 
-// Socket is where the daemon listens. On Windows a named pipe stands for it.
+// Socket is the socket on which the daemon listens. On Windows the path identifies a named pipe.
 func (d Dir) Socket() string { return d.Path("warren.sock") }
 
-// HolderSocket is where the holder of terminals listens; on Windows, a file that names
-// its pipe. Removing it ends them.
+// HolderSocket is the socket of the holder, the process that keeps terminals open while the node
+// restarts. On Windows it is a file with the name of its pipe. Removing it ends the terminals.
 func (d Dir) HolderSocket() string { return d.Path("holder.sock") }
 
 // Config is the optional configuration file.
 func (d Dir) Config() string { return d.Path("warren.yaml") }
 
-// Demo is a file that is there if the node is one of a demo, which shares its machine
-// with the other nodes and with whoever is trying them out.
+// Demo is a marker file that exists if the node belongs to a demo. Such a node shares its machine
+// with the other nodes and with the person who is trying them out.
 func (d Dir) Demo() string { return d.Path("demo") }
 
 // Raft is a controller's folder for its log and snapshots.
 func (d Dir) Raft() string { return d.Path("raft") }
 
-// Fleet is a place in the folder of what this machine reports and, on a controller,
-// of what all have reported.
+// Fleet returns a path in the folder for this machine's monitoring reports and, on a controller,
+// the reports of all machines.
 func (d Dir) Fleet(name ...string) string { return d.Path(append([]string{"fleet"}, name...)...) }
 
 // Tickets is a controller's folder with a file for each of the help desk's tickets.
@@ -55,32 +56,33 @@ func (d Dir) Tickets() string { return d.Fleet("tickets") }
 // Catalog is a controller's folder with the inventories and events of all devices.
 func (d Dir) Catalog() string { return d.Fleet("catalog") }
 
-// Held is a folder that says what technicians hold down on this machine's
+// Held is a folder that records the keys that technicians are holding down on this machine's
 // displays.
 func (d Dir) Held() string { return d.Path("held") }
 
-// View is the verified View this node last knew, a state file.
+// View is the state file with this node's last verified view of the mesh.
 func (d Dir) View() string { return d.Path("view") }
 
-// Logs is a place in the folder for the log of a service whose manager keeps none.
+// Logs returns a path in the log folder, which a service uses if its service manager keeps no log.
 func (d Dir) Logs(name ...string) string { return d.Path(append([]string{"logs"}, name...)...) }
 
-func (d Dir) lock() string { return d.Path("warren.lock") }
+func (d Dir) lockPath() string { return d.Path("warren.lock") }
 
-// answerTimeout bounds how long a local daemon may take to accept.
-const answerTimeout = 2 * time.Second
+// acceptTimeout is how long a local daemon may take to accept a connection.
+const acceptTimeout = 2 * time.Second
 
 // Answers reports whether a daemon accepts connections on the folder's socket.
-func (d Dir) Answers() bool { return slices.ContainsFunc(d.sockets(), answers) }
+func (d Dir) Answers() bool { return slices.ContainsFunc(d.socketPaths(), isListening) }
 
-// sockets are where the daemon may listen: in the folder, or where that takes no
-// changes, in memory.
-func (d Dir) sockets() []string { return append([]string{d.Socket()}, d.spareSockets()...) }
+// socketPaths returns the sockets on which the daemon may listen: in the folder or, if that is not
+// writable, on an in-memory file system.
+func (d Dir) socketPaths() []string { return append([]string{d.Socket()}, d.fallbackSockets()...) }
 
-func answers(socket string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+func isListening(socket string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), acceptTimeout)
 	defer cancel()
-	conn, err := dial(ctx, socket)
+
+	conn, err := dialPath(ctx, socket)
 	if err != nil {
 		return false
 	}
@@ -88,28 +90,28 @@ func answers(socket string) bool {
 	return true
 }
 
-// StateDir finds the state folder: flag, $WARREN_STATE, the system's folder
-// where this user is root or its daemon answers, else the user's own. It
-// creates nothing and the folder need not exist.
-func StateDir(flag string) (Dir, error) { return resolve(flag, around()) }
+// StateDir chooses the state folder. It prefers flag, then $WARREN_STATE, then the system-wide
+// folder if this user is root or a daemon listens there, and finally the user's own folder. It
+// creates nothing, and the folder need not exist.
+func StateDir(flag string) (Dir, error) { return chooseStateDir(flag, currentEnvironment()) }
 
-// System tells whether this is the folder of the system's own node.
+// System reports whether d is the system-wide state folder.
 func (d Dir) System() bool { return samePath(string(d), string(SystemDir())) }
 
-func around() surroundings {
-	return surroundings{env: os.Getenv, home: os.UserHomeDir, root: elevated(), answers: answers}
+func currentEnvironment() environment {
+	return environment{getenv: os.Getenv, home: os.UserHomeDir, isRoot: isElevated(), isListening: isListening}
 }
 
-// surroundings are what the choice of a folder depends on.
-type surroundings struct {
-	env     func(string) string
-	home    func() (string, error)
-	root    bool
-	answers func(socket string) bool
+// environment holds the inputs to the choice of a state folder.
+type environment struct {
+	getenv      func(string) string
+	home        func() (string, error)
+	isRoot      bool
+	isListening func(socket string) bool
 }
 
-func resolve(flag string, s surroundings) (Dir, error) {
-	for _, given := range []string{flag, s.env("WARREN_STATE")} {
+func chooseStateDir(flag string, env environment) (Dir, error) {
+	for _, given := range []string{flag, env.getenv("WARREN_STATE")} {
 		if given == "" {
 			continue
 		}
@@ -119,30 +121,34 @@ func resolve(flag string, s surroundings) (Dir, error) {
 		}
 		return Dir(abs), nil
 	}
-	system := systemDir(s.env)
-	if s.root || slices.ContainsFunc(system.sockets(), s.answers) {
+
+	system := systemDir(env.getenv)
+	if env.isRoot || slices.ContainsFunc(system.socketPaths(), env.isListening) {
 		return system, nil
 	}
-	own, err := userDir(s)
+
+	own, err := userDir(env)
 	if err != nil {
 		return "", fault.New(fault.Invalid, "no state folder: %w", err).Try("--state DIR")
 	}
 	return own, nil
 }
 
-// Missed tells whether somebody looks for a node in their own folder, which has
-// none, while the machine has one that root runs: most likely sudo was left out.
+// Missed reports whether the user has probably forgotten sudo: d is the user's own folder and has
+// no node, while the system-wide folder has one.
 func Missed(d Dir) bool {
-	return missed(d, around(), func(d Dir) bool {
+	return missedSystemNode(d, currentEnvironment(), func(d Dir) bool {
 		_, err := os.Stat(d.Path("member"))
-		return err == nil || hidden(err)
+		return err == nil || mayHideFile(err)
 	})
 }
 
-func missed(d Dir, s surroundings, member func(Dir) bool) bool {
-	own, err := userDir(s)
-	return err == nil && !s.root && d == own && !member(own) && member(systemDir(s.env))
+func missedSystemNode(d Dir, env environment, hasNode func(Dir) bool) bool {
+	own, err := userDir(env)
+	isUserDir := err == nil && !env.isRoot && d == own
+	return isUserDir && !hasNode(own) && hasNode(systemDir(env.getenv))
 }
 
-// SystemDir is the folder of the machine's service, whoever asks.
+// SystemDir returns the system-wide state folder, which the machine's service uses. It is the same
+// for every user.
 func SystemDir() Dir { return systemDir(os.Getenv) }

@@ -42,11 +42,11 @@ func TestResolveStateDir(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := resolve(tt.flag, surroundings{
-				env:     func(k string) string { return tt.env[k] },
-				home:    func() (string, error) { return home, tt.homeErr },
-				root:    tt.root,
-				answers: func(socket string) bool { return tt.answers && socket == "/var/lib/warren/warren.sock" },
+			got, err := chooseStateDir(tt.flag, environment{
+				getenv:      func(k string) string { return tt.env[k] },
+				home:        func() (string, error) { return home, tt.homeErr },
+				isRoot:      tt.root,
+				isListening: func(socket string) bool { return tt.answers && socket == "/var/lib/warren/warren.sock" },
 			})
 			if tt.homeErr != nil {
 				if fault.KindOf(err) != fault.Invalid || !errors.Is(err, tt.homeErr) {
@@ -78,10 +78,10 @@ func TestMissed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got := missed(tt.dir, surroundings{
-				env:  func(string) string { return "" },
-				home: func() (string, error) { return "/home/anna", nil },
-				root: tt.root,
+			got := missedSystemNode(tt.dir, environment{
+				getenv: func(string) string { return "" },
+				home:   func() (string, error) { return "/home/anna", nil },
+				isRoot: tt.root,
 			}, func(d Dir) bool { return slices.Contains(tt.members, d) })
 			if got != tt.want {
 				t.Errorf("missed is %v", got)

@@ -14,19 +14,20 @@ import (
 	"warren/node/fault"
 )
 
-func elevated() bool { return os.Geteuid() == 0 }
+func isElevated() bool { return os.Geteuid() == 0 }
 
 func systemDir(func(string) string) Dir { return "/var/lib/warren" }
 
-func userDir(s surroundings) (Dir, error) { return xdgState(s, ".local", "state", "warren") }
+func userDir(env environment) (Dir, error) { return xdgState(env, ".local", "state", "warren") }
 
 // xdgState follows the XDG Base Directory Specification 0.8: an absolute
 // $XDG_STATE_HOME, else the fallback below the home folder.
-func xdgState(s surroundings, fallback ...string) (Dir, error) {
-	if x := s.env("XDG_STATE_HOME"); filepath.IsAbs(x) {
+func xdgState(env environment, fallback ...string) (Dir, error) {
+	if x := env.getenv("XDG_STATE_HOME"); filepath.IsAbs(x) {
 		return Dir(filepath.Join(x, "warren")), nil
 	}
-	home, err := s.home()
+
+	home, err := env.home()
 	if err != nil {
 		return "", fmt.Errorf("find the home folder: %w", err)
 	}
@@ -35,31 +36,35 @@ func xdgState(s surroundings, fallback ...string) (Dir, error) {
 
 func samePath(a, b string) bool { return a == b }
 
-// hidden reports false: everybody may ask whether a state file is there.
-func hidden(error) bool { return false }
+// mayHideFile reports whether an error from Stat could conceal an existing state file. On Unix it
+// cannot, because every user may check whether one exists.
+func mayHideFile(error) bool { return false }
 
-func (d Dir) make() error {
+// ensureDir creates the node's state folder, unless it exists.
+func (d Dir) ensureDir() error {
 	switch err := os.Mkdir(string(d), DirMode); {
 	case err == nil:
-		// The umask may have taken the x bits by which others reach the socket.
+		// The umask may have removed the x bits that other users need to reach the socket.
 		if err := os.Chmod(string(d), DirMode); err != nil {
-			return explain(err, "make state folder", string(d))
+			return explainOSError(err, "make state folder", string(d))
 		}
 		if err := disk.SyncPath(filepath.Dir(string(d))); err != nil {
-			return explain(err, "make state folder", string(d))
+			return explainOSError(err, "make state folder", string(d))
 		}
 	case !errors.Is(err, fs.ErrExist):
-		return explain(err, "make state folder", string(d))
+		return explainOSError(err, "make state folder", string(d))
 	}
 	return nil
 }
 
-// guarded refuses a folder that is not this user's alone to change.
-func (d Dir) guarded(info fs.FileInfo) error {
-	if uid, own := owner(info); !own {
+// checkOwnership returns an error if the folder belongs to another user, or if others can write to
+// it.
+func (d Dir) checkOwnership(info fs.FileInfo) error {
+	if uid, own := fileOwner(info); !own {
 		return fault.New(fault.Denied, "state folder %s belongs to uid %d, not to this user", d, uid).
 			Try("chown it, or run warren as its owner")
 	}
+
 	if writableByOthers(info) {
 		return fault.New(fault.Denied, "state folder %s can be changed by other users (mode %04o)", d, info.Mode().Perm()).
 			Try("chmod 0711 %s", d)
@@ -67,22 +72,23 @@ func (d Dir) guarded(info fs.FileInfo) error {
 	return nil
 }
 
-// Private refuses a folder in which other users could have a hand: one that is
-// a link, is not this user's, or lets others write.
+// Private returns an error if other users could tamper with a folder, because it is a link, belongs
+// to another user, or is writable by others.
 func Private(dir string) error {
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return explain(err, "look at folder", dir)
+		return explainOSError(err, "look at folder", dir)
 	}
-	if _, own := owner(info); !info.IsDir() || !own || writableByOthers(info) {
+
+	if _, own := fileOwner(info); !info.IsDir() || !own || writableByOthers(info) {
 		return fault.New(fault.Denied, "folder %s does not belong to this user", dir).Try("another --dir DIR").Because("foreign")
 	}
 	return nil
 }
 
-// Tighten takes the folder's state files, both generations, from other users
-// who could read them, and names those. What they have read they may keep.
-func (d Dir) Tighten(files ...string) (open []string) {
+// Tighten removes other users' access to the given state files and their previous generations. It
+// returns the names of the files that were exposed, whose contents may already have been copied.
+func (d Dir) Tighten(files ...string) (exposed []string) {
 	for _, path := range files {
 		for _, p := range []string{path, path + PreviousSuffix} {
 			info, err := os.Lstat(p)
@@ -90,11 +96,11 @@ func (d Dir) Tighten(files ...string) (open []string) {
 				continue
 			}
 			if os.Chmod(p, KeyMode) == nil {
-				open = append(open, filepath.Base(p))
+				exposed = append(exposed, filepath.Base(p))
 			}
 		}
 	}
-	return open
+	return exposed
 }
 
 // Owns reports whether this user owns the file.
@@ -103,11 +109,12 @@ func Owns(path string) bool {
 	if err != nil {
 		return false
 	}
-	_, own := owner(info)
+
+	_, own := fileOwner(info)
 	return own
 }
 
-// Access says in a few words who may get at the file.
+// Access describes the file's permissions in a few words.
 func Access(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -116,7 +123,7 @@ func Access(path string) string {
 	return fmt.Sprintf("mode %04o", info.Mode().Perm())
 }
 
-// Exposed is a fault where other users may read the file, else nil.
+// Exposed returns an error if other users may read the file.
 func Exposed(path string) error {
 	if info, err := os.Stat(path); err == nil && readableByOthers(info) {
 		return fault.New(fault.Denied, "others can read %s (mode %04o)", path, info.Mode().Perm()).Try("chmod 600 %s", path)
@@ -124,8 +131,8 @@ func Exposed(path string) error {
 	return nil
 }
 
-// owner is the uid that owns the file, and whether that is this user.
-func owner(info fs.FileInfo) (uid int, own bool) {
+// fileOwner returns the uid that owns the file, and whether that is this user.
+func fileOwner(info fs.FileInfo) (uid int, own bool) {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
 		return -1, false

@@ -16,7 +16,8 @@ import (
 	"warren/node/fault"
 )
 
-// systemDir does not go by %ProgramData%, which every user can set.
+// systemDir returns the system-wide state folder. It ignores %ProgramData%, which every user can
+// set.
 func systemDir(func(string) string) Dir {
 	base, err := windows.KnownFolderPath(windows.FOLDERID_ProgramData, windows.KF_FLAG_DONT_VERIFY)
 	if err != nil {
@@ -25,8 +26,9 @@ func systemDir(func(string) string) Dir {
 	return Dir(filepath.Join(base, "warren"))
 }
 
-// userDir is in the local part of the profile: keys must not roam.
-func userDir(surroundings) (Dir, error) {
+// userDir returns the user's state folder. It is in the local part of the profile, because keys
+// must not roam.
+func userDir(environment) (Dir, error) {
 	base, err := windows.KnownFolderPath(windows.FOLDERID_LocalAppData, windows.KF_FLAG_DONT_VERIFY)
 	if err != nil {
 		return "", fmt.Errorf("find the local application data: %w", err)
@@ -36,30 +38,35 @@ func userDir(surroundings) (Dir, error) {
 
 func samePath(a, b string) bool { return strings.EqualFold(a, b) }
 
-// hidden tells that a state file may well be there, in a folder closed to this user.
-func hidden(err error) bool { return errors.Is(err, fs.ErrPermission) }
+// mayHideFile reports whether an error from Stat could conceal a state file in a folder that this
+// user cannot read.
+func mayHideFile(err error) bool { return errors.Is(err, fs.ErrPermission) }
 
-// make creates the folder with its list in one step, or closes one that is there to
-// others. Every user may make folders in ProgramData: where one has made the
-// system's, or has left files in it, an administrator sets it aside unread.
-func (d Dir) make() error {
-	if d.System() && !elevated() {
+// ensureDir creates the state folder together with its access list, or makes an existing folder
+// private. Every user may create folders in ProgramData. So if another user has created the
+// system-wide folder or left files in it, that folder is renamed without being used, and a new one
+// is created.
+func (d Dir) ensureDir() error {
+	if d.System() && !isElevated() {
 		return fault.New(fault.Denied, "only an administrator may use state folder %s", d).Try("again in a terminal that runs as administrator")
 	}
+
 	err := d.makeNew()
 	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+
 	info, err := os.Stat(string(d))
 	if err != nil || !info.IsDir() {
-		return nil // Check says what is wrong
+		return nil // Dir.Check reports the problem
 	}
-	switch err := d.guarded(info); {
-	case err == nil && !d.sealed():
-		return d.restrict()
+	switch err := d.checkOwnership(info); {
+	case err == nil && !d.hasPrivateAccess():
+		return d.makePrivate()
 	case err == nil || !d.System() || fault.Of(err).Reason != "foreign":
 		return err
 	}
+
 	if err := disk.Rename(string(d), fmt.Sprintf("%s.untrusted-%d", d, time.Now().UnixMilli())); err != nil {
 		return fault.New(fault.Denied, "state folder %s cannot be trusted, and cannot be moved away: %w", d, errors.Unwrap(err)).
 			Try("restart the machine, then delete it")
@@ -68,63 +75,69 @@ func (d Dir) make() error {
 }
 
 func (d Dir) makeNew() error {
-	sd, err := private(!elevated(), true)
+	sd, err := privateDescriptor(!isElevated(), true)
 	if err != nil {
 		return err
 	}
+
 	name, err := windows.UTF16PtrFromString(longPath(string(d)))
 	if err == nil {
-		err = windows.CreateDirectory(name, attributes(sd))
+		err = windows.CreateDirectory(name, securityAttributes(sd))
 	}
 	if err != nil {
-		return explain(err, "make state folder", string(d))
+		return explainOSError(err, "make state folder", string(d))
 	}
+
 	if d.System() {
 		return d.recordOrigin()
 	}
 	return nil
 }
 
-// restrict closes the folder and what is in it to others.
-func (d Dir) restrict() error { return d.restrictTo(personal(d.resolved())) }
+// makePrivate denies other users access to the folder and its contents.
+func (d Dir) makePrivate() error { return d.setPrivateAccess(shouldIncludeSelf(d.resolvedPath())) }
 
-// restrictTo leaves this process's account its rights if own.
-func (d Dir) restrictTo(own bool) error {
-	dir := d.resolved()
-	err := restrict(dir, own, true)
+// setPrivateAccess replaces the access lists of the folder and its contents. With includeSelf, this
+// process's account keeps its rights.
+func (d Dir) setPrivateAccess(includeSelf bool) error {
+	dir := d.resolvedPath()
+	err := makePrivate(dir, includeSelf, true)
 	if err == nil {
-		err = within(dir, func(path string, e fs.DirEntry, _ access) error {
-			if err := restrict(path, own, e.IsDir()); !errors.Is(err, fs.ErrNotExist) {
+		err = walkContents(dir, func(path string, e fs.DirEntry, _ fileAccess) error {
+			if err := makePrivate(path, includeSelf, e.IsDir()); !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 			return nil
 		})
 	}
 	if err != nil {
-		return explain(err, "set the access lists in", dir)
+		return explainOSError(err, "set the access lists in", dir)
 	}
 	return nil
 }
 
-// sealed tells that the folder is as makeNew would have made it.
-func (d Dir) sealed() bool {
-	a, err := inspect(d.resolved())
-	return err == nil && a.protected && len(a.others) == 0 && isOwn(a.owner) == personal(d.resolved())
+// hasPrivateAccess reports whether the folder has the owner and access list that makeNew would give
+// it.
+func (d Dir) hasPrivateAccess() bool {
+	a, err := readAccess(d.resolvedPath())
+	excludesOthers := err == nil && a.protected && len(a.others) == 0
+	return excludesOthers && isOwnAccount(a.owner) == shouldIncludeSelf(d.resolvedPath())
 }
 
-// resolved is the folder without links and short names. The system's is never a link.
-func (d Dir) resolved() string {
+// resolvedPath returns the folder's path with links and short names resolved. The system-wide
+// folder must not be a link, so its path is returned unchanged.
+func (d Dir) resolvedPath() string {
 	if path, err := filepath.EvalSymlinks(string(d)); err == nil && !d.System() {
 		return path
 	}
 	return string(d)
 }
 
-// guarded refuses a folder in which another user may have had a hand. One that is
-// merely open to others passes if it is a node's: Explorer opens a folder to whoever
-// clicks Continue, which must not take the machine out of its mesh. Tighten closes it.
-func (d Dir) guarded(fs.FileInfo) error {
-	dir := d.resolved()
+// checkOwnership returns an error if another user may have tampered with the folder. A node's
+// folder that is merely accessible to others passes, and Tighten makes it private again. Explorer
+// grants access to a user who clicks Continue, and that must not take the machine out of its mesh.
+func (d Dir) checkOwnership(fs.FileInfo) error {
+	dir := d.resolvedPath()
 	foreign := func(format string, args ...any) error {
 		hint := "run warren as its owner, or another --state DIR"
 		if d.System() {
@@ -132,14 +145,16 @@ func (d Dir) guarded(fs.FileInfo) error {
 		}
 		return fault.New(fault.Denied, format, args...).Try("%s", hint).Because("foreign")
 	}
+
 	if info, err := os.Lstat(dir); err == nil && d.System() && info.Mode().Type() != fs.ModeDir {
 		return foreign("state folder %s is a link", d)
 	}
-	a, err := inspect(dir)
+
+	a, err := readAccess(dir)
 	switch {
 	case err != nil:
-		return explain(err, "look at state folder", dir)
-	case !trusted(a.owner):
+		return explainOSError(err, "look at state folder", dir)
+	case !isTrusted(a.owner):
 		return foreign("state folder %s belongs to %s", d, accountName(a.owner))
 	case d.System():
 		err = d.checkOrigin()
@@ -147,16 +162,18 @@ func (d Dir) guarded(fs.FileInfo) error {
 	if err != nil || len(a.others) == 0 {
 		return err
 	}
+
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return explain(err, "read state folder", dir)
+		return explainOSError(err, "read state folder", dir)
 	}
-	if !d.System() && !adoptable(entries) {
+	if !d.System() && !looksLikeStateDir(entries) {
 		return fault.New(fault.Denied, "state folder %s is open to %s and holds other files", d, strings.Join(a.others, ", ")).
 			Try("a new or empty folder as --state DIR")
 	}
-	err = within(dir, func(path string, _ fs.DirEntry, a access) error {
-		if !trusted(a.owner) {
+
+	err = walkContents(dir, func(path string, _ fs.DirEntry, a fileAccess) error {
+		if !isTrusted(a.owner) {
 			return fmt.Errorf("%s belongs to %s", path, accountName(a.owner))
 		}
 		return nil
@@ -167,52 +184,57 @@ func (d Dir) guarded(fs.FileInfo) error {
 	return nil
 }
 
-// adoptable tells that a folder with these entries is a node's, or is meant to become
-// one. The access lists of anything else are not warren's to change.
-func adoptable(entries []fs.DirEntry) bool {
+// looksLikeStateDir reports whether a folder with these entries is a node's state folder, or is
+// meant to become one. warren must not change the access lists of any other folder.
+func looksLikeStateDir(entries []fs.DirEntry) bool {
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return slices.Contains(names, strings.ToLower(e.Name())) })
 	}
-	return len(entries) == 0 || len(entries) == 1 && has("warren.yaml") || has("warren.lock", "node.key", "console.key")
+
+	hasOnlyConfig := len(entries) == 1 && has("warren.yaml")
+	return len(entries) == 0 || hasOnlyConfig || has("warren.lock", "node.key", "console.key")
 }
 
-// Private refuses a folder in which other users could have a hand.
+// Private returns an error if other users own a folder or have access to it.
 func Private(dir string) error {
-	a, err := inspect(dir)
+	a, err := readAccess(dir)
 	if err != nil {
-		return explain(err, "look at folder", dir)
+		return explainOSError(err, "look at folder", dir)
 	}
-	if !trusted(a.owner) || len(a.others) > 0 {
+	if !isTrusted(a.owner) || len(a.others) > 0 {
 		return fault.New(fault.Denied, "folder %s does not belong to this user", dir).Try("another --dir DIR").Because("foreign")
 	}
 	return nil
 }
 
-// Tighten takes the folder and its state files, both generations, from other users
-// who could read them, and names those files. What they have read they may keep.
-func (d Dir) Tighten(files ...string) (open []string) {
+// Tighten removes other users' access to the folder, the given state files and their previous
+// generations. It returns the names of the files that were exposed, whose contents may already have
+// been copied.
+func (d Dir) Tighten(files ...string) (exposed []string) {
 	for _, path := range files {
 		for _, p := range []string{path, path + PreviousSuffix} {
 			if Exposed(p) != nil {
-				open = append(open, filepath.Base(p))
+				exposed = append(exposed, filepath.Base(p))
 			}
 		}
 	}
-	if (len(open) > 0 || Exposed(d.resolved()) != nil) && d.restrict() != nil {
+
+	anyExposed := len(exposed) > 0 || Exposed(d.resolvedPath()) != nil
+	if anyExposed && d.makePrivate() != nil {
 		return nil
 	}
-	return open
+	return exposed
 }
 
 // Owns reports whether this user owns the file, or administers the machine.
 func Owns(path string) bool {
-	a, err := inspect(path)
-	return elevated() || err == nil && isOwn(a.owner)
+	a, err := readAccess(path)
+	return isElevated() || (err == nil && isOwnAccount(a.owner))
 }
 
-// Access says in a few words who may get at the file.
+// Access describes the file's permissions in a few words.
 func Access(path string) string {
-	switch a, err := inspect(path); {
+	switch a, err := readAccess(path); {
 	case err != nil:
 		return "an unknown access list"
 	case len(a.others) > 0:
@@ -221,19 +243,19 @@ func Access(path string) string {
 	return "an access list that keeps other users out"
 }
 
-// Exposed is a fault where other users may read the file, else nil.
+// Exposed returns an error if other users may read the file.
 func Exposed(path string) error {
-	if a, err := inspect(path); err == nil && len(a.others) > 0 {
+	if a, err := readAccess(path); err == nil && len(a.others) > 0 {
 		return fault.New(fault.Denied, "others can read %s (%s)", path, strings.Join(a.others, ", ")).Try("restart the node, which closes it to them")
 	}
 	return nil
 }
 
-// CreateForService is Create for a folder that SYSTEM is to use: one that was an
-// administrator's own passes to Administrators.
+// CreateForService is like Create, for a folder that SYSTEM will use. If the folder belongs to an
+// administrator's own account, ownership passes to the Administrators group.
 func (d Dir) CreateForService() error {
-	if err := d.Create(); err != nil || !personal(d.resolved()) {
+	if err := d.Create(); err != nil || !shouldIncludeSelf(d.resolvedPath()) {
 		return err
 	}
-	return d.restrictTo(false)
+	return d.setPrivateAccess(false)
 }

@@ -27,7 +27,7 @@ func descriptor(t *testing.T, text string) *windows.SECURITY_DESCRIPTOR {
 // openToAll lets everybody read a file or a folder.
 func openToAll(t *testing.T, path string) {
 	t.Helper()
-	h, err := openItself(path, windows.WRITE_DAC)
+	h, err := openNoFollow(path, windows.WRITE_DAC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestWhoAnAccessListLetsIn(t *testing.T) {
 		"no list":                   {"O:SY", true, 1},
 	} {
 		a, err := accessOf(descriptor(t, tt.text))
-		if err != nil || trusted(a.owner) != tt.trusted || len(a.others) != tt.others {
+		if err != nil || isTrusted(a.owner) != tt.trusted || len(a.others) != tt.others {
 			t.Errorf("%s: owner %v, others %v, %v", name, a.owner, a.others, err)
 		}
 	}
@@ -64,7 +64,7 @@ func TestWhoAnAccessListLetsIn(t *testing.T) {
 
 func TestTheServicesListHasNobodyElse(t *testing.T) {
 	t.Parallel()
-	sd, err := private(false, true)
+	sd, err := privateDescriptor(false, true)
 	if want := "O:BAD:P(A;OICI;FA;;;BA)(A;OICI;FA;;;SY)"; err != nil || sd.String() != want {
 		t.Errorf("got %v, %v; want %s", sd, err, want)
 	}
@@ -75,8 +75,8 @@ func TestTheServicesListHasNobodyElse(t *testing.T) {
 func TestASecretNamesItsAccount(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if elevated() { // a folder that such a terminal has made belongs to Administrators
-		if err := restrict(dir, false, true); err != nil {
+	if isElevated() { // a folder that such a terminal has made belongs to Administrators
+		if err := makePrivate(dir, false, true); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestASecretNamesItsAccount(t *testing.T) {
 	}
 	own, _ := ownSID()
 	if a, err := accessOf(sd); err != nil || len(a.others) > 0 || !strings.Contains(sd.String(), ";;;"+own.String()+")") {
-		t.Errorf("%v (%v), want %v in it and no stranger; elevated: %v", sd, err, own, elevated())
+		t.Errorf("%v (%v), want %v in it and no stranger; elevated: %v", sd, err, own, isElevated())
 	}
 	if _, err := CreateSecret(path); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("over a file that is there: %v", err)
@@ -140,7 +140,7 @@ func TestAnOpenFolderIsClosedIfItIsANodes(t *testing.T) {
 	if err := errors.Join(d.Create(), WriteFile(d.NodeKey(), []byte("key"), KeyMode)); err != nil {
 		t.Fatal(err)
 	}
-	put(t, d.lock(), "", KeyMode)
+	put(t, d.lockPath(), "", KeyMode)
 	openToAll(t, string(d))
 	openToAll(t, d.NodeKey())
 	if err := d.Check(); err != nil {
@@ -215,7 +215,7 @@ func TestAFileThatAScannerNeverReleasesKeepsItsContents(t *testing.T) {
 
 func TestAFullDiskIsToldAsOne(t *testing.T) {
 	t.Parallel()
-	err := explain(&fs.PathError{Op: "write", Path: "view", Err: windows.ERROR_DISK_FULL}, "write state file", "view")
+	err := explainOSError(&fs.PathError{Op: "write", Path: "view", Err: windows.ERROR_DISK_FULL}, "write state file", "view")
 	if !disk.Unwritable(err) || fault.Of(err).Hint != "free some space" {
 		t.Errorf("got %s", fault.Format(err))
 	}

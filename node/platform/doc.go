@@ -1,33 +1,35 @@
-// Package platform is what one machine gives its node: a folder for its state,
-// files that survive a power cut, a socket, a lock and a configuration file.
+// Package platform provides a node's local resources: a state folder, files that survive a power
+// cut, a control socket, a lock and a configuration file.
 //
-// The state folder is found in this order (StateDir): the --state flag,
-// $WARREN_STATE, the system's folder where this user is root or a daemon
-// answers there, else the user's own state folder. It is 0711, so that every
-// local user reaches the socket and nobody lists the rest; keys are 0600.
+// StateDir chooses the state folder in this order: the --state flag, $WARREN_STATE, the system-wide
+// folder if this user is root or a daemon listens there, and the user's own folder. The folder has
+// mode 0711, so that every local user can reach the socket but cannot list the contents. Keys have
+// mode 0600.
 //
-//	DIR/node.key  technician.key  view  ...   state files: data + trailer
-//	DIR/node.key.prev                         the generation before
-//	DIR/warren.yaml                           flags of up, written by people
-//	DIR/warren.sock                           0666; peer credentials decide
-//	DIR/warren.lock                           held by the one daemon
+//	DIR/node.key  technician.key  view  ...   state files: data and a checksum trailer
+//	DIR/node.key.prev                         the previous generation of a state file
+//	DIR/warren.yaml                           options of "warren up", edited by hand
+//	DIR/warren.sock                           0666; the caller's credentials decide access
+//	DIR/warren.lock                           held by the running daemon
 //	DIR/raft/                                 the controller's log
 //
-// On Windows access lists take the place of modes, and a named pipe that of the
-// socket. Its callers have numbers too: see PeerUID.
+// On Windows, access lists replace the modes, and a named pipe replaces the socket. Callers have
+// numeric user IDs there too; see PeerUID.
 //
-// warren.yaml is strict, since an ignored typo could leave a node listening where
-// nobody expects it: unknown or repeated keys, wrong types, tags, anchors and further
-// documents are errors that name the line. The folder needs a file system with flock,
-// and a path that fits a socket address.
+// warren.yaml is parsed strictly, since an ignored typo could leave a node listening at an
+// unexpected address. Unknown or repeated keys, wrong types, tags, anchors and further documents
+// are errors that name the line. The folder needs a file system with flock, and a path that fits a
+// socket address.
 //
-// Promises. WriteFile returns when the new contents are on disk under their
-// name; a reader sees the old contents or the new, whole, whenever the machine
-// lost power in between. ReadFile verifies length and SHA-256 and falls back
-// to the generation before, saying so. ListenSocket and Lock never take over
-// from a live daemon. Errors a person can mend are faults with a hint.
+// Guarantees:
+//   - WriteFile returns once the new contents are on disk under their final name. After a power cut
+//     at any moment, a reader sees either the complete old contents or the complete new contents.
+//   - ReadFile verifies the length and the SHA-256. It falls back to the previous generation, and
+//     reports when it does.
+//   - ListenSocket and Lock never take over from a running daemon.
+//   - Errors that the user can fix carry a hint (package fault).
 //
-// It does not encrypt (a key's passphrase is its owner's matter), it does not
-// serialise two writers of one file (Lock keeps a second daemon out), and it
-// starts no goroutine.
+// The package does not encrypt files; a key's passphrase is up to the key's owner. It does not
+// serialise two writers of one file, although Lock keeps a second daemon out. It starts no
+// goroutine.
 package platform

@@ -1,12 +1,12 @@
 package platform
 
-// Commands for hints, which differ between systems.
+// These commands appear in hints to the user, and differ between operating systems.
 const (
-	// StartSystemNode starts the node of the system's folder.
+	// StartSystemNode starts the node that uses the system-wide state folder.
 	StartSystemNode = "sudo warren install --now"
-	// RestartService restarts it where it is a service.
+	// RestartService restarts that node if it runs as a service.
 	RestartService = "sudo launchctl kickstart -k system/warren"
-	// EnterMesh and JoinHint are how a machine comes into a mesh.
+	// EnterMesh and JoinHint name the command that adds a machine to a mesh.
 	EnterMesh = "warren join LINK"
 	JoinHint  = EnterMesh
 )

@@ -1,12 +1,12 @@
 package platform
 
-// Commands for hints, which differ between systems.
+// These commands appear in hints to the user, and differ between operating systems.
 const (
-	// StartSystemNode starts the node of the system's folder.
+	// StartSystemNode starts the node that uses the system-wide state folder.
 	StartSystemNode = "sudo warren up"
-	// RestartService restarts it where it is a service.
+	// RestartService restarts that node if it runs as a service.
 	RestartService = "sudo systemctl restart warren"
-	// EnterMesh and JoinHint are how a machine comes into a mesh.
+	// EnterMesh and JoinHint name the commands that add a machine to a mesh.
 	EnterMesh = "warren init --name MESH or warren join LINK"
 	JoinHint  = "warren init --name MESH, or warren join LINK"
 )

@@ -11,6 +11,8 @@ import (
 // maxDomain leaves room in a DNS name for a technician's name and a dot.
 const maxDomain = 253 - 64
 
+// checkDomain validates the --ingress option: the domain under which this machine forwards
+// browsers' connections to technicians' nodes.
 func checkDomain(domain string) error {
 	if domain == "" {
 		return nil
@@ -21,17 +23,20 @@ func checkDomain(domain string) error {
 	return nil
 }
 
-// checkIngress checks the options that an ingress needs. They may come from the file and from
-// flags, so the file alone is not held to this.
+// checkIngress checks the other options that an ingress needs. They may be split between
+// warren.yaml and the flags, so this check is not applied to the file alone.
 func (c Config) checkIngress() error {
 	if c.Ingress == "" {
 		return nil
 	}
-	if c.ListenTLS == 0 || len(c.Public) == 0 && !c.Loopback {
+
+	isReachable := len(c.Public) > 0 || c.Loopback
+	if c.ListenTLS == 0 || !isReachable {
 		return fault.New(fault.Invalid, "--ingress needs a public address and a port for browsers").Try("--public HOST --listen-tls 443")
 	}
+
 	for _, address := range c.Public {
-		if host, _, _ := hostPort(address); strings.HasSuffix(host, "."+c.Ingress) {
+		if host, _, _ := parseHostPort(address); strings.HasSuffix(host, "."+c.Ingress) {
 			return fault.New(fault.Invalid, "--ingress: the names below %s are for technicians, but %s is this machine's", c.Ingress, host).
 				Try("--ingress help.%s", c.Ingress)
 		}

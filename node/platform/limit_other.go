@@ -2,5 +2,5 @@
 
 package platform
 
-// OpenFiles is 0 here: there is no such limit.
+// OpenFiles returns 0, because this operating system has no limit on a process's open files.
 func OpenFiles() uint64 { return 0 }

@@ -4,8 +4,8 @@ package platform
 
 import "syscall"
 
-// OpenFiles is how many files and sockets this process may have open, or 0 where that is not
-// known. Go raises it to the hard limit at the start.
+// OpenFiles returns how many files and sockets this process may have open, or 0 if that is unknown.
+// Go raises this to the hard limit at start-up.
 func OpenFiles() uint64 {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {

@@ -12,6 +12,6 @@ import (
 // AddrInUse reports whether err says that another program has the port.
 func AddrInUse(err error) bool { return errors.Is(err, syscall.EADDRINUSE) }
 
-// MayTun reports whether this process may ask for a TUN device. Whether it gets
-// one that works, only the attempt tells.
+// MayTun reports whether this process may ask for a TUN device. Only an attempt shows whether it
+// gets a working one.
 func MayTun() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }

@@ -14,9 +14,9 @@ import (
 	"warren/node/fault"
 )
 
-// Owner and access list do not tell who made the system's folder: a user who controls
-// any folder of SYSTEM's can move that one there. So the folder holds a secret whose
-// hash is in the registry, where only administrators write.
+// The owner and the access list do not prove who created the system-wide state folder, because a
+// user who controls any folder owned by SYSTEM can move it there. So the folder holds a secret
+// whose hash is in the registry, which only administrators can write.
 const (
 	originFile  = "origin"
 	originKey   = `SOFTWARE\warren`
@@ -25,17 +25,19 @@ const (
 	anyOrigin = "any"
 )
 
-// recordOrigin is for a folder that this process has just made.
+// recordOrigin stores a new secret in a folder that this process has just created, and its hash in
+// the registry.
 func (d Dir) recordOrigin() error {
 	secret := []byte(rand.Text())
 	f, err := os.Create(d.Path(originFile))
 	if err != nil {
-		return explain(err, "write", d.Path(originFile))
+		return explainOSError(err, "write", d.Path(originFile))
 	}
 	_, err = f.Write(secret)
 	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
-		return explain(err, "write", d.Path(originFile))
+		return explainOSError(err, "write", d.Path(originFile))
 	}
+
 	key, _, err := registry.CreateKey(registry.LOCAL_MACHINE, originKey, registry.SET_VALUE|registry.QUERY_VALUE)
 	if err == nil {
 		defer key.Close()
@@ -44,7 +46,9 @@ func (d Dir) recordOrigin() error {
 	if err != nil {
 		return fmt.Errorf(`write HKLM\%s: %w`, originKey, err)
 	}
-	// Before any key is in the folder, which a power failure would make a stranger's.
+
+	// Flush the registry before any key is stored in the folder. Otherwise a power failure could
+	// lose the hash, and the folder would no longer be trusted.
 	_, _, _ = windows.NewLazySystemDLL("advapi32.dll").NewProc("RegFlushKey").Call(uintptr(key))
 	return nil
 }
@@ -53,15 +57,20 @@ func (d Dir) recordOrigin() error {
 func (d Dir) checkOrigin() error {
 	var recorded string
 	if key, err := registry.OpenKey(registry.LOCAL_MACHINE, originKey, registry.QUERY_VALUE); err == nil {
-		recorded, _, _ = key.GetStringValue(originValue) // none matches nothing
+		recorded, _, _ = key.GetStringValue(originValue) // a missing value matches no secret
 		_ = key.Close()
 	}
+
 	var secret []byte
 	err := disk.PatientlyRead(func() (err error) {
 		secret, err = os.ReadFile(d.Path(originFile))
 		return err
 	})
-	if recorded == anyOrigin || err == nil && recorded == fmt.Sprintf("%x", sha256.Sum256(secret)) {
+
+	if recorded == anyOrigin {
+		return nil
+	}
+	if err == nil && recorded == fmt.Sprintf("%x", sha256.Sum256(secret)) {
 		return nil
 	}
 	return fault.New(fault.Denied, "state folder %s was not made by warren on this machine", d).

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PeerUID tells who is on the other side of a unix socket connection: the
-// user, main group and process that connected (unix(4), LOCAL_PEERCRED).
+// PeerUID returns the user, primary group and process at the other end of a Unix socket connection
+// (unix(4), LOCAL_PEERCRED).
 func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	sc, ok := conn.(syscall.Conn)
 	if !ok || conn.LocalAddr().Network() != "unix" {
@@ -19,6 +19,7 @@ func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	if err != nil {
 		return -1, -1, 0, fmt.Errorf("peer of socket: %w", err)
 	}
+
 	var cred *unix.Xucred
 	var credErr error
 	err = raw.Control(func(fd uintptr) {
@@ -33,6 +34,7 @@ func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	if err != nil {
 		return -1, -1, 0, fmt.Errorf("peer of socket: %w", err)
 	}
+
 	gid = -1
 	if cred.Ngroups > 0 {
 		gid = int(cred.Groups[0])

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PeerUID tells who is on the other side of a unix socket connection: the
-// user, main group and process that connected, as the kernel recorded them
-// then (unix(7), SO_PEERCRED).
+// PeerUID returns the user, primary group and process at the other end of a Unix socket connection,
+// as the kernel recorded them when it connected (unix(7), SO_PEERCRED).
 func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	sc, ok := conn.(syscall.Conn)
 	if !ok || conn.LocalAddr().Network() != "unix" {
@@ -20,6 +19,7 @@ func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	if err != nil {
 		return -1, -1, 0, fmt.Errorf("peer of socket: %w", err)
 	}
+
 	var cred *unix.Ucred
 	var credErr error
 	err = raw.Control(func(fd uintptr) {
@@ -31,5 +31,6 @@ func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	if err != nil {
 		return -1, -1, 0, fmt.Errorf("peer of socket: %w", err)
 	}
+
 	return int(cred.Uid), int(cred.Gid), int(cred.Pid), nil
 }

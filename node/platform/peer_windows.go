@@ -11,9 +11,9 @@ import (
 	"warren/session/namedpipe"
 )
 
-// PeerUID tells who is on the other side of a connection of ListenSocket, by the token
-// with which it opened the pipe: 0 for SYSTEM and for an elevated administrator, else a
-// number for the account. There is no main group: gid is -1.
+// PeerUID identifies the client of a named pipe from ListenSocket, by the token with which it
+// opened the pipe. uid is 0 for SYSTEM and for an elevated administrator, and otherwise a number
+// derived from the account. There is no primary group, so gid is -1.
 func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	pipe, ok := conn.(namedpipe.Conn)
 	if !ok {
@@ -23,17 +23,19 @@ func PeerUID(conn net.Conn) (uid, gid, pid int, err error) {
 	if err != nil {
 		return -1, -1, 0, fmt.Errorf("peer of pipe: %w", err)
 	}
+
 	var token windows.Token
 	var process uint32
 	var tokenErr error
 	err = raw.Control(func(h uintptr) {
-		_ = windows.GetNamedPipeClientProcessId(windows.Handle(h), &process) // nothing is decided by it
+		_ = windows.GetNamedPipeClientProcessId(windows.Handle(h), &process) // only informational
 		token, tokenErr = clientToken(h)
 	})
 	if err := errors.Join(err, tokenErr); err != nil {
 		return -1, -1, 0, fmt.Errorf("peer of pipe: %w", err)
 	}
 	defer closeHandle(windows.Handle(token))
+
 	uid, err = tokenUID(token)
 	return uid, -1, int(process), err
 }
@@ -44,6 +46,7 @@ func clientToken(pipe uintptr) (token windows.Token, err error) {
 	if err := impersonate.Find(); err != nil {
 		return 0, err
 	}
+
 	done := make(chan struct{})
 	go func() { // a thread that cannot revert stays locked, and so ends with this goroutine
 		defer close(done)

@@ -7,16 +7,17 @@ import (
 	"warren/node/fault"
 )
 
-// MayBe refuses a role that this machine's system cannot have.
+// MayBe returns an error if this machine's operating system does not support a mesh role.
 func MayBe(role string) error { return SystemMayBe(runtime.GOOS, "this machine", role) }
 
-// SystemMayBe refuses a role that a machine of the system, a GOOS, cannot have. machine
-// is what the error calls it.
+// SystemMayBe returns an error if system, a GOOS value, does not support a mesh role. machine is
+// how the error refers to the machine.
 func SystemMayBe(system, machine, role string) error {
 	name := map[string]string{"windows": "Windows", "darwin": "macOS"}[system]
 	if name == "" {
 		return nil
 	}
+
 	reason := strings.ToLower(name)
 	switch role {
 	case "controller":

@@ -8,29 +8,29 @@ import (
 	"warren/internal/disk"
 )
 
-// WriteSecret replaces the file at path by text for a person to read, with
-// mode 0600 whatever a file of that name had before. When it returns nil the
-// text is on disk; no generation before is kept.
+// WriteSecret replaces the file at path with human-readable text. The file gets mode 0600, whatever
+// mode it had before. When WriteSecret returns nil, the text is on disk. Unlike WriteFile, it keeps
+// no previous generation.
 func WriteSecret(path string, text []byte) error {
 	f, err := CreateSecret(tempName(filepath.Dir(path)))
 	if err != nil {
-		return explain(err, "write", path)
+		return explainOSError(err, "write", path)
 	}
+
 	err = disk.Commit(f, path, disk.SyncFileAndDir, func(f *os.File) error {
 		_, err := f.Write(text)
 		return errors.Join(err, f.Chmod(KeyMode))
 	})
 	if err != nil {
-		return explain(err, "write", path)
+		return explainOSError(err, "write", path)
 	}
 	return nil
 }
 
-// RemoveAll removes a folder of state and all in it; one that is not there is
-// no error.
+// RemoveAll removes a folder of state with all its contents. A missing folder is not an error.
 func RemoveAll(path string) error {
 	if err := disk.Patiently(func() error { return os.RemoveAll(path) }); err != nil {
-		return explain(err, "remove", path)
+		return explainOSError(err, "remove", path)
 	}
 	return nil
 }

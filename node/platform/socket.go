@@ -12,17 +12,18 @@ import (
 	"warren/node/fault"
 )
 
-// errImpostor is what dial wraps where another user's program answers for the node.
+// errImpostor is wrapped by dialPath when another user's program serves the node's socket.
 var errImpostor = errors.New("which is not the user of this node")
 
-// Listen is ListenSocket in the folder of d or, where that takes no changes,
-// where clients look next.
+// Listen opens the daemon's control socket in the state folder d. If that is not writable, it uses
+// one of the fallback paths, which clients also try.
 func Listen(ctx context.Context, d Dir) (net.Listener, error) {
 	l, err := ListenSocket(ctx, d.Socket())
 	if !disk.Unwritable(err) {
 		return l, err
 	}
-	for _, path := range d.spareSockets() {
+
+	for _, path := range d.fallbackSockets() {
 		if serr := os.MkdirAll(filepath.Dir(path), 0o755); serr != nil {
 			continue
 		}
@@ -33,28 +34,30 @@ func Listen(ctx context.Context, d Dir) (net.Listener, error) {
 	return nil, err
 }
 
-// DialSocket connects to the daemon of d. Where none answers the error is
-// unavailable and says how to start one.
+// DialSocket connects to the daemon of d. If no daemon responds, the error is a fault.Unavailable
+// that says how to start one.
 func DialSocket(ctx context.Context, d Dir) (net.Conn, error) {
-	conn, err := dial(ctx, d.Socket())
+	conn, err := dialPath(ctx, d.Socket())
 	if err == nil {
 		return conn, nil
 	}
-	for _, path := range d.spareSockets() {
-		if conn, serr := dial(ctx, path); serr == nil {
+	for _, path := range d.fallbackSockets() {
+		if conn, serr := dialPath(ctx, path); serr == nil {
 			return conn, nil
 		}
 	}
+
 	if errors.Is(err, errImpostor) {
 		return nil, fault.New(fault.Denied, "%w", err).Try("end that user's program, then warren up")
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, fault.New(fault.Denied, "no access to %s: %w", d.Socket(), err).Try("again as its owner or as " + Admin)
 	}
-	if Missed(d) {
+	if Missed(d) { // the user has probably forgotten sudo
 		return nil, fault.New(fault.Unavailable, "this machine's node is not running, and you have none of your own").
 			Because("not-running").Try("%s", StartSystemNode)
 	}
+
 	out := fault.New(fault.Unavailable, "no warren node is running on state folder %s", d).Because("not-running")
 	if _, err := os.Stat(d.Path("member")); errors.Is(err, fs.ErrNotExist) {
 		return nil, out.Try("warren up, after " + EnterMesh)

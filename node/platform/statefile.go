@@ -17,18 +17,19 @@ import (
 	"warren/node/fault"
 )
 
-// PreviousSuffix names the generation before a state file.
+// PreviousSuffix is appended to a state file's name for its previous generation, which is kept in
+// case the file is damaged.
 const PreviousSuffix = ".prev"
 
 // MaxStateFile bounds the contents of a state file, in bytes.
 const MaxStateFile = 256 << 20
 
-// ErrCorrupt is what ReadFile wraps where neither generation is whole.
+// ErrCorrupt is wrapped by ReadFile when neither generation is intact.
 var ErrCorrupt = errors.New("damaged")
 
 // A state file is its data and this trailer:
 //
-//	magic "warrenS1" | length of data, 8 bytes big-endian | SHA-256 of all before
+//	magic "warrenS1" | length of data, 8 bytes big-endian | SHA-256 of all preceding bytes
 const (
 	magic       = "warrenS1"
 	trailerSize = len(magic) + 8 + sha256.Size
@@ -36,7 +37,7 @@ const (
 	tempPattern = ".warren-*.tmp"
 )
 
-func seal(data []byte) []byte {
+func addTrailer(data []byte) []byte {
 	out := make([]byte, 0, len(data)+trailerSize)
 	out = append(out, data...)
 	out = append(out, magic...)
@@ -45,15 +46,18 @@ func seal(data []byte) []byte {
 	return append(out, sum[:]...)
 }
 
-func unseal(file []byte) ([]byte, error) {
+// verifyTrailer checks the trailer of a state file, and returns the data before it.
+func verifyTrailer(file []byte) ([]byte, error) {
 	n := len(file) - trailerSize
 	if n < 0 {
 		return nil, fmt.Errorf("%d bytes are too few: %w", len(file), ErrCorrupt)
 	}
+
 	trailer := file[n:]
 	if string(trailer[:len(magic)]) != magic || binary.BigEndian.Uint64(trailer[len(magic):]) != uint64(n) {
 		return nil, fmt.Errorf("cut or overwritten: %w", ErrCorrupt)
 	}
+
 	sum := sha256.Sum256(file[:len(file)-sha256.Size])
 	if !bytes.Equal(sum[:], trailer[len(trailer)-sha256.Size:]) {
 		return nil, fmt.Errorf("checksum differs: %w", ErrCorrupt)
@@ -61,8 +65,8 @@ func unseal(file []byte) ([]byte, error) {
 	return file[:n:n], nil
 }
 
-// Overwrite is WriteFile for data from which something was removed for good: it
-// replaces the generation before too, which stands in for a damaged file.
+// Overwrite is like WriteFile, for data from which something was removed for good. It replaces the
+// previous generation too, so that recovering a damaged file cannot bring the removed part back.
 func Overwrite(path string, data []byte, perm fs.FileMode) error {
 	err := WriteFile(path, data, perm)
 	if err == nil {
@@ -71,86 +75,87 @@ func Overwrite(path string, data []byte, perm fs.FileMode) error {
 	return err
 }
 
-// WriteFile replaces the state file at path by data, with mode perm. When it
-// returns nil the data is on disk and the generation before is kept beside it;
-// when it returns an error, or the machine stops in between, ReadFile gives
-// the old contents or the new. One writer at a time per path.
+// WriteFile replaces the state file at path with data, with mode perm. When it returns nil, the
+// data is on disk and the previous generation is kept beside it. After an error or a crash,
+// ReadFile returns either the old contents or the new. Each path must have only one writer at a
+// time.
 func WriteFile(path string, data []byte, perm fs.FileMode) error {
 	if len(data) > MaxStateFile {
 		return fmt.Errorf("state file %s of %d bytes is over %d", path, len(data), MaxStateFile)
 	}
+
 	r := &replacement{path: path, data: data, perm: perm}
-	for _, step := range r.steps() {
+	for _, step := range r.orderedSteps() {
 		if err := step(); err != nil {
 			if r.temp != "" {
-				_ = remove(r.temp)
+				_ = removeFile(r.temp)
 			}
-			return explain(err, "write state file", path)
+			return explainOSError(err, "write state file", path)
 		}
 	}
 	return nil
 }
 
-// replacement is one WriteFile under way. Each step leaves the folder in a
-// state from which ReadFile gives the old contents or the new.
+// replacement is one WriteFile in progress. After each step, ReadFile would return either the old
+// contents or the new.
 type replacement struct {
 	path string
 	data []byte
 	perm fs.FileMode
-	temp string // the new contents until they have their name
+	temp string // the file with the new contents, until it is renamed
 }
 
-func (r *replacement) steps() []func() error {
-	return []func() error{r.writeNew, r.keepOld, r.swap, r.settle}
+func (r *replacement) orderedSteps() []func() error {
+	return []func() error{r.writeNew, r.keepOld, r.renameNew, r.syncDir}
 }
 
 func (r *replacement) writeNew() (err error) {
-	r.temp, err = writeTemp(filepath.Dir(r.path), seal(r.data), r.perm)
+	r.temp, err = writeTemp(filepath.Dir(r.path), addTrailer(r.data), r.perm)
 	return err
 }
 
-// writeTemp writes contents to a new file in dir and flushes it. The name is
-// set as soon as the file is there.
+// writeTemp writes contents to a new file in dir and flushes it. Once the file exists, its name is
+// returned even with an error.
 func writeTemp(dir string, contents []byte, perm fs.FileMode) (name string, err error) {
 	f, err := createTemp(dir, perm)
 	if err != nil {
 		return "", err
 	}
-	return f.Name(), fill(f, contents, perm)
+	return f.Name(), writeAndClose(f, contents, perm)
 }
 
-// fill writes a new file, flushes it and closes it.
-func fill(f *os.File, contents []byte, perm fs.FileMode) error {
+// writeAndClose writes a new file, flushes it and closes it.
+func writeAndClose(f *os.File, contents []byte, perm fs.FileMode) error {
 	_, err := f.Write(contents)
 	return errors.Join(err, f.Chmod(perm), f.Sync(), f.Close())
 }
 
-// tempName is a path in dir that no file has.
+// tempName returns a random, unused path in dir.
 func tempName(dir string) string {
 	return filepath.Join(dir, strings.Replace(tempPattern, "*", rand.Text(), 1))
 }
 
-// keepOld gives the present contents the name path.prev. A damaged file is
-// left to be replaced: it would push out the last whole generation. It makes a
-// hard link where it can, because a crash after a rename would leave nothing at
-// path, and ReadFile would report a lost generation.
+// keepOld saves the current file as path.prev. It skips a damaged file, which would displace the
+// last intact generation. It prefers a hard link, because a crash after a rename would leave
+// nothing at path, and ReadFile would report a lost generation.
 func (r *replacement) keepOld() error {
-	_, err := readSealed(r.path)
+	_, err := readVerified(r.path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrCorrupt) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	previous := r.path + PreviousSuffix
-	_ = remove(previous) // if it stays, Link fails and Rename says why
+	_ = removeFile(previous) // if it stays, Link fails and Rename says why
 	if os.Link(r.path, previous) == nil {
 		return nil
 	}
 	return disk.Rename(r.path, previous)
 }
 
-func (r *replacement) swap() error {
+func (r *replacement) renameNew() error {
 	if err := disk.Rename(r.temp, r.path); err != nil {
 		return err
 	}
@@ -158,25 +163,26 @@ func (r *replacement) swap() error {
 	return nil
 }
 
-func (r *replacement) settle() error { return disk.SyncPath(filepath.Dir(r.path)) }
+func (r *replacement) syncDir() error { return disk.SyncPath(filepath.Dir(r.path)) }
 
-// ReadFile gives the contents of the state file at path. Where that file is
-// damaged or gone and the generation before is whole, it gives that one and
-// recovered is true: counters in it may have to be raised. Errors wrap
-// fs.ErrNotExist where neither is there and ErrCorrupt, with the file's name,
-// where neither is whole.
+// ReadFile returns the contents of the state file at path. If that file is damaged or missing and
+// the previous generation is intact, it returns that instead and sets recovered; the caller may
+// then have to raise counters in the data. The error wraps fs.ErrNotExist if neither generation
+// exists, and ErrCorrupt, with the file's name, if neither is intact.
 func ReadFile(path string) (data []byte, recovered bool, err error) {
-	data, err = readSealed(path)
+	data, err = readVerified(path)
 	if err == nil {
 		return data, false, nil
 	}
 	if !errors.Is(err, ErrCorrupt) && !errors.Is(err, fs.ErrNotExist) {
-		return nil, false, explain(err, "read state file", path)
+		return nil, false, explainOSError(err, "read state file", path)
 	}
-	previous, perr := readSealed(path + PreviousSuffix)
+
+	previous, perr := readVerified(path + PreviousSuffix)
 	if perr == nil {
 		return previous, true, nil
 	}
+
 	if errors.Is(err, fs.ErrNotExist) && errors.Is(perr, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("state file %s: %w", path, fs.ErrNotExist)
 	}
@@ -184,12 +190,12 @@ func ReadFile(path string) (data []byte, recovered bool, err error) {
 		Try("restore it from a backup, or revoke this node and join again").Because("corrupt")
 }
 
-func readSealed(path string) ([]byte, error) {
+func readVerified(path string) ([]byte, error) {
 	file, err := readBounded(path)
 	if err != nil {
 		return nil, err
 	}
-	return unseal(file)
+	return verifyTrailer(file)
 }
 
 func readBounded(path string) ([]byte, error) {
@@ -202,6 +208,7 @@ func readBounded(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -212,37 +219,39 @@ func readBounded(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, int64(MaxStateFile+trailerSize)+1))
 }
 
-// Remove deletes the state file at path and the generation before. The older
-// goes first, so that what is removed half-way never comes back. A file that
-// is not there is no error.
+// Remove deletes the state file at path and its previous generation. The previous generation goes
+// first, so that an interrupted removal never brings old contents back. A missing file is not an
+// error.
 func Remove(path string) error {
 	for _, p := range []string{path + PreviousSuffix, path} {
-		if err := remove(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return explain(err, "remove state file", path)
+		if err := removeFile(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return explainOSError(err, "remove state file", path)
 		}
 		if err := disk.SyncPath(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return explain(err, "remove state file", path)
+			return explainOSError(err, "remove state file", path)
 		}
 	}
 	return nil
 }
 
-// sweep removes what interrupted writes left in the folder.
-func sweep(dir string) error {
+// removeTempFiles removes the temporary files that interrupted writes have left in dir.
+func removeTempFiles(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
+
 	prefix, suffix, _ := strings.Cut(tempPattern, "*")
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), prefix) || !strings.HasSuffix(e.Name(), suffix) {
 			continue
 		}
-		if err := remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := removeFile(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return nil
 }
 
-func remove(path string) error { return disk.Patiently(func() error { return os.Remove(path) }) }
+// removeFile removes a file, retrying while another program has it open on Windows.
+func removeFile(path string) error { return disk.Patiently(func() error { return os.Remove(path) }) }

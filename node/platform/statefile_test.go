@@ -38,7 +38,7 @@ func TestStateFileRoundTrip(t *testing.T) {
 	if err != nil || Exposed(path) != nil || runtime.GOOS != "windows" && info.Mode().Perm() != KeyMode {
 		t.Errorf("mode %v, %v; want 0600", info.Mode(), err)
 	}
-	if previous, err := readSealed(path + PreviousSuffix); err != nil || !strings.HasPrefix(string(previous), "long") {
+	if previous, err := readVerified(path + PreviousSuffix); err != nil || !strings.HasPrefix(string(previous), "long") {
 		t.Errorf("the generation before is %.8q, %v", previous, err)
 	}
 	if err := Remove(path); err != nil {
@@ -57,7 +57,7 @@ func TestStateFileRoundTrip(t *testing.T) {
 func TestEveryDamageIsDetected(t *testing.T) {
 	t.Parallel()
 	const older, newer = "the older contents", "the newer contents, longer"
-	file := seal([]byte(newer))
+	file := addTrailer([]byte(newer))
 	damage := map[string][]byte{"doubled": append(bytes.Clone(file), file...), "headless": file[1:]}
 	for n := range file {
 		damage[fmt.Sprintf("cut to %d", n)] = file[:n]
@@ -73,7 +73,7 @@ func TestEveryDamageIsDetected(t *testing.T) {
 		}
 	}
 	with, without := filepath.Join(t.TempDir(), "view"), filepath.Join(t.TempDir(), "view")
-	put(t, with+PreviousSuffix, string(seal([]byte(older))), 0o600)
+	put(t, with+PreviousSuffix, string(addTrailer([]byte(older))), 0o600)
 	for name, bad := range damage {
 		put(t, with, string(bad), 0o600)
 		if got, recovered, err := ReadFile(with); err != nil || !recovered || string(got) != older {
@@ -93,7 +93,7 @@ func TestEveryDamageIsDetected(t *testing.T) {
 	if err := os.Remove(with); err != nil {
 		t.Fatal(err)
 	}
-	put(t, with+PreviousSuffix, string(seal([]byte(older))), 0o600)
+	put(t, with+PreviousSuffix, string(addTrailer([]byte(older))), 0o600)
 	if got, recovered, err := ReadFile(with); string(got) != older || !recovered || err != nil {
 		t.Errorf("newest gone: %q, %v, %v", got, recovered, err)
 	}
@@ -108,7 +108,7 @@ func TestStoppingBetweenStepsLosesNothing(t *testing.T) {
 		old    = "old"
 		fresh  = "fresh"
 	)
-	steps := len((&replacement{}).steps())
+	steps := len((&replacement{}).orderedSteps())
 	for generations := range 3 {
 		for done := range steps + 1 {
 			path := filepath.Join(t.TempDir(), "view")
@@ -118,7 +118,7 @@ func TestStoppingBetweenStepsLosesNothing(t *testing.T) {
 				}
 			}
 			r := &replacement{path: path, data: []byte(fresh), perm: KeyMode}
-			for _, step := range r.steps()[:done] {
+			for _, step := range r.orderedSteps()[:done] {
 				if err := step(); err != nil {
 					t.Fatal(err)
 				}
@@ -302,18 +302,18 @@ func writeForEver(t *testing.T, dir string) {
 
 func FuzzUnseal(f *testing.F) {
 	f.Add([]byte{})
-	f.Add(seal(nil))
-	f.Add(seal([]byte("contents")))
-	f.Add(seal(seal([]byte("twice"))))
+	f.Add(addTrailer(nil))
+	f.Add(addTrailer([]byte("contents")))
+	f.Add(addTrailer(addTrailer([]byte("twice"))))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		data, err := unseal(file)
+		data, err := verifyTrailer(file)
 		if err != nil {
 			if !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("%v, want ErrCorrupt", err)
 			}
 			return
 		}
-		if !bytes.Equal(seal(data), file) {
+		if !bytes.Equal(addTrailer(data), file) {
 			t.Fatal("accepted bytes that seal does not write")
 		}
 	})

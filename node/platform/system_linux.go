@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// SystemName is the system's name as its makers write it, e.g. "Debian
-// GNU/Linux 12 (bookworm)"; empty where it does not say (os-release(5)).
+// SystemName returns the distribution's name from os-release(5), such as "Debian GNU/Linux 12
+// (bookworm)". It is empty if unknown.
 func SystemName() string {
 	f, err := os.Open("/etc/os-release")
 	if err != nil {
@@ -31,8 +31,8 @@ func prettyName(r io.Reader) string {
 	return ""
 }
 
-// Routes are the IPv4 networks this machine has a route to, the default route
-// left out (proc(5), /proc/net/route).
+// Routes returns the IPv4 networks to which this machine has a route, except for the default route
+// (proc(5), /proc/net/route).
 func Routes() []netip.Prefix {
 	f, err := os.Open("/proc/net/route")
 	if err != nil {
@@ -42,9 +42,8 @@ func Routes() []netip.Prefix {
 	return parseRoutes(f)
 }
 
-// parseRoutes reads destination and mask, columns 2 and 8: hexadecimal in the
-// machine's byte order. Lines it does not understand, the heading among them,
-// are left out.
+// parseRoutes reads the destination and the mask from columns 2 and 8, which are hexadecimal in the
+// machine's byte order. It skips lines that it cannot parse, such as the heading.
 func parseRoutes(r io.Reader) []netip.Prefix {
 	var out []netip.Prefix
 	for s := bufio.NewScanner(r); s.Scan(); {
@@ -52,18 +51,20 @@ func parseRoutes(r io.Reader) []netip.Prefix {
 		if len(fields) < 8 {
 			continue
 		}
-		dst, ok := routeWord(fields[1])
-		mask, mok := routeWord(fields[7])
+
+		dst, ok := parseHexAddr(fields[1])
+		mask, mok := parseHexAddr(fields[7])
 		if !ok || !mok || mask == [4]byte{} {
 			continue
 		}
+
 		ones := bits.OnesCount32(binary.BigEndian.Uint32(mask[:]))
 		out = append(out, netip.PrefixFrom(netip.AddrFrom4(dst), ones).Masked())
 	}
 	return out
 }
 
-func routeWord(s string) (out [4]byte, ok bool) {
+func parseHexAddr(s string) (out [4]byte, ok bool) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != 4 {
 		return out, false
@@ -72,6 +73,6 @@ func routeWord(s string) (out [4]byte, ok bool) {
 	return out, true
 }
 
-// Program is the path by which this program starts itself anew, even after an upgrade
-// has replaced its file.
+// Program returns the path with which this binary can start another copy of itself, even after an
+// upgrade has replaced its file.
 func Program() string { return "/proc/self/exe" }

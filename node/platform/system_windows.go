@@ -10,33 +10,34 @@ import (
 	"golang.org/x/sys/windows/registry"
 )
 
-// SystemName is the system's name as its makers write it, e.g. "Windows 11 Pro";
-// empty where it does not say.
+// SystemName returns the operating system's product name, such as "Windows 11 Pro". It is empty if
+// unknown.
 func SystemName() string {
 	key, err := registry.OpenKey(registry.LOCAL_MACHINE, `SOFTWARE\Microsoft\Windows NT\CurrentVersion`, registry.QUERY_VALUE)
 	if err != nil {
 		return ""
 	}
 	defer key.Close()
+
 	name, _, _ := key.GetStringValue("ProductName")
-	const firstOf11 = 22000 // whose registry still says 10
-	if windows.RtlGetVersion().BuildNumber >= firstOf11 {
+	const firstWindows11Build = 22000 // the registry of Windows 11 still says "Windows 10"
+	if windows.RtlGetVersion().BuildNumber >= firstWindows11Build {
 		name = strings.Replace(name, "Windows 10", "Windows 11", 1)
 	}
 	return name
 }
 
-// Kernel is the kernel's release.
+// Kernel returns the kernel's release.
 func Kernel() string {
 	v := windows.RtlGetVersion()
 	return fmt.Sprintf("%d.%d.%d", v.MajorVersion, v.MinorVersion, v.BuildNumber)
 }
 
-// Routes are none: only a machine that creates a mesh asks.
+// Routes returns no IPv4 routes on Windows. Only a machine that creates a mesh needs them.
 func Routes() []netip.Prefix { return nil }
 
-// Program is the path by which this program starts itself anew.
+// Program returns the path with which this binary can start another copy of itself.
 func Program() string {
-	path, _ := os.Executable() // without it, starting fails and says so
+	path, _ := os.Executable() // with an empty path, the start fails and reports an error
 	return path
 }
