@@ -6,33 +6,30 @@
 //	                                    ^                   |
 //	                                    +--- READY=1 -------+  Notify
 //
-// The unit confines the node as far as the terminals it opens for others
-// allow; Unit says the reason for each thing left open. A unit of another hand
-// is never overwritten, that of a package is used as it is, and the state
-// folder is never touched. Packages carry PackageUnit: the same text.
+// The unit confines the node as far as its remote terminals allow, and its text gives the reason
+// for each restriction that is omitted. Install never overwrites a unit that somebody else wrote,
+// uses a package's unit as it is, and never touches the state folder. Packages ship PackageUnit,
+// which has the same settings.
 //
-// The unit restarts the node after 2 s, without limit, unless it exits with 0 (stopped
-// on purpose) or with 2, 3 or 4 (a start can never work). Verdict turns causes that
-// may pass into 6; it is in the program so that it also holds under older units, which
-// doctor reports. A panic ends by SIGABRT, since Go would exit with 2. Core files are
-// off, since they would hold keys.
+// The unit restarts the node after 2 s, without limit, unless it exits with 0 (stopped on purpose)
+// or with 2, 3 or 4 (a start can never work). Verdict turns transient failures into exit code 6.
+// That is done in the binary so that it also works under older units, which "warren doctor"
+// reports. A panic ends with SIGABRT, since Go would exit with 2. Core files are off, since they
+// would contain keys.
 //
-// READY=1 is sent once the socket serves, because approval can take days. So an active
-// unit does not mean that the overlay is up.
+// READY=1 is sent as soon as the control socket is served, because a machine's approval can take
+// days. So an active unit does not mean that the overlay is up. Notify implements sd_notify(3) with
+// one datagram and no library, and does nothing if no service manager listens.
 //
-// Notify speaks sd_notify(3): one datagram, no library. It does nothing where
-// no service manager listens.
+// On Windows, Install copies the binary to Program Files and registers it with the service control
+// manager, which restarts it whenever it exits without reporting a stop. RetryStarts adds a
+// scheduled task that retries a failed start. Run is the service itself: it handles the manager's
+// requests, and keeps a size-limited log in the state folder. The error that ends the node also
+// goes to the event log.
 //
-// On Windows, Install copies the program to Program Files and registers it with
-// the service control manager, which starts it again whenever it ends without
-// saying so. RetryStarts adds a scheduled task for a start that fails. Run is the
-// service's side: it takes the manager's requests, and keeps a bounded log in the
-// state folder. What ends the node goes to the event log too.
+// Run reports "running" at once. It requests a restart by exiting without reporting a stop, because
+// the manager can recover only from all exit codes or from none.
 //
-// Run reports "running" at once, and asks for a restart by exiting unannounced,
-// because the manager can recover only from all exit codes or from none.
-//
-// On macOS, Install copies the program to /Library/warren and writes a launchd daemon,
-// whose Run keeps the same log. That code is built for Linux too, where it is tested
-// with a fake launchctl.
+// On macOS, Install copies the binary to /Library/warren and writes a launchd daemon, whose Run
+// keeps the same log. That code is built for Linux too, where it is tested with a fake launchctl.
 package service

@@ -17,59 +17,65 @@ import (
 	"warren/node/platform"
 )
 
-// booted is there where systemd runs the machine (sd_booted(3)).
-const booted = "/run/systemd/system"
+// systemdRunDir exists if the machine was booted with systemd (sd_booted(3)).
+const systemdRunDir = "/run/systemd/system"
 
-// Ready tells whether this process may install a service here.
-func Ready(verb string) error {
-	if _, err := os.Stat(booted); err != nil {
-		return fault.New(fault.Unavailable, "this machine does not use systemd, so there is no service to %s", verb).
+// Ready returns an error unless this process may manage services. The error names action, such as
+// "install".
+func Ready(action string) error {
+	if _, err := os.Stat(systemdRunDir); err != nil {
+		return fault.New(fault.Unavailable, "this machine does not use systemd, so there is no service to %s", action).
 			Try("warren up, under the supervisor that is here").Because("no-systemd")
 	}
 	if os.Geteuid() != 0 {
-		return fault.New(fault.Denied, "only root may %s a service", verb).Try("sudo warren %s", verb)
+		return fault.New(fault.Denied, "only root may %s a service", action).Try("sudo warren %s", action)
 	}
 	return nil
 }
 
-// Install writes the unit and enables it; with now it starts it as well.
-// changed tells whether the unit was another before.
-func Install(ctx context.Context, program string, dir platform.Dir, now bool) (changed bool, err error) {
+// Install writes and enables the node's systemd unit, and with startNow also starts it. It reports
+// whether the unit has changed.
+func Install(ctx context.Context, program string, dir platform.Dir, startNow bool) (changed bool, err error) {
 	if err := Ready("install"); err != nil {
 		return false, err
 	}
-	if err := safe(program); err != nil {
+	if err := checkOnlyRootCanChange(program); err != nil {
 		return false, err
 	}
 	if err := checkSELinuxLabel(program, selinuxEnforce); err != nil {
 		return false, err
 	}
+
 	if Carried(program, dir) {
-		return false, enable(ctx, now, false)
+		return false, enableUnit(ctx, startNow, false)
 	}
+
 	text := Unit(program, dir)
 	old, err := os.ReadFile(File)
 	switch {
-	case err == nil && !strings.HasPrefix(string(old), mark):
+	case err == nil && !strings.HasPrefix(string(old), installHeader):
 		return false, fault.New(fault.Conflict, "%s exists, but warren did not write it", File).Try("move it away")
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return false, fmt.Errorf("read unit: %w", err)
 	}
-	if changed = string(old) != text; changed {
-		if err := replace(File, text); err != nil {
+
+	changed = string(old) != text
+	if changed {
+		if err := replaceFile(File, text); err != nil {
 			return false, err
 		}
 	}
-	if _, err := os.Stat(filepath.Dir(RestartFile)); err == nil {
-		if err := replace(RestartFile, RestartText); err != nil {
+	if _, err := os.Stat(filepath.Dir(RestartFile)); err == nil { // needrestart is installed
+		if err := replaceFile(RestartFile, RestartText); err != nil {
 			return false, err
 		}
 	}
-	return changed, enable(ctx, now, changed)
+
+	return changed, enableUnit(ctx, startNow, changed)
 }
 
-// Carried tells that the package's unit runs this program on this folder, and
-// no unit of an administrator stands before it.
+// Carried reports whether a package provides the unit for this binary and folder, and no
+// administrator's unit overrides it.
 func Carried(program string, dir platform.Dir) bool {
 	if program != PackageProgram || dir != systemFolder {
 		return false
@@ -77,32 +83,34 @@ func Carried(program string, dir platform.Dir) bool {
 	if _, err := os.Lstat(File); err == nil {
 		return false
 	}
+
 	_, err := os.Stat(PackageFile)
 	return err == nil
 }
 
-func enable(ctx context.Context, now, changed bool) error {
-	if err := systemctl(ctx, "daemon-reload"); err != nil {
+func enableUnit(ctx context.Context, startNow, changed bool) error {
+	if err := runSystemctl(ctx, "daemon-reload"); err != nil {
 		return err
 	}
-	if err := systemctl(ctx, "enable", "--quiet", Name); err != nil {
+	if err := runSystemctl(ctx, "enable", "--quiet", Name); err != nil {
 		return err
 	}
-	if !now {
+	if !startNow {
 		return nil
 	}
-	verb := "start"
+
+	action := "start"
 	if changed {
-		verb = "restart"
+		action = "restart"
 	}
-	return systemctl(ctx, verb, Name)
+	return runSystemctl(ctx, action, Name)
 }
 
 // Active reports whether the service runs.
-func Active(ctx context.Context) bool { return systemctl(ctx, "is-active", "--quiet", Name) == nil }
+func Active(ctx context.Context) bool { return runSystemctl(ctx, "is-active", "--quiet", Name) == nil }
 
-// Installed reports whether there is a unit of ours. That of a package is the
-// package's to remove.
+// Installed reports whether there is a unit that Install wrote. A package's unit is an error,
+// because only the package should remove it.
 func Installed() (bool, error) {
 	text, err := os.ReadFile(File)
 	switch {
@@ -114,80 +122,89 @@ func Installed() (bool, error) {
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("read unit: %w", err)
-	case !strings.HasPrefix(string(text), mark):
+	case !strings.HasPrefix(string(text), installHeader):
 		return false, fault.New(fault.Conflict, "%s exists, but warren did not write it", File).Try("remove it by hand")
 	}
 	return true, nil
 }
 
-// Older reports whether the unit for dir is one that another version of Install
-// wrote: it may not bring the node back where this one's does.
+// Older reports whether another version of Install wrote the unit for dir. Such a unit may not
+// restart the node in all the cases in which the current unit does.
 func Older(dir platform.Dir) bool {
 	text, err := os.ReadFile(File)
-	return err == nil && older(string(text), dir)
+	return err == nil && isOutdatedUnit(string(text), dir)
 }
 
-// Uninstall removes the unit and stops the service, in this order: a terminal of
-// that service, in which this may run, ends with it.
+// Uninstall removes the unit and then stops the service. The order matters, because it may run in
+// one of the service's terminals, which ends with the service.
 func Uninstall(ctx context.Context) error {
 	unit, err := os.ReadFile(File)
 	if err != nil {
 		return fmt.Errorf("read unit: %w", err)
 	}
-	if err := systemctl(ctx, "disable", "--quiet", Name); err != nil {
+
+	if err := runSystemctl(ctx, "disable", "--quiet", Name); err != nil {
 		return err
 	}
 	if err := os.Remove(File); err != nil {
 		return fmt.Errorf("remove unit: %w", err)
 	}
-	if _, err := os.Stat(PackageFile); err != nil { // else it is the package's
+	if _, err := os.Stat(PackageFile); err != nil { // otherwise RestartFile belongs to the package
 		_ = os.Remove(RestartFile)
 	}
-	// Held terminals outlive the node, but not their socket. This process may hang
-	// up with either, so both are under way before it waits.
+
+	// Terminals outlive the node in a holder process, which ends when its socket is removed. This
+	// process may be hung up by the end of either, so both are triggered before it waits.
 	signal.Ignore(syscall.SIGHUP)
-	_ = systemctl(ctx, "stop", "--no-block", Name) // the next call reports errors
-	_ = os.Remove(folderOf(string(unit)).HolderSocket())
-	// As the unit still says: systemd forgets it only when it is told to reload.
-	// One that had stopped is forgotten already, and cannot be stopped again.
-	if err := systemctl(ctx, "stop", Name); err != nil && Active(ctx) {
+	_ = runSystemctl(ctx, "stop", "--no-block", Name) // the next call reports errors
+	_ = os.Remove(stateDirOfUnit(string(unit)).HolderSocket())
+
+	// The removed unit's settings still apply, because systemd forgets it only on reload. A unit
+	// that has already stopped is forgotten, and cannot be stopped again.
+	if err := runSystemctl(ctx, "stop", Name); err != nil && Active(ctx) {
 		return err
 	}
-	if err := systemctl(ctx, "daemon-reload"); err != nil {
+	if err := runSystemctl(ctx, "daemon-reload"); err != nil {
 		return err
 	}
-	_ = systemctl(ctx, "reset-failed", Name) // it remembers a failed unit that is gone, and says so where there is none
+
+	// systemd remembers a failed unit even after its removal. This call fails if there is none.
+	_ = runSystemctl(ctx, "reset-failed", Name)
 	return nil
 }
 
-// safe keeps root from running what others can replace.
-func safe(program string) error {
+// checkOnlyRootCanChange refuses a binary that other users could replace, directly or through a
+// parent folder, because root will run it.
+func checkOnlyRootCanChange(program string) error {
 	for path := program; ; path = filepath.Dir(path) {
 		info, err := os.Stat(path)
 		if err != nil {
 			return fault.New(fault.NotFound, "program: %w", err)
 		}
+
 		st, ok := info.Sys().(*syscall.Stat_t)
 		sticky := info.IsDir() && info.Mode()&fs.ModeSticky != 0 && path != filepath.Dir(program)
-		if !ok || st.Uid != 0 || info.Mode().Perm()&0o022 != 0 && !sticky {
+		othersCanWrite := info.Mode().Perm()&0o022 != 0 && !sticky
+		if !ok || st.Uid != 0 || othersCanWrite {
 			return fault.New(fault.Denied, "users other than root can change %s, but root would run %s", path, program).
 				Try("install -m 755 %s /usr/local/bin/warren, then /usr/local/bin/warren install", program)
 		}
+
 		if path == filepath.Dir(path) {
 			return nil
 		}
 	}
 }
 
-// replace writes a file whole or not at all.
-func replace(path, text string) error {
+// replaceFile writes a file atomically.
+func replaceFile(path, text string) error {
 	if err := disk.Replace(path, []byte(text), 0o644, disk.NoSync); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
 }
 
-func systemctl(ctx context.Context, args ...string) error {
+func runSystemctl(ctx context.Context, args ...string) error {
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if err == nil {
 		return nil
@@ -195,10 +212,11 @@ func systemctl(ctx context.Context, args ...string) error {
 	if errors.Is(err, exec.ErrNotFound) {
 		return fault.New(fault.Unavailable, "systemctl is missing").Because("no-systemd")
 	}
-	said, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	if said == "" {
-		said = err.Error()
+
+	firstLine, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	if firstLine == "" {
+		firstLine = err.Error()
 	}
-	return fault.New(fault.Unavailable, "systemctl %s: %s", strings.Join(args, " "), strings.TrimSuffix(said, ".")).
+	return fault.New(fault.Unavailable, "systemctl %s: %s", strings.Join(args, " "), strings.TrimSuffix(firstLine, ".")).
 		Try("journalctl -u warren -n 20")
 }

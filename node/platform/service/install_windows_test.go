@@ -99,7 +99,7 @@ func TestWhatTheServiceIsStartedAgainAfter(t *testing.T) {
 		fault.New(fault.Invalid, "listen: %w", windows.WSAEADDRNOTAVAIL):  false,
 		fault.New(fault.Denied, "write: %w", windows.ERROR_ACCESS_DENIED): false,
 	} {
-		if final(err) != want {
+		if isPermanent(err) != want {
 			t.Errorf("%v: final is %v", err, !want)
 		}
 	}

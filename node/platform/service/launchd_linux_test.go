@@ -88,7 +88,7 @@ func (f *fakeLaunchd) installVersion(version string, dir platform.Dir, now bool)
 	if err := os.WriteFile(program, []byte(version), 0o600); err != nil {
 		f.t.Fatal(err)
 	}
-	return f.install(f.t.Context(), program, dir, now)
+	return f.installDaemon(f.t.Context(), program, dir, now)
 }
 
 func TestPropertyListAsPythonReadsIt(t *testing.T) {
@@ -136,20 +136,20 @@ func TestDaemonIsInstalledUpgradedAndRemoved(t *testing.T) {
 	} {
 		f.running = f.running && !step.down
 		changed, err := f.installVersion(step.version, step.dir, step.now)
-		if err != nil || changed != step.isChange || f.starts != step.starts || f.unloads != step.unloads || f.active(t.Context()) != (step.starts > 0) {
+		if err != nil || changed != step.isChange || f.starts != step.starts || f.unloads != step.unloads || f.isRunning(t.Context()) != (step.starts > 0) {
 			t.Fatalf("%s: changed %v, %d starts, %d unloads, running %v: %v", step.what, changed, f.starts, f.unloads, f.running, err)
 		}
 	}
-	program, _ := os.ReadFile(f.path(daemonProgram))
-	info, err := os.Stat(f.path(daemonProgram))
+	program, _ := os.ReadFile(f.rootedPath(daemonProgram))
+	info, err := os.Stat(f.rootedPath(daemonProgram))
 	if err != nil || string(program) != "2" || info.Mode() != 0o755 {
 		t.Errorf("the installed program holds %q: %v, %v", program, info, err)
 	}
 
-	if err := errors.Join(dir.Create(), os.WriteFile(dir.HolderSocket(), nil, 0o600), f.uninstall(t.Context())); err != nil {
+	if err := errors.Join(dir.Create(), os.WriteFile(dir.HolderSocket(), nil, 0o600), f.uninstallDaemon(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{f.path(daemonFile), f.path(daemonFolder), f.path(pathsFile), dir.HolderSocket()} {
+	for _, path := range []string{f.rootedPath(daemonFile), f.rootedPath(daemonFolder), f.rootedPath(pathsFile), dir.HolderSocket()} {
 		if _, err := os.Lstat(path); err == nil {
 			t.Errorf("%s is left", path)
 		}
@@ -169,12 +169,12 @@ func TestDaemonThatCannotBeInstalled(t *testing.T) {
 	}
 
 	const foreign = "<plist/>"
-	if err := os.WriteFile(f.path(daemonFile), []byte(foreign), 0o600); err != nil {
+	if err := os.WriteFile(f.rootedPath(daemonFile), []byte(foreign), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, err = f.installVersion("1", "/var/lib/warren", true)
-	removal := f.uninstall(t.Context())
-	kept, _ := os.ReadFile(f.path(daemonFile))
+	removal := f.uninstallDaemon(t.Context())
+	kept, _ := os.ReadFile(f.rootedPath(daemonFile))
 	if fault.KindOf(err) != fault.Conflict || fault.KindOf(removal) != fault.Conflict || string(kept) != foreign {
 		t.Errorf("somebody else's daemon: install %v, uninstall %v, and the file holds %q", err, removal, kept)
 	}

@@ -24,11 +24,11 @@ import (
 
 const (
 	daemonLabel = "warren"
-	// daemonTarget is what launchctl(1) calls the daemon.
+	// daemonTarget is the daemon's name for launchctl(1).
 	daemonTarget = "system/" + daemonLabel
 	daemonFile   = "/Library/LaunchDaemons/" + daemonLabel + ".plist"
-	// daemonFolder has the program. It is not /usr/local/bin, which Homebrew gives to a
-	// user, who could then replace what root runs.
+	// daemonFolder contains the binary. It is not /usr/local/bin, which Homebrew gives to an
+	// ordinary user, who could then replace the binary that root runs.
 	daemonFolder  = "/Library/warren"
 	daemonProgram = daemonFolder + "/warren"
 	// pathsFile puts daemonFolder into the PATH of login shells (path_helper(8)).
@@ -38,13 +38,13 @@ const (
 	// stateArgument precedes the state folder in the property list.
 	stateArgument = "<string>--state</string>\n\t\t<string>"
 
-	// unloadPolls is how many times unload checks that the daemon is gone.
+	// unloadPolls is how many times unloadDaemon checks whether the daemon is gone.
 	// Together they last longer than ExitTimeOut.
 	unloadPolls = 100
 )
 
 // daemonText follows launchd.plist(5). launchd cannot tell exit codes other than 0 apart,
-// so runDaemon ends with 0 where starting again cannot help.
+// so runDaemon exits with 0 if a restart cannot help.
 const daemonText = `<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
 ` + daemonMark + `
@@ -78,26 +78,26 @@ const daemonText = `<?xml version="1.0" encoding="UTF-8"?>
 </plist>
 `
 
-// propertyList is the definition of a daemon that runs the node of dir.
+// propertyList returns the definition of a daemon that runs the node of dir.
 func propertyList(dir platform.Dir) string {
 	return fmt.Sprintf(daemonText, html.EscapeString(string(dir)))
 }
 
 // launchd installs the node as a daemon of macOS.
 type launchd struct {
-	// root is the folder that stands for "/".
+	// root is prepended to all paths. It is "/" except in tests.
 	root string
-	// launchctl runs that program, and gives what it has printed.
+	// launchctl runs launchctl(1), and returns its output.
 	launchctl func(ctx context.Context, args ...string) (string, error)
-	// poll is the time between two looks at a daemon that is being unloaded.
-	poll time.Duration
+	// pollInterval is the time between two checks of a daemon that is being unloaded.
+	pollInterval time.Duration
 }
 
-func (l launchd) path(name string) string { return filepath.Join(l.root, name) }
+func (l launchd) rootedPath(name string) string { return filepath.Join(l.root, name) }
 
-// definition is the property list that is installed; empty where there is none.
-func (l launchd) definition() (string, error) {
-	text, err := os.ReadFile(l.path(daemonFile))
+// readDefinition returns the installed property list, or "" if there is none.
+func (l launchd) readDefinition() (string, error) {
+	text, err := os.ReadFile(l.rootedPath(daemonFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return "", nil
@@ -109,50 +109,55 @@ func (l launchd) definition() (string, error) {
 	return string(text), nil
 }
 
-// install copies the program and writes the property list, which launchd loads at the next
-// boot. With now it starts the daemon. One that runs is restarted if anything has changed.
-func (l launchd) install(ctx context.Context, program string, dir platform.Dir, now bool) (changed bool, err error) {
-	if _, err := l.definition(); err != nil {
+// installDaemon copies the binary and writes the property list, which launchd loads at the next
+// boot. With startNow it starts the daemon. A running daemon is restarted if anything has changed.
+func (l launchd) installDaemon(ctx context.Context, program string, dir platform.Dir, startNow bool) (changed bool, err error) {
+	if _, err := l.readDefinition(); err != nil {
 		return false, err
 	}
+
 	binary, err := os.ReadFile(program)
 	if err != nil {
 		return false, fmt.Errorf("read this program: %w", err)
 	}
-	newProgram, err := writeIfChanged(l.path(daemonProgram), binary, 0o755)
+	newProgram, err := writeIfChanged(l.rootedPath(daemonProgram), binary, 0o755)
 	if err != nil {
 		return false, fmt.Errorf("copy the program: %w", err)
 	}
-	if _, err := writeIfChanged(l.path(pathsFile), []byte(daemonFolder+"\n"), 0o644); err != nil {
+
+	if _, err := writeIfChanged(l.rootedPath(pathsFile), []byte(daemonFolder+"\n"), 0o644); err != nil {
 		return false, fmt.Errorf("add the program to the PATH: %w", err)
 	}
-	newDefinition, err := writeIfChanged(l.path(daemonFile), []byte(propertyList(dir)), 0o644)
+	newDefinition, err := writeIfChanged(l.rootedPath(daemonFile), []byte(propertyList(dir)), 0o644)
 	if err != nil {
 		return false, fmt.Errorf("write the daemon's definition: %w", err)
 	}
 	changed = newProgram || newDefinition
+
 	// launchd remembers that a daemon was disabled, even after its removal.
-	if err := l.do(ctx, "enable", daemonTarget); err != nil {
+	if err := l.runLaunchctl(ctx, "enable", daemonTarget); err != nil {
 		return changed, err
 	}
-	wasRunning := l.active(ctx)
+
+	wasRunning := l.isRunning(ctx)
 	if newDefinition { // launchd reads it only when it loads the daemon
-		if err := l.unload(ctx); err != nil {
+		if err := l.unloadDaemon(ctx); err != nil {
 			return changed, err
 		}
 	}
+
 	switch {
-	case !now && !wasRunning:
+	case !startNow && !wasRunning:
 		return changed, nil
-	case !l.loaded(ctx):
-		if err := l.do(ctx, "bootstrap", "system", daemonFile); err != nil {
+	case !l.isLoaded(ctx):
+		if err := l.runLaunchctl(ctx, "bootstrap", "system", daemonFile); err != nil {
 			return changed, err
 		}
 	case newProgram:
 		// One request stops and starts it, since this process may end with the old node.
-		return changed, l.do(ctx, "kickstart", "-k", daemonTarget)
+		return changed, l.runLaunchctl(ctx, "kickstart", "-k", daemonTarget)
 	}
-	return changed, l.do(ctx, "kickstart", daemonTarget)
+	return changed, l.runLaunchctl(ctx, "kickstart", daemonTarget)
 }
 
 // writeIfChanged replaces a file unless it has that content already. It renames a new
@@ -161,8 +166,9 @@ func writeIfChanged(path string, content []byte, mode fs.FileMode) (written bool
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
 		return false, nil
 	}
+
 	folder := filepath.Dir(path)
-	if err := os.MkdirAll(folder, 0o755); err != nil { // every user's sessions run the program
+	if err := os.MkdirAll(folder, 0o755); err != nil { // every user's sessions run the binary
 		return false, err
 	}
 	if err := os.Chmod(folder, 0o755); err != nil { // whatever the umask is
@@ -171,68 +177,73 @@ func writeIfChanged(path string, content []byte, mode fs.FileMode) (written bool
 	return true, disk.Publish(path, content, mode, disk.Rename)
 }
 
-// unload waits until the daemon is gone: bootout may return sooner, and until then
+// unloadDaemon waits until the daemon is gone: bootout may return sooner, and until then
 // bootstrap fails.
-func (l launchd) unload(ctx context.Context) error {
-	if !l.loaded(ctx) {
+func (l launchd) unloadDaemon(ctx context.Context) error {
+	if !l.isLoaded(ctx) {
 		return nil
 	}
-	refusal := l.do(ctx, "bootout", daemonTarget)
+
+	bootoutErr := l.runLaunchctl(ctx, "bootout", daemonTarget)
 	for range unloadPolls {
-		if !l.loaded(ctx) {
+		if !l.isLoaded(ctx) {
 			return ctx.Err()
 		}
-		retry.Pause(ctx, l.poll)
+		retry.Pause(ctx, l.pollInterval)
 	}
-	return cmp.Or[error](refusal, fault.New(fault.Unavailable, "launchd has not stopped the node").Try("sudo launchctl print "+daemonTarget))
+	return cmp.Or[error](bootoutErr, fault.New(fault.Unavailable, "launchd has not stopped the node").Try("sudo launchctl print "+daemonTarget))
 }
 
-func (l launchd) loaded(ctx context.Context) bool {
+func (l launchd) isLoaded(ctx context.Context) bool {
 	_, err := l.launchctl(ctx, "print", daemonTarget)
 	return err == nil
 }
 
-// active reports whether the daemon has a process.
-func (l launchd) active(ctx context.Context) bool {
+// isRunning reports whether the daemon has a process.
+func (l launchd) isRunning(ctx context.Context) bool {
 	printed, err := l.launchctl(ctx, "print", daemonTarget)
 	return err == nil && strings.Contains(printed, "\n\tpid = ")
 }
 
-// uninstall removes the files, stops the daemon and ends the terminals, in this order: it may
-// run in a session that ends with either.
-func (l launchd) uninstall(ctx context.Context) error {
-	text, err := l.definition()
+// uninstallDaemon removes the files, stops the daemon and ends the terminals. The order matters,
+// because it may run in a session that ends with the daemon or the terminals.
+func (l launchd) uninstallDaemon(ctx context.Context) error {
+	text, err := l.readDefinition()
 	if err != nil {
 		return err
 	}
+
 	for _, name := range []string{daemonFile, pathsFile, daemonProgram} {
-		if err := os.Remove(l.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(l.rootedPath(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("remove the daemon: %w", err)
 		}
 	}
-	_ = os.Remove(l.path(daemonFolder)) // it stays if somebody keeps other files there
-	if err := l.unload(ctx); err != nil {
+	_ = os.Remove(l.rootedPath(daemonFolder)) // it stays if somebody keeps other files there
+
+	if err := l.unloadDaemon(ctx); err != nil {
 		return err
 	}
+
 	if _, rest, found := strings.Cut(text, stateArgument); found {
 		dir, _, _ := strings.Cut(rest, "<")
-		_ = os.Remove(platform.Dir(html.UnescapeString(dir)).HolderSocket()) // there is none without terminals
+		_ = os.Remove(platform.Dir(html.UnescapeString(dir)).HolderSocket()) // ends the terminals, if there are any
 	}
 	return nil
 }
 
-// do runs launchctl for its effect.
-func (l launchd) do(ctx context.Context, args ...string) error {
+// runLaunchctl runs launchctl, and turns a failure into an error with a hint.
+func (l launchd) runLaunchctl(ctx context.Context, args ...string) error {
 	printed, err := l.launchctl(ctx, args...)
 	if err == nil {
 		return nil
 	}
-	said, _, _ := strings.Cut(strings.TrimSpace(printed), "\n")
-	return fault.New(fault.Unavailable, "launchctl %s: %s", strings.Join(args, " "), cmp.Or(said, err.Error())).
+
+	firstLine, _, _ := strings.Cut(strings.TrimSpace(printed), "\n")
+	return fault.New(fault.Unavailable, "launchctl %s: %s", strings.Join(args, " "), cmp.Or(firstLine, err.Error())).
 		Try("allow warren in System Settings, General, Login Items; then sudo warren install --now")
 }
 
-// runDaemon runs node with a bounded log. It gives an error only if launchd should start
+// runDaemon runs node with a size-limited log. It returns an error only if launchd should start
 // the node again.
 func runDaemon(ctx context.Context, dir platform.Dir, node Node) error {
 	file, err := openLog(dir)
@@ -240,12 +251,14 @@ func runDaemon(ctx context.Context, dir platform.Dir, node Node) error {
 		return err
 	}
 	defer file.Close()
+
 	err = node(ctx, file, nil)
 	if err == nil {
 		return nil
 	}
+
 	slog.New(slog.NewTextHandler(file, nil)).Error("the node ended", "part", "service", "err", fault.Format(err))
-	if final(err) {
+	if isPermanent(err) {
 		return nil
 	}
 	return err

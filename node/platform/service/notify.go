@@ -6,10 +6,9 @@ import (
 	"strings"
 )
 
-// Notify tells the service manager how the node is, in lines such as READY=1
-// and STATUS=text (sd_notify(3)). That nobody listens is no error, nor that
-// the message is lost: it is for show, but for READY, and a manager that waits
-// for that one says so itself.
+// Notify reports the node's status to the service manager, in lines such as READY=1 and STATUS=text
+// (sd_notify(3)). It ignores a missing listener and a lost message. All lines except READY are only
+// informational, and a manager that is waiting for READY shows that itself.
 func Notify(lines ...string) {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
@@ -18,6 +17,7 @@ func Notify(lines ...string) {
 	if rest, abstract := strings.CutPrefix(path, "@"); abstract {
 		path = "\x00" + rest
 	}
+
 	c, err := net.Dial("unixgram", path) //nolint:noctx // a local datagram does not wait
 	if err != nil {
 		return

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// retryTask starts the service a minute after each event 7000 about it, which the service
-// manager logs when a start has failed. A node that has ended by itself causes none.
-// Its arguments are the service's name and the system's folder.
+// retryTask defines a scheduled task that starts the service a minute after each event 7000 about
+// it. The service manager logs that event when a start fails, but not when a node exits by itself.
+// The format's arguments are the service's name and the Windows system directory.
 const retryTask = `<?xml version="1.0" encoding="UTF-16"?>
 <Task version="1.2" xmlns="http://schemas.microsoft.com/windows/2004/02/mit/task">
   <RegistrationInfo>
@@ -48,16 +48,18 @@ const retryTask = `<?xml version="1.0" encoding="UTF-16"?>
 
 // RetryStarts registers a scheduled task that starts the installed service again after a
 // start has failed. Windows ends a program that has not reached the service manager in
-// 30 seconds, and applies recovery actions only to a service that has.
+// 30 seconds, and applies recovery actions only to a service that has reached it.
 func RetryStarts(ctx context.Context) error {
 	system, err := windows.GetSystemDirectory()
 	if err != nil {
 		return fmt.Errorf("find sc.exe: %w", err)
 	}
+
 	var content []byte
 	for _, unit := range utf16.Encode([]rune("\ufeff" + fmt.Sprintf(retryTask, serviceName, html.EscapeString(system)))) {
 		content = binary.LittleEndian.AppendUint16(content, unit)
 	}
+
 	file := installedProgram() + ".xml" // where no user can change it
 	defer func() { _ = os.Remove(file) }()
 	if err = os.WriteFile(file, content, 0o600); err == nil {

@@ -14,29 +14,32 @@ import (
 	"warren/node/platform"
 )
 
-// stopTime is how long a node may take to stop.
-const stopTime = 20 * time.Second
+// stopTimeout is how long a node may take to stop.
+const stopTimeout = 20 * time.Second
 
-// Run is the service: it runs node until that ends, or the service manager ends its
-// context. The process has to end when Run returns. The manager then starts it again,
-// unless it was asked to stop or can never work (see final).
+// Run is the main function of the Windows service. It runs node until node returns or the service
+// manager stops it. The process must exit when Run returns. The manager then restarts it, unless it
+// was asked to stop or has failed permanently (see isPermanent).
 func Run(ctx context.Context, dir platform.Dir, node Node) error {
 	ended := make(chan error, 2)
 	go func() { // it ends with the process
 		ended <- svc.Run(serviceName, handler(func(requests <-chan svc.ChangeRequest, status chan<- svc.Status) uint32 {
-			err := serve(ctx, dir, node, requests, status)
+			err := superviseNode(ctx, dir, node, requests, status)
 			if err == nil || fault.Of(err).Reason == "no-mesh" {
 				return 0
 			}
-			report(err)
-			if !final(err) {
-				// To end without a word is the failure that the manager recovers from.
+
+			writeEventLog(err)
+			if !isPermanent(err) {
+				// The manager restarts a service only if it exits without reporting a stop. So Run
+				// returns while this handler blocks.
 				ended <- err
 				select {}
 			}
 			return uint32(fault.ExitCode(err))
 		}))
 	}()
+
 	err := <-ended
 	if errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT) {
 		return fault.New(fault.Invalid, "--service is for the service manager of Windows").Try("warren install --now, or warren up")
@@ -44,7 +47,7 @@ func Run(ctx context.Context, dir platform.Dir, node Node) error {
 	return err
 }
 
-// handler is a svc.Handler that gives the service's own exit code.
+// handler is a svc.Handler that returns a service-specific exit code.
 type handler func(<-chan svc.ChangeRequest, chan<- svc.Status) uint32
 
 func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (own bool, code uint32) {
@@ -52,32 +55,37 @@ func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status c
 	return code != 0, code
 }
 
-func serve(ctx context.Context, dir platform.Dir, node Node, requests <-chan svc.ChangeRequest, status chan<- svc.Status) error {
-	// Waiting for approval takes as long as people take, and the boot must not wait.
+// superviseNode runs node, and handles the service manager's requests until node has ended.
+func superviseNode(ctx context.Context, dir platform.Dir, node Node, requests <-chan svc.ChangeRequest, status chan<- svc.Status) error {
+	// Report "running" at once. The node may wait long for a person's approval, and the boot must
+	// not wait with it.
 	status <- svc.Status{State: svc.Running, Accepts: svc.AcceptStop | svc.AcceptShutdown | svc.AcceptPreShutdown | svc.AcceptSessionChange}
+
 	file, err := openLog(dir)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	log := slog.New(slog.NewTextHandler(file, nil)).With("part", "service")
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
 	sessions := make(chan struct{}, 1)
-	go func() { done <- node(ctx, file, sessions) }() // waited for below, for stopTime at most
-	var late <-chan time.Time
+	go func() { done <- node(ctx, file, sessions) }() // waited for below, for stopTimeout at most
+
+	var stopDeadline <-chan time.Time
 	for {
 		select {
 		case err := <-done:
 			if err != nil {
 				log.Error("the node ended", "err", fault.Format(err))
 			}
-			if late != nil {
+			if stopDeadline != nil {
 				return nil
 			}
 			return err
-		case <-late:
+		case <-stopDeadline:
 			log.Error("the node did not stop in time")
 			return nil
 		case r := <-requests:
@@ -90,13 +98,13 @@ func serve(ctx context.Context, dir platform.Dir, node Node, requests <-chan svc
 				}
 				select {
 				case sessions <- struct{}{}:
-				default: // the node has yet to look
+				default: // a notification is already pending
 				}
 			case svc.Stop, svc.Shutdown, svc.PreShutdown:
-				if late == nil {
+				if stopDeadline == nil {
 					log.Info("was asked to stop")
-					status <- svc.Status{State: svc.StopPending, WaitHint: uint32(stopTime.Milliseconds())}
-					late = time.After(stopTime)
+					status <- svc.Status{State: svc.StopPending, WaitHint: uint32(stopTimeout.Milliseconds())}
+					stopDeadline = time.After(stopTimeout)
 					stop()
 				}
 			default:
@@ -105,7 +113,7 @@ func serve(ctx context.Context, dir platform.Dir, node Node, requests <-chan svc
 	}
 }
 
-// sessionChange is the word for a WTS event; empty for those of no interest.
+// sessionChange returns the name of a Windows session (WTS) event, or "" if it is of no interest.
 func sessionChange(event uint32) string {
 	return map[uint32]string{
 		windows.WTS_SESSION_LOGON: "logon", windows.WTS_SESSION_LOGOFF: "logoff",
@@ -115,18 +123,18 @@ func sessionChange(event uint32) string {
 	}[event]
 }
 
-// report puts why the node ended into the Application event log.
-func report(cause error) {
+// writeEventLog records the error that ended the node in the Application event log.
+func writeEventLog(cause error) {
 	if events, err := eventlog.Open(serviceName); err == nil {
 		_ = events.Error(1, fault.Format(cause))
 		_ = events.Close()
 	}
 }
 
-// passesHere takes every error of Windows for one that time may cure: even access is
-// denied for as long as a scanner holds a file.
-func passesHere(err error) bool {
-	const invented = 1 << 29 // from here on package syscall numbers those of Unix
+// isTransientOSError treats every Windows error code as transient. Even "access denied" may last
+// only as long as a scanner has a file open.
+func isTransientOSError(err error) bool {
+	const firstUnixErrno = 1 << 29 // package syscall numbers its Unix-style errors from here
 	code, ok := errors.AsType[windows.Errno](err)
-	return ok && code < invented
+	return ok && code < firstUnixErrno
 }

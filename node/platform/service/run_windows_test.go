@@ -19,7 +19,7 @@ func TestTheNodeHearsOfSessionChanges(t *testing.T) {
 	dir := platform.Dir(t.TempDir() + `\state`)
 	t.Cleanup(func() { _ = debug.SetCrashOutput(nil, debug.CrashOptions{}) }) // it holds a file there
 	go func() {
-		ended <- serve(t.Context(), dir, func(ctx context.Context, _ io.Writer, sessions <-chan struct{}) error {
+		ended <- superviseNode(t.Context(), dir, func(ctx context.Context, _ io.Writer, sessions <-chan struct{}) error {
 			given <- sessions
 			<-ctx.Done()
 			return nil

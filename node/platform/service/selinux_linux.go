@@ -9,11 +9,11 @@ import (
 	"warren/node/fault"
 )
 
-// selinuxEnforce holds 1 where SELinux enforces its policy.
+// selinuxEnforce is a file that contains 1 if SELinux enforces its policy.
 const selinuxEnforce = "/sys/fs/selinux/enforce"
 
-// checkSELinuxLabel refuses a program that SELinux does not let systemd start: one that was
-// unpacked in a home or a temporary folder. A file keeps that label when it is moved.
+// checkSELinuxLabel refuses a binary that SELinux does not let systemd start because it was
+// unpacked in a home or temporary folder. A file keeps that label when it is moved.
 func checkSELinuxLabel(program, enforceFile string) error {
 	mode, _ := os.ReadFile(enforceFile) // it is missing without SELinux
 	if !strings.HasPrefix(string(mode), "1") {

@@ -36,7 +36,7 @@ func TestNotify(t *testing.T) {
 
 func TestWhatOthersCanChangeIsNotInstalled(t *testing.T) {
 	needtest.Root(t)
-	if err := safe("/bin/sh"); err != nil {
+	if err := checkOnlyRootCanChange("/bin/sh"); err != nil {
 		t.Errorf("/bin/sh: %v", err)
 	}
 	dir := t.TempDir()
@@ -47,12 +47,12 @@ func TestWhatOthersCanChangeIsNotInstalled(t *testing.T) {
 	if err := os.WriteFile(program, nil, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := safe(program); err != nil {
+	if err := checkOnlyRootCanChange(program); err != nil {
 		t.Errorf("root's own: %v", err)
 	}
 	refused := func(what string) {
 		t.Helper()
-		if err := safe(program); fault.KindOf(err) != fault.Denied {
+		if err := checkOnlyRootCanChange(program); fault.KindOf(err) != fault.Denied {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -73,7 +73,7 @@ func TestWhatOthersCanChangeIsNotInstalled(t *testing.T) {
 		}
 	}
 	program = filepath.Join(dir, "none")
-	if err := safe(program); fault.KindOf(err) != fault.NotFound {
+	if err := checkOnlyRootCanChange(program); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("a program that is not there: %v", err)
 	}
 }
@@ -92,7 +92,7 @@ func TestUnitIsWholeLines(t *testing.T) {
 		}
 	}
 	if got := PackageUnit(); !strings.Contains(got, "\nExecStart=/usr/bin/warren --state /var/lib/warren up --host-files\n") ||
-		strings.TrimPrefix(got, packageMark) != strings.TrimPrefix(Unit(PackageProgram, systemFolder), mark) {
+		strings.TrimPrefix(got, packageHeader) != strings.TrimPrefix(Unit(PackageProgram, systemFolder), installHeader) {
 		t.Errorf("a package's unit is another:\n%s", got)
 	}
 	for _, word := range []string{"MARK", "PROGRAM", "FOLDER", "HELD", "CAPABILITIES"} {
@@ -115,10 +115,10 @@ func TestOlderUnit(t *testing.T) {
 		"this version's":   {now, false},
 		"an earlier one's": {before, true},
 		"another folder's": {strings.ReplaceAll(before, dir, "/srv/other"), false},
-		"another hand's":   {strings.TrimPrefix(before, mark), false},
+		"another hand's":   {strings.TrimPrefix(before, installHeader), false},
 		"masked":           {"", false},
 	} {
-		if got := older(tt.text, dir); got != tt.want {
+		if got := isOutdatedUnit(tt.text, dir); got != tt.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -7,22 +7,21 @@ import (
 	"warren/node/platform"
 )
 
-// Name is the unit's name, File where an administrator's units lie and
-// PackageFile where those of packages do (systemd.unit(5)).
+// Name is the name of the node's systemd unit. File is its path when an administrator installs it,
+// and PackageFile its path when a package does (systemd.unit(5)).
 const (
 	Name        = "warren.service"
 	File        = "/etc/systemd/system/" + Name
 	PackageFile = "/usr/lib/systemd/system/" + Name
 )
 
-// PackageProgram is where packages put the program.
+// PackageProgram is the path at which packages install the binary.
 const PackageProgram = "/usr/bin/warren"
 
-// After packages have changed, needrestart restarts every service that runs an
-// old file, and takes a shell in a terminal for a part of the node
-// (/usr/share/doc/needrestart/README.md). RestartFile keeps it from ending the
-// terminal that the package manager runs in: what brings a new version of the
-// node restarts it.
+// After a package upgrade, needrestart restarts every service that runs an outdated file, and it
+// counts a shell in a remote terminal as part of the node (/usr/share/doc/needrestart/README.md).
+// RestartText, written to RestartFile, keeps it from ending the terminal in which the package
+// manager runs. The installer of a new warren version restarts the node itself.
 const (
 	RestartFile = "/etc/needrestart/conf.d/warren.conf"
 	RestartText = `# Terminals, in which packages are installed, end with the node.
@@ -32,51 +31,60 @@ push @{$nrconf{blacklist}}, qr(^/memfd:warren-), qr(/warren-\w+\.program-\d+);
 `
 )
 
-// mark is how a unit of ours begins, packageMark how that of a package does.
+// installHeader is the first line of a unit that "warren install" wrote, and packageHeader the
+// first line of a package's unit.
 const (
-	mark        = "# Written by warren install; warren uninstall removes it."
-	packageMark = "# Comes with the package; warren install writes none beside it."
+	installHeader = "# Written by warren install; warren uninstall removes it."
+	packageHeader = "# Comes with the package; warren install writes none beside it."
 )
 
-// Unit is the text of a unit that runs program on state folder dir. Settings
-// that terminals would inherit are set only where a terminal can do without:
-// who is granted root shall find a whole root.
-func Unit(program string, dir platform.Dir) string { return text(mark, program, dir) }
+// Unit returns the text of a unit that runs program on state folder dir. Remote terminals inherit
+// some of a unit's restrictions, so it has only those that do not hinder work in a terminal: a
+// technician who is granted root must get a fully working root.
+func Unit(program string, dir platform.Dir) string { return renderUnit(installHeader, program, dir) }
 
-// PackageUnit is the text of the unit that packages carry.
-func PackageUnit() string { return text(packageMark, PackageProgram, systemFolder) }
+// PackageUnit returns the text of the unit that packages ship.
+func PackageUnit() string { return renderUnit(packageHeader, PackageProgram, systemFolder) }
 
-func text(mark, program string, dir platform.Dir) string {
+func renderUnit(header, program string, dir platform.Dir) string {
 	folder := "StateDirectory=warren\nStateDirectoryMode=0711"
 	mounts := ""
 	if dir != systemFolder {
-		folder, mounts = "ReadWritePaths="+quoted(string(dir)), "\nRequiresMountsFor="+quoted(string(dir))
+		folder = "ReadWritePaths=" + quotePath(string(dir))
+		mounts = "\nRequiresMountsFor=" + quotePath(string(dir))
 	}
+
 	return strings.NewReplacer(
-		"MARK", mark, "PROGRAM", quoted(program), "DIR", quoted(string(dir)), "MEMBER", escaped(dir.Path("member")), "HELD", quoted(dir.Held()), "FOLDER", folder, "MOUNTS", mounts,
+		"MARK", header,
+		"PROGRAM", quotePath(program),
+		"DIR", quotePath(string(dir)),
+		"MEMBER", escapeSpecifiers(dir.Path("member")),
+		"HELD", quotePath(dir.Held()),
+		"FOLDER", folder,
+		"MOUNTS", mounts,
 		"CAPABILITIES", strings.Join(capabilities, " "),
-	).Replace(unit)
+	).Replace(unitTemplate)
 }
 
-// systemFolder is what StateDirectory=warren makes.
+// systemFolder is the folder that StateDirectory=warren creates.
 const systemFolder = platform.Dir("/var/lib/warren")
 
-// escaped keeps systemd from reading specifiers in a path, quoted also from
-// splitting it (systemd.syntax(7)).
-func escaped(path string) string { return strings.ReplaceAll(path, "%", "%%") }
+// escapeSpecifiers keeps systemd from expanding % specifiers in a path.
+func escapeSpecifiers(path string) string { return strings.ReplaceAll(path, "%", "%%") }
 
-func quoted(path string) string {
+// quotePath keeps systemd from expanding or splitting a path (systemd.syntax(7)).
+func quotePath(path string) string {
 	if !strings.ContainsAny(path, " \t\"'\\$%") {
 		return path
 	}
-	path = strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `$$`).Replace(escaped(path))
+	path = strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `$$`).Replace(escapeSpecifiers(path))
 	return fmt.Sprintf(`"%s"`, path)
 }
 
-// capabilities are those of root without what neither the node nor work in a
-// terminal needs: BPF programs, overriding mandatory access control, turning
-// accounting off. Packages that are installed there load modules and AppArmor
-// profiles; smartctl needs raw I/O to ask SATA disks for their health.
+// capabilities lists root's capabilities, except for those that neither the node nor a terminal
+// needs: loading BPF programs, overriding mandatory access control and turning accounting off.
+// Packages that are installed from a terminal load modules and AppArmor profiles, and smartctl
+// needs raw I/O to read the health of SATA disks.
 var capabilities = []string{ //nolint:gochecknoglobals // a list of words
 	"CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_NET_BROADCAST",
 	"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP", "CAP_SETFCAP", "CAP_KILL",
@@ -85,7 +93,8 @@ var capabilities = []string{ //nolint:gochecknoglobals // a list of words
 	"CAP_SYS_MODULE", "CAP_SYS_RAWIO", "CAP_MAC_ADMIN", "CAP_SYSLOG", "CAP_IPC_LOCK", "CAP_IPC_OWNER", "CAP_LEASE", "CAP_AUDIT_WRITE",
 }
 
-const unit = `MARK
+// unitTemplate has upper-case placeholders, which renderUnit replaces.
+const unitTemplate = `MARK
 [Unit]
 Description=warren mesh node
 # Not network-online.target: where one of several cables is out it comes minutes
