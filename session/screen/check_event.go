@@ -44,7 +44,9 @@ func isValidEvent(e *warrenv1.ScreenEvent) bool {
 		return listFits(i.Viewers.GetTechnicians())
 	case *warrenv1.ScreenEvent_Cursor:
 		c := i.Cursor
-		return len(c.GetRgba()) == 0 || uint64(len(c.GetRgba())) == pixelBytes*uint64(c.GetWidth())*uint64(c.GetHeight())
+		size := uint64(len(c.GetRgba()))
+		pixels := uint64(c.GetWidth()) * uint64(c.GetHeight()) // in bytes this could overflow
+		return size == 0 || (size%pixelBytes == 0 && size/pixelBytes == pixels)
 	case *warrenv1.ScreenEvent_Clipboard:
 		c := i.Clipboard
 		end := uint64(c.GetOffset()) + uint64(len(c.GetPart()))

@@ -48,6 +48,7 @@ func TestWhatADeviceTells(t *testing.T) {
 		{"a crowd", &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Viewers{Viewers: &warrenv1.ScreenViewers{Technicians: make([]string, 65)}}}, false},
 		{"a shape", cursor(&warrenv1.ScreenCursor{Id: 1, Width: 2, Height: 2, Rgba: make([]byte, 16)}), true},
 		{"one that was sent before", cursor(&warrenv1.ScreenCursor{Id: 1, Width: 200, Height: 200}), true},
+		{"a shape whose size overflows", cursor(&warrenv1.ScreenCursor{Id: 1, Width: 1<<31 + 1<<16 + 1, Height: 1<<31 - 1<<16 + 1, Rgba: make([]byte, 4)}), false},
 		{"a shape of another size", cursor(&warrenv1.ScreenCursor{Id: 1, Width: 1 << 16, Height: 1 << 16, Rgba: make([]byte, 16)}), false},
 		{"a copy", copied(&warrenv1.ScreenClipboard{Mime: "text/plain;charset=utf-8", Total: 1, Part: []byte("x")}), true},
 		{"a part of one", copied(&warrenv1.ScreenClipboard{Mime: "image/png", Total: 100000, Offset: 12 << 10, Part: make([]byte, 12<<10)}), true},
