@@ -279,7 +279,8 @@ func (h Header) FollowProof(key ed25519.PrivateKey, node identity.NodeID) ([]byt
 // MayFollow reports whether proof is the author's FollowProof for node.
 func (h Header) MayFollow(proof []byte, node identity.NodeID) bool {
 	claim, options := h.followClaim(node)
-	return ed25519.VerifyWithOptions(h.GetAuthor(), claim, proof, options) == nil
+	// The manifest may be unverified, and Verify panics for a key of the wrong size.
+	return len(h.GetAuthor()) == ed25519.PublicKeySize && ed25519.VerifyWithOptions(h.GetAuthor(), claim, proof, options) == nil
 }
 
 func (h Header) followClaim(node identity.NodeID) ([]byte, *ed25519.Options) {

@@ -308,3 +308,10 @@ func TestAMachineThatHasLeftTheCustomerRefusesTheJob(t *testing.T) {
 		}
 	}
 }
+
+func TestAMalformedAuthorMayNotFollow(t *testing.T) {
+	h := Header{Manifest: &jobv1.Manifest{Direct: true, Author: []byte("short")}}
+	if h.MayFollow(make([]byte, ed25519.SignatureSize), identity.NodeID{}) {
+		t.Error("the proof is accepted")
+	}
+}
