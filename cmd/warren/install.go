@@ -36,8 +36,8 @@ warren up into warren.yaml in the state folder.
 
 If you installed warren from a Linux package, the service exists already. Start
 it with systemctl start warren. On Windows, run this as an administrator; it
-copies the program to Program Files and allows it through the firewall. On macOS
-it copies the program to /Library/warren.
+copies the binary to Program Files and allows it through the firewall. On macOS
+it copies the binary to /Library/warren.
 
 With --invite the machine also joins, as with warren join --unattended. That
 works without a network: the service then joins by itself later.`,

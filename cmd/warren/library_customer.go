@@ -62,7 +62,7 @@ func newScriptSet(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME --customer CODE | --shared",
 		Short: "Give a script to a customer, or share it",
-		Long: `Sign a script anew for one customer, or for all technicians. A customer's script
+		Long: `Sign a script again for one customer, or for all technicians. A customer's script
 runs only on that customer's machines.`,
 		Example:           "  warren script set tidy --shared\n  warren script set map-drives --customer acme",
 		Args:              exactArgs("NAME"),

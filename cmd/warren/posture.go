@@ -33,7 +33,7 @@ type postureCheckJSON struct {
 func newPosture(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "posture [SELECTOR...]",
-		Short: "Show how well machines are secured, and mend what is not",
+		Short: "Show how well machines are secured, and fix what is not",
 		Long: `Show a score from 0 to 100 for each machine, the lowest first, and for a single
 machine every check with its reason. The checks cover the firewall and its drift,
 disk encryption, the virus scanner, rules for passwords and screen locks, security
@@ -130,7 +130,7 @@ func newPostureFix(a *app) *cobra.Command {
 	return v.attach(a, &cobra.Command{
 		Use:   "fix SELECTOR... [-- CHECK...]",
 		Short: "Mend failed checks",
-		Long: `Mend the checks that you name, or else all of these that have failed. It asks
+		Long: `Fix the checks that you name, or else all of these that have failed. It asks
 first.
 
   firewall           closes the TCP and UDP ports that nothing listens on now;

@@ -166,7 +166,7 @@ Windows with cmd.exe. A dump's output is saved as the file /NAME.`,
 	cmd.AddCommand(a.savePlanCommand(true, &cobra.Command{
 		Use:   "set NAME [SELECTOR]...",
 		Short: "Change a backup plan",
-		Long: `Change what the flags name, upload restic, and sign the plan anew. --path,
+		Long: `Change what the flags name, upload restic, and sign the plan again. --path,
 --exclude and --dump each replace the whole list, and '' empties it.`,
 		Example: "  warren snapshots plans set files --every 12h --exclude '*.tmp'",
 		Args:    upTo(1<<20, "NAME"),

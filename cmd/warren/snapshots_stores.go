@@ -123,7 +123,7 @@ lines or as the AWS CLI keeps them. Only the store's machine gets them.`,
 	cmd.AddCommand(a.saveStoreCommand(true, &cobra.Command{
 		Use:               "set NAME",
 		Short:             "Change a store",
-		Long:              "Change what the flags name, and sign the store anew. No backup is moved.",
+		Long:              "Change what the flags name, and sign the store again. No backup is moved.",
 		Example:           "  warren snapshots stores set nas --quota 1TB",
 		ValidArgsFunction: a.completing(storeNames),
 	}))

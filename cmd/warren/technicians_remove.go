@@ -56,7 +56,7 @@ tickets.
 
 Their standing jobs, checks, remediations, maintenance windows, report
 schedules, backup plans and stores stop, and no new poller takes their sources
-and SNMP profiles. The command lists them, and offers to sign them anew as
+and SNMP profiles. The command lists them, and offers to sign them again as
 yours. With --yes it does that only if --take-over is given too. You can also
 run it with --take-over after they have been removed. If a namesake has joined
 since, give the key from warren technicians --json in place of NAME.
@@ -70,7 +70,7 @@ Use --dry-run first: it names the secrets that nobody can open without them.`,
 	}
 	cmd.Flags().StringVar(&r.reason, "reason", "removed", "reason, recorded in the log that all members hold")
 	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show who would be removed and what would stop, change nothing")
-	cmd.Flags().BoolVar(&r.takeOver, "take-over", false, "sign their jobs, checks, windows, schedules and sources anew as yours")
+	cmd.Flags().BoolVar(&r.takeOver, "take-over", false, "sign their jobs, checks, windows, schedules and sources again as yours")
 	return cmd
 }
 

@@ -110,9 +110,9 @@ const (
 //
 //nolint:gochecknoglobals // never written
 var table = [...]Metric{
-	{1, CPUUsed, Ratio, "", "Share of processor time spent working, over all cores."},
-	{2, CPUIOWait, Ratio, "", "Share of processor time spent idle while waiting for a disk."},
-	{3, CPUSteal, Ratio, "", "Share of processor time that the hypervisor gave to other guests."},
+	{1, CPUUsed, Ratio, "", "Share of CPU time spent working, over all cores."},
+	{2, CPUIOWait, Ratio, "", "Share of CPU time spent idle while waiting for a disk."},
+	{3, CPUSteal, Ratio, "", "Share of CPU time that the hypervisor gave to other guests."},
 	{4, CPUCores, Count, "", "Logical processors."},
 	{5, Load1, Count, "", "Load average over 1 minute."},
 	{6, Load5, Count, "", "Load average over 5 minutes."},

@@ -8,8 +8,7 @@
 //	Bundle     writes a tar.gz for somebody else to investigate
 //
 // A Finding describes the result of one check and, if something is wrong, what to do. Examine
-// changes nothing except for a probe file that it removes again, sends nothing, and takes a few
-// milliseconds.
+// changes nothing except for a probe file that it removes again.
 //
 // A bundle is built from an allowlist: options are rewritten from their parsed form, and
 // command-line arguments are never included. The Redactor matches pieces of each encoding of a key,

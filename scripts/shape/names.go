@@ -82,7 +82,7 @@ func (n *names) there(root, from, name string) bool {
 
 var (
 	quoted   = regexp.MustCompile("`[^`\n]+`")
-	link     = regexp.MustCompile(`\]\(([^):#]+)[)#]`)
+	link     = regexp.MustCompile(`\]\(([^):# ]+)[)# ]`)
 	document = regexp.MustCompile(`[\w./-]*\w\.(?:md|go)\b`)
 	test     = regexp.MustCompile(`\b(?:Test|Benchmark|Fuzz)[A-Z]\w+[*…]?`)
 	source   = regexp.MustCompile(`^[\w.*-][\w./*-]*\.(go|ts|tsx|mjs|sh|proto|md|c|h)$`)
