@@ -19,6 +19,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// A job is work (a command, a script or a built-in action) that a technician signs for machines to
+// run. The signature covers only the manifest, which has the hash of the work and selects the
+// targets. A job either lists its targets, as the leaves of a Merkle tree whose root is in the
+// manifest, or is a standing job, whose scope selects them by tag, site or customer. To seal a
+// secret is to encrypt it to one machine's key.
+
 // Verb is the policy verb that grants the right to run jobs.
 const Verb = "run"
 
@@ -101,6 +107,8 @@ func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 	if signed.Manifest, err = identity.Sign(identity.TypeJob, m, key); err != nil {
 		return nil, invalidf("%w", err)
 	}
+
+	// Many leaves of devices are stored compressed, which does not change the tree.
 	if n := len(d.Polled); n >= packThreshold {
 		signed.Packed = packLeaves(signed.GetTargets()[:n])
 		signed.Targets = signed.GetTargets()[n:]
@@ -122,6 +130,7 @@ func (d Draft) buildLeaves(purpose string) (targets []*jobv1.Target, err error) 
 		}
 	}
 
+	// A device gets no secrets. Its field Sealed holds its description instead, unencrypted.
 	for _, p := range d.Polled {
 		id := TargetOf(p)
 		target := &jobv1.Target{Node: id[:]}
@@ -223,6 +232,7 @@ func Open(s *jobv1.SignedJob) (j *Job, err error) {
 		return nil, err
 	}
 
+	// Index the targets, and rebuild their tree to compare it with the signed root.
 	if j.leaves, err = unpackLeaves(s.GetPacked(), int(j.GetTargetCount())); err != nil {
 		return nil, err
 	}

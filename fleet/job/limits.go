@@ -13,6 +13,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file validates the parts of a signed job: its manifest (the signed header), the terms in it
+// (when and how it runs), and its work (what runs). A check is a job that repeats at an interval to
+// monitor something, and a remediation is a job that an alert triggers. An undo script reverts work
+// that has cut its machine off the network.
+
 // Limits of a job. Sizes are in bytes.
 const (
 	MaxWork    = 256 << 10
@@ -94,7 +99,7 @@ func checkManifest(m *jobv1.Manifest) error {
 		return invalidf("%.80q is not the name of a user", m.GetUser())
 	case m.GetExpires() == 0 && !Lasting(m):
 		return invalidf("a job that runs once has to expire")
-	case m.GetDirect() && (Lasting(m) || m.GetTerms().GetSchedule() != nil):
+	case m.GetDirect() && (Lasting(m) || m.GetTerms().GetSchedule() != nil): // its author's node hands it out, not a controller
 		return invalidf("a job that runs now cannot have a schedule")
 	}
 
@@ -131,6 +136,7 @@ func checkTerms(t *jobv1.Terms) error {
 	return checkRollout(t.GetRollout())
 }
 
+// checkRollout validates the sizes of the stages (canary and rings), and the limit of failures.
 func checkRollout(r *jobv1.Rollout) error {
 	if len(r.GetRings()) > maxRings {
 		return invalidf("a job may have at most %d rings", maxRings)
@@ -173,6 +179,7 @@ func UndoAfter(w *jobv1.Work) time.Duration {
 func checkUndo(t *jobv1.Terms, w *jobv1.Work) error {
 	switch script := w.GetUndo().GetScript(); {
 	case w.GetUndo() == nil:
+		return nil
 	case len(script.GetText()) == 0 || len(script.GetArgs()) > 0:
 		return invalidf("an undo script needs a text, and takes no arguments")
 	case UndoAfter(w) < MinUndoAfter || UndoAfter(w) > MaxUndoAfter:
@@ -196,5 +203,5 @@ func ValidVariable(name string) bool {
 		isAlphanumeric := isDigit || isLower || isUpper
 		return r != '_' && !isAlphanumeric
 	}
-	return name[0] > '9' && !strings.ContainsFunc(name, isForbidden)
+	return name[0] > '9' && !strings.ContainsFunc(name, isForbidden) // it must not begin with a digit
 }

@@ -11,6 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file has the checks of a job for devices without an agent. Such a device comes from a
+// source, such as an MQTT broker or a cloud account, and all sensors or virtual machines of one
+// source are a device set. A poller is the machine that acts on them. A job either lists each
+// device as a leaf of a signed Merkle tree, whose field Sealed holds the encoded device, or is a
+// standing job, whose scope selects devices.
+
 // MaxRuns and MaxSubmit limit one SubmitMany call, which hands a poller the runs of a job for many
 // devices without an agent: at most MaxRuns runs, in MaxSubmit bytes.
 const MaxRuns, MaxSubmit = 1000, 2 << 20
@@ -18,7 +24,9 @@ const MaxRuns, MaxSubmit = 1000, 2 << 20
 // ErrNotCovered is a poller's refusal of a standing job for a device outside the job's scope.
 var ErrNotCovered = errors.New("the job's scope does not cover the device")
 
-// Program is a stream to the poller program. One goroutine sends, and one receives.
+// Program is a stream to the poller program, the process that talks to devices. It is sent orders
+// (runs to start or stop), and responds with steps (their progress). One goroutine sends, and one
+// receives.
 type Program interface {
 	Send(*agentlessv1.Orders) error
 	Receive() (*agentlessv1.Steps, error)
@@ -40,7 +48,8 @@ func Bundle(requests []*jobv1.SubmitRequest) *jobv1.SubmitManyRequest {
 // OnlyPolled reports whether the work is for sensors or virtual machines, so that no mesh member
 // can be its target.
 func OnlyPolled(w *jobv1.Work) bool {
-	return PolledAction(w) != "" && !strings.HasPrefix(w.GetAction().GetName(), "power.")
+	worksWithoutAgent := PolledAction(w) != ""
+	return worksWithoutAgent && !strings.HasPrefix(w.GetAction().GetName(), "power.") // members have power actions too
 }
 
 // Covers reports whether a scope covers a device without an agent, ignoring the scope's filter.
@@ -52,13 +61,12 @@ func Covers(s *jobv1.Scope, device string, tags []string, site, customer string)
 
 // listsFewDevices reports whether a scope only lists single devices, and at most largeJob of them.
 func listsFewDevices(s *jobv1.Scope) bool {
-	isSource := func(id string) bool { return fleet.SourceOf(id) == "" }
+	isSource := func(id string) bool { return fleet.SourceOf(id) == "" } // only a device's ID has a source
 	return !s.GetAll() && len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 &&
 		len(s.GetDevices()) <= largeJob && !slices.ContainsFunc(s.GetDevices(), isSource)
 }
 
-// ClaimsDeviceSet reports whether a target's leaf claims to be a device of a device set (the
-// sensors or virtual machines behind one source).
+// ClaimsDeviceSet reports whether a target's leaf claims to be a device of a device set.
 func ClaimsDeviceSet(sealed []byte) bool { return InDeviceSet(claimedDevice(sealed)) }
 
 // claimedDevice returns the device that a target's leaf describes, or nil. It checks no proof.
@@ -90,9 +98,10 @@ func (h Header) Device(run *jobv1.PolledRun) *jobv1.Polled {
 	return h.provenDevice(&jobv1.Assignment{Index: run.GetIndex(), Sealed: run.GetSealed(), Proof: run.GetProof()})
 }
 
-// Gate returns a function that checks the job's author, grant and scope for a device of this
-// poller. The function caches the policy's decision for each source, so use it only briefly and
-// from one goroutine.
+// Gate returns a function that authorises the job on a device of this poller: the job must have the
+// signatures that it needs, the policy must let its author act on the device, and its scope, if
+// any, must cover the device. The function caches the policy's decision for each source, so use it
+// only briefly and from one goroutine.
 func (p Plan) Gate(h Header) func(device string) error {
 	_, refusal := p.Author(h)
 	if p.AuthoriseOn == nil {
@@ -100,7 +109,7 @@ func (p Plan) Gate(h Header) func(device string) error {
 	}
 
 	type decision struct {
-		groups Machine
+		groups Machine // the source's tags, site and customer
 		err    error
 	}
 	bySource := map[string]decision{}
@@ -109,17 +118,18 @@ func (p Plan) Gate(h Header) func(device string) error {
 			return refusal
 		}
 
-		s, cached := bySource[device[:fleet.SourceIDLength]]
+		sourceID := device[:fleet.SourceIDLength]
+		source, cached := bySource[sourceID]
 		if !cached {
-			if s.err = p.AuthoriseOn(h.GetAuthor(), device); s.err == nil {
-				s.groups = p.GroupsOf(device)
+			if source.err = p.AuthoriseOn(h.GetAuthor(), device); source.err == nil {
+				source.groups = p.GroupsOf(device)
 			}
-			bySource[device[:fleet.SourceIDLength]] = s
+			bySource[sourceID] = source
 		}
 
-		if s.err == nil && h.GetScope() != nil && !Covers(h.GetScope(), device, s.groups.Tags, s.groups.Site, s.groups.Customer) {
+		if source.err == nil && h.GetScope() != nil && !Covers(h.GetScope(), device, source.groups.Tags, source.groups.Site, source.groups.Customer) {
 			return ErrNotCovered
 		}
-		return s.err
+		return source.err
 	}
 }

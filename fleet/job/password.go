@@ -14,6 +14,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A job that changes a sensor's settings can contain passwords, but controllers store the job and
+// other technicians may read it. So the passwords are sealed (encrypted) to the sensor's pollers,
+// the machines that can send it commands.
+
 // PasswordsOption, followed by a poller's NodeID, is the name of an option of the SensorSet action.
 // Its value holds the settings that are passwords: a Secrets message, sealed to that poller, in
 // base64. Older pollers refuse the option.

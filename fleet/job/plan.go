@@ -16,6 +16,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// Each machine decides for itself whether to run a job, and does not trust the node that delivers
+// it. It receives an assignment: the signed manifest, the work and, if the job lists its targets, a
+// proof that the machine is among them. Other jobs have a scope, which selects machines by ID, tag,
+// site or customer. Members come from the trust log, the mesh's signed history. A polled device has
+// no agent, so a machine (its poller) accepts jobs on its behalf.
+
 // A job for more than this many machines, and more than a quarter of the fleet,
 // needs a second signature in a mesh of several admins.
 const largeJob = 10
@@ -94,8 +100,9 @@ func (ms Members) Technician(key []byte) (Technician, bool) {
 //
 // The targets of a scope are the machines that it covers now. Devices without an agent count as
 // targets but not towards the fleet's size, since no machine can verify how many there are. So a
-// scope of such devices counts as large unless it lists them. For a manager's job, the machines
-// that this manager admitted do not count towards the fleet's size, since they may be dummies.
+// scope of such devices counts as large unless it lists them. If the author is not an admin, the
+// machines that the author admitted do not count towards the fleet's size, since they may be
+// dummies.
 func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 	admins := 0
 	for _, t := range ms.Technicians {
@@ -176,7 +183,7 @@ type Accepted struct {
 	// executed on this machine itself.
 	Polled *jobv1.Polled
 
-	sealed []byte
+	sealed []byte // the job's secrets, encrypted to this machine
 }
 
 // Accept checks signatures, targets and policy, and is called again before each run. The runner
@@ -203,7 +210,7 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Work, err = j.openWork(a.GetWork()); err != nil {
 		return j, err
 	}
-	if OnlyPolled(j.Work) {
+	if OnlyPolled(j.Work) { // work for sensors or virtual machines
 		return j, ErrNotTarget
 	}
 	if !RunsFor(j.Work, p.Self.Customer) {

@@ -13,6 +13,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A polled device has no agent: it is a server, a sensor or a virtual machine for which a member of
+// the mesh, its poller, runs jobs. It comes from a source, which an admin has configured. A source
+// is either one device, or a broker or cloud account with many, which form a device set.
+
 // The actions that apply only to devices without an agent, which a poller acts on.
 const (
 	PowerOn = "power.on"
@@ -93,7 +97,8 @@ func TargetOf(p *jobv1.Polled) identity.NodeID {
 	return identity.NodeID(hash[:])
 }
 
-// InDeviceSet reports whether p, which may be nil, belongs to a device set.
+// InDeviceSet reports whether p, which may be nil, belongs to a device set. A source that is a
+// single device has the device ID with the empty key.
 func InDeviceSet(p *jobv1.Polled) bool {
 	return p != nil && p.GetDevice() != fleet.DeviceID(fleet.SourceOf(p.GetDevice()), "")
 }
@@ -120,8 +125,8 @@ func (id ID) On(p *jobv1.Polled) ID {
 	return ID(hash[:])
 }
 
-// decodePolled returns the device that a target's leaf describes, or nil if the leaf is not a valid
-// device or isTarget rejects it.
+// decodePolled decodes the field Sealed of a job's target, which for a device is not encrypted. It
+// returns nil if that is not a valid device, or if isTarget rejects it.
 func decodePolled(sealed []byte, isTarget func(identity.NodeID) bool) *jobv1.Polled {
 	p := &jobv1.Polled{}
 	if proto.Unmarshal(sealed, p) != nil || !ValidPolled(p) || !isTarget(TargetOf(p)) {
@@ -130,8 +135,8 @@ func decodePolled(sealed []byte, isTarget func(identity.NodeID) bool) *jobv1.Pol
 	return p
 }
 
-// provenDevice returns the device without an agent that an assignment proves to be a listed target,
-// or nil.
+// provenDevice returns the device that an assignment (one target's copy of a job) proves to be in
+// the job's signed list of targets, or nil.
 func (h Header) provenDevice(a *jobv1.Assignment) *jobv1.Polled {
 	return decodePolled(a.GetSealed(), func(id identity.NodeID) bool { return h.GetScope() == nil && provesTarget(h.Manifest, a, id[:]) })
 }
@@ -144,6 +149,7 @@ func CheckPolled(m *jobv1.Manifest, w *jobv1.Work) error {
 	case PolledAction(w) == "":
 		return invalidf("devices without an agent can only be rebooted, shut down and woken")
 	case name == SensorSet || name == SensorUpdate || name == VMTag:
+		// These actions may also apply to devices that match later, or be triggered by an alert.
 		if t := m.GetTerms(); t.GetSchedule().GetEvery() != "" || t.GetCheck() != nil {
 			return invalidf("a job for devices without an agent cannot be recurring or a check")
 		}

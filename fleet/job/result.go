@@ -14,11 +14,12 @@ import (
 // TimedOut is the reason of a run whose work has taken longer than its timeout.
 const TimedOut = "timed out"
 
-// HeldBack is the prefix of the reason of a job or a run that waits for a crisis to end.
+// HeldBack is the prefix of the reason of a job or a run that waits for a crisis (a declared
+// emergency, in which only essential jobs are rolled out) to end.
 const HeldBack = "a crisis holds it back"
 
-// RestartNotice is the entry that a machine with stored jobs sends in the delivery lane "results"
-// when it starts. It is not a result, so older controllers drop it.
+// RestartNotice is queued among its results by a machine that starts with unfinished jobs, so that
+// the leading controller asks which jobs it has. It is not a result, so older controllers drop it.
 const RestartNotice = "restarted"
 
 // Over reports whether s is a final state of a run.
@@ -35,8 +36,8 @@ func FailuresFirst(a, b jobv1.State) int {
 	return rank(a) - rank(b)
 }
 
-// Pressing compares two states by urgency, as FailuresFirst does. If the request has a limit, it
-// also sorts successful runs last, so that they are the first to be left out.
+// Pressing compares two states by urgency: failed runs come first. If the request has a limit,
+// successful runs come last, so that they are the first to be left out.
 func Pressing(req *jobv1.GetJobRequest, a, b jobv1.State) int {
 	rank := func(s jobv1.State) int {
 		if req.GetLimit() > 0 && s == jobv1.State_STATE_DONE {

@@ -49,10 +49,10 @@ func ParseSchedule(s *jobv1.Schedule) (out Schedule, err error) {
 	return out, err
 }
 
-// Zone returns the time zone that the schedule names, or own if it names none.
-func (s Schedule) Zone(own *time.Location) (*time.Location, error) {
+// Zone returns the time zone that the schedule names, or fallback if it names none.
+func (s Schedule) Zone(fallback *time.Location) (*time.Location, error) {
 	if s.zone == "" {
-		return own, nil
+		return fallback, nil
 	}
 	zone, err := time.LoadLocation(s.zone)
 	if err != nil || s.zone == "Local" {
@@ -76,10 +76,12 @@ func When(minute uint64, zone *time.Location) time.Time {
 // shows minute or a later minute.
 func firstTimeAtMinute(minute uint64, t time.Time) time.Time {
 	wall := wallClock(minute)
+	// Skip ahead to a time at which no zone can have reached that minute.
 	if earliest := wall.Add(-26 * time.Hour); t.Before(earliest) {
 		t = earliest.In(t.Location())
 	}
 
+	// Try each of the zone's offsets from UTC in turn, such as summer and winter time.
 	for {
 		_, offset := t.Zone()
 		at := wall.Add(-time.Duration(offset) * time.Second).In(t.Location())
