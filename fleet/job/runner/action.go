@@ -18,6 +18,11 @@ import (
 	"warren/internal/disk"
 )
 
+// An action is work that is built into warren, such as restarting a service. The node runs it in a
+// child process of its own binary. The two share a file, the journal: the node writes the request,
+// and the action appends the changes that it has made to the machine and its checkpoints. A
+// checkpoint is saved state from which the action resumes after a reboot.
+
 const (
 	// helperArg is the last argument of the helper: the process in which this binary performs a
 	// built-in action.
@@ -82,8 +87,10 @@ func performAction(ctx context.Context, file *os.File, actions []job.Action) err
 		return err
 	}
 
+	alertSubject := os.Getenv(thingVariable) // set if an alert has started the job
 	return action.Do(ctx, job.Call{
-		Action: j.action, Stdout: os.Stdout, Stderr: os.Stderr, Thing: os.Getenv(thingVariable), Resumed: j.checkpoint,
+		Action: j.action, Stdout: os.Stdout, Stderr: os.Stderr, Thing: alertSubject, Resumed: j.checkpoint,
+		// Changes may fill only a quarter of the journal, which leaves room for checkpoints.
 		Changed: func(c *jobv1.Change) {
 			valid := func(s string) string { return strings.ToValidUTF8(s, "?") }
 			c = &jobv1.Change{Kind: valid(c.GetKind()), Subject: valid(c.GetSubject()), Before: valid(c.GetBefore()), After: valid(c.GetAfter()), Security: c.GetSecurity()}
@@ -100,6 +107,7 @@ func performAction(ctx context.Context, file *os.File, actions []job.Action) err
 	})
 }
 
+// findAction looks the requested action up by name, and validates its arguments.
 func findAction(actions []job.Action, requested *jobv1.Action) (job.Action, error) {
 	i := slices.IndexFunc(actions, func(a job.Action) bool { return a.Name == requested.GetName() })
 	if i < 0 {
@@ -163,6 +171,7 @@ func readJournal(path string) journal {
 	return parseJournal(f)
 }
 
+// parseJournal decodes the records up to the first incomplete one, and sets size to their length.
 func parseJournal(f io.ReaderAt) (j journal) {
 	data, _ := io.ReadAll(io.NewSectionReader(f, 0, maxJournal))
 	rest := data

@@ -16,18 +16,27 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file decides whether this machine accepts a run of a signed job, and records it in the
+// ledger, the machine's durable record of jobs. No run may start twice, so the ledger's entry for a
+// job has its newest version and its lowest unused run number (Next). A self-timed job is submitted
+// once, and the machine starts its runs by its own clock; each run of a staged job is submitted
+// separately. A refusal is a Result that says why a run does not start.
+
 const (
-	// maxHeld limits the jobs that wait or run at a time, and maxWaiting the runs of one job.
-	maxHeld    = 256
+	// maxHeld limits the jobs that wait or run at a time.
+	maxHeld = 256
+	// maxWaiting limits the unfinished runs of one job.
 	maxWaiting = 16
-	// deviceSetRateFactor multiplies the hourly limit of new jobs for device sets. They are counted
-	// separately, so that they do not block the machine's own jobs.
+	// deviceSetRateFactor multiplies the hourly limit of new jobs for device sets (sensors and
+	// virtual machines). They are counted separately, so that they do not block the machine's own
+	// jobs.
 	deviceSetRateFactor = 10
 	// earliestZone is how many minutes a wall clock can be behind UTC.
 	earliestZone = 12 * 60
 )
 
-// offer is a submitted run that the ledger, this machine's record of jobs, has not admitted yet.
+// offer is a submitted run that has not been admitted yet. Its field Polled is set if the run is
+// not for this machine itself, but for a device without an agent that this machine polls.
 type offer struct {
 	job.Accepted
 	req  *jobv1.SubmitRequest
@@ -75,7 +84,9 @@ func (r *Runner) checkOffer(plan job.Plan, from identity.NodeID, req *jobv1.Subm
 	return o, nil
 }
 
-// hasValidRunNumber reports whether the signed job has a run with the offered number.
+// hasValidRunNumber reports whether the signed job has a run with the offered number. A run that an
+// alert triggers is numbered by the alert's start, and a run of a staged recurring job by its
+// scheduled minute, which must not precede the job. Any other job is submitted as run 0.
 func (o offer) hasValidRunNumber(zone *time.Location) bool {
 	run := o.req.GetRun()
 	switch {
@@ -105,15 +116,16 @@ func (r *Runner) findKnownRun(o offer) (*entry, *jobv1.LedgerRun) {
 // be held.
 func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 	r.ledger.pruneFinished(now, r.cfg.Plan().Signed)
-	id := o.ID.On(o.Polled)
+	id := o.ID.On(o.Polled) // each polled device has its own entry, under a derived ID
 	e, listed := r.ledger.entries[id]
 	if !listed {
 		e = &entry{LedgerJob: &jobv1.LedgerJob{Id: id[:]}}
 	}
 	if o.Polled != nil {
-		e.Of = o.ID[:]
+		e.Of = o.ID[:] // the job to which that entry belongs
 	}
 
+	// If the clock was set back, run numbers that seem used up have to be accepted again.
 	if o.Schedule.Recurs() && o.Staged() && bytes.Equal(e.GetHash(), o.hash) {
 		e.rewindTo(o.req.GetRun(), now)
 	}
@@ -124,6 +136,7 @@ func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 		return nil, e.selfTimedState(now)
 	}
 
+	// Change the entry, and restore it if the change cannot be written.
 	before := proto.CloneOf(e.LedgerJob)
 	r.ledger.entries[id] = e
 	e.acceptVersion(o, now)
@@ -131,7 +144,7 @@ func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 		r.queueRun(e, o, now)
 	}
 
-	if err := r.ledger.writeEntry(e, true); err != nil {
+	if err := r.ledger.writeEntry(e, withSync); err != nil {
 		e.LedgerJob = before
 		e.decodeHeader()
 		if !listed {
@@ -161,6 +174,9 @@ func (r *Runner) ledgerRefusal(e *entry, o offer, now time.Time) *jobv1.Result {
 		return coversOffer && (c.GetAdmin() || bytes.Equal(c.GetSigner(), o.GetAuthor()))
 	}
 	siblings := r.ledger.entriesOfJob(o.ID)
+
+	// Jobs that were removed from the ledger, or lost, leave only time bounds behind. An offer
+	// within these bounds may be a replay.
 	mayBePruned := o.GetExpires() != 0 && o.GetExpires() <= bounds.GetPrunedExpires() && o.GetCreated() <= bounds.GetPrunedCreated()
 	mayBeForgotten := bounds.GetForgotten() != 0 && o.GetCreated() <= bounds.GetForgotten()
 
@@ -180,15 +196,21 @@ func (r *Runner) ledgerRefusal(e *entry, o offer, now time.Time) *jobv1.Result {
 	case !isNew && !o.SelfTimed() && o.req.GetRun() < e.GetNext():
 		return newOutcome(skipped, "", "the machine is past this run of the job")
 	}
+	return r.limitRefusal(e, o, siblings, now)
+}
 
-	// A job counts once, however many devices this machine acts on for it.
-	recent := map[job.ID]int{}
+// limitRefusal returns a refusal if the machine has too many new jobs, unfinished jobs or waiting
+// runs, and otherwise nil. siblings are all entries of the offered job. A job counts once, however
+// many devices this machine acts on for it.
+func (r *Runner) limitRefusal(e *entry, o offer, siblings []*entry, now time.Time) *jobv1.Result {
+	isForDeviceSets := e.GetMany()
+	recent := map[job.ID]int{} // how many versions of each job were accepted in the last hour
 	heldJobs := map[job.ID]bool{}
 	accepted := 0
 	waiting := 0
-	isNew = isNew && !slices.ContainsFunc(siblings, func(s *entry) bool { return bytes.Equal(s.GetHash(), o.hash) })
+	isNew := o.GetVersion() > e.GetVersion() && !slices.ContainsFunc(siblings, func(s *entry) bool { return bytes.Equal(s.GetHash(), o.hash) })
 	for _, other := range r.ledger.entries {
-		if other.GetMany() != e.GetMany() {
+		if other.GetMany() != isForDeviceSets {
 			continue
 		}
 		id := other.jobID()
@@ -202,7 +224,8 @@ func (r *Runner) ledgerRefusal(e *entry, o offer, now time.Time) *jobv1.Result {
 			accepted = accepted + n - recent[id]
 			recent[id] = n
 		}
-		if id != o.ID && (other.GetAssignment() != nil || len(other.GetBooks()) > 0) {
+		hasDeviceSetWork := len(other.GetBooks()) > 0
+		if id != o.ID && (other.GetAssignment() != nil || hasDeviceSetWork) {
 			heldJobs[id] = true
 		}
 	}
@@ -214,7 +237,7 @@ func (r *Runner) ledgerRefusal(e *entry, o offer, now time.Time) *jobv1.Result {
 	}
 
 	perHour := r.cfg.PerHour
-	if e.GetMany() {
+	if isForDeviceSets {
 		perHour *= deviceSetRateFactor
 	}
 	switch {
@@ -243,6 +266,8 @@ func (e *entry) acceptVersion(o offer, now time.Time) {
 		e.Triggered = nil
 		e.Checked = nil
 		e.InDoubt = false
+		// Keep the proof that earlier versions have ended, in case the controllers lose it. They do
+		// not store a direct job, which comes straight from its author's node.
 		if o.GetVersion() > 1 && !o.GetDirect() {
 			e.EndedBy = o.req.GetAssignment().GetManifest()
 		}
@@ -256,16 +281,16 @@ func (e *entry) acceptVersion(o offer, now time.Time) {
 	}
 }
 
-func (e *entry) dropScheduled(why *jobv1.Result, now time.Time) {
+func (e *entry) dropScheduled(outcome *jobv1.Result, now time.Time) {
 	for _, run := range e.GetRuns() {
 		if run.GetResult().GetState() == scheduled {
-			e.finishRun(run, why, now)
+			e.finishRun(run, outcome, now)
 		}
 	}
 }
 
-// queueRun adds the offered run to the entry. A run that can start at once is claimed in the same
-// record, so that it costs only one sync.
+// queueRun adds the offered run to the entry. A run that can start at once is marked as running in
+// the same record, so that it costs only one sync.
 func (r *Runner) queueRun(e *entry, o offer, now time.Time) {
 	if o.Schedule.Recurs() {
 		for _, run := range e.GetRuns() {
@@ -275,14 +300,14 @@ func (r *Runner) queueRun(e *entry, o offer, now time.Time) {
 		}
 	}
 
-	first := !e.hasRunInState(running) && !e.hasRunInState(scheduled)
+	isJobIdle := !e.hasRunInState(running) && !e.hasRunInState(scheduled)
 	run := e.addRun(o.Accepted, o.req.GetRun(), o.from)
 	if o.GetTerms().GetTrigger() != nil {
 		run.Result.Alert = sanitiseWord(o.req.GetAlert())
-		run.Thing = sanitiseWord(o.req.GetThing())
+		run.Thing = sanitiseWord(o.req.GetThing()) // the alert's subject, such as a service
 	}
 
-	if start := e.earliestStart(run, now); start.After(now) || !first {
+	if start := e.earliestStart(run, now); start.After(now) || !isJobIdle {
 		run.Result.Due = start.UnixMilli()
 		return
 	}
@@ -297,7 +322,7 @@ func (e *entry) addRun(j job.Accepted, number uint64, from identity.NodeID) *job
 	}
 	run.Note.Recurring = j.Schedule.Recurs()
 	run.Note.Routine = j.GetTerms().GetTrigger() != nil
-	if j.GetDirect() {
+	if j.GetDirect() { // controllers learn of such a job only from its results
 		run.Result.Manifest = e.GetAssignment().GetManifest()
 		run.Result.Summary = job.Summary(j.Work)
 	}

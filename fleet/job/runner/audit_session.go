@@ -12,6 +12,11 @@ import (
 	"warren/fleet/job"
 )
 
+// A job can run on thousands of sensors or virtual machines; each such run is an order, and an
+// orderSet has the orders of one version of the job. The audit log gets one session for the whole
+// set: an opening note with the first device, notes that list further devices, and a closing note
+// that counts the outcomes.
+
 const (
 	// An audit note has up to maxNoteText bytes. A session lists devices in up to burstNotes notes,
 	// and after that in one note every slowNoteInterval, so that no job fills the machine's audit
@@ -24,16 +29,15 @@ const (
 	noteBatchDelay = time.Second
 )
 
-// auditSession is the one session in the audit log that covers all orders (runs on sensors or
-// virtual machines) of an orderSet. It lasts while orders run.
+// auditSession is the state of an orderSet's session. It lasts while orders run.
 type auditSession struct {
 	// id is zero while the session is not open.
 	id [16]byte
 	// unlisted has the orders that have started, and whose devices no note has listed yet.
 	unlisted []*order
-	notes    int
+	notes    int // how many notes have listed devices
 	lastNote time.Time
-	ends     map[jobv1.State]int
+	ends     map[jobv1.State]int // how many orders have ended in each state
 }
 
 // countEnd counts the final state of an order that had started.
@@ -45,7 +49,7 @@ func (s *auditSession) countEnd(end jobv1.State) {
 }
 
 // updateAudit opens the set's audit session if necessary, and lists the newly started orders in it.
-// With endSession, it also ends the session.
+// With endSession, it also ends the session. p is the current round of the scheduler.
 func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 	s := &set.session
 	note := func(kind NoteKind, what string) {
@@ -68,6 +72,7 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 		s.lastNote = p.now
 	}
 
+	// Collect more names until the next note is due.
 	wait := noteBatchDelay
 	if s.notes >= burstNotes {
 		wait = slowNoteInterval
@@ -98,21 +103,22 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 }
 
 // takeNames removes as many orders from unlisted as fit into a note, and returns the note's text.
-// If last is set and not all fit, it removes them all, and the text counts them by source instead.
-func (s *auditSession) takeNames(id string, last bool) string {
+// If mustTakeAll is set and not all fit, it removes them all, and the text counts them by source
+// (their broker or cloud account) instead.
+func (s *auditSession) takeNames(id string, mustTakeAll bool) string {
 	text := "job " + id + " also on"
 	n := 0
 	for ; n < len(s.unlisted) && (n == 0 || len(text)+len(s.unlisted[n].GetName())+1 <= maxNoteText); n++ {
 		text += " " + s.unlisted[n].GetName()
 	}
-	if n == len(s.unlisted) || !last {
+	if n == len(s.unlisted) || !mustTakeAll {
 		s.unlisted = s.unlisted[n:]
 		return text
 	}
 
 	sources := map[string]int{}
 	for _, o := range s.unlisted {
-		_, source, _ := strings.Cut(o.GetName(), ".")
+		_, source, _ := strings.Cut(o.GetName(), ".") // names are DEVICE.SOURCE
 		sources[source]++
 	}
 	text = fmt.Sprintf("job %s also on %d devices that its results list:", id, len(s.unlisted))

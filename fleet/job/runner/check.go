@@ -25,7 +25,8 @@ const (
 )
 
 // check is the state of a monitoring check: a job that repeats at an interval, and whose exit code
-// and first line of output become samples.
+// and first line of output become metric samples. It belongs to the job's entry in the ledger, this
+// machine's durable record of jobs. Only the last reported result is on disk, as Checked.
 type check struct {
 	next time.Time
 	// cancel ends the run that is under way; nil if there is none.
@@ -33,6 +34,7 @@ type check struct {
 	latest *jobv1.Result
 }
 
+// reset ends the current run, and forgets the latest result.
 func (c *check) reset() {
 	if c.cancel != nil {
 		c.cancel()
@@ -91,7 +93,7 @@ func (r *Runner) publishChecks() {
 	r.complaints.Store(&lines)
 }
 
-// advanceCheck starts a check if it is due and not running.
+// advanceCheck starts a check if it is due and not running. p is the scheduler's current round.
 func (r *Runner) advanceCheck(ctx context.Context, workers *sync.WaitGroup, e *entry, p *pass) {
 	if e.check.cancel != nil {
 		return
@@ -108,7 +110,7 @@ func (r *Runner) advanceCheck(ctx context.Context, workers *sync.WaitGroup, e *e
 	e.check.cancel = cancel
 
 	// A control group (systemd scope) for every run would fill the system's journal. So a check
-	// that ended by itself runs without one the next time.
+	// that ended by itself, so that its result has no hint, runs without one the next time.
 	assignment := e.GetAssignment()
 	confined := e.check.latest == nil || e.check.latest.GetHint() != ""
 	workers.Go(func() {
@@ -120,7 +122,8 @@ func (r *Runner) advanceCheck(ctx context.Context, workers *sync.WaitGroup, e *e
 	})
 }
 
-// runCheck runs a check once. The result always has an exit code.
+// runCheck runs a check once, in its own control group if confined is set. The result always has an
+// exit code.
 func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.Duration, confined bool) (j job.Accepted, res *jobv1.Result) {
 	started := r.now()
 	code := int32(statusNotRun)
@@ -133,6 +136,7 @@ func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.D
 		res.Attempt = 1
 	}()
 
+	// Signatures and policy are checked again before every run.
 	j, err := r.cfg.Plan().Accept(a)
 	if err != nil {
 		return j, refusalResult(err)
@@ -151,22 +155,22 @@ func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.D
 	defer opts.output.close()
 
 	defer r.removeUnusedScripts()
-	p, err := r.prepareProcess(j, opts)
+	program, err := r.prepareProcess(j, opts)
 	if err != nil {
 		return j, r.notStartedResult(err)
 	}
-	defer p.release(true)
+	defer program.release(attemptIsOver)
 
-	p.allowStart()
-	w := r.watchProcess(ctx, p, j, opts, nil)
+	program.allowStart()
+	watched := r.watchProcess(ctx, program, j, opts, nil)
 	switch status, ended := opts.output.readStatus(); {
-	case w.stopped != nil && !w.detached:
-		res = w.stopped
-		if w.timedOut {
+	case watched.stopped != nil && !watched.detached:
+		res = watched.stopped
+		if watched.timedOut {
 			code = statusTimedOut
 		}
-	case w.detached || !ended:
-		p.killTree()
+	case watched.detached || !ended:
+		program.killTree()
 		res = r.interruptedResult("its processes were killed")
 	default:
 		res = exitResult(status.code)
@@ -193,26 +197,29 @@ func (r *Runner) recordCheck(ctx context.Context, e *entry, j job.Accepted, res 
 		return nil
 	}
 
-	last := e.GetChecked()
+	lastReported := e.GetChecked()
 	res.Job = job.ID(e.GetId()).String()
 	res.Version = e.GetVersion()
 	e.check.latest = res
 	r.publishChecks()
 
-	isOld := time.UnixMilli(res.GetEnded()).Sub(time.UnixMilli(last.GetEnded())).Abs() >= lineReportInterval
-	hasSameStatus := last.GetState() == res.GetState() && last.GetExit() == res.GetExit()
-	if hasSameStatus && (!isOld || bytes.Equal(last.GetStdout(), res.GetStdout())) {
+	// A new status is reported at once, but a new first line only after lineReportInterval.
+	isOld := time.UnixMilli(res.GetEnded()).Sub(time.UnixMilli(lastReported.GetEnded())).Abs() >= lineReportInterval
+	hasSameStatus := lastReported.GetState() == res.GetState() && lastReported.GetExit() == res.GetExit()
+	if hasSameStatus && (!isOld || bytes.Equal(lastReported.GetStdout(), res.GetStdout())) {
 		return nil
 	}
 
-	res.Run = max(last.GetRun()+1, uint64(max(res.GetStarted(), 0))/1000)
-	if last == nil || (last.GetState() == denied) != (res.GetState() == denied) { // auditing every run would flood the log
+	// A report's run number is its start in Unix seconds, and always rises. Auditing every run
+	// would flood the log, so only the first run and changes to or from "denied" are audited.
+	res.Run = max(lastReported.GetRun()+1, uint64(max(res.GetStarted(), 0))/1000)
+	if lastReported == nil || (lastReported.GetState() == denied) != (res.GetState() == denied) {
 		note := auditNoteOf(j, r.cfg.Key.ID())
 		note.What = "check every " + (time.Duration(j.GetTerms().GetCheck().GetEverySeconds()) * time.Second).String() + ", " + note.GetWhat()
 		r.auditRun(&jobv1.LedgerRun{Result: res, Note: note})
 	}
 
 	e.Checked = res
-	_ = r.ledger.writeEntry(e, false) // after an error, the result is reported again
+	_ = r.ledger.writeEntry(e, withoutSync) // after an error, the result is reported again
 	return res
 }

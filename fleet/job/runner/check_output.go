@@ -12,6 +12,9 @@ import (
 	"warren/fleet/job"
 )
 
+// This file extracts a message and a numeric value from the output of a monitoring check, which is
+// a script in the style of a Nagios plug-in: "DISK OK, 42% used | used=42%;80;90".
+
 // groupMarks are the thousands separators that are never a decimal mark in a check's output.
 const groupMarks = "'’_\u00a0\u202f\u2009"
 
@@ -159,6 +162,7 @@ func normaliseNumber(s string) (_ string, ok bool) {
 		// 12,345 is twelve thousand in English, and about twelve in German.
 		ok = !strings.Contains(s, ",") || !thousands().MatchString(s)
 	case marks[' '], marks['.'] && fraction == "": // maybe two numbers, or an address
+		ok = false
 	default:
 		ok = len(marks) == 1 && thousands().MatchString(whole)
 	}

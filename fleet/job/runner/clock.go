@@ -8,8 +8,11 @@ import (
 	"warren/fleet/job"
 )
 
-// This file keeps schedules working when a clock is wrong or has been set back. The number of a
-// scheduled run is its wall-clock minute; see job.Schedule.
+// This file keeps job schedules working when a clock is wrong or has been set back. A scheduled run
+// is numbered by its wall-clock minute, and a job's entry refuses numbers below its field Next, so
+// a clock that was ahead could block the job. The second source of time is Plan().Signed, the time
+// of the newest entry in the trust log (the mesh's signed history). This machine starts the runs of
+// a self-timed job by its own clock; a controller submits each run of a staged job.
 
 // maxLead is how many minutes the number of a run may be ahead of this machine's clock. It exceeds
 // the difference between any two time zones.
@@ -42,8 +45,8 @@ func (r *Runner) isDormant(e *entry, now time.Time) bool {
 		return false
 	}
 
-	signed := r.cfg.Plan().Signed
-	return !signed.IsZero() && e.header.Expired(signed) != e.header.Expired(now.Add(-maxLateness))
+	trustLogTime := r.cfg.Plan().Signed
+	return !trustLogTime.IsZero() && e.header.Expired(trustLogTime) != e.header.Expired(now.Add(-maxLateness))
 }
 
 // hasEnded reports whether a job has expired for good.
@@ -74,6 +77,7 @@ func (r *Runner) rewindSchedule(e *entry, now time.Time) {
 		return
 	}
 
+	// Continue from the next minute, but skip the runs that have already started.
 	e.Next = min(e.GetNext(), job.Minute(e.inJobZone(now))+1)
 	for {
 		number := e.header.Schedule.Next(max(e.GetNext(), 1) - 1)

@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// linger is how long the output of a direct job is kept for a follower (a caller that streams
-	// the run) that has lost its connection.
+	// linger is how long the output of a direct job (one that its author's node hands out) is kept
+	// for a follower (a client that streams the run) that has lost its connection.
 	linger = 2 * time.Minute
 	// keptRuns is how many finished runs of a job can still be queried.
 	keptRuns = 4
 )
 
-// entry is one job in the ledger, this machine's record of jobs and their runs. Runner.mu guards
-// it.
+// entry is one job in the ledger, this machine's record of jobs and their runs. Its assignment is
+// the signed job as it was sent to this machine, and is kept only while runs may start. Runner.mu
+// guards the entry.
 type entry struct {
 	*jobv1.LedgerJob
 	// header is the decoded manifest of the assignment, or zero if there is no assignment.
@@ -62,6 +63,7 @@ func (e *entry) findRun(k runKey) *jobv1.LedgerRun {
 	return nil
 }
 
+// liveOf returns the in-memory state of a run, and creates it if necessary.
 func (e *entry) liveOf(k runKey) *liveRun {
 	if e.live == nil {
 		e.live = map[runKey]*liveRun{}
@@ -104,9 +106,11 @@ func (e *entry) hasRunInState(state jobv1.State) bool {
 
 // isFinished reports whether nothing of the job is left to run, report or show.
 func (e *entry) isFinished() bool {
-	canRun := e.GetAssignment() != nil || len(e.GetBooks()) > 0
+	hasDeviceSetWork := len(e.GetBooks()) > 0 // runs on sensors or virtual machines
+	canRun := e.GetAssignment() != nil || hasDeviceSetWork
 	isInUse := len(e.live) > 0 || e.check.cancel != nil
-	if canRun || isInUse || e.GetRepeats().GetCount() != 0 {
+	hasUnauditedRuns := e.GetRepeats().GetCount() != 0
+	if canRun || isInUse || hasUnauditedRuns {
 		return false
 	}
 	return !slices.ContainsFunc(e.GetRuns(), func(run *jobv1.LedgerRun) bool { return !isOver(run) || !run.GetReported() })
@@ -146,15 +150,16 @@ func (e *entry) finishRun(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time
 }
 
 // stopRun ends a run or, if an attempt has begun, asks its supervising goroutine to end it.
-func (e *entry) stopRun(run *jobv1.LedgerRun, why *jobv1.Result, now time.Time) {
+func (e *entry) stopRun(run *jobv1.LedgerRun, outcome *jobv1.Result, now time.Time) {
 	switch {
 	case isOver(run) || run.GetStop() != nil:
-	case run.GetBoot() == "":
-		e.finishRun(run, why, now)
+		return
+	case run.GetBoot() == "": // a run has a boot ID only during an attempt
+		e.finishRun(run, outcome, now)
 	default:
-		run.Stop = why
-		if l := e.live[keyOf(run)]; l != nil && l.stop != nil {
-			l.stop <- why // never blocks, since it is buffered and a run is stopped only once
+		run.Stop = outcome
+		if live := e.live[keyOf(run)]; live != nil && live.stop != nil {
+			live.stop <- outcome // never blocks, since it is buffered and a run is stopped only once
 		}
 	}
 }
@@ -162,12 +167,15 @@ func (e *entry) stopRun(run *jobv1.LedgerRun, why *jobv1.Result, now time.Time) 
 // releaseUnneeded drops the assignment, output and old runs that are no longer needed. It reports
 // whether it has to be called again later.
 func (e *entry) releaseUnneeded(now time.Time, jobEnded bool) (callAgain bool) {
+	// This machine starts the runs of a self-timed job itself, so it needs the assignment between
+	// runs too.
 	hasOpenRun := e.hasRunInState(scheduled) || e.hasRunInState(running)
 	if !hasOpenRun && (!e.header.SelfTimed() || jobEnded) {
 		e.setAssignment(nil)
 	}
-	maps.DeleteFunc(e.live, func(k runKey, l *liveRun) bool { return l.followers == 0 && e.findRun(k) == nil }) // withdrawn
+	maps.DeleteFunc(e.live, func(k runKey, live *liveRun) bool { return live.followers == 0 && e.findRun(k) == nil }) // of withdrawn runs
 
+	// Trim the runs that are over and reported, newest first.
 	kept := 0
 	for i, run := range slices.Backward(e.GetRuns()) {
 		if !isOver(run) || !run.GetReported() {
@@ -175,20 +183,21 @@ func (e *entry) releaseUnneeded(now time.Time, jobEnded bool) (callAgain bool) {
 		}
 
 		res := run.GetResult()
-		l := e.live[keyOf(run)]
-		recent := res.GetManifest() != nil && now.Sub(time.UnixMilli(res.GetEnded())).Abs() < linger
-		if l != nil && l.delivered && l.followers == 0 { // the excerpt in the ledger is enough
-			l.output.close()
-			l.output = nil
+		live := e.live[keyOf(run)]
+		isDirect := res.GetManifest() != nil
+		isLingering := isDirect && now.Sub(time.UnixMilli(res.GetEnded())).Abs() < linger
+		if live != nil && live.delivered && live.followers == 0 { // the excerpt in the ledger is enough
+			live.output.close()
+			live.output = nil
 		}
-		isInUse := l != nil && (l.followers > 0 || l.stop != nil)
-		if recent || isInUse {
+		isInUse := live != nil && (live.followers > 0 || live.stop != nil)
+		if isLingering || isInUse {
 			callAgain = true
 			continue
 		}
 
-		if l != nil {
-			l.output.close()
+		if live != nil {
+			live.output.close()
 			delete(e.live, keyOf(run))
 		}
 		run.Stdout = nil

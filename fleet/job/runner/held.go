@@ -14,6 +14,11 @@ import (
 	"warren/internal/rpc"
 )
 
+// A machine holds a job while it has an unfinished run of it, or starts its runs by its own clock
+// (a self-timed job). The leading controller asks for these jobs and compares them with the jobs
+// that it stores, since either side may have been restored from a backup. Direct jobs, which come
+// straight from a technician's node, are left out.
+
 // heldPerMessage is how many runs or jobs share a message of ListHeld.
 const heldPerMessage = 200
 
@@ -45,8 +50,8 @@ func (r *Runner) sendHeld(ctx context.Context, send func(*jobv1.HeldJobs) error)
 	return nil
 }
 
-// collectHeld lists the unfinished runs of stored jobs in the order sets and in the ledger, and the
-// proofs that versions have ended.
+// collectHeld lists the unfinished runs, and the signed proofs that versions of jobs have been
+// cancelled or replaced.
 func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
 	r.orders.mu.Lock()
 	defer r.orders.mu.Unlock()
@@ -64,6 +69,8 @@ func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
 			State: run.GetState(), Due: run.GetDue(), Alert: run.GetAlert(), Asleep: run.GetAsleep(), Polled: run.GetPolled(),
 		})
 	}
+
+	// Runs on sensors and virtual machines (orders) are kept apart from the ledger of other runs.
 	for _, set := range r.orders.sets {
 		for o := range set.open {
 			addRun(set.job.Header, o.toResult(r.cfg.Key.ID()))

@@ -58,7 +58,7 @@ func (p *process) startKeeper() (err error) {
 		if err != nil {
 			return err
 		}
-		p.record.Files = append(p.record.Files, &jobv1.LedgerFile{Inode: uint64(kept)})
+		p.record.Files = append(p.record.Files, &jobv1.LedgerFile{Inode: uint64(kept)}) // on Windows, Inode holds the handle's value
 	}
 
 	pid, err := windows.GetProcessId(p.keeper)
@@ -73,6 +73,7 @@ func creationTime(process windows.Handle) uint64 {
 	return uint64(at.HighDateTime)<<32 | uint64(at.LowDateTime)
 }
 
+// openKeeper opens the recorded keeper, unless its PID now belongs to another process.
 func openKeeper(record *jobv1.LedgerProcess) (windows.Handle, error) {
 	h, err := windows.OpenProcess(windows.PROCESS_DUP_HANDLE|windows.PROCESS_QUERY_LIMITED_INFORMATION|windows.PROCESS_TERMINATE, false, uint32(record.GetPid()))
 	if err == nil && (record.GetSince() == 0 || creationTime(h) != record.GetSince()) {

@@ -26,13 +26,21 @@ const (
 	maxFinished = 4096
 )
 
+// Values for the parameter sync of functions that write records.
+const (
+	withSync    = true
+	withoutSync = false
+)
+
 // ledger is this machine's durable record of jobs and their runs, which prevents a run from
-// starting twice. Each change appends the job's whole state to its file.
+// starting twice. Each change appends the job's whole state to its file. Only the assignment (the
+// signed job itself, which can be large) is left out of a record if it has not changed.
 type ledger struct {
 	recordFile
 	log     *slog.Logger
 	entries map[job.ID]*entry
-	// bounds block replays of jobs that are no longer in entries.
+	// bounds are watermarks of creation and expiry times. They block replays of jobs that are no
+	// longer in entries.
 	bounds *jobv1.LedgerBounds
 }
 
@@ -54,6 +62,7 @@ func openLedger(dir string, now time.Time, log *slog.Logger) (*ledger, error) {
 	return l, nil
 }
 
+// applyRecord replays one record of the file.
 func (l *ledger) applyRecord(record *jobv1.LedgerRecord) {
 	l.bounds = cmp.Or(record.GetBounds(), l.bounds)
 	j := record.GetJob()
@@ -75,6 +84,8 @@ func (l *ledger) markInDoubt(now time.Time) {
 	l.stale = true
 	for _, e := range l.entries {
 		for _, run := range e.GetRuns() {
+			// A run with a process, or one that waits whether its work must be undone, has
+			// certainly started, and may go on.
 			if run.GetProcess() == nil && run.GetProbation() == nil && !isOver(run) {
 				e.finishRun(run, lostRecordResult(), now)
 			}
@@ -88,8 +99,10 @@ func lostRecordResult() *jobv1.Result {
 	return newOutcome(denied, "warren job again", "the machine no longer knows whether it has run or cancelled a job this old")
 }
 
-// writeEntry stores an entry or, if e is nil, the bounds. After an error the file is marked stale.
+// writeEntry stores an entry or, if e is nil, the bounds. After an error the file is marked stale,
+// so that the next write replaces all of it.
 func (l *ledger) writeEntry(e *entry, sync bool) error {
+	// A rewrite stores e too. If it fails but was only meant to shrink the file, append instead.
 	if l.needsRewrite() {
 		err := l.rewriteFile()
 		l.stale = l.stale && err != nil
@@ -157,25 +170,26 @@ func (l *ledger) reserveSpace() {
 func (l *ledger) flush() error {
 	switch {
 	case l.stale:
-		return l.writeEntry(nil, true)
+		return l.writeEntry(nil, withSync)
 	case l.unsynced:
-		err := l.appendData(nil, true)
+		err := l.appendData(nil, withSync)
 		l.stale = err != nil
 		return err
 	}
 	return nil
 }
 
-// pruneFinished removes finished jobs, and raises the bounds that block their replay. Within
-// maxFinished, it keeps a job that has had other versions, since they may expire later. It also
-// keeps a job that has not expired by the trust log's time (signed, which may be zero), since a
-// bound from a clock that was ahead would refuse all new jobs.
-func (l *ledger) pruneFinished(now, signed time.Time) {
-	expiredBefore := min(now.Add(-time.Hour).UnixMilli(), cmp.Or(signed, now).UnixMilli())
+// pruneFinished removes finished jobs that have expired, and then the oldest finished jobs beyond
+// maxFinished. A job with several versions does not count as expired, since another version may
+// expire later. A job must also have expired by trustLogTime, the time of the mesh's newest signed
+// change (zero if unknown), since a bound from a clock that was ahead would refuse all new jobs.
+func (l *ledger) pruneFinished(now, trustLogTime time.Time) {
+	expiredBefore := min(now.Add(-time.Hour).UnixMilli(), cmp.Or(trustLogTime, now).UnixMilli())
 	var finished []*entry
 	for _, e := range l.entries {
 		switch {
 		case !e.isFinished() || slices.ContainsFunc(e.GetAccepted(), func(at int64) bool { return withinHour(at, now) }):
+			continue // it has work left, or still counts towards the hourly limit of new jobs
 		case e.endsWithExpiry() && e.GetExpires() < expiredBefore:
 			l.removeEntry(e)
 		default:
@@ -184,9 +198,11 @@ func (l *ledger) pruneFinished(now, signed time.Time) {
 	}
 
 	if len(finished) > maxFinished {
-		// A standing job for device sets looks finished between its orders, so it is removed last.
+		// A job without expiry for device sets (sensors or virtual machines) looks finished between
+		// its runs, so it is removed last.
 		rank := func(e *entry) int {
-			if e.GetMany() && e.GetExpires() == 0 && e.GetCancelled() < e.GetVersion() {
+			isForDeviceSets := e.GetMany()
+			if isForDeviceSets && e.GetExpires() == 0 && e.GetCancelled() < e.GetVersion() {
 				return 1
 			}
 			return 0
@@ -198,6 +214,7 @@ func (l *ledger) pruneFinished(now, signed time.Time) {
 	}
 }
 
+// removeEntry forgets a job, and raises the bounds so that it is not accepted again.
 func (l *ledger) removeEntry(e *entry) {
 	b := l.bounds
 	if e.endsWithExpiry() {

@@ -19,10 +19,17 @@ import (
 	"warren/internal/retry"
 )
 
+// An order is one run of a job on a sensor or a virtual machine, and an orderSet has the orders of
+// one version of a job. A separate process, the poller program, sends each order's command to its
+// device. An order goes from scheduled to running to a final state. Its field Sent means that the
+// command may have gone out, Stop is the outcome with which it is being ended, and Said is the
+// message that users see. A pass is one round of the dispatcher's loop.
+
 const (
-	// passGap is the minimum time between two passes over the order sets, and reportGap between two
-	// reports.
-	passGap, reportGap = 50 * time.Millisecond, 500 * time.Millisecond
+	// passGap is the minimum time between two passes over the order sets.
+	passGap = 50 * time.Millisecond
+	// reportGap is the minimum time between two reports to the controllers.
+	reportGap = 500 * time.Millisecond
 	// resultsPerEntry is how many results share an entry of the outbox. A result can have 1.3 kB,
 	// and controllers drop an entry of more than 1 MiB.
 	resultsPerEntry = 500
@@ -40,10 +47,10 @@ const (
 // them to the poller program, and saves and reports their states. Its lock is taken before
 // Runner.mu, and its disk writes do not delay the machine's own runs.
 type orderDispatcher struct {
-	runner *Runner
-	// wake wakes run, streamWanted makes keepStreaming open the stream, and toSend wakes its
-	// sender.
-	wake, streamWanted, toSend chan struct{}
+	runner       *Runner
+	wake         chan struct{} // wakes run
+	streamWanted chan struct{} // makes keepStreaming open the stream to the poller program
+	toSend       chan struct{} // wakes the stream's sender
 	// recheckAll makes the next pass evaluate every order.
 	recheckAll atomic.Bool
 
@@ -91,13 +98,14 @@ func (d *orderDispatcher) loadOrderSets() error {
 		return nil
 	}
 
+	// The ledger, this machine's record of jobs, lists the versions with work left as Books.
 	r := d.runner
 	versions := map[job.ID][]uint32{}
 	r.mu.Lock()
 	err := r.loadLedger()
 	if err == nil {
 		for _, e := range r.ledger.entries {
-			if e.GetMany() {
+			if hasOrderSets := e.GetMany(); hasOrderSets {
 				versions[e.jobID()] = slices.Clone(e.GetBooks())
 			}
 		}
@@ -138,7 +146,8 @@ func (d *orderDispatcher) run(ctx context.Context) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, set := range d.sets {
-		set.updateAudit(d.runner, &pass{now: d.runner.now()}, true)
+		const endSession = true
+		set.updateAudit(d.runner, &pass{now: d.runner.now()}, endSession)
 		_ = set.save() // after an error, some states are reported again
 	}
 }
@@ -160,7 +169,7 @@ func (d *orderDispatcher) advanceOrderSets(p *pass) (reports []report) {
 
 	for _, set := range d.sets {
 		wait := set.nextCheck.Sub(p.now)
-		isDue := wait <= 0 || wait > maxSleep
+		isDue := wait <= 0 || wait > maxSleep // a longer wait means that the clock was set back
 		mayBeUnblocked := freed && set.blocked
 		if recheckAll || mayBeUnblocked || isDue {
 			rules := d.currentRules(plan, set, p.now)
@@ -184,6 +193,7 @@ func (d *orderDispatcher) advanceOrderSets(p *pass) (reports []report) {
 
 	d.dispatchOrders(ready)
 
+	// Save each set, and then report its changes or, if it has been idle, close it.
 	wait := reportGap - p.now.Sub(d.lastReport).Abs()
 	for _, set := range d.sets {
 		if err := set.save(); err != nil {
@@ -217,14 +227,14 @@ func (d *orderDispatcher) notifyWaiters() {
 // orderRules are the conditions that a job's terms, the ledger and the policy put on the orders of
 // one set at one moment.
 type orderRules struct {
-	// stopAll, if set, ends every order, and stopUnsent the orders whose commands have not been
-	// sent.
-	stopAll, stopUnsent *jobv1.Result
-	checkDevice         func(device string) error
+	stopAll    *jobv1.Result // if set, ends every order
+	stopUnsent *jobv1.Result // if set, ends the orders whose commands have not been sent
+	// checkDevice returns an error if the job is not authorised on a device.
+	checkDevice func(device string) error
 	// opens is the time until which commands have to wait, or zero.
-	opens time.Time
-	// delay comes before an attempt's command, and is part of its timeout.
-	delay, timeout time.Duration
+	opens   time.Time
+	delay   time.Duration // before an attempt's command
+	timeout time.Duration // of an attempt, including the delay
 }
 
 func (d *orderDispatcher) currentRules(plan job.Plan, set *orderSet, now time.Time) orderRules {
@@ -270,6 +280,7 @@ func (rules orderRules) stopReason(o *order, now time.Time) *jobv1.Result {
 	}
 	switch {
 	case o.GetState() == scheduled:
+		return nil
 	case !rules.opens.IsZero() && !o.GetSent():
 		return &jobv1.Result{State: scheduled}
 	case !now.Before(rules.deadline(o)):
@@ -286,10 +297,11 @@ func (rules orderRules) deadline(o *order) time.Time {
 // poller program now.
 func (d *orderDispatcher) advanceOrder(o *order, rules orderRules, p *pass) (ready bool) {
 	if o.GetStop() == nil {
-		if why := rules.stopReason(o, p.now); why != nil {
-			d.stopOrder(o, why, p.now)
+		if outcome := rules.stopReason(o, p.now); outcome != nil {
+			d.stopOrder(o, outcome, p.now)
 		}
 	}
+	// The poller program gets orderStopTimeout to end an order that it has (o.id != 0).
 	if o.GetStop() != nil {
 		if wait := o.stopSentAt.Add(orderStopTimeout).Sub(p.now); o.id != 0 && wait > 0 {
 			p.wakeWithin(wait)
@@ -310,6 +322,7 @@ func (d *orderDispatcher) advanceOrder(o *order, rules orderRules, p *pass) (rea
 		p.wakeWithin(time.UnixMilli(expires + 1).Sub(p.now))
 	}
 
+	// If the command stays unsent for asleepAfter, report the reason once.
 	waited := p.now.Sub(time.UnixMilli(o.GetDue()))
 	other := d.busy[o.activity()]
 	isBlocked := other != nil && other != o
@@ -317,7 +330,7 @@ func (d *orderDispatcher) advanceOrder(o *order, rules orderRules, p *pass) (rea
 	case waited < 0:
 		p.wakeWithin(-waited)
 		return false
-	case o.GetSent() || o.GetAsleep():
+	case o.GetSent() || o.GetAsleep(): // nothing to report
 	case waited < asleepAfter:
 		p.wakeWithin(asleepAfter - waited)
 	default:
@@ -337,7 +350,7 @@ func (d *orderDispatcher) advanceOrder(o *order, rules orderRules, p *pass) (rea
 // when the job's window closed.
 func (o *order) startIfDue(rules orderRules, p *pass) {
 	terms := o.set.job.GetTerms()
-	waits := terms.GetSchedule().GetWindow() != "" || terms.GetSchedule().GetWhenOnline()
+	mayStartLate := terms.GetSchedule().GetWindow() != "" || terms.GetSchedule().GetWhenOnline()
 	switch t := terms.GetTrigger(); {
 	case !rules.opens.IsZero():
 		p.wakeWithin(rules.opens.Sub(p.now))
@@ -345,7 +358,7 @@ func (o *order) startIfDue(rules orderRules, p *pass) {
 			o.Due = rules.opens.UnixMilli()
 			o.markChanged()
 		}
-	case o.GetDue() != 0 && !waits && p.now.Sub(time.UnixMilli(o.GetDue())) > maxLateness:
+	case o.GetDue() != 0 && !mayStartLate && p.now.Sub(time.UnixMilli(o.GetDue())) > maxLateness:
 		o.finish(missedResult(), p.now)
 	case o.GetStarted() == 0 && !tryTrigger(t, &o.Triggered, p.now):
 		o.finish(newOutcome(denied, "look into the alert with warren device", "the remediation has reached its limit of %d in %s on this device", t.GetLimit(), triggerPeriod(t)), p.now)
@@ -362,12 +375,12 @@ func (o *order) startIfDue(rules orderRules, p *pass) {
 }
 
 // stopOrder ends an order or, if the poller program has it, asks the program to end it.
-func (d *orderDispatcher) stopOrder(o *order, why *jobv1.Result, now time.Time) {
+func (d *orderDispatcher) stopOrder(o *order, outcome *jobv1.Result, now time.Time) {
 	if o.id == 0 {
-		d.endAttempt(o, why, "", now)
+		d.endAttempt(o, outcome, "", now)
 		return
 	}
-	o.Stop = why
+	o.Stop = outcome
 	o.stopSentAt = now
 	o.set.unsaved[o] = true
 	o.set.nextCheck = time.Time{}
@@ -381,7 +394,7 @@ func (d *orderDispatcher) endAttempt(o *order, end *jobv1.Result, message string
 	d.releaseOrder(o)
 
 	switch {
-	case message != "" && message != context.Canceled.Error():
+	case message != "" && message != context.Canceled.Error(): // the program's message explains the end
 	case o.GetSent():
 		message = "the command has gone out, and its outcome is not known"
 	case o.GetState() == running:
@@ -421,6 +434,7 @@ type report struct {
 	orders  []*order
 }
 
+// takeReports returns the set's unreported results, and clears that list.
 func (d *orderDispatcher) takeReports(set *orderSet) (reports []report) {
 	self := d.runner.cfg.Key.ID()
 	for orders := range slices.Chunk(slices.Collect(maps.Keys(set.unreported)), resultsPerEntry) {
@@ -450,6 +464,7 @@ func (d *orderDispatcher) sendReports(reports []report) {
 			d.runner.cfg.Log.Warn("results were not queued", "job", r.results.GetResults()[0].GetJob(), "error", err)
 		}
 
+		// An order that has changed or been replaced meanwhile does not count as reported.
 		d.mu.Lock()
 		for _, o := range r.orders {
 			if set := o.set; !set.unreported[o] && set.orders[o.GetDevice()] == o {

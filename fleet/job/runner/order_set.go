@@ -14,35 +14,36 @@ import (
 	"warren/mesh/identity"
 )
 
+// An order is one run of a job on a sensor or a virtual machine, which a separate process, the
+// poller program, carries out. A job can have thousands, so they are stored outside the ledger
+// (this machine's record of jobs), in one file for each version of the job. The ledger has a single
+// entry for them, with the flag Many; its field Books lists the versions that have work left.
+
 // orderFileSuffix ends the file name of an orderSet. The stored formats call an order set a "book".
 const orderFileSuffix = ".book"
 
-// orderSet holds the orders (runs on sensors or virtual machines) of one version of a job. Its file
-// exists for as long as the ledger has that version, and it is in memory while it has work to do.
-// orderDispatcher.mu guards it.
+// orderSet holds the orders of one version of a job. Its file exists for as long as the ledger has
+// that version, and it is in memory while it has work to do. orderDispatcher.mu guards it.
 type orderSet struct {
 	recordFile
 	job        job.Accepted
-	assignment *jobv1.Assignment
-	from       identity.NodeID
-	// orders has the latest order of each device. open has the unfinished orders; unsaved and
-	// unreported have the orders whose changes are not yet in the file and in the outbox.
-	orders                    map[string]*order
-	open, unsaved, unreported map[*order]bool
+	assignment *jobv1.Assignment // the signed form of job
+	from       identity.NodeID   // the node that submitted the job
+	orders     map[string]*order // the latest order of each device
+	open       map[*order]bool   // not finished
+	unsaved    map[*order]bool   // changed since the file was written
+	unreported map[*order]bool   // changed since the last report to the controllers
 	// lost is true if records are missing from the file, so that no command may be sent.
-	lost bool
-	// running counts the running orders. lastActive is when an order last ran, or the set was last
-	// requested.
-	running    int
-	lastActive time.Time
-	// nextCheck is when the orders are next evaluated; zero means at once. blocked is true if an
-	// order waits for an order of another job.
-	nextCheck time.Time
-	blocked   bool
-	session   auditSession
+	lost       bool
+	running    int       // the number of running orders
+	lastActive time.Time // when an order last ran, or the set was last requested
+	nextCheck  time.Time // when the orders are next evaluated; zero means at once
+	blocked    bool      // an order waits for an order of another job
+	session    auditSession
 }
 
-// order is a run on one device of a device set.
+// order is a run on one device. Its stored field Said holds the output if the order is done, and
+// otherwise the reason for its state.
 type order struct {
 	*jobv1.BookOrder
 	set *orderSet
@@ -54,7 +55,7 @@ type order struct {
 
 func (o *order) isOver() bool { return job.Over(o.GetState()) }
 
-// entryID returns the ID of the ledger entry that tracks a job's order sets.
+// entryID derives the ID of the ledger entry that tracks a job's order sets.
 func entryID(id job.ID) job.ID { return id.On(&jobv1.Polled{}) }
 
 func orderFileName(id job.ID, version uint32) string {
@@ -91,7 +92,7 @@ func (set *orderSet) load() error {
 		}
 		if o.GetState() == running {
 			set.running++
-			set.session.unlisted = append(set.session.unlisted, o)
+			set.session.unlisted = append(set.session.unlisted, o) // for the new audit session
 		}
 		if !o.GetReported() {
 			set.unreported[o] = true
@@ -115,8 +116,9 @@ func (set *orderSet) save() error {
 		return nil
 	}
 
+	// Append the changed orders or, if the file has to be rewritten, store everything.
 	record := &jobv1.BookRecord{}
-	write := func(data []byte) error { return set.appendData(data, true) }
+	write := func(data []byte) error { return set.appendData(data, withSync) }
 	changed := maps.Keys(set.unsaved)
 	if set.needsRewrite() {
 		record.Assignment = set.assignment
@@ -163,8 +165,7 @@ func (o *order) finish(end *jobv1.Result, now time.Time) {
 	o.markChanged()
 }
 
-// toResult returns the order's state, with its output if it is done. The field Said holds either
-// that output or the reason.
+// toResult returns the order's state, with its output if it is done.
 func (o *order) toResult(poller identity.NodeID) *jobv1.Result {
 	j := o.set.job
 	res := &jobv1.Result{
@@ -189,20 +190,20 @@ func (o *order) toResult(poller identity.NodeID) *jobv1.Result {
 	return res
 }
 
-// openOrderSet returns the order set of an offer's version, or nil if the ledger has not accepted
-// that version. d.mu must be held.
-func (d *orderDispatcher) openOrderSet(o offer, now time.Time) *orderSet {
+// openOrderSet returns the order set of an offer (a submitted version of a job), or nil if the
+// ledger has not accepted that version. d.mu must be held.
+func (d *orderDispatcher) openOrderSet(offered offer, now time.Time) *orderSet {
 	r := d.runner
 	r.mu.Lock()
-	e := r.ledger.entries[entryID(o.ID)]
-	known := e != nil && e.GetVersion() == o.GetVersion() && slices.Equal(e.GetHash(), o.hash)
+	e := r.ledger.entries[entryID(offered.ID)]
+	known := e != nil && e.GetVersion() == offered.GetVersion() && slices.Equal(e.GetHash(), offered.hash)
 	r.mu.Unlock()
 
-	set := d.sets[orderFileName(o.ID, o.GetVersion())]
+	set := d.sets[orderFileName(offered.ID, offered.GetVersion())]
 	if set == nil && known {
-		set = d.readOrderSet(o.ID, o.GetVersion())
+		set = d.readOrderSet(offered.ID, offered.GetVersion())
 	}
-	if set == nil || !slices.Equal(set.assignment.GetManifest().GetPayload(), o.req.GetAssignment().GetManifest().GetPayload()) {
+	if set == nil || !slices.Equal(set.assignment.GetManifest().GetPayload(), offered.req.GetAssignment().GetManifest().GetPayload()) {
 		return nil
 	}
 
@@ -227,50 +228,50 @@ func (d *orderDispatcher) readOrderSet(id job.ID, version uint32) *orderSet {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e := r.ledger.entries[entryID(id)]; e != nil {
-		e.InDoubt = e.GetInDoubt() || e.GetVersion() == version
+		e.InDoubt = e.GetInDoubt() || e.GetVersion() == version // no further run of this version is accepted
 		if err != nil {
 			e.Books = slices.DeleteFunc(e.Books, func(v uint32) bool { return v == version })
 		}
-		_ = r.ledger.writeEntry(e, true) // after an error, the next pass writes it
+		_ = r.ledger.writeEntry(e, withSync) // after an error, the next pass writes it
 	}
 	return d.sets[orderFileName(id, version)]
 }
 
 // admitOrderSet admits an offer for device sets to the ledger, and returns its order set or a
 // refusal. set is the existing order set, or nil. d.mu must be held.
-func (d *orderDispatcher) admitOrderSet(set *orderSet, o offer, now time.Time) (*orderSet, *jobv1.Result) {
+func (d *orderDispatcher) admitOrderSet(set *orderSet, offered offer, now time.Time) (*orderSet, *jobv1.Result) {
 	r := d.runner
-	id := entryID(o.ID)
+	id := entryID(offered.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	r.ledger.pruneFinished(now, r.cfg.Plan().Signed)
-	e := cmp.Or(r.ledger.entries[id], &entry{LedgerJob: &jobv1.LedgerJob{Id: id[:], Of: o.ID[:], Many: true}})
-	if refusal := r.ledgerRefusal(e, o, now); refusal != nil {
+	e := cmp.Or(r.ledger.entries[id], &entry{LedgerJob: &jobv1.LedgerJob{Id: id[:], Of: offered.ID[:], Many: true}})
+	if refusal := r.ledgerRefusal(e, offered, now); refusal != nil {
 		return nil, refusal
 	}
 
 	if set == nil {
-		set = newOrderSet(r.cfg.Dir, o.ID, o.GetVersion())
-		set.from = o.from
+		set = newOrderSet(r.cfg.Dir, offered.ID, offered.GetVersion())
+		set.from = offered.from
 		set.lastActive = now
 	}
-	if len(o.Signers) > len(set.job.Signers) { // the set is new, or the job has been approved since
-		set.job = o.Accepted
-		set.assignment = o.req.GetAssignment()
-		set.stale = true
+	if len(offered.Signers) > len(set.job.Signers) { // the set is new, or the job has been approved since
+		set.job = offered.Accepted
+		set.assignment = offered.req.GetAssignment()
+		set.stale = true // makes save rewrite the file
 	}
 	if err := set.save(); err != nil {
 		return nil, r.unrecordedResult(err)
 	}
 
-	d.sets[orderFileName(o.ID, o.GetVersion())] = set
-	if !slices.Contains(e.GetBooks(), o.GetVersion()) {
-		e.acceptVersion(o, now)
+	d.sets[orderFileName(offered.ID, offered.GetVersion())] = set
+	if !slices.Contains(e.GetBooks(), offered.GetVersion()) {
+		e.acceptVersion(offered, now)
 		e.setAssignment(nil) // the order set stores the assignment
-		e.Books = append(e.Books, o.GetVersion())
+		e.Books = append(e.Books, offered.GetVersion())
 		r.ledger.entries[id] = e
-		_ = r.ledger.writeEntry(e, false) // flush reports the error
+		_ = r.ledger.writeEntry(e, withoutSync) // flush reports the error
 	}
 	if err := r.ledger.flush(); err != nil {
 		return nil, r.unrecordedResult(err)
@@ -288,7 +289,7 @@ func (d *orderDispatcher) closeOrderSet(set *orderSet) {
 	defer r.mu.Unlock()
 	if e := r.ledger.entries[entryID(set.job.ID)]; e != nil && slices.Contains(e.GetBooks(), set.job.GetVersion()) {
 		e.Books = slices.DeleteFunc(e.Books, func(v uint32) bool { return v == set.job.GetVersion() })
-		_ = r.ledger.writeEntry(e, false) // after an error, the set is closed again later
+		_ = r.ledger.writeEntry(e, withoutSync) // after an error, the set is closed again later
 	}
 
 	kept := map[string]bool{}

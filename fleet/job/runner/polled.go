@@ -10,13 +10,14 @@ import (
 	"warren/fleet/job"
 )
 
-// actOnDevice performs an attempt on a device without an agent, which starts no process on this
-// machine. It returns the outcome, or nil if the node stops first.
+// actOnDevice performs one attempt of a job on a device without an agent, such as rebooting a
+// server. This machine, the device's poller, sends the command and starts no process. It returns
+// the outcome, or nil if the node stops first.
 func (a *attempt) actOnDevice(ctx context.Context) *jobv1.Result {
 	device := a.job.Polled
 	options := a.job.Work.GetAction().GetOptions()
 	switch {
-	case a.run.GetSent() || a.run.GetBoot() != a.boot:
+	case a.run.GetSent() || a.run.GetBoot() != a.boot: // the attempt began before a restart
 		return newOutcome(failed, "warren device "+device.GetName()+", and then again if it is still needed",
 			"interrupted: the poller %s was restarted, so the command may or may not have reached the device", a.cfg.Name())
 	case a.run.GetStop() != nil:
@@ -31,8 +32,8 @@ func (a *attempt) actOnDevice(ctx context.Context) *jobv1.Result {
 	defer stop()
 	delay, _ := strconv.Atoi(options["delay"]) // validated by the action's Check
 	select {
-	case why := <-a.stop:
-		return why
+	case outcome := <-a.stop:
+		return outcome
 	case <-limited.Done():
 	case <-time.After(time.Duration(delay) * time.Second):
 	}
@@ -43,7 +44,8 @@ func (a *attempt) actOnDevice(ctx context.Context) *jobv1.Result {
 		return newOutcome(failed, "a longer --timeout", job.TimedOut)
 	}
 
-	if err := a.updateLedger(true, func(run *jobv1.LedgerRun) { run.Sent = true }); err != nil {
+	// Record on disk that the command may have been sent, so that a restart does not repeat it.
+	if err := a.updateLedger(withSync, func(run *jobv1.LedgerRun) { run.Sent = true }); err != nil {
 		return a.unrecordedResult(err)
 	}
 
@@ -58,7 +60,7 @@ func (a *attempt) actOnDevice(ctx context.Context) *jobv1.Result {
 		if refusal, ok := errors.AsType[*Refusal](err); ok {
 			return refusalResult(refusal)
 		}
-		a.endedNormally = true
+		a.endedNormally = true // allows a retry
 		end.Exit = new(int32(1))
 		return end
 	case options["message"] != "":
@@ -83,7 +85,8 @@ func (l *ledger) entriesOfJob(id job.ID) (out []*entry) {
 	return out
 }
 
-// jobID returns the ID of the entry's job. An entry for devices has it in the field Of.
+// jobID returns the ID of the entry's job. An entry for devices has a derived Id, and the job's ID
+// in the field Of, which is otherwise empty.
 func (e *entry) jobID() (id job.ID) {
 	copy(id[:], e.GetId())
 	copy(id[:], e.GetOf())

@@ -46,7 +46,7 @@ func adoptProcess(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err 
 	p.pipes[stderr] = open(8, readFlags)
 	if err == nil {
 		p.exitPipe = open(9, readFlags)
-		if errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) { // the wrapper closes it when the program ends
 			err = nil
 		}
 	}
@@ -110,7 +110,7 @@ func allProcesses() (pids []int) {
 func readStat(pid int) (s stat, ok bool) {
 	data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-	if len(fields) < 20 || (fields[0] == "Z" && fields[17] == "1") {
+	if len(fields) < 20 || (fields[0] == "Z" && fields[17] == "1") { // a zombie without other threads
 		return s, false
 	}
 

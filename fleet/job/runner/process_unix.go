@@ -51,14 +51,17 @@ exec sleep 86400
 // process is the running wrapper of one attempt.
 type process struct {
 	record *jobv1.LedgerProcess
-	leader *os.Process
-	// gate is nil if the wrapper was adopted after a restart of the node. exitPipe (descriptor 9)
-	// is nil if its program had ended by then.
-	gate, exitPipe *os.File
-	pipes          [2]*os.File
+	leader *os.Process // the wrapper, which leads the run's session
+	// gate is the write end of descriptor 0. It is nil if the wrapper was adopted, that is, taken
+	// over after a restart of the node.
+	gate *os.File
+	// exitPipe is the read end of descriptor 9. It is nil if the program had ended before that.
+	exitPipe *os.File
+	pipes    [2]*os.File
 }
 
-// startProcess starts the wrapper, which waits for allowStart before it runs argv.
+// startProcess starts the wrapper, which waits for allowStart before it runs argv. program and
+// journal become descriptors 3 and 4. With outlives, the run survives a restart of the node.
 func startProcess(user User, argv, environment []string, program, journal, spool *os.File, outlives bool) (_ *process, err error) {
 	p := &process{}
 	var childEnds [4]*os.File // gate, stdout, stderr, exitPipe
@@ -85,6 +88,7 @@ func startProcess(user User, argv, environment []string, program, journal, spool
 		}
 	}
 
+	// Record the files of descriptors 6 to 9, so that a restarted node can verify them.
 	p.record = &jobv1.LedgerProcess{}
 	for _, f := range []*os.File{spool, p.pipes[stdout], p.pipes[stderr], p.exitPipe} {
 		file, err := identifyFile(f)
@@ -187,7 +191,7 @@ func (p *process) release(over bool) {
 		_ = p.leader.Kill()
 	}
 	switch {
-	case p.gate == nil:
+	case p.gate == nil: // adopted, and so not a child of this process
 		_ = p.leader.Release()
 	case over:
 		_, _ = p.leader.Wait()

@@ -28,15 +28,18 @@ const (
 	drainTime = time.Second
 )
 
+// attemptIsOver is the argument of process.release for a program that is no longer needed.
+const attemptIsOver = true
+
 // launchOptions has what is needed to start a job's program, besides the job itself.
 type launchOptions struct {
-	secrets map[string]string
-	// thing is the subject of a remediation's alert, and journal the path of an action's journal.
-	thing, journal string
-	output         *spool
-	timeout        time.Duration
-	// outlives keeps the exit code across a restart of the node. confined asks for a control group.
-	outlives, confined bool
+	secrets      map[string]string
+	alertSubject string // the subject of the alert that started the job, such as a service
+	journal      string // the file in which a built-in action saves its changes and checkpoints
+	output       *spool // stores stdout, stderr and the exit code
+	timeout      time.Duration
+	outlives     bool // keep the exit code across a restart of the node
+	confined     bool // run in a control group
 }
 
 // prepareProcess sets up the process of a job's program, which then waits for allowStart.
@@ -46,10 +49,11 @@ func (r *Runner) prepareProcess(j job.Accepted, opts launchOptions) (*process, e
 		return nil, err
 	}
 
+	// A random mark in the environment identifies the run's processes, even if they detach.
 	mark := strings.ToLower(rand.Text())
 	jobVariables := map[string]string{"WARREN_JOB": j.ID.String(), "WARREN_DEVICE": r.cfg.Name(), job.MarkVariable: mark}
 	if j.GetTerms().GetTrigger() != nil {
-		jobVariables[thingVariable] = opts.thing
+		jobVariables[thingVariable] = opts.alertSubject
 	}
 
 	p, err := r.startWork(user, j.Work, mergeEnvironment(user.Environment, j.Work.GetParameters(), opts.secrets, jobVariables), mark, opts)
@@ -101,19 +105,19 @@ type watchResult struct {
 
 // watchProcess copies a program's output, with secrets masked, until the program has ended. It ends
 // the program on a timeout, on a request on stop, or if it starts too many processes.
-func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, opts launchOptions, stop <-chan *jobv1.Result) (w watchResult) {
+func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, opts launchOptions, stop <-chan *jobv1.Result) (watched watchResult) {
 	output := opts.output
 	var readers sync.WaitGroup
 	var masks [2]*mask
 	var open [2]bool
 	over := make(chan struct{})
-	for s := range masks {
-		masks[s] = newMask(opts.secrets, output.pendingBytes(s))
+	for stream := range masks {
+		masks[stream] = newMask(opts.secrets, output.pendingBytes(stream))
 		readers.Go(func() {
-			open[s] = p.readStream(s, func(b []byte) {
-				b = masks[s].filter(b)
-				output.write(s, b, masks[s].pending)
-				output.waitForFollowers(s, over)
+			open[stream] = p.readStream(stream, func(b []byte) {
+				b = masks[stream].filter(b)
+				output.write(stream, b, masks[stream].pending)
+				output.waitForFollowers(stream, over)
 			})
 		})
 	}
@@ -124,36 +128,39 @@ func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, o
 		close(ended)
 	})
 
-	w = r.awaitExitOrStop(ctx, p, ended, stop)
+	// Wait for the exit, or end the program. If the node stops first, leave the program running.
+	watched = r.awaitExitOrStop(ctx, p, ended, stop)
 	close(over)
-	if w.stopped != nil {
+	if watched.stopped != nil {
 		isAction := j.Work.GetAction() != nil
-		w.detached = !p.terminateTree(ctx, r.graceCheck(isAction, opts.journal), isAction)
+		watched.detached = !p.terminateTree(ctx, r.graceCheck(isAction, opts.journal), isAction)
 	}
-	if w.detached {
+	if watched.detached {
 		p.stopReading(0)
 		readers.Wait()
-		return w
+		return watched
 	}
 
+	// A stream that is still open after drainTime belongs to processes that were left behind.
 	p.stopReading(drainTime)
 	readers.Wait()
 	hasOpenStream := open[stdout] || open[stderr]
-	if hasOpenStream && w.stopped == nil && p.countProcesses() > r.maxProcesses {
+	if hasOpenStream && watched.stopped == nil && p.countProcesses() > r.maxProcesses {
 		p.killTree()
-		w.stopped = r.tooManyProcessesResult()
+		watched.stopped = r.tooManyProcessesResult()
 	}
 
-	for s, m := range masks {
-		if open[s] {
-			output.write(s, m.filter(p.readBuffered(s)), nil)
-			if user, err := r.cfg.User(j.GetUser()); err == nil && w.stopped == nil {
-				p.discardStream(s, user)
+	// Store the rest of the output. Anything that those processes write later is discarded.
+	for stream, m := range masks {
+		if open[stream] {
+			output.write(stream, m.filter(p.readBuffered(stream)), nil)
+			if user, err := r.cfg.User(j.GetUser()); err == nil && watched.stopped == nil {
+				p.discardStream(stream, user)
 			}
 		}
-		output.write(s, m.flush(), nil)
+		output.write(stream, m.flush(), nil)
 	}
-	return w
+	return watched
 }
 
 // graceCheck returns a function that reports whether a program is still within its grace period,
@@ -184,8 +191,8 @@ func (r *Runner) awaitExitOrStop(ctx context.Context, p *process, ended <-chan s
 			return watchResult{}
 		case <-ctx.Done():
 			return watchResult{detached: true}
-		case why := <-stop:
-			return watchResult{stopped: why}
+		case outcome := <-stop:
+			return watchResult{stopped: outcome}
 		case <-deadline:
 			if left := r.timeLeft(p.record); left > 0 { // on Windows, timers run on while the machine sleeps
 				deadline = time.After(left)

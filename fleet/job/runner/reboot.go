@@ -9,6 +9,10 @@ import (
 	"warren/internal/retry"
 )
 
+// This file lets the node tell a reboot that a job has caused from an unexpected one. A built-in
+// action saves its state (a checkpoint) in its journal file before it reboots, so that reboot can
+// be announced in advance. For a script, the only evidence is that it was running at the time.
+
 // journalPoll is how often an action's journal is checked for an imminent reboot. It is well below
 // the time that an action waits between its checkpoint and its reboot.
 const journalPoll = 200 * time.Millisecond

@@ -61,8 +61,9 @@ func isTornWrite(b []byte) bool {
 
 // recordFile is a file to which changes are appended, and which is rewritten now and then.
 type recordFile struct {
-	path            string
-	size, compacted int64 // now, and after the last rewrite
+	path      string
+	size      int64 // up to the end of the last intact record
+	compacted int64 // the size after the last rewrite
 	// stale is true if a change is missing from the file, so that it has to be rewritten.
 	stale    bool
 	unsynced bool
@@ -123,6 +124,7 @@ func (rf *recordFile) appendData(data []byte, sync bool) error {
 		return err
 	}
 
+	// Renew the reserve of disk space whenever an eighth of it has been used.
 	const step = reservedBytes / 8
 	if grown := rf.size + int64(len(data)); grown/step != rf.size/step {
 		preallocateSpace(f, grown, reservedBytes)

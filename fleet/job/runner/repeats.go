@@ -8,13 +8,17 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// Runs of a recurring job that end alike are not audited one by one, but counted in one audit entry
-// a day. countWithin is how soon a run has to follow the previous run to be counted, since counting
-// would save nothing for a job that runs once a day.
+// A job that recurs every few minutes would flood the audit log. So runs that end like the run
+// before are only counted, in the field Repeats of the job's entry, and logged as one note a day.
+// Each run has an audit note with three flags: Opened (its start has been handled), Routine (it
+// repeats an earlier run) and Deferred (it is logged only if it ends differently).
+
+// countWithin is how soon a run has to follow the previous run to be counted, since counting would
+// save nothing for a job that runs once a day.
 const countWithin = 20 * time.Hour
 
-// auditOrCount is like auditRun, but only counts a run of a recurring job if it ends like the
-// previous run.
+// auditOrCount writes the start or the end of a run to the audit log, or counts the run as a
+// repeat. auditRun is called in both cases; it keeps a deferred note out of the log.
 func (r *Runner) auditOrCount(e *entry, run *jobv1.LedgerRun) {
 	res := run.GetResult()
 	note := run.GetNote()
@@ -30,6 +34,7 @@ func (r *Runner) auditOrCount(e *entry, run *jobv1.LedgerRun) {
 		return
 	}
 
+	// At its start, defer a run that closely follows a run of the same version.
 	last := e.GetRepeats().GetLast()
 	if !note.GetOpened() && last.GetVersion() == res.GetVersion() {
 		note.Routine = true
@@ -40,6 +45,7 @@ func (r *Runner) auditOrCount(e *entry, run *jobv1.LedgerRun) {
 		return
 	}
 
+	// At its end, first log the count so far if the outcome differs or a new day has begun.
 	unchanged := note.GetDeferred() && sameOutcome(res, last) && len(res.GetChanges()) == 0
 	if !unchanged || !sameDay(res.GetEnded(), last.GetEnded()) {
 		r.auditRepeats(e)

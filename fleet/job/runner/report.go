@@ -16,6 +16,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file reports the runs of jobs in two places: as notes in the audit log, and as results in
+// the outbox, this machine's queue for the controllers. A direct job is one that its author's node
+// hands out without the controllers; only its results carry the job's manifest.
+
 // directReportDelay is how long the state of a direct job waits before it is reported to the
 // controllers. The author already has it, and the delay keeps the report's syncs and connections
 // from slowing a short command down.
@@ -26,9 +30,9 @@ type NoteKind int
 
 // The kinds of notes.
 const (
-	Opened NoteKind = iota + 1
-	Ended
-	Refused
+	Opened  NoteKind = iota + 1 // the run has started
+	Ended                       // the run is over
+	Refused                     // the run was denied before it started
 	// Noted adds to a session that is open.
 	Noted
 )
@@ -40,10 +44,11 @@ type Note struct {
 	Session [16]byte
 	// Author is a technician's key. It is empty if the manifest could not be read.
 	Author []byte
-	From   identity.NodeID
-	// Reason is the author's reason for the job. What describes the work, or how it ended.
-	User, Reason, What string
-	Time               time.Time
+	From   identity.NodeID // the node that submitted the run
+	User   string          // the OS user
+	Reason string          // the author's reason for the job
+	What   string          // the work, or how it ended
+	Time   time.Time
 	// Routine marks a run that a schedule has repeated, or that an alert has started.
 	Routine bool
 	// Unlogged notes only say that the machine is at work, and are not for the audit log.
@@ -61,6 +66,7 @@ func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Not
 	n := run.GetNote()
 	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at, Routine: n.GetRoutine(), Unlogged: n.GetDeferred()}
 
+	// Derive a session ID that differs for each version, run and device without an agent.
 	id, _ := hex.DecodeString(res.GetJob())
 	copy(out.Session[:], id)
 	if keyOf(run) != (runKey{version: 1}) {
@@ -68,8 +74,8 @@ func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Not
 		copy(out.Session[4:], hash[:]) // keeps the short job ID that users know
 	}
 	if res.GetPolled() != nil {
-		on := job.ID(out.Session).On(res.GetPolled())
-		copy(out.Session[4:], on[:])
+		idOnDevice := job.ID(out.Session).On(res.GetPolled())
+		copy(out.Session[4:], idOnDevice[:])
 	}
 
 	copy(out.From[:], n.GetFrom())
@@ -95,19 +101,21 @@ func (r *Runner) auditRun(run *jobv1.LedgerRun) {
 		return
 	}
 
-	how := job.Word(res.GetState())
+	outcome := job.Word(res.GetState())
 	if res.GetReason() != "" {
-		how += ": " + res.GetReason()
+		outcome += ": " + res.GetReason()
 	}
 	switch {
 	case n.GetOpened():
-		r.writeAuditNote(Ended, run, time.UnixMilli(res.GetEnded()), how)
+		r.writeAuditNote(Ended, run, time.UnixMilli(res.GetEnded()), outcome)
 	case res.GetState() == denied:
 		r.writeAuditNote(Refused, run, time.UnixMilli(res.GetEnded()), res.GetReason()+"; "+n.GetWhat())
 	}
 	run.Note = nil
 }
 
+// keepReporting reports changed states until ctx ends: at once, or after directReportDelay if only
+// direct jobs have changed.
 func (r *Runner) keepReporting(ctx context.Context) {
 	var due <-chan time.Time
 	for trySignal(r.toReport); ; {
@@ -154,6 +162,7 @@ func (r *Runner) reportResults() {
 	}
 	var items []item
 
+	// Audit and copy the unreported runs under the lock.
 	r.mu.Lock()
 	anyOver := false
 	for _, e := range r.ledger.entries {
@@ -170,6 +179,7 @@ func (r *Runner) reportResults() {
 	}
 	r.mu.Unlock()
 
+	// Queue each copy without the lock. A run that has changed meanwhile stays unreported.
 	for _, it := range items {
 		res := proto.CloneOf(it.run.GetResult())
 		if isOver(it.run) {
@@ -185,7 +195,7 @@ func (r *Runner) reportResults() {
 		if run != nil && isUnchanged {
 			run.Reported = true
 			it.entry.releaseUnneeded(r.now(), r.hasEnded(it.entry, r.now()))
-			_ = r.ledger.writeEntry(it.entry, false) // after an error, the state is reported again
+			_ = r.ledger.writeEntry(it.entry, withoutSync) // after an error, the state is reported again
 			trySignal(r.wake)
 		}
 		r.mu.Unlock()

@@ -49,9 +49,11 @@ type Config struct {
 	// Act performs an action on a device without an agent, and returns a description of what it
 	// did. It is required if Plan has AuthoriseOn. A *Refusal means that nothing was sent.
 	Act func(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error)
-	// Carry calls use with a stream to the poller program, which executes runs on device sets. The
-	// stream breaks when ctx ends. It is required whenever Act is.
-	Carry  func(ctx context.Context, use func(job.Program) error) error
+	// Carry calls use with a stream to the poller program, the process that executes runs on
+	// sensors and virtual machines. The stream breaks when ctx ends. It is required whenever Act
+	// is.
+	Carry func(ctx context.Context, use func(job.Program) error) error
+	// Outbox queues results for the controllers.
 	Outbox fleet.Outbox
 	// Reachable reports whether another member can connect to this machine now. It asks the members
 	// in ask, among others. It is required for jobs with an undo script.
@@ -98,27 +100,29 @@ type Refusal struct{ Reason, Hint string }
 
 func (r *Refusal) Error() string { return r.Reason }
 
-// Runner executes jobs on this machine, and implements RunnerService.
+// Runner executes signed jobs on this machine, and implements RunnerService. A run is one execution
+// of a job. Each run is recorded on disk, in the ledger, so that it starts at most once.
 type Runner struct {
 	cfg Config
 	// Tests replace these fields.
 	now          func() time.Time
 	awakeTime    func() time.Duration
-	boot         string
+	boot         string // the ID of the current boot
 	maxProcesses int
 	grace        time.Duration
 	probation    func(*jobv1.Work) (limit, steady time.Duration)
 
-	// wake wakes Run's loop, and toReport wakes keepReporting.
-	wake, toReport chan struct{}
-	recheck        atomic.Bool
-	samples        atomic.Pointer[[]fleet.Sample]
-	complaints     atomic.Pointer[map[string]string]
+	wake       chan struct{}                     // wakes Run's loop
+	toReport   chan struct{}                     // wakes keepReporting
+	recheck    atomic.Bool                       // rights may have changed
+	samples    atomic.Pointer[[]fleet.Sample]    // of monitoring checks
+	complaints atomic.Pointer[map[string]string] // the messages of failing checks
 
 	// programs counts the runs in progress, and scriptEnded is when a script or command last ended.
 	programs    atomic.Int32
 	scriptEnded atomic.Pointer[time.Time]
 
+	// orders handles the runs on sensors and virtual machines.
 	orders *orderDispatcher
 
 	// scriptFilesMu is held while script files are created or removed.
@@ -210,7 +214,8 @@ func (r *Runner) loadLedger() error {
 	r.ledger = l
 	for _, e := range l.entries {
 		for _, run := range e.GetRuns() {
-			killFinishedWrapper(run.GetSpent())
+			finishedProcess := run.GetSpent() // the node may have died before it killed this
+			killFinishedWrapper(finishedProcess)
 			if run.GetNote().GetOpened() { // the audit session ended with the previous node process
 				r.writeAuditNote(Opened, run, r.now(), "taken up after a restart of the node: "+run.GetNote().GetWhat())
 			}
@@ -224,7 +229,7 @@ func (r *Runner) loadLedger() error {
 // commitEntry appends a changed entry to the ledger without a sync, and wakes all waiters. If the
 // write fails, it is repeated later. r.mu must be held.
 func (r *Runner) commitEntry(e *entry) {
-	_ = r.ledger.writeEntry(e, false)
+	_ = r.ledger.writeEntry(e, withoutSync)
 	r.notifyWaiters()
 }
 

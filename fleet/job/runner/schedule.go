@@ -11,6 +11,12 @@ import (
 	"warren/fleet/job"
 )
 
+// This file is the scheduler, which starts the runs in the ledger (this machine's record of jobs)
+// when they are due. A run has one attempt, and more if it is retried; its field Boot is set only
+// during an attempt. This machine creates the runs of a self-timed job itself: they are numbered by
+// their scheduled minute, and the entry's Next is the lowest unused number. A remediation is a job
+// that an alert triggers.
+
 const (
 	// maxLateness is how long after its due time a run still counts as on time.
 	maxLateness = 5 * time.Minute
@@ -22,7 +28,7 @@ const (
 type pass struct {
 	now     time.Time
 	wait    time.Duration
-	pending bool
+	pending bool // another round is needed
 }
 
 // wakeWithin asks for another pass after at most the given time.
@@ -48,6 +54,7 @@ func (r *Runner) advanceJobs(ctx context.Context, workers *sync.WaitGroup) (wait
 		}
 		r.advanceRepeats(e, p)
 
+		// A dormant job may have expired, but the clock is in doubt. It is kept and starts nothing.
 		dormant := r.isDormant(e, p.now)
 		if e.releaseUnneeded(p.now, r.hasEnded(e, p.now)) || dormant {
 			p.wakeWithin(maxSleep)
@@ -57,12 +64,13 @@ func (r *Runner) advanceJobs(ctx context.Context, workers *sync.WaitGroup) (wait
 			r.advanceCheck(ctx, workers, e, p)
 		case e.header.SelfTimed() && !dormant:
 			r.advanceRecurring(e, p)
-		case e.check.latest != nil || e.GetChecked() != nil: // it has expired
+		case e.check.latest != nil || e.GetChecked() != nil: // a monitoring check that has expired
 			e.Checked = nil
 			e.check.reset()
 			r.publishChecks()
 		}
 
+		// Begin the attempts that are due, and give each attempt a supervising goroutine.
 		for _, run := range e.GetRuns() {
 			postponed := dormant && run.GetResult().GetState() == scheduled
 			if !isOver(run) && run.GetBoot() == "" && !postponed {
@@ -94,7 +102,7 @@ func (r *Runner) stopRevokedRuns(e *entry, now time.Time) {
 		}
 
 		var err error
-		if p := run.GetResult().GetPolled(); p != nil {
+		if p := run.GetResult().GetPolled(); p != nil { // the run is on a device without an agent
 			err = r.cfg.Plan().AuthoriseOn(run.GetNote().GetAuthor(), p.GetDevice())
 		} else {
 			err = r.cfg.Plan().Authorise(run.GetNote().GetAuthor(), run.GetNote().GetUser())
@@ -114,7 +122,7 @@ func (r *Runner) stopRevokedRuns(e *entry, now time.Time) {
 func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 	res := run.GetResult()
 	late := p.now.Sub(time.UnixMilli(res.GetDue()))
-	if res.GetState() == running {
+	if res.GetState() == running { // it waits for a retry
 		if late < 0 {
 			p.wakeWithin(-late)
 		} else {
@@ -133,7 +141,7 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 		end = lostRecordResult()
 	case e.header.Expired(p.now):
 		end = expiredResult()
-	case start.After(p.now) && mayStillRun, e.hasRunInState(running):
+	case start.After(p.now) && mayStillRun, e.hasRunInState(running): // runs of one job never overlap
 		res.Due = start.UnixMilli()
 		if start.After(p.now) {
 			p.wakeWithin(start.Sub(p.now))
@@ -162,7 +170,7 @@ func (r *Runner) advanceRecurring(e *entry, p *pass) {
 	s := e.header.Schedule
 	local := e.inJobZone(p.now)
 	number := s.Latest(max(e.GetNext(), 1)-1, job.Minute(local))
-	if number == 0 {
+	if number == 0 { // no run is due yet
 		if due := e.selfTimedState(p.now).GetDue(); due != 0 {
 			p.wakeWithin(time.UnixMilli(due).Sub(p.now))
 		}
@@ -174,6 +182,7 @@ func (r *Runner) advanceRecurring(e *entry, p *pass) {
 		return
 	}
 
+	// Wait for the job's time window, unless the run has already been missed.
 	intended := s.Start(number, job.When(number, local.Location()))
 	isMissed := p.now.Sub(intended) > maxLateness && !e.header.GetTerms().GetSchedule().GetWhenOnline()
 	if start := s.Start(number, local); start.After(p.now) && !isMissed {
@@ -181,6 +190,7 @@ func (r *Runner) advanceRecurring(e *entry, p *pass) {
 		return
 	}
 
+	// Signatures and policy are checked again before every run.
 	j, err := r.cfg.Plan().Accept(e.GetAssignment())
 	if runs := e.GetRuns(); err != nil && len(runs) > 0 && runs[len(runs)-1].GetResult().GetReason() == err.Error() {
 		e.Next = number + 1 // the same refusal was already reported
@@ -205,7 +215,7 @@ func (r *Runner) advanceRecurring(e *entry, p *pass) {
 // beginAttempt claims the next attempt of a run, and syncs the ledger.
 func (r *Runner) beginAttempt(e *entry, run *jobv1.LedgerRun, now time.Time) {
 	r.claimAttempt(e, run, now)
-	if err := r.ledger.writeEntry(e, true); err != nil {
+	if err := r.ledger.writeEntry(e, withSync); err != nil {
 		e.finishRun(run, r.unrecordedResult(err), now)
 	}
 	r.notifyWaiters()

@@ -17,6 +17,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file has the RPCs by which jobs reach this machine. A direct job comes from its author's own
+// node, and a stored job from a controller. A submitted run is an offer until it is admitted to the
+// ledger, the machine's durable record of jobs. A follower is a caller that streams a run's state
+// or output. The plan is the current membership and policy.
+
 // maxEarlyCancellations is how many cancellations of jobs that have not arrived are
 // kept for each signer.
 const maxEarlyCancellations = 256
@@ -33,45 +38,48 @@ func (r *Runner) submitRun(ctx context.Context, req *jobv1.SubmitRequest, send f
 	if err != nil {
 		return err
 	}
-	if job.ClaimsDeviceSet(req.GetAssignment().GetSealed()) {
+	if job.ClaimsDeviceSet(req.GetAssignment().GetSealed()) { // the run is on a sensor or a virtual machine
 		return r.orders.submitRun(ctx, plan, from, req, send)
 	}
 
-	o, response := r.checkOffer(plan, from, req)
-	callerRefusal := r.callerRefusal(plan, o, o.Polled != nil)
+	offered, response := r.checkOffer(plan, from, req)
+	isAgentless := offered.Polled != nil
+	callerRefusal := r.callerRefusal(plan, offered, isAgentless)
 	response = cmp.Or(response, callerRefusal)
 	withOutput := response == nil && len(req.GetFollowProof()) > 0
-	if err := r.checkFollowProof(o, req); withOutput && err != nil {
+	if err := r.checkFollowProof(offered, req); withOutput && err != nil {
 		return err
 	}
 
 	if callerRefusal == nil {
 		var e *entry
-		if e, response = r.joinRun(o, response, withOutput); e != nil {
-			return r.followRun(ctx, e, o.runKey(), req, withOutput, send)
+		if e, response = r.joinRun(offered, response, withOutput); e != nil {
+			return r.followRun(ctx, e, offered.runKey(), req, withOutput, send)
 		}
 	}
 
-	response.Job = o.ID.String()
-	response.Version = o.GetVersion()
+	// There is no run to follow, so response is the only update.
+	response.Job = offered.ID.String()
+	response.Version = offered.GetVersion()
 	response.Run = req.GetRun()
-	response.Polled = o.Polled
+	response.Polled = offered.Polled
 	if response.GetState() == denied {
-		r.writeAuditNote(Refused, &jobv1.LedgerRun{Result: response, Note: auditNoteOf(o.Accepted, from)}, r.now(), response.GetReason()+"; "+auditNoteOf(o.Accepted, from).GetWhat())
+		r.writeAuditNote(Refused, &jobv1.LedgerRun{Result: response, Note: auditNoteOf(offered.Accepted, from)}, r.now(), response.GetReason()+"; "+auditNoteOf(offered.Accepted, from).GetWhat())
 	}
 	return send(&jobv1.RunUpdate{Result: response})
 }
 
-// callerRefusal returns a refusal if the caller may not submit or query the job, and otherwise nil.
-func (r *Runner) callerRefusal(plan job.Plan, o offer, polled bool) *jobv1.Result {
-	author, inForce := plan.Technician(o.GetAuthor())
+// callerRefusal returns nil if the caller may submit or query the job, and otherwise a refusal. A
+// direct job must come from its author's node, and a stored job from a controller. A controller may
+// also relay a direct job for a device without an agent, since the right to act on the device does
+// not let a technician reach this machine, which polls it.
+func (r *Runner) callerRefusal(plan job.Plan, o offer, isAgentless bool) *jobv1.Result {
+	author, isTechnician := plan.Technician(o.GetAuthor())
 	switch {
-	case o.ID == job.ID{}:
-	case o.GetDirect() && inForce && author.Node == o.from:
+	case o.ID == job.ID{}: // the manifest is invalid; refused below
+	case o.GetDirect() && isTechnician && author.Node == o.from:
 		return nil
-		// A grant on a source does not let a technician reach its poller, so a controller relays
-		// such a run.
-	case (!o.GetDirect() || polled) && r.cfg.IsController(o.from):
+	case (!o.GetDirect() || isAgentless) && r.cfg.IsController(o.from):
 		return nil
 	case o.GetDirect():
 		return newOutcome(denied, "warren run, on your own machine", "a job that runs now is accepted only from its author's machine")
@@ -79,6 +87,8 @@ func (r *Runner) callerRefusal(plan job.Plan, o offer, polled bool) *jobv1.Resul
 	return newOutcome(denied, "warren job create", "a stored job is accepted only from a controller")
 }
 
+// checkFollowProof verifies the signature, if req has one, by which the author of a direct job asks
+// for its output.
 func (r *Runner) checkFollowProof(o offer, req *jobv1.SubmitRequest) error {
 	if len(req.GetFollowProof()) > 0 && (!o.GetDirect() || !o.MayFollow(req.GetFollowProof(), r.cfg.Key.ID())) {
 		return rpc.Refuse(connect.CodePermissionDenied, "warren job logs", "only the author of a job that runs now can follow its output")
@@ -158,8 +168,8 @@ func (r *Runner) followRun(ctx context.Context, e *entry, k runKey, req *jobv1.S
 		// The final state is sent after all output, even if the run has already ended.
 		state := res
 		follows := req.GetFollow() || withOutput
-		last := job.Over(res.GetState()) || !follows
-		if last && output != nil {
+		isLastUpdate := job.Over(res.GetState()) || !follows
+		if isLastUpdate && output != nil {
 			state = &jobv1.Result{Job: res.GetJob(), Version: res.GetVersion(), Run: res.GetRun(), State: running, Started: res.GetStarted(), Attempt: res.GetAttempt()}
 		}
 		if !proto.Equal(state, lastSent) {
@@ -181,9 +191,9 @@ func (r *Runner) followRun(ctx context.Context, e *entry, k runKey, req *jobv1.S
 		}
 
 		switch {
-		case last && state != res:
+		case isLastUpdate && state != res:
 			return send(&jobv1.RunUpdate{Result: res})
-		case last:
+		case isLastUpdate:
 			return nil
 		}
 		select {
@@ -238,11 +248,13 @@ func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*job
 		return nil, r.diskError(err)
 	}
 
+	// The first signer who is the job's author or an admin counts. The author of a job that has not
+	// arrived is unknown, so any technician's cancellation is stored, and checked on arrival.
 	entries := r.ledger.entriesOfJob(job.ID(c.GetId()))
 	for _, key := range signers {
-		signer, inForce := plan.Technician(key)
+		signer, isTechnician := plan.Technician(key)
 		switch {
-		case len(entries) == 0 && inForce:
+		case len(entries) == 0 && isTechnician:
 			err = r.cancelEarly(&jobv1.LedgerCancellation{Id: c.GetId(), Version: c.GetVersion(), Signer: key, Admin: signer.Admin})
 		case len(entries) > 0 && (signer.Admin || bytes.Equal(key, entries[0].GetAuthor())):
 			for _, e := range entries {
@@ -264,6 +276,7 @@ func (r *Runner) diskError(err error) error {
 	return rpc.Refuse(connect.CodeUnavailable, "warren shell "+r.cfg.Name()+", to check its disk", "the machine cannot record it: %w", err)
 }
 
+// cancelVersions ends the job's versions up to and including version. r.mu must be held.
 func (r *Runner) cancelVersions(e *entry, version uint32, cancellation *warrenv1.Statement) error {
 	if version <= e.GetCancelled() {
 		return r.ledger.flush()
@@ -277,7 +290,7 @@ func (r *Runner) cancelVersions(e *entry, version uint32, cancellation *warrenv1
 	}
 	if e.GetVersion() <= version {
 		if !e.header.GetDirect() {
-			e.EndedBy = cancellation
+			e.EndedBy = cancellation // proof for controllers that lose it
 		}
 		e.setAssignment(nil)
 		e.check.reset()
@@ -286,7 +299,7 @@ func (r *Runner) cancelVersions(e *entry, version uint32, cancellation *warrenv1
 
 	defer r.notifyWaiters()
 	r.orders.requestRecheck()
-	return r.ledger.writeEntry(e, true)
+	return r.ledger.writeEntry(e, withSync)
 }
 
 // cancelEarly records the cancellation of a job that has not arrived yet.
@@ -307,10 +320,11 @@ func (r *Runner) cancelEarly(c *jobv1.LedgerCancellation) error {
 			b.Cancellations = slices.Delete(b.Cancellations, i, i+1)
 		}
 	}
-	return r.ledger.writeEntry(nil, true)
+	return r.ledger.writeEntry(nil, withSync)
 }
 
-// Withdraw implements RunnerService.
+// Withdraw implements RunnerService. A controller takes back jobs that no longer apply to this
+// machine. Unlike a cancellation, this leaves running programs alone, and the job may come again.
 func (r *Runner) Withdraw(ctx context.Context, req *jobv1.WithdrawRequest) (*jobv1.WithdrawResponse, error) {
 	if from, ok := r.cfg.Caller(ctx); !ok || !r.cfg.IsController(from) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren job cancel", "only a controller can withdraw a job")
@@ -348,7 +362,7 @@ func (r *Runner) withdrawJobs(ids map[job.ID]bool) (err error) {
 		e.Checked = nil
 		e.check.reset()
 		r.publishChecks()
-		err = cmp.Or(r.ledger.writeEntry(e, true), err)
+		err = cmp.Or(r.ledger.writeEntry(e, withSync), err)
 		r.notifyWaiters()
 	}
 	return err

@@ -46,14 +46,16 @@ type spool struct {
 	// readers counts the followers that the program waits for. It may be nil.
 	readers *atomic.Int32
 
-	mu      sync.Mutex
-	file    *memory
+	mu   sync.Mutex
+	file *memory
+	// streams has each stream's total size, and the first offset that its ring has data for.
 	streams [2]struct{ size, from uint64 }
 	taken   [2]uint64     // the offsets that a follower has reached
 	changed chan struct{} // closed at the next write
 }
 
-// ringSizeOf returns a large size only for a direct job, since no other job has followers.
+// ringSizeOf returns a large size only for a direct job (one that its author's node hands out),
+// since no other job has followers. Only a direct job's result has a manifest.
 func ringSizeOf(run *jobv1.LedgerRun) uint64 {
 	if run.GetResult().GetManifest() != nil {
 		return followRing

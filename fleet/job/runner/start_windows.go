@@ -57,7 +57,7 @@ func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, mark
 	}
 
 	if err := p.writeRunFiles(in.files); err != nil {
-		p.release(true)
+		p.release(attemptIsOver)
 		return nil, fmt.Errorf("write the script: %w", err)
 	}
 	return p, nil

@@ -14,8 +14,13 @@ import (
 	"warren/internal/retry"
 )
 
-// keepStreaming keeps a stream open to the poller program while there are order sets. The poller
-// program executes the orders, which are runs on sensors and virtual machines.
+// An order is one run of a job on a sensor or a virtual machine, and an order set has the orders of
+// one version of a job. A separate process, the poller program, executes them: the node sends it
+// orders, and it responds with steps, which report progress. Before the program sends a command to
+// a device, it reports a step with Sent, and waits until the node has saved that. So a crash never
+// causes a command to be repeated.
+
+// keepStreaming keeps a stream open to the poller program while there are order sets.
 func (d *orderDispatcher) keepStreaming(ctx context.Context) {
 	for {
 		select {
@@ -32,11 +37,13 @@ func (d *orderDispatcher) keepStreaming(ctx context.Context) {
 		}
 		d.mu.Unlock()
 
+		// Carry connects to the program, and blocks while the stream is served.
 		err := streaming.Err()
 		if err == nil {
 			err = d.runner.cfg.Carry(streaming, func(program job.Program) error { return d.serveStream(streaming, program) })
 		}
 
+		// The stream has ended, so its orders have to be handed over again on the next stream.
 		d.mu.Lock()
 		for _, o := range d.inProgram {
 			d.releaseOrder(o)
@@ -112,6 +119,7 @@ func (d *orderDispatcher) dispatchOrders(ready []*order) {
 			continue
 		}
 
+		// The orders of one set share a group, which has the action and its unsealed arguments.
 		group := groups[o.set]
 		if group == nil {
 			w := o.set.job.Work
@@ -171,14 +179,15 @@ func (d *orderDispatcher) recordSteps(steps []*agentlessv1.Step) {
 			o.Sent = step.GetSent()
 			d.applyFinalStep(o, step, now)
 			continue
-		case !step.GetSent():
+		case !step.GetSent(): // the command has not gone out after all
 			o.Sent = false
 			set.nextCheck = time.Time{}
 			continue
 		}
 
-		if why := rulesBySet[set].stopReason(o, now); why != nil && o.GetStop() == nil {
-			d.stopOrder(o, why, now)
+		// The program is about to send the command. This is the last chance to refuse it.
+		if outcome := rulesBySet[set].stopReason(o, now); outcome != nil && o.GetStop() == nil {
+			d.stopOrder(o, outcome, now)
 		}
 		if o.GetStop() != nil {
 			d.outgoing.Refused = append(d.outgoing.Refused, o.id)
@@ -188,13 +197,14 @@ func (d *orderDispatcher) recordSteps(steps []*agentlessv1.Step) {
 		o.Sent = true
 		o.Firmware = cmp.Or(o.GetFirmware(), step.GetFirmware())
 		sending[set] = append(sending[set], o)
-		if o.GetAsleep() {
+		if o.GetAsleep() { // it was reported as waiting for its device
 			o.Asleep = false
-			o.Said = ""
+			o.Said = "" // the reason for that wait
 			o.markChanged()
 		}
 	}
 
+	// A command whose step cannot be saved must not be sent.
 	for set := range rulesBySet {
 		err := set.save()
 		for _, o := range sending[set] {
@@ -205,7 +215,7 @@ func (d *orderDispatcher) recordSteps(steps []*agentlessv1.Step) {
 		}
 	}
 
-	d.outgoing.Noted = true
+	d.outgoing.Noted = true // acknowledges the steps, so all commands that were not refused may go out
 	trySignal(d.toSend)
 	trySignal(d.wake)
 	d.notifyWaiters()

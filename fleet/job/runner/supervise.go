@@ -13,6 +13,11 @@ import (
 	"warren/fleet/job"
 )
 
+// This file supervises one attempt at running a job. The job's program keeps running while the node
+// (this process) restarts, so each step is recorded in the ledger on disk, and a restarted node
+// adopts the program from that record. A reboot ends the program. Only a built-in action can then
+// resume, from a checkpoint that it has saved in its journal file.
+
 // maxResumed limits how often an action is resumed from a checkpoint.
 const maxResumed = 5
 
@@ -26,11 +31,11 @@ type attempt struct {
 	// run is a copy of the run in the ledger.
 	run  *jobv1.LedgerRun
 	job  job.Accepted
-	stop <-chan *jobv1.Result
+	stop <-chan *jobv1.Result // receives the outcome with which to end early
 	// refusal is why the job may no longer start.
 	refusal error
 	secrets map[string]string
-	journal string
+	journal string // the file's path
 
 	process *process
 	output  *spool
@@ -49,6 +54,7 @@ func (r *Runner) superviseAttempt(ctx context.Context, e *entry, k runKey, stop 
 	assignment := e.assignmentOf(e.findRun(k))
 	r.mu.Unlock()
 
+	// A run on a polled device (one without an agent) has no journal.
 	if a.run.GetResult().GetPolled() == nil { // a device's run would get the same path as this machine's own run
 		a.journal = journalPath(r.cfg.Dir, a.run.GetResult())
 	}
@@ -74,7 +80,7 @@ func (r *Runner) superviseAttempt(ctx context.Context, e *entry, k runKey, stop 
 // runWork starts the program, adopts it after a restart of the node, or resumes it from a
 // checkpoint. It returns the outcome, or nil if the node stops first.
 func (a *attempt) runWork(ctx context.Context) *jobv1.Result {
-	if a.job.Polled != nil {
+	if isAgentless := a.job.Polled != nil; isAgentless {
 		return a.actOnDevice(ctx)
 	}
 
@@ -84,6 +90,8 @@ func (a *attempt) runWork(ctx context.Context) *jobv1.Result {
 		return a.launchProgram(ctx)
 	}
 
+	// The attempt began before the node restarted. Adopt its program, unless that is gone, or was
+	// killed after a checkpoint.
 	cause := "the machine was restarted or lost power"
 	if sameBoot {
 		cause = "its processes were killed while the node was not running"
@@ -98,7 +106,7 @@ func (a *attempt) runWork(ctx context.Context) *jobv1.Result {
 			if status, ended := a.output.readStatus(); !ended || !status.bySignal() || !readJournal(a.journal).hasCheckpoint() {
 				return a.awaitOutcome(ctx)
 			}
-			p.release(true)
+			p.release(attemptIsOver)
 			a.process = nil
 		} else {
 			killMarked(recorded.GetMark())
@@ -108,13 +116,14 @@ func (a *attempt) runWork(ctx context.Context) *jobv1.Result {
 		}
 	}
 
+	// The program is gone. Resume from a checkpoint, or report the interruption.
 	removeFiles(recorded.GetMark())
 	if a.run.GetStop() != nil || a.run.GetResumed() >= maxResumed || !readJournal(a.journal).hasCheckpoint() {
 		return cmp.Or(a.run.GetStop(), a.interruptedResult(cause))
 	}
 
 	a.run.Resumed++
-	err := a.updateLedger(true, func(run *jobv1.LedgerRun) {
+	err := a.updateLedger(withSync, func(run *jobv1.LedgerRun) {
 		run.Boot = a.boot
 		run.Process = nil
 		run.Resumed = a.run.GetResumed()
@@ -144,8 +153,10 @@ func (a *attempt) publishOutput(output *spool) {
 	a.notifyWaiters()
 }
 
+// launchProgram records and starts the program. It returns the outcome, or nil if the node stops
+// first.
 func (a *attempt) launchProgram(ctx context.Context) *jobv1.Result {
-	undoing := a.run.GetProbation().GetFailure() != ""
+	undoing := a.run.GetProbation().GetFailure() != "" // the work has cut the machine off, and is being undone
 	switch {
 	case undoing: // an undo script runs even if the job was stopped, refused or has expired
 	case a.run.GetStop() != nil:
@@ -166,7 +177,7 @@ func (a *attempt) launchProgram(ctx context.Context) *jobv1.Result {
 
 	var err error
 	a.process, err = a.prepareProcess(a.job, launchOptions{
-		secrets: a.secrets, thing: a.run.GetThing(), journal: a.journal, output: a.output, timeout: a.job.Timeout(), outlives: true, confined: true,
+		secrets: a.secrets, alertSubject: a.run.GetThing(), journal: a.journal, output: a.output, timeout: a.job.Timeout(), outlives: true, confined: true,
 	})
 	if unwritten := (journalError{}); errors.As(err, &unwritten) {
 		return a.unrecordedResult(unwritten.error)
@@ -176,7 +187,7 @@ func (a *attempt) launchProgram(ctx context.Context) *jobv1.Result {
 	}
 
 	// No sync is needed, since a reboot ends the process anyway.
-	if err := a.updateLedger(false, func(run *jobv1.LedgerRun) { run.Process = a.process.record }); err != nil && !undoing {
+	if err := a.updateLedger(withoutSync, func(run *jobv1.LedgerRun) { run.Process = a.process.record }); err != nil && !undoing {
 		return a.unrecordedResult(err)
 	}
 	a.started = true
@@ -191,25 +202,25 @@ func (a *attempt) awaitOutcome(ctx context.Context) *jobv1.Result {
 		defer a.watchForReboot(ctx)()
 	}
 
-	w := a.watchProcess(ctx, a.process, a.job, launchOptions{secrets: a.secrets, journal: a.journal, output: a.output}, a.stop)
+	watched := a.watchProcess(ctx, a.process, a.job, launchOptions{secrets: a.secrets, journal: a.journal, output: a.output}, a.stop)
 	status, ended := a.output.readStatus()
 	switch {
-	case w.detached:
+	case watched.detached:
 		return nil
-	case w.stopped != nil:
-		a.endedNormally = w.timedOut
-		return w.stopped
+	case watched.stopped != nil:
+		a.endedNormally = watched.timedOut
+		return watched.stopped
 	case (!ended || status.bySignal()) && readJournal(a.journal).hasCheckpoint():
 		// The machine is probably going down, and the action resumes from its checkpoint after the
 		// boot.
-		a.process.release(true)
+		a.process.release(attemptIsOver)
 		deadline := time.After(a.timeLeft(a.process.record))
 		a.process = nil
 		select {
 		case <-ctx.Done():
 			return nil
-		case why := <-a.stop:
-			return why
+		case outcome := <-a.stop:
+			return outcome
 		case <-deadline:
 			return a.interruptedResult("its process was killed, and the machine did not restart within the timeout")
 		}
@@ -252,10 +263,13 @@ func (a *attempt) recordEnd(end *jobv1.Result) {
 		return
 	}
 
-	run.Spent = run.GetProcess()
+	run.Spent = run.GetProcess() // for a restarted node to clean up
 	res.StdoutSize = run.GetStdout().GetSize()
 	res.StderrSize = run.GetStderr().GetSize()
 	res.Changes = append(res.Changes, changes[:min(len(changes), maxChanges-len(res.GetChanges()))]...)
+
+	// The reason for a requested stop replaces the outcome, unless the work succeeded or was
+	// undone.
 	if end.GetState() != done && run.GetStop() != nil && run.GetProbation().GetFailure() == "" {
 		end = run.GetStop()
 	}

@@ -13,6 +13,10 @@ import (
 	"warren/internal/retry"
 )
 
+// This file finds and ends all processes of one run of a job. The run's program is the child of a
+// wrapper shell, which leads a new session. A process that leaves the session is recognised by the
+// run's mark, a random text in its environment or in the name of its control group.
+
 // maxRounds limits how often killAll searches again for processes that were forked meanwhile.
 const maxRounds = 50
 

@@ -18,65 +18,72 @@ import (
 // onProbation is the reason shown for a run whose work has ended, but may still be undone.
 const onProbation = "it is on probation, and is undone unless it can be reached"
 
+// probationOf returns how long the machine may be unreachable, and how long it then has to stay
+// reachable.
 func probationOf(w *jobv1.Work) (limit, steady time.Duration) {
 	return job.UndoAfter(w), min(probation.Steady, job.UndoAfter(w)/2)
 }
 
-// runWithProbation runs the work. If the job has an undo script, a probation follows: the machine
-// has to be reachable, or else the script runs. Each step is on disk before the next begins, so
-// that a restarted node continues from there.
+// runWithProbation runs a job's work. A job that may cut the machine off the network can have an
+// undo script. A probation then follows the work: the machine has to be reachable, or else the
+// script runs. Each step is on disk before the next begins, so that a restarted node continues from
+// there. The result is nil if the node stops first.
 //
 //	work ─> probation ─┬─ reached ─> the work's own result
 //	                   └─ cut off ─> undo script ─> failed
 func (a *attempt) runWithProbation(ctx context.Context) *jobv1.Result {
-	p := proto.CloneOf(a.run.GetProbation())
-	fresh := p == nil
-	willNotStart := fresh && (a.refusal != nil || a.run.GetBoot() != a.boot)
+	state := proto.CloneOf(a.run.GetProbation())
+	isFirstStart := state == nil
+	willNotStart := isFirstStart && (a.refusal != nil || a.run.GetBoot() != a.boot)
 	if a.job.Work.GetUndo() == nil || willNotStart {
 		return a.runWork(ctx)
 	}
 
-	if fresh {
-		p = &jobv1.LedgerProbation{}
-		if refusal := a.prepareProbation(ctx, p); refusal != nil || ctx.Err() != nil {
+	if isFirstStart {
+		state = &jobv1.LedgerProbation{}
+		if refusal := a.prepareProbation(ctx, state); refusal != nil || ctx.Err() != nil {
 			return refusal
 		}
 	}
+
+	// The firewall only has to be as open as it was before the work.
 	switch {
-	case !p.GetFirewallWasClosed():
+	case !state.GetFirewallWasClosed():
 		a.firewallCheck = a.cfg.FirewallOpen
-	case p.GetFirewallLetOut():
+	case state.GetFirewallLetOut():
 		a.firewallCheck = a.cfg.FirewallLetsOut
 	}
 
-	if p.GetEnd() == nil {
-		p.End, p.Failure = a.runWorkWhileReachable(ctx)
-		if p.GetEnd() == nil || (fresh && !a.started) {
-			return p.GetEnd()
+	// End is the work's result, and Failure the reason to undo the work. If End is already set, the
+	// node has restarted since the work ended.
+	if state.GetEnd() == nil {
+		state.End, state.Failure = a.runWorkWhileReachable(ctx)
+		if state.GetEnd() == nil || (isFirstStart && !a.started) { // the node stops, or there is nothing to undo
+			return state.GetEnd()
 		}
-		a.saveProbation(p)
-	} else if p.GetFailure() == "" {
-		p.Restarts++
-		if p.GetRestarts() >= probation.MaxRestarts {
-			p.Failure = fmt.Sprintf("restarted %d times on probation", p.GetRestarts())
+		a.saveProbation(state)
+	} else if state.GetFailure() == "" {
+		state.Restarts++
+		if state.GetRestarts() >= probation.MaxRestarts {
+			state.Failure = fmt.Sprintf("restarted %d times on probation", state.GetRestarts())
 		}
-		a.saveProbation(p)
+		a.saveProbation(state)
 	}
 
-	if p.GetFailure() == "" {
+	if state.GetFailure() == "" {
 		limit, steady := a.probation(a.job.Work)
 		switch err := probation.Await(ctx, limit, steady, a.checkReachability); {
 		case err == nil:
-			return p.GetEnd()
+			return state.GetEnd()
 		case ctx.Err() != nil:
 			return nil
 		default:
-			p.Failure = err.Error()
-			a.saveProbation(p)
+			state.Failure = err.Error()
+			a.saveProbation(state)
 		}
 	}
 
-	return a.runUndoScript(ctx, p.GetFailure())
+	return a.runUndoScript(ctx, state.GetFailure())
 }
 
 // prepareProbation fills in and records the probation before the work starts. It refuses the job if
@@ -92,6 +99,7 @@ func (a *attempt) prepareProbation(ctx context.Context, p *jobv1.LedgerProbation
 		return newOutcome(failed, "warren doctor on "+a.cfg.Name(), "not started: the machine %v even before the job, so it would have undone it", err)
 	}
 
+	// Check that the undo script could start, without running it.
 	output, err := newSpool(&jobv1.LedgerRun{}, tailSize)
 	if err != nil {
 		return a.notStartedResult(err)
@@ -99,7 +107,7 @@ func (a *attempt) prepareProbation(ctx context.Context, p *jobv1.LedgerProbation
 	defer output.close()
 	trial, err := a.prepareProcess(a.undoJob(), launchOptions{output: output})
 	if err == nil {
-		trial.release(true)
+		trial.release(attemptIsOver)
 		err = a.checkScript(a.undoJob())
 	}
 	if err != nil {
@@ -116,7 +124,7 @@ func (a *attempt) prepareProbation(ctx context.Context, p *jobv1.LedgerProbation
 		run.Probation = proto.CloneOf(p)
 		a.run.Stop = run.GetStop()
 	}
-	if err := a.updateLedger(true, startProbation); err != nil {
+	if err := a.updateLedger(withSync, startProbation); err != nil {
 		return a.unrecordedResult(err)
 	}
 	return nil
@@ -146,7 +154,8 @@ func (a *attempt) firewallStaysClosed(ctx context.Context, check FirewallCheck) 
 }
 
 // checkReachability probes the machine once. A firewall that the work has closed counts as being
-// cut off: the node is then still reachable, but the host's other services are not.
+// cut off: the node is then still reachable, but the host's other services are not. The reading is
+// empty on success; otherwise Lack describes the problem.
 func (a *attempt) checkReachability(ctx context.Context) (probation.Reading, error) {
 	if !a.cfg.Reachable(ctx, a.probingNodes()...) {
 		return probation.Reading{Lack: "could not be reached", Silent: true}, nil
@@ -160,6 +169,7 @@ func (a *attempt) checkReachability(ctx context.Context) (probation.Reading, err
 // runWorkWhileReachable runs the work, but ends it and sets failure if the machine stays
 // unreachable. A program may hang on the network that it has cut off.
 func (a *attempt) runWorkWhileReachable(ctx context.Context) (end *jobv1.Result, failure string) {
+	// The work is stopped by a request from outside, or by the reachability watcher below.
 	outer := a.stop
 	stop := make(chan *jobv1.Result, 2)
 	a.stop = stop
@@ -168,8 +178,8 @@ func (a *attempt) runWorkWhileReachable(ctx context.Context) (end *jobv1.Result,
 	var watchers sync.WaitGroup
 	watchers.Go(func() {
 		select {
-		case why := <-outer:
-			stop <- why
+		case outcome := <-outer:
+			stop <- outcome
 		case <-watching.Done():
 		}
 	})
@@ -205,11 +215,11 @@ func (a *attempt) saveProbation(p *jobv1.LedgerProbation) {
 	a.run.Process = nil
 	a.run.Boot = a.boot
 
-	_ = a.updateLedger(true, func(run *jobv1.LedgerRun) {
+	_ = a.updateLedger(withSync, func(run *jobv1.LedgerRun) {
 		run.Probation = proto.CloneOf(p)
 		run.Stdout = a.run.GetStdout()
 		run.Stderr = a.run.GetStderr()
-		run.Spent = run.GetProcess()
+		run.Spent = run.GetProcess() // for a restarted node to clean up
 		run.Process = nil
 		run.Boot = a.boot
 		run.Result.Reason = onProbation
@@ -217,10 +227,11 @@ func (a *attempt) saveProbation(p *jobv1.LedgerProbation) {
 		a.notifyWaiters()
 	})
 
-	a.process.release(true)
+	a.process.release(attemptIsOver)
 	a.process = nil
 }
 
+// undoJob returns the job with its undo script in place of its work.
 func (a *attempt) undoJob() job.Accepted {
 	j := a.job
 	j.Work = &jobv1.Work{What: &jobv1.Work_Script{Script: j.Work.GetUndo().GetScript()}, Parameters: j.Work.GetParameters()}
@@ -241,6 +252,7 @@ func (a *attempt) runUndoScript(ctx context.Context, failure string) *jobv1.Resu
 		a.endedNormally = false
 	}()
 
+	// Start the script again whenever it is interrupted, up to a limit.
 	end := a.interruptedResult("it did not come to its end in several tries")
 	for a.endedNormally = false; !a.endedNormally; {
 		p := a.run.GetProbation()
