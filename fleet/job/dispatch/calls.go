@@ -14,6 +14,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file has the requests by which the leading controller hands jobs to machines and takes them
+// back. It records the responses as notes: states of runs that it writes to the results store
+// itself, each with a finding if the state is its own conclusion. A device without an agent is
+// reached through its poller, the machine that acts for it. Calls for a device set (many sensors or
+// virtual machines of one poller) are sent in batches.
+
 const (
 	// maxCalls is how many requests the leader has in flight to machines at a time.
 	maxCalls    = 64
@@ -27,9 +33,9 @@ const (
 type callKind int
 
 const (
-	submit callKind = iota
-	cancel
-	withdraw
+	submit   callKind = iota // hand over a run
+	cancel                   // pass on a user's signed cancellation
+	withdraw                 // take back a job that no longer applies to the machine
 )
 
 // call is one request from the leader to a machine. A job has at most one call for each machine at
@@ -38,22 +44,24 @@ type call struct {
 	kind callKind
 	results.Key
 	stored *storedJob
-	// seen is the stored result on which the call is based, or nil.
-	seen *results.Entry
+	// priorResult is the stored result on which the call is based, or nil.
+	priorResult *results.Entry
 	// polled is set if the target is a device without an agent.
 	polled *jobv1.Polled
 	// queueKey names the queue in which the call waits; see queueKeyOf.
 	queueKey identity.NodeID
 	// isStatusQuery submits a run that the machine already has, to learn its state.
 	isStatusQuery bool
-	// isRenewal offers a self-timed job again, in case the machine has lost it.
+	// isRenewal offers a job that the machine runs by its own clock again, in case it has lost it.
 	isRenewal bool
 	// isForLostJob marks the withdrawal of a job that the controllers have lost.
 	isForLostJob bool
-	// For a remediation: the alert's ID, its subject, and when it began to fire.
-	alert, thing string
-	firingSince  int64
+	// These are set for a job that an alert triggers.
+	alert        string // the alert's ID
+	alertSubject string // such as a service or a mount point
+	firingSince  int64  // in Unix milliseconds
 
+	// These are set when the call has returned.
 	result *jobv1.Result
 	err    error
 }
@@ -104,7 +112,7 @@ func queueKeyOf(node identity.NodeID, polled *jobv1.Polled) identity.NodeID {
 // job is kept open so that the leader tries again.
 func (l *leader) canCallNow(m *machine, mem *jobMemory, now time.Time) bool {
 	q := l.queues[queueKeyOf(m.ID, m.polled)]
-	isBackingOff := q != nil && now.Before(q.retryAt) && !m.since.After(q.failingSince)
+	isBackingOff := q != nil && now.Before(q.retryAt) && !m.stateSince.After(q.failingSince)
 	if m.online && !isBackingOff {
 		return true
 	}
@@ -125,6 +133,7 @@ func (l *leader) enqueueCall(c *call, mem *jobMemory) {
 
 	l.pending[jobOnNode{c.Job, c.Node}] = true
 	c.queueKey = queueKeyOf(c.Node, c.polled)
+	// Until its outcome is known, do not offer the device's run to another poller.
 	if c.kind == submit && c.stored.GetScope().GetAgentless() {
 		setInMap(&mem.offered, c.polled.GetDevice(), c.polled)
 	}
@@ -203,7 +212,7 @@ func (d *Dispatcher) sendBatch(ctx context.Context, batch []*call) (states []*jo
 			ids = append(ids, c.Job.On(c.polled))
 		}
 		return nil, d.cfg.Machines.Withdraw(ctx, first.destination(), ids...)
-	case submit:
+	case submit: // handled below
 	}
 
 	var requests []*jobv1.SubmitRequest
@@ -212,7 +221,7 @@ func (d *Dispatcher) sendBatch(ctx context.Context, batch []*call) (states []*jo
 		if err != nil {
 			return nil, err
 		}
-		requests = append(requests, &jobv1.SubmitRequest{Assignment: a, Run: c.Run, Alert: c.alert, Thing: c.thing})
+		requests = append(requests, &jobv1.SubmitRequest{Assignment: a, Run: c.Run, Alert: c.alert, Thing: c.alertSubject})
 	}
 
 	if job.InDeviceSet(first.polled) {
@@ -261,11 +270,12 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 		mem = &jobMemory{}
 	}
 
+	// A refusal, and an older version's lack of the RPC, count as responses.
 	var refused *RefusedError
 	noResponse := first.err != nil && !errors.As(first.err, &refused) && !errors.Is(first.err, ErrOlder)
 	for _, c := range batch {
 		if c.isStatusQuery {
-			setInMap(&mem.queried, c.seen, true)
+			setInMap(&mem.queried, c.priorResult, true)
 		}
 		startsRun := c.kind == submit && !c.isStatusQuery
 		mayHaveStarted := startsRun && !errors.Is(c.err, ErrUnreached)
@@ -284,7 +294,8 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 		return
 	}
 
-	if since := l.mesh.machineByID(first.destination()).since; q.failingSince.IsZero() || since.After(q.failingSince) {
+	// Wait for as long as the machine has been failing since it last came online.
+	if since := l.mesh.machineByID(first.destination()).stateSince; q.failingSince.IsZero() || since.After(q.failingSince) {
 		q.failingSince = laterOf(now, since)
 	}
 	q.retryAt = now.Add(min(max(now.Sub(q.failingSince), time.Second), maxBackoff))
@@ -294,12 +305,13 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 // applyResponse acts on a machine's response to one call.
 func (l *leader) applyResponse(c *call, refused *RefusedError, mem *jobMemory, now time.Time) {
 	if c.isRenewal {
-		setInMap(&mem.renewed, c.Node, laterOf(now, l.mesh.machineByID(c.Node).since))
+		setInMap(&mem.renewed, c.Node, laterOf(now, l.mesh.machineByID(c.Node).stateSince))
 	}
 
-	wasAsleep := c.seen != nil && c.seen.Asleep
+	wasAsleep := c.priorResult != nil && c.priorResult.Asleep // the command was waiting for its device
 	switch {
-	case c.isRenewal && (c.err != nil || c.result.GetState() == c.seen.State): // the entry keeps the time of the hand-over
+	case c.isRenewal && (c.err != nil || c.result.GetState() == c.priorResult.State):
+		return // without a note, the stored result keeps the time of the first submission
 	case c.kind == submit:
 		l.recordSubmission(c, refused, mem)
 	case refused != nil:
@@ -309,54 +321,55 @@ func (l *leader) applyResponse(c *call, refused *RefusedError, mem *jobMemory, n
 	case c.kind == withdraw && c.stored != nil && wasAsleep: // the poller reports whether the withdrawal came in time
 		setInMap(&mem.noResendUntil, c.Node, now.Add(refusalRetry))
 	case c.kind == withdraw:
-		l.addNote(c.Key, c.seen, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})
-	default:
+		l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})
+	default: // a confirmed cancellation, which need not be sent again
 		setInMap(&mem.noResendUntil, c.Node, now.AddDate(1, 0, 0))
-		if c.seen != nil {
-			l.addNote(c.Key, c.seen, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "the job was cancelled"})
+		if c.priorResult != nil {
+			l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "the job was cancelled"})
 		}
 	}
 }
 
 // recordSubmission stores the machine's response to a submission as a note.
 func (l *leader) recordSubmission(c *call, refused *RefusedError, mem *jobMemory) {
-	r := c.result
+	result := c.result
 	finding := jobv1.Finding_FINDING_UNSPECIFIED
 	isStillRunning := func() bool {
-		return r.GetState() == jobv1.State_STATE_RUNNING && c.seen.State == r.GetState() && c.seen.Attempt == r.GetAttempt()
+		return result.GetState() == jobv1.State_STATE_RUNNING && c.priorResult.State == result.GetState() && c.priorResult.Attempt == result.GetAttempt()
 	}
 
 	switch {
 	case c.isStatusQuery && (c.err != nil || isStillRunning()):
 		return // the run stays overdue
 	case refused != nil:
-		r = &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: refused.Reason, Hint: refused.Hint}
+		result = &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: refused.Reason, Hint: refused.Hint}
 		finding = jobv1.Finding_FINDING_REFUSED
-	case c.err != nil:
-		r = &jobv1.Result{State: jobv1.State_STATE_FAILED, Reason: ErrOlder.Error(), Hint: "upgrade warren on that machine"}
+	case c.err != nil: // ErrOlder, the only other error that is a response
+		result = &jobv1.Result{State: jobv1.State_STATE_FAILED, Reason: ErrOlder.Error(), Hint: "upgrade warren on that machine"}
 		finding = jobv1.Finding_FINDING_OLDER
-	case c.stored.Schedule.Extended() && strings.Contains(r.GetReason(), "is not a schedule"): // the message of older versions
-		r.Reason = OlderSchedule
+	case c.stored.Schedule.Extended() && strings.Contains(result.GetReason(), "is not a schedule"): // the message of older versions
+		result.Reason = OlderSchedule
 	}
 
-	if c.err != nil || r.GetState() > jobv1.State_STATE_FAILED {
+	wasNotAccepted := c.err != nil || result.GetState() > jobv1.State_STATE_FAILED // such as denied or skipped
+	if wasNotAccepted {
 		setInMap(&mem.refusals, c.Node, mem.refusals[c.Node]+1)
 	} else {
 		delete(mem.refusals, c.Node)
 	}
 
-	r.Alert = c.alert
-	r.Polled = c.polled
+	result.Alert = c.alert
+	result.Polled = c.polled
 	if c.alert != "" {
 		setInMap(&mem.remedied, c.alert, c.firingSince)
 	}
 
 	delete(mem.unconfirmedSince, c.Key)
-	delete(mem.queried, c.seen)
-	l.addNote(c.Key, c.seen, finding, r)
+	delete(mem.queried, c.priorResult)
+	l.addNote(c.Key, c.priorResult, finding, result)
 }
 
 // addNote queues a state of a run, which flushNotes writes to the results store.
-func (l *leader) addNote(k results.Key, seen *results.Entry, finding jobv1.Finding, r *jobv1.Result) {
-	l.notes = append(l.notes, results.Note{Key: k, Seen: seen, Finding: finding, Result: r})
+func (l *leader) addNote(k results.Key, priorResult *results.Entry, finding jobv1.Finding, r *jobv1.Result) {
+	l.notes = append(l.notes, results.Note{Key: k, Seen: priorResult, Finding: finding, Result: r})
 }

@@ -11,46 +11,54 @@ import (
 	"warren/mesh/identity"
 )
 
-// isHidden reports whether a job on machine m, or its run e, belongs to a customer that the reader
-// may not see. Only a confined reader, who is limited to some customers, has anything hidden.
+// One mesh can serve several customers, and a confined reader is a technician who may see only some
+// of them. This file keeps the other customers out of the jobs that such a reader is shown. When a
+// machine moves to another customer, its history stays with the earlier customer. A job's scope
+// selects its targets by tag, site or customer, and a lasting job is one that never finishes by
+// itself, such as a recurring job.
+
+// isHidden reports whether a job on machine m, or its result e (which may be nil), belongs to a
+// customer that the reader may not see.
 func (q *query) isHidden(v *jobView, m *machine, e *results.Entry) bool {
-	if !q.scope.Confined() {
+	if !q.reader.Confined() {
 		return false
 	}
 
 	// If moving a machine to another customer has ended a job there, the new customer must not see
 	// that job, not even the withdrawal or the refusal that follows the move.
-	if q.scope.HidesPastSince(q.mesh.roster.Machine(m.textID), v.GetCreated()) && job.Lasting(v.Manifest) && !q.stillAppliesTo(v, m) {
+	hadHiddenCustomer := q.reader.HidesPastSince(q.mesh.roster.Machine(m.textID), v.GetCreated())
+	if hadHiddenCustomer && job.Lasting(v.Manifest) && !q.stillAppliesTo(v, m) {
 		return true
 	}
-	return !q.scope.HasCustomer(q.customerOf(v, m, e))
+	return !q.reader.HasCustomer(q.customerOf(v, m, e))
 }
 
 // stillAppliesTo reports whether a lasting job still covers a machine, and its author may run it
 // there.
 func (q *query) stillAppliesTo(v *jobView, m *machine) bool {
-	author := q.mesh.members.Known[[32]byte(v.GetAuthor())]
-	return (v.GetScope() == nil || m.In(v.GetScope())) && q.mesh.members.MayRun(author, m.ID, v.GetUser())
+	authorName := q.mesh.members.Known[[32]byte(v.GetAuthor())]
+	return (v.GetScope() == nil || m.In(v.GetScope())) && q.mesh.members.MayRun(authorName, m.ID, v.GetUser())
 }
 
-// redactForReader removes from a job the customers that the reader may not see, and recounts the
-// remaining machines. If another technician's job involves such a customer, it also withholds the
-// signed manifest, whose name, reason and scope may reveal the customer, and copies the harmless
-// fields to the unsigned progress.
+// redactForReader removes from a job the rows (one for each machine) of customers that the reader
+// may not see, and recounts the rest. concerned are all of the job's machines. If another
+// technician's job involves such a customer, its manifest is withheld too.
 func (q *query) redactForReader(v *jobView, concerned []*machine) {
-	if !q.scope.Confined() {
+	if !q.reader.Confined() {
 		return
 	}
 
-	p := v.GetProgress()
+	status := v.GetProgress()
 	hiddenRow := func(one row) bool { return q.isHidden(v, one.machine, one.entry) }
 	// A job that was signed for a machine's earlier customer may reveal them, even if it still
 	// applies.
 	isForeign := func(m *machine) bool {
-		return q.isHidden(v, m, nil) || (v.GetScope() == nil && q.scope.HidesPast(q.mesh.roster.Machine(m.textID), v.GetCreated()))
+		return q.isHidden(v, m, nil) || (v.GetScope() == nil && q.reader.HidesPast(q.mesh.roster.Machine(m.textID), v.GetCreated()))
 	}
 
-	hasUnknownTargets := v.GetDirect() && !v.own && len(concerned) < int(p.GetTargets())
+	// Of a direct job, which they do not store, controllers know only the machines that have
+	// reported. The others could belong to any customer.
+	hasUnknownTargets := v.GetDirect() && !v.isOwner && len(concerned) < int(status.GetTargets())
 	if slices.ContainsFunc(concerned, isForeign) || slices.ContainsFunc(v.rows, hiddenRow) || hasUnknownTargets {
 		v.rows = slices.DeleteFunc(v.rows, hiddenRow)
 		targets := map[identity.NodeID]bool{}
@@ -60,45 +68,52 @@ func (q *query) redactForReader(v *jobView, concerned []*machine) {
 			}
 		}
 
-		p.Counts = map[string]uint32{}
-		p.Targets = uint32(len(targets))
-		p.Ring = 0
-		p.Rings = 0
+		status.Counts = map[string]uint32{}
+		status.Targets = uint32(len(targets))
+		status.Ring = 0 // the stages of the roll-out count hidden machines too
+		status.Rings = 0
 		for _, one := range v.rows {
-			p.Counts[job.Word(one.state)]++
+			status.Counts[job.Word(one.state)]++
 		}
 
-		v.shared = !v.own
-		if !job.Lasting(v.Manifest) && p.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == p.GetTargets() {
-			p.State = jobv1.JobState_JOB_STATE_DONE
+		v.hasHiddenCustomer = !v.isOwner
+		if !job.Lasting(v.Manifest) && status.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == status.GetTargets() {
+			status.State = jobv1.JobState_JOB_STATE_DONE
 		}
 	}
 
-	if v.own || (!v.shared && !q.mesh.roster.Hidden(q.scope, reachOf(v.Manifest))) {
+	// Even without such a machine, the job's scope may name or cover a hidden customer.
+	if v.isOwner || (!v.hasHiddenCustomer && !q.mesh.roster.Hidden(q.reader, reachOf(v.Manifest))) {
 		return
 	}
+	q.withholdManifest(v)
+}
 
+// withholdManifest removes a job's signed manifest, whose name, reason and scope may reveal a
+// customer. It copies the harmless fields to the unsigned status.
+func (q *query) withholdManifest(v *jobView) {
+	status := v.GetProgress()
 	terms := v.GetTerms()
-	v.shared = true
+	v.hasHiddenCustomer = true
 	v.Signed = nil
-	p.Id = v.ID.String()
-	p.Version = v.GetVersion()
-	p.Author = q.mesh.members.Known[[32]byte(v.GetAuthor())]
-	p.Created = v.GetCreated()
-	p.Expires = v.GetExpires()
-	p.User = v.GetUser()
-	p.Direct = v.GetDirect()
-	p.Terms = &jobv1.Terms{Schedule: terms.GetSchedule(), TimeoutSeconds: terms.GetTimeoutSeconds(), Trigger: terms.GetTrigger(), Check: terms.GetCheck()}
-	if terms.GetCheck() != nil { // the machine's own series and alerts show this name anyway
-		p.Terms.Name = terms.GetName()
+	status.Id = v.ID.String()
+	status.Version = v.GetVersion()
+	status.Author = q.mesh.members.Known[[32]byte(v.GetAuthor())]
+	status.Created = v.GetCreated()
+	status.Expires = v.GetExpires()
+	status.User = v.GetUser()
+	status.Direct = v.GetDirect()
+	status.Terms = &jobv1.Terms{Schedule: terms.GetSchedule(), TimeoutSeconds: terms.GetTimeoutSeconds(), Trigger: terms.GetTrigger(), Check: terms.GetCheck()}
+	if terms.GetCheck() != nil { // the machine's metrics and alerts show a monitoring check's name anyway
+		status.Terms.Name = terms.GetName()
 	}
 
 	// The patch log finds its jobs by the first two words of the summary, so these are kept.
-	words := strings.Fields(p.GetSummary())
-	p.Summary = ""
-	p.Reason = sharedJobReason
+	words := strings.Fields(status.GetSummary())
+	status.Summary = ""
+	status.Reason = sharedJobReason
 	if len(words) > 1 && (words[0] == "patch" || words[0] == "software") {
-		p.Summary = words[0] + " " + words[1]
+		status.Summary = words[0] + " " + words[1]
 	}
 }
 
@@ -110,7 +125,7 @@ func reachOf(m *jobv1.Manifest) fleet.Reach {
 	s := m.GetScope()
 	reach := fleet.Reach{IDs: slices.Clone(s.GetDevices()), Groups: fleet.GroupsOf(s), All: s.GetAll(), Author: fleet.Scope{All: true}, Signed: m.GetCreated()}
 	for i, id := range reach.IDs {
-		if len(id) == fleet.SourceIDLength {
+		if len(id) == fleet.SourceIDLength { // a source, such as a broker, is looked up by its own device ID
 			reach.IDs[i] = fleet.DeviceID(id, "")
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"warren/fleet/job"
 )
 
-// crisis is a declared crisis. While it lasts, only the jobs that it lists as essential are rolled
-// out to the machines that it covers.
+// crisis is an emergency that has been declared in a signed document. While it lasts, only the jobs
+// that it lists as essential are rolled out to the machines that it covers.
 type crisis struct {
 	*crisisv1.Declaration
 	doc *fleetv1.Document
@@ -27,8 +27,9 @@ func crisesIn(roster *fleet.Roster) (out []crisis) {
 }
 
 // holdBackForCrises marks the targets that are in a crisis, unless one of their crises lists the
-// job as essential. Checks and remediations are exempt, since they roll nothing out. A target on
-// which the policy forbids the job is not marked, so that the author does not learn of its crisis.
+// job as essential. Monitoring checks and remediations (jobs that alerts trigger) are exempt, since
+// they roll nothing out. A target on which the policy forbids the job is not marked, so that the
+// author does not learn of its crisis.
 func (p *progress) holdBackForCrises() {
 	isExempt := p.isRemediation() || p.GetTerms().GetCheck() != nil
 	if len(p.mesh.crises) == 0 || !p.inForce() || isExempt {
@@ -43,14 +44,14 @@ func (p *progress) holdBackForCrises() {
 		for _, c := range p.mesh.crises {
 			if fleet.CrisisCovers(c.doc, customer) {
 				_, listed := c.GetEssential()[id]
-				until = max(until, c.GetUntil(), 1)
+				until = max(until, c.GetUntil(), 1) // at least 1, since 0 means no crisis
 				essential = essential || listed
 			}
 		}
 
 		isBlocked := until != 0 && !essential
 		if isBlocked && t.wanted && p.mayRun(t.ID) {
-			p.targets[i].heldUntil = until
+			p.targets[i].crisisUntil = until
 		}
 	}
 }
@@ -58,7 +59,7 @@ func (p *progress) holdBackForCrises() {
 // isHeldByCrisis reports whether a crisis holds the target back, and the target does not have the
 // run.
 func (t target) isHeldByCrisis() bool {
-	return t.heldUntil != 0 && (t.entry == nil || t.entry.Finding == jobv1.Finding_FINDING_WITHDRAWN)
+	return t.crisisUntil != 0 && (t.current == nil || t.current.Finding == jobv1.Finding_FINDING_WITHDRAWN)
 }
 
 // explainCrisis sets the reason in a job's status if a crisis holds the job back.
@@ -66,7 +67,7 @@ func (p *progress) explainCrisis(status *jobv1.Job, running bool) {
 	var until int64
 	for _, t := range p.targets {
 		if t.isHeldByCrisis() {
-			until = max(until, t.heldUntil)
+			until = max(until, t.crisisUntil)
 		}
 	}
 	if until == 0 || Ended(status.GetState()) || p.signatureErr != nil {

@@ -9,6 +9,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file works out which customers a job is for, so that the technician who lists jobs (the
+// reader) can see and filter by them. Machines can move between customers, so the answer depends on
+// a time. A machine names its customer by a label, whose canonical form is the customer's code. A
+// lasting job never finishes by itself, and a row is a job's state on one machine.
+
 // hasLeftCustomer reports whether a member no longer belongs to the customer for whom the job lists
 // it.
 func (j *storedJob) hasLeftCustomer(m *machine) bool {
@@ -42,7 +47,7 @@ func (q *query) customersOf(v *jobView, targets []*machine) []string {
 	}
 
 	add := func(m *machine, e *results.Entry) {
-		if (v.own || q.scope.Has(m.textID)) && !q.isHidden(v, m, e) {
+		if (v.isOwner || q.reader.Has(m.textID)) && !q.isHidden(v, m, e) {
 			labels[q.customerOf(v, m, e)] = true
 		}
 	}
@@ -59,7 +64,7 @@ func (q *query) customersOf(v *jobView, targets []*machine) []string {
 
 	var codes []string
 	for label := range labels {
-		if label != "" && q.scope.HasCustomer(label) {
+		if label != "" && q.reader.HasCustomer(label) {
 			codes = append(codes, identity.CustomerCode(label))
 		}
 	}
@@ -79,7 +84,7 @@ func (q *query) isForCustomer(v *jobView, code string) bool {
 	}
 
 	named := slices.ContainsFunc(v.GetScope().GetCustomers(), func(label string) bool { return identity.SameCustomer(label, code) })
-	return q.scope.HasCustomer(code) && (named || len(q.rowsForCustomer(v, q.deviceHistory(v), code)) > 0)
+	return q.reader.HasCustomer(code) && (named || len(q.rowsForCustomer(v, q.deviceHistory(v), code)) > 0)
 }
 
 // rowsForCustomer returns the rows of the customer with the given code, or all rows if it is empty.

@@ -12,6 +12,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file handles jobs for devices without an agent, such as sensors, of which a job can have
+// thousands. Each is reached through a poller, a machine that acts for it, and a jobv1.Polled names
+// both. A device's target ID is derived from its poller, so it changes when the poller does. A
+// standing job has no list of targets, but a scope that is searched for matching devices.
+
 // The list of devices without an agent in a job's scope is cached for one millisecond per device,
 // but for at least minMatchTTL and at most matchTTL.
 const minMatchTTL = 3 * time.Second
@@ -43,16 +48,18 @@ func (d *Dispatcher) matchDevices(ctx context.Context, m *match, j *storedJob, m
 
 // addDevices adds the targets of a scope of devices without an agent. A device stays with the
 // poller that has accepted its run, or may have (offered), so that it gets each version only once
-// even if its poller changes. A remediation always goes to the current poller.
+// even if its poller changes. A remediation (a job that an alert triggers) always goes to the
+// current poller.
 func (p *progress) addDevices(offered map[string]*jobv1.Polled) {
+	// From the results, find the poller that each device stays with. The newest result wins.
 	accepted := make(map[string]target, len(p.resultsByNode))
 	for id, runs := range p.resultsByNode {
 		if runs[0].Polled == nil {
 			continue
 		}
 
-		t := p.newTarget(p.mesh.targetByID(id, runs[0].Polled), false)
-		stopped := t.entry != nil && t.entry.Finding == jobv1.Finding_FINDING_STOPPED
+		t := p.newTarget(p.mesh.targetByID(id, runs[0].Polled), asUnwanted)
+		stopped := t.current != nil && t.current.Finding == jobv1.Finding_FINDING_STOPPED
 		isFormerTarget := !p.inForce() && len(t.runs) > 0
 		if !t.hasAccepted() && !stopped && !isFormerTarget {
 			continue
@@ -62,21 +69,23 @@ func (p *progress) addDevices(offered map[string]*jobv1.Polled) {
 		}
 	}
 
+	// Add the devices that match now.
 	for _, d := range p.match.devices {
 		device := d.polled.GetDevice()
-		t, has := accepted[device]
+		t, isAccepted := accepted[device]
 		delete(accepted, device)
-		switch before := offered[device]; {
-		case has && (!p.isRemediation() || t.ID == d.id):
+		switch pendingOffer := offered[device]; {
+		case isAccepted && (!p.isRemediation() || t.ID == d.id):
 			t.wanted = true
-		case before != nil:
-			t = p.newTarget(p.mesh.targetByID(job.TargetOf(before), before), true)
+		case pendingOffer != nil:
+			t = p.newTarget(p.mesh.targetByID(job.TargetOf(pendingOffer), pendingOffer), asWanted)
 		default:
-			t = p.newTarget(p.mesh.targetByID(d.id, d.polled), true)
+			t = p.newTarget(p.mesh.targetByID(d.id, d.polled), asWanted)
 		}
 		p.targets = append(p.targets, t)
 	}
 
+	// Add the devices that no longer match, but have the job or have run it.
 	matching := len(p.targets)
 	for _, t := range accepted {
 		p.targets = append(p.targets, t)
@@ -88,8 +97,8 @@ func (p *progress) addDevices(offered map[string]*jobv1.Polled) {
 // to their devices yet.
 func (p jobPass) withdrawSleepingRuns() {
 	for _, t := range p.targets {
-		if t.entry != nil && t.entry.Asleep {
-			p.leader.endJobOn(&call{kind: withdraw, Key: t.entry.Key, stored: p.storedJob, seen: t.entry}, t.machine, p.mem, p.now)
+		if t.current != nil && t.current.Asleep {
+			p.leader.endJobOn(&call{kind: withdraw, Key: t.current.Key, stored: p.storedJob, priorResult: t.current}, t.machine, p.mem, p.now)
 		}
 	}
 }
@@ -119,7 +128,7 @@ func (q *query) largeJobStatus(ctx context.Context, j *storedJob) *jobv1.Job {
 
 	p := q.computeProgress(ctx, j, q.mesh, q.now, nil)
 	status, rows := p.buildStatus()
-	status.Customers = q.customersOf(&jobView{Header: j.Header, customers: j.customers, own: true, rows: rows}, p.targetMachines())
+	status.Customers = q.customersOf(&jobView{Header: j.Header, customers: j.customers, isOwner: true, rows: rows}, p.targetMachines())
 
 	fresh.status = status
 	if Ended(fresh.status.GetState()) {
@@ -131,11 +140,12 @@ func (q *query) largeJobStatus(ctx context.Context, j *storedJob) *jobv1.Job {
 	return fresh.status
 }
 
-// viewJobForList is a cheaper viewJob for lists. For a large job it uses the cached status, and
-// builds only the row of the requested device.
+// viewJobForList returns a job as the reader sees it in a list, or nil if it is left out. For a
+// large job of which nothing has to be hidden, it uses the cached status, and builds only the row
+// of the requested device (q.device, zero for none). Otherwise viewJob computes everything.
 func (q *query) viewJobForList(ctx context.Context, ref jobRef) *jobView {
 	j := ref.stored
-	if j == nil || !j.isLarge() || q.scope.Confined() {
+	if j == nil || !j.isLarge() || q.reader.Confined() {
 		return q.viewJob(ctx, ref)
 	}
 
@@ -149,7 +159,7 @@ func (q *query) viewJobForList(ctx context.Context, ref jobRef) *jobView {
 		return q.viewJob(ctx, ref)
 	}
 
-	v := &jobView{Header: j.Header, own: true, runs: func(*machine) []*results.Entry { return runs }}
+	v := &jobView{Header: j.Header, isOwner: true, runs: func(*machine) []*results.Entry { return runs }}
 	v.StoredJob = &jobv1.StoredJob{Progress: q.largeJobStatus(ctx, j), Signed: &jobv1.SignedJob{Manifest: j.statement}}
 	if len(runs) > 0 {
 		v.rows = []row{rowOf(q.mesh.targetByID(q.device, runs[0].Polled), runs[0])}

@@ -22,6 +22,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A stored job is a signed job that a technician leaves with the controllers, which hand it out to
+// machines. It either lists its targets, or is a standing job, whose scope and filter select
+// whichever machines match at the time. A target can also be a device without an agent, for which
+// another machine, its poller, acts. The roster says which machines are online.
+
 // matchTTL is how long the machines that match a standing job's filter are cached.
 const matchTTL = 30 * time.Second
 
@@ -38,8 +43,8 @@ type Config struct {
 	Results *results.Store
 	// Match returns the machines for which a CEL expression is true.
 	Match func(ctx context.Context, filter string) ([]identity.NodeID, error)
-	// Devices returns the devices of device sets that can do the work and are in the scope, in the
-	// order of the roll-out. Each has its current poller, which is zero if there is none.
+	// Devices returns the sensors or virtual machines that can do the work and are in the scope, in
+	// the order of the roll-out. Each has its current poller, which is zero if there is none.
 	Devices func(context.Context, *jobv1.Work, *jobv1.Scope) ([]*jobv1.Polled, error)
 	// Alerts lists the alerts of all machines.
 	Alerts   func(context.Context) ([]*fleetv1.Alert, error)
@@ -96,10 +101,10 @@ type Dispatcher struct {
 	mesh   *meshView
 
 	cacheMu sync.Mutex
-	matches map[string]match
-	opened  map[*storedJob]*job.Job
+	matches map[string]match        // search results of standing jobs
+	opened  map[*storedJob]*job.Job // recently used jobs, fully decoded
 
-	surveys surveys
+	surveys surveys // which machines were asked for the jobs that they hold
 }
 
 // New returns a Dispatcher. It starts nothing; see Lead.
@@ -129,14 +134,15 @@ func (d *Dispatcher) currentMesh() *meshView {
 	switch {
 	case !d.mesh.isCurrent(members, roster):
 		d.mesh = newMeshView(members, roster)
-	case d.mesh.roster != roster:
+	case d.mesh.roster != roster: // only devices without an agent have changed
 		d.mesh = &meshView{members, roster, d.mesh.machines, d.mesh.order, d.mesh.crises}
 	}
 	return d.mesh
 }
 
-// InForce implements results.Config.InForce. Without a leader this controller may be missing jobs,
-// so it then treats every unknown job as in force.
+// InForce returns a function that reports whether a version of a job may still be handed out, so
+// that its results must be kept. Without a leader this controller may be missing jobs, so it then
+// treats every unknown job as in force.
 func (d *Dispatcher) InForce() func(job.ID, uint32) bool {
 	jobs := d.currentJobs()
 	leaderless := d.cfg.Roster().GetLeader() == ""
@@ -180,8 +186,8 @@ type machine struct {
 // presence is what the roster says of a machine.
 type presence struct {
 	textID, name    string
-	online, offline bool // both are false while the state is unknown
-	since           time.Time
+	online, offline bool      // both are false while the state is unknown
+	stateSince      time.Time // when it came online or went offline
 	tier            rollout.Tier
 }
 
@@ -200,7 +206,7 @@ func newMeshView(members *Members, roster *fleet.Roster) *meshView {
 	for _, m := range roster.GetMachines() {
 		if id, err := identity.ParseNodeID(m.GetId()); err == nil {
 			mesh.machines[id] = &machine{Machine: job.Machine{ID: id}, presence: &presence{
-				textID: m.GetId(), name: m.GetName(), since: time.UnixMilli(m.GetSince()), tier: tierOf(m.GetRole()),
+				textID: m.GetId(), name: m.GetName(), stateSince: time.UnixMilli(m.GetSince()), tier: tierOf(m.GetRole()),
 				online: m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE, offline: m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE,
 			}}
 		}
@@ -217,7 +223,7 @@ func newMeshView(members *Members, roster *fleet.Roster) *meshView {
 		mesh.order = append(mesh.order, m)
 	}
 
-	controllerRank := func(m *machine) int { return min(1, 1+slices.Index(roster.GetControllers(), m.textID)) }
+	controllerRank := func(m *machine) int { return min(1, 1+slices.Index(roster.GetControllers(), m.textID)) } // 1 for a controller, else 0
 	slices.SortFunc(mesh.order, func(a, b *machine) int {
 		return cmp.Or(controllerRank(a)-controllerRank(b), strings.Compare(a.name, b.name))
 	})
@@ -260,6 +266,8 @@ type match struct {
 // matchScope returns the result of a standing job's search, from the cache if it is fresh. While
 // the filter cannot be evaluated, it keeps the last result.
 func (d *Dispatcher) matchScope(ctx context.Context, j *storedJob, mesh *meshView, now time.Time) match {
+	// The filter is the cache key. A search for devices also depends on the job's work and author,
+	// so it is cached for each version of the job.
 	filter := j.GetScope().GetFilter()
 	if j.GetScope().GetAgentless() {
 		filter = fmt.Sprint(j.ID, j.GetVersion())

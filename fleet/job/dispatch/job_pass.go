@@ -13,9 +13,15 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file has the leading controller's decisions about one job. A self-timed job is handed to
+// each machine once, as run 0, and the machine starts its runs by its own clock. A staged job is
+// rolled out run by run, in rings of machines. A remediation runs when an alert fires. A user
+// cancels a job for good, whereas the leader withdraws it from a machine and may hand it out again.
+// A finding marks a result as the leader's own conclusion, rather than the machine's report.
+
 const (
 	// catchUp is how long a new leader waits for the other controllers' results before it advances
-	// a staged job, and for the first surveys of machines before it hands out an earlier leader's
+	// a staged job, and for machines to list their jobs before it hands out an earlier leader's
 	// job.
 	catchUp = 2 * time.Second
 	// offlineTimeout is how long a machine may be silent or unreachable before it counts as
@@ -43,6 +49,9 @@ type jobPass struct {
 // runs.
 func (p jobPass) advanceJob() {
 	p.spreadCancellation()
+
+	// After a restore, machines may have later versions than the controllers. If this version is
+	// proved to have ended too, all versions are withdrawn.
 	unknownFrom := p.GetVersion() + 1
 	if p.lostEnd {
 		unknownFrom = 0
@@ -63,26 +72,27 @@ func (p jobPass) advanceJob() {
 	p.mem.keepOpen = p.mem.keepOpen || job.Lasting(p.Manifest) || p.signatureErr != nil
 	if p.usesSearch() {
 		p.mem.wakeBy(p.match.until)
-		if p.match.nodes == nil {
+		if p.match.nodes == nil { // no search for its targets has succeeded yet
 			return
 		}
 	}
 
 	for _, t := range p.targets {
-		mayHaveJustJoined := !t.runsJobs && t.entry == nil
+		mayHaveJustJoined := !t.runsJobs && t.current == nil
 		p.mem.keepOpen = p.mem.keepOpen || mayHaveJustJoined
 		p.mem.keepOpen = p.mem.keepOpen || t.isHeldByCrisis()
 		if p.shouldWithdraw(t) {
-			p.leader.endJobOn(&call{kind: withdraw, Key: t.entry.Key, stored: p.storedJob, seen: t.entry}, t.machine, p.mem, p.now)
+			p.leader.endJobOn(&call{kind: withdraw, Key: t.current.Key, stored: p.storedJob, priorResult: t.current}, t.machine, p.mem, p.now)
 		}
 	}
 	p.withdrawEarlier()
 
 	switch {
 	case p.signatureErr != nil:
+		return // machines would refuse the job, as when it awaits approval
 	case p.isRemediation():
 		p.startRemediations()
-	case (p.Staged() || p.since.Before(p.leader.termStart)) && p.now.Before(p.leader.termStart.Add(catchUp)):
+	case (p.Staged() || p.effectiveSince.Before(p.leader.termStart)) && p.now.Before(p.leader.termStart.Add(catchUp)):
 		p.mem.wakeBy(p.leader.termStart.Add(catchUp))
 	default:
 		p.advanceRollout()
@@ -93,13 +103,13 @@ func (p jobPass) advanceJob() {
 // the job before the approval, it is then handed the job again. If it is in a crisis, it gets the
 // job again afterwards.
 func (p jobPass) shouldWithdraw(t target) bool {
-	e := t.entry
+	e := t.current
 	if e == nil || e.State != jobv1.State_STATE_SCHEDULED || !t.runsJobs {
 		return false
 	}
 
-	lacksApproval := p.approved && e.Time < p.since.UnixMilli()
-	return !t.wanted || t.heldUntil != 0 || lacksApproval
+	lacksApproval := p.approved && e.Time < p.effectiveSince.UnixMilli()
+	return !t.wanted || t.crisisUntil != 0 || lacksApproval
 }
 
 // withdrawEarlier withdraws earlier versions from machines that are not targets of this version.
@@ -118,7 +128,7 @@ func (p jobPass) withdrawEarlier() {
 			return e.Version < p.GetVersion() && (e.State == jobv1.State_STATE_SCHEDULED || e.Asleep)
 		})
 		if m := p.findMachine(node); i >= 0 && m.runsJobs && !replaced[node] {
-			p.leader.endJobOn(&call{kind: withdraw, Key: runs[i].Key, stored: p.storedJob, seen: runs[i]}, m, p.mem, p.now)
+			p.leader.endJobOn(&call{kind: withdraw, Key: runs[i].Key, stored: p.storedJob, priorResult: runs[i]}, m, p.mem, p.now)
 		}
 	}
 }
@@ -127,8 +137,8 @@ func (p jobPass) withdrawEarlier() {
 func (l *leader) endJobOn(c *call, m *machine, mem *jobMemory, now time.Time) {
 	switch until := mem.noResendUntil[m.ID]; {
 	case now.Before(until) && until.Sub(now) <= refusalRetry:
-		mem.wakeBy(until)
-	case now.Before(until) && c.kind == cancel && c.seen == nil: // the machine has confirmed, and no result contradicts it
+		mem.wakeBy(until) // too soon to repeat
+	case now.Before(until) && c.kind == cancel && c.priorResult == nil: // the machine has confirmed, and no result contradicts it
 	case l.canCallNow(m, mem, now):
 		c.polled = m.polled
 		l.enqueueCall(c, mem)
@@ -151,7 +161,7 @@ func (p jobPass) spreadCancellation() {
 	repeated := p.cancelled && p.doc.Cancellation.Revision > 1
 	cancelEverywhere := betweenRuns || repeated
 	for node, runs := range p.resultsByNode {
-		t := p.newTarget(p.findMachine(node), false)
+		t := p.newTarget(p.findMachine(node), asUnwanted)
 		if cancelEverywhere || slices.ContainsFunc(runs, holds) || p.keepsCancelled(t) {
 			p.cancelOn(t)
 		}
@@ -167,12 +177,12 @@ func (p jobPass) spreadCancellation() {
 		others = nil
 		for _, m := range p.mesh.order {
 			if m.In(scope) {
-				others = append(others, p.newTarget(m, false))
+				others = append(others, p.newTarget(m, asUnwanted))
 			}
 		}
 	}
 	for _, t := range others {
-		if t.entry == nil || t.entry.State == jobv1.State_STATE_DENIED {
+		if t.current == nil || t.current.State == jobv1.State_STATE_DENIED {
 			p.cancelOn(t)
 		}
 	}
@@ -181,10 +191,10 @@ func (p jobPass) spreadCancellation() {
 // keepsCancelled reports whether the results show that a machine still has a cancelled self-timed
 // job, or has it again.
 func (p jobPass) keepsCancelled(t target) bool {
-	if !p.cancelled || !p.SelfTimed() || t.entry == nil {
+	if !p.cancelled || !p.SelfTimed() || t.current == nil {
 		return false
 	}
-	return !job.Over(t.entry.State) || ranAfter(t.runs[0], t.entry)
+	return !job.Over(t.current.State) || ranAfter(t.runs[0], t.current)
 }
 
 func (p jobPass) cancelOn(t target) {
@@ -194,7 +204,7 @@ func (p jobPass) cancelOn(t target) {
 
 	c := &call{kind: cancel, Key: p.resultKey(t, 0), stored: p.storedJob}
 	if p.keepsCancelled(t) {
-		c.seen = t.entry // the machine does not report the end of this entry itself
+		c.priorResult = t.current // the machine does not report the end of this entry itself
 	}
 	if t.runsJobs {
 		p.leader.endJobOn(c, t.machine, p.mem, p.now)
@@ -204,35 +214,36 @@ func (p jobPass) cancelOn(t target) {
 // checkOverdue records a run as failed or offline if its machine has accepted it but does not
 // report in time. If possible, it first asks the machine for the run's state.
 func (p jobPass) checkOverdue(t target, e *results.Entry) {
+	// Submitting a run again starts nothing, and returns its state.
 	isJobOffered := p.inForce() && p.signatureErr == nil && !p.isRemediation()
-	isTargetEligible := t.wanted && (t.heldUntil == 0 || e.State == jobv1.State_STATE_RUNNING)
-	canResubmit := e == t.entry && isJobOffered && isTargetEligible
+	isTargetEligible := t.wanted && (t.crisisUntil == 0 || e.State == jobv1.State_STATE_RUNNING)
+	canResubmit := e == t.current && isJobOffered && isTargetEligible
 	queryState := func() bool {
 		if !canResubmit || p.mem.queried[e] || !p.leader.canCallNow(t.machine, p.mem, p.now) {
 			return false
 		}
-		p.leader.enqueueCall(&call{kind: submit, Key: e.Key, stored: p.storedJob, seen: e, polled: t.polled, isStatusQuery: true}, p.mem)
+		p.leader.enqueueCall(&call{kind: submit, Key: e.Key, stored: p.storedJob, priorResult: e, polled: t.polled, isStatusQuery: true}, p.mem)
 		return true
 	}
 
 	reported := time.UnixMilli(e.Time)
 	running := e.State == jobv1.State_STATE_RUNNING
-	switch {
-	case running:
-	case !canResubmit:
+	if !running && !canResubmit {
 		return
-	case p.SelfTimed():
+	}
+	if !running && p.SelfTimed() {
 		p.offerAgain(t)
 		return
 	}
 
+	// A scheduled run has to start by the deadline, and a running one has to end by it.
 	deadline := laterOf(reported, time.UnixMilli(e.Due)).Add(grace)
-	why := "it did not report the end of the run within its timeout"
+	reason := "it did not report the end of the run within its timeout"
 	if running {
 		deadline = reported.Add(p.Longest(p.undoAfter) + time.Duration(p.GetTerms().GetRetrySeconds())*time.Second + grace)
-		if gone := laterOf(reported, t.since).Add(goneAfter); t.offline && gone.Before(deadline) {
+		if gone := laterOf(reported, t.stateSince).Add(goneAfter); t.offline && gone.Before(deadline) {
 			deadline = gone
-			why = fmt.Sprintf("%s went offline during the run and was not back within %d minutes", t.reasonSubject(), goneAfter/time.Minute)
+			reason = fmt.Sprintf("%s went offline during the run and was not back within %d minutes", t.reasonSubject(), goneAfter/time.Minute)
 		}
 	}
 	deadline = laterOf(deadline, p.leader.termStart.Add(offlineTimeout))
@@ -244,7 +255,7 @@ func (p jobPass) checkOverdue(t target, e *results.Entry) {
 		p.mem.keepOpen = true
 	case running:
 		p.leader.addNote(e.Key, e, jobv1.Finding_FINDING_SILENT, &jobv1.Result{
-			State: jobv1.State_STATE_FAILED, Attempt: e.Attempt, Alert: e.Alert, Reason: why, Hint: t.silenceHint(), Polled: t.polled,
+			State: jobv1.State_STATE_FAILED, Attempt: e.Attempt, Alert: e.Alert, Reason: reason, Hint: t.silenceHint(), Polled: t.polled,
 		})
 	case p.waitsForOffline() && !p.Staged():
 		p.mem.keepOpen = true
@@ -259,9 +270,9 @@ func (p jobPass) checkOverdue(t target, e *results.Entry) {
 // and whenever the machine has been offline. Nothing else would show that the machine has lost the
 // job.
 func (p jobPass) offerAgain(t target) {
-	known := laterOf(time.UnixMilli(t.entry.Time), p.mem.renewed[t.ID])
-	if known.Before(laterOf(p.leader.termStart, t.since)) && p.mayRun(t.ID) && p.leader.canCallNow(t.machine, p.mem, p.now) {
-		p.leader.enqueueCall(&call{kind: submit, Key: t.entry.Key, stored: p.storedJob, seen: t.entry, isRenewal: true}, p.mem)
+	known := laterOf(time.UnixMilli(t.current.Time), p.mem.renewed[t.ID])
+	if known.Before(laterOf(p.leader.termStart, t.stateSince)) && p.mayRun(t.ID) && p.leader.canCallNow(t.machine, p.mem, p.now) {
+		p.leader.enqueueCall(&call{kind: submit, Key: t.current.Key, stored: p.storedJob, priorResult: t.current, isRenewal: true}, p.mem)
 	}
 }
 
@@ -274,7 +285,7 @@ func (p jobPass) advanceRollout() {
 	}
 
 	p.mem.stopped = false
-	if p.early || p.late {
+	if p.early || p.late { // the first run is not due yet, or the current run was missed
 		return
 	}
 
@@ -284,25 +295,25 @@ func (p jobPass) advanceRollout() {
 		states[i].Node = t.ID
 		states[i].Poller = job.PollerOf(t.polled)
 	}
-	d := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
+	decision := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
 
-	p.mem.stopped = p.stopped || d.Stopped != ""
+	p.mem.stopped = p.stopped || decision.Stopped != ""
 	if p.mem.stopped {
 		for i, t := range p.targets {
-			if states[i].State == jobv1.State_STATE_QUEUED && t.entry == nil {
-				p.noteFinding(t, jobv1.Finding_FINDING_STOPPED, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: cmp.Or(d.Stopped, stoppedEarlier)})
+			if states[i].State == jobv1.State_STATE_QUEUED && t.current == nil {
+				p.noteFinding(t, jobv1.Finding_FINDING_STOPPED, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: cmp.Or(decision.Stopped, stoppedEarlier)})
 			}
 		}
 		p.withdrawSleepingRuns()
 		return
 	}
 
-	for _, i := range d.Start {
+	for _, i := range decision.Start {
 		states[i].State = jobv1.State_STATE_RUNNING
-		p.startRun(p.targets[i], &call{Key: p.resultKey(p.targets[i], p.run), seen: p.targets[i].entry})
+		p.startRun(p.targets[i], &call{Key: p.resultKey(p.targets[i], p.run), priorResult: p.targets[i].current})
 	}
-	if !d.Wake.IsZero() {
-		p.mem.wakeBy(d.Wake)
+	if !decision.Wake.IsZero() {
+		p.mem.wakeBy(decision.Wake)
 	}
 
 	// Offline machines are given up only after all other machines have had their turn.
@@ -310,7 +321,7 @@ func (p jobPass) advanceRollout() {
 		return
 	}
 	for i, t := range p.targets {
-		if states[i].State != jobv1.State_STATE_QUEUED || t.entry != nil || t.heldUntil != 0 {
+		if states[i].State != jobv1.State_STATE_QUEUED || t.current != nil || t.crisisUntil != 0 {
 			continue
 		}
 		if at := laterOf(p.due, p.offlineFrom(t)); p.now.Before(at) {
@@ -331,13 +342,13 @@ func (p jobPass) offlineFrom(t target) time.Time {
 	case t.online && q != nil:
 		return q.failingSince.Add(offlineTimeout)
 	}
-	return laterOf(p.leader.termStart, p.since).Add(offlineTimeout)
+	return laterOf(p.leader.termStart, p.effectiveSince).Add(offlineTimeout)
 }
 
 // noteFinding records the leader's own conclusion about the current run on a target.
 func (p jobPass) noteFinding(t target, finding jobv1.Finding, r *jobv1.Result) {
 	r.Polled = t.polled
-	p.leader.addNote(p.resultKey(t, p.run), t.entry, finding, r)
+	p.leader.addNote(p.resultKey(t, p.run), t.current, finding, r)
 }
 
 // reasonSubject returns the words by which a reason refers to the machine that runs the target's
@@ -374,7 +385,7 @@ func (p jobPass) startRun(t target, c *call) {
 		return
 	}
 
-	p.leader.addNote(c.Key, c.seen, jobv1.Finding_FINDING_REFUSED, &jobv1.Result{
+	p.leader.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_REFUSED, &jobv1.Result{
 		State: jobv1.State_STATE_DENIED, Alert: c.alert, Hint: "warren policy show",
 		Reason: fmt.Sprintf("the policy does not let %s run jobs there as %s", p.author.Name, p.GetUser()),
 	})
@@ -396,9 +407,9 @@ func (p jobPass) leaderRolloutState(t target) rollout.Machine {
 	state.Online = p.leader.canCallNow(t.machine, p.mem, p.now)
 	since, isUnconfirmed := p.mem.unconfirmedSince[key]
 	switch {
-	case p.leader.pending[jobOnNode{p.ID, t.ID}]:
+	case p.leader.pending[jobOnNode{p.ID, t.ID}]: // a call is under way, so wait for its response
 	case !isUnconfirmed:
-		state.Online = state.Online && t.heldUntil == 0
+		state.Online = state.Online && t.crisisUntil == 0
 		return state
 	case p.now.Sub(since) >= goneAfter:
 		delete(p.mem.unconfirmedSince, key)
@@ -407,7 +418,7 @@ func (p jobPass) leaderRolloutState(t target) rollout.Machine {
 			State: jobv1.State_STATE_FAILED, Reason: "it was handed the job and has not been heard from since", Hint: t.silenceHint(),
 		})
 	case state.Online:
-		p.leader.enqueueCall(&call{kind: submit, Key: key, stored: p.storedJob, seen: t.entry, polled: t.polled}, p.mem)
+		p.leader.enqueueCall(&call{kind: submit, Key: key, stored: p.storedJob, priorResult: t.current, polled: t.polled}, p.mem)
 	default:
 		p.mem.wakeBy(since.Add(goneAfter))
 	}
@@ -418,11 +429,12 @@ func (p jobPass) leaderRolloutState(t target) rollout.Machine {
 
 // shouldRetry reports whether a machine that did not accept the run is offered it again now.
 func (p jobPass) shouldRetry(t target) bool {
-	e := t.entry
-	if e == nil || !t.wanted || t.heldUntil != 0 {
+	e := t.current
+	if e == nil || !t.wanted || t.crisisUntil != 0 {
 		return false
 	}
-	if e.State <= jobv1.State_STATE_FAILED && e.Finding != jobv1.Finding_FINDING_OLDER {
+	wasAccepted := e.State <= jobv1.State_STATE_FAILED && e.Finding != jobv1.Finding_FINDING_OLDER
+	if wasAccepted {
 		return false
 	}
 
@@ -434,10 +446,11 @@ func (p jobPass) shouldRetry(t target) bool {
 		return false
 	case e.Finding == jobv1.Finding_FINDING_WITHDRAWN, e.Finding == jobv1.Finding_FINDING_LOST,
 		p.isAlwaysOffered() && (denied || e.Finding == jobv1.Finding_FINDING_OLDER):
-		if t.online && t.since.After(refusedAt) { // it may have been upgraded or fixed
+		// These runs are offered again and again, with back-off.
+		if t.online && t.stateSince.After(refusedAt) { // it may have been upgraded or fixed
 			retryAt = p.now
 		}
-	case !denied || refusedAt.Before(t.since) || laterOf(retryAt, p.now).Sub(laterOf(p.since, t.since)) > offlineTimeout:
+	case !denied || refusedAt.Before(t.stateSince) || laterOf(retryAt, p.now).Sub(laterOf(p.effectiveSince, t.stateSince)) > offlineTimeout:
 		// A machine may lack the latest policy if the job is new, or if the machine has just come
 		// online. Any other refusal is final.
 		return false

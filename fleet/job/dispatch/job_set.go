@@ -18,6 +18,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// Controllers store each job as up to three signed documents: the job itself, a second admin's
+// approval, and a cancellation. This file decodes them. Within a job, the manifest is the signed
+// header, and the work is what machines run. A job's version rises when its author signs it again;
+// a revision counts the writes of one document.
+
 // Document holds the replicated documents of one job. Only the job's author and admins can have
 // written them.
 type Document struct {
@@ -60,9 +65,9 @@ type storedJob struct {
 	// statement is the manifest, with the approval if there is one.
 	statement *warrenv1.Statement
 	targets   []identity.NodeID
-	polled    map[identity.NodeID]*jobv1.Polled
-	customers map[identity.NodeID]string // see job.Draft
-	pollers   map[identity.NodeID]bool
+	polled    map[identity.NodeID]*jobv1.Polled // the targets that have no agent
+	customers map[identity.NodeID]string        // the customer to whom a target has to belong
+	pollers   map[identity.NodeID]bool          // the machines that act for the polled targets
 	summary   string
 	undoAfter time.Duration
 	// agentlessWork is set if the job has a scope of devices without an agent. Such work is small.
@@ -71,9 +76,9 @@ type storedJob struct {
 	packed      bool
 	statusCache atomic.Pointer[cachedStatus]
 	zone        *time.Location
-	// since is when the job was stored, or approved.
-	since    time.Time
-	approved bool
+	// effectiveSince is when the job was stored, or approved.
+	effectiveSince time.Time
+	approved       bool
 	// cancellation ends the versions up to cancelledUpTo. cancelled is true if that includes this
 	// version.
 	cancellation  *warrenv1.Statement
@@ -93,13 +98,13 @@ func (d *Dispatcher) buildJobSet(sequence uint64, all iter.Seq[Document]) *jobSe
 		j := d.jobSet.byID[id]
 		isUnchanged := j != nil && j.doc.sameRevisions(doc)
 		if !isUnchanged {
-			j = &storedJob{doc: doc, since: doc.Job.Time}
+			j = &storedJob{doc: doc, effectiveSince: doc.Job.Time}
 			j.decodeErr = j.decodeDocuments(d.cfg.Zone)
 			j.ID = id
 			// A leader that distrusts its clock backdates documents. The manifest's time is then
 			// better.
-			if created := time.UnixMilli(j.GetCreated()); created.Sub(j.since) > 24*time.Hour && time.Until(created) < time.Hour {
-				j.since = created
+			if created := time.UnixMilli(j.GetCreated()); created.Sub(j.effectiveSince) > 24*time.Hour && time.Until(created) < time.Hour {
+				j.effectiveSince = created
 			}
 			if j.decodeErr != nil {
 				d.cfg.Log.Warn("a job cannot be handed out", "job", j.ID.Short(), "err", j.decodeErr)
@@ -132,6 +137,7 @@ func (j *storedJob) decodeDocuments(defaultZone *time.Location) error {
 	if err != nil {
 		return err
 	}
+	// A direct job is handed out only by its author's own node.
 	if opened.ID.String() != j.doc.Name || !bytes.Equal(opened.GetAuthor(), j.doc.Signer) || opened.GetDirect() {
 		return errors.New("its author has not left it to the controllers")
 	}
@@ -163,7 +169,7 @@ func (j *storedJob) decodeDocuments(defaultZone *time.Location) error {
 			j.Header = header
 			j.statement = withApproval
 			j.approved = true
-			j.since = j.doc.Approval.Time
+			j.effectiveSince = j.doc.Approval.Time
 		}
 	}
 
@@ -208,7 +214,7 @@ func (d *Dispatcher) assignmentFor(c *call) (_ *jobv1.Assignment, err error) {
 
 	a, _ := d.opened[j].Assign(c.Node)
 	a.Manifest = j.statement
-	if j.GetScope().GetAgentless() {
+	if j.GetScope().GetAgentless() { // the job lists no devices, so name this one; nothing is encrypted
 		a.Sealed, err = proto.Marshal(c.polled)
 	}
 	return a, err
@@ -217,6 +223,7 @@ func (d *Dispatcher) assignmentFor(c *call) (_ *jobv1.Assignment, err error) {
 // needsSubmitPerRun reports whether the job is recurring, and the leader hands out each run.
 func (j *storedJob) needsSubmitPerRun() bool { return j.Schedule.Recurs() && j.Staged() }
 
+// isRemediation reports whether alerts trigger the job's runs.
 func (j *storedJob) isRemediation() bool { return j.GetTerms().GetTrigger() != nil }
 
 // isAlwaysOffered reports whether each machine gets the job whenever it is able to accept it.

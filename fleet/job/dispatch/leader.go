@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// rosterPollInterval is how often the leader looks for a new roster.
+	// rosterPollInterval is how often the leader looks for a new roster (the list of machines).
 	rosterPollInterval = time.Second
 	// After a pass over the dirty jobs, the leader pauses for minPause plus pauseFactor times the
 	// duration of the pass.
@@ -48,10 +48,11 @@ type leader struct {
 	dirty map[job.ID]bool
 	// wake is the earliest wake time of the open jobs, or zero.
 	wake  time.Time
-	notes []results.Note
+	notes []results.Note // states of runs that still have to be written to the results store
 	calls
-	// firing has the firing alerts by rule name. hasRemediations is true if any job needs them.
-	firing          map[string][]*fleetv1.Alert
+	// firing has the firing alerts by rule name.
+	firing map[string][]*fleetv1.Alert
+	// hasRemediations is true if any job is triggered by alerts.
 	hasRemediations bool
 }
 
@@ -73,13 +74,13 @@ type jobMemory struct {
 	refusals map[identity.NodeID]int
 	// queried has the overdue results whose machines were asked once more for their state.
 	queried map[*results.Entry]bool
-	// renewed is when each machine was last offered the self-timed job that it has.
+	// renewed is when each machine was last offered again a job that it runs by its own clock.
 	renewed map[identity.NodeID]time.Time
 	// unconfirmedSince is when a run was submitted without a response, so that the machine may or
 	// may not have it.
 	unconfirmedSince map[results.Key]time.Time
-	// offered has the devices of a standing job that a poller may have accepted, although there is
-	// no result yet. They are not offered to another poller meanwhile.
+	// offered has the devices without an agent whose poller (the machine that acts for them) may
+	// have accepted a run, although there is no result yet. No other poller gets them meanwhile.
 	offered map[string]*jobv1.Polled
 	// remedied maps an alert's ID to the start of the last firing for which a run was handed out.
 	remedied map[string]int64
@@ -126,12 +127,13 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 	defer tick.Stop()
 	var resultSequence uint64
 	for nextPass := l.termStart; ; {
+		// Unless the leader is pausing, re-evaluate the jobs that any change affects.
 		jobsChanged := d.cfg.Changed()
 		var resultsChanged <-chan struct{}
 		if now := time.Now(); !now.Before(nextPass) {
-			var touched []job.ID
-			touched, resultSequence, resultsChanged = d.cfg.Results.Touched(resultSequence)
-			for _, id := range touched {
+			var jobsWithNewResults []job.ID
+			jobsWithNewResults, resultSequence, resultsChanged = d.cfg.Results.Touched(resultSequence)
+			for _, id := range jobsWithNewResults {
 				l.dirty[id] = true
 			}
 			l.markDirtyJobs(now)
@@ -148,6 +150,7 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 			alertsWanted <- struct{}{}
 		}
 
+		// During a pause, ignore changes and wake at its end.
 		wake := l.wake
 		if time.Now().Before(nextPass) || resultsChanged == nil {
 			wake = nextPass
@@ -192,6 +195,7 @@ func (l *leader) markDirtyJobs(now time.Time) {
 		l.meshReadAt = now
 	}
 
+	// Mark the jobs that were added, changed or removed.
 	if jobs != l.jobSet {
 		for id, j := range jobs.byID {
 			if l.jobSet.byID[id] != j {
@@ -206,6 +210,7 @@ func (l *leader) markDirtyJobs(now time.Time) {
 		l.hasRemediations = slices.ContainsFunc(jobs.newestFirst, func(j *storedJob) bool { return j.isRemediation() && !j.cancelled && !j.Expired(now) })
 	}
 
+	// Mark the open jobs that are due, or all of them if the machines have changed.
 	l.meshChanged = mesh != nil && !l.mesh.isCurrent(mesh.members, mesh.roster)
 	if l.meshChanged || isDue(l.wake, now) {
 		l.wake = time.Time{}
@@ -237,23 +242,25 @@ func (l *leader) advanceDirtyJobs(ctx context.Context, now time.Time) time.Time 
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(l.dirty), func(a, b job.ID) int { return storedAt(a).Compare(storedAt(b)) }) {
 		j := l.jobSet.byID[id]
-		m := l.open[id]
-		if m == nil || m.stored != j {
-			m = &jobMemory{stored: j}
+		mem := l.open[id]
+		if mem == nil || mem.stored != j {
+			mem = &jobMemory{stored: j}
 		}
-		m.keepOpen = false
-		m.wake = time.Time{}
-		l.open[id] = m
+		mem.keepOpen = false
+		mem.wake = time.Time{}
+		l.open[id] = mem
 
 		switch {
 		case j == nil:
-			l.withdrawUnknown(l.cfg.Results.Of(results.Job{ID: id}), 0, m, now)
+			const fromVersion = 0 // the controllers have no version of this job
+			resultsByNode := l.cfg.Results.Of(results.Job{ID: id})
+			l.withdrawUnknown(resultsByNode, fromVersion, mem, now)
 		case j.decodeErr == nil:
-			jobPass{l, l.computeProgress(ctx, j, l.mesh, now, m.offered), m}.advanceJob()
+			jobPass{l, l.computeProgress(ctx, j, l.mesh, now, mem.offered), mem}.advanceJob()
 		}
 
-		l.wake = earlierOf(l.wake, m.wake)
-		if !m.keepOpen {
+		l.wake = earlierOf(l.wake, mem.wake)
+		if !mem.keepOpen {
 			delete(l.open, id)
 		}
 	}

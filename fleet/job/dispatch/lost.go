@@ -14,6 +14,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// After the controllers have been restored from a backup, machines can know more than they do. A
+// lost job is one that a machine still holds, but the controllers lack. A lost end is a
+// cancellation or a later version that only machines have. In both cases the leader withdraws the
+// job. It learns of them from results, which include what machines list when it surveys them. The
+// result of run 0 records the hand-over of a job that a machine runs by its own clock.
+
 const (
 	// confirmLead is how long a controller must remain the leader before it withdraws a job that it
 	// does not know. It is far beyond Raft's lease, so the job cannot have come from a newer
@@ -29,17 +35,17 @@ const (
 // LostEnd is the reason shown for a job whose cancellation or later version only machines know.
 const LostEnd = "it was cancelled or replaced, and the controllers lost that in a restore or rollback"
 
-// withdrawUnknown withdraws from machines all versions of a job from lowest on, for which the
+// withdrawUnknown withdraws from machines all versions of a job from fromVersion on, for which the
 // controllers have no document in force. Either these versions were lost in a restore, or the
 // machine was offline for as long as their cancellation was kept.
-func (l *leader) withdrawUnknown(all map[identity.NodeID][]*results.Entry, lowest uint32, mem *jobMemory, now time.Time) {
-	for node, runs := range all {
+func (l *leader) withdrawUnknown(resultsByNode map[identity.NodeID][]*results.Entry, fromVersion uint32, mem *jobMemory, now time.Time) {
+	for node, runs := range resultsByNode {
 		newest := runs[0]
-		if newest.Version < lowest {
+		if newest.Version < fromVersion {
 			continue
 		}
 
-		key, seen, holds := findHeldRun(runs)
+		key, result, holds := findHeldRun(runs)
 		m := l.mesh.targetByID(node, newest.Polled)
 		if !holds || !m.runsJobs {
 			continue
@@ -53,14 +59,15 @@ func (l *leader) withdrawUnknown(all map[identity.NodeID][]*results.Entry, lowes
 		}
 
 		lost := slices.ContainsFunc(runs, func(e *results.Entry) bool { return now.Sub(time.UnixMilli(e.Time)) < lostWithin })
-		l.endJobOn(&call{kind: withdraw, Key: key, stored: mem.stored, seen: seen, isForLostJob: lost}, m, mem, now)
+		l.endJobOn(&call{kind: withdraw, Key: key, stored: mem.stored, priorResult: result, isForLostJob: lost}, m, mem, now)
 	}
 }
 
 // findHeldRun infers from a machine's results whether it still holds the newest version among them,
-// and returns the run that represents this. seen is nil if the hand-over was never recorded.
-func findHeldRun(runs []*results.Entry) (key results.Key, seen *results.Entry, holds bool) {
+// and returns the run that represents this. result is nil if the hand-over was never recorded.
+func findHeldRun(runs []*results.Entry) (key results.Key, result *results.Entry, holds bool) {
 	newest := runs[0]
+	// A run that waits for its time, or for a sleeping device, is certainly held.
 	for _, e := range runs {
 		if e.Version == newest.Version && (e.State == jobv1.State_STATE_SCHEDULED || e.Asleep) {
 			return e.Key, e, true
@@ -69,8 +76,8 @@ func findHeldRun(runs []*results.Entry) (key results.Key, seen *results.Entry, h
 
 	key = newest.Key
 	key.Run = 0
-	seen = findEntry(runs, key)
-	return key, seen, ranAfter(newest, seen)
+	result = findEntry(runs, key)
+	return key, result, ranAfter(newest, result)
 }
 
 // ranAfter reports whether run is a recurring run or a check that the machine reported after the
@@ -78,14 +85,15 @@ func findHeldRun(runs []*results.Entry) (key results.Key, seen *results.Entry, h
 // holds a job.
 func ranAfter(run, handOver *results.Entry) bool {
 	isRecurring := run.Run != 0 && run.Alert == ""
-	ownRun := isRecurring && run.Finding == jobv1.Finding_FINDING_UNSPECIFIED && !wasTakenBack(run)
-	return ownRun && (handOver == nil || run.StoredAfter(handOver))
+	// A result with a finding is the leader's conclusion, not the machine's report.
+	isReportedByMachine := isRecurring && run.Finding == jobv1.Finding_FINDING_UNSPECIFIED && !wasTakenBack(run)
+	return isReportedByMachine && (handOver == nil || run.StoredAfter(handOver))
 }
 
 // noteLost records that a machine has given up a job that the controllers have lost.
 func (l *leader) noteLost(c *call) {
-	l.addNote(c.Key, c.seen, jobv1.Finding_FINDING_LOST, &jobv1.Result{
-		State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Summary: l.readName(c.seen), Polled: c.polled,
+	l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_LOST, &jobv1.Result{
+		State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Summary: l.readName(c.priorResult), Polled: c.polled,
 	})
 }
 
@@ -138,7 +146,7 @@ func (p *progress) countEndedOn() (n int) {
 	for _, t := range p.targets {
 		runs := p.resultsByNode[t.ID]
 		replaced := len(runs) > 0 && runs[0].Version > p.GetVersion()
-		cancelled := t.entry != nil && t.entry.State == jobv1.State_STATE_CANCELLED
+		cancelled := t.current != nil && t.current.State == jobv1.State_STATE_CANCELLED
 		if replaced || cancelled {
 			n++
 		}
@@ -150,7 +158,8 @@ func (p *progress) countEndedOn() (n int) {
 func (q *query) warnOfLost() {
 	since := q.now.Add(-lostShownFor)
 	withdrawn := func(e *results.Entry) bool {
-		// A poller's own report of a withdrawal replaces the leader's finding.
+		// For a device without an agent, the machine that polls it reports the withdrawal too, and
+		// that report replaces the leader's finding.
 		byPoller := e.Polled != nil && e.State == jobv1.State_STATE_SKIPPED && e.Finding == jobv1.Finding_FINDING_UNSPECIFIED
 		return e.Time > since.UnixMilli() && (e.Finding == jobv1.Finding_FINDING_LOST || byPoller)
 	}

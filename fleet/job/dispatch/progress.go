@@ -14,6 +14,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file computes how far a job has come, from the signed job, the machines and the stored
+// results. A job either lists its targets, or has a scope that selects them by tag, site or
+// customer. A lasting job never finishes by itself. A self-timed job is handed over once, as run 0,
+// and machines start its runs by their own clocks. A remediation runs when an alert fires. A
+// result's finding is set if the leader has concluded the state, rather than the machine.
+
 // lateAfter is how long the roll-out of a recurring job's run may be idle. After that, machines
 // that do not have the run yet miss it, and wait for the next run.
 const lateAfter = 15 * time.Minute
@@ -25,36 +31,40 @@ type progress struct {
 	now  time.Time
 	// resultsByNode has the results of every version, even from machines that are not targets.
 	resultsByNode map[identity.NodeID][]*results.Entry
-	targets       []target // in the order of the roll-out
-	// run is the number of the current run, and due when it may start. early means that the job's
-	// first run is not due yet, and late that the current run is missed; see lateAfter.
-	run         uint64
-	due         time.Time
-	early, late bool
-	stopped     bool
-	author      job.Technician
+	targets       []target  // in the order of the roll-out
+	run           uint64    // the number of the current run
+	due           time.Time // when it may start
+	early         bool      // the job's first run is not due yet
+	late          bool      // the current run is missed; see lateAfter
+	stopped       bool      // failures have stopped the roll-out
+	author        job.Technician
 	// signatureErr is why machines would refuse the job's signatures.
 	signatureErr error
-	match        match
+	match        match // the result of the search for targets
 	// lostEnd is true if a machine has proved that this version was cancelled or replaced.
 	lostEnd bool
 }
 
+// Values for the parameter wanted of newTarget.
+const (
+	asWanted   = true
+	asUnwanted = false
+)
+
 // target is one machine of a job.
 type target struct {
 	*machine
-	// runs are the results of this version, newest first. entry is the current run's result, or
-	// nil.
-	runs  []*results.Entry
-	entry *results.Entry
+	runs    []*results.Entry // the results of this version, newest first
+	current *results.Entry   // the current run's result, or nil
 	// wanted is false for a machine that is not a member or no longer matches.
 	wanted bool
-	// heldUntil is the end of the crisis that holds the job back here, in Unix milliseconds, or 0.
-	heldUntil int64
+	// crisisUntil is the end of a declared crisis that holds the job back here, in Unix
+	// milliseconds, or 0.
+	crisisUntil int64
 }
 
-// computeProgress returns the progress of a job. The leader passes jobMemory.offered; other callers
-// pass nil.
+// computeProgress returns the progress of a job. offered has the devices without an agent whose
+// runs were submitted but have no result yet; only the leader knows them, and others pass nil.
 func (d *Dispatcher) computeProgress(ctx context.Context, j *storedJob, mesh *meshView, now time.Time, offered map[string]*jobv1.Polled) *progress {
 	p := &progress{storedJob: j, mesh: mesh, now: now, resultsByNode: d.cfg.Results.Of(results.Job{ID: j.ID})}
 	p.author, p.signatureErr = mesh.members.Author(j.Header)
@@ -67,6 +77,7 @@ func (d *Dispatcher) computeProgress(ctx context.Context, j *storedJob, mesh *me
 		p.match = d.matchScope(ctx, j, mesh, now)
 	}
 
+	// Collect the listed targets, or the devices or machines in the scope.
 	p.targets = make([]target, 0, len(j.targets))
 	for _, id := range j.targets {
 		m := p.findMachine(id)
@@ -86,10 +97,11 @@ func (d *Dispatcher) computeProgress(ctx context.Context, j *storedJob, mesh *me
 	}
 	p.holdBackForCrises()
 
+	// Find out whether the roll-out of the current run has stopped, or been idle for too long.
 	running := false
 	idleSince := p.due
 	for _, t := range p.targets {
-		if e := t.entry; e != nil {
+		if e := t.current; e != nil {
 			p.stopped = p.stopped || e.Finding == jobv1.Finding_FINDING_STOPPED
 			running = running || !job.Over(e.State)
 			idleSince = laterOf(idleSince, time.UnixMilli(e.Time).Add(time.Duration(j.GetTerms().GetRollout().GetPauseSeconds())*time.Second))
@@ -120,7 +132,7 @@ func (p *progress) inForce() bool { return !p.cancelled && !p.lostEnd && !p.Expi
 // findCurrentRun sets run, due and early from the job's schedule.
 func (p *progress) findCurrentRun() {
 	if !p.needsSubmitPerRun() {
-		p.due = p.Schedule.Start(0, p.since.In(p.zone))
+		p.due = p.Schedule.Start(0, p.effectiveSince.In(p.zone))
 		return
 	}
 
@@ -132,7 +144,7 @@ func (p *progress) findCurrentRun() {
 		end = p.doc.Cancellation.Time
 	}
 
-	p.run = p.Schedule.Latest(job.Minute(p.since.In(p.zone)), job.Minute(end.In(p.zone)))
+	p.run = p.Schedule.Latest(job.Minute(p.effectiveSince.In(p.zone)), job.Minute(end.In(p.zone)))
 	p.early = p.run == 0
 	if !p.early {
 		p.due = p.Schedule.Start(p.run, job.When(p.run, p.zone))
@@ -142,7 +154,7 @@ func (p *progress) findCurrentRun() {
 // nextDue returns when the job is due next, or zero if it is not due again or waits for an alert.
 func (p *progress) nextDue() time.Time {
 	switch {
-	case !p.inForce() || p.isRemediation():
+	case !p.inForce() || p.isRemediation(): // never due
 	case p.Schedule.Recurs():
 		if run := p.Schedule.Next(job.Minute(p.now.In(p.zone))); run != 0 {
 			return p.Schedule.Start(run, p.now.In(p.zone))
@@ -163,17 +175,17 @@ func (p *progress) newTarget(m *machine, wanted bool) target {
 		t.runs = slices.DeleteFunc(slices.Clone(t.runs), isUnrelated)
 	}
 	if i := slices.IndexFunc(t.runs, func(e *results.Entry) bool { return e.Run == p.run }); i >= 0 {
-		t.entry = t.runs[i]
+		t.current = t.runs[i]
 	}
 	return t
 }
 
 // hasAccepted reports whether the machine has the job, or has run it.
 func (t target) hasAccepted() bool {
-	if t.entry == nil {
+	if t.current == nil {
 		return len(t.runs) > 0
 	}
-	return t.entry.State <= jobv1.State_STATE_FAILED
+	return t.current.State <= jobv1.State_STATE_FAILED // scheduled, running, done or failed
 }
 
 func (p *progress) resultKey(t target, run uint64) results.Key {
@@ -185,8 +197,8 @@ func (t target) rolloutState() rollout.Machine {
 	switch {
 	case t.isHeldByCrisis():
 		return rollout.Machine{State: jobv1.State_STATE_QUEUED, Tier: t.tier}
-	case t.entry != nil && (t.runsJobs || job.Over(t.entry.State)):
-		return rollout.Machine{State: t.entry.State, Online: t.online, Asleep: t.entry.Asleep, Ended: time.UnixMilli(t.entry.Time), Tier: t.tier}
+	case t.current != nil && (t.runsJobs || job.Over(t.current.State)):
+		return rollout.Machine{State: t.current.State, Online: t.online, Asleep: t.current.Asleep, Ended: time.UnixMilli(t.current.Time), Tier: t.tier}
 	case !t.wanted:
 		return rollout.Machine{State: jobv1.State_STATE_DENIED}
 	}
@@ -204,14 +216,16 @@ type row struct {
 // buildRow returns the row of a target. For a remediation, it returns false if no alert has started
 // a run on that machine.
 func (p *progress) buildRow(t target) (row, bool) {
-	e := t.entry
+	// Choose the result to show: the current run's, or the newest if the machine runs the job
+	// repeatedly.
+	e := t.current
 	isUnfinished := e != nil && !job.Over(e.State)
 	isWaiting := e == nil || e.State == jobv1.State_STATE_SCHEDULED
 	confirmsCancellation := p.cancelled && e != nil && e.State == jobv1.State_STATE_CANCELLED
 	switch {
 	case len(t.runs) == 0 && p.isRemediation():
 		return row{}, false
-	case len(t.runs) == 0:
+	case len(t.runs) == 0: // there is no result to choose
 	case p.cancelled && isUnfinished && job.Over(t.runs[0].State): // the machine may still start another run
 	case p.isRemediation(), p.SelfTimed() && (isWaiting || confirmsCancellation):
 		e = t.runs[0]
@@ -296,16 +310,16 @@ func (p *progress) buildStatus() (*jobv1.Job, []row) {
 		out.Counts[job.Word(state)] = uint32(n)
 	}
 
-	d := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
-	out.Ring = uint32(d.Ring)
-	out.Rings = uint32(d.Rings)
-	if p.stopped && d.Stopped == "" {
-		d.Stopped = stoppedEarlier
+	decision := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
+	out.Ring = uint32(decision.Ring)
+	out.Rings = uint32(decision.Rings)
+	if p.stopped && decision.Stopped == "" {
+		decision.Stopped = stoppedEarlier
 	}
 
-	out.State, out.Reason = p.overallState(counts, offline, d)
+	out.State, out.Reason = p.overallState(counts, offline, decision)
 	allRunsSleep := asleep > 0 && asleep == counts[jobv1.State_STATE_RUNNING]
-	isRolloutIdle := len(d.Start) == 0 && d.Stopped == ""
+	isRolloutIdle := len(decision.Start) == 0 && decision.Stopped == ""
 	if out.GetState() == jobv1.JobState_JOB_STATE_RUNNING && allRunsSleep && isRolloutIdle {
 		out.State = jobv1.JobState_JOB_STATE_WAITING
 		out.Reason = fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
@@ -313,8 +327,8 @@ func (p *progress) buildStatus() (*jobv1.Job, []row) {
 	p.explainCrisis(out, counts[jobv1.State_STATE_RUNNING] > 0)
 
 	next := p.nextDue()
-	if p.inForce() && !d.Wake.IsZero() {
-		next = d.Wake
+	if p.inForce() && !decision.Wake.IsZero() {
+		next = decision.Wake
 	}
 	if !next.IsZero() && !Ended(out.GetState()) {
 		out.Next = next.UnixMilli()
@@ -332,7 +346,7 @@ func Ended(s jobv1.JobState) bool { return s >= jobv1.JobState_JOB_STATE_DONE }
 const Orphaned = "its author is no longer a technician"
 
 // overallState derives the job's state, and the reason for it, from the counts of its rows.
-func (p *progress) overallState(counts map[jobv1.State]int, offline int, d rollout.Decision) (jobv1.JobState, string) {
+func (p *progress) overallState(counts map[jobv1.State]int, offline int, decision rollout.Decision) (jobv1.JobState, string) {
 	lasting := job.Lasting(p.Manifest)
 	running := counts[jobv1.State_STATE_RUNNING]
 	unfinished := running + counts[jobv1.State_STATE_SCHEDULED] + counts[jobv1.State_STATE_QUEUED]
@@ -346,11 +360,11 @@ func (p *progress) overallState(counts map[jobv1.State]int, offline int, d rollo
 	case p.cancelled:
 		return jobv1.JobState_JOB_STATE_CANCELLED, p.doc.Cancellation.Author + " cancelled it"
 	case running > 0:
-		return jobv1.JobState_JOB_STATE_RUNNING, d.Stopped
+		return jobv1.JobState_JOB_STATE_RUNNING, decision.Stopped
 	case p.lostEnd, hasEndedOnAll && p.SelfTimed() && p.GetScope() == nil:
 		return jobv1.JobState_JOB_STATE_STOPPED, LostEnd
-	case d.Stopped != "" && !p.needsSubmitPerRun():
-		return jobv1.JobState_JOB_STATE_STOPPED, d.Stopped
+	case decision.Stopped != "" && !p.needsSubmitPerRun():
+		return jobv1.JobState_JOB_STATE_STOPPED, decision.Stopped
 	case p.Expired(p.now) && (lasting || counts[jobv1.State_STATE_SKIPPED] > 0):
 		return jobv1.JobState_JOB_STATE_EXPIRED, ""
 	case !lasting && unfinished == 0:
@@ -359,14 +373,14 @@ func (p *progress) overallState(counts map[jobv1.State]int, offline int, d rollo
 		return jobv1.JobState_JOB_STATE_NEEDS_APPROVAL, p.signatureErr.Error()
 	case p.signatureErr != nil:
 		return jobv1.JobState_JOB_STATE_STOPPED, Orphaned
-	case !d.Wake.IsZero():
+	case !decision.Wake.IsZero():
 		return jobv1.JobState_JOB_STATE_WAITING, "it pauses between two rings"
 	case p.match.err != nil:
 		return jobv1.JobState_JOB_STATE_ACTIVE, "its search cannot be evaluated: " + p.match.err.Error()
 	case lasting && endedOn > 0:
 		return jobv1.JobState_JOB_STATE_ACTIVE, "some of its machines say that " + LostEnd
-	case lasting && d.Stopped != "":
-		return jobv1.JobState_JOB_STATE_ACTIVE, "its last run was stopped: " + d.Stopped
+	case lasting && decision.Stopped != "":
+		return jobv1.JobState_JOB_STATE_ACTIVE, "its last run was stopped: " + decision.Stopped
 	case lasting:
 		return jobv1.JobState_JOB_STATE_ACTIVE, ""
 	case p.due.After(p.now) || awaitsSchedule:

@@ -10,10 +10,13 @@ import (
 	"warren/internal/retry"
 )
 
+// A remediation is a job that names an alert rule. The leading controller polls the alerts, and
+// hands a machine one run of the job each time that the rule begins to fire for it.
+
 const (
 	alertsEvery = 5 * time.Second
 	// SameFiring is how far controllers may disagree about when an alert began to fire. A run of a
-	// remediation (a job that an alert triggers) is numbered by that time, in Unix milliseconds.
+	// remediation is numbered by that time, in Unix milliseconds.
 	SameFiring = 30 * time.Second
 )
 
@@ -82,6 +85,7 @@ func (p jobPass) startRemediations() {
 			continue
 		}
 
+		// The run's number has to exceed all earlier numbers on that machine.
 		a := byNode[t.textID][i]
 		run := uint64(max(a.GetSince(), 1))
 		for _, e := range p.resultsByNode[t.ID] {
@@ -91,11 +95,12 @@ func (p jobPass) startRemediations() {
 		if !p.mayRun(t.ID) { // startRun records the refusal at once, without a call
 			setInMap(&p.mem.remedied, a.GetId(), a.GetSince())
 		}
-		p.startRun(t, &call{Key: p.resultKey(t, run), alert: a.GetId(), thing: a.GetThing(), firingSince: a.GetSince()})
+		p.startRun(t, &call{Key: p.resultKey(t, run), alert: a.GetId(), alertSubject: a.GetThing(), firingSince: a.GetSince()})
 	}
 }
 
-// isRemedied reports whether a run has already been handed out for this firing of the alert.
+// isRemedied reports whether a run has already been handed out for this firing of the alert,
+// according to the leader's memory or to the stored results.
 func (p jobPass) isRemedied(t target, a *fleetv1.Alert) bool {
 	future := p.now.Add(time.Hour).UnixMilli()
 	return p.mem.remedied[a.GetId()] == a.GetSince() || slices.ContainsFunc(t.runs, func(e *results.Entry) bool {

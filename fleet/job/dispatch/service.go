@@ -19,6 +19,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file answers a technician (the reader) who lists or shows jobs. A stored job is kept and
+// handed out by the controllers; a direct job is handed out by its author's node, and known here
+// only from its results. A row is a job's state on one machine. Admins and the author see all rows,
+// and other readers only the rows of machines that they may read; the machines of customers that a
+// reader may not see are always hidden. A remediation is a job that alerts trigger.
+
 const (
 	defaultLimit, maxLimit = 200, job.MaxListed
 	// maxListed limits the results in a list, and maxOutput the bytes of output and changes in one
@@ -37,7 +43,7 @@ type query struct {
 	jobSet *jobSet
 	mesh   *meshView
 	now    time.Time
-	scope  fleet.Scope     // what the reader may see
+	reader fleet.Scope     // what the reader may see
 	device identity.NodeID // zero for all
 	// polled is the ID of the requested device, if it has no agent; see resolveDevice.
 	polled       string
@@ -49,13 +55,13 @@ func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
 	q := &query{Dispatcher: s.Dispatcher, now: time.Now(), response: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}, outputBudget: maxOutput}
 	q.jobSet = s.currentJobs()
 	q.mesh = s.currentMesh()
-	q.scope = q.mesh.roster.Scope(rpc.RequestHeader(ctx))
+	q.reader = q.mesh.roster.Scope(rpc.RequestHeader(ctx))
 	if q.mesh.roster.GetLeader() == "" {
 		q.addWarning("no controller leads at the moment, so no job is handed out and the newest may be missing")
 	}
 
 	var err error
-	if fleet.SourceOf(device) != "" {
+	if isAgentless := fleet.SourceOf(device) != ""; isAgentless {
 		q.polled = device
 	} else if device != "" {
 		q.device, err = identity.ParseNodeID(device)
@@ -64,7 +70,8 @@ func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
 }
 
 // resolveDevice sets q.device to the target ID that the requested device without an agent has in a
-// job. That ID depends on the poller, so it differs between jobs.
+// job. That ID depends on the device's poller (the machine that acts for it), so it differs between
+// jobs.
 func (q *query) resolveDevice(ref jobRef) {
 	if q.polled == "" {
 		return
@@ -88,6 +95,7 @@ func (q *query) resolveDevice(ref jobRef) {
 		}
 	}
 
+	// Without a list of targets, take the poller with the newest result.
 	var newest *results.Entry
 	for _, poller := range q.cfg.Results.Pollers(resultsJob) {
 		for _, e := range q.cfg.Results.On(resultsJob, targetID(poller)) {
@@ -106,11 +114,11 @@ func (q *query) addWarning(text string) {
 }
 
 // isPrivileged reports whether the reader is an admin, or the operator of a controller.
-func (q *query) isPrivileged() bool { return q.scope.Admin || (q.scope.All && q.scope.Name == "") }
+func (q *query) isPrivileged() bool { return q.reader.Admin || (q.reader.All && q.reader.Name == "") }
 
 // ownsJob reports whether the reader is the job's author or is privileged.
 func (q *query) ownsJob(h job.Header) bool {
-	return q.isPrivileged() || (q.scope.Name != "" && q.mesh.members.Known[[32]byte(h.GetAuthor())] == q.scope.Name)
+	return q.isPrivileged() || (q.reader.Name != "" && q.mesh.members.Known[[32]byte(h.GetAuthor())] == q.reader.Name)
 }
 
 // jobRef refers to a stored job, or to a direct job, which controllers know only from its results.
@@ -132,7 +140,7 @@ func (q *query) listJobs() (out []jobRef) {
 	for _, stored := range q.jobSet.newestFirst {
 		if stored.decodeErr == nil {
 			out = append(out, jobRef{stored: stored, created: stored.doc.Job.Time.UnixMilli()})
-		} else if q.isPrivileged() || q.scope.Name == stored.doc.Job.Author {
+		} else if q.isPrivileged() || q.reader.Name == stored.doc.Job.Author {
 			q.addWarning("this controller cannot hand out job " + stored.ID.Short() + ": " + stored.decodeErr.Error())
 		}
 	}
@@ -152,10 +160,10 @@ func (q *query) listJobs() (out []jobRef) {
 type jobView struct {
 	job.Header
 	*jobv1.StoredJob
-	// own is true if the reader is the job's author or is privileged.
-	own bool
-	// shared is true for a job that also has customers whom the reader may not be shown.
-	shared bool
+	// isOwner is true if the reader is the job's author or is privileged.
+	isOwner bool
+	// hasHiddenCustomer is true if the job also has customers whom the reader may not be shown.
+	hasHiddenCustomer bool
 	// customers maps targets to customer codes; see job.Draft.Customers.
 	customers map[identity.NodeID]string
 	rows      []row
@@ -174,7 +182,7 @@ func (q *query) viewJob(ctx context.Context, ref jobRef) *jobView {
 		v.Progress, v.rows = p.buildStatus()
 		v.runs = func(m *machine) []*results.Entry {
 			earlier := slices.DeleteFunc(slices.Clone(p.resultsByNode[m.ID]), func(e *results.Entry) bool { return e.Version >= j.GetVersion() })
-			return slices.Concat(p.newTarget(m, false).runs, earlier)
+			return slices.Concat(p.newTarget(m, asUnwanted).runs, earlier)
 		}
 		concerned = p.targetMachines()
 		if !q.device.IsZero() && len(p.resultsByNode[q.device]) > 0 {
@@ -189,13 +197,13 @@ func (q *query) viewJob(ctx context.Context, ref jobRef) *jobView {
 		}
 	}
 
-	v.own = q.ownsJob(v.Header)
+	v.isOwner = q.ownsJob(v.Header)
 	visible := func(m *machine) bool {
-		isReadable := v.own || q.scope.Has(m.textID)
+		isReadable := v.isOwner || q.reader.Has(m.textID)
 		isRequested := q.device.IsZero() || m.ID == q.device
 		return isReadable && isRequested && !q.isHidden(v, m, nil)
 	}
-	if !slices.ContainsFunc(concerned, visible) && (!v.own || !q.device.IsZero()) {
+	if !slices.ContainsFunc(concerned, visible) && (!v.isOwner || !q.device.IsZero()) {
 		return nil
 	}
 
@@ -210,13 +218,14 @@ func (q *query) viewJob(ctx context.Context, ref jobRef) *jobView {
 
 // viewDirectJob reconstructs a direct job from the results that its machines have reported.
 func (q *query) viewDirectJob(j results.Job) *jobView {
-	all := q.cfg.Results.Of(j)
-	if !q.device.IsZero() && len(all[q.device]) == 0 {
+	resultsByNode := q.cfg.Results.Of(j)
+	if !q.device.IsZero() && len(resultsByNode[q.device]) == 0 {
 		return nil
 	}
 
+	// Each result has a copy of the manifest. Take it from a result of the newest version.
 	var newest *results.Entry
-	for _, runs := range all {
+	for _, runs := range resultsByNode {
 		winsTie := newest != nil && runs[0].Version == newest.Version && bytes.Compare(runs[0].Node[:], newest.Node[:]) < 0
 		if newest == nil || runs[0].Version > newest.Version || winsTie {
 			newest = runs[0]
@@ -230,7 +239,7 @@ func (q *query) viewDirectJob(j results.Job) *jobView {
 	if err != nil {
 		return nil
 	}
-	v := &jobView{runs: func(m *machine) []*results.Entry { return all[m.ID] }}
+	v := &jobView{runs: func(m *machine) []*results.Entry { return resultsByNode[m.ID] }}
 	if v.Header, err = job.OpenManifest(result.GetManifest()); err != nil {
 		return nil
 	}
@@ -238,7 +247,7 @@ func (q *query) viewDirectJob(j results.Job) *jobView {
 	status := &jobv1.Job{Summary: result.GetSummary(), Targets: v.GetTargetCount(), Counts: map[string]uint32{}, State: jobv1.JobState_JOB_STATE_FAILED}
 	v.StoredJob = &jobv1.StoredJob{Progress: status, Signed: &jobv1.SignedJob{Manifest: result.GetManifest()}}
 	running := false
-	for node, runs := range all {
+	for node, runs := range resultsByNode {
 		if e := runs[0]; e.Version == newest.Version {
 			one := row{machine: q.mesh.targetByID(node, e.Polled), entry: e, state: e.State}
 			if !job.Over(e.State) && q.now.Sub(time.UnixMilli(e.Time)) > v.Timeout()+goneAfter {
@@ -268,15 +277,15 @@ func (q *query) viewDirectJob(j results.Job) *jobView {
 // job may have run as another user, so its output requires the right to run jobs as root.
 func (q *query) mayReadOutput(v *jobView, node identity.NodeID, version uint32) bool {
 	if version != v.GetVersion() {
-		return q.isPrivileged() || q.mesh.members.MayRun(q.scope.Name, node, "root")
+		return q.isPrivileged() || q.mesh.members.MayRun(q.reader.Name, node, "root")
 	}
-	return v.own || q.mesh.members.MayRun(q.scope.Name, node, v.GetUser())
+	return v.isOwner || q.mesh.members.MayRun(q.reader.Name, node, v.GetUser())
 }
 
 // mayReadWork reports whether the reader may see the job's work, whose arguments may hold
 // passwords.
 func (q *query) mayReadWork(v *jobView) bool {
-	return v.own || slices.ContainsFunc(v.rows, func(one row) bool { return q.mayReadOutput(v, one.ID, v.GetVersion()) })
+	return v.isOwner || slices.ContainsFunc(v.rows, func(one row) bool { return q.mayReadOutput(v, one.ID, v.GetVersion()) })
 }
 
 // addResult adds the result of a row to the response.
@@ -307,7 +316,7 @@ func (q *query) addResult(v *jobView, one row, withOutput bool) {
 	case !withOutput:
 		result.Stdout = nil
 		result.Stderr = nil
-	case size == 0:
+	case size == 0: // no output to withhold
 	case !q.mayReadOutput(v, one.ID, result.GetVersion()):
 		result.Stdout = nil
 		result.Stderr = nil
@@ -334,7 +343,7 @@ func (q *query) deviceHistory(v *jobView) (out []row) {
 	}
 
 	for _, e := range v.runs(m) {
-		handOver := e.Run == 0 && e.State == jobv1.State_STATE_SCHEDULED
+		handOver := e.Run == 0 && e.State == jobv1.State_STATE_SCHEDULED // only records that the machine has the job
 		isListed := len(v.rows) > 0 && v.rows[0].entry == e
 		if !handOver && !q.isHidden(v, m, e) && !isListed {
 			out = append(out, rowOf(m, e))
@@ -394,8 +403,9 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		}
 
 		q.response.Jobs = append(q.response.Jobs, v.StoredJob)
+		const withOutput = false
 		for _, one := range rows[:min(len(rows), maxListed-len(q.response.GetResults()))] {
-			q.addResult(v, one, false)
+			q.addResult(v, one, withOutput)
 		}
 	}
 	return q.response, nil
@@ -422,6 +432,7 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 		return nil, err
 	}
 
+	// Look the job up as a whole, even if only one device is requested.
 	device := q.device
 	q.device = identity.NodeID{}
 	ref, v, err := q.findJob(ctx, req.GetJob())
@@ -432,7 +443,8 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 	if j := ref.stored; j != nil && j.isLarge() && !req.GetManyDevices() {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "upgrade warren on this machine", "your version of warren cannot read the targets of job %s", j.ID.Short())
 	}
-	if j := ref.stored; j != nil && q.mayReadWork(v) && !v.shared {
+	// Add the signed work and targets, if the reader may see them.
+	if j := ref.stored; j != nil && q.mayReadWork(v) && !v.hasHiddenCustomer {
 		if err := proto.Unmarshal(j.doc.Job.Body, v.GetSigned()); err != nil {
 			return nil, err
 		}
@@ -444,6 +456,7 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 	}
 	q.response.Jobs = []*jobv1.StoredJob{v.StoredJob}
 
+	// Add the requested device's history, or else one result for each machine, failures first.
 	rows := v.rows
 	q.device = device
 	q.resolveDevice(ref)
@@ -466,16 +479,16 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 	return q.response, nil
 }
 
-// findJob looks word up as a job's name, and then as the prefix of an ID. A name selects the only
+// findJob looks nameOrID up as a job's name, then as the prefix of an ID. A name selects the only
 // job of that name that has not ended, or the newest job if all have ended.
-func (q *query) findJob(ctx context.Context, word string) (jobRef, *jobView, error) {
+func (q *query) findJob(ctx context.Context, nameOrID string) (jobRef, *jobView, error) {
 	const minPrefix = 4
 	all := q.listJobs()
 	hasName := func(ref jobRef) bool {
-		return ref.stored != nil && word != "" && ref.stored.GetTerms().GetName() == word
+		return ref.stored != nil && nameOrID != "" && ref.stored.GetTerms().GetName() == nameOrID
 	}
 	hasIDPrefix := func(ref jobRef) bool {
-		return len(word) >= minPrefix && strings.HasPrefix(ref.jobID().String(), strings.ToLower(word))
+		return len(nameOrID) >= minPrefix && strings.HasPrefix(ref.jobID().String(), strings.ToLower(nameOrID))
 	}
 
 	for i, matches := range []func(jobRef) bool{hasName, hasIDPrefix} {
@@ -487,13 +500,14 @@ func (q *query) findJob(ctx context.Context, word string) (jobRef, *jobView, err
 				continue
 			}
 			switch v := q.viewJob(ctx, ref); {
-			case v == nil, byName && v.shared:
+			case v == nil, byName && v.hasHiddenCustomer:
+				continue // the job, or its name, is hidden from the reader
 			case best == nil, byName && Ended(best.GetProgress().GetState()) && !Ended(v.GetProgress().GetState()):
 				found = ref
 				best = v
 			case !byName || !Ended(v.GetProgress().GetState()):
 				return ref, nil, rpc.Refuse(connect.CodeInvalidArgument, "the job's id; warren job list shows them",
-					"%.70q stands for more than one job, such as %s and %s", word, best.ID.Short(), v.ID.Short())
+					"%.70q stands for more than one job, such as %s and %s", nameOrID, best.ID.Short(), v.ID.Short())
 			}
 		}
 		if best != nil {
@@ -501,5 +515,5 @@ func (q *query) findJob(ctx context.Context, word string) (jobRef, *jobView, err
 		}
 	}
 
-	return jobRef{}, nil, rpc.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", word)
+	return jobRef{}, nil, rpc.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", nameOrID)
 }

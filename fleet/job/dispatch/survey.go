@@ -17,9 +17,14 @@ import (
 	"warren/mesh/identity"
 )
 
+// A machine or a controller may have been restored from a backup, so that the machine runs a job
+// that was cancelled, or that the controllers do not have. The leading controller therefore surveys
+// each machine: it asks which jobs the machine holds, once in each Raft term and again after the
+// machine has been offline or restarted.
+
 const (
-	// In a survey, the leader asks a machine which jobs it holds. surveyGap is the time between two
-	// machines' surveys, so 10,000 machines take under nine minutes.
+	// surveyGap is the time between two machines' surveys, so 10,000 machines take under nine
+	// minutes.
 	surveyGap = 50 * time.Millisecond
 	// maxSurveys is how many surveys run at a time.
 	maxSurveys = 16
@@ -33,6 +38,7 @@ type surveys struct {
 	latest map[identity.NodeID]*survey
 }
 
+// survey is the state of one machine's survey, for one period in which the machine is online.
 type survey struct {
 	onlineSince time.Time
 	// retryAt is zero unless the last attempt has failed.
@@ -48,8 +54,8 @@ func (s *surveys) claimDue(m *machine) *survey {
 	switch last := s.latest[m.ID]; {
 	case !m.online:
 		return nil
-	case last == nil || !last.onlineSince.Equal(m.since):
-		setInMap(&s.latest, m.ID, &survey{onlineSince: m.since})
+	case last == nil || !last.onlineSince.Equal(m.stateSince):
+		setInMap(&s.latest, m.ID, &survey{onlineSince: m.stateSince})
 	case last.retryAt.IsZero() || time.Now().Before(last.retryAt):
 		return nil
 	default:
@@ -89,7 +95,7 @@ func (d *Dispatcher) surveyMachines(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		machines := d.currentMesh().order
-		pause := min(max(rosterPollInterval, meshPauseFactor*time.Since(began)), maxMeshPause)
+		pause := min(max(rosterPollInterval, meshPauseFactor*time.Since(began)), maxMeshPause) // longer if listing the machines is slow
 
 		for _, m := range machines {
 			due := d.surveys.claimDue(m)
@@ -120,30 +126,32 @@ func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) er
 	callCtx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
 	response, err := d.cfg.Machines.ListHeld(callCtx, node)
-	if errors.Is(err, ErrOlder) {
+	if errors.Is(err, ErrOlder) { // its version of warren cannot list its jobs
 		return d.repeatCancellations(ctx, node, d.guessCancelled(node))
 	}
 	if err != nil {
 		return err
 	}
 
+	// Notes are the states that the leader writes to the results store. The first ones record the
+	// cancellations and later versions of which only the machine has proof.
 	stored := d.currentJobs()
 	notes := d.findLostEnds(stored, response.GetEnded())
 	cancelled := map[*storedJob][]job.ID{}
 	for _, run := range response.GetRuns() {
 		key := results.Key{Job: parseID(run.GetJob()), Node: node, Run: run.GetRun(), Version: run.GetVersion()}
-		if polled := run.GetPolled(); polled != nil {
+		if polled := run.GetPolled(); polled != nil { // a run on a device without an agent
 			polled.Poller = node[:] // a machine speaks only for the devices that it polls
 			key.Node = job.TargetOf(polled)
 		}
 
 		j := stored.byID[key.Job]
-		known := findEntry(d.cfg.Results.On(results.Job{ID: key.Job}, key.Node), key)
+		storedResult := findEntry(d.cfg.Results.On(results.Job{ID: key.Job}, key.Node), key)
 		switch {
 		case j != nil && j.cancellation != nil && key.Version <= j.cancelledUpTo:
-			cancelled[j] = append(cancelled[j], key.Job.On(run.GetPolled()))
-		case known == nil, wasTakenBack(known) && known.Time < requestedAt.UnixMilli():
-			notes = append(notes, results.Note{Key: key, Seen: known, Result: run})
+			cancelled[j] = append(cancelled[j], key.Job.On(run.GetPolled())) // the ID under which the machine stores it
+		case storedResult == nil, wasTakenBack(storedResult) && storedResult.Time < requestedAt.UnixMilli(): // the store lacks the run, or wrongly has it as ended
+			notes = append(notes, results.Note{Key: key, Seen: storedResult, Result: run})
 		}
 	}
 
@@ -153,8 +161,8 @@ func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) er
 	return errors.Join(err, d.repeatCancellations(ctx, node, cancelled))
 }
 
-// guessCancelled returns the cancelled jobs that an older machine would hold again after a
-// rollback.
+// guessCancelled returns the cancelled jobs that a machine which cannot be surveyed would hold
+// again after a restore.
 func (d *Dispatcher) guessCancelled(node identity.NodeID) map[*storedJob][]job.ID {
 	cancelled := map[*storedJob][]job.ID{}
 	for _, j := range d.currentJobs().newestFirst {
@@ -180,7 +188,7 @@ func (d *Dispatcher) repeatCancellations(ctx context.Context, node identity.Node
 		}
 		stop()
 
-		if err != nil && !errors.Is(err, ErrOlder) {
+		if err != nil && !errors.Is(err, ErrOlder) { // a version that runs no jobs has nothing to cancel
 			return err
 		}
 	}
