@@ -12,12 +12,16 @@ import (
 	"warren/mesh/identity"
 )
 
+// A controller appends job results to one file, and has an index entry for each in memory. Two
+// sizes are limited: the file, and the weight, which is the size of the entries without their
+// output. Compaction cuts the weight and the output to 3/8 of MaxBytes each.
+
 // compact rewrites the results file without replaced and expired entries, and evicts output and
 // entries that exceed the size budget. Unless routine is set, it acts only if the store is over a
 // limit.
 func (s *Store) compact(routine bool) error {
 	inForce := s.cfg.InForce()
-	cutoff := s.cfg.Clock.Earliest().Add(-Retention).UnixMilli()
+	cutoff := s.cfg.Clock.Earliest().Add(-Retention).UnixMilli() // errs early if the clock is in doubt
 
 	s.loaded.Do(s.loadFile)
 	s.mu.Lock()
@@ -28,6 +32,8 @@ func (s *Store) compact(routine bool) error {
 		return nil
 	}
 
+	// While the controllers still hand a job out, they need each machine's newest result, and run
+	// 0, which records that the machine has the job. They never hand out a direct job.
 	isNeeded := func(e *Entry) bool {
 		isJobInForce := !e.owner.Direct() && inForce(e.Job, e.Version)
 		return isJobInForce && (e.Run == 0 || e.owner.byNode[e.Node][0] == e)
@@ -39,7 +45,8 @@ func (s *Store) compact(routine bool) error {
 
 	evicted := entriesOverBudget(slices.DeleteFunc(slices.Clone(kept), isNeeded), (*Entry).weight, s.cfg.MaxBytes*3/8)
 	kept = slices.DeleteFunc(kept, func(e *Entry) bool { return evicted[e] })
-	s.err = s.rewriteFile(kept, entriesOverBudget(kept, func(e *Entry) int64 { return int64(e.outputSize) }, s.cfg.MaxBytes*3/8))
+	stripped := entriesOverBudget(kept, func(e *Entry) int64 { return int64(e.outputSize) }, s.cfg.MaxBytes*3/8)
+	s.err = s.rewriteFile(kept, stripped)
 
 	// Leave headroom, since the needed entries may exceed the limits, and a disk may stay full.
 	s.fileSizeLimit = max(s.cfg.MaxBytes, s.fileSize*5/4)
@@ -62,11 +69,12 @@ func entriesOverBudget(entries []*Entry, size func(*Entry) int64, budget int64) 
 
 	slices.SortFunc(all, func(a, b ranked) int { return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.sequence, a.sequence)) })
 	for i, e := range all {
-		reporter := cmp.Or(job.PollerOf(e.Polled), e.Node)
+		reporter := cmp.Or(job.PollerOf(e.Polled), e.Node) // a device without an agent is charged to its poller
 		used[reporter] += size(e.Entry)
 		all[i].used = used[reporter]
 	}
 
+	// Spend the budget in the order of that running total, so the largest users lose entries first.
 	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(a.used, b.used) })
 	out := map[*Entry]bool{}
 	for _, e := range all {
@@ -87,6 +95,7 @@ func (s *Store) rewriteFile(kept []*Entry, stripped map[*Entry]bool) error {
 	}
 	defer oldFile.Close()
 
+	// Copy the readable entries. Their new locations take effect only once the file is replaced.
 	locations := make([]Entry, len(kept))
 	var end int64
 	err = disk.ReplaceFunc(s.cfg.File, 0o600, disk.SyncFile, func(newFile *os.File) error {
@@ -111,7 +120,7 @@ func (s *Store) rewriteFile(kept []*Entry, stripped map[*Entry]bool) error {
 			write(locations[i].appendResultFrame(nil, end, stored))
 		}
 
-		for _, c := range s.cursors {
+		for _, c := range s.cursors { // how far each sender's results have been stored
 			write(appendFrame(nil, &jobv1.ResultRecord{What: &jobv1.ResultRecord_Cursor{Cursor: c}}))
 		}
 		return w.Flush()
@@ -120,6 +129,7 @@ func (s *Store) rewriteFile(kept []*Entry, stripped map[*Entry]bool) error {
 		return err
 	}
 
+	// Rebuild the index.
 	for _, r := range s.jobs {
 		clear(r.byNode)
 	}

@@ -16,6 +16,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// Machines deliver job results to a controller in batches, from numbered queues called lanes. A
+// cursor is the last number that the store has taken from a lane, so that a repeated batch is
+// harmless. A machine may report only for itself, and for polled devices: devices without an agent,
+// whose results are stored under an ID that is derived from the reporting machine.
+
 // Bounds of one result, in bytes.
 const (
 	maxEntry    = 1 << 20
@@ -26,17 +31,18 @@ const (
 	maxAlert    = 64
 )
 
-// Deliver stores a batch of job results from a machine's outbox. It implements DeliveryService for
-// the lane (outbox queue) "results". The batch's node is the caller. An entry that is not a result
-// is acknowledged and dropped.
+// Deliver implements DeliveryService for the lane "results". The batch's node is the authenticated
+// sender. An entry that is not a result is acknowledged and dropped.
 func (s *Store) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	return s.storeBatch(b, false)
+	const polled = false
+	return s.storeBatch(b, polled)
 }
 
-// DeliverPolled is Deliver for the lane "polled-results", in which each entry holds the results of
-// many devices without an agent.
+// DeliverPolled stores a batch of the lane "polled-results", in which each entry holds the results
+// of many polled devices.
 func (s *Store) DeliverPolled(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	return s.storeBatch(b, true)
+	const polled = true
+	return s.storeBatch(b, polled)
 }
 
 // decodeResults returns the results in one entry of a lane. The results of a direct job, which
@@ -73,6 +79,7 @@ func (s *Store) storeBatch(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, err
 		return nil, err
 	}
 
+	// The saved cursor counts only if the batch continues the same stream of numbers.
 	cursor := &jobv1.ResultCursor{Node: node[:], Stream: b.GetStream(), Polled: polled}
 	if saved := s.cursorOf(sourceOf(cursor)); saved.GetStream() == b.GetStream() {
 		cursor.Sequence = saved.GetSequence()
@@ -119,9 +126,10 @@ type incoming struct {
 	created int64
 	entry   *Entry
 	stored  *jobv1.StoredResult
-	// isNote is set for a Note of the leader, and seen is the entry on which the note is based.
+	// isNote is set if the leading controller has recorded this state itself.
 	isNote bool
-	seen   *Entry
+	// basedOn is the entry that such a note replaces, or nil.
+	basedOn *Entry
 }
 
 // sanitiseResult attributes a result to node, and truncates its fields to their limits. It returns
@@ -176,6 +184,7 @@ func newIncoming(stored *jobv1.StoredResult) (incoming, bool) {
 		return in, true
 	}
 
+	// A result with a manifest must be of that very direct job, and is filed under its author.
 	var m jobv1.Manifest
 	isDirect := identity.Decode(r.GetManifest(), identity.TypeJob, &m) == nil && m.GetDirect()
 	if !isDirect || job.ID(id) != idOf(&m) || m.GetVersion() != r.GetVersion() {

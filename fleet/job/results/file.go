@@ -17,7 +17,8 @@ import (
 )
 
 // The results file is a series of frames. Each has the length and the CRC-32 of a ResultRecord,
-// four bytes each and big-endian, and then the record.
+// four bytes each and big-endian, and then the record. A record is either a job's result, or a
+// cursor, which says how far the results from one machine or controller have been stored.
 const frameHeader = 8
 
 var errDamaged = errors.New("a record is damaged")

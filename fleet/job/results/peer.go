@@ -36,7 +36,8 @@ func (s *Store) Handler() http.Handler {
 
 type peerService struct{ *Store }
 
-// Changes implements ResultPeerService.
+// Changes implements ResultPeerService. It returns the results after a sequence number, and waits
+// up to longPoll if there are none.
 func (s peerService) Changes(ctx context.Context, req *jobv1.ResultChangesRequest) (*jobv1.ResultChanges, error) {
 	page, changed, err := s.readPage(req.GetAfter())
 	if err != nil || page.GetSequence() != req.GetAfter() {
@@ -92,6 +93,7 @@ func (s *Store) Run(ctx context.Context) error {
 	defer wait.Wait()
 
 	followed := map[string]context.CancelFunc{}
+	// The first compaction is an hour after the start.
 	for compacted := time.Now().Add(time.Hour - compactEvery); ; {
 		roster := s.cfg.Roster()
 		for _, id := range roster.GetControllers() {
@@ -111,7 +113,8 @@ func (s *Store) Run(ctx context.Context) error {
 
 		if time.Since(compacted) >= compactEvery {
 			compacted = time.Now()
-			_ = s.compact(true) // Store.Err reports the error
+			const routine = true
+			_ = s.compact(routine) // Store.Err reports the error
 		}
 		if !retry.Pause(ctx, peerRetry) {
 			return nil
@@ -130,6 +133,7 @@ func (s *Store) followPeer(ctx context.Context, peer identity.NodeID) {
 	}
 }
 
+// copyPage stores a peer's next results, and the cursor (sequence number) at which to continue.
 func (s *Store) copyPage(ctx context.Context, client jobv1connect.ResultPeerServiceClient, peer identity.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*longPoll)
 	defer cancel()

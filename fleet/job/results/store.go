@@ -18,6 +18,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A controller keeps the latest state of each run of a job on each machine. A state is either a
+// report from the machine's lane (its numbered queue of results), a note that the leading
+// controller has recorded itself, or a copy of one of these from another controller. A cursor says
+// how far a lane or a controller has been read. A stored job is one that controllers hand out.
+
 const (
 	// MaxBytes is the file size at which the store is compacted.
 	MaxBytes = 256 << 20
@@ -67,20 +72,18 @@ type Key struct {
 type Entry struct {
 	Key
 	State   jobv1.State
-	Finding jobv1.Finding
+	Finding jobv1.Finding // set if the state is the leader's conclusion, such as "offline"
 	Attempt uint32
 	Alert   string
-	// Time is when the state was reached, by a controller's clock, and Due the
-	// machine's next start; in Unix milliseconds.
-	Time, Due int64
+	Time    int64 // when the state was reached, in Unix milliseconds by a controller's clock
+	Due     int64 // the machine's next start, in Unix milliseconds
 	// Polled is set if a poller has reported on a device without an agent.
 	Polled *jobv1.Polled
-	Asleep bool
+	Asleep bool // the run's command waits for that device
 
-	owner *jobResults
-	// laneSequence is the number of the latest report in the machine's lane (outbox queue), and
-	// sequence is the entry's number in this store.
-	laneSequence, sequence uint64
+	owner        *jobResults
+	laneSequence uint64 // the number of the latest report in the machine's lane
+	sequence     uint64 // the entry's number in this store
 	// step counts the leader's notes since that report.
 	step       uint32
 	hasChanges bool
@@ -107,8 +110,9 @@ type jobResults struct {
 
 // source is where results come from: a machine's lane, or another controller.
 type source struct {
-	node         identity.NodeID
-	peer, polled bool
+	node   identity.NodeID
+	peer   bool // node is a controller
+	polled bool // the lane for devices without an agent
 }
 
 func sourceOf(c *jobv1.ResultCursor) source {
@@ -290,7 +294,7 @@ func (s *Store) Note(notes []Note) error {
 		}
 		if in, ok := sanitiseResult(stored, n.Node); ok {
 			in.isNote = true
-			in.seen = n.Seen
+			in.basedOn = n.Seen
 			all = append(all, in)
 		}
 	}
@@ -311,7 +315,8 @@ func (s *Store) storeResults(all []incoming, cursor *jobv1.ResultCursor) error {
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err == nil && full {
-		err = s.compact(false)
+		const routine = false
+		err = s.compact(routine)
 	}
 	return err
 }
@@ -361,7 +366,7 @@ func (s *Store) shouldStore(in incoming) bool {
 	e := in.entry
 	existing := s.findEntry(in.job, in.entry.Key)
 	switch {
-	case in.isNote && existing != in.seen:
+	case in.isNote && existing != in.basedOn:
 		return false
 	case existing != nil:
 		return cmp.Or(cmp.Compare(e.laneSequence, existing.laneSequence), cmp.Compare(e.step, existing.step), cmp.Compare(e.State, existing.State)) > 0
