@@ -10,6 +10,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A job is rolled out in rings: groups of machines of a given size, each of which has to finish
+// before the next starts. The first ring can be the canaries, among which any failure stops the
+// job. A run on a sleeping device, such as a battery sensor, could hold its ring up for a long
+// time, so it is excused: it no longer counts as running.
+
 // Machine is one target of a run.
 type Machine struct {
 	State  jobv1.State
@@ -19,9 +24,10 @@ type Machine struct {
 	// Ended is when the machine's run finished, by the clock of Decide's caller.
 	Ended time.Time
 	Tier  Tier
+	Node  identity.NodeID
 	// Poller is the machine that acts on a device without an agent. If the poller is also the Node
 	// of another target, that target waits for the device's run, since it might go down first.
-	Node, Poller identity.NodeID
+	Poller identity.NodeID
 }
 
 // Tier is how much of the mesh depends on a machine.
@@ -56,50 +62,54 @@ type Decision struct {
 // Decide returns which machines start now. machines must be in the order of the roll-out, and r
 // may be nil. Call it again when a machine's state or presence changes, and at Decision.Wake.
 func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
-	t := tallyOf(machines)
+	counts := tallyOf(machines)
 	ends := ringEnds(r, len(machines))
-	ring, isRingFull := slices.BinarySearch(ends, t.started)
-	d := Decision{Ring: ring + 1, Rings: len(ends)}
+	ring, isRingFull := slices.BinarySearch(ends, counts.started)
+	decision := Decision{Ring: ring + 1, Rings: len(ends)}
 
 	// Other machines stand in for sleeping canaries until enough runs have succeeded.
-	canary := job.Of(r.GetCanary(), len(machines))
-	inCanaryPhase := t.done < canary && t.started <= canary+max(sleeperAllowance, t.done)
-	usesStandIns := inCanaryPhase && canary < len(machines)
+	canaryCount := job.Of(r.GetCanary(), len(machines)) // from a count or a percentage
+	inCanaryPhase := counts.done < canaryCount && counts.started <= canaryCount+max(sleeperAllowance, counts.done)
+	usesStandIns := inCanaryPhase && canaryCount < len(machines)
 	if usesStandIns {
-		d.Ring = 1
-		isRingFull = t.started-t.excused >= canary
+		decision.Ring = 1
+		isRingFull = counts.started-counts.excused >= canaryCount
 	}
 
-	if t.queued+t.skipped > 0 {
-		d.Stopped = t.stopReason(r, len(machines), inCanaryPhase)
+	// Failures stop a roll-out only if there are machines left to spare.
+	if counts.queued+counts.skipped > 0 {
+		decision.Stopped = counts.stopReason(r, len(machines), inCanaryPhase)
 	}
-	awaitsRing := isRingFull && t.running > 0
-	if d.Stopped != "" || t.queued == 0 || awaitsRing {
-		return d
+	awaitsRing := isRingFull && counts.running > 0
+	if decision.Stopped != "" || counts.queued == 0 || awaitsRing {
+		return decision
 	}
 
-	canariesJustPassed := canary > 0 && t.done == canary && t.started-t.excused == canary
+	// Pause after a ring, counted from the end of its last run.
+	canariesJustPassed := canaryCount > 0 && counts.done == canaryCount && counts.started-counts.excused == canaryCount
 	if isRingFull || canariesJustPassed {
-		if end := t.ended.Add(time.Duration(r.GetPauseSeconds()) * time.Second); r.GetPauseSeconds() > 0 && now.Before(end) {
-			d.Wake = end
+		if end := counts.ended.Add(time.Duration(r.GetPauseSeconds()) * time.Second); r.GetPauseSeconds() > 0 && now.Before(end) {
+			decision.Wake = end
 			if !isRingFull {
-				d.Ring = 1
+				decision.Ring = 1
 			}
-			return d
+			return decision
 		}
 	}
 
+	// Work out how many machines may start now.
 	if isRingFull {
-		d.Ring++
+		decision.Ring++
 	}
-	freeSlots := ends[d.Ring-1] - t.started
+	freeSlots := ends[decision.Ring-1] - counts.started
 	if usesStandIns {
-		freeSlots += t.excused
+		freeSlots += counts.excused
 	}
 	if r.GetParallel() > 0 {
-		freeSlots = min(freeSlots, int(r.GetParallel())-t.running)
+		freeSlots = min(freeSlots, int(r.GetParallel())-counts.running)
 	}
 
+	// Choose them. If infrastructure goes last, gateways and controllers start one at a time.
 	lowestTier := Controller
 	busyPollers := map[identity.NodeID]bool{}
 	for _, m := range machines {
@@ -113,17 +123,17 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 
 	tiered := r.GetInfrastructureLast()
 	if tiered && lowestTier > Device {
-		freeSlots = min(freeSlots, 1-t.running)
+		freeSlots = min(freeSlots, 1-counts.running)
 	}
 
 	for i, m := range machines {
 		hasTurn := !tiered || m.Tier == lowestTier
 		mayStart := m.isReady() && !busyPollers[m.Node] && hasTurn
-		if len(d.Start) < freeSlots && mayStart {
-			d.Start = append(d.Start, i)
+		if len(decision.Start) < freeSlots && mayStart {
+			decision.Start = append(decision.Start, i)
 		}
 	}
-	return d
+	return decision
 }
 
 func (m Machine) isReady() bool { return m.Online && m.State <= jobv1.State_STATE_QUEUED }
@@ -172,7 +182,7 @@ func tallyOf(machines []Machine) (t tally) {
 			if m.Ended.After(t.ended) {
 				t.ended = m.Ended
 			}
-		case jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_CANCELLED:
+		case jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_CANCELLED: // these take no place in a ring
 		}
 	}
 
