@@ -65,7 +65,7 @@ WantedBy=multi-user.target
 const (
 	meshPort    = 41820
 	meshPorts   = 4
-	clientsPort = 51820
+	clientsPort = 51820 // for WireGuard clients
 )
 
 // enableFirewall closes the ports that nothing listens on. Everything that works now keeps working,
@@ -100,7 +100,7 @@ func (m machine) enableFirewall(ctx context.Context, c job.Call) error {
 	if err := m.persistFirewall(ctx, c); err != nil {
 		return fmt.Errorf("the rules are loaded, but would not be after a reboot: %w", err)
 	}
-	return m.acceptFirewall(ctx, c)
+	return m.acceptFirewall(ctx, c) // so that the new rules are not reported as drift
 }
 
 // persistFirewall makes systemd load the rules at every boot.
@@ -139,7 +139,7 @@ func (m machine) portsToKeep() (tcp, udp portSet, err error) {
 	sockets, err := m.Sockets()
 	for _, s := range sockets {
 		switch {
-		case s.GetLoopback():
+		case s.GetLoopback(): // the rules accept all loopback traffic
 		case s.GetProtocol() == "tcp":
 			tcp[int(s.GetPort())] = true
 		default:

@@ -13,6 +13,10 @@ import (
 	"warren/fleet/posture"
 )
 
+// A machine's posture is its security settings, such as firewall, screen lock and password rules.
+// machine.Posture reads them, and posture.Judge turns them into checks that pass or fail.
+
+// checkFix validates the arguments of posture.fix, which are IDs of checks.
 func checkFix(a *jobv1.Action) error {
 	for _, id := range a.GetArgs() {
 		if err := posture.CanFix(id); err != nil {
@@ -25,8 +29,8 @@ func checkFix(a *jobv1.Action) error {
 // fixPosture is the action posture.fix. It fixes the posture checks that the arguments name, or
 // else all failed checks. It accepts changed firewall rules (drift) only if that check is named.
 func (m machine) fixPosture(ctx context.Context, c job.Call) error {
-	found := m.Posture(ctx)
-	checks := slices.DeleteFunc(posture.Judge(found, time.Now()), func(check *fleetv1.PostureCheck) bool {
+	settings := m.Posture(ctx)
+	checks := slices.DeleteFunc(posture.Judge(settings, time.Now()), func(check *fleetv1.PostureCheck) bool {
 		if len(c.GetArgs()) > 0 {
 			return !slices.Contains(c.GetArgs(), check.GetId())
 		}
@@ -37,7 +41,7 @@ func (m machine) fixPosture(ctx context.Context, c job.Call) error {
 	}
 
 	return tryEach(ctx, checks, func(check *fleetv1.PostureCheck) error {
-		if err := m.fixCheck(ctx, c, check, found.GetInventory()); err != nil {
+		if err := m.fixCheck(ctx, c, check, settings.GetInventory()); err != nil {
 			return fmt.Errorf("%s: %w", check.GetId(), err)
 		}
 		return nil
@@ -59,6 +63,7 @@ func (m machine) fixCheck(ctx context.Context, c job.Call, before *fleetv1.Postu
 		return fmt.Errorf("%s; %s", before.GetReason(), before.GetHint())
 	}
 
+	// Record any change in the job's result, even if the remedy has failed halfway.
 	err := m.applyRemedy(ctx, c, id, inv)
 	checks := posture.Judge(m.Posture(ctx), time.Now())
 	after := checks[slices.IndexFunc(checks, func(check *fleetv1.PostureCheck) bool { return check.GetId() == id })]

@@ -21,8 +21,8 @@ const (
 	maxURL   = 2 << 10
 )
 
-// Polled lists the actions of sensors and virtual machines. Their pollers carry them out,
-// so here they are only checked.
+// Polled lists the job actions for sensors and virtual machines, which have no agent. The program
+// that polls these devices carries the actions out, so here their arguments are only validated.
 func Polled() []job.Action {
 	do := func(_ context.Context, c job.Call) error {
 		return fmt.Errorf("%s is only for devices without an agent", c.GetName())
@@ -48,6 +48,7 @@ func checkSensorSettings(a *jobv1.Action) error {
 		return errors.New("settings are given as KEY=VALUE, such as interval=60")
 	}
 
+	// The only options allowed are the encrypted passwords, one option for each polling machine.
 	var sealed []string
 	for name := range a.GetOptions() {
 		if strings.HasPrefix(name, job.PasswordsOption) {

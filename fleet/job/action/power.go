@@ -136,6 +136,7 @@ func (r rebootCheckpoint) save(c job.Call) error {
 	return nil
 }
 
+// reboot implements Reboot. A resumed call continues from the saved checkpoint.
 func (m machine) reboot(ctx context.Context, c job.Call, n Notice) error {
 	boot := m.bootID()
 	if boot == "" {
@@ -149,7 +150,7 @@ func (m machine) reboot(ctx context.Context, c job.Call, n Notice) error {
 		}
 	}
 
-	if r.Boot != boot {
+	if r.Boot != boot { // the reboot has happened
 		c.Changed(&jobv1.Change{Kind: "boot", Before: r.Boot, After: boot})
 		fmt.Fprintln(c.Stdout, "the machine is back")
 		return nil

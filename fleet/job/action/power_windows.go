@@ -25,13 +25,15 @@ func (machine) bootID() string {
 
 // prepareReboot obtains the right to reboot the machine, and returns the function that does it.
 func (m machine) prepareReboot(context.Context, bool) (powerFunc, error) {
-	return func(context.Context) error { return m.initiateShutdown(true, 0) }, enableShutdownPrivilege()
+	const reboot = true
+	return func(context.Context) error { return m.initiateShutdown(reboot, 0) }, enableShutdownPrivilege()
 }
 
 // preparePowerOff returns a function that powers off after a delay, in which the job's result can
 // be sent.
 func (m machine) preparePowerOff(context.Context, bool) (powerFunc, error) {
-	return func(context.Context) error { return m.initiateShutdown(false, powerOffDelaySeconds) }, enableShutdownPrivilege()
+	const reboot = false
+	return func(context.Context) error { return m.initiateShutdown(reboot, powerOffDelaySeconds) }, enableShutdownPrivilege()
 }
 
 // enableShutdownPrivilege enables SeShutdownPrivilege, which SYSTEM has but leaves disabled.

@@ -61,12 +61,12 @@ func (p process) protectionReason() string {
 	}
 
 	status, _ := os.ReadFile(procFile(p.pid, "status"))
-	switch own := program(os.Getpid()); {
+	switch ownProgram := program(os.Getpid()); {
 	case p.pid == 1:
 		return "it runs the whole machine"
 	case p.kernel:
 		return "it is a part of the kernel"
-	case p.name == "warren" || own != "" && program(p.pid) == own:
+	case p.name == "warren" || ownProgram != "" && program(p.pid) == ownProgram:
 		return "it is warren itself; use warren service restart"
 	case len(status) > 0 && !strings.Contains(string(status), fmt.Sprintf("\nTgid:\t%d\n", p.pid)):
 		return "it is a thread of another process"
@@ -97,8 +97,8 @@ func (p process) sendSignal(name string) error {
 	}
 	defer handle.Release() //nolint:errcheck // closes a descriptor
 
-	if why := p.protectionReason(); why != "" {
-		return fmt.Errorf("process %s was left alone: %s", p, why)
+	if reason := p.protectionReason(); reason != "" {
+		return fmt.Errorf("process %s was left alone: %s", p, reason)
 	}
 	if !p.isRunning() {
 		return nil

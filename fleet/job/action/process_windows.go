@@ -52,12 +52,12 @@ func (p process) protectionReason(h windows.Handle) string {
 	var critical uint32
 	_ = windows.NtQueryInformationProcess(h, windows.ProcessBreakOnTermination, unsafe.Pointer(&critical), 4, nil) // after an error, the names below still apply
 
-	switch own, _ := os.Executable(); {
+	switch ownProgram, _ := os.Executable(); {
 	case p.kernel:
 		return "it is a part of the kernel"
 	case critical != 0, slices.ContainsFunc([]string{"smss", "csrss", "wininit", "winlogon", "services", "lsass"}, p.hasName):
 		return "Windows cannot run without it"
-	case p.hasName("warren") || p.hasName(filepath.Base(own)):
+	case p.hasName("warren") || p.hasName(filepath.Base(ownProgram)):
 		return "it is warren itself; use warren service restart"
 	}
 	return ""
@@ -70,8 +70,8 @@ func (p process) sendSignal(string) error {
 		defer windows.Close(h)
 	}
 
-	if why := p.protectionReason(h); why != "" {
-		return fmt.Errorf("process %s was left alone: %s", p, why)
+	if reason := p.protectionReason(h); reason != "" {
+		return fmt.Errorf("process %s was left alone: %s", p, reason)
 	}
 
 	if err == nil && p.isRunning() {

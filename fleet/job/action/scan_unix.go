@@ -64,7 +64,7 @@ func (m machine) scanForViruses(ctx context.Context, c job.Call) error {
 	lowerPriority(cmd.Process.Pid)
 	found, files, total := readScan(stdout, c.Stdout)
 	err = cmd.Wait()
-	complete := err == nil || (cmd.ProcessState.ExitCode() == 1 && total > 0)
+	complete := err == nil || (cmd.ProcessState.ExitCode() == 1 && total > 0) // exit code 1 means that it found malware
 
 	var rescanned []string
 	if complete {
@@ -90,7 +90,7 @@ func (m machine) scanForViruses(ctx context.Context, c job.Call) error {
 // readScan parses clamscan's output. It returns up to maxFindings lines "PATH: SIGNATURE FOUND",
 // the number of scanned files as text for a message, and the total number of findings.
 func readScan(r io.Reader, out io.Writer) (found []string, files string, total int) {
-	files = "the"
+	files = "the" // messages say "in the files" if the number is missing
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		line := lines.Text()
 		if n, ok := strings.CutPrefix(line, "Scanned files: "); ok {

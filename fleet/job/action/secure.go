@@ -101,6 +101,7 @@ func splitFolder(path string) (root string, names []string, _ error) {
 	return root, names, nil
 }
 
+// lockAndErase performs the action Secure. A failed step does not stop the later steps.
 func (m machine) lockAndErase(ctx context.Context, c job.Call) error {
 	failed := 0
 	runStep := func(kind, subject string, do func() (string, error)) {

@@ -156,7 +156,7 @@ func (m machine) controlService(ctx context.Context, c job.Call, s windowsServic
 		return m.startService(ctx, s)
 	case restart:
 		ctx = context.WithoutCancel(ctx)
-	case stop:
+	case stop: // handled below
 	}
 
 	dependents, err := s.ListDependentServices(svc.Active) // in the order to stop them in
