@@ -134,7 +134,7 @@ func Join(a, b io.ReadWriteCloser) error {
 	go func() { done <- copyAndCloseWrite(socketB, socketA) }()
 
 	for range 2 {
-		err := ErrLost
+		err := ErrLost // remains if a side connection is closed from outside, as by the session's end
 		select {
 		case err = <-done:
 		case <-closedA:

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// The errors that callers branch on.
+// The errors of opening and running a session. A technician's node opens one by sending an offer,
+// a signed request, to which the device returns a signed answer.
 var (
 	// ErrRefused is all that a peer learns when its offer fails verification. The exact reason is
 	// in the device's own log.
@@ -27,7 +28,8 @@ var (
 	ErrInvalid = errors.New("invalid request")
 )
 
-// Cause is why a known technician is refused.
+// Cause is why a known technician is refused. The policy consists of grants, each of which allows
+// some verbs (kinds of session, such as "shell") as some OS users.
 type Cause int
 
 // The closed list of causes.
@@ -69,7 +71,7 @@ type Refusal struct {
 	Cause Cause
 	Verb  string
 	User  string
-	// Host is the adopted host that was asked for, if any.
+	// Host is set if the request was for a machine in this gateway's LAN, and not for the device.
 	Host string
 	// Offered is an OS user that the device does offer, if it names one.
 	Offered string

@@ -11,6 +11,11 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
+// This file decides whether a device lets a technician open a session. A request names a verb,
+// which is the kind of session ("shell", "files"), and the OS user to run as. Its target is this
+// device or, if the device is a site's gateway, an adopted host: a machine in the gateway's LAN
+// that technicians reach through the gateway.
+
 // Any is the wildcard of grants. Among verbs it matches every verb. Among users it matches every
 // user except Root, LocalService and NetworkService.
 const Any = "*"
@@ -50,8 +55,8 @@ type Plan struct {
 	Hosts []Host
 }
 
-// Technician is a person whose key is in the trust log, valid now and not
-// revoked.
+// Technician is a person who may sign requests for sessions: their key is in the mesh's signed
+// trust log, is valid now and is not revoked.
 type Technician struct {
 	Key  ed25519.PublicKey
 	Name string
@@ -85,7 +90,8 @@ type Rights struct {
 	ClipboardIn, ClipboardOut bool
 	// Ports are the ports that a forward may connect to or listen on.
 	Ports Ports
-	// Record is an obligation rather than a right, so the strictest matching grant counts.
+	// Record says whether the session is recorded. It is an obligation rather than a right, so the
+	// strictest matching grant counts.
 	Record Record
 }
 
@@ -119,6 +125,8 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 		return Rights{}, &Refusal{Cause: CauseNoHost, Host: host, Verb: verb, User: osUser}
 	}
 
+	// The causes rise from technician over verb to user, so a refusal names what the closest grant
+	// lacks.
 	cause := CauseTechnician
 	granted := false
 	combined := Rights{Consent: true}
@@ -127,7 +135,7 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 			continue
 		}
 		if host != "" && verb == Wake && len(g.Verbs) > 0 {
-			return Rights{}, nil
+			return Rights{}, nil // any grant on a host allows Wake-on-LAN
 		}
 
 		cause = max(cause, CauseVerb)

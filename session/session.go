@@ -50,19 +50,20 @@ const (
 	TCP    Transport = "tcp"
 )
 
-// Request describes a session that a technician requested and the device granted. The requested
-// values come from the signed offer. Technician is the name that the device's own Plan has for the
-// offer's key.
+// Request describes a session that a technician requested and the device granted. The broker, which
+// lets technicians into a device, passes it to the Kind that does the work. The requested values
+// come from the offer, which is the technician's signed request. Technician is the name that the
+// device's Plan, its own part of the policy, has for the offer's key.
 type Request struct {
 	ID             ID
-	Verb           string
+	Verb           string // the kind of session, such as "shell"
 	OSUser         string
 	Technician     string
 	TechnicianKey  ed25519.PublicKey
 	TechnicianNode identity.NodeID
-	Reason         string
-	// Host is the adopted host that the session is for, or nil for the device itself. It is always
-	// set for the broker's host kinds, and never for other kinds.
+	Reason         string // the technician's own words on why they open the session
+	// Host is the machine in this gateway's LAN that the session is for, or nil for the device
+	// itself. It is always set for the kinds that serve such hosts, and never for other kinds.
 	Host *Host
 	// Rights are the terms on which the device's own Plan grants the session.
 	Rights Rights

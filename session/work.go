@@ -17,7 +17,7 @@ type Work struct {
 	Run func(ctx context.Context) error
 	// Last is called, with the reason, when no more messages will follow. It may finish the work on
 	// earlier messages: ctx is cancelled when it returns. Last may be nil.
-	Last func(ctx context.Context, why error)
+	Last func(ctx context.Context, reason error)
 }
 
 // Serve runs the work until it is done, ctx ends or the technician's side ends the session. It
