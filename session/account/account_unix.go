@@ -25,8 +25,9 @@ type userEntry struct {
 	expired bool
 }
 
-// Find returns the account that r names. A node that runs as root accepts any account that may log
-// in, and any other node accepts only its own. A denial is a *session.Refusal.
+// Find returns the OS account that a technician's request names. A node that runs as root accepts
+// any account that may log in, and sets Change, which means that its programs must switch to that
+// user. Any other node accepts only its own account. A denial is a *session.Refusal.
 func Find(r session.Request) (Account, error) {
 	a, err := Identify(r)
 	if err != nil || !a.Change {
@@ -40,8 +41,8 @@ func Find(r session.Request) (Account, error) {
 	return a, err
 }
 
-// Identify is like Find, but leaves out the groups, for callers that start no program. It does not
-// query a directory service for a local user.
+// Identify looks up and checks the account without its groups, for callers that start no program.
+// It does not query a directory service for a local user.
 func Identify(r session.Request) (Account, error) { return findAccount(r, os.Geteuid(), lookupUser) }
 
 // findAccount implements Identify for a node that runs as nodeUID.
@@ -57,13 +58,16 @@ func findAccount(r session.Request, nodeUID int, lookup func(name string) (userE
 	case err != nil:
 		return Account{}, newRefusal(r, session.CauseNoUser)
 	case e.Username != r.OSUser, e.Uid == "0" && e.Username != "root":
-		// A wildcard grant must not reach root under another name.
+		// The policy's wildcard excludes root by name, so it must not reach root under another
+		// name.
 		return Account{}, newRefusal(r, session.CauseNoLogin)
 	}
-	return admitUser(r, e, true)
+
+	const switchUser = true
+	return admitUser(r, e, switchUser)
 }
 
-// findOwn is findAccount for a node that cannot change users.
+// findOwn accepts only the node's own user, for a node that cannot switch users.
 func findOwn(r session.Request, nodeUID int, lookup func(name string) (userEntry, error)) (Account, error) {
 	me, err := user.LookupId(strconv.Itoa(nodeUID))
 	if err != nil {
@@ -80,20 +84,21 @@ func findOwn(r session.Request, nodeUID int, lookup func(name string) (userEntry
 		return Account{}, newRefusal(r, session.CauseDirectory)
 	}
 	e.User = me // in a container, the node's user may have no entry
-	return admitUser(r, e, false)
+	const switchUser = false
+	return admitUser(r, e, switchUser)
 }
 
 // admitUser returns the account of e, if it may be used now.
-func admitUser(r session.Request, e userEntry, change bool) (Account, error) {
+func admitUser(r session.Request, e userEntry, switchUser bool) (Account, error) {
 	if !mayLogIn(e.shell) {
 		return Account{}, newRefusal(r, session.CauseNoLogin)
 	}
-	err := checkOpen(r, e.expired, nologinFiles())
+	err := checkLoginAllowed(r, e.expired, nologinFiles())
 	if err != nil {
 		return Account{}, err
 	}
 
-	a := Account{Name: e.Username, Home: e.HomeDir, Shell: cmp.Or(e.shell, "/bin/sh"), Change: change}
+	a := Account{Name: e.Username, Home: e.HomeDir, Shell: cmp.Or(e.shell, "/bin/sh"), Change: switchUser}
 	if !path.IsAbs(a.Home) {
 		a.Home = "/"
 	}

@@ -23,16 +23,17 @@ const logonService = 5
 // other service accounts, and the logged-in users. Any other node offers only its own user. A
 // denial is a *session.Refusal. Find contacts no domain controller.
 func Find(r session.Request) (Account, error) {
-	m, err := newLogonResolver()
+	resolver, err := newLogonResolver()
 	if err != nil {
 		return Account{}, fmt.Errorf("look up the node's own user: %w", err)
 	}
-	l, err := m.resolveUser(r)
+	l, err := resolver.resolveUser(r)
 	if err != nil {
 		return Account{}, err
 	}
 
-	a := Account{Name: r.OSUser, SID: l.sid, Session: l.session, Change: l.sid != m.own.sid, Shell: loginShell()}
+	// Change means that the account is not the node's own, so its programs need another token.
+	a := Account{Name: r.OSUser, SID: l.sid, Session: l.session, Change: l.sid != resolver.nodeAccount.sid, Shell: loginShell()}
 	token, err := a.openToken()
 	if err != nil {
 		return Account{}, err
@@ -45,42 +46,43 @@ func Find(r session.Request) (Account, error) {
 
 // Names returns the users that Find may accept, apart from the service accounts.
 func Names() []string {
-	m, err := newLogonResolver()
+	resolver, err := newLogonResolver()
 	if err != nil {
 		return nil
 	}
-	return m.offeredNames()
+	return resolver.offeredNames()
 }
 
 // Identify is the same as Find on Windows, where Find looks up no groups.
 func Identify(r session.Request) (Account, error) { return Find(r) }
 
-// CheckOpen refuses nobody, because Windows checks an account when its user logs in.
+// CheckOpen checks on Unix that an account may still log in. Here it refuses nobody, because
+// Windows checks an account when its user logs in.
 func CheckOpen(session.Request) error { return nil }
 
-func newLogonResolver() (m logonResolver, err error) {
-	if m.computer, err = windows.ComputerName(); err != nil {
-		return m, err
+func newLogonResolver() (resolver logonResolver, err error) {
+	if resolver.computer, err = windows.ComputerName(); err != nil {
+		return resolver, err
 	}
-	if m.own.sid, err = sidOf(windows.GetCurrentProcessToken()); err != nil {
-		return m, err
+	if resolver.nodeAccount.sid, err = sidOf(windows.GetCurrentProcessToken()); err != nil {
+		return resolver, err
 	}
 
-	if m.own.sid != sidSystem {
+	if resolver.nodeAccount.sid != sidSystem {
 		name := make([]uint16, 1024)
 		size := uint32(len(name))
 		if err := windows.GetUserNameEx(windows.NameSamCompatible, &name[0], &size); err != nil {
-			return m, err
+			return resolver, err
 		}
-		m.own.domain, m.own.name, _ = strings.Cut(windows.UTF16ToString(name), `\`)
+		resolver.nodeAccount.domain, resolver.nodeAccount.name, _ = strings.Cut(windows.UTF16ToString(name), `\`)
 	}
 
-	m.people = loggedIn
-	m.hasLocalAccount = func(name string) bool {
-		_, _, _, err := windows.LookupSID("", m.computer+`\`+name)
+	resolver.listLoggedIn = loggedIn
+	resolver.hasLocalAccount = func(name string) bool {
+		_, _, _, err := windows.LookupSID("", resolver.computer+`\`+name)
 		return !errors.Is(err, windows.ERROR_NONE_MAPPED) // if in doubt, a domain user's name needs its domain
 	}
-	return m, nil
+	return resolver, nil
 }
 
 func sidOf(token windows.Token) (string, error) {

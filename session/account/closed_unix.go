@@ -21,10 +21,10 @@ func nologinFiles() []string { return []string{"/etc/nologin", "/run/nologin"} }
 // CheckOpen refuses r's user if that is an expired local account, or if logins are
 // closed. It is for sessions that need no login shell; Find checks the same.
 func CheckOpen(r session.Request) error {
-	return checkOpen(r, hasExpiredLocally(r.OSUser), nologinFiles())
+	return checkLoginAllowed(r, hasExpiredLocally(r.OSUser), nologinFiles())
 }
 
-func checkOpen(r session.Request, expired bool, nologinFiles []string) error {
+func checkLoginAllowed(r session.Request, expired bool, nologinFiles []string) error {
 	switch {
 	case r.OSUser == session.Root:
 		return nil

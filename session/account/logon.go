@@ -23,18 +23,19 @@ type logon struct {
 
 func (l logon) String() string { return l.domain + `\` + l.name }
 
-// logonResolver decides which Windows account a requested user name means.
+// logonResolver decides which Windows account a technician's requested user name means. Policies
+// call LocalSystem "root". A person's account can be used only while they are logged in.
 type logonResolver struct {
-	computer string
-	own      logon // the account that the node runs as
-	// people lists the logged-in users.
-	people func() ([]logon, error)
+	computer    string
+	nodeAccount logon // the account that the node runs as
+	// listLoggedIn lists the logged-in users.
+	listLoggedIn func() ([]logon, error)
 	// hasLocalAccount reports whether the machine itself has an account with that name.
 	hasLocalAccount func(name string) bool
 }
 
 // resolveUser returns the account that r asks for. A service account is reached only by its exact
-// name in policies, which a wildcard grant does not cover.
+// name in policies, which a wildcard grant does not cover. A refusal offers a name to try instead.
 func (m logonResolver) resolveUser(r session.Request) (logon, error) {
 	refuse := func(cause session.Cause, offered string) (logon, error) {
 		return logon{}, &session.Refusal{Cause: cause, Verb: r.Verb, User: r.OSUser, Offered: offered}
@@ -43,23 +44,24 @@ func (m logonResolver) resolveUser(r session.Request) (logon, error) {
 	services := map[string]string{session.Root: sidSystem, session.LocalService: sidLocalService, session.NetworkService: sidNetworkService}
 
 	// A node that is not LocalSystem can offer only its own account.
-	if m.own.sid != sidSystem {
+	if m.nodeAccount.sid != sidSystem {
 		for policyName, sid := range services {
-			if sid == m.own.sid && policyName != r.OSUser {
+			if sid == m.nodeAccount.sid && policyName != r.OSUser {
 				return refuse(session.CauseOtherUser, policyName)
 			}
 		}
-		if services[r.OSUser] != m.own.sid && !m.nameMatches(r.OSUser, m.own) {
-			return refuse(session.CauseOtherUser, m.shortestName(m.own))
+		if services[r.OSUser] != m.nodeAccount.sid && !m.nameMatches(r.OSUser, m.nodeAccount) {
+			return refuse(session.CauseOtherUser, m.shortestName(m.nodeAccount))
 		}
-		return m.own, nil
+		return m.nodeAccount, nil
 	}
 
 	if sid, ok := services[r.OSUser]; ok {
 		return logon{sid: sid}, nil
 	}
 
-	people, err := m.people()
+	// List the people, with an active one first, whom a refusal then offers.
+	people, err := m.listLoggedIn()
 	if err != nil {
 		return logon{}, err
 	}
@@ -80,9 +82,9 @@ func (m logonResolver) resolveUser(r session.Request) (logon, error) {
 	switch {
 	case len(found) > 0 && slices.ContainsFunc(found, func(l logon) bool { return l.sid != found[0].sid }):
 		return refuse(session.CauseAmbiguous, found[0].String())
-	case len(found) > 0:
+	case len(found) > 0: // one person, perhaps with several sessions: prefer the active one
 		return found[max(0, slices.IndexFunc(found, func(l logon) bool { return l.active }))], nil
-	case servicePolicyName(r.OSUser) != "":
+	case servicePolicyName(r.OSUser) != "": // another spelling of a service account, such as SYSTEM
 		return refuse(session.CauseNoLogin, servicePolicyName(r.OSUser))
 	case len(people) > 0:
 		return refuse(session.CauseNotLoggedIn, m.shortestName(people[0]))
@@ -93,11 +95,11 @@ func (m logonResolver) resolveUser(r session.Request) (logon, error) {
 // offeredNames returns the node's own user or, for LocalSystem, the logged-in users with the active
 // user first.
 func (m logonResolver) offeredNames() (names []string) {
-	if m.own.sid != sidSystem {
-		return []string{m.shortestName(m.own)}
+	if m.nodeAccount.sid != sidSystem {
+		return []string{m.shortestName(m.nodeAccount)}
 	}
 
-	people, _ := m.people() // resolveUser reports the error
+	people, _ := m.listLoggedIn() // resolveUser reports the error
 	for _, l := range people {
 		name := m.shortestName(l)
 		if slices.ContainsFunc(people, func(other logon) bool { return other.sid != l.sid && m.nameMatches(name, other) }) {
@@ -128,7 +130,9 @@ func (m logonResolver) nameMatches(requested string, l logon) bool {
 
 // shortestName returns the name of l without its domain, if the bare name selects l.
 func (m logonResolver) shortestName(l logon) string {
-	if m.nameMatches(l.name, l) && (l.name != session.Root || m.own.sid != sidSystem) {
+	// On a node that is LocalSystem, a bare "root" means LocalSystem, and not a person of that
+	// name.
+	if m.nameMatches(l.name, l) && (l.name != session.Root || m.nodeAccount.sid != sidSystem) {
 		return l.name
 	}
 	return l.String()

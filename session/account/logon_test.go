@@ -53,8 +53,8 @@ func TestWhomANameMeansOnWindows(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m := logonResolver{
-				computer: "DESK", own: test.own,
-				people: func() ([]logon, error) { return slices.Clone(test.people), nil },
+				computer: "DESK", nodeAccount: test.own,
+				listLoggedIn: func() ([]logon, error) { return slices.Clone(test.people), nil },
 				hasLocalAccount: func(name string) bool {
 					return strings.EqualFold(name, "administrator") || strings.EqualFold(name, "kim")
 				},
@@ -93,13 +93,13 @@ func TestNamesOnWindows(t *testing.T) {
 		{domain: "DESK", name: "kim", sid: "kim", active: true},
 	}
 	m := logonResolver{
-		computer: "DESK", own: logon{sid: sidSystem},
-		people: func() ([]logon, error) { return people, nil }, hasLocalAccount: func(name string) bool { return name == "kim" },
+		computer: "DESK", nodeAccount: logon{sid: sidSystem},
+		listLoggedIn: func() ([]logon, error) { return people, nil }, hasLocalAccount: func(name string) bool { return name == "kim" },
 	}
 	if got, want := m.offeredNames(), []string{"kim", `CORP\anna`, `LAB\anna`}; !slices.Equal(got, want) {
 		t.Errorf("the service has %q, want %q", got, want)
 	}
-	m.own = people[0]
+	m.nodeAccount = people[0]
 	if got := m.offeredNames(); !slices.Equal(got, []string{"anna"}) {
 		t.Errorf("a user's node has %q", got)
 	}

@@ -164,6 +164,7 @@ func loginNames(passwd string) []string {
 
 		switch uid, err := parseID(fields[2]); {
 		case err != nil || uid == 0:
+			continue
 		case uid < firstPerson:
 			system = append(system, fields[0])
 		default:

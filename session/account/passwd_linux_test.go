@@ -117,7 +117,7 @@ func TestClosedLogins(t *testing.T) {
 		{"run", "kim", true, session.CauseExpired},
 		{"shell", "root", true, 0},
 	} {
-		err := checkOpen(session.Request{Verb: test.verb, OSUser: test.user}, test.expired, []string{file + ".missing", file})
+		err := checkLoginAllowed(session.Request{Verb: test.verb, OSUser: test.user}, test.expired, []string{file + ".missing", file})
 		if causeOf(t, err) != test.want {
 			t.Errorf("%+v: got %v", test, err)
 		} else if test.want == session.CauseLoginsClosed && !strings.HasSuffix(err.Error(), `nologin: "Back at noon."`) {

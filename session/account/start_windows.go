@@ -54,6 +54,7 @@ func (a Account) StartWith(c Command, o Options) (*os.Process, error) {
 	startup.Desktop = a.desktopName()
 	flags := o.Flags | windows.CREATE_SUSPENDED | windows.CREATE_UNICODE_ENVIRONMENT | windows.EXTENDED_STARTUPINFO_PRESENT
 
+	// Give the child either the pseudo console, or exactly its three standard handles.
 	if o.Console != 0 {
 		// The attribute is the handle itself, not its address.
 		err = attributes.Update(windows.PROC_THREAD_ATTRIBUTE_PSEUDOCONSOLE, *(*unsafe.Pointer)(unsafe.Pointer(&o.Console)), unsafe.Sizeof(o.Console))
@@ -77,15 +78,17 @@ func (a Account) StartWith(c Command, o Options) (*os.Process, error) {
 		return nil, err
 	}
 
+	// Create the process suspended, so that it joins the job before it runs.
 	var created windows.ProcessInformation
 	err = a.impersonate(func(token windows.Token) error {
 		name := windows.StringToUTF16Ptr(program)
 		text := windows.StringToUTF16Ptr(line)
 		dir := windows.StringToUTF16Ptr(a.Directory())
-		if !a.Change {
-			return windows.CreateProcess(name, text, nil, nil, o.Console == 0, flags, environmentBlock(c.Env), dir, &startup.StartupInfo, &created)
+		inheritHandles := o.Console == 0
+		if isNodeUser := !a.Change; isNodeUser {
+			return windows.CreateProcess(name, text, nil, nil, inheritHandles, flags, environmentBlock(c.Env), dir, &startup.StartupInfo, &created)
 		}
-		return windows.CreateProcessAsUser(token, name, text, nil, nil, o.Console == 0, flags, environmentBlock(c.Env), dir, &startup.StartupInfo, &created)
+		return windows.CreateProcessAsUser(token, name, text, nil, nil, inheritHandles, flags, environmentBlock(c.Env), dir, &startup.StartupInfo, &created)
 	})
 	if err != nil {
 		return nil, &fs.PathError{Op: "start", Path: c.Path, Err: err}
@@ -121,7 +124,7 @@ func assignJobAndResume(created windows.ProcessInformation, o Options) (*os.Proc
 // desktop of a service account's logon session, since that account may not use the node's.
 func (a Account) desktopName() *uint16 {
 	switch {
-	case !a.Change:
+	case !a.Change: // the node's own user
 		return nil
 	case a.SID == sidLocalService || a.SID == sidNetworkService:
 		return new(uint16)
