@@ -17,6 +17,11 @@ import (
 	"warren/session"
 )
 
+// A technician's node opens a session on a device in two calls. Hello fetches a nonce. Open sends
+// the offer, a signed request that names the nonce, an OS user and a verb (the kind of session,
+// such as "shell"), and gets the device's signed answer. The device decides from its plan, which
+// is its own part of the access policy.
+
 // DefaultMaxSessions is how many sessions a device serves at a time.
 const DefaultMaxSessions = 256
 
@@ -29,9 +34,10 @@ type Config struct {
 	Hub *Hub
 	// Kinds serve the verbs that this device offers, one kind for each verb.
 	Kinds []session.Kind
-	// HostKinds serve the verbs that the device offers on adopted hosts, as their gateway.
+	// HostKinds serve the verbs for adopted hosts: machines in the LAN of this device, which
+	// technicians reach with this device as their gateway.
 	HostKinds []session.Kind
-	// Serves reports whether an adopted host may have the address; nil allows any.
+	// Serves reports whether this gateway may connect to a host at the address; nil allows any.
 	Serves func(netip.Addr) bool
 	// MaxSessions bounds live sessions; 0 is DefaultMaxSessions.
 	MaxSessions int
@@ -50,9 +56,10 @@ type Config struct {
 // Broker is the device's side of all sessions. It verifies technicians' offers, and runs the
 // sessions that it accepts.
 type Broker struct {
-	cfg              Config
-	self             identity.NodeID
-	kinds, hostKinds map[string]session.Kind
+	cfg       Config
+	self      identity.NodeID
+	kinds     map[string]session.Kind // Config.Kinds by verb
+	hostKinds map[string]session.Kind // Config.HostKinds by verb
 
 	nonces   nonceStore
 	failures failureLimiter
@@ -125,19 +132,16 @@ func (b *Broker) Run(ctx context.Context) error {
 	var sessions errgroup.Group
 	for {
 		select {
-		case l := <-b.accepted:
+		case live := <-b.accepted:
 			sessions.Go(func() error {
-				b.serveSession(ctx, l)
+				b.serveSession(ctx, live)
 				return nil
 			})
-			continue
 		case <-ctx.Done():
+			close(b.stopped)
+			return sessions.Wait()
 		}
-		break
 	}
-
-	close(b.stopped)
-	return sessions.Wait()
 }
 
 // Apply sets the plan that says which sessions the device accepts. It ends the live sessions that p
@@ -151,12 +155,13 @@ func (b *Broker) Apply(p session.Plan) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.plan = p
-	for _, l := range b.sessions {
-		switch granted, err := b.authoriseOffer(l.offer); {
-		case err != nil || !l.request.Rights.Within(granted) || b.hostMoved(l.request):
-			l.end(session.ReasonRevoked)
-		case mustRecord(l.request.Rights, granted):
-			l.end(session.ReasonRecordNow)
+	for _, live := range b.sessions {
+		switch granted, err := b.authoriseOffer(live.offer); {
+		// A session keeps the rights that it began with, so the new plan must include them all.
+		case err != nil || !live.request.Rights.Within(granted) || b.hostMoved(live.request):
+			live.end(session.ReasonRevoked)
+		case mustRecord(live.request.Rights, granted):
+			live.end(session.ReasonRecordNow)
 		}
 	}
 }
@@ -195,11 +200,11 @@ func (b *Broker) Sessions() []session.Info {
 	defer b.mu.Unlock()
 
 	all := make([]session.Info, 0, len(b.sessions))
-	for _, l := range b.sessions {
-		info := l.info
-		info.Host = b.requestedHost(l.offer) // its site may have been renamed
+	for _, live := range b.sessions {
+		info := live.info
+		info.Host = b.requestedHost(live.offer) // its site may have been renamed
 		select {
-		case <-l.quit:
+		case <-live.quit:
 			info.Ending = true
 		default:
 		}
@@ -215,9 +220,9 @@ func (b *Broker) Sessions() []session.Info {
 func (b *Broker) End(id session.ID, reason string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	l, found := b.sessions[id]
+	live, found := b.sessions[id]
 	if found {
-		l.end(reason)
+		live.end(reason)
 	}
 	return found
 }

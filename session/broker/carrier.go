@@ -53,11 +53,11 @@ func (b *Broker) carrierFor(o offer, t *warrenv1.Transport, cert certificate) (c
 		return nil, nil, err
 	}
 
-	l, own, err := hub.prepareLink(cert)
+	l, local, err := hub.prepareLink(cert)
 	if err != nil {
 		return nil, nil, err
 	}
-	return webrtcCarrier{l, peer{remote, o.fingerprint}}, own.encode(), nil
+	return webrtcCarrier{l, peer{remote, o.fingerprint}}, local.encode(), nil
 }
 
 // prepareLink prepares a WebRTC connection on a new path of the hub.
@@ -67,12 +67,12 @@ func (h *Hub) prepareLink(cert certificate) (*link, credentials, error) {
 		return nil, credentials{}, err
 	}
 
-	own := newCredentials(p)
-	l, err := newLink(p, own, cert)
+	local := newCredentials(p)
+	l, err := newLink(p, local, cert)
 	if err != nil {
 		_ = p.Close()
 	}
-	return l, own, err
+	return l, local, err
 }
 
 type webrtcCarrier struct {

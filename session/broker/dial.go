@@ -13,6 +13,11 @@ import (
 	"warren/session"
 )
 
+// This file is the technician's side of opening a session. The hello fetches a nonce from the
+// device. The offer is the signed request for a session, and the answer is the device's signed
+// reply. Each holds the fingerprint of its signer's certificate, which then authenticates the
+// connection over WebRTC or TCP.
+
 // ErrNoTCP says that a device's version carries sessions over WebRTC only.
 var ErrNoTCP = errors.New("the device does not carry sessions over TCP")
 
@@ -32,9 +37,11 @@ type DialConfig struct {
 	// Device and DeviceKey identify the device. They come from its record.
 	Device    identity.NodeID
 	DeviceKey ed25519.PublicKey
-	// Host names an adopted host behind the device; empty is the device itself.
+	// Host names a machine in the LAN of the device, which is then only the gateway to it. Empty
+	// means the device itself.
 	Host string
-	// Verb, OSUser, Reason and Payload are the request.
+	// Verb, OSUser, Reason and Payload are the request. Verb is the kind of session, such as
+	// "shell", and Payload holds that kind's parameters.
 	Verb    string
 	OSUser  string
 	Reason  string
@@ -43,12 +50,12 @@ type DialConfig struct {
 	Hub *Hub
 	// Signal reaches the device.
 	Signal Signal
-	// Attach makes the session use TCP if the device supports that; nil selects WebRTC.
+	// Attach opens TCP connections to the device. If it is set and the device supports TCP, the
+	// session uses TCP, and otherwise WebRTC.
 	Attach Attacher
 	// OnlyTCP makes Dial fail on a device without TCP support, instead of using WebRTC.
 	OnlyTCP bool
-	// Patient gives a session over TCP the longer silence timeout that sessions with side
-	// connections have.
+	// Patient makes a session over TCP wait four times as long before a silent peer counts as lost.
 	Patient bool
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
@@ -60,9 +67,9 @@ type Conn struct {
 	stream   channel
 	recorded bool
 
-	// These fields serve side connections, and are set over TCP only.
+	// These fields serve side connections (see Connect), and are set over TCP only.
 	attach    Attacher
-	token     []byte
+	token     []byte // proves to the device that a connection belongs to this session
 	sideConns session.Conns
 }
 
@@ -126,6 +133,8 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+
+	// Limit the concurrent dials, because a device keeps only so many nonces.
 	select {
 	case cfg.Hub.dialSlots <- struct{}{}:
 		defer func() { <-cfg.Hub.dialSlots }()
@@ -143,32 +152,32 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, err := cfg.signOffer(hello, cert)
+	signedOffer, err := cfg.signOffer(hello, cert)
 	if err != nil {
 		return nil, err
 	}
 
 	if cfg.Attach != nil && hello.GetTcp() {
-		return cfg.dialTCP(ctx, o, cert)
+		return cfg.dialTCP(ctx, signedOffer, cert)
 	}
 	if cfg.OnlyTCP {
 		return nil, ErrNoTCP
 	}
-	return cfg.dialWebRTC(ctx, o, cert)
+	return cfg.dialWebRTC(ctx, signedOffer, cert)
 }
 
-func (cfg DialConfig) dialTCP(ctx context.Context, o offer, cert certificate) (*Conn, error) {
-	fingerprint, answer, err := cfg.sendOffer(ctx, o, &warrenv1.Transport{Tcp: true})
+func (cfg DialConfig) dialTCP(ctx context.Context, signedOffer offer, cert certificate) (*Conn, error) {
+	fingerprint, answer, err := cfg.sendOffer(ctx, signedOffer, &warrenv1.Transport{Tcp: true})
 	if err != nil {
 		return nil, err
 	}
 
-	conn, err := cfg.Attach(ctx, &warrenv1.AttachRequest{Session: o.session[:], Patient: cfg.Patient})
+	conn, err := cfg.Attach(ctx, &warrenv1.AttachRequest{Session: signedOffer.session[:], Patient: cfg.Patient})
 	if err != nil {
 		return nil, unreachableError("tcp", err)
 	}
 
-	c := &Conn{id: o.session, attach: cfg.Attach, recorded: answer.GetRecorded()}
+	c := &Conn{id: signedOffer.session, attach: cfg.Attach, recorded: answer.GetRecorded()}
 	silence := silenceTimeout(cfg.Hub.cfg.Silence, cfg.Patient, &c.sideConns)
 	if c.stream, c.token, err = startTLS(ctx, conn, roleTechnician, cert, fingerprint, silence); err != nil {
 		return nil, err
@@ -176,13 +185,13 @@ func (cfg DialConfig) dialTCP(ctx context.Context, o offer, cert certificate) (*
 	return c, nil
 }
 
-func (cfg DialConfig) dialWebRTC(ctx context.Context, o offer, cert certificate) (*Conn, error) {
-	l, own, err := cfg.Hub.prepareLink(cert)
+func (cfg DialConfig) dialWebRTC(ctx context.Context, signedOffer offer, cert certificate) (*Conn, error) {
+	l, local, err := cfg.Hub.prepareLink(cert)
 	if err != nil {
 		return nil, err
 	}
 
-	fingerprint, answer, err := cfg.sendOffer(ctx, o, own.encode())
+	fingerprint, answer, err := cfg.sendOffer(ctx, signedOffer, local.encode())
 	if err != nil {
 		l.close()
 		return nil, err
@@ -197,7 +206,7 @@ func (cfg DialConfig) dialWebRTC(ctx context.Context, o offer, cert certificate)
 	if err := l.establish(ctx, roleTechnician, peer{remote, fingerprint}); err != nil {
 		return nil, err
 	}
-	return &Conn{id: o.session, stream: newStream(l), recorded: answer.GetRecorded()}, nil
+	return &Conn{id: signedOffer.session, stream: newStream(l), recorded: answer.GetRecorded()}, nil
 }
 
 func (cfg DialConfig) validate() error {
@@ -212,37 +221,37 @@ func (cfg DialConfig) validate() error {
 
 // sendOffer sends a signed offer and verifies the answer. It returns the certificate fingerprint
 // that the device has signed, and the whole response.
-func (cfg DialConfig) sendOffer(ctx context.Context, o offer, own *warrenv1.Transport) (fingerprint [sha256.Size]byte, _ *warrenv1.OpenResponse, err error) {
-	answer, err := cfg.Signal.Open(ctx, &warrenv1.OpenRequest{Offer: o.statement, Transport: own})
+func (cfg DialConfig) sendOffer(ctx context.Context, signedOffer offer, local *warrenv1.Transport) (fingerprint [sha256.Size]byte, _ *warrenv1.OpenResponse, err error) {
+	answer, err := cfg.Signal.Open(ctx, &warrenv1.OpenRequest{Offer: signedOffer.statement, Transport: local})
 	if err != nil {
 		return fingerprint, nil, err
 	}
-	fingerprint, err = verifyAnswer(answer.GetAnswer(), o, cfg.DeviceKey)
+	fingerprint, err = verifyAnswer(answer.GetAnswer(), signedOffer, cfg.DeviceKey)
 	return fingerprint, answer, err
 }
 
 // signOffer builds and signs the offer, with the device's nonce.
-func (cfg DialConfig) signOffer(hello *warrenv1.HelloResponse, cert certificate) (o offer, err error) {
+func (cfg DialConfig) signOffer(hello *warrenv1.HelloResponse, cert certificate) (signedOffer offer, err error) {
 	technician, _ := cfg.Key.Public().(ed25519.PublicKey)
 	now := time.Now
 	if cfg.Now != nil {
 		now = cfg.Now
 	}
 
-	o = offer{
+	signedOffer = offer{
 		mesh: cfg.Mesh, session: session.NewID(), technician: technician, node: cfg.Node, device: cfg.Device,
 		fingerprint: cert.fingerprint, verb: cfg.Verb, user: cfg.OSUser, reason: cfg.Reason,
 		request: cfg.Payload, host: cfg.Host, time: now(),
 	}
-	if !copyExact(o.nonce[:], hello.GetNonce()) {
-		return o, fmt.Errorf("nonce of %d bytes: %w", len(hello.GetNonce()), session.ErrNoAnswer)
+	if !copyExact(signedOffer.nonce[:], hello.GetNonce()) {
+		return signedOffer, fmt.Errorf("nonce of %d bytes: %w", len(hello.GetNonce()), session.ErrNoAnswer)
 	}
 
-	if o.statement, err = o.sign(cfg.Key); err != nil {
-		return o, err
+	if signedOffer.statement, err = signedOffer.sign(cfg.Key); err != nil {
+		return signedOffer, err
 	}
-	if _, err := decodeOffer(o.statement); err != nil { // report the mistake here; the device would only refuse
-		return o, errors.Join(session.ErrInvalid, err)
+	if _, err := decodeOffer(signedOffer.statement); err != nil { // report the mistake here; the device would only refuse
+		return signedOffer, errors.Join(session.ErrInvalid, err)
 	}
-	return o, nil
+	return signedOffer, nil
 }

@@ -55,7 +55,8 @@ type HubConfig struct {
 	Now func() time.Time
 }
 
-// Hub owns the one UDP socket that all sessions of a node use, in both roles.
+// Hub owns the one UDP socket that all WebRTC sessions of a node use, whether the node is the
+// technician's or the device. Each session's share of the socket is a path.
 //
 // Each packet begins with a 4-byte tag that the receiver chose for the session
 // and announced in its Transport. Telling sessions apart by the other side's
@@ -67,12 +68,13 @@ type Hub struct {
 	address netip.AddrPort
 	certs   certificateCache
 	packets sync.Pool // of *[]byte, tag and packet
-	// dialSlots limits concurrent dials to half the nonces that a device keeps. If the nonces ran
-	// out, offers would fail, and the device would lock this node out.
+	// dialSlots limits how many sessions this node opens at a time. Each needs one of the maxNonces
+	// nonces that a device keeps. If those ran out, the device would reject the requests, and then
+	// lock this node out.
 	dialSlots chan struct{}
 
 	mu     sync.Mutex
-	paths  map[tag]*path // each session's share of the socket
+	paths  map[tag]*path // by their local tag
 	closed bool
 	idle   chan struct{} // closed when the hub is closed and has no path left
 }
@@ -214,13 +216,14 @@ func (h *Hub) routePacket(t tag, data []byte, from netip.AddrPort) {
 	switch {
 	case p != nil:
 		p.deliverPacket(data, from)
-	case len(data) < tagSize: // a reset is never longer than the packet that it answers
+	case len(data) < tagSize:
+		// Drop it: it is too short to be a reset, and a reset in reply would be longer than it is.
 	case t == resetTag:
 		for _, p := range h.listPaths() {
 			p.handleReset(getTag(data), from)
 		}
 	case t&tagMark == tagMark:
-		var reset [2 * tagSize]byte
+		var reset [2 * tagSize]byte // begins with resetTag, which is zero
 		putTag(reset[tagSize:], t)
 		_ = h.sendPacket(reset[:], from) // if this fails, the other side waits for its Silence timeout
 	}
@@ -248,7 +251,7 @@ func (h *Hub) receiveFunc() func([]byte) (int, netip.AddrPort, error) {
 		}
 		udp, ok := from.(*net.UDPAddr)
 		if !ok {
-			return 0, netip.AddrPort{}, nil
+			return 0, netip.AddrPort{}, nil // the caller skips an empty packet
 		}
 		a := udp.AddrPort()
 		return n, netip.AddrPortFrom(a.Addr().Unmap(), a.Port()), nil

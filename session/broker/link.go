@@ -53,11 +53,11 @@ const (
 	roleDevice                 // ICE controlled, DTLS client, opens the channel
 )
 
-// link is a WebRTC connection with one data channel, made from signed
-// fingerprints by the ORTC calls: no SDP exists on either side, so there is
-// none to inject an algorithm or a second fingerprint into.
+// link is a WebRTC connection with one data channel, between a technician's node and a device. It
+// is built with the ORTC calls of the pion library, from the certificate fingerprints that both
+// sides have signed. No SDP exists, so nobody can inject an algorithm or a second fingerprint.
 type link struct {
-	path     *path
+	path     *path // this session's share of the node's UDP socket
 	api      *webrtc.API
 	gatherer *webrtc.ICEGatherer
 	ice      *webrtc.ICETransport
@@ -69,12 +69,12 @@ type link struct {
 	// awaitingAccept is set on the device until the other side has confirmed the channel.
 	awaitingAccept atomic.Bool
 
-	opened    chan *webrtc.DataChannel // delivers the data channel on the technician's side
-	lost      chan struct{}            // closed when ICE gives up, or after a reset
-	gone      chan struct{}            // closed when the SCTP association or its channel has ended
-	lostOnce  sync.Once
-	goneOnce  sync.Once
-	closeOnce sync.Once
+	opened           chan *webrtc.DataChannel // delivers the data channel on the technician's side
+	peerLost         chan struct{}            // closed when ICE gives up, or the peer no longer knows the session
+	channelEnded     chan struct{}            // closed when the SCTP association or its channel has ended
+	lostOnce         sync.Once
+	channelEndedOnce sync.Once
+	closeOnce        sync.Once
 
 	mu     sync.Mutex
 	onLost func() // called once when the peer is lost
@@ -87,11 +87,11 @@ type peer struct {
 }
 
 // newLink prepares a link on path; establish connects it.
-func newLink(p *path, own credentials, cert certificate) (*link, error) {
+func newLink(p *path, local credentials, cert certificate) (*link, error) {
 	settings := webrtc.SettingEngine{LoggerFactory: pionLogFactory{p.hub.cfg.Log}}
 	settings.SetICEUDPMux(pathMux{p})
 	settings.SetNet(&stdnet.Net{}) // knows no interface: listing them takes time and is of no use
-	settings.SetICECredentials(own.ufrag, own.password)
+	settings.SetICECredentials(local.ufrag, local.password)
 	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6})
 	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	settings.SetIncludeLoopbackCandidate(true)
@@ -126,8 +126,9 @@ func newLink(p *path, own credentials, cert certificate) (*link, error) {
 		return nil, fmt.Errorf("prepare link: %w", err)
 	}
 
-	l := &link{path: p, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), lost: make(chan struct{}), gone: make(chan struct{})}
-	// A reset also follows an orderly end, whose last messages may still be unread.
+	l := &link{path: p, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), peerLost: make(chan struct{}), channelEnded: make(chan struct{})}
+	// A peer that no longer knows the session replies with a reset packet. That also happens after
+	// an orderly end, so leave time to read the last messages.
 	p.whenReset(func() { time.AfterFunc(quickCloseTimeout, l.markLost) })
 
 	l.ice = webrtc.NewICETransport(gatherer, settings.LoggerFactory)
@@ -142,7 +143,7 @@ func newLink(p *path, own credentials, cert certificate) (*link, error) {
 	}
 
 	l.sctp = api.NewSCTPTransport(l.dtls)
-	l.sctp.OnClose(func(error) { l.markGone() })
+	l.sctp.OnClose(func(error) { l.markChannelEnded() })
 	l.sctp.OnDataChannel(func(c *webrtc.DataChannel) {
 		c.OnOpen(func() {
 			select {
@@ -185,10 +186,10 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 	}
 
 	iceRole := webrtc.ICERoleControlling
-	dtlsRole := webrtc.DTLSRoleClient
+	remoteDTLSRole := webrtc.DTLSRoleClient
 	if r == roleDevice {
 		iceRole = webrtc.ICERoleControlled
-		dtlsRole = webrtc.DTLSRoleServer
+		remoteDTLSRole = webrtc.DTLSRoleServer
 	}
 	remote := webrtc.ICEParameters{UsernameFragment: p.ufrag, Password: p.password}
 	if err := l.ice.StartContext(ctx, nil, remote, &iceRole); err != nil {
@@ -196,7 +197,7 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 	}
 
 	if err := l.dtls.StartContext(ctx, webrtc.DTLSParameters{
-		Role:         dtlsRole, // the other side's
+		Role:         remoteDTLSRole,
 		Fingerprints: []webrtc.DTLSFingerprint{{Algorithm: "sha-256", Value: formatFingerprint(p.fingerprint)}},
 	}); err != nil {
 		return unreachableError("dtls", err)
@@ -224,7 +225,7 @@ func (l *link) openChannel(ctx context.Context, r role) error {
 	} else {
 		select {
 		case l.channel = <-l.opened:
-		case <-l.lost:
+		case <-l.peerLost:
 			return unreachableError("channel", session.ErrLost)
 		case <-ctx.Done():
 			return unreachableError("channel", ctx.Err())
@@ -239,9 +240,9 @@ func (l *link) openChannel(ctx context.Context, r role) error {
 		return unreachableError("channel", err)
 	}
 	l.raw = raw
-	if own, ok := raw.(*datachannel.DataChannel); ok && r == roleDevice {
+	if dataChannel, ok := raw.(*datachannel.DataChannel); ok && r == roleDevice {
 		l.awaitingAccept.Store(true)
-		own.OnOpen(func() { l.awaitingAccept.Store(false) })
+		dataChannel.OnOpen(func() { l.awaitingAccept.Store(false) })
 	}
 	return nil
 }
@@ -251,17 +252,17 @@ func (l *link) markLost() {
 	l.lostOnce.Do(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		close(l.lost)
+		close(l.peerLost)
 		if l.onLost != nil {
 			l.onLost()
 		}
 	})
 }
 
-// markGone notes that the channel carries nothing any more. close then sends no
+// markChannelEnded notes that the channel carries nothing any more. close then sends no
 // ABORT, and a peer that is still there learns of the end from DTLS.
-func (l *link) markGone() {
-	l.goneOnce.Do(func() { close(l.gone) })
+func (l *link) markChannelEnded() {
+	l.channelEndedOnce.Do(func() { close(l.channelEnded) })
 }
 
 // whenLost registers f to be called when the peer is lost, or calls it at once if the peer is lost
@@ -271,7 +272,7 @@ func (l *link) whenLost(f func()) {
 	defer l.mu.Unlock()
 	l.onLost = f
 	select {
-	case <-l.lost:
+	case <-l.peerLost:
 		f()
 	default:
 	}
@@ -281,7 +282,7 @@ func (l *link) whenLost(f func()) {
 func (l *link) close() {
 	l.closeOnce.Do(func() {
 		select {
-		case <-l.gone: // pion would wait 400 ms for an ABORT that can no longer be sent
+		case <-l.channelEnded: // pion would wait 400 ms for an ABORT that can no longer be sent
 		default:
 			_ = l.sctp.Stop()
 		}

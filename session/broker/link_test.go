@@ -169,7 +169,7 @@ func TestAssociationEndsAfterThePeerClosesItsChannel(t *testing.T) {
 		t.Errorf("the device is told %v", err)
 	}
 	dev.Close()
-	waittest.Next(t, "the end of the technician's association", tech.link.gone)
+	waittest.Next(t, "the end of the technician's association", tech.link.channelEnded)
 }
 
 func BenchmarkLink(b *testing.B) {

@@ -12,17 +12,18 @@ import (
 	"warren/session"
 )
 
-// liveSession is the device's state of one session, from the answer to its end.
+// liveSession is the device's state of one session, from accepting the technician's request to
+// the session's end.
 //
 //	accepted --> connecting --> connected --> ended
 //	                |               |
-//	                +--- end, Apply, Run's ctx, peer gone
+//	                +--- ended early: by end, a policy change, shutdown or a lost peer
 type liveSession struct {
-	offer   offer
-	kind    session.Kind
+	offer   offer        // the technician's signed request
+	kind    session.Kind // does the session's work, such as running a shell
 	request session.Request
-	carrier carrier
-	from    identity.NodeID
+	carrier carrier         // the transport: WebRTC or TCP
+	from    identity.NodeID // the technician's node
 
 	info    session.Info // Connected and Detail are guarded by Broker.mu
 	summary string       // set by the kind, for the audit event that ends the session
@@ -45,34 +46,35 @@ func (l *liveSession) end(reason string) {
 }
 
 // serveSession runs a session from connecting to its end.
-func (b *Broker) serveSession(ctx context.Context, l *liveSession) {
-	defer b.removeSession(l)
+func (b *Broker) serveSession(ctx context.Context, live *liveSession) {
+	defer b.removeSession(live)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
+	// Turn a call of end into the cancellation of ctx.
 	watcherDone := make(chan struct{})
 	go func() { // ends with ctx, waited for below
 		defer close(watcherDone)
 		select {
-		case <-l.quit:
-			cancel(&session.EndError{Reason: l.reason})
+		case <-live.quit:
+			cancel(&session.EndError{Reason: live.reason})
 		case <-ctx.Done():
 		}
 	}()
 
-	err := b.connectAndServe(ctx, l)
-	l.carrier.close()
+	err := b.connectAndServe(ctx, live)
+	live.carrier.close()
 	cancel(nil)
 	<-watcherDone
 
-	b.auditEvent(Event{Kind: SessionEnded, From: l.from, Recording: l.recordingNote, What: l.summary, Err: err}.withOffer(l.offer).withHost(l.request.Host))
+	b.auditEvent(Event{Kind: SessionEnded, From: live.from, Recording: live.recordingNote, What: live.summary, Err: err}.withOffer(live.offer).withHost(live.request.Host))
 }
 
 // connectAndServe waits for the connection, runs the session's kind on it, and closes it. It
 // returns nil after an orderly end.
-func (b *Broker) connectAndServe(ctx context.Context, l *liveSession) error {
+func (b *Broker) connectAndServe(ctx context.Context, live *liveSession) error {
 	connectCtx, cancelConnect := context.WithTimeout(ctx, connectTimeout)
-	s, err := l.carrier.connect(connectCtx)
+	conn, err := live.carrier.connect(connectCtx)
 	cancelConnect()
 	if err != nil {
 		if ctx.Err() != nil {
@@ -81,46 +83,49 @@ func (b *Broker) connectAndServe(ctx context.Context, l *liveSession) error {
 		return err
 	}
 	if cause := context.Cause(ctx); cause != nil {
-		endWithin(quickCloseTimeout, s, reasonOf(cause))
+		endWithin(quickCloseTimeout, conn, reasonOf(cause))
 		return cause
 	}
 
-	stopRecording, err := b.startRecording(ctx, l)
+	stopRecording, err := b.startRecording(ctx, live)
 	if err != nil {
-		endWithin(quickCloseTimeout, s, reasonOf(err))
+		endWithin(quickCloseTimeout, conn, reasonOf(err))
 		return err
 	}
 	defer stopRecording()
 
 	b.mu.Lock()
-	l.info.Connected = true
+	live.info.Connected = true
 	b.mu.Unlock()
 
+	// Stop the kind if the technician's side vanishes.
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer cancel(nil)
 	watch.Go(func() {
 		select {
-		case <-s.Lost():
+		case <-conn.Lost():
 			cancel(session.ErrLost)
 		case <-ctx.Done():
 		}
 	})
-	b.auditEvent(Event{Kind: SessionOpened, From: l.from, Recording: l.recordingNote}.withOffer(l.offer).withHost(l.request.Host))
+	b.auditEvent(Event{Kind: SessionOpened, From: live.from, Recording: live.recordingNote}.withOffer(live.offer).withHost(live.request.Host))
 
 	// If the device ends the session, the stream is closed at once, while the kind cleans up.
 	streamClosed := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(streamClosed)
-		endWithin(quickCloseTimeout, s, reasonOf(context.Cause(ctx)))
+		endWithin(quickCloseTimeout, conn, reasonOf(context.Cause(ctx)))
 	})
-	err = b.runKind(ctx, l, s)
+	err = b.runKind(ctx, live, conn)
 	if ctx.Err() != nil || !stop() {
 		<-streamClosed
 		return context.Cause(ctx)
 	}
 
+	// The kind has finished by itself. Tell the technician why, but keep the details of an
+	// unexpected error for the device's log.
 	var end *session.EndError
 	var refusal *session.Refusal
 	reason := ""
@@ -130,37 +135,39 @@ func (b *Broker) connectAndServe(ctx context.Context, l *liveSession) error {
 	case errors.As(err, &end):
 		reason = encodeEndReason(end)
 	case errors.As(err, &refusal):
-		reason = encodeEndReason(&session.EndError{Reason: refusal.Error(), Unavailable: refusal.Cause == session.CauseDirectory})
+		isOutage := refusal.Cause == session.CauseDirectory // the user directory did not answer
+		reason = encodeEndReason(&session.EndError{Reason: refusal.Error(), Unavailable: isOutage})
 	case err != nil && !errors.Is(err, session.ErrLost):
 		reason = session.ReasonFailed
 	}
-	endWith(ctx, s, reason)
+	endWith(ctx, conn, reason)
 	return err
 }
 
 // runKind calls the kind's Serve. A kind that panics ends only its own session.
-func (b *Broker) runKind(ctx context.Context, l *liveSession, s session.Stream) (err error) {
+func (b *Broker) runKind(ctx context.Context, live *liveSession, s session.Stream) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%q panicked: %v", l.request.Verb, p)
+			err = fmt.Errorf("%q panicked: %v", live.request.Verb, p)
 		}
 	}()
 
-	r := l.request
-	r.Recorder = l.recorder
-	r.Summary = func(what string) { l.summary = what }
+	r := live.request
+	r.Recorder = live.recorder
+	r.Summary = func(what string) { live.summary = what }
 	r.Note = func(what string) {
-		b.auditEvent(Event{Kind: SessionNoted, From: l.from, What: what}.withOffer(l.offer).withHost(l.request.Host))
+		b.auditEvent(Event{Kind: SessionNoted, From: live.from, What: what}.withOffer(live.offer).withHost(live.request.Host))
 	}
 	r.Detail = func(detail string) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		l.info.Detail = detail
+		live.info.Detail = detail
 	}
-	return l.kind.Serve(ctx, s, r)
+	return live.kind.Serve(ctx, s, r)
 }
 
-// reasonOf returns the reason that the technician is sent when cause ends the session.
+// reasonOf returns the reason that the technician is sent when cause ends the session. The prefix
+// unavailableMark tells their side that the end is an outage, and not a refusal.
 func reasonOf(cause error) string {
 	var end *session.EndError
 	switch {
@@ -197,7 +204,7 @@ type Event struct {
 	OSUser     string
 	Reason     string
 	// What describes what happened, in SessionNoted and SessionEnded. In every event of a session
-	// on an adopted host, it begins with that host.
+	// to a host in this gateway's LAN, it begins with that host.
 	What string
 	// Recording names the session's recording and its hash, or says why there is none.
 	Recording string

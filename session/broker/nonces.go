@@ -9,8 +9,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// A nonce protects an offer against replay. It is valid once, and for a minute by the device's
-// monotonic clock, so a wrong clock on the technician's node or on the device locks nobody out.
+// A device issues a nonce for each offer, a technician's signed request for a session, to protect
+// it against replay. The nonce is valid once, and for a minute by the device's monotonic clock, so
+// a wrong clock on the technician's node or on the device locks nobody out.
 const (
 	nonceLife = time.Minute
 	maxNonces = 64

@@ -34,18 +34,18 @@ type offer struct {
 	mesh        identity.MeshID
 	session     session.ID
 	technician  ed25519.PublicKey
-	node        identity.NodeID
+	node        identity.NodeID // the machine that the technician works from
 	device      identity.NodeID
-	nonce       [nonceSize]byte
-	fingerprint [sha256.Size]byte
-	host        string
-	verb        string
+	nonce       [nonceSize]byte   // issued by the device, against replay
+	fingerprint [sha256.Size]byte // of the technician's DTLS or TLS certificate
+	host        string            // a machine in the device's LAN; empty for the device itself
+	verb        string            // the kind of session, such as "shell"
 	user        string
 	reason      string
-	request     []byte
+	request     []byte    // the parameters for that kind
 	time        time.Time // the technician's clock, for the record only
 
-	statement *warrenv1.Statement
+	statement *warrenv1.Statement // the encoded offer with its signature
 }
 
 // decodeOffer decodes the payload and checks the sizes of its fields. The signature is verified
@@ -112,7 +112,8 @@ func (o offer) sign(key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	}, key)
 }
 
-// signAnswer returns the signed answer to o, with the fingerprint of the device's certificate.
+// signAnswer returns the answer, the signed statement with which a device accepts o. It holds the
+// fingerprint of the device's certificate.
 func signAnswer(o offer, fingerprint [sha256.Size]byte, key identity.NodeKey, now time.Time) (*warrenv1.Statement, error) {
 	hash := sha256.Sum256(o.statement.GetPayload())
 	return identity.Sign(identity.TypeAnswer, &warrenv1.Answer{

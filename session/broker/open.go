@@ -10,6 +10,10 @@ import (
 	"warren/session"
 )
 
+// This file is the device's side of opening a session. An offer is a technician's signed request
+// for one, and names a verb such as "shell", which a session.Kind serves. The plan is this device's
+// part of the access policy. An offer with a host asks for a machine in this gateway's LAN.
+
 // Open verifies a session offer from a node, and returns the signed answer. The checks run in this
 // order: sizes; mesh, device, node and nonce; technician; signature; policy; the session's kind.
 // Until the signature is verified, the peer learns no more than session.ErrRefused. A known
@@ -87,7 +91,7 @@ func (b *Broker) verifyOffer(from identity.NodeID, s *warrenv1.Statement) (offer
 
 // acceptOffer checks a verified offer against the policy and the session's kind, and starts the
 // session.
-func (b *Broker) acceptOffer(ctx context.Context, from identity.NodeID, o offer, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
+func (b *Broker) acceptOffer(ctx context.Context, from identity.NodeID, o offer, remoteTransport *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
 	b.mu.Lock()
 	rights, err := b.authoriseOffer(o)
 	technician, _ := b.plan.Technician(o.technician)
@@ -97,6 +101,7 @@ func (b *Broker) acceptOffer(ctx context.Context, from identity.NodeID, o offer,
 		return nil, err
 	}
 
+	// Find the kind. A host has kinds of its own, and needs an address that this gateway serves.
 	kind, found := b.kinds[o.verb]
 	if host != nil {
 		if b.cfg.Serves != nil && !b.cfg.Serves(host.Address) {
@@ -117,12 +122,12 @@ func (b *Broker) acceptOffer(ctx context.Context, from identity.NodeID, o offer,
 			return nil, err
 		}
 	}
-	return b.startSession(ctx, from, o, kind, request, t)
+	return b.startSession(ctx, from, o, kind, request, remoteTransport)
 }
 
 // startSession signs the answer, prepares the device's half of the transport, and registers the
 // session.
-func (b *Broker) startSession(ctx context.Context, from identity.NodeID, o offer, kind session.Kind, request session.Request, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
+func (b *Broker) startSession(ctx context.Context, from identity.NodeID, o offer, kind session.Kind, request session.Request, remoteTransport *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
 	cert, err := b.cfg.Hub.currentCertificate()
 	if err != nil {
 		return nil, err
@@ -132,7 +137,7 @@ func (b *Broker) startSession(ctx context.Context, from identity.NodeID, o offer
 		return nil, err
 	}
 
-	c, own, err := b.carrierFor(o, t, cert)
+	c, localTransport, err := b.carrierFor(o, remoteTransport, cert)
 	if err != nil {
 		return nil, err
 	}
@@ -142,36 +147,37 @@ func (b *Broker) startSession(ctx context.Context, from identity.NodeID, o offer
 		request.Accept = tcp.acceptSideConn
 	}
 
-	s := &liveSession{
+	live := &liveSession{
 		offer: o, kind: kind, request: request, carrier: c, from: from,
 		quit: make(chan struct{}), info: session.Info{
 			ID: o.session, Verb: o.verb, OSUser: o.user, Technician: request.Technician,
 			TechnicianNode: o.node, Reason: request.Reason, Transport: transport, Since: b.cfg.Now(),
 		},
 	}
-	subject, _ := b.subjectOf(s) // startRecording handles a session that cannot be recorded
-	if err := b.addSession(ctx, s); err != nil {
+	// The response tells the technician whether the session will be recorded.
+	subject, _ := b.subjectOf(live) // startRecording handles a session that cannot be recorded
+	if err := b.addSession(ctx, live); err != nil {
 		c.close()
 		return nil, err
 	}
-	return &warrenv1.OpenResponse{Answer: answer, Transport: own, Recorded: subject.Kind != ""}, nil
+	return &warrenv1.OpenResponse{Answer: answer, Transport: localTransport, Recorded: subject.Kind != ""}, nil
 }
 
-// addSession registers s and hands it to Run. It checks the plan again under the lock that Apply
-// takes, so no session slips in between two plans.
-func (b *Broker) addSession(ctx context.Context, s *liveSession) error {
+// addSession registers a session and hands it to Run. It checks the plan again under the lock that
+// Apply takes to replace the plan, so no session slips in between two plans.
+func (b *Broker) addSession(ctx context.Context, live *liveSession) error {
 	b.mu.Lock()
-	rights, err := b.authoriseOffer(s.offer)
-	switch _, taken := b.sessions[s.info.ID]; {
-	case err != nil:
-	case !s.request.Rights.Within(rights) || b.hostMoved(s.request) || rights.Record > s.request.Rights.Record:
+	rights, err := b.authoriseOffer(live.offer)
+	switch _, taken := b.sessions[live.info.ID]; {
+	case err != nil: // no longer granted; returned below
+	case !live.request.Rights.Within(rights) || b.hostMoved(live.request) || rights.Record > live.request.Rights.Record:
 		err = session.ErrBusy // the policy has just changed; the next offer gets the new rights
 	case taken:
-		err = fmt.Errorf("session %s is live already: %w", s.info.ID, errOffer)
+		err = fmt.Errorf("session %s is live already: %w", live.info.ID, errOffer)
 	case len(b.sessions) >= b.cfg.MaxSessions:
 		err = session.ErrBusy
 	default:
-		b.sessions[s.info.ID] = s
+		b.sessions[live.info.ID] = live
 	}
 	b.mu.Unlock()
 	if err != nil {
@@ -179,14 +185,14 @@ func (b *Broker) addSession(ctx context.Context, s *liveSession) error {
 	}
 
 	select {
-	case b.accepted <- s:
+	case b.accepted <- live:
 		return nil
 	case <-b.stopped:
 		err = session.ErrBusy
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
-	b.removeSession(s)
+	b.removeSession(live)
 	return err
 }
 

@@ -159,6 +159,8 @@ func (p *path) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 		return 0, err
 	}
 
+	// During a bulk transfer a short packet is usually SCTP's acknowledgement. Pausing its writer
+	// makes the next acknowledgement cover more packets.
 	if p.hub.cfg.AckPause > 0 && len(b) < fullPacket && p.receivingBulk.Swap(false) {
 		select {
 		case <-time.After(p.hub.cfg.AckPause):

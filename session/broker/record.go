@@ -19,72 +19,73 @@ type Recording interface {
 	Mark() string
 }
 
+// errNotRecordable is the reason for a kind of session whose output this device cannot see.
 var errNotRecordable = errors.New("a terminal on an adopted host passes its gateway encrypted")
 
 // subjectOf returns what to record of a session. The result's Kind is empty if there is nothing to
 // record.
-func (b *Broker) subjectOf(l *liveSession) (session.Subject, error) {
-	if l.request.Rights.Record == session.RecordNothing {
+func (b *Broker) subjectOf(live *liveSession) (session.Subject, error) {
+	if live.request.Rights.Record == session.RecordNothing {
 		return session.Subject{}, nil
 	}
 
-	kind, ok := l.kind.(session.Recordable)
+	kind, ok := live.kind.(session.Recordable)
 	switch {
 	case !ok:
 		return session.Subject{}, errNotRecordable
 	case b.cfg.Record == nil:
 		return session.Subject{}, errors.New("this device has no recorder")
 	}
-	return kind.Subject(l.request), nil
+	return kind.Subject(live.request), nil
 }
 
-// startRecording starts the recording that the policy asks for, and sets l.recordingNote for the
-// audit event that opens the session. stop flushes the recording, and updates l.recordingNote for
+// startRecording starts the recording that the policy asks for, and sets live.recordingNote for the
+// audit event that opens the session. stop flushes the recording, and updates that note for
 // the event that ends the session. An error means that the session is refused.
-func (b *Broker) startRecording(ctx context.Context, l *liveSession) (stop func(), _ error) {
-	required := l.request.Rights.Record == session.RecordRequired
-	subject, err := b.subjectOf(l)
+func (b *Broker) startRecording(ctx context.Context, live *liveSession) (stop func(), _ error) {
+	required := live.request.Rights.Record == session.RecordRequired
+	subject, err := b.subjectOf(live)
 	var recording Recording
 	if subject.Kind != "" {
-		recording, err = b.cfg.Record(l.request, subject)
+		recording, err = b.cfg.Record(live.request, subject)
 	}
 
 	switch {
 	case err != nil && required:
 		return nil, &session.EndError{Reason: session.ReasonNotRecorded + err.Error()}
 	case err != nil:
-		l.recordingNote = "not recorded: " + err.Error()
+		live.recordingNote = "not recorded: " + err.Error()
 		return func() {}, nil
-	case subject.Kind == "":
+	case subject.Kind == "": // nothing to record
 		return func() {}, nil
 	}
 
-	l.recorder = recording
-	l.recordingNote = recording.Mark()
+	live.recorder = recording
+	live.recordingNote = recording.Mark()
 
 	// The recording outlives ctx, to include what the kind sends while the session ends.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stored := make(chan struct{})
-	note := func(mark, what string) {
-		b.auditEvent(Event{Kind: SessionNoted, From: l.from, Recording: mark, What: what}.withOffer(l.offer).withHost(l.request.Host))
+	note := func(description, what string) {
+		b.auditEvent(Event{Kind: SessionNoted, From: live.from, Recording: description, What: what}.withOffer(live.offer).withHost(live.request.Host))
 	}
 
 	go func() { // stop waits for it
 		defer close(stored)
-		err := recording.Run(ctx, func(mark string) { note(mark, "") })
+		err := recording.Run(ctx, func(description string) { note(description, "") })
 		if err == nil {
 			return
 		}
 		note(recording.Mark(), fmt.Sprintf("the recording has stopped: %v", err))
 		if required {
-			l.end(session.ReasonNotRecorded + err.Error())
+			live.end(session.ReasonNotRecorded + err.Error())
 		}
 	}()
 
 	return func() {
 		cancel()
 		<-stored
-		l.recordingNote = recording.Mark()
+		live.recordingNote = recording.Mark()
 	}, nil
 }
 

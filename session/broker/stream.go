@@ -44,7 +44,7 @@ type stream struct {
 
 	mu      sync.Mutex
 	err     error         // why the stream is over, nil while it is not
-	over    chan struct{} // closed when err is set
+	ended   chan struct{} // closed when err is set
 	closed  chan struct{} // closed when Close has finished
 	endOnce sync.Once
 }
@@ -52,7 +52,7 @@ type stream struct {
 func newStream(l *link) *stream {
 	s := &stream{
 		link: l, drained: make(chan struct{}, 1), buffer: make([]byte, session.MaxMessage),
-		over: make(chan struct{}), closed: make(chan struct{}),
+		ended: make(chan struct{}), closed: make(chan struct{}),
 	}
 	l.channel.SetBufferedAmountLowThreshold(lowWater)
 	l.channel.OnBufferedAmountLow(func() {
@@ -85,10 +85,10 @@ func (s *stream) Send(ctx context.Context, message []byte) error {
 
 		select {
 		case <-s.drained:
-		case <-s.over:
-		case <-s.link.lost:
+		case <-s.ended:
+		case <-s.link.peerLost:
 			return session.ErrLost
-		case <-s.link.gone:
+		case <-s.link.channelEnded:
 			return session.ErrLost
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -105,7 +105,8 @@ func (s *stream) trySend(message []byte) (sent bool, err error) {
 	if queued > 0 && queued+uint64(len(message)) > highWater {
 		return false, nil
 	}
-	if _, err := s.link.raw.WriteDataChannel(message, false); err != nil {
+	const isText = false
+	if _, err := s.link.raw.WriteDataChannel(message, isText); err != nil {
 		// This does not end the stream: messages that have already arrived can still be read.
 		return false, session.ErrLost
 	}
@@ -139,12 +140,12 @@ func (s *stream) Receive(ctx context.Context) ([]byte, error) {
 			// The read was interrupted by ctx, by an earlier call's context, or by losing the peer.
 			_ = s.link.raw.SetReadDeadline(time.Time{})
 			select {
-			case <-s.link.lost: // every message that arrived has already been read
+			case <-s.link.peerLost: // every message that arrived has already been read
 				s.markEnded(session.ErrLost)
 			default:
 			}
 		case err != nil:
-			s.link.markGone() // pion's own report may come after the caller has closed the stream
+			s.link.markChannelEnded() // pion's own report may come after the caller has closed the stream
 			s.markEnded(session.ErrLost)
 		case text:
 			s.markEnded(parseEndMessage(s.buffer[:n]))
@@ -160,16 +161,16 @@ func (s *stream) Close() error {
 	return nil
 }
 
-// Lost implements channel.
-func (s *stream) Lost() <-chan struct{} { return s.link.lost }
+// Lost returns a channel that is closed when the peer has vanished.
+func (s *stream) Lost() <-chan struct{} { return s.link.peerLost }
 
-// Drop implements channel.
+// Drop closes the stream without a final message, so the peer sees it as lost.
 func (s *stream) Drop() {
 	s.markEnded(session.ErrLost)
 	s.link.close()
 }
 
-// End implements channel.
+// End sends the final message, unless the stream has ended already, and closes the connection.
 func (s *stream) End(ctx context.Context, message []byte) {
 	s.endOnce.Do(func() {
 		defer close(s.closed)
@@ -184,8 +185,9 @@ func (s *stream) End(ctx context.Context, message []byte) {
 
 // sendEndMessage sends the final message after all others, and waits until the other side has it.
 func (s *stream) sendEndMessage(ctx context.Context, message []byte) {
+	const isText = true
 	s.sendMu.Lock()
-	_, err := s.link.raw.WriteDataChannel(message, true)
+	_, err := s.link.raw.WriteDataChannel(message, isText)
 	s.sendMu.Unlock()
 	if err != nil {
 		return
@@ -205,11 +207,11 @@ func (s *stream) flush(ctx context.Context) {
 	for (unacked > 0 || s.link.awaitingAccept.Load()) && time.Since(lastProgress) < flushStallTimeout {
 		select {
 		case <-poll.C:
-		case <-s.over:
+		case <-s.ended:
 			return
-		case <-s.link.lost:
+		case <-s.link.peerLost:
 			return
-		case <-s.link.gone:
+		case <-s.link.channelEnded:
 			return
 		case <-ctx.Done():
 			return
@@ -228,7 +230,7 @@ func (s *stream) markEnded(err error) {
 	defer s.mu.Unlock()
 	if s.err == nil {
 		s.err = err
-		close(s.over)
+		close(s.ended)
 	}
 }
 

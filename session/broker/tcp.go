@@ -16,8 +16,12 @@ import (
 	"warren/session/framed"
 )
 
-// Attacher opens a TCP connection to the device, which passes it to Broker.Attach. A session over
-// TCP has one connection for its stream, and may have further side connections.
+// A session over TCP begins after the technician's node and the device have exchanged the signed
+// fingerprints of their certificates. The technician's node then opens one connection for the
+// session's message stream, which runs TLS. It may add side connections, such as one for each
+// forwarded connection, which show a token derived from that TLS session.
+
+// Attacher opens a TCP connection to the device, which passes it to Broker.Attach.
 type Attacher func(ctx context.Context, r *warrenv1.AttachRequest) (session.Conn, error)
 
 // startTLS runs a TLS handshake on conn between the holders of the two signed certificates. It
@@ -37,11 +41,11 @@ func startTLS(ctx context.Context, conn net.Conn, r role, cert certificate, peer
 		},
 	}
 
-	side := tls.Server
+	newTLSConn := tls.Server
 	if r == roleDevice {
-		side = tls.Client
+		newTLSConn = tls.Client
 	}
-	s, state, err := framed.NewTLS(ctx, conn, func(c net.Conn) *tls.Conn { return side(c, cfg) }, framed.Config{Silence: silence, Ended: parseEndMessage})
+	s, state, err := framed.NewTLS(ctx, conn, func(c net.Conn) *tls.Conn { return newTLSConn(c, cfg) }, framed.Config{Silence: silence, Ended: parseEndMessage})
 	if err != nil {
 		return nil, nil, unreachableError("tls", err)
 	}
@@ -86,7 +90,7 @@ type tcpCarrier struct {
 type attachedConn struct {
 	conn    session.Conn
 	label   []byte
-	patient bool
+	patient bool // the client asks for the longer silence timeout
 }
 
 func newTCPCarrier(cert certificate, peerFingerprint [sha256.Size]byte, silence time.Duration) *tcpCarrier {
@@ -138,6 +142,7 @@ func (c *tcpCarrier) acceptSideConn(ctx context.Context) (session.Conn, []byte, 
 // queueFor returns the queue for the connection that r requests, or nil if the connection does not
 // belong to this session.
 func (c *tcpCarrier) queueFor(ctx context.Context, r *warrenv1.AttachRequest) chan<- attachedConn {
+	// A request without a token is for the stream. Only one is accepted, and TLS authenticates it.
 	if len(r.GetToken()) == 0 {
 		if c.claimed.Swap(true) {
 			return nil
@@ -145,6 +150,7 @@ func (c *tcpCarrier) queueFor(ctx context.Context, r *warrenv1.AttachRequest) ch
 		return c.streamQueue
 	}
 
+	// A side connection needs the token, which exists once the stream is established.
 	select {
 	case <-c.ready:
 		if subtle.ConstantTimeCompare(r.GetToken(), c.token) == 1 && len(r.GetLabel()) <= session.MaxLabel {
@@ -157,19 +163,19 @@ func (c *tcpCarrier) queueFor(ctx context.Context, r *warrenv1.AttachRequest) ch
 }
 
 // Attach adds a TCP connection to a live session of the calling node. The first connection carries
-// the stream, and further ones are side connections. Attach calls take for the connection only if r
-// is valid. Otherwise the caller learns no more than session.ErrLost.
-func (b *Broker) Attach(ctx context.Context, from identity.NodeID, r *warrenv1.AttachRequest, take func() (session.Conn, error)) error {
+// the stream, and further ones are side connections. Attach calls takeConn for the connection only
+// if r is valid. Otherwise the calling node learns no more than session.ErrLost.
+func (b *Broker) Attach(ctx context.Context, from identity.NodeID, r *warrenv1.AttachRequest, takeConn func() (session.Conn, error)) error {
 	var id session.ID
 	copyExact(id[:], r.GetSession())
 	b.mu.Lock()
-	l := b.sessions[id]
+	live := b.sessions[id]
 	b.mu.Unlock()
-	if l == nil || l.from != from {
+	if live == nil || live.from != from {
 		return session.ErrLost
 	}
 
-	c, ok := l.carrier.(*tcpCarrier)
+	c, ok := live.carrier.(*tcpCarrier)
 	if !ok {
 		return session.ErrLost
 	}
@@ -178,7 +184,7 @@ func (b *Broker) Attach(ctx context.Context, from identity.NodeID, r *warrenv1.A
 		return session.ErrLost
 	}
 
-	conn, err := take()
+	conn, err := takeConn()
 	if err != nil {
 		return err
 	}
@@ -186,7 +192,7 @@ func (b *Broker) Attach(ctx context.Context, from identity.NodeID, r *warrenv1.A
 	case queue <- attachedConn{conn, r.GetLabel(), r.GetPatient()}:
 	case <-c.closed:
 		session.Reset(conn)
-	case <-time.After(connectTimeout): // the kind accepts no side connections
+	case <-time.After(connectTimeout): // the session accepts no side connections
 		session.Reset(conn)
 	}
 	return nil
