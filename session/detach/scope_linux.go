@@ -33,8 +33,10 @@ const systemdSocket = "/run/systemd/private"
 
 // Programs identifies the processes of one session, so that they can be moved to a systemd scope.
 type Programs struct {
-	// Scope is the unit's name without ".scope", and Says is its description.
-	Scope, Says string
+	// Scope is the unit's name without ".scope".
+	Scope string
+	// Says is the unit's description.
+	Says string
 	// Leader is the PID of their session leader (setsid(2)), or 0 if they have no session of their
 	// own.
 	Leader int
@@ -77,8 +79,9 @@ func (p Programs) Leave() error {
 // ownScopePrefix begins the name of the scope that Self makes.
 const ownScopePrefix = "warren-holder-"
 
-// Self moves this process out of its service as Leave moves programs, and waits
-// for that. Leave then moves programs out of the new scope.
+// Self moves this process out of its service into a scope of its own, and waits for that. It is for
+// the holder, which keeps terminals alive while the service restarts. Afterwards Leave moves
+// programs out of the new scope.
 func Self(description string) error {
 	before := serviceGroup()
 	if before == "" || os.Geteuid() != 0 {
@@ -168,6 +171,7 @@ func groupOf(text string) (group string) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3)
 		switch {
 		case len(fields) < 3:
+			continue
 		case fields[1] == "name=systemd":
 			return fields[2]
 		case fields[0] == "0":
