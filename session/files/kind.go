@@ -24,7 +24,9 @@ type Config struct {
 	HostFiles bool
 }
 
-// Kind serves this device's files, through a helper process that runs as the granted OS user.
+// Kind serves the sessions in which a technician reads and writes this device's files, by SFTP or
+// by the protocol of `warren cp`. It passes the bytes to a helper process, which runs as the OS
+// user that the policy grants.
 type Kind struct {
 	cfg         Config
 	findAccount func(session.Request) (account.Account, error)
@@ -39,7 +41,7 @@ func New(cfg Config) *Kind { return &Kind{cfg: cfg, findAccount: account.Find} }
 // Verb implements session.Kind.
 func (*Kind) Verb() string { return Verb }
 
-// Admit implements session.Admitter.
+// Admit implements session.Admitter. It checks the protocol and the OS user before connecting.
 func (k *Kind) Admit(r session.Request) error {
 	_, _, err := k.checkRequest(r, account.Identify)
 	return err
@@ -80,6 +82,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	return k.serveCopy(ctx, s, r, h)
 }
 
+// serveSFTP copies between the session and the helper until either ends.
 func serveSFTP(ctx context.Context, s session.Stream, h *helper) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -92,7 +95,7 @@ func serveSFTP(ctx context.Context, s session.Stream, h *helper) error {
 		}
 	})
 	copying.Go(func() {
-		if copyUntilError(technician, h.conn) == nil {
+		if writeFailed := copyUntilError(technician, h.conn) == nil; writeFailed {
 			// The technician is gone. Drain the helper until the other goroutine has read the
 			// reason.
 			_ = copyUntilError(io.Discard, h.conn)
@@ -127,8 +130,8 @@ func copyUntilError(to io.Writer, from io.Reader) error {
 	}
 }
 
-// serveCopy joins the helper to a side connection, which the kernel can splice.
-// The stream only carries the end of the session.
+// serveCopy joins the helper to a side connection: an extra TCP connection of the session, which
+// the kernel can splice. The stream only carries the end of the session, so any message is invalid.
 func (k *Kind) serveCopy(ctx context.Context, s session.Stream, r session.Request, h *helper) error {
 	if r.Accept == nil {
 		return fmt.Errorf("a copy needs a side connection: %w", session.ErrInvalid)
@@ -136,6 +139,8 @@ func (k *Kind) serveCopy(ctx context.Context, s session.Stream, r session.Reques
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
+	// End an earlier session of the same copy, whose loss may not have been noticed yet.
 	id := string(r.TechnicianKey) + string(r.Payload)
 	if earlier, ok := k.copies.Swap(id, &cancel); ok {
 		(*earlier.(*context.CancelCauseFunc))(session.ErrLost)
@@ -159,7 +164,7 @@ func (k *Kind) serveCopy(ctx context.Context, s session.Stream, r session.Reques
 			if err := h.waitForExit(ctx); err != nil {
 				return err
 			}
-			<-ctx.Done()
+			<-ctx.Done() // the technician's side ends the session
 			return nil
 		},
 	}.Serve(ctx, s)

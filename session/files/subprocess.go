@@ -35,6 +35,7 @@ func RunHelper(args []string) (code int, isHelper bool) {
 		return 0, false
 	}
 
+	// A broken connection to the node is a normal way for a session to end.
 	summary, err := serveProtocol(args[2])
 	if _, hungUp := errors.AsType[*net.OpError](err); err != nil && !hungUp {
 		fmt.Fprint(os.Stderr, err)
@@ -85,7 +86,7 @@ func startHelper(cfg Config, user account.Account, protocol string) (*helper, er
 	}
 
 	if cfg.HostFiles {
-		err = detach.Files(start)
+		err = detach.Files(start) // outside the service's restricted view of the file system
 	} else {
 		err = start()
 	}
@@ -134,7 +135,7 @@ func (h *helper) stop(ctx context.Context) string {
 	select {
 	case <-h.exited:
 		kill.Stop()
-		if h.state.ExitCode() <= 0 {
+		if h.state.ExitCode() <= 0 { // after a positive code the output is an error, not a summary
 			return string(h.output)
 		}
 	case <-time.After(2 * killGrace):
