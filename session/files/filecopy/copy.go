@@ -11,8 +11,13 @@ import (
 	"warren/session/files/winfs"
 )
 
-// Copy is the technician's side of a job. It connects the sender to the receiver, over any number
-// of attempts.
+// Copy is the technician's side of one `warren cp` job. It connects the sender, which reads the
+// sources, to the receiver, which writes the target. Each of these ends runs on a device or in this
+// process. The sender offers each file, the receiver answers how much of it the target has, and the
+// sender sends the rest. So after an interruption, another attempt resumes the job.
+//
+//	sender --- offers, contents ---> receiver
+//	   ^--- answers --- Copy <--- answers, progress, failures
 type Copy struct {
 	Job
 	// Progress is called from Run several times a second. It may be nil.
@@ -22,7 +27,7 @@ type Copy struct {
 	// names.
 	Earlier Names
 
-	placement placement
+	placement placement // into the target folder or under the target's name; kept for all attempts
 }
 
 // Run makes one attempt, and closes its connections. from and to are connections to Serve on a
@@ -53,6 +58,7 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 		}
 	})
 
+	// Start the receiver first, here or by sending the device its job.
 	sending, receiving := c.splitJob()
 	var replies *frameReader
 	if to == nil {
@@ -68,7 +74,9 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 		}
 	}
 
-	result, err := c.readReplies(replies, func(targetLineage fileIDs) *frameWriter {
+	// The sender starts once the receiver is ready. It needs targetLineage, the IDs of the target
+	// folder and its ancestors, to refuse copying a folder into itself.
+	startSender := func(targetLineage fileIDs) *frameWriter {
 		sending.lineage = targetLineage
 		if from == nil {
 			start(func() error {
@@ -78,13 +86,15 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 			return &frameWriter{to: localOut}
 		}
 
-		if to != nil {
+		if to != nil { // both ends are devices
 			start(func() error { return relayFrames(to, from) })
 		}
 		sender := &frameWriter{to: from}
 		_ = sending.writeFrames(sender) // the next flush returns the error
 		return sender
-	})
+	}
+
+	result, err := c.readReplies(replies, startSender)
 	if err != nil {
 		stop(err)
 		return result, context.Cause(ctx)
@@ -96,8 +106,9 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 func (c *Copy) splitJob() (sending, receiving endpointJob) {
 	sending = endpointJob{Job: c.Job}
 	rand.Read(sending.key[:]) // never fails
-	receiving = endpointJob{Job: c.Job, receive: true, placement: c.placement, key: sending.key, taken: c.Earlier}
+	receiving = endpointJob{Job: c.Job, receive: true, placement: c.placement, key: sending.key, takenNames: c.Earlier}
 
+	// Neither end learns the other's folders.
 	sending.Target = ""
 	receiving.Sources = nil
 	for _, s := range c.Sources {
@@ -107,24 +118,24 @@ func (c *Copy) splitJob() (sending, receiving endpointJob) {
 }
 
 // readReplies reads the receiver's replies until the receiver is done. When the receiver is ready,
-// it calls connect to start the sender, and then forwards the answers to offers to the sender.
-func (c *Copy) readReplies(in *frameReader, connect func(targetLineage fileIDs) *frameWriter) (result Result, _ error) {
+// it calls startSender, and from then on forwards the receiver's answers to the returned writer.
+func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileIDs) *frameWriter) (result Result, _ error) {
 	for {
 		t, err := in.nextFrame()
-		switch connected := in.replies != nil; {
+		switch senderStarted := in.replies != nil; {
 		case err != nil:
 			return result, err
-		case t == frameReady && !connected:
+		case t == frameReady && !senderStarted:
 			c.placement = placement(in.readCount())
-			in.replies = connect(fileIDs(in.readOptionalText()))
-		case (t == frameAnswer || t == frameCancel) && connected:
-			in.replies.begin(t).putBytes(in.rest).end()
+			in.replies = startSender(fileIDs(in.readOptionalText()))
+		case (t == frameAnswer || t == frameCancel) && senderStarted:
+			in.replies.begin(t).putBytes(in.rest).end() // forward it to the sender
 		case t == frameStatus:
 			result.Status = readStatus(in)
 			if c.Progress != nil {
 				c.Progress(result.Status)
 			}
-		case t == frameTaken && len(c.Earlier)+len(result.Taken) < maxTaken:
+		case t == frameTaken && len(c.Earlier)+len(result.Taken) < maxTaken: // a name that is now in use
 			name := in.readText()
 			if len(name) > maxName {
 				return result, protocolError("a name of %d bytes", len(name))
@@ -162,7 +173,7 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser) (summary string, err er
 
 	var status Status
 	switch {
-	case err != nil:
+	case err != nil: // no job, so nothing to summarise
 	case job.receive:
 		summary = "received"
 		if status, err = runReceiver(ctx, job, in, out); err == nil {

@@ -82,7 +82,8 @@ func openFolder(dir folder, name string, seen fs.FileInfo) (*os.Root, error) {
 	return root, nil
 }
 
-// openRegular is openFolder for a regular file.
+// openRegular opens a regular file for which Lstat returned seen, and checks that no link or
+// special file has replaced it since.
 func openRegular(dir folder, name string, flag int, seen fs.FileInfo) (*os.File, fs.FileInfo, error) {
 	var f *os.File
 	err := retryWhileInUse(func() (err error) {
@@ -112,8 +113,8 @@ func stillThere(dir folder, name string, seen, opened fs.FileInfo) bool {
 
 // isNamed reports whether name is the opened file itself, and not a link to it.
 func isNamed(dir folder, name string, opened fs.FileInfo) bool {
-	now, err := dir.Lstat(name)
-	return err == nil && os.SameFile(now, opened)
+	current, err := dir.Lstat(name)
+	return err == nil && os.SameFile(current, opened)
 }
 
 // eachName lists dir in batches until visit returns false.

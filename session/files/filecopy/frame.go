@@ -11,6 +11,11 @@ import (
 	"time"
 )
 
+// In the protocol of `warren cp`, a sender offers files, the receiver answers how much of each it
+// already has, and the sender sends the rest. Copy, on the technician's machine, connects the two.
+// The fields origin and lineage are opaque IDs of a source and of the target's folders, which
+// reveal a copy onto itself.
+
 // frameType is the first byte of a frame of the copy protocol. It is followed by a 32-bit
 // big-endian length, and by the fields listed below. Numbers are varints, and strings are prefixed
 // with their length. Readers ignore additional fields.
@@ -23,8 +28,8 @@ const (
 
 	// From the sender: the tree. Offered files join a queue at both ends.
 	frameBegin // top-level entries, files, bytes
-	frameEnter // name, attributes, origin
-	frameLeave
+	frameEnter // enters a folder: name, attributes, origin
+	frameLeave // leaves the folder
 	frameLink  // name, attributes, target, origin
 	frameOffer // name, attributes, size, origin
 
@@ -32,11 +37,11 @@ const (
 	frameStart  // resumed, sparse
 	frameData   // 64-bit offset, then the block
 	frameCommit // attributes, size, digest
-	frameKeep   // attributes
-	frameDrop
+	frameKeep   // the target's contents are equal already: attributes
+	frameDrop   // gives the file up
 
 	// From the receiver.
-	frameReady  // placement, lineage
+	frameReady  // placement (into the target, or under its name), lineage
 	frameAnswer // targetState, length, digest
 	frameCancel // number of the file that cannot be written
 	frameStatus // see Status.writeFrame

@@ -5,14 +5,16 @@ import "fmt"
 // maxSources bounds the total length of a job's sources, in bytes.
 const maxSources = 16 << 20
 
-// maxTaken limits the size of Names.
+// maxTaken limits the number of entries in Names.
 const maxTaken = 100_000
 
-// Names is a set of names of files and links in a target folder.
+// Names is a set of names of files and links in a target folder. A command that copies from several
+// machines uses it, so that a later source does not overwrite an earlier one.
 type Names map[string]bool
 
-// Job says what to copy. Paths use slashes. A relative path starts at the working folder of the
-// sender or receiver that it belongs to.
+// Job says what `warren cp` copies from a sender to a receiver. An interrupted job is resumed in
+// another attempt. Paths use slashes. A relative path starts at the working folder of the sender or
+// receiver that it belongs to.
 type Job struct {
 	// Sources are paths. A source that does not exist is treated as a shell pattern.
 	Sources []string
@@ -58,25 +60,25 @@ const (
 // endpointJob is the sender's or the receiver's part of a job. Neither learns the other's folders.
 type endpointJob struct {
 	Job
-	receive   bool
-	placement placement
-	key       [keySize]byte // for this attempt's digests
-	lineage   fileIDs       // for the sender: identifies the target folder and its ancestors
-	taken     Names         // for the receiver: names in use; if set, it reports the names that it adds
+	receive    bool // it is the receiver's part
+	placement  placement
+	key        [keySize]byte // for this attempt's digests
+	lineage    fileIDs       // for the sender: the target folder and its ancestors, which it must not copy
+	takenNames Names         // for the receiver: names in use; if set, it reports the names that it adds
 }
 
 func (job endpointJob) writeFrames(w *frameWriter) error {
 	for _, s := range job.Sources {
 		w.begin(frameSource).putText(s).end()
 	}
-	for name := range job.taken {
+	for name := range job.takenNames {
 		w.begin(frameTaken).putText(name).end()
 	}
 
 	w.begin(frameJob).putFlag(job.receive).putText(job.Target).
 		putNumber(int64(job.placement)).putBytes(job.key[:]).
 		putFlag(job.Recursive).putFlag(job.Follow).putFlag(job.IntoFolder).putFlag(job.Count).
-		putText(string(job.lineage)).putFlag(job.taken != nil).end()
+		putText(string(job.lineage)).putFlag(job.takenNames != nil).end()
 	return w.flush()
 }
 
@@ -108,8 +110,8 @@ func readEndpointJob(r *frameReader) (job endpointJob, _ error) {
 			job.IntoFolder = r.readFlag()
 			job.Count = r.readFlag()
 			job.lineage = fileIDs(r.readOptionalText())
-			if len(r.rest) > 0 && r.readFlag() {
-				job.taken = taken
+			if len(r.rest) > 0 && r.readFlag() { // older versions do not send this flag
+				job.takenNames = taken
 			}
 			return job, r.err
 		default:
@@ -119,14 +121,15 @@ func readEndpointJob(r *frameReader) (job endpointJob, _ error) {
 	return job, protocolError("too many sources")
 }
 
-// targetState says how much of an offered file the receiver already has.
+// targetState says how much of a file the receiver already has. The sender asks by offering the
+// file before it sends any contents.
 type targetState int64
 
 const (
-	hasNothing targetState = iota
-	hasPart
-	hasWhole     // a file of the same size and modification time
-	offerRefused // the receiver cannot write the file, and has reported why
+	hasNothing   targetState = iota
+	hasPart                  // the partial file of an earlier attempt
+	hasWhole                 // a file of the same size and modification time
+	offerRefused             // the receiver cannot write the file, and has reported why
 )
 
 // answer is the receiver's reply to an offer. length and sum describe the data that it already has.

@@ -33,7 +33,7 @@ type partialFile struct {
 	name   string
 	file   *os.File
 	size   int64
-	random bool
+	random bool // it has the fallback name, which no later attempt can find
 }
 
 // hiddenName returns a name that is unique to key, and short enough for any file system.
@@ -53,6 +53,7 @@ func createPartial(dir folder, final string) (p *partialFile, err error) {
 		}
 	}
 
+	// A file that another copy has locked or removed meanwhile counts as a name in use.
 	if err == nil && !p.lockNew() {
 		p.file.Close()
 		err = fs.ErrExist

@@ -10,25 +10,31 @@ import (
 
 const statusInterval = 100 * time.Millisecond
 
-// receiver writes the files that a sender offers. Its frame handlers return an error only to end
-// the attempt. They pass the failure of a single entry to reportFailure.
+// receiver is the end of `warren cp` that writes files. The sender, which it does not trust, walks
+// a tree and offers (announces) each file. The receiver answers how much of the file it has, and
+// queues it. The contents arrive later, in the order of the offers. An entry is a file, folder or
+// link, and is top-level if it is one of the command's sources.
+//
+// Frame handlers return an error only to end the whole attempt. They pass the failure of a single
+// entry to reportFailure.
 type receiver struct {
 	endpointJob
 	in          *frameReader
 	out         *frameWriter
-	emptyDigest digest
-	target      target
-	requested   requestedNames
-	idKey       fileIDKey
+	emptyDigest digest         // the initial state of every file's checksum
+	target      target         // the opened Target; its name is set if the only source gets that name
+	requested   requestedNames // the top-level names that the user asked for
+	idKey       fileIDKey      // derives the file IDs that reveal a copy onto itself
 
 	folderStack    []*incomingFolder // from the target down to the current folder
 	queue          []queueItem
-	files, folders int    // how many are in the queue
-	resumable      int    // partial files that the queue holds open
+	queuedFiles    int
+	queuedFolders  int
+	openPartials   int    // partial files that the queue holds open
 	smallFile      []byte // the current file, while it is shorter than a block
 	offered        int64  // the number of offers so far
 	claimed        int    // top-level names reported with frameTaken
-	placed         bool   // a top-level entry has arrived
+	targetNameUsed bool   // a source has already got the target's name
 	finished       bool
 
 	status     Status
@@ -53,6 +59,9 @@ func runReceiver(ctx context.Context, job endpointJob, in *frameReader, out *fra
 		r.placement = r.choosePlacement()
 		r.target, err = r.openTarget()
 	}
+
+	// A bad target or a protocol violation is reported to the user, and the attempt ends in an
+	// orderly way. Any other error is an interruption.
 	if err != nil {
 		r.reportFailure(job.Target, err)
 	} else if err = r.run(ctx); errors.Is(err, ErrProtocol) {
@@ -70,6 +79,8 @@ func (r *receiver) run(ctx context.Context) error {
 	r.folderStack = []*incomingFolder{{dir: r.target.dir}}
 	defer r.closeAll()
 
+	// Send the IDs of the target folder and its ancestors, so that the sender can refuse to copy a
+	// folder into itself.
 	r.in.replies = r.out
 	lineage := r.idKey.lineageIDs(r.target.dir)
 	r.out.begin(frameReady).putNumber(int64(r.placement)).putText(string(lineage)).end()
@@ -83,10 +94,11 @@ func (r *receiver) run(ctx context.Context) error {
 			return err
 		}
 
+		// A folder at the head of the queue has all its files.
 		for len(r.queue) > 0 && r.queue[0].folder != nil && !r.finished {
 			r.finishFolder(r.queue[0].folder)
 			r.queue = r.queue[1:]
-			r.folders--
+			r.queuedFolders--
 		}
 
 		if time.Since(r.reportedAt) >= statusInterval {
@@ -106,22 +118,22 @@ func (r *receiver) handleFrame(ctx context.Context, t frameType) error {
 		sources := r.in.readCount()
 		r.status.TotalFiles = r.in.readCount()
 		r.status.TotalBytes = r.in.readCount()
-		if sources > 1 && r.target.name != "" {
+		if sources > 1 && r.target.name != "" { // several sources cannot share one name
 			r.abortNotFolder()
 		}
 	case frameEnter, frameLink, frameOffer:
 		return r.handleEntry(ctx, t)
 	case frameLeave:
 		last := len(r.folderStack) - 1
-		if last == 0 || r.folders == folderWindow {
+		if last == 0 || r.queuedFolders == folderWindow {
 			return protocolError("it left too many folders")
 		}
 		r.queue = append(r.queue, queueItem{folder: r.folderStack[last]})
 		r.folderStack = r.folderStack[:last]
-		r.folders++
+		r.queuedFolders++
 	case frameStart, frameData, frameCommit, frameKeep, frameDrop:
 		return r.handleContents(t)
-	case frameFailure:
+	case frameFailure: // the sender's own failure, passed on to the user
 		f := readFailure(r.in)
 		f.AtTarget = false
 		f.writeFrame(r.out)
@@ -149,6 +161,8 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 		return err
 	}
 
+	// Refuse a name that collides with an earlier one. The entry is still handled, to keep the
+	// queue in step with the sender's.
 	parent := r.folderStack[len(r.folderStack)-1]
 	if parent.dir != nil && name != contentsOnly {
 		err := parent.names.checkAndAdd(parent.dir, name)
@@ -161,6 +175,7 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 		}
 	}
 
+	// Each frame ends with the origin: the source's file IDs, if the sender is on this machine.
 	switch t {
 	case frameEnter:
 		r.enterFolder(parent, name, attrs, fileIDs(r.in.readOptionalText()))
@@ -170,8 +185,8 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 		if r.in.err == nil {
 			r.createLink(parent, name, target, attrs, origin)
 		}
-	default:
-		if r.files == fileWindow {
+	default: // frameOffer
+		if r.queuedFiles == fileWindow {
 			return protocolError("too many offers")
 		}
 		r.handleOffer(ctx, parent, name, r.in.readCount(), attrs, fileIDs(r.in.readOptionalText()))
@@ -179,25 +194,26 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 	return r.in.err
 }
 
-// resolveName checks a name from the sender, and returns the name to write.
+// resolveName checks a name from the sender, and returns the name to write. A name must be a single
+// path element, and a top-level name must be one that the user asked for.
 func (r *receiver) resolveName(name string, isFolder bool) (string, error) {
-	top := len(r.folderStack) == 1
-	isTopContents := top && isFolder && name == contentsOnly
+	isTopLevel := len(r.folderStack) == 1
+	isTopContents := isTopLevel && isFolder && name == contentsOnly // a source such as "dir/."
 	folderRefused := isFolder && (!r.Recursive || len(r.folderStack) > maxDepth)
-	targetUsed := r.placed && r.target.name != "" // only one source can get the target's name
+	targetUsed := r.targetNameUsed && r.target.name != "" // only one source can get the target's name
 
 	switch {
 	case !validName(name) && !isTopContents:
 		return "", protocolError("%.80q is not a valid file name here", name)
-	case folderRefused, top && (!r.requested.allowsName(name) || targetUsed):
+	case folderRefused, isTopLevel && (!r.requested.allowsName(name) || targetUsed):
 		return "", protocolError("%.80q was not asked for", name)
-	case !top || r.target.name == "":
+	case !isTopLevel || r.target.name == "":
 		return name, nil
 	case !isFolder && strings.HasSuffix(r.Target, "/"):
 		r.abortNotFolder()
 	}
 
-	r.placed = true
+	r.targetNameUsed = true
 	return r.target.name, nil
 }
 
@@ -205,11 +221,11 @@ func (r *receiver) resolveName(name string, isFolder bool) (string, error) {
 // other if they come from several senders.
 func (r *receiver) claimName(name string) error {
 	switch {
-	case r.taken == nil || len(r.folderStack) > 1:
+	case r.takenNames == nil || len(r.folderStack) > 1:
 		return nil
-	case r.taken[name]:
+	case r.takenNames[name]:
 		return errTaken
-	case len(r.taken)+r.claimed >= maxTaken:
+	case len(r.takenNames)+r.claimed >= maxTaken:
 		return errTooMany
 	case len(name) <= maxName: // a longer one will fail
 		r.claimed++

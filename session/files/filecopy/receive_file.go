@@ -9,6 +9,11 @@ import (
 	"os"
 )
 
+// This file receives one file of a copy. The sender first offers it, with its name and size. The
+// answer gives the length and checksum of the data that is here already. The sender then says to
+// keep the existing file, or sends start, data and commit frames. Data goes into a partial file
+// with a hidden name, which the commit renames, and which a later attempt can resume.
+
 // maxResumable bounds the partial files that are held open for queued offers.
 const maxResumable = 32
 
@@ -16,27 +21,30 @@ const maxResumable = 32
 type incomingFile struct {
 	parent  *incomingFolder
 	name    string
-	number  int64
+	number  int64       // its position among the offers, from 1
 	old     fs.FileInfo // the regular file that it replaces
 	answer  answer
 	partial *partialFile
 	digest  digest
 
-	length, reused  int64 // the bytes that it has added to Status.Bytes and Status.Reused
-	started, sparse bool
-	overLink        bool // it replaces a link
-	failed          bool // further frames about it are ignored
+	length       int64 // the bytes that it has added to Status.Bytes
+	reused       int64 // the bytes that it has added to Status.Reused
+	started      bool  // frameStart has arrived
+	sparse       bool  // the source has holes
+	replacesLink bool
+	failed       bool // further frames about it are ignored
 }
 
 // handleOffer queues an offered file, and answers with how much of it the target already has.
 // origin identifies the source if that is on this machine.
 func (r *receiver) handleOffer(ctx context.Context, parent *incomingFolder, name string, size int64, attrs attributes, origin fileIDs) {
+	// Every offer is queued and answered. It counts as refused until the checks have passed.
 	r.offered++
-	r.files++
+	r.queuedFiles++
 	f := &incomingFile{parent: parent, name: name, number: r.offered, answer: answer{state: offerRefused}, failed: true}
 	r.queue = append(r.queue, queueItem{file: f})
 	defer func() { f.answer.writeFrame(r.out) }()
-	if parent.dir == nil {
+	if parent.dir == nil { // the folder has failed, which was reported
 		return
 	}
 
@@ -49,18 +57,19 @@ func (r *receiver) handleOffer(ctx context.Context, parent *incomingFolder, name
 		return
 	}
 
-	f.answer = answer{}
+	f.answer = answer{state: hasNothing}
 	f.failed = false
 	if old != nil && old.Mode().IsRegular() {
 		f.old = old
 	}
-	f.overLink = old != nil && isLink(old)
+	f.replacesLink = old != nil && isLink(old)
 
-	if !parent.created && size >= blockSize && r.resumable < maxResumable {
-		r.findPart(ctx, f, size)
+	if !parent.created && size >= blockSize && r.openPartials < maxResumable {
+		r.findPartial(ctx, f, size)
 	}
 
-	// An empty file is always sent, because files in /proc only claim to be empty.
+	// If the existing file has the same size and time, let the sender compare checksums. An empty
+	// file is always sent, because files in /proc only claim to be empty.
 	canCompare := f.partial == nil && f.old != nil && size > 0
 	if canCompare && old.Size() == size && old.ModTime().Unix() == attrs.modified.Unix() {
 		if file, info, err := openRegular(f.parent.dir, name, os.O_RDONLY, old); err == nil {
@@ -70,20 +79,22 @@ func (r *receiver) handleOffer(ctx context.Context, parent *incomingFolder, name
 	}
 }
 
-// findPart looks for an earlier attempt's partial file, and offers to resume after its whole
+// findPartial looks for an earlier attempt's partial file, and offers to resume after its whole
 // blocks.
-func (r *receiver) findPart(ctx context.Context, f *incomingFile, size int64) {
+func (r *receiver) findPartial(ctx context.Context, f *incomingFile, size int64) {
 	p := resumePartial(ctx, f.parent.dir, f.name)
 	if p == nil {
 		return
 	}
 
-	if !r.answerWithPrefix(ctx, f, hasPart, blockReader{p.file, true, r.out.blockBuffer}, min(p.size, size)/blockSize*blockSize) {
+	reader := blockReader{file: p.file, sparse: true, buffer: r.out.blockBuffer}
+	wholeBlocksLength := min(p.size, size) / blockSize * blockSize
+	if !r.answerWithPrefix(ctx, f, hasPart, reader, wholeBlocksLength) {
 		p.closeForResume()
 		return
 	}
 	f.partial = p
-	r.resumable++
+	r.openPartials++
 }
 
 // answerWithPrefix hashes the first length bytes of file, and makes them the answer to f's offer.
@@ -106,7 +117,7 @@ func (r *receiver) handleContents(t frameType) error {
 	f := r.queue[0].file
 	var err error
 	switch {
-	case f.failed:
+	case f.failed: // ignore the frames that were already on their way
 	case t == frameDrop:
 		r.abandonFile(f)
 	case t == frameKeep && !f.started && f.answer.state == hasWhole:
@@ -130,11 +141,11 @@ func (r *receiver) handleContents(t frameType) error {
 		r.out.begin(frameCancel).putNumber(f.number).end()
 	}
 
-	if t != frameStart && t != frameData {
+	if isLastFrame := t != frameStart && t != frameData; isLastFrame {
 		r.queue = r.queue[1:]
-		r.files--
+		r.queuedFiles--
 		if f.answer.state == hasPart {
-			r.resumable--
+			r.openPartials--
 		}
 	}
 	return r.in.err
@@ -185,7 +196,7 @@ func (r *receiver) keepExisting(f *incomingFile) error {
 }
 
 func setAttributes(dir folder, name string, file *os.File, attrs attributes) error {
-	return errors.Join(ifPossible(setTime(dir, name, file, attrs.modified)), ifPossible(file.Chmod(attrs.mode)))
+	return errors.Join(ignoreIfImpossible(setTime(dir, name, file, attrs.modified)), ignoreIfImpossible(file.Chmod(attrs.mode)))
 }
 
 func (r *receiver) startFile(f *incomingFile) error {
@@ -229,6 +240,7 @@ func (r *receiver) writeBlock(f *incomingFile) error {
 	f.digest.add(offset, block)
 	r.setProgress(f, offset+int64(len(block)))
 
+	// A small file stays in memory, so that commitFile can create it in one step.
 	isShortFirstBlock := offset == 0 && len(block) < blockSize
 	if f.partial == nil && isShortFirstBlock && !f.sparse {
 		r.smallFile = append(r.smallFile, block...)
@@ -260,7 +272,7 @@ func (r *receiver) commitFile(f *incomingFile) error {
 		}
 	}
 
-	if f.overLink {
+	if f.replacesLink { // only a warning
 		r.reportFailure(displayPath(f.parent.dir, f.name), errLinkReplaced)
 	}
 	r.setProgress(f, size)

@@ -10,7 +10,8 @@ import (
 // ownerAccess is the permissions that the owner needs to fill a folder.
 const ownerAccess = 0o700
 
-// incomingFolder is a folder that the receiver is filling.
+// incomingFolder is a folder that the receiving end of a copy is filling. A read-only folder is
+// made writable meanwhile, and gets its mode and time when it is finished.
 type incomingFolder struct {
 	dir       folder       // nil if it failed: its entries are then refused silently
 	modified  *time.Time   // nil for the target itself, which keeps its own time
@@ -60,6 +61,8 @@ func (r *receiver) enterFolder(parent *incomingFolder, name string, attrs attrib
 		return
 	}
 
+	// If the folder gets the target's name, mark it as unfinished. Otherwise repeating an
+	// interrupted `cp -r a b` would find that b exists, and start over in b/a.
 	if parent == r.folderStack[0] && r.target.name != "" {
 		f.marker = r.markerName()
 		if marker, err := f.dir.OpenFile(f.marker, createNew, 0o600); err == nil {
@@ -100,26 +103,30 @@ func (f *incomingFolder) openForWriting(e entry, attrs attributes) error {
 		return err
 	}
 	f.dir = root
-	if e.name == contentsOnly {
+	if e.name == contentsOnly { // a source such as "dir/." leaves the target's mode and time alone
 		return nil
 	}
 	f.modified = &attrs.modified
 
+	// Choose the final mode. An existing folder keeps its mode, but if a killed copy has left it
+	// widened, the mode file has the owner's original permissions.
 	current := e.info.Mode() &^ fs.ModeType
 	mode := current
 	if f.created {
 		mode = attrs.mode | current&fs.ModeSetgid // keep the setgid bit of a shared folder
-	} else if modeFile, err := root.Lstat(modeFileName()); err == nil && modeFile.Mode().IsRegular() && isOwn(modeFile) {
+	} else if modeFile, err := root.Lstat(modeFileName()); err == nil && modeFile.Mode().IsRegular() && isOwnedByUser(modeFile) {
 		mode = current&^ownerAccess | modeFile.Mode()&ownerAccess
 		f.finalMode = &mode
 	}
 
+	// Give the owner full access for now.
 	if mode|ownerAccess != current {
 		if err := setFolderMode(root, mode|ownerAccess); err != nil {
-			return ifPossible(err)
+			return ignoreIfImpossible(err)
 		}
 	}
 
+	// If that must be undone later, record it on disk too.
 	if mode&ownerAccess != ownerAccess {
 		f.finalMode = &mode
 		if modeFile, err := root.OpenFile(modeFileName(), createNew, mode&ownerAccess); err == nil {
@@ -142,7 +149,7 @@ func (f *incomingFolder) restoreMode() error {
 
 	f.finalMode = nil
 	_ = f.dir.Remove(modeFileName()) // a concurrent copy may have been first
-	return ifPossible(setFolderMode(f.dir, *mode))
+	return ignoreIfImpossible(setFolderMode(f.dir, *mode))
 }
 
 func setFolderMode(dir folder, mode fs.FileMode) error {
@@ -154,6 +161,8 @@ func setFolderMode(dir folder, mode fs.FileMode) error {
 	return f.Chmod(mode)
 }
 
+// finishFolder runs after a folder's last entry. It removes the copy's own hidden files, and sets
+// the folder's time and mode.
 func (r *receiver) finishFolder(f *incomingFolder) {
 	defer f.close()
 	if f.modified == nil {
@@ -167,16 +176,16 @@ func (r *receiver) finishFolder(f *incomingFolder) {
 		_ = f.dir.Remove(modeFileName()) // before the time is set
 	}
 
-	if err := errors.Join(ifPossible(f.dir.Chtimes(".", time.Time{}, *f.modified)), f.restoreMode()); err != nil {
+	if err := errors.Join(ignoreIfImpossible(f.dir.Chtimes(".", time.Time{}, *f.modified)), f.restoreMode()); err != nil {
 		r.reportFailure(f.dir.Name(), err)
 		return
 	}
 	r.status.Folders++
 }
 
-// ifPossible drops the error for attributes that cannot be set: on another user's entry, or on a
-// file system without them.
-func ifPossible(err error) error {
+// ignoreIfImpossible drops the error for attributes that cannot be set: on another user's entry, or
+// on a file system without them.
+func ignoreIfImpossible(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}

@@ -9,10 +9,14 @@ import (
 	"strings"
 )
 
+// This file decides whether the receiving end of a copy may replace what is at the target. If the
+// sender is on the same machine, origin holds opaque IDs of the source and of what it links to, so
+// that a copy never destroys its own source. Otherwise origin is empty.
+
 // checkReplaceable returns the entry that a new file or link of this name would replace, or nil if
 // there is none. It fails if that entry must not be replaced.
 func (f *incomingFolder) checkReplaceable(name string) (fs.FileInfo, error) {
-	if f.created {
+	if f.created { // this copy has created the folder
 		return nil, nil
 	}
 
@@ -28,7 +32,7 @@ func (f *incomingFolder) checkReplaceable(name string) (fs.FileInfo, error) {
 		return nil, errReparseThere
 	case isSpecial(old):
 		return nil, errSpecialThere
-	case old.Mode().IsRegular() && !isOwn(old):
+	case old.Mode().IsRegular() && !isOwnedByUser(old):
 		// A rename needs permission on the folder only. Respect the file's own permissions too.
 		probe, _, err := openRegular(f.dir, name, os.O_WRONLY, old)
 		if errors.Is(err, fs.ErrPermission) {

@@ -9,7 +9,7 @@ import (
 // maxListed bounds each list of a Result.
 const maxListed = 100
 
-// Result is the outcome of one attempt. Its texts may come from a device.
+// Result is the outcome of one attempt at a copy. Its texts may come from a device.
 type Result struct {
 	Status
 	// Failures and Warnings list the first hundred of each; Failed and Warned count all.
@@ -18,7 +18,8 @@ type Result struct {
 	// NewFolder says that the copy of a folder got the target's name. The same job
 	// would now copy into it.
 	NewFolder bool
-	// Taken lists the files and links copied to the top of the target, if Copy.Earlier is set.
+	// Taken lists the files and links copied to the top of the target, so that the command's later
+	// sources do not overwrite them. It is filled only if Copy.Earlier is set.
 	Taken []string
 }
 
@@ -83,11 +84,11 @@ const (
 	Missing
 	Denied
 	Invalid
-	NotRecursive
-	InTheWay // the target is of another type
-	Changed  // while it was read
-	Full
-	Warning // the copy still counts as complete
+	NotRecursive // a folder, without Job.Recursive
+	InTheWay     // the target is of another type
+	Changed      // while it was read
+	Full         // the disk or the quota
+	Warning      // the copy still counts as complete
 )
 
 // Failure describes an entry that was not copied, or a warning about it.
@@ -161,10 +162,10 @@ func failureOf(path string, err error) Failure {
 		f.Hint = h.hint
 	}
 
-	own, isOwn := errors.AsType[causeError](err)
+	classified, isClassified := errors.AsType[causeError](err)
 	switch {
-	case isOwn:
-		f.Cause = own.cause
+	case isClassified:
+		f.Cause = classified.cause
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		f.Cause = Missing
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):

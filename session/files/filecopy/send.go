@@ -10,21 +10,23 @@ import (
 	"sync/atomic"
 )
 
-// sender walks the sources, offers each file to the receiver, and sends its contents once the
-// receiver has answered.
+// sender is the end of `warren cp` that reads files. It walks the sources, and offers (announces)
+// each file to the receiver, which answers how much of it the target already has. Offered files
+// wait in a queue, so that no file costs a round trip, and their contents are sent in that order.
 type sender struct {
 	endpointJob
 	out         *frameWriter
-	emptyDigest digest
-	idKey       fileIDKey
-	sameMachine bool // the receiver is on this machine
-	answers     chan answer
+	emptyDigest digest       // the initial state of every file's checksum
+	idKey       fileIDKey    // derives the file IDs that reveal a copy onto itself
+	sameMachine bool         // the receiver is on this machine
+	answers     chan answer  // in the order of the offers
 	cancelled   atomic.Int64 // the number of a file that the receiver has given up
-	dequeued    int64        // files that have left the queue
+	dequeued    int64        // files that have left the queue, and so the current file's number
 
-	queue          []entry // offered files, and folders to close after them
-	files, folders int     // how many are in the queue
-	status         Status
+	queue         []entry // offered files, and folders to close after them
+	queuedFiles   int
+	queuedFolders int
+	status        Status
 }
 
 // entry is a name in a folder. In the queue, an entry without info marks the end of the folder.
@@ -49,6 +51,7 @@ func runSender(ctx context.Context, job endpointJob, in *frameReader, out *frame
 	}
 
 	s := &sender{endpointJob: job, out: out, emptyDigest: empty, answers: make(chan answer, fileWindow), idKey: job.newIDKey()}
+	// The lineage holds the IDs of the receiver's machine, its target folder and all ancestors.
 	s.sameMachine = job.lineage.containsID(s.idKey.machineID())
 
 	ctx, stop := context.WithCancelCause(ctx)
@@ -91,6 +94,8 @@ func (s *sender) reportFailure(path string, err error) { failureOf(path, err).wr
 
 func (s *sender) sendAll(ctx context.Context) error {
 	sources := s.findSources()
+
+	// Measure the sources first, if the job asks for totals.
 	var total Status
 	for i := 0; s.Count && i < len(sources); i++ {
 		if e, err := s.locateSource(sources[i].path); err == nil {
@@ -110,8 +115,10 @@ func (s *sender) sendAll(ctx context.Context) error {
 			continue
 		}
 
+		// Folders of the same name merge at the target, and so does a source such as "dir/."
+		// (contentsOnly). The answers must then reflect all files offered so far.
 		if sent[src.name] || sent[contentsOnly] || src.name == contentsOnly {
-			s.drainQueue(ctx) // folders merge, so later answers must reflect the files sent so far
+			s.drainQueue(ctx)
 		}
 		sent[src.name] = true
 		s.walkEntry(ctx, e, src.name, 0)
@@ -160,7 +167,7 @@ func (s *sender) locateSource(p string) (entry, error) {
 
 	info, err := os.Lstat(p)
 	switch {
-	case err != nil:
+	case err != nil: // returned below
 	case info.IsDir() && !s.Recursive:
 		err = errNotRecursive
 	case info.IsDir() && s.lineage.containsID(s.idKey.fileID(info)):
@@ -205,7 +212,7 @@ func (s *sender) walkEntry(ctx context.Context, e entry, targetName string, dept
 	case 0: // a regular file
 		s.out.begin(frameOffer).putText(targetName).putAttributes(attributesOf(e.info)).
 			putNumber(e.info.Size()).putText(s.originIDs(e)).end()
-		s.files++
+		s.queuedFiles++
 		s.enqueue(ctx, e)
 	case fs.ModeDir:
 		err = s.walkFolder(ctx, e, targetName, depth)
@@ -245,7 +252,7 @@ func (s *sender) walkFolder(ctx context.Context, e entry, targetName string, dep
 	if s.isActive(ctx) {
 		s.out.begin(frameLeave).end()
 	}
-	s.folders++
+	s.queuedFolders++
 	s.enqueue(ctx, entry{dir: dir})
 	return err
 }
@@ -254,10 +261,10 @@ func (s *sender) walkFolder(ctx context.Context, e entry, targetName string, dep
 // in large batches.
 func (s *sender) enqueue(ctx context.Context, e entry) {
 	s.queue = append(s.queue, e)
-	if s.files < fileWindow && s.folders < folderWindow {
+	if s.queuedFiles < fileWindow && s.queuedFolders < folderWindow {
 		return
 	}
-	for s.files > fileWindow/2 || s.folders > folderWindow/2 {
+	for s.queuedFiles > fileWindow/2 || s.queuedFolders > folderWindow/2 {
 		s.sendNextQueued(ctx)
 	}
 }
@@ -274,16 +281,17 @@ func (s *sender) sendNextQueued(ctx context.Context) {
 	e := s.queue[0]
 	s.queue = s.queue[1:]
 	if e.info == nil {
-		s.folders--
+		s.queuedFolders--
 		e.dir.Close()
 		return
 	}
 
-	s.files--
+	s.queuedFiles--
 	s.dequeued++
 	if !s.isActive(ctx) {
 		return
 	}
+	// Flush before waiting, since the offer may still be in the buffer.
 	if len(s.answers) == 0 && s.out.flush() != nil {
 		return
 	}

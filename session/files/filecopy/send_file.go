@@ -12,7 +12,9 @@ const maxUnsized = 64 << 20
 
 var errUnwanted = errors.New("the receiver cannot write the file")
 
-// sendOrDrop sends an offered file. If that fails, it tells the receiver to drop the file.
+// sendOrDrop sends a file that was offered (announced) to the receiver of a copy. The answer a has
+// the length and checksum of the data that the receiver already has. If sending fails, sendOrDrop
+// tells the receiver to drop the file.
 func (s *sender) sendOrDrop(ctx context.Context, e entry, a answer) {
 	err := s.sendFile(ctx, e, a)
 	if err == nil || !s.isActive(ctx) { // after an interruption, keep the partial file for resuming
@@ -38,15 +40,16 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 	defer f.Close()
 
 	file := blockReader{file: f, sparse: isSparse(info), buffer: s.out.blockBuffer}
-	d := s.emptyDigest
+	hash := s.emptyDigest
 	from := a.length
 	to := info.Size()
 
+	// If the receiver's data matches this file, keep it or continue after it. Otherwise start over.
 	mayKeep := a.state == hasWhole && from == to
 	mayResume := a.state == hasPart && from <= to
 	usable := mayKeep || mayResume
-	if !usable || !file.hashPrefix(ctx, &d, from) || d.finalSum(from) != a.sum {
-		d = s.emptyDigest
+	if !usable || !file.hashPrefix(ctx, &hash, from) || hash.finalSum(from) != a.sum {
+		hash = s.emptyDigest
 		from = 0
 	} else if a.state == hasWhole {
 		s.out.begin(frameKeep).putAttributes(attributesOf(info)).end()
@@ -60,12 +63,13 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 		to = maxUnsized
 	}
 
-	s.out.begin(frameStart).putFlag(from > 0).putFlag(file.sparse).end()
+	resumed := from > 0
+	s.out.begin(frameStart).putFlag(resumed).putFlag(file.sparse).end()
 	size, err := file.readRange(ctx, from, to, func(offset int64, block []byte) error {
-		if s.cancelled.Load() == s.dequeued {
+		if s.cancelled.Load() == s.dequeued { // the receiver has cancelled the current file
 			return errUnwanted
 		}
-		d.add(offset, block)
+		hash.add(offset, block)
 		s.out.sendBlock(offset, len(block))
 		s.status.Bytes += int64(len(block))
 		return s.out.err
@@ -77,15 +81,15 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 	if errors.Is(err, errGrew) {
 		// Hash the sent part again: it is intact only if the file was merely appended to. A file
 		// without a size is exempt, since it may differ on every read.
-		if reread := s.emptyDigest; info.Size() > 0 && (!file.hashPrefix(ctx, &reread, size) || reread.finalSum(size) != d.finalSum(size)) {
+		if reread := s.emptyDigest; info.Size() > 0 && (!file.hashPrefix(ctx, &reread, size) || reread.finalSum(size) != hash.finalSum(size)) {
 			return errChanged
 		}
-		s.reportFailure(displayPath(e.dir, e.name), err)
+		s.reportFailure(displayPath(e.dir, e.name), err) // only a warning
 	} else if err != nil {
 		return err
 	}
 
-	sum := d.finalSum(size)
+	sum := hash.finalSum(size)
 	s.out.begin(frameCommit).putAttributes(attributesOf(info)).putNumber(size).putBytes(sum[:]).end()
 	s.status.Files++
 	return nil

@@ -22,11 +22,11 @@ func statOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat
 
 func isSparse(info fs.FileInfo) bool { return statOf(info).Blocks*512 < info.Size() }
 
-func isOwn(info fs.FileInfo) bool { return int(statOf(info).Uid) == os.Geteuid() }
+func isOwnedByUser(info fs.FileInfo) bool { return int(statOf(info).Uid) == os.Geteuid() }
 
 func hasOneLink(info fs.FileInfo) bool { return statOf(info).Nlink == 1 }
 
-func isPrivate(_ *os.File, info fs.FileInfo) bool { return isOwn(info) && hasOneLink(info) }
+func isPrivate(_ *os.File, info fs.FileInfo) bool { return isOwnedByUser(info) && hasOneLink(info) }
 
 // These functions adapt to Windows. On Unix, paths, modes and errors need no conversion, and no
 // other program can block access to a file.

@@ -34,7 +34,7 @@ var (
 // so isPrivate checks the open file instead.
 
 func isSparse(fs.FileInfo) bool               { return false }
-func isOwn(fs.FileInfo) bool                  { return true }
+func isOwnedByUser(fs.FileInfo) bool          { return true }
 func hasOneLink(fs.FileInfo) bool             { return true }
 func nextData(_ *os.File, offset int64) int64 { return offset }
 func setLinkTime(folder, string, time.Time)   {}
@@ -128,14 +128,15 @@ func isPrivate(f *os.File, _ fs.FileInfo) bool {
 	}
 
 	// Both TOKEN_USER and TOKEN_OWNER begin with a pointer to the SID, which follows.
+	// Compare with this process's user, and with its default owner.
 	for _, class := range []uint32{windows.TokenUser, windows.TokenOwner} {
-		var own struct {
+		var tokenInfo struct {
 			sid *windows.SID
 			_   [128]byte
 		}
 		var n uint32
-		err := windows.GetTokenInformation(windows.GetCurrentProcessToken(), class, (*byte)(unsafe.Pointer(&own)), uint32(unsafe.Sizeof(own)), &n)
-		if err == nil && owner.Equals(own.sid) {
+		err := windows.GetTokenInformation(windows.GetCurrentProcessToken(), class, (*byte)(unsafe.Pointer(&tokenInfo)), uint32(unsafe.Sizeof(tokenInfo)), &n)
+		if err == nil && owner.Equals(tokenInfo.sid) {
 			return true
 		}
 	}

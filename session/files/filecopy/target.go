@@ -33,7 +33,7 @@ func (job endpointJob) choosePlacement() placement {
 	}
 
 	info, err := os.Lstat(job.Target + "/" + job.markerName())
-	isUnfinishedCopy := err == nil && isOwn(info)
+	isUnfinishedCopy := err == nil && isOwnedByUser(info)
 	if isUnfinishedCopy && job.Recursive && !job.IntoFolder {
 		return asTarget
 	}
