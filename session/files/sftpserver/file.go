@@ -103,7 +103,7 @@ func (s *server) handleFileRequest(r request) error {
 		return s.replyFSStats(r, f)
 	case opFsync:
 		return f.Sync()
-	default:
+	default: // opCopyData
 		return s.copyData(r, f)
 	}
 }

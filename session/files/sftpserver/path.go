@@ -63,7 +63,8 @@ func (s *server) expandPath(path string) (string, error) {
 	// A path with a final slash must exist. The response has no such slash, so scp would otherwise
 	// create a file of that name.
 	if strings.HasSuffix(path, "/") {
-		if _, err := s.statPath(path, true); err != nil {
+		const followLinks = true
+		if _, err := s.statPath(path, followLinks); err != nil {
 			return "", err
 		}
 	}
@@ -87,6 +88,7 @@ func resolvePath(path string) (string, error) {
 			return "", err
 		}
 
+		// The last element is missing, or is a dangling link, which the next round follows.
 		missing := filepath.Join(dir, name)
 		if path, err = os.Readlink(missing); err != nil {
 			return missing, nil

@@ -59,7 +59,7 @@ func Serve(conn io.ReadWriteCloser, home string) (Totals, error) {
 
 	err := s.answerAll(conn, packets, buffers)
 	conn.Close()
-	for range packets {
+	for range packets { // drain, until the reading goroutine has ended
 	}
 
 	if err == nil && !errors.Is(readErr, io.EOF) && !errors.Is(readErr, io.ErrUnexpectedEOF) {
