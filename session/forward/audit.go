@@ -14,9 +14,11 @@ type auditor struct {
 	note     func(string)
 	protocol string
 
-	mu                            sync.Mutex
-	noted                         map[string]bool
-	connections, failed, unlisted int
+	mu          sync.Mutex
+	noted       map[string]bool
+	connections int
+	failed      int
+	unlisted    int // notes that were dropped because of maxNotes
 }
 
 func newAuditor(note func(string), udp bool) *auditor {
@@ -34,8 +36,8 @@ func (a *auditor) noteListening(at Address) {
 	a.noteOnce(fmt.Sprintf("listening on %s/%s", at, a.protocol))
 }
 
-func (a *auditor) noteRefusal(at Address, why error) {
-	a.noteOnce(fmt.Sprintf("refused %s/%s: %v", at, a.protocol, why))
+func (a *auditor) noteRefusal(at Address, reason error) {
+	a.noteOnce(fmt.Sprintf("refused %s/%s: %v", at, a.protocol, reason))
 }
 
 func (a *auditor) noteOnce(what string) {
@@ -44,6 +46,7 @@ func (a *auditor) noteOnce(what string) {
 
 	switch {
 	case a.noted[what]:
+		return
 	case len(a.noted) == maxNotes:
 		a.unlisted++
 	default:

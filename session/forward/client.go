@@ -37,8 +37,9 @@ type Session interface {
 	Connect(ctx context.Context, label []byte) (session.Conn, error)
 }
 
-// Client is the technician's half of one port forward. Dial may be called concurrently, alongside
-// one call of Wait or Serve.
+// Client is the technician's half of one port forward. For a local forward (like ssh -L), Dial
+// makes the device connect. For a remote forward (like ssh -R), the device listens and Serve takes
+// its connections. Dial may be called concurrently, alongside one call of Wait or Serve.
 type Client struct {
 	session    Session
 	port       uint16
@@ -60,7 +61,7 @@ func Start(ctx context.Context, s Session, r Request) (*Client, error) {
 		return nil, ErrProtocol
 	case reply.GetFailure() != 0:
 		return nil, Failure(reply.GetFailure())
-	case c.port == 0:
+	case c.port == 0: // the device has chosen the port
 		c.port = uint16(reply.GetPort())
 	}
 	return c, nil
@@ -104,10 +105,11 @@ func (c *Client) Dial(ctx context.Context, to Address) (session.Conn, error) {
 		return nil, err
 	}
 
+	// The device first sends one byte: 0, or a Failure.
 	stop := context.AfterFunc(ctx, func() { _ = side.Close() })
 	var status [1]byte
 	switch _, err = io.ReadFull(side, status[:]); {
-	case !stop():
+	case !stop(): // ctx has ended, and closed the connection
 		err = context.Cause(ctx)
 	case err != nil:
 		err = session.ErrLost
@@ -126,7 +128,7 @@ func (c *Client) Wait(ctx context.Context) error {
 	if _, err := c.session.Receive(ctx); err != nil {
 		return err
 	}
-	return ErrProtocol
+	return ErrProtocol // the device sends no messages in such a session
 }
 
 // Serve passes each connection of the device's listener to handle, in its own goroutine, until the

@@ -37,7 +37,8 @@ type flow struct {
 
 	idle     *time.Timer
 	lastUsed atomic.Int64 // Unix nanoseconds
-	in, out  bytes.Buffer
+	in       bytes.Buffer // the rest of a received datagram, for Read
+	out      bytes.Buffer // written bytes that are not a whole datagram yet
 }
 
 func newFlow(receive func() ([]byte, error), send func([]byte), end func()) *flow {
@@ -115,7 +116,7 @@ type flowTable struct {
 	start Handler // serves a new flow; does not block
 
 	mu      sync.Mutex
-	sources map[pktinfo.Path]*source
+	sources map[pktinfo.Path]*source // by remote and local address
 }
 
 // source is a flow and the datagrams that wait for it.

@@ -10,10 +10,11 @@ import (
 	"warren/session"
 )
 
-// ForHosts returns the session kind with which a gateway forwards to the hosts that it has adopted
-// in its LAN. virtual returns the mesh address for a LAN address, or the zero Addr.
-func ForHosts(network Network, virtual func(netip.Addr) netip.Addr) *Kind {
-	return &Kind{network: network, virtual: virtual}
+// ForHosts returns the session kind with which a gateway forwards ports to its adopted hosts: the
+// machines in its LAN that technicians reach by name. meshAddressOf returns the address that stands
+// for a LAN address inside the mesh, or the zero Addr.
+func ForHosts(network Network, meshAddressOf func(netip.Addr) netip.Addr) *Kind {
+	return &Kind{network: network, meshAddressOf: meshAddressOf}
 }
 
 // resolveOnHost returns h's LAN address for a destination that refers to h, and the failure
@@ -30,7 +31,7 @@ func (k *Kind) resolveOnHost(h *session.Host, to Address) (Address, error) {
 func (k *Kind) refersToHost(h *session.Host, name string) bool {
 	if ip, err := netip.ParseAddr(name); err == nil {
 		isLoopback := name == "127.0.0.1" || name == "::1"
-		return isLoopback || ip == h.Address || ip == k.virtual(h.Address)
+		return isLoopback || ip == h.Address || ip == k.meshAddressOf(h.Address)
 	}
 
 	isShortName := name == Localhost || name == h.Name || name == h.String()
@@ -60,9 +61,10 @@ func (k SSH) Serve(ctx context.Context, stream session.Stream, r session.Request
 	}
 
 	return session.Work{Take: rejectMessages, Run: func(ctx context.Context) error {
-		host, err := k.Network.Dial(ctx, false, Address{r.Host.Address.String(), r.Host.SSH})
+		const udp = false
+		host, err := k.Network.Dial(ctx, udp, Address{r.Host.Address.String(), r.Host.SSH})
 		if err != nil {
-			if r.Summary != nil {
+			if r.Summary != nil { // for the audit log
 				r.Summary(err.Error())
 			}
 			return sendVersioned(ctx, stream, &warrenv1.ForwardReply{Failure: uint32(FailureOf(err))})

@@ -15,11 +15,16 @@ import (
 	"warren/session/account"
 )
 
-// Kind serves port forwards on a device. Each forwarded connection is carried by a side connection,
-// which is an extra TCP connection of the session.
+// Kind serves port forwards on a device, one for each session. The device connects to a fixed
+// destination (like ssh -L), to the destination that each connection names (dynamic, like ssh -D),
+// or listens (like ssh -R). A session can also be for an adopted host, a machine in this gateway's
+// LAN, and may then only connect to that host.
+//
+// Each forwarded connection is carried by a side connection: an extra TCP connection of the
+// session, which the technician's side opens with a label that says what it is for.
 type Kind struct {
-	network Network
-	virtual func(netip.Addr) netip.Addr // maps an adopted host's LAN address to its mesh address
+	network       Network
+	meshAddressOf func(netip.Addr) netip.Addr // maps an adopted host's LAN address to its mesh address
 
 	mu        sync.Mutex
 	listeners map[listenerKey]*Listener
@@ -33,7 +38,8 @@ func New(network Network) *Kind {
 // Verb implements session.Kind.
 func (*Kind) Verb() string { return Verb }
 
-// Admit implements session.Admitter.
+// Admit implements session.Admitter. If the request names an OS user, that account must not have
+// expired, and no nologin file may keep it out.
 func (*Kind) Admit(r session.Request) error {
 	if _, err := parseRequest(r.Payload); err != nil {
 		return err
@@ -47,9 +53,9 @@ func (*Kind) Admit(r session.Request) error {
 // deviceForward is the device's state of one forward.
 type deviceForward struct {
 	Request
-	kind    *Kind
-	granted session.Request
-	audit   *auditor
+	kind           *Kind
+	sessionRequest session.Request // with the rights that the policy grants
+	audit          *auditor
 
 	sendMu sync.Mutex
 	stream session.Stream
@@ -61,21 +67,21 @@ func (k *Kind) Serve(ctx context.Context, stream session.Stream, r session.Reque
 	if err != nil {
 		return err
 	}
-	if r.Accept == nil {
+	if overTCP := r.Accept != nil; !overTCP {
 		return &session.EndError{Reason: "forwards need a session over TCP"}
 	}
 
-	s := &deviceForward{Request: request, kind: k, granted: r, stream: stream, audit: newAuditor(r.Note, request.UDP)}
+	f := &deviceForward{Request: request, kind: k, sessionRequest: r, stream: stream, audit: newAuditor(r.Note, request.UDP)}
 	if r.Summary != nil {
-		defer func() { r.Summary(s.audit.summaryText()) }()
+		defer func() { r.Summary(f.audit.summaryText()) }()
 	}
 
-	work := session.Work{Run: s.dialAll, Take: rejectMessages}
-	if s.Listen && r.Host != nil {
-		return s.sendRefusal(ctx, HostOnly)
+	work := session.Work{Run: f.serveOutgoing, Take: rejectMessages}
+	if f.Listen && r.Host != nil {
+		return f.sendRefusal(ctx, HostOnly)
 	}
-	if s.Listen {
-		work.Run = s.serveListener
+	if f.Listen {
+		work.Run = f.serveListener
 	}
 	return work.Serve(ctx, stream)
 }
@@ -100,9 +106,9 @@ func sendVersioned(ctx context.Context, stream session.Stream, m proto.Message) 
 }
 
 // sendRefusal answers a request that cannot be served.
-func (f *deviceForward) sendRefusal(ctx context.Context, why error) error {
-	f.audit.noteRefusal(f.Address, why)
-	return f.sendMessage(ctx, &warrenv1.ForwardReply{Failure: uint32(FailureOf(why))})
+func (f *deviceForward) sendRefusal(ctx context.Context, reason error) error {
+	f.audit.noteRefusal(f.Address, reason)
+	return f.sendMessage(ctx, &warrenv1.ForwardReply{Failure: uint32(FailureOf(reason))})
 }
 
 // acceptSideConns passes side connections to handle until the session ends.
@@ -111,7 +117,7 @@ func (f *deviceForward) acceptSideConns(ctx context.Context, handle func(side se
 	handlers.SetLimit(maxSideConnections)
 
 	for {
-		side, label, err := f.granted.Accept(ctx)
+		side, label, err := f.sessionRequest.Accept(ctx)
 		if err != nil {
 			<-ctx.Done() // the stream reports why the session has ended
 			return handlers.Wait()
@@ -131,20 +137,21 @@ func (f *deviceForward) acceptSideConns(ctx context.Context, handle func(side se
 // checkDestination checks a destination as far as possible without a DNS lookup, and returns the
 // address to dial.
 func (f *deviceForward) checkDestination(to Address) (_ Address, err error) {
-	if host := f.granted.Host; host != nil {
+	if host := f.sessionRequest.Host; host != nil {
 		if to, err = f.kind.resolveOnHost(host, to); err != nil {
 			return to, err
 		}
 	}
 
-	if !f.granted.Rights.Ports.Contains(f.UDP, to.Port) {
+	if !f.sessionRequest.Rights.Ports.Contains(f.UDP, to.Port) {
 		return to, NotGranted
 	}
 	return to, f.kind.network.Check(f.UDP, to)
 }
 
-// dialAll connects each side connection to its destination.
-func (f *deviceForward) dialAll(ctx context.Context) error {
+// serveOutgoing connects each side connection to its destination. It first sends one byte on the
+// connection: 0, or the Failure.
+func (f *deviceForward) serveOutgoing(ctx context.Context) error {
 	if !f.isDynamic() {
 		to, err := f.checkDestination(f.Address)
 		if err != nil {
@@ -170,6 +177,7 @@ func (f *deviceForward) dialAll(ctx context.Context) error {
 	})
 }
 
+// dialLabel connects to the "HOST:PORT" in a side connection's label, if this forward allows it.
 func (f *deviceForward) dialLabel(ctx context.Context, label string) (io.ReadWriteCloser, error) {
 	to, ok := ParseTarget(label)
 	isRequested := f.isDynamic() || to == f.Address

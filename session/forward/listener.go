@@ -39,8 +39,9 @@ type Listener struct {
 // Listen opens a port; 0 selects any free port. The caller decides whether a privileged port is
 // allowed. The errors are Failures.
 func (n Network) Listen(udp bool, at Address) (*Listener, error) {
+	// The web console's port is reserved, even if the console has not started yet.
 	if n.Check(udp, at) != nil {
-		return nil, InUse // reserved for the console, even if that has not started yet
+		return nil, InUse
 	}
 
 	for attempt := 1; ; attempt++ {

@@ -13,9 +13,10 @@ import (
 // dialTimeout bounds resolving a name and connecting to it.
 const dialTimeout = 15 * time.Second
 
-// Network is a machine's network as port forwards may use it. A forward connects as the node, so it
-// must not reach the ports that trust the node's address or user. The zero Network has no overlay
-// and reserves no ports.
+// Network is a machine's network as port forwards may use it, including the overlay, which is the
+// mesh's WireGuard network. A forward connects as the node, so it must not reach the ports that
+// trust the node: the mesh's own services trust its address, and the web console its OS user. The
+// zero Network has no overlay and reserves no ports.
 type Network struct {
 	// InOverlay reports whether an address is in the mesh. DialOverlay connects to such addresses.
 	InOverlay   func(netip.Addr) bool
@@ -24,7 +25,7 @@ type Network struct {
 	Routed func(netip.Addr) bool
 	// Resolve returns the addresses of a name in the mesh's domain, in the order to try them. The
 	// system's resolver is used only for other names.
-	Resolve func(name string) (addrs []netip.Addr, ours bool)
+	Resolve func(name string) (addrs []netip.Addr, isMeshName bool)
 	// MeshPorts are reserved on every overlay address, ConsolePort on loopback.
 	MeshPorts   []uint16
 	ConsolePort uint16
@@ -81,7 +82,7 @@ func (n Network) dialSocket(ctx context.Context, udp bool, to Address) (net.Conn
 		return n.DialOverlay(ctx, Protocol(udp), netip.AddrPortFrom(ip, to.Port))
 	}
 	if n.Resolve != nil {
-		if addrs, ours := n.Resolve(to.Host); ours {
+		if addrs, isMeshName := n.Resolve(to.Host); isMeshName {
 			return n.dialAny(ctx, udp, addrs, to.Port)
 		}
 	}

@@ -13,16 +13,18 @@ import (
 	"warren/session"
 )
 
-// listenerKey identifies a remote forward, for which the device listens, across reconnections.
+// listenerKey identifies a remote forward (like ssh -R), for which the device listens. A forward
+// that reconnects repeats its token, and so gets its port back from its lost session.
 type listenerKey struct {
 	node  identity.NodeID
 	token string
 }
 
-// serveListener opens the device's port, and announces each incoming connection to the technician,
-// who opens a side connection of the session to carry it.
+// serveListener opens the device's port, and announces each incoming connection to the technician
+// under a random label. Their side then opens a side connection, an extra TCP connection of the
+// session, with that label to carry it.
 func (f *deviceForward) serveListener(ctx context.Context) error {
-	key := listenerKey{f.granted.TechnicianNode, f.Token}
+	key := listenerKey{f.sessionRequest.TechnicianNode, f.Token}
 	l, err := f.bindPort(key)
 	if err != nil {
 		return f.sendRefusal(ctx, err)
@@ -60,7 +62,7 @@ func (f *deviceForward) serveListener(ctx context.Context) error {
 // Port 0, which means any port, is allowed only by a grant of every port.
 func (f *deviceForward) bindPort(key listenerKey) (*Listener, error) {
 	switch {
-	case !f.granted.Rights.Ports.Contains(f.UDP, f.Address.Port):
+	case !f.sessionRequest.Rights.Ports.Contains(f.UDP, f.Address.Port):
 		return nil, NotGranted
 	case f.Address.Privileged():
 		return nil, Privileged
