@@ -12,6 +12,9 @@ import (
 	"warren/session"
 )
 
+// A frame is a type byte, a 16-bit length and a body. Only message frames reach the caller of
+// Receive. The others are heartbeats, out-of-band notes for a callback, and the end of the stream.
+
 // smallBuffer is the size of an idle stream's read buffer, in bytes.
 const smallBuffer = 1 << 10
 
@@ -113,7 +116,7 @@ func (s *Stream) awaitMessage(ctx context.Context) error {
 			return nil
 		case frameHeartbeat:
 			s.takeBody()
-			if len(s.unread) == 0 && len(s.buffer) > smallBuffer {
+			if len(s.unread) == 0 && len(s.buffer) > smallBuffer { // the stream is idle, so free a grown buffer
 				s.buffer = nil
 				s.unread = nil
 			}
@@ -123,12 +126,12 @@ func (s *Stream) awaitMessage(ctx context.Context) error {
 				s.cfg.Noted(note)
 			}
 		case frameEnd:
-			why := io.EOF
+			endErr := io.EOF
 			if reason := s.takeBody(); len(reason) > 0 && s.cfg.Ended != nil {
-				why = s.cfg.Ended(reason)
+				endErr = s.cfg.Ended(reason) // converts the peer's reason to an error
 			}
-			s.closeWithError(why)
-		default:
+			s.closeWithError(endErr)
+		default: // malformed or unknown: close the connection as lost
 			s.Drop()
 		}
 	}
@@ -173,9 +176,9 @@ func (s *Stream) fillBuffer(ctx context.Context) {
 	kept := copy(s.buffer, s.unread)
 
 	stop := context.AfterFunc(ctx, func() { _ = s.queue.SetReadDeadline(pastDeadline()) })
-	s.waiting.Store(true)
+	s.readWaiting.Store(true) // only time spent waiting here counts as the peer's silence
 	n, err := s.conn.Read(s.buffer[kept:])
-	s.waiting.Store(false)
+	s.readWaiting.Store(false)
 	stop()
 
 	s.unread = s.buffer[:kept+n]

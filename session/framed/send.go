@@ -31,12 +31,14 @@ func (s *Stream) WriteBytes(ctx context.Context, p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Note sends at most session.MaxMessage bytes to the other side's Config.Noted.
+// Note sends at most session.MaxMessage bytes out of band: the other side passes them to its
+// callback Config.Noted, and not to the caller of Receive.
 func (s *Stream) Note(ctx context.Context, note []byte) error {
 	return s.sendPayload(ctx, frameNote, note)
 }
 
-// sendPayload sends p in frames of the given type. An empty p makes one empty frame.
+// sendPayload sends p in frames, each a type byte, a 16-bit length and a body. An empty p makes one
+// empty frame.
 func (s *Stream) sendPayload(ctx context.Context, kind byte, p []byte) error {
 	return s.writeFrames(ctx, kind, func() []byte {
 		s.frames = s.frames[:0]
@@ -65,7 +67,7 @@ func (s *Stream) writeFrames(ctx context.Context, kind byte, frames func() []byt
 		return err
 	}
 
-	s.sent.Store(true)
+	s.sentSinceTick.Store(true) // so no heartbeat is needed
 	return s.writeAndFlush(ctx, frames())
 }
 
@@ -105,7 +107,9 @@ type writeQueue struct {
 	mu      sync.Mutex // TLS also writes when it reads
 	pending []byte
 
-	unsent, spare []byte // guarded by the stream's send lock
+	// These are guarded by the stream's send lock.
+	unsent []byte // the bytes that flush is writing
+	spare  []byte // the buffer behind unsent, which becomes the next pending
 }
 
 func (q *writeQueue) Write(p []byte) (int, error) {

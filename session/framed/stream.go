@@ -17,7 +17,7 @@ import (
 const (
 	frameMessage byte = iota + 1
 	frameHeartbeat
-	frameNote
+	frameNote // out of band, for Config.Noted
 	frameEnd
 )
 
@@ -51,16 +51,16 @@ type Stream struct {
 	queue *writeQueue
 	conn  io.ReadWriter // queue, or TLS on it
 
-	sendLock chan struct{} // full during a send; guards frames
-	frames   []byte
-	sent     atomic.Bool // something was sent since the last tick
+	sendLock      chan struct{} // full during a send; guards frames
+	frames        []byte
+	sentSinceTick atomic.Bool // something was sent since the last tick
 
 	receiveMu sync.Mutex // guards the following three
 	buffer    []byte
 	unread    []byte // the unconsumed part of buffer
 	rest      []byte // the remainder of the message that ReadBytes has begun
 
-	waiting     atomic.Bool  // a read is waiting for the other side
+	readWaiting atomic.Bool  // a read is waiting for the other side
 	silentTicks atomic.Int64 // ticks spent waiting since data last arrived
 	ending      atomic.Bool  // nothing more may be sent
 
@@ -117,10 +117,11 @@ func (s *Stream) onTick() {
 
 	switch {
 	case over:
-	case s.cfg.Silence != nil && s.waiting.Load() && time.Duration(s.silentTicks.Add(1))*heartbeatInterval > s.cfg.Silence():
+		return
+	case s.cfg.Silence != nil && s.readWaiting.Load() && time.Duration(s.silentTicks.Add(1))*heartbeatInterval > s.cfg.Silence():
 		session.Reset(s.queue.Conn) // or the kernel would go on retransmitting
 		s.Drop()
-	case !s.sent.Swap(false):
+	case !s.sentSinceTick.Swap(false):
 		s.sendHeartbeat()
 	}
 }
@@ -160,7 +161,7 @@ func (s *Stream) closeWithError(err error) {
 		return
 	}
 
-	if s.ending.Swap(true) {
+	if s.ending.Swap(true) { // this side has called End, so any way of closing is orderly
 		err = io.EOF
 	}
 	s.err = err
