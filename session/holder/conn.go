@@ -68,13 +68,13 @@ func (c *Conn) Send(message []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if len(c.backlog) > maxBacklog {
+	if len(c.backlog) > maxBacklog { // the other side has stopped reading
 		_ = c.socket.Close()
 		return
 	}
 
 	c.backlog = append(binary.BigEndian.AppendUint32(c.backlog, uint32(len(message))), message...)
-	if c.flushed != nil {
+	if c.flushed != nil { // flushBacklog is running, and will write it
 		return
 	}
 

@@ -82,8 +82,8 @@ func (d *Dialer) dialNew(ctx context.Context) (_ *Conn, err error) {
 // startHolder runs the holder without a console and, if that is allowed, outside the node's job
 // object, so that the holder outlives both.
 func (d *Dialer) startHolder(input, output *os.File) error {
-	var own account.Account
-	environment, err := own.Environment()
+	var nodeAccount account.Account // the zero Account is this process's user
+	environment, err := nodeAccount.Environment()
 	if err != nil {
 		return err
 	}
@@ -98,9 +98,9 @@ func (d *Dialer) startHolder(input, output *os.File) error {
 		Path: d.Helper[0], Argv: append(slices.Clone(d.Helper[1:]), holderArg, d.Socket), Files: []*os.File{input, output, null},
 		Env: append(environment, "GOMAXPROCS=1"), // a keystroke then wakes one thread
 	}
-	child, err := own.StartWith(command, account.Options{Flags: windows.DETACHED_PROCESS | windows.CREATE_BREAKAWAY_FROM_JOB})
+	child, err := nodeAccount.StartWith(command, account.Options{Flags: windows.DETACHED_PROCESS | windows.CREATE_BREAKAWAY_FROM_JOB})
 	if errors.Is(err, windows.ERROR_ACCESS_DENIED) {
-		child, err = own.StartWith(command, account.Options{Flags: windows.DETACHED_PROCESS})
+		child, err = nodeAccount.StartWith(command, account.Options{Flags: windows.DETACHED_PROCESS})
 	}
 	if err != nil {
 		return err
