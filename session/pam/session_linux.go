@@ -18,6 +18,9 @@ import (
 	"warren/session/account"
 )
 
+// A static binary cannot load PAM's modules. So the system's su opens the PAM session for a user's
+// login, and keeps it open while the user's program runs beside it.
+
 const (
 	// placeholder is the script that su runs to keep the PAM session open. It writes a report to a
 	// socket, with a zero byte after each field: PAM's messages, the umask, each variable, and an
@@ -38,7 +41,7 @@ type Session struct {
 	su     *os.Process
 	socket *os.File // closing it ends the placeholder
 	umask  int
-	record *loginRecord
+	record *loginRecord // the terminal's utmp entry, or nil
 }
 
 // Open opens a session, and needs root. ctx limits only the opening. The error is
@@ -120,6 +123,7 @@ func (s *Session) readReport() error {
 			return errors.New("it did not answer in time")
 		}
 		if err != nil {
+			// In the reason for a session's end, a semicolon would begin the hint.
 			message := strings.Join(strings.Fields(strings.ReplaceAll(field, ";", ",")), " ")
 			return fmt.Errorf("%.150s", cmp.Or(message, "su ended without a message"))
 		}

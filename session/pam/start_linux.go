@@ -18,6 +18,10 @@ import (
 	"warren/session/account"
 )
 
+// An su process keeps a user's PAM session open, because a static binary cannot load PAM. To start
+// a program in that session, this binary runs again as a helper. The helper copies what PAM has
+// applied to su, such as limits and groups, becomes the user, and executes the program.
+
 const (
 	// helperArg makes this binary run as the helper, which enters the PAM session and then executes
 	// the user's program. The home folder, the program's path and its argv follow.
@@ -37,8 +41,8 @@ type request struct {
 	Environment []byte
 }
 
-// Start is like account.Start, but runs the command inside the PAM session. The command must have
-// three files. Any error other than the program's own is ErrNoSession.
+// Start runs c as the session's user, inside the PAM session. The command must have three files.
+// If exec fails, the error is its syscall.Errno. Any other error is ErrNoSession.
 func (s *Session) Start(c account.Command) (*os.Process, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -47,6 +51,7 @@ func (s *Session) Start(c account.Command) (*os.Process, error) {
 	defer ours.Close()
 
 	user := s.cfg.Account
+	// The helper starts as this process's user, root.
 	child, err := account.Account{Home: "/"}.Start(account.Command{
 		Path: s.cfg.Helper[0], Argv: slices.Concat(s.cfg.Helper[1:], []string{helperArg, user.Home, c.Path}, c.Argv),
 		Files: append(slices.Clone(c.Files), theirs), Terminal: c.Terminal,
