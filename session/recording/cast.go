@@ -57,7 +57,7 @@ func (c *Cast) Add(e Event) error {
 		_, _ = fmt.Sscanf(string(e.Data), "%dx%d", &c.header.Width, &c.header.Height) // else the default stays
 	case session.EventCommand:
 		c.header.Command = string(e.Data)
-	case session.EventScreen, session.EventSnapshot:
+	case session.EventScreen, session.EventSnapshot: // a desktop's events have no place in asciicast
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (c *Cast) ensureHeader() error {
 }
 
 func (c *Cast) writeOutput(data []byte) error {
-	vt.Mute(vt.Modes{}, data)
+	vt.Mute(vt.Modes{}, data) // overwrites queries and bells with NULs
 	data = bytes.ReplaceAll(data, []byte{0}, nil)
 	if len(data) == 0 {
 		return nil

@@ -29,8 +29,9 @@ const (
 	keySize = 32
 )
 
-// Descriptor is the unencrypted header of a chunk. A chunk is a piece of a recording, whose body is
-// its events, compressed and encrypted.
+// Descriptor is the unencrypted header of a chunk. A recorded session is a list of chunks, each
+// with the events of at most one second as its body, compressed and encrypted. The descriptors form
+// a hash chain whose head goes into the audit log, so that no chunk can be altered unnoticed.
 type Descriptor struct {
 	// From and To are the times of its first and last event, in milliseconds.
 	From, To int64

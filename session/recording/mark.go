@@ -26,7 +26,7 @@ const (
 //	terminal recording ID of customer CODE
 //	terminal recording ID has 12 chunks with the hash HASH and is cut short
 type Mark struct {
-	Kind, ID string
+	Kind, ID string // Kind is "terminal", "command" or "desktop"
 	// Customer is only in the mark that opens a recording.
 	Customer string
 	// Head is the head of the hash chain after that many Chunks. It is zero in the mark that opens

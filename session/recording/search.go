@@ -45,7 +45,7 @@ func (s *Search) Add(e Event) bool {
 	case session.EventOutput:
 		s.millis = e.Millis
 		s.lines.Add(e.Data)
-	case session.EventSize, session.EventScreen, session.EventSnapshot:
+	case session.EventSize, session.EventScreen, session.EventSnapshot: // these have no text
 	}
 	return len(s.matches) < maxMatches
 }

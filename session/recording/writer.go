@@ -32,17 +32,19 @@ const (
 
 // Config says what is recorded, for whom, and where it goes.
 type Config struct {
-	// Header describes the session. Begin fills in its ID and its keys.
+	// Header describes the session. Begin fills in its ID, and the recording's key for each reader.
 	Header *recordingv1.Header
 	// Key is the device's node key, and Readers are the node keys of the admins' machines.
 	Key     identity.NodeKey
 	Readers []ed25519.PublicKey
-	// Put returns once an encoded recordingv1.Piece is on disk. Its errors are shown to people.
+	// Put returns once an encoded recordingv1.Piece, which is the header or one chunk, is on disk.
+	// Its errors are shown to people.
 	Put func(piece []byte) error
 }
 
 // Writer records one session: it collects events into chunks, and compresses, encrypts and stores
-// them. It implements broker.Recording.
+// them. The header and the chunks form a hash chain, whose head goes into the audit log, so that
+// later tampering shows. Writer implements broker.Recording.
 type Writer struct {
 	put        func([]byte) error
 	aead       cipher.AEAD
@@ -51,17 +53,17 @@ type Writer struct {
 	chunkReady chan struct{} // tells Run that a chunk is waiting
 
 	// Only Run uses these.
-	stored     Mark              // its Head is the last hash that went into the audit log
+	auditEntry Mark              // its Head is the last hash that went into the audit log
 	head       [sha256.Size]byte // the hash chain's head after the last stored chunk
 	compressed []byte
 
-	mu       sync.Mutex
-	hasSpace sync.Cond // signalled when waiting has shrunk, or stopped is set
-	open     plainChunk
-	waiting  []plainChunk
-	spare    []byte // the buffer of a stored chunk, for reuse
-	cut      bool   // the rest of the session is not recorded
-	stopped  bool
+	mu        sync.Mutex
+	hasSpace  sync.Cond    // signalled when waiting has shrunk, or stopped is set
+	current   plainChunk   // the chunk that is being filled
+	waiting   []plainChunk // finished chunks, for Run to store
+	spare     []byte       // the buffer of a stored chunk, for reuse
+	truncated bool         // the rest of the session is not recorded
+	stopped   bool
 }
 
 // plainChunk is a chunk before it is compressed and encrypted.
@@ -78,23 +80,24 @@ func Begin(cfg Config) (*Writer, error) {
 
 	w := &Writer{put: cfg.Put, started: time.Now(), chunkReady: make(chan struct{}, 1)}
 	w.hasSpace.L = &w.mu
-	w.open.Seek = true
+	w.current.Seek = true
 
+	// Make the recording's own key, and encrypt it to each admin's machine.
 	key := make([]byte, keySize)
 	rand.Read(key) // never fails, see crypto/rand
 	hash := sha256.Sum256(key)
-	h := proto.CloneOf(cfg.Header)
-	h.Id = newID(w.started)
-	h.KeyHash = hash[:]
+	header := proto.CloneOf(cfg.Header)
+	header.Id = newID(w.started)
+	header.KeyHash = hash[:]
 	for _, reader := range cfg.Readers {
-		sealed, err := SealKey(h.GetId(), key, reader)
+		sealed, err := SealKey(header.GetId(), key, reader)
 		if err != nil {
 			return nil, err
 		}
-		h.Keys = append(h.Keys, sealed)
+		header.Keys = append(header.Keys, sealed)
 	}
 
-	signed, err := identity.Sign(identity.TypeRecording, h, cfg.Key.Signer())
+	signed, err := identity.Sign(identity.TypeRecording, header, cfg.Key.Signer())
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +111,7 @@ func Begin(cfg Config) (*Writer, error) {
 		return nil, err
 	}
 
-	w.stored = Mark{Kind: h.GetKind(), ID: h.GetId(), Customer: h.GetCustomer()}
+	w.auditEntry = Mark{Kind: header.GetKind(), ID: header.GetId(), Customer: header.GetCustomer()}
 	w.head = identity.HashOf(signed)
 	return w, w.putPiece(&recordingv1.Piece{Header: signed})
 }
@@ -121,7 +124,7 @@ func (w *Writer) putPiece(p *recordingv1.Piece) error {
 	return w.put(piece)
 }
 
-// Add implements session.Recorder.
+// Add appends an event. It blocks while the disk is far behind, and does nothing after Run.
 func (w *Writer) Add(kind session.EventKind, data []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -134,38 +137,38 @@ func (w *Writer) Add(kind session.EventKind, data []byte) {
 	}
 
 	now := time.Since(w.started).Milliseconds()
-	if len(w.open.events) == 0 {
-		w.open.From = now
+	if len(w.current.events) == 0 {
+		w.current.From = now
 	}
-	w.open.To = now
-	w.open.events = Event{Millis: now, Kind: kind, Data: data}.appendTo(w.open.events)
-	if len(w.open.events) >= fullChunk {
+	w.current.To = now
+	w.current.events = Event{Millis: now, Kind: kind, Data: data}.appendTo(w.current.events)
+	if len(w.current.events) >= fullChunk {
 		w.endChunk()
 	}
 }
 
-// SeekPoint implements session.Recorder.
+// SeekPoint starts a new chunk, at which a player can begin.
 func (w *Writer) SeekPoint() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.endChunk()
-	w.open.Seek = true
+	w.current.Seek = true
 }
 
-// Cut implements session.Recorder.
+// Cut marks the recording as truncated: the rest of the session is left out.
 func (w *Writer) Cut() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cut = true
+	w.truncated = true
 }
 
 // endChunk hands the open chunk to Run, unless it is empty. The caller holds w.mu.
 func (w *Writer) endChunk() {
-	if len(w.open.events) == 0 {
+	if len(w.current.events) == 0 {
 		return
 	}
-	w.waiting = append(w.waiting, w.open)
-	w.open = plainChunk{events: w.spare}
+	w.waiting = append(w.waiting, w.current)
+	w.current = plainChunk{events: w.spare}
 	w.spare = nil
 
 	select {
@@ -184,8 +187,8 @@ func (w *Writer) Run(ctx context.Context, note func(string)) error {
 	w.stopped = true
 	w.hasSpace.Broadcast()
 	w.waiting = nil
-	w.stored.Head = w.head
-	w.stored.Cut = w.cut || err != nil
+	w.auditEntry.Head = w.head
+	w.auditEntry.Cut = w.truncated || err != nil
 	return err
 }
 
@@ -208,8 +211,8 @@ func (w *Writer) storeUntil(ctx context.Context, note func(string)) error {
 			w.endChunk()
 			w.mu.Unlock()
 		case <-confirm.C:
-			if w.stored.Head != w.head {
-				w.stored.Head = w.head
+			if w.auditEntry.Head != w.head {
+				w.auditEntry.Head = w.head
 				note(w.Mark())
 			}
 		}
@@ -221,11 +224,11 @@ func (w *Writer) storeUntil(ctx context.Context, note func(string)) error {
 func (w *Writer) storeLast() error {
 	w.mu.Lock()
 	now := time.Since(w.started).Milliseconds()
-	if len(w.open.events) == 0 {
-		w.open.Descriptor = Descriptor{From: now}
+	if len(w.current.events) == 0 {
+		w.current.Descriptor = Descriptor{From: now}
 	}
-	w.open.To = now
-	w.waiting = append(w.waiting, w.open)
+	w.current.To = now
+	w.waiting = append(w.waiting, w.current)
 	w.stopped = true
 	w.mu.Unlock()
 
@@ -239,21 +242,21 @@ func (w *Writer) storeWaiting() error {
 	w.hasSpace.Broadcast()
 	w.mu.Unlock()
 
-	for _, d := range chunks {
-		w.compressed = w.encoder.EncodeAll(d.events, w.compressed[:0])
-		chunk := sealChunk(w.aead, w.stored.Chunks, &d.Descriptor, w.compressed)
-		if err := w.putPiece(&recordingv1.Piece{Id: w.stored.ID, Index: w.stored.Chunks, Chunk: chunk}); err != nil {
+	for _, plain := range chunks {
+		w.compressed = w.encoder.EncodeAll(plain.events, w.compressed[:0])
+		chunk := sealChunk(w.aead, w.auditEntry.Chunks, &plain.Descriptor, w.compressed)
+		if err := w.putPiece(&recordingv1.Piece{Id: w.auditEntry.ID, Index: w.auditEntry.Chunks, Chunk: chunk}); err != nil {
 			return err
 		}
-		w.stored.Chunks++
-		w.head = d.Chained(w.head)
+		w.auditEntry.Chunks++
+		w.head = plain.Chained(w.head)
 
 		w.mu.Lock()
-		w.spare = d.events[:0]
+		w.spare = plain.events[:0]
 		w.mu.Unlock()
 	}
 	return nil
 }
 
-// Mark implements broker.Recording.
-func (w *Writer) Mark() string { return w.stored.String() }
+// Mark returns the audit log's text about the recording so far.
+func (w *Writer) Mark() string { return w.auditEntry.String() }
