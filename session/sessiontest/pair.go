@@ -16,8 +16,10 @@ import (
 	"warren/session/broker"
 )
 
-// Pair is a technician and a device for tests, each with a socket on loopback. The hello and the
-// offer are passed by direct function calls.
+// Pair is a technician and a device for tests of sessions, each with a socket on loopback. The two
+// calls that open a session, Hello and Open, go directly to the device's Broker. The broker checks
+// the requested verb, such as "shell", against its plan (its part of the policy), and hands the
+// session to that verb's session.Kind.
 type Pair struct {
 	Mesh           identity.MeshID
 	TechnicianKey  ed25519.PrivateKey
@@ -28,7 +30,7 @@ type Pair struct {
 	TechnicianHub, DeviceHub *broker.Hub
 	// TCP makes sessions use TCP instead of WebRTC.
 	TCP bool
-	// Host makes sessions ask for an adopted host.
+	// Host makes sessions ask for an adopted host: a machine in the device's LAN.
 	Host string
 
 	mu     sync.Mutex

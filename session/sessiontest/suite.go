@@ -14,7 +14,9 @@ import (
 	"warren/session"
 )
 
-// Factory describes a session kind to the conformance suite. Its requests need no ID.
+// Factory describes a session kind to the conformance suite. A kind is the device's server for one
+// type of session, such as a shell, and the suite plays the technician: on an in-memory stream, and
+// through a real broker, which authorises and connects sessions. The requests need no ID.
 type Factory struct {
 	// Kind creates the kind under test.
 	Kind func() session.Kind
@@ -179,6 +181,7 @@ func (f Factory) testGarbage(t *testing.T) {
 	}
 }
 
+// testEnd calls end on a running session, and checks that Serve returns want.
 func (f Factory) testEnd(t *testing.T, want error, end func(technician session.Stream, cut, stop func())) {
 	s := f.startSession(t, f.Lasting)
 	go drainStream(s.technician)
@@ -208,8 +211,8 @@ func (f Factory) testNeverReads(t *testing.T) {
 	s := f.startSession(t, *f.Flood)
 	for range 10 {
 		time.Sleep(50 * time.Millisecond)
-		if now := heapInUse(); now > before+maxGrowth {
-			t.Fatalf("the heap grew by %d bytes while nobody read", now-before)
+		if current := heapInUse(); current > before+maxGrowth {
+			t.Fatalf("the heap grew by %d bytes while nobody read", current-before)
 		}
 	}
 
@@ -227,6 +230,7 @@ const gracefulCloseTimeout = 5 * time.Second
 // sides, whatever its kind still has to do.
 func (f Factory) testRevoked(t *testing.T) {
 	NoLeaks(t)
+	// Soon repeats the measurement a few times, in case the machine is busy.
 	waittest.Soon(t, gracefulCloseTimeout, func() time.Duration { return f.timeRevocation(t) })
 }
 
@@ -284,12 +288,12 @@ func drainStream(s session.Stream) {
 func NoLeaks(t testing.TB) {
 	before, _ := countGoroutines()
 	t.Cleanup(func() {
-		now, stacks := countGoroutines()
-		for deadline := time.Now().Add(waittest.Patience); now > before && time.Now().Before(deadline); now, stacks = countGoroutines() {
+		current, stacks := countGoroutines()
+		for deadline := time.Now().Add(waittest.Patience); current > before && time.Now().Before(deadline); current, stacks = countGoroutines() {
 			time.Sleep(20 * time.Millisecond)
 		}
-		if now > before {
-			t.Errorf("%d goroutines were left\n%s", now-before, stacks)
+		if current > before {
+			t.Errorf("%d goroutines were left\n%s", current-before, stacks)
 		}
 	})
 }
