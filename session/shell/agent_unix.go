@@ -40,14 +40,17 @@ type agentListener struct {
 }
 
 // serveAgent forwards the user's programs to the technician's SSH agent until the session ends.
+// Each program gets a side connection: an extra TCP connection, which the technician's side opens.
 func (k *Kind) serveAgent(ctx context.Context, s session.Stream, r session.Request, user account.Account) error {
 	if r.Accept == nil {
 		return invalidRequest("an agent needs side connections")
 	}
 
+	// Under a service manager the node may have a private /tmp. detach.Files then runs a function
+	// with the machine's real file system, which the user's programs see.
 	withUsersTmp := func(f func() error) error { return f() }
 	if k.hostFiles {
-		withUsersTmp = detach.Files // the service has a /tmp of its own
+		withUsersTmp = detach.Files
 	}
 	var l *agentListener
 	if err := withUsersTmp(func() (err error) {
@@ -57,10 +60,11 @@ func (k *Kind) serveAgent(ctx context.Context, s session.Stream, r session.Reque
 		return errors.Join(err, &session.EndError{Reason: "the device cannot create a socket in " + agentParent, Unavailable: true})
 	}
 
-	if r.Note != nil {
+	if r.Note != nil { // for the audit log
 		r.Note("forwarded an SSH agent")
 	}
 
+	// Only the device sends in this session, so any message from the technician is an error.
 	err := session.Work{
 		Take: func(context.Context, []byte) error { return fmt.Errorf("message to an agent's socket: %w", errFrame) },
 		Run:  func(ctx context.Context) error { return l.forwardPrograms(ctx, s, r) },
@@ -96,7 +100,7 @@ func (l *agentListener) listenFor(user account.Account) (err error) {
 	if err := os.Chmod(l.socketPath(), 0o600); err != nil {
 		return err
 	}
-	if user.Change {
+	if isOtherUser := user.Change; isOtherUser {
 		if err := os.Chown(l.socketPath(), int(user.UID), int(user.GID)); err != nil {
 			return err
 		}
@@ -182,6 +186,7 @@ func removeStaleAgents(parent string) {
 		if unix.Lstat(dir, &stat) != nil || int(stat.Uid) != os.Geteuid() || stat.Mode&0o777 != agentFolderMode {
 			continue
 		}
+		// A running node holds its folder's lock, so a folder that can be locked is stale.
 		if folder, err := lockFolder(dir); err == nil {
 			_ = (&agentListener{folder: folder}).closeAndRemove()
 		}

@@ -40,10 +40,12 @@ func (c *Client) Attach(ctx context.Context) (*warrenv1.ShellAttached, error) {
 		return nil, fmt.Errorf("the terminal's ID or position: %w", errFrame)
 	}
 
+	// Continue the flow control at the device's offsets.
 	c.stdin.sent = attached.GetInput()
 	c.stdin.acked = attached.GetInputTaken()
 	c.received[Stdout] = &receiveWindow{received: attached.GetOutput(), consumed: attached.GetOutput(), acked: attached.GetOutput()}
 
+	// Ask to be told who is watching, if the device can announce that.
 	if attached.GetAnnounces() && c.out.State != nil {
 		_ = c.sendMessage(ctx, frame{kind: frameListen}.encode()) // Run reports a broken stream
 	}

@@ -38,9 +38,9 @@ type Exit struct {
 type Client struct {
 	stream   session.Stream
 	out      Output
-	stdin    *sendWindow
-	received map[Channel]*receiveWindow
-	done     chan struct{} // closed when Run returns
+	stdin    *sendWindow                // flow control of the input
+	received map[Channel]*receiveWindow // flow control of stdout and stderr
+	done     chan struct{}              // closed when Run returns
 }
 
 // NewClient returns a client for a session's stream. The caller must call Run.
@@ -72,7 +72,7 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 				break
 			}
 			err = c.stdin.ack(f.offset)
-		case frameWide:
+		case frameWide: // the device switches to larger flow control windows
 			c.stdin.setWindow(wideWindow)
 			for _, r := range c.received {
 				r.widen()
@@ -90,7 +90,8 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 	}
 }
 
-// receiveFrame returns the next frame. The frames that end a held terminal become errors.
+// receiveFrame returns the next frame (protocol message). It returns ErrGone if a resumable
+// terminal no longer exists, and ErrTaken if another session has taken it over.
 func (c *Client) receiveFrame(ctx context.Context) (frame, error) {
 	message, err := c.stream.Receive(ctx)
 	if errors.Is(err, io.EOF) {
@@ -120,7 +121,7 @@ func (c *Client) deliverOutput(f frame) error {
 	if f.channel == Stderr {
 		out = c.out.Stderr
 	}
-	if out == nil {
+	if out == nil { // discard the output, but keep the process going
 		return c.Acked(context.Background(), f.channel, len(f.data))
 	}
 	out(f.data)

@@ -25,17 +25,19 @@ const (
 	frameAck      frameKind = 7 // channel 1, offset 8: all earlier bytes are consumed
 	frameExit     frameKind = 8 // code 4, stdout 8, stderr 8, name of the signal
 
-	// Older versions know none of the following kinds.
+	// Older versions know none of the following kinds. A held terminal outlives its session, in a
+	// process called the holder.
 	frameStdoutEnd frameKind = 9  // nobody reads stdout any more
-	frameAttached  frameKind = 10 // a ShellAttached; the first response to hold or resume
+	frameAttached  frameKind = 10 // a ShellAttached: the offsets at which a held terminal continues
 	frameHangUp    frameKind = 11 // ends a held terminal
-	frameGone      frameKind = 12 // final frame, which means ErrGone
-	frameTaken     frameKind = 13 // final frame, which means ErrTaken
+	frameGone      frameKind = 12 // final frame: the terminal no longer exists
+	frameTaken     frameKind = 13 // final frame: another session has taken the terminal over
 	frameWide      frameKind = 14 // the device's first frame: flow control uses wideWindow
 
-	// The following kinds need a terminal holder that sets ShellAttached.Announces.
+	// The following kinds let colleagues watch or inherit a held terminal. They need a holder that
+	// sets ShellAttached.Announces.
 	frameListen    frameKind = 15 // the technician's first frame: subscribes to frameState
-	frameState     frameKind = 16 // a TerminalState
+	frameState     frameKind = 16 // a TerminalState: the owner, the watchers and the size
 	frameDismissed frameKind = 17 // the holder's final frame: why its node must end the session
 )
 

@@ -14,6 +14,11 @@ import (
 	"warren/session/holder"
 )
 
+// The holder is a process beside the node that keeps terminals running when a connection drops or
+// the node restarts. One technician, the owner, types into a terminal, and colleagues may watch it.
+// A client attaches in one of two ways. A reconnect continues at the byte where that client left
+// off. A takeover starts afresh from the recent output, and displaces any other client.
+
 // To force a repaint, a program is given a wrong terminal size for redrawTime. While it prints
 // nothing, the wait is repeated, up to redrawWaits times.
 const (
@@ -21,36 +26,36 @@ const (
 	redrawWaits = 15
 )
 
-// heldTerminal is a terminal in the holder process, where it outlives its sessions. It receives the
-// process's frames in the technician's place: it keeps the recent output, and forwards the frames
-// while somebody is attached. The timeouts pause and keep are in limits.
+// heldTerminal is a terminal in the holder. It receives the program's frames (protocol messages) in
+// the technician's place: it keeps the recent output, and forwards the frames while somebody is
+// attached. Without its owner it passes through these states, after limits.pause and limits.keep:
 //
 //	attached <--> detached --pause--> dropping output --keep--> hung up
 //	    ^-----------------------------------'
 type heldTerminal struct {
-	bridge *processBridge
+	bridge *processBridge // connects to the program, and does the flow control
 	limits limits
-	hangUp context.CancelFunc
+	hangUp context.CancelFunc // ends the program
 
-	mu            sync.Mutex
-	info          *warrenv1.HeldTerminal
-	owner         *holderv1.Owner
-	offeredTo     *holderv1.Owner // may become the owner by resuming; nil without an offer
-	offeredBy     string
-	formerOwner   string
-	conn          *holder.Conn // the owner's; nil while detached
-	listening     bool         // conn has subscribed to announcements of the terminal's state
-	watchers      []*watcher
-	watched       []string // the watchers that the owner may not have been told of yet
-	generation    uint64   // increases with each takeover, which invalidates older resumes
-	history       history
-	exit          *frame // nil while the program runs
-	dropping      bool   // output is acknowledged at once, so the program does not wait
-	gone          bool   // hung up
-	columns       uint16
-	rows          uint16
-	awaitsRepaint bool // the program is slow to repaint; input ends the wait
-	timer         *time.Timer
+	mu                  sync.Mutex
+	info                *warrenv1.HeldTerminal
+	owner               *holderv1.Owner
+	offeredTo           *holderv1.Owner // a colleague who may become the owner by a takeover, or nil
+	offeredBy           string          // the name of the person who offered that handover
+	formerOwner         string
+	conn                *holder.Conn // the owner's; nil while detached
+	ownerSubscribed     bool         // conn has asked to be told who is watching
+	watchers            []*watcher
+	unannouncedWatchers []string // the watchers that the owner may not have been told of yet
+	generation          uint64   // increases with each takeover, so displaced clients cannot reconnect
+	history             history
+	exit                *frame // nil while the program runs
+	dropping            bool   // output is acknowledged at once, so the program does not wait
+	hungUp              bool
+	columns             uint16
+	rows                uint16
+	awaitsRepaint       bool // the program is slow to repaint; input ends the wait
+	timer               *time.Timer
 }
 
 // Send implements frameSink. It passes a frame on to the owner, the history and the watchers.
@@ -68,7 +73,7 @@ func (t *heldTerminal) Send(_ context.Context, message []byte) error {
 			w.queueOutput(message[dataHeader:], &t.history)
 		}
 		if t.dropping {
-			return t.bridge.sent[Stdout].ack(t.history.endOffset())
+			return t.bridge.sendWindows[Stdout].ack(t.history.endOffset())
 		}
 	case frameExit:
 		exit, err := decodeFrame(message)
@@ -80,24 +85,26 @@ func (t *heldTerminal) Send(_ context.Context, message []byte) error {
 		for _, w := range t.watchers {
 			w.queueLastFrame(t.exit)
 		}
-	default:
+	default: // other frames concern only the owner
 	}
 	return nil
 }
 
 // attachOwner handles a request to attach. It makes c the owner's connection and sends the output
 // that c has missed. If it refuses, it sends the reason and returns false.
-func (t *heldTerminal) attachOwner(c *holder.Conn, req request, o *holderv1.Open) bool {
+func (t *heldTerminal) attachOwner(c *holder.Conn, req request, open *holderv1.Open) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	// The owner may take over, and so may a colleague to whom the terminal is offered. Only the
+	// owner may reconnect, with the current generation. A new terminal counts as a takeover.
 	takeover := req.resume.GetGeneration() == 0
 	resumeOffset := req.resume.GetOutput()
-	owns := sameTechnician(t.owner, o.GetOwner())
-	acceptsOffer := takeover && sameTechnician(t.offeredTo, o.GetOwner())
+	owns := sameTechnician(t.owner, open.GetOwner())
+	acceptsOffer := takeover && sameTechnician(t.offeredTo, open.GetOwner())
 	unauthorised := takeover && !owns && !acceptsOffer
 	switch {
-	case t.gone || resumeOffset > t.history.endOffset() || unauthorised:
+	case t.hungUp || resumeOffset > t.history.endOffset() || unauthorised:
 		sendRefusal(c, frame{kind: frameGone})
 		return false
 	case !takeover && !owns: // a former owner, who was disconnected during the handover
@@ -108,9 +115,10 @@ func (t *heldTerminal) attachOwner(c *holder.Conn, req request, o *holderv1.Open
 		return false
 	}
 
+	// Accept the request, and displace the previous connection.
 	sendReply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}})
 	if acceptsOffer {
-		t.changeOwner(o.GetOwner())
+		t.changeOwner(open.GetOwner())
 	}
 	if takeover {
 		t.disconnectOwner(frame{kind: frameTaken})
@@ -124,21 +132,24 @@ func (t *heldTerminal) attachOwner(c *holder.Conn, req request, o *holderv1.Open
 	t.dropping = false
 	t.awaitsRepaint = false
 	t.conn = c
-	t.listening = false
-	t.info.Session = o.GetSession()
+	t.ownerSubscribed = false
+	t.info.Session = open.GetSession()
 	t.info.Detached = 0
 
+	// Tell the client at which offsets input and output continue. If it lacks earlier output, it
+	// also needs the terminal modes that this output has set.
 	attached := t.attachedMessage()
 	attached.Generation = t.generation
 	attached.Input, attached.InputTaken = t.bridge.input.received.byteCounts()
-	attached.Output = t.bridge.sent[Stdout].rewindTo(max(resumeOffset, t.history.start))
+	attached.Output = t.bridge.sendWindows[Stdout].rewindTo(max(resumeOffset, t.history.start))
 	if takeover || attached.GetOutput() > resumeOffset {
 		attached.Modes = t.history.replayFrom(attached.GetOutput())
 	}
 	c.Send(attachedFrame(attached))
 	t.replayOutput(attached.GetOutput())
 
-	if req.sized || req.resume == nil {
+	// A client that resumes without a size keeps the terminal's size.
+	if req.hasSize || req.resume == nil {
 		t.columns = req.columns
 		t.rows = req.rows
 	}
@@ -147,7 +158,8 @@ func (t *heldTerminal) attachOwner(c *holder.Conn, req request, o *holderv1.Open
 	return true
 }
 
-// attachedMessage returns the first message for both the owner and a watcher.
+// attachedMessage returns the first message for both the owner and a watcher. It says that this
+// holder can announce who is watching.
 func (t *heldTerminal) attachedMessage() *warrenv1.ShellAttached {
 	return &warrenv1.ShellAttached{Terminal: t.info.GetId(), Announces: true}
 }
@@ -177,12 +189,13 @@ func (t *heldTerminal) forceRepaint() {
 	t.awaitRepaint(t.history.endOffset(), redrawWaits)
 }
 
-// awaitRepaint restores the size once the output has moved past silentAt, or waits is used up.
-func (t *heldTerminal) awaitRepaint(silentAt uint64, waits int) {
+// awaitRepaint restores the size once the output has grown past offsetAtResize, or no waits are
+// left.
+func (t *heldTerminal) awaitRepaint(offsetAtResize uint64, waitsLeft int) {
 	t.setTimer(redrawTime, func() {
-		t.awaitsRepaint = waits > 1 && t.history.endOffset() == silentAt
+		t.awaitsRepaint = waitsLeft > 1 && t.history.endOffset() == offsetAtResize
 		if t.awaitsRepaint {
-			t.awaitRepaint(silentAt, waits-1)
+			t.awaitRepaint(offsetAtResize, waitsLeft-1)
 		} else {
 			t.restoreSize()
 		}
@@ -220,15 +233,19 @@ func (t *heldTerminal) handleOwnerFrame(ctx context.Context, c *holder.Conn, mes
 		return true
 	}
 
-	if t.listening {
-		t.watched = nil // the connection is alive, so the announcements have arrived
-	} else if f.kind != frameHangUp { // frameListen would have been its first frame
+	// Nobody may watch without the owner's knowledge. A client that can show announcements
+	// subscribes with its first frame, frameListen.
+	if t.ownerSubscribed {
+		t.unannouncedWatchers = nil // the connection is alive, so the announcements have arrived
+	} else if f.kind != frameHangUp {
 		t.dismissWatchers(reasonUnannounced)
 	}
 
 	if t.awaitsRepaint && f.kind == frameStdin {
 		t.restoreSize()
 	}
+
+	// Pass the frame to the program. A hang-up or an invalid frame ends the terminal.
 	if err != nil || f.kind == frameHangUp || t.bridge.handleFrame(ctx, message) != nil {
 		t.closeLocked()
 		return false
@@ -256,12 +273,12 @@ func (t *heldTerminal) detachOwner(c *holder.Conn) {
 // markDetached starts the timeouts of a terminal without its owner.
 func (t *heldTerminal) markDetached() {
 	t.conn = nil
-	t.listening = false
+	t.ownerSubscribed = false
 	t.info.Detached = time.Now().UnixMilli()
 
 	t.setTimer(t.limits.pause, func() {
 		t.dropping = true
-		_ = t.bridge.sent[Stdout].ack(t.history.endOffset()) // never more than was sent
+		_ = t.bridge.sendWindows[Stdout].ack(t.history.endOffset()) // never more than was sent
 		t.setTimer(t.limits.keep-t.limits.pause, t.closeLocked)
 	})
 }
@@ -274,7 +291,7 @@ func (t *heldTerminal) close() {
 }
 
 func (t *heldTerminal) closeLocked() {
-	t.gone = true
+	t.hungUp = true
 	t.disconnectOwner(frame{kind: frameGone})
 	for _, w := range t.watchers {
 		w.queueLastFrame(&frame{kind: frameGone})
@@ -285,12 +302,12 @@ func (t *heldTerminal) closeLocked() {
 }
 
 // disconnectOwner sends a final frame to the owner's connection, if any, and ends that connection.
-func (t *heldTerminal) disconnectOwner(why frame) {
+func (t *heldTerminal) disconnectOwner(final frame) {
 	if t.conn != nil {
-		t.conn.Send(why.encode())
+		t.conn.Send(final.encode())
 		t.conn.Interrupt()
 		t.conn = nil
-		t.listening = false
+		t.ownerSubscribed = false
 	}
 }
 
@@ -320,7 +337,7 @@ func (t *heldTerminal) stopTimer() {
 func (t *heldTerminal) describe() *holderv1.Terminal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.gone {
+	if t.hungUp {
 		return nil
 	}
 	return t.describeLocked()

@@ -30,7 +30,7 @@ func (h *history) dropBefore(offset uint64) {
 // It returns the control sequences that set that terminal's modes first.
 func (h *history) replayFrom(offset uint64) []byte {
 	h.dropBefore(offset)
-	vt.Mute(h.modes, h.data)
+	vt.Mute(h.modes, h.data) // blanks queries and bells, which must not take effect again
 	return h.modes.Restore()
 }
 

@@ -15,13 +15,13 @@ const maxDirect = 4 << 10
 type inbox struct {
 	stdin    *os.File
 	received *receiveWindow
-	ready    chan struct{}
-	reopened chan struct{}
+	ready    chan struct{} // signals new data, or the end of input
+	reopened chan struct{} // signals that reopenInput has undone the end
 
 	mu      sync.Mutex
 	data    []byte
 	writing bool // the data that nextInput returned is still being written
-	direct  int  // bytes written directly since then
+	direct  int  // bytes that bypassed the buffer since nextInput last returned data
 	ended   bool
 }
 
@@ -29,6 +29,7 @@ func newInbox(stdin *os.File) *inbox {
 	return &inbox{stdin: stdin, received: &receiveWindow{}, ready: make(chan struct{}, 1), reopened: make(chan struct{}, 1)}
 }
 
+// add accepts a frame of the technician's input. It never waits for the process.
 func (i *inbox) add(f frame) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

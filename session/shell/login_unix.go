@@ -39,7 +39,8 @@ func (p *process) logInAndRun(ctx context.Context, req request, as runAs, r sess
 // that they stay quick, and work however PAM is configured.
 func (p *process) logIn(ctx context.Context, as runAs, r session.Request, input *os.File) (err error) {
 	isRootCommand := as.UID == 0 && p.terminal == nil
-	if !as.Change || len(as.helper) == 0 || isRootCommand {
+	switchesUser := as.Change
+	if !switchesUser || len(as.helper) == 0 || isRootCommand {
 		return nil
 	}
 
@@ -51,6 +52,7 @@ func (p *process) logIn(ctx context.Context, as runAs, r session.Request, input 
 		cfg.Terminal = input
 	}
 
+	// ErrNoSession means that PAM has failed. The only other error means that there is no PAM.
 	p.login, err = pam.Open(ctx, cfg)
 	if errors.Is(err, pam.ErrNoSession) {
 		return err

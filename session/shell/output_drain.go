@@ -67,9 +67,11 @@ func (d *outputDrain) shouldContinue() bool {
 func (d *outputDrain) expectsMore() bool {
 	mayWrite, cpuTime := d.process.checkLeftovers(d.file)
 	if !mayWrite {
-		// Output written since the last read is still buffered. Anything later comes from a daemon,
-		// which may write for ever.
-		more := (d.silent || !d.noWriters) && isReadable(d.file)
+		// None of the command's processes can write any more, but their last output may still be
+		// buffered. If output is still flowing at the next check, it comes from a daemon, which may
+		// write for ever.
+		isDaemonOutput := d.noWriters && !d.silent
+		more := !isDaemonOutput && isReadable(d.file)
 		d.noWriters = true
 		d.waited = 0
 		d.bytes = 0

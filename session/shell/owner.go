@@ -12,6 +12,9 @@ import (
 	"warren/session"
 )
 
+// A held terminal outlives its session, and belongs to one technician, its owner. This file hands
+// it over to a colleague, and announces who owns it and who is watching it.
+
 // sameTechnician reports whether two owners of a terminal have the same key. It is false if either
 // is nil.
 func sameTechnician(a, b *holderv1.Owner) bool {
@@ -26,9 +29,9 @@ func (t *heldTerminal) handOver(h *holderv1.HandOver) (*holderv1.Terminal, error
 	defer t.mu.Unlock()
 
 	switch {
-	case t.gone:
+	case t.hungUp:
 		return nil, ErrGone
-	case !bytes.Equal(t.owner.GetKey(), h.GetFrom()):
+	case !bytes.Equal(t.owner.GetKey(), h.GetFrom()): // the node authorised the handover for another owner
 		return nil, errors.New("the terminal has just changed its owner")
 	case sameTechnician(t.owner, h.GetTo()):
 		t.offeredTo = nil
@@ -53,10 +56,11 @@ func (t *heldTerminal) changeOwner(to *holderv1.Owner) {
 	t.owner = to
 	t.offeredTo = nil
 	t.offeredBy = ""
-	t.watched = nil
+	t.unannouncedWatchers = nil
 	t.markDetached()
 }
 
+// currentState returns the content of an announcement. The caller holds t.mu.
 func (t *heldTerminal) currentState() *warrenv1.TerminalState {
 	state := &warrenv1.TerminalState{
 		Owner: t.owner.GetName(), OfferedTo: t.offeredTo.GetName(), OfferedBy: t.offeredBy, Columns: uint32(t.columns), Rows: uint32(t.rows),
@@ -76,7 +80,7 @@ func (t *heldTerminal) announceState() {
 	for _, w := range t.watchers {
 		w.conn.Send(message)
 	}
-	if t.listening {
+	if t.ownerSubscribed {
 		t.conn.Send(message)
 	}
 }
@@ -85,10 +89,10 @@ func (t *heldTerminal) announceState() {
 // past watchers that the owner may have missed.
 func (t *heldTerminal) subscribeOwner() {
 	state := t.currentState()
-	state.Watched = slices.DeleteFunc(t.watched, func(name string) bool { return slices.Contains(state.GetWatchers(), name) })
+	state.Watched = slices.DeleteFunc(t.unannouncedWatchers, func(name string) bool { return slices.Contains(state.GetWatchers(), name) })
 
-	t.watched = nil
-	t.listening = true
+	t.unannouncedWatchers = nil
+	t.ownerSubscribed = true
 	t.conn.Send(stateFrame(state))
 }
 

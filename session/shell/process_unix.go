@@ -58,7 +58,8 @@ func startProcess(ctx context.Context, req request, as runAs, r session.Request)
 		p.closeFiles()
 		return nil, err
 	}
-	if (as.Change || req.terminal) && !fileExists(as.Home) {
+	switchesUser := as.Change
+	if (switchesUser || req.terminal) && !fileExists(as.Home) {
 		p.warnings += fmt.Sprintf("warren: the home folder %q does not exist, so this starts in /\n", as.Home)
 	}
 	return p, nil
@@ -69,11 +70,11 @@ func startProcess(ctx context.Context, req request, as runAs, r session.Request)
 func (p *process) startChild(ctx context.Context, req request, as runAs, r session.Request, files []*os.File) (err error) {
 	environment := as.loginEnvironment(req, r, p.login)
 	if req.terminal {
-		environment.FitTerminal(ctx)
+		environment.FitTerminal(ctx) // replaces a TERM or locale that this machine lacks
 	}
 
 	path := as.Shell
-	argv := []string{"-" + filepath.Base(as.Shell)}
+	argv := []string{"-" + filepath.Base(as.Shell)} // the dash makes it a login shell
 	if req.command != "" {
 		argv = []string{filepath.Base(as.Shell), "-c", req.command}
 	}
@@ -156,7 +157,7 @@ func (p *process) openStdio(req request, as runAs) (child []*os.File, err error)
 			return nil, err
 		}
 
-		if as.Change { // so that /dev/stdout can be opened
+		if switchesUser := as.Change; switchesUser { // that user must be able to open /dev/stdout
 			_ = read.Chown(int(as.UID), int(as.GID))
 		}
 		if i == 0 {
@@ -324,6 +325,7 @@ func lookPath(command, path string) (string, error) {
 		info, err := os.Stat(full)
 		switch {
 		case err != nil || !info.Mode().IsRegular():
+			continue
 		case info.Mode()&0o111 == 0:
 			denied = true
 		default:

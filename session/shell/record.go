@@ -21,10 +21,12 @@ const (
 	// usually a file that is being copied.
 	maxRecorded = 1 << 20
 	cutNotice   = "\r\n[warren: the output after the first MiB was not recorded]\r\n"
-	// seekEvery is how many bytes of output lie between two seek points.
+	// seekEvery is how many bytes of output lie between two seek points, the places at which a
+	// player can begin.
 	seekEvery = 256 << 10
-	// seekEveryPainted replaces seekEvery while a program paints the screen, because a seek loses
-	// everything painted before its seek point. A browser replays twice this much within a second.
+	// seekEveryPainted replaces seekEvery while a program such as top paints the screen, because a
+	// seek loses everything painted before its seek point. A browser replays twice this much within
+	// a second.
 	seekEveryPainted = 1 << 20
 )
 
@@ -32,7 +34,7 @@ const (
 func (k *Kind) Subject(r session.Request) session.Subject {
 	req, err := decodeRequest(r.Payload)
 	switch {
-	case err != nil || req.agentListener: // nothing is run
+	case err != nil || req.agentListener: // an invalid request or an SSH agent's session runs nothing
 		return session.Subject{}
 	case req.resume != nil:
 		return k.resumedSubject(r, req)
@@ -46,15 +48,16 @@ func (k *Kind) Subject(r session.Request) session.Subject {
 // the recording shows, so that nobody mistakes it for the technician's own.
 func (k *Kind) resumedSubject(r session.Request, req request) session.Subject {
 	subject := session.Subject{Kind: session.TerminalRecording, Resumes: fmt.Sprintf("%.32s", req.resume.GetTerminal())}
-	all, _ := k.terminals.List(context.Background()) // without the holder the session shows nothing
+	all, _ := k.terminals.List(context.Background()) // if this fails, the session has no terminal to show
 	for _, t := range all {
 		switch {
 		case t.GetTerminal().GetId() != subject.Resumes:
+			continue
 		case req.watch:
 			subject.Watches = t.GetOwner().GetName()
-		case !bytes.Equal(t.GetOwner().GetKey(), r.TechnicianKey):
+		case !bytes.Equal(t.GetOwner().GetKey(), r.TechnicianKey): // this session takes a colleague's terminal over
 			subject.TakenFrom = t.GetOwner().GetName()
-		default:
+		default: // the technician's own terminal, which may have been handed to them earlier
 			subject.TakenFrom = t.GetFormerOwner()
 		}
 	}
@@ -71,11 +74,11 @@ type recordedStream struct {
 	watching bool
 
 	mu         sync.Mutex
-	size       []byte
-	clipboard  vt.ClipboardFilter
-	modes      vt.Modes
-	total      int // bytes of output so far; only counted without a terminal
-	sincePoint int // bytes of output since the last seek point
+	size       []byte             // the last size event, repeated at each seek point
+	clipboard  vt.ClipboardFilter // keeps clipboard contents out of the recording
+	modes      vt.Modes           // tracks whether a program paints the screen
+	total      int                // bytes of output so far; only counted without a terminal
+	sincePoint int                // bytes of output since the last seek point
 }
 
 func recordStream(s session.Stream, recorder session.Recorder, req request) *recordedStream {
@@ -151,7 +154,7 @@ func (r *recordedStream) recordOutput(output []byte) {
 	r.addOutputEvent(bytes.ReplaceAll(kept, []byte("\n"), []byte("\r\n"))) // as a terminal's driver would
 	if r.total > maxRecorded {
 		r.addOutputEvent([]byte(cutNotice))
-		r.recorder.Cut()
+		r.recorder.Cut() // marks the recording as truncated
 	}
 }
 

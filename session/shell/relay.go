@@ -18,18 +18,21 @@ import (
 var errNotHeld = errors.New("not held")
 
 // serveSession relays a session to a terminal in the holder, the process that keeps terminals alive
-// while the node restarts.
+// while the node restarts. req starts a new terminal if req.resume is nil, and otherwise resumes or
+// watches an existing one. After errNotHeld the caller may run a new terminal itself.
 func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r session.Request, req request, a account.Account) error {
 	if ts == nil {
 		return errNotHeld
 	}
 
-	defer trySignal(ts.recheck) // access may have changed before the holder listed the terminal
+	// Have all terminals checked against the policy afterwards: access may have changed before the
+	// holder listed this one.
+	defer trySignal(ts.recheck)
 	c, before, err := ts.openInHolder(ctx, r, req, a)
 	switch {
-	case req.watch && TooNew(err):
+	case req.watch && TooNew(err): // the holder's version does not know watching
 		return &session.EndError{Reason: reasonOlderHolder}
-	case err != nil && req.resume == nil:
+	case err != nil && req.resume == nil: // a new terminal, which will not be resumable
 		ts.log.Warn("terminal cannot be resumed", "session", r.ID.String(), "err", err)
 		return err
 	case err != nil:
@@ -37,7 +40,8 @@ func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r sessi
 	}
 	defer c.Close()
 
-	attached := func() {
+	// Once the holder has accepted, update the audit log and the list of sessions.
+	onAttached := func() {
 		if req.resume != nil && r.Note != nil {
 			r.Note(attachmentNote(r, req, before))
 		}
@@ -45,12 +49,14 @@ func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r sessi
 			r.Detail(Watching)
 		}
 	}
+
+	// Relay in both directions: Take gets the technician's messages, and Run sends the holder's.
 	err = session.Work{
 		Take: func(_ context.Context, message []byte) error {
 			c.Send(message)
 			return nil
 		},
-		Run: func(ctx context.Context) error { return relayFrames(ctx, c, s, attached) },
+		Run: func(ctx context.Context) error { return relayFrames(ctx, c, s, onAttached) },
 	}.Serve(ctx, s)
 
 	// Hang up if the session was ended or revoked. A lost session or a stopping node only detaches.
@@ -75,9 +81,9 @@ func attachmentNote(r session.Request, req request, before *holderv1.Terminal) s
 	return fmt.Sprintf("attached to terminal %.8s", id)
 }
 
-// relayFrames forwards the holder's frames to the technician until they end. It calls attached
+// relayFrames forwards the holder's frames to the technician until they end. It calls onAttached
 // unless the holder refuses the session.
-func relayFrames(ctx context.Context, c *holder.Conn, s session.Stream, attached func()) error {
+func relayFrames(ctx context.Context, c *holder.Conn, s session.Stream, onAttached func()) error {
 	defer context.AfterFunc(ctx, c.Interrupt)()
 	for {
 		message, err := c.Receive()
@@ -85,12 +91,12 @@ func relayFrames(ctx context.Context, c *holder.Conn, s session.Stream, attached
 			return nil // the technician has been told why, or will ask again
 		}
 
-		f, _ := decodeFrame(message) // a newer holder's frames are passed on too
-		if f.kind == frameDismissed {
+		f, _ := decodeFrame(message)  // a newer holder's frames are passed on too
+		if f.kind == frameDismissed { // the holder ends the session, and gives the reason
 			return &session.EndError{Reason: string(f.data)}
 		}
 		if f.kind == frameAttached {
-			attached()
+			onAttached()
 		}
 		if s.Send(ctx, message) != nil {
 			<-ctx.Done() // the technician's last frames, a hang-up perhaps, are still to be read
@@ -107,6 +113,8 @@ func (ts *Terminals) openInHolder(ctx context.Context, r session.Request, req re
 	dialing, stopDialing := context.WithTimeout(ctx, holderTimeout)
 	defer stopDialing()
 
+	// Only a new terminal starts the holder. If a running holder cannot be reached, its terminals
+	// may still exist, so a resume must not fail with errNotHeld.
 	dial := ts.dialer.DialOrStart
 	if req.resume != nil {
 		dial = ts.dialer.Dial

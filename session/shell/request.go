@@ -45,16 +45,16 @@ type request struct {
 	term        string
 	columns     uint16
 	rows        uint16
-	sized       bool     // columns and rows were given, and are not the defaults
+	hasSize     bool     // columns and rows were given, and are not the defaults
 	environment []string // "NAME=value", sorted, allowed names only
 
-	command       string // for the login shell's -c
-	modes         map[uint32]uint32
-	agentListener bool
-	agentSocket   string
-	hold          bool
-	resume        *warrenv1.ShellResume
-	watch         bool
+	command       string                // for the login shell's -c
+	modes         map[uint32]uint32     // SSH's terminal modes, by opcode
+	agentListener bool                  // run nothing, but listen as a forwarded SSH agent
+	agentSocket   string                // becomes SSH_AUTH_SOCK
+	hold          bool                  // keep the terminal running after its session
+	resume        *warrenv1.ShellResume // attach to a terminal that was kept, if not nil
+	watch         bool                  // with resume: attach read-only
 }
 
 // decodeRequest parses and validates the payload of a session offer. Errors wrap
@@ -110,8 +110,8 @@ func decodeRequest(b []byte) (request, error) {
 	if r.term == "" {
 		r.term = defaultTerm
 	}
-	r.sized = r.columns > 0 && r.rows > 0
-	if !r.sized {
+	r.hasSize = r.columns > 0 && r.rows > 0
+	if !r.hasSize {
 		r.columns = defaultColumns
 		r.rows = defaultRows
 	}
@@ -131,6 +131,7 @@ func Portable(environment map[string]string) map[string]string {
 		return strings.HasPrefix(name, "LC_") && !allowedVariable(name, value)
 	})
 
+	// If there are still too many, drop LC_ variables from the end of the alphabet.
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(kept))) {
 		if len(kept) <= maxVariables {
 			break

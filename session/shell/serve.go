@@ -24,8 +24,8 @@ const readSize = 2 * maxData
 // bulkRead is the size of a read from which on more output is likely to be waiting.
 const bulkRead = 512
 
-// Serve implements session.Kind. It runs the requested shell or command on this device, or relays a
-// resumable terminal to the holder process.
+// Serve implements session.Kind. It runs the shell or command that a technician has requested on
+// this device, and exchanges its input and output as frames, the messages of the shell protocol.
 func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) error {
 	req, err := decodeRequest(r.Payload)
 	if err != nil {
@@ -36,13 +36,15 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		return err
 	}
 
-	if req.agentListener {
+	if req.agentListener { // the session only forwards an SSH agent
 		return k.serveAgent(ctx, s, r, user)
 	}
 	if r.Recorder != nil {
 		s = recordStream(s, r.Recorder, req)
 	}
 
+	// A terminal that must outlive its session runs in a separate process, the holder. errNotHeld
+	// means that the holder has neither started nor found the terminal.
 	if req.hold || req.resume != nil {
 		if err := k.terminals.serveSession(ctx, s, r, req, user); !errors.Is(err, errNotHeld) {
 			return err
@@ -63,7 +65,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		return err
 	}
 	if k.hostFiles {
-		err = detach.Files(run)
+		err = detach.Files(run) // outside the service's restricted view of the file system
 	} else {
 		err = run()
 	}
@@ -77,9 +79,10 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		return err
 	}
 
-	leaveService(p, r)
+	leaveService(p, r) // so that its programs survive a restart of the node's service
 	bridge := newProcessBridge(s, p)
-	if r.Accept != nil && !req.terminal { // every client that can use TCP knows frameWide
+	overTCP := r.Accept != nil
+	if overTCP && !req.terminal { // every client that can use TCP knows frameWide
 		bridge.widenWindows(ctx)
 	}
 	return session.Work{Take: bridge.handleFrame, Run: bridge.run}.Serve(ctx, s)
@@ -113,11 +116,11 @@ type frameSink interface {
 
 // processBridge connects a running process to a stream of frames, with flow control.
 type processBridge struct {
-	stream  frameSink
-	process *process
-	sent    map[Channel]*sendWindow
-	input   *inbox
-	exited  chan struct{}
+	stream      frameSink
+	process     *process
+	sendWindows map[Channel]*sendWindow
+	input       *inbox
+	exited      chan struct{}
 	// abandoned is set if reading stopped while idle background processes still had the output
 	// open.
 	abandoned atomic.Bool
@@ -126,13 +129,14 @@ type processBridge struct {
 func newProcessBridge(to frameSink, p *process) *processBridge {
 	return &processBridge{
 		stream: to, process: p, exited: make(chan struct{}), input: newInbox(p.stdin),
-		sent: map[Channel]*sendWindow{Stdout: newSendWindow(), Stderr: newSendWindow()},
+		sendWindows: map[Channel]*sendWindow{Stdout: newSendWindow(), Stderr: newSendWindow()},
 	}
 }
 
+// widenWindows switches both sides to larger flow control windows, for bulk data.
 func (b *processBridge) widenWindows(ctx context.Context) {
 	b.input.received.widen()
-	for _, s := range b.sent {
+	for _, s := range b.sendWindows {
 		s.setWindow(wideWindow)
 	}
 	_ = b.stream.Send(ctx, frame{kind: frameWide}.encode()) // run notices a broken stream
@@ -144,6 +148,7 @@ func (b *processBridge) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
+	// Feed the input and pump the output in the background.
 	var feeder sync.WaitGroup
 	feeder.Go(func() { b.feedInput(ctx) })
 	terminated := make(chan struct{})
@@ -167,6 +172,7 @@ func (b *processBridge) run(ctx context.Context) error {
 		})
 	}
 
+	// Wait for the exit, and then for the rest of the output.
 	exit, note := b.process.wait()
 	close(b.exited)
 	for _, file := range b.process.outputFiles() {
@@ -181,22 +187,24 @@ func (b *processBridge) run(ctx context.Context) error {
 	}
 
 	// Closing the stream waits only briefly, so the unread output must fit into its buffers.
-	for _, s := range b.sent {
+	for _, s := range b.sendWindows {
 		if err == nil {
 			err = s.awaitDrained(ctx)
 		}
 	}
 
+	// The exit code comes last, with the totals by which the client checks the output.
 	if err == nil && ctx.Err() == nil {
 		err = b.stream.Send(ctx, frame{
 			kind: frameExit, code: int32(exit.Code), name: exit.Signal,
-			stdout: b.sent[Stdout].totalSent(), stderr: b.sent[Stderr].totalSent(),
+			stdout: b.sendWindows[Stdout].totalSent(), stderr: b.sendWindows[Stderr].totalSent(),
 		}.encode())
 	}
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 
+	// Clean up, after waiting for a termination that has begun.
 	if !stop() {
 		<-terminated
 	}
@@ -215,7 +223,7 @@ func (b *processBridge) printNotice(ctx context.Context, text string) error {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
 
-	offset, n, err := b.sent[c].reserveBytes(ctx, nil, len(text))
+	offset, n, err := b.sendWindows[c].reserveBytes(ctx, nil, len(text))
 	if err != nil {
 		return err
 	}
@@ -254,7 +262,7 @@ func (b *processBridge) pumpOutput(ctx context.Context, c Channel, file *os.File
 		}
 
 		for rest := buffer[:n]; len(rest) > 0; {
-			offset, n, err := b.sent[c].reserveBytes(ctx, nil, min(len(rest), maxData))
+			offset, n, err := b.sendWindows[c].reserveBytes(ctx, nil, min(len(rest), maxData))
 			if err != nil {
 				return err
 			}
@@ -292,7 +300,7 @@ func (b *processBridge) handleFrame(_ context.Context, message []byte) error {
 	case frameSignal:
 		b.process.sendSignal(f.name)
 	case frameAck:
-		s, found := b.sent[f.channel]
+		s, found := b.sendWindows[f.channel]
 		if !found {
 			return fmt.Errorf("acknowledges %s: %w", f.channel, errFrame)
 		}
@@ -318,6 +326,8 @@ func (b *processBridge) feedInput(ctx context.Context) {
 			continue
 		}
 
+		// Without data, either ctx or the input has ended. Pass the end of input on, and continue
+		// only if another session takes the terminal over and reopens the input.
 		if !ended || !b.process.endInput(b.exited, b.input.reopened) {
 			return
 		}

@@ -22,7 +22,8 @@ import (
 // request.
 const unknownRequest = "the holder's version does not know this request"
 
-// limits bound the number and the lifetime of held terminals.
+// limits bound the number and the lifetime of held terminals, which outlive their sessions. A
+// terminal is detached while its owner is not connected.
 type limits struct {
 	terminals int
 	// pause is how long a detached program is blocked once a window of its output is unread, so
@@ -43,7 +44,7 @@ type terminalSet struct {
 	helper []string // the path and name that start the login helper
 
 	mu        sync.Mutex
-	terminals map[string]*heldTerminal
+	terminals map[string]*heldTerminal // by the ID of the session that started them
 }
 
 func newTerminalSet(l limits) *terminalSet {
@@ -68,7 +69,7 @@ func (s *terminalSet) serveRequest(ctx context.Context, c *holder.Conn) {
 	case *holderv1.Request_Open:
 		err = s.serveOpen(ctx, c, r.GetOpen(), &running)
 		if err == nil {
-			return
+			return // serveOpen has replied itself
 		}
 	case *holderv1.Request_List:
 		response.Terminals = s.describeAll()
@@ -95,11 +96,12 @@ func sendReply(c *holder.Conn, r *holderv1.Reply) {
 }
 
 // sendRefusal responds to a request for a terminal with a single frame, which gives the reason.
-func sendRefusal(c *holder.Conn, why frame) {
+func sendRefusal(c *holder.Conn, reason frame) {
 	sendReply(c, &holderv1.Reply{})
-	c.Send(why.encode())
+	c.Send(reason.encode())
 }
 
+// handOver passes a terminal to another technician, and returns its new description.
 func (s *terminalSet) handOver(r *holderv1.HandOver) ([]*holderv1.Terminal, error) {
 	t := s.get(r.GetTerminal())
 	if t == nil {
@@ -115,20 +117,22 @@ func (s *terminalSet) handOver(r *holderv1.HandOver) ([]*holderv1.Terminal, erro
 
 // serveOpen starts, resumes or watches a terminal on c. After an error nothing has been started or
 // sent.
-func (s *terminalSet) serveOpen(ctx context.Context, c *holder.Conn, o *holderv1.Open, running *sync.WaitGroup) error {
-	req, err := decodeRequest(o.GetPayload())
+func (s *terminalSet) serveOpen(ctx context.Context, c *holder.Conn, open *holderv1.Open, running *sync.WaitGroup) error {
+	req, err := decodeRequest(open.GetPayload())
 	if err != nil {
 		return err
 	}
 
 	var t *heldTerminal
 	if req.resume != nil {
-		t, err = s.findForUser(req.resume.GetTerminal(), o.GetAccount().GetName())
+		t, err = s.findForUser(req.resume.GetTerminal(), open.GetAccount().GetName())
 	} else {
-		ctx, t, err = s.startTerminal(ctx, req, o)
+		ctx, t, err = s.startTerminal(ctx, req, open)
 	}
 	if end, ok := errors.AsType[*session.EndError](err); ok {
-		sendRefusal(c, dismissedFrame(end.Reason)) // on an error the node would start the shell itself, and ask PAM again
+		// PAM has refused the login. Make the node end the session: after a plain error it would
+		// start the shell itself, and ask PAM again.
+		sendRefusal(c, dismissedFrame(end.Reason))
 		return nil
 	}
 	if err != nil {
@@ -136,13 +140,13 @@ func (s *terminalSet) serveOpen(ctx context.Context, c *holder.Conn, o *holderv1
 	}
 
 	if req.watch {
-		t.serveWatcher(ctx, c, o.GetOwner().GetName())
+		t.serveWatcher(ctx, c, open.GetOwner().GetName())
 		return nil
 	}
 
-	attached := t.attachOwner(c, req, o)
+	attached := t.attachOwner(c, req, open)
 	if req.resume == nil {
-		running.Go(func() { s.runTerminal(ctx, o.GetSession(), t) })
+		running.Go(func() { s.runTerminal(ctx, open.GetSession(), t) })
 	}
 	if attached {
 		t.serveOwner(ctx, c)
@@ -161,41 +165,41 @@ func (s *terminalSet) findForUser(id, osUser string) (*heldTerminal, error) {
 
 // startTerminal starts a terminal's program. The returned context ends when the terminal is hung
 // up.
-func (s *terminalSet) startTerminal(ctx context.Context, req request, o *holderv1.Open) (context.Context, *heldTerminal, error) {
-	id, err := session.ParseID(o.GetSession())
+func (s *terminalSet) startTerminal(ctx context.Context, req request, open *holderv1.Open) (context.Context, *heldTerminal, error) {
+	id, err := session.ParseID(open.GetSession())
 	if err != nil {
 		return nil, nil, err
 	}
-	user, err := accountOf(o.GetAccount())
+	user, err := accountOf(open.GetAccount())
 	if err != nil {
 		return nil, nil, err
 	}
 
 	as := runAs{Account: user, files: login.Files(), helper: s.helper}
-	if err := s.reserveID(o.GetSession()); err != nil {
+	if err := s.reserveID(open.GetSession()); err != nil {
 		return nil, nil, err
 	}
-	r := session.Request{ID: id, Verb: Verb, OSUser: as.Name, Technician: o.GetOwner().GetName()}
+	r := session.Request{ID: id, Verb: Verb, OSUser: as.Name, Technician: open.GetOwner().GetName()}
 	p, err := startProcess(ctx, req, as, r)
 	if err != nil {
-		s.remove(o.GetSession())
+		s.remove(open.GetSession())
 		return nil, nil, err
 	}
-	leaveService(p, r)
+	leaveService(p, r) // so that its programs survive a restart of the service
 
 	program := as.Shell
 	if len(req.argv) > 0 {
 		program = req.argv[0]
 	}
-	t := &heldTerminal{owner: o.GetOwner(), limits: s.limits, info: &warrenv1.HeldTerminal{
-		Id: o.GetSession(), OsUser: as.Name, Program: filepath.Base(program), Since: time.Now().UnixMilli(),
+	t := &heldTerminal{owner: open.GetOwner(), limits: s.limits, info: &warrenv1.HeldTerminal{
+		Id: open.GetSession(), OsUser: as.Name, Program: filepath.Base(program), Since: time.Now().UnixMilli(),
 	}}
 	t.bridge = newProcessBridge(t, p)
 	ctx, t.hangUp = context.WithCancel(ctx)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.terminals[o.GetSession()] = t
+	s.terminals[open.GetSession()] = t
 	return ctx, t, nil
 }
 

@@ -32,7 +32,7 @@ type Terminals struct {
 	dialer  *holder.Dialer
 	log     *slog.Logger
 	plan    atomic.Pointer[session.Plan]
-	recheck chan struct{}
+	recheck chan struct{} // asks Run to check all terminals against the plan
 }
 
 // NewTerminals returns a Terminals without starting anything. The caller must call Run.
@@ -40,7 +40,8 @@ func NewTerminals(d *holder.Dialer, log *slog.Logger) *Terminals {
 	return &Terminals{dialer: d, log: log.With("part", "terminals"), recheck: make(chan struct{}, 1)}
 }
 
-// Apply sets the plan, which says which technicians may keep their terminals.
+// Apply sets the plan, this device's part of the access policy. It says which technicians may keep
+// their terminals.
 func (ts *Terminals) Apply(p session.Plan) {
 	ts.plan.Store(&p)
 	trySignal(ts.recheck)
@@ -74,6 +75,8 @@ func (ts *Terminals) Run(ctx context.Context) error {
 	}
 }
 
+// enforcePlan hangs up each terminal whose owner may no longer open a shell as its OS user, or now
+// works from another machine.
 func (ts *Terminals) enforcePlan(ctx context.Context) error {
 	all, err := ts.List(ctx)
 	plan := ts.plan.Load()
@@ -81,10 +84,11 @@ func (ts *Terminals) enforcePlan(ctx context.Context) error {
 		return err
 	}
 
+	const thisDevice = "" // rather than a host in its LAN
 	for _, t := range all {
 		key := t.GetOwner().GetKey()
 		technician, _ := plan.Technician(key)
-		_, refusal := plan.Authorise(key, "", Verb, t.GetTerminal().GetOsUser())
+		_, refusal := plan.Authorise(key, thisDevice, Verb, t.GetTerminal().GetOsUser())
 		if refusal != nil || !bytes.Equal(technician.Node[:], t.GetOwner().GetNode()) {
 			ts.log.Info("terminal no longer granted", "session", t.GetTerminal().GetId())
 			err = errors.Join(err, ts.End(ctx, t.GetTerminal().GetId()))

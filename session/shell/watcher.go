@@ -14,15 +14,18 @@ import (
 	"warren/session/vt"
 )
 
+// Colleagues can watch a held terminal, which is one that outlives its session, while its owner
+// works in it. Nobody may watch secretly, so an attached owner must have subscribed to
+// announcements of who is watching. An owner who is detached is told on their return.
+
 const (
 	// maxWatchers bounds the watchers of one terminal.
 	maxWatchers = 8
 	// maxBehind is how much output may be queued for a watcher, in bytes. Beyond that it is
 	// skipped.
 	maxBehind = 4 << 20
-	// listenWait is how long an owner who has just attached may take to subscribe to announcements,
-	// which tell the owner who is watching.
-	listenWait = 3 * time.Second
+	// subscribeTimeout is how long an owner who has just attached may take to subscribe.
+	subscribeTimeout = 3 * time.Second
 	// cancelSequence (CAN) ends a control sequence whose rest is skipped.
 	cancelSequence = "\x18"
 )
@@ -40,19 +43,19 @@ const (
 type watcher struct {
 	name      string
 	conn      *holder.Conn
-	clipboard vt.ClipboardFilter
-	waiting   []byte
-	skipped   int      // bytes skipped since output was last sent
-	modes     vt.Modes // the terminal's modes after the output that was sent
-	sent      uint64
-	acked     uint64
-	last      *frame // set once the terminal has ended, and sent after the waiting output
+	clipboard vt.ClipboardFilter // removes what programs copy to the owner's clipboard
+	queued    []byte             // output that is not sent yet
+	skipped   int                // bytes skipped since output was last sent
+	modes     vt.Modes           // the terminal's modes after the output that was sent
+	sent      uint64             // bytes of output sent
+	acked     uint64             // bytes of output that the watcher has acknowledged
+	last      *frame             // set once the terminal has ended, and sent after the queued output
 	lastSent  bool
 }
 
 // serveWatcher serves a watcher on c until they leave.
 func (t *heldTerminal) serveWatcher(ctx context.Context, c *holder.Conn, name string) {
-	t.awaitListening(ctx)
+	t.awaitSubscription(ctx)
 	w := t.addWatcher(c, name)
 	if w == nil {
 		return
@@ -67,17 +70,20 @@ func (t *heldTerminal) serveWatcher(ctx context.Context, c *holder.Conn, name st
 	}
 }
 
-// awaitListening gives an owner who has just attached the time to subscribe to announcements.
-func (t *heldTerminal) awaitListening(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, listenWait)
+// awaitSubscription gives an owner who has just attached the time to subscribe to announcements.
+func (t *heldTerminal) awaitSubscription(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, subscribeTimeout)
 	defer cancel()
 
-	unaware := func() bool {
+	needsSubscription := func() bool {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		return t.conn != nil && !t.listening
+		return t.conn != nil && !t.ownerSubscribed
 	}
-	for unaware() && retry.Pause(ctx, 20*time.Millisecond) {
+	for needsSubscription() {
+		if !retry.Pause(ctx, 20*time.Millisecond) {
+			return
+		}
 	}
 }
 
@@ -88,10 +94,10 @@ func (t *heldTerminal) addWatcher(c *holder.Conn, name string) *watcher {
 	defer t.mu.Unlock()
 
 	switch {
-	case t.gone:
+	case t.hungUp:
 		sendRefusal(c, frame{kind: frameGone})
 		return nil
-	case t.conn != nil && !t.listening:
+	case t.conn != nil && !t.ownerSubscribed:
 		sendRefusal(c, dismissedFrame(reasonUnannounced))
 		return nil
 	case len(t.watchers) >= maxWatchers:
@@ -104,19 +110,21 @@ func (t *heldTerminal) addWatcher(c *holder.Conn, name string) *watcher {
 
 	w := &watcher{name: name, conn: c, last: t.exit}
 	t.watchers = append(t.watchers, w)
-	if !slices.Contains(t.watched, name) {
-		t.watched = append(t.watched, name)
+	if !slices.Contains(t.unannouncedWatchers, name) {
+		t.unannouncedWatchers = append(t.unannouncedWatchers, name)
 	}
 
-	// The size must precede the output. The names follow it, because a notice of them would
-	// otherwise scroll away.
+	// The size must precede the output. The announcement of who is watching follows the output,
+	// because it would otherwise scroll away.
 	c.Send(stateFrame(&warrenv1.TerminalState{Columns: uint32(t.columns), Rows: uint32(t.rows)}))
+
+	// Replay the recent output, after the sequences that set the terminal modes at its start.
 	modes, older, output := t.history.lastWindow()
-	w.clipboard.Filter(older) // the output may begin inside a clipboard's content
+	w.clipboard.Filter(older) // only primes the filter: output may begin inside a clipboard's content
 	output = slices.Clone(w.clipboard.Filter(output))
-	vt.Mute(modes, output)
-	w.waiting = append(modes.Restore(), output...)
-	w.sendWaiting()
+	vt.Mute(modes, output) // blanks queries and bells, which must not take effect again
+	w.queued = append(modes.Restore(), output...)
+	w.sendQueued()
 	t.announceState()
 	return w
 }
@@ -134,7 +142,7 @@ func (t *heldTerminal) handleWatcherFrame(w *watcher, message []byte) bool {
 
 	if f.kind == frameAck && f.channel == Stdout {
 		w.acked = min(max(w.acked, f.offset), w.sent)
-		w.sendWaiting()
+		w.sendQueued()
 	}
 	return true
 }
@@ -159,44 +167,46 @@ func (t *heldTerminal) dismissWatchers(reason string) {
 // queue is replaced by a notice.
 func (w *watcher) queueOutput(output []byte, h *history) {
 	output = w.clipboard.Filter(output)
-	if len(w.waiting)+len(output) <= maxBehind {
-		w.waiting = append(w.waiting, output...)
-		w.sendWaiting()
+	if len(w.queued)+len(output) <= maxBehind {
+		w.queued = append(w.queued, output...)
+		w.sendQueued()
 		return
 	}
 
-	w.skipped += len(w.waiting) + len(output)
+	// The skipped output may have changed terminal modes. So reset the watcher's modes before the
+	// notice, and set the current ones after it.
+	w.skipped += len(w.queued) + len(output)
 	before := w.modes
 	after := h.modesAtEnd()
-	w.waiting = fmt.Appendf(nil, "%s%s\x1b[m\r\n[warren: about %d MiB of output came too fast for this connection, and were skipped]\r\n%s",
+	w.queued = fmt.Appendf(nil, "%s%s\x1b[m\r\n[warren: about %d MiB of output came too fast for this connection, and were skipped]\r\n%s",
 		cancelSequence, before.Reset(), w.skipped>>20, after.Restore())
-	w.sendWaiting()
+	w.sendQueued()
 }
 
 // queueLastFrame queues the frame that says how the terminal has ended. Only the first call counts.
 func (w *watcher) queueLastFrame(last *frame) {
 	if w.last == nil {
 		w.last = last
-		w.sendWaiting()
+		w.sendQueued()
 	}
 }
 
-// sendWaiting sends as much queued output as the watcher's window allows.
-func (w *watcher) sendWaiting() {
+// sendQueued sends as much queued output as the watcher's window allows.
+func (w *watcher) sendQueued() {
 	var message []byte
-	for len(w.waiting) > 0 && w.sent-w.acked < Window {
-		n := min(len(w.waiting), maxData, Window-int(w.sent-w.acked))
-		message = dataFrame(message, Stdout, w.sent, w.waiting[:n])
+	for len(w.queued) > 0 && w.sent-w.acked < Window {
+		n := min(len(w.queued), maxData, Window-int(w.sent-w.acked))
+		message = dataFrame(message, Stdout, w.sent, w.queued[:n])
 		w.conn.Send(message)
-		w.modes.Follow(w.waiting[:n])
-		w.waiting = w.waiting[n:]
+		w.modes.Follow(w.queued[:n])
+		w.queued = w.queued[n:]
 		w.sent += uint64(n)
 		w.skipped = 0
 	}
 
-	if len(w.waiting) == 0 && w.last != nil && !w.lastSent {
+	if len(w.queued) == 0 && w.last != nil && !w.lastSent {
 		last := *w.last
-		last.stdout = w.sent
+		last.stdout = w.sent // an exit frame states the length of the output, which the client checks
 		w.conn.Send(last.encode())
 		w.lastSent = true
 	}

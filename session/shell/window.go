@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// Window is the flow control limit: how many bytes of a channel may be sent but not yet
-	// consumed.
+	// Window is the flow control limit: how many bytes of a channel (stdin, stdout or stderr) may
+	// be sent but not yet consumed.
 	Window = 256 << 10
 	// wideWindow replaces Window for commands over TCP, so that bulk data can fill high-latency
 	// links.
@@ -90,13 +90,14 @@ func (s *sendWindow) setWindow(n int) {
 
 // awaitDrained waits until no more than Window is unacknowledged.
 func (s *sendWindow) awaitDrained(ctx context.Context) error {
+	// A window of this size has a free byte exactly then. Reserving nothing waits for that byte.
 	s.setWindow(Window + 1)
 	_, _, err := s.reserveBytes(ctx, nil, 0)
 	return err
 }
 
-// rewindTo marks the bytes from offset on as unacknowledged, but at most the last Window of them.
-// It returns the offset of the first such byte.
+// rewindTo prepares to send output again to a client that resumes. It marks the bytes from offset
+// on as unacknowledged, but at most the last Window of them, and returns the offset of the first.
 func (s *sendWindow) rewindTo(offset uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +120,7 @@ type receiveWindow struct {
 	received uint64
 	consumed uint64
 	acked    uint64
-	wide     bool
+	wide     bool // the limit is wideWindow
 }
 
 func (r *receiveWindow) widen() {
