@@ -18,11 +18,11 @@ const (
 type lineState uint8
 
 const (
-	inText lineState = iota
-	afterReturn
-	inEscape
-	inControl
-	inString
+	inText      lineState = iota
+	afterReturn           // after a carriage return
+	inEscape              // after ESC
+	inControl             // in a CSI sequence
+	inString              // in an OSC, DCS or APC string, which is skipped
 )
 
 // Lines turns terminal output into lines of plain text. It follows a shell's line editor within one

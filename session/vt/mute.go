@@ -8,14 +8,14 @@ import "bytes"
 // have ended, which were set for another window size. before are the modes at the start of output.
 func Mute(before Modes, output []byte) {
 	modes := before
-	var regions [][]byte
+	var regions [][]byte // the scroll region sequences of the current full-screen program
 	for {
 		at := bytes.IndexAny(output, "\x05\a\x1b")
 		if at < 0 {
 			return
 		}
 		output = output[at:]
-		if output[0] != esc {
+		if output[0] != esc { // ENQ or a bell
 			output[0] = 0
 			continue
 		}
@@ -24,7 +24,7 @@ func Mute(before Modes, output []byte) {
 		if n == 0 {
 			return
 		}
-		if n == 2 && bytes.ContainsAny(output[1:2], "]P_") {
+		if n == 2 && bytes.ContainsAny(output[1:2], "]P_") { // an OSC, DCS or APC string
 			n = stringLength(output)
 		}
 		sequence := output[:n]
@@ -32,15 +32,15 @@ func Mute(before Modes, output []byte) {
 
 		modes.applySequence(sequence)
 		switch {
-		case n == 1:
+		case n == 1: // malformed, so leave it
 		case isQuery(sequence):
 			clear(sequence)
-		case !modes.FullScreen():
+		case !modes.FullScreen(): // any full-screen program has ended
 			for _, region := range regions {
 				clear(region)
 			}
 			regions = nil
-		case sequence[1] == '[' && sequence[n-1] == 'r':
+		case sequence[1] == '[' && sequence[n-1] == 'r': // sets a scroll region
 			regions = append(regions, sequence)
 		}
 	}
