@@ -7,9 +7,11 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Limits on open connections. A connection is "known" if it comes from a local user whom the node
-// serves, if it has presented a bearer token, or if the OS does not reveal its owner. Every other
-// connection is a "stranger". Strangers are limited both in total and per local user.
+// Limits on open connections to the web console, which every user of this machine can reach. They
+// keep other local users from starving its real users. A connection is "known" if it comes from a
+// local user whom the node serves, if it has presented a bearer token, or if the OS does not reveal
+// its owner. Every other connection is a "stranger". Strangers are limited both in total and per
+// local user.
 const (
 	maxKnown       = 192
 	maxStrangers   = 64
@@ -29,7 +31,7 @@ type connLimiter struct {
 // connSlot is one connection's share of a connLimiter.
 type connSlot struct {
 	limiter  *connLimiter
-	owner    int
+	owner    int  // the UID at the other end, or noOwner
 	stranger bool // guarded by limiter.mu
 	released bool // guarded by limiter.mu
 }

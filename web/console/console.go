@@ -39,7 +39,7 @@ type Config struct {
 	Address string
 	// Key is the 32-byte key that signs and verifies bearer tokens.
 	Key []byte
-	// Local is the local API.
+	// Local is the node's API for the users of this machine, which the pages call.
 	Local *api.Local
 	// Pages holds the built web pages. If it has no index.html, the binary was built without them.
 	Pages fs.FS
@@ -50,28 +50,31 @@ type Config struct {
 	Now func() time.Time
 }
 
-// Server is the HTTP server of one node's web console. It serves nothing until Listen is called.
+// Server is the HTTP server of one node's web console, for a browser on the same machine. A user
+// opens a URL with a one-time token, which the page exchanges for a bearer token. A second, reduced
+// Server serves browsers elsewhere, which sign in with a passkey: see Outside. Nothing is served
+// until Listen is called.
 type Server struct {
 	cfg                Config
 	port               int
 	keys               *keyring
-	signIns            host.SignIns    // checks passkey sign-ins; nil in the local console
+	passkeySignIns     host.SignIns    // checks passkey sign-ins; nil in the local console
 	hosts              []string        // the accepted values of the Host header
 	pages              map[string]page // by URL path
 	importMapHash      string          // the import map's entry in the Content-Security-Policy
-	procedures         func() []string // the procedures of api; listed lazily, as that parses every schema
+	procedures         func() []string // the URL paths of api; listed lazily, as that parses every schema
 	api                http.Handler
 	setupProcedures    map[string]bool // the procedures of setupAPI
 	setupAPI           http.Handler    // replaces api while this machine is in no mesh
 	authenticatedLimit *rate.Limiter
 	anonymousLimits    *userRateLimits
-	sessions           func() (host.Opener, error)
-	downloads          sync.Map // *pendingDownload, by URL path
+	sessions           func() (host.Opener, error) // returns the opener of sessions on devices
+	downloads          sync.Map                    // *pendingDownload, by URL path
 
 	// The numbers of open WebSockets, by kind.
 	terminals atomic.Int32
 	desktops  atomic.Int32
-	panels    atomic.Int32
+	panels    atomic.Int32 // file browsers
 
 	handlers sync.WaitGroup // WebSocket handlers, which http.Server does not wait for
 
@@ -113,6 +116,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 
+	// Until this machine is in a mesh, the console offers only the API that creates one.
 	setupProcedures, setupAPI := cfg.Local.Beginning()
 	s.setupAPI = setupAPI
 	for _, p := range setupProcedures {
@@ -158,6 +162,7 @@ func listenLoopback(ctx context.Context, port int) ([]net.Listener, error) {
 			_ = l.Close()
 		}
 		if platform.AddrInUse(err) {
+			// Try adds a hint for the user, and Because a reason for programs.
 			return nil, fault.New(fault.Conflict, "the console's port %d is in use by another program", port).
 				Try("--console localhost:PORT with another PORT").Because("port")
 		}
@@ -212,7 +217,7 @@ func (s *Server) Enter(uid int) (url string, expires time.Time, err error) {
 	return fmt.Sprintf("http://localhost:%d/#t=%s", s.port, token), expires, nil
 }
 
-// Problems reports a failure of Listen. It implements api.Console.
+// Problems reports a failure of Listen, as a warning about this machine. It implements api.Console.
 func (s *Server) Problems() []problem.Problem {
 	s.mu.Lock()
 	defer s.mu.Unlock()

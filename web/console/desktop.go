@@ -41,12 +41,13 @@ func (s *Server) relayDesktop(ctx context.Context, conn *websocket.Conn) error {
 	if err != nil {
 		return err
 	}
-	m, err := readDesktopRequest(text)
+	request, err := readDesktopRequest(text)
 	if err != nil {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
 
-	lease, err := s.admitSession(ctx, m.Bearer, &s.desktops, maxDesktops)
+	// The lease ends the session when the bearer token expires, unless the page renews the token.
+	lease, err := s.admitSession(ctx, request.Bearer, &s.desktops, maxDesktops)
 	if err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func (s *Server) relayDesktop(ctx context.Context, conn *websocket.Conn) error {
 
 	conn.SetReadLimit(session.MaxMessage)
 	return lease.runUntilExpiry(ctx, func(leaseCtx context.Context) error {
-		return sessions.Desktop(leaseCtx, m.toDesktopOpen(), newViewer(ctx, conn, lease))
+		return sessions.Desktop(leaseCtx, request.toDesktopOpen(), newViewer(ctx, conn, lease))
 	})
 }
 
@@ -134,16 +135,16 @@ func newViewer(ctx context.Context, conn *websocket.Conn, l *lease) *viewer {
 // waitForRateLimit blocks until a message from the device may be sent to the page. The later parts
 // of a clipboard transfer are exempt, because the length of the transfer already bounds them.
 func (v *viewer) waitForRateLimit(message []byte) error {
-	switch {
-	case message[0] != kindEvent:
+	if message[0] != kindEvent {
 		return v.frames.Wait(v.ctx)
-	case v.joiner.Later():
+	}
+	if continuesClipboard := v.joiner.Later(); continuesClipboard {
 		return nil
 	}
 	return v.events.Wait(v.ctx)
 }
 
-// Receive implements host.Viewer.
+// Receive returns the page's next input for the device. It handles token renewals on the way.
 func (v *viewer) Receive() ([]byte, error) {
 	for {
 		kind, data, err := v.conn.Read(v.ctx)
@@ -182,7 +183,7 @@ func readTokenRenewal(text []byte) (string, error) {
 	return m.Bearer, nil
 }
 
-// Opened implements host.Viewer.
+// Opened sends the page the session's ID and its network path to the device.
 func (v *viewer) Opened(id string, path *warrenv1.Path) error {
 	text, err := protojson.Marshal(path)
 	if err != nil {
@@ -191,7 +192,7 @@ func (v *viewer) Opened(id string, path *warrenv1.Path) error {
 	return v.sendJSON(map[string]any{"opened": map[string]any{"session": id, "path": json.RawMessage(text)}})
 }
 
-// Moved implements host.Viewer.
+// Moved tells the page that the session has taken another network path.
 func (v *viewer) Moved(path *warrenv1.Path) error {
 	text, err := protojson.Marshal(path)
 	if err != nil {
@@ -208,7 +209,7 @@ func (v *viewer) sendJSON(message any) error {
 	return v.conn.Write(v.ctx, websocket.MessageText, text)
 }
 
-// Send implements host.Viewer.
+// Send passes a message from the device to the page, once all its parts have arrived.
 func (v *viewer) Send(message []byte) error {
 	whole, err := v.joiner.Add(message)
 	if err != nil {
@@ -224,5 +225,5 @@ func (v *viewer) Send(message []byte) error {
 	return v.conn.Write(v.ctx, websocket.MessageBinary, whole)
 }
 
-// Leave implements host.Viewer.
+// Leave disconnects the page, which makes all blocked calls fail.
 func (v *viewer) Leave() { _ = v.conn.CloseNow() }

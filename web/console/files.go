@@ -28,8 +28,8 @@ const (
 	cleanupTimeout = 5 * time.Second
 )
 
-// serveFilePanel serves the WebSocket of the console's file browser. It opens one SFTP session with
-// a device, which lasts as long as the WebSocket.
+// serveFilePanel serves the WebSocket of a file panel, the console's file browser. It opens one
+// SFTP session with a device, which lasts as long as the WebSocket.
 func (s *Server) serveFilePanel(w http.ResponseWriter, r *http.Request) {
 	s.serveWebSocket(w, r, filesProtocol, s.relayFiles)
 }
@@ -40,21 +40,22 @@ func (s *Server) relayFiles(ctx context.Context, conn *websocket.Conn) error {
 		return err
 	}
 
-	var m struct {
+	var first struct {
 		Bearer string
 		Open   struct{ Device, User string }
 	}
-	if readShortJSON(text, &m) != nil || m.Open.Device == "" || anyTooLong(m.Bearer, m.Open.Device, m.Open.User) {
+	if readShortJSON(text, &first) != nil || first.Open.Device == "" || anyTooLong(first.Bearer, first.Open.Device, first.Open.User) {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
 
-	lease, err := s.admitSession(ctx, m.Bearer, &s.panels, maxPanels)
+	// The lease ends the session when the bearer token expires, unless the page renews the token.
+	lease, err := s.admitSession(ctx, first.Bearer, &s.panels, maxPanels)
 	if err != nil {
 		return err
 	}
 	defer lease.release()
 
-	user, err := lease.remoteUser(ctx, m.Open.User, m.Open.Device, files.Verb)
+	user, err := lease.remoteUser(ctx, first.Open.User, first.Open.Device, files.Verb)
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func (s *Server) relayFiles(ctx context.Context, conn *websocket.Conn) error {
 		requests := make(chan fileRequest)
 		s.handlers.Go(func() { stop(p.readRequests(ctx, leaseCtx.Done(), requests)) }) // ends when conn is closed
 		return p.run(leaseCtx, requests, client.SessionRequest{
-			Device: m.Open.Device, Verb: files.Verb, User: user, Payload: files.SFTPRequest(), Detail: "file panel",
+			Device: first.Open.Device, Verb: files.Verb, User: user, Payload: files.SFTPRequest(), Detail: "file panel",
 		})
 	})
 }
@@ -89,7 +90,7 @@ func (p *panel) readRequests(ctx context.Context, done <-chan struct{}, requests
 	for {
 		_, data, err := p.conn.Read(ctx)
 		if err != nil {
-			return context.Canceled
+			return context.Canceled // the page has gone, which is a normal end
 		}
 		r, err := readFileRequest(data)
 		if err != nil {
@@ -108,6 +109,9 @@ func (p *panel) readRequests(ctx context.Context, done <-chan struct{}, requests
 func (p *panel) run(ctx context.Context, requests <-chan fileRequest, sessionRequest client.SessionRequest) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+
+	// The session outlives ctx, to remove unfinished uploads. So does a write in progress, because
+	// cancelling it would close the WebSocket before the page learns why the session ended.
 	sessionCtx, hangUp := withGracePeriod(ctx, cleanupTimeout)
 	defer hangUp()
 	writeCtx, stopWriting := withGracePeriod(ctx, time.Second)
@@ -201,7 +205,9 @@ func (p *panel) startRequest(ctx context.Context, r fileRequest, working *sync.W
 
 func (p *panel) sendResponse(ctx context.Context, r fileRequest, result any, err error) {
 	if err != nil {
-		p.sendJSON(map[string]any{"id": r.ID, "error": errorFields(p.server.cfg.Local.Errors.Tell(ctx, filesPath, true, err))})
+		const isKnownUser = true
+		loggedErr := p.server.cfg.Local.Errors.Tell(ctx, filesPath, isKnownUser, err) // logs it, and adds an ID
+		p.sendJSON(map[string]any{"id": r.ID, "error": errorFields(loggedErr)})
 		return
 	}
 	p.sendJSON(map[string]any{"id": r.ID, "result": result})

@@ -37,6 +37,7 @@ func (p *panel) offerDownload(ctx context.Context, id uint64, d remotefs.Downloa
 	done := make(chan struct{})
 	report := func(progress map[string]any) { p.sendJSON(map[string]any{"id": id, "progress": progress}) }
 
+	// serve runs in the handler of the browser's request, and sets this function's results.
 	p.server.downloads.Store(address, &pendingDownload{owner: p.owner, serve: func(w http.ResponseWriter) error {
 		defer close(done)
 		control := http.NewResponseController(w)
@@ -56,6 +57,7 @@ func (p *panel) offerDownload(ctx context.Context, id uint64, d remotefs.Downloa
 	case <-time.After(fetchTimeout):
 	}
 
+	// If the URL is gone, the browser has begun to fetch it, so wait for the end.
 	if _, unused := p.server.downloads.LoadAndDelete(address); unused {
 		return 0, downloadStoppedError()
 	}
@@ -82,7 +84,8 @@ func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
 	pending, ok := found.(*pendingDownload)
 	mayFetch := ok && r.Method == http.MethodGet && pending.owner == ownerOf(r.Context())
 	if !mayFetch || !s.downloads.CompareAndDelete(r.URL.Path, pending) {
-		if s.checkRateLimit(w, r, false) {
+		const authenticated = false
+		if s.checkRateLimit(w, r, authenticated) {
 			http.Error(w, "this download has ended; start it again in the console", http.StatusNotFound)
 		}
 		return
@@ -114,6 +117,7 @@ func (w *progressWriter) Write(p []byte) (int, error) {
 	return n, nil
 }
 
+// downloadStoppedError has a hint (Try), and a code by which the page translates it (Says).
 func downloadStoppedError() error {
 	return fault.New(fault.Unavailable, "the browser cancelled or blocked the download").Try("allow downloads for this page").Says(fault.DownloadStopped)
 }

@@ -95,6 +95,7 @@ func (k *keyring) redeemTicket(token string, owner int) (bearer string, expires 
 	k.mu.Unlock()
 
 	if found == nil || !k.now().Before(found.expires) {
+		// Try adds a hint for the user, and Because a reason for programs.
 		return "", expires, fault.New(fault.Denied, "this address was already used, or has expired").Try("warren console, for a new one").Because("token")
 	}
 
@@ -135,7 +136,7 @@ func (k *keyring) computeMAC(label string, body []byte) []byte {
 type tokenClaims struct {
 	uid     int
 	expires time.Time
-	passkey caller.Passkey
+	passkey caller.Passkey // set only for a sign-in from another machine
 }
 
 // verifyBearer verifies a bearer token that arrived over a connection from the local user owner.

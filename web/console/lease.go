@@ -20,11 +20,11 @@ var errLeaseExpired = errors.New("the time in the console is over")
 // can extend the lease with a newer bearer token of the same local user.
 type lease struct {
 	server  *Server
-	uid     int // the local user who is signed in
-	owner   int // the local user who runs the browser
-	passkey caller.Passkey
-	expires atomic.Int64 // Unix seconds
-	release func()       // frees the session's slot; nil for an API call
+	uid     int            // the local user who is signed in
+	owner   int            // the local user who runs the browser
+	passkey caller.Passkey // set only for a sign-in from another machine
+	expires atomic.Int64   // Unix seconds
+	release func()         // frees the session's slot; nil for an API call
 }
 
 func (s *Server) newLease(claims tokenClaims, owner int, release func()) *lease {
@@ -91,7 +91,8 @@ func (l *lease) remoteUser(ctx context.Context, chosen, device, verb string) (st
 	return sessions.DefaultUser(caller.As(ctx, l.uid), device, verb)
 }
 
-// signInExpiredError returns the error for a page whose sign-in expired during a session.
+// signInExpiredError returns the error for a page whose sign-in expired during a session. It has a
+// hint (Try), a reason for programs (Because), and a code for translation (Says).
 func signInExpiredError() error {
 	return fault.New(fault.Denied, "your sign-in to the console has expired, and this session with it").Try("warren console, then open it again").Because("bearer").Says(fault.ConsoleOver)
 }

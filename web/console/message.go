@@ -36,9 +36,9 @@ type terminalRequest struct {
 		Columns uint32                `json:"columns"`
 		Rows    uint32                `json:"rows"`
 		Term    string                `json:"term"`
-		Hold    bool                  `json:"hold"`
-		Resume  *warrenv1.ShellResume `json:"resume"`
-		Watch   bool                  `json:"watch"`
+		Hold    bool                  `json:"hold"`   // keep the terminal running after a disconnect
+		Resume  *warrenv1.ShellResume `json:"resume"` // attach to such a terminal
+		Watch   bool                  `json:"watch"`  // attach read-only
 	} `json:"open"`
 }
 
@@ -61,8 +61,9 @@ func readTerminalRequest(text []byte) (terminalRequest, error) {
 func (m terminalRequest) toShellOpen() *warrenv1.ShellOpen {
 	return &warrenv1.ShellOpen{
 		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term, Hold: m.Open.Hold, Resume: m.Open.Resume,
-		Watch: m.Open.Watch, Announce: true,
-		Window: &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
+		Watch:    m.Open.Watch,
+		Announce: true, // the page shows who is watching
+		Window:   &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
 		// A page reads UTF-8 and has no locale. The device's own locale takes precedence over this
 		// one.
 		Environment: map[string]string{"LANG": "C.UTF-8"},
@@ -137,7 +138,7 @@ func readJSON(text []byte, into any) error {
 // encodeOutput encodes a shell's output as a WebSocket message: binary for the terminal's bytes,
 // and JSON text for everything else.
 func encodeOutput(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
-	var m any
+	var message any
 	switch o := out.GetOutput().(type) {
 	case *warrenv1.ShellOutput_Stdout:
 		return o.Stdout, true, nil
@@ -153,34 +154,34 @@ func encodeOutput(out *warrenv1.ShellOutput) (data []byte, binary bool, err erro
 		if o.Opened.GetRecorded() {
 			opened["recorded"] = true
 		}
-		if at := o.Opened.GetAttached(); at != nil {
+		if attached := o.Opened.GetAttached(); attached != nil { // the offsets at which a resumable terminal continues
 			opened["attached"] = map[string]any{
-				"terminal": at.GetTerminal(), "generation": at.GetGeneration(), "input": at.GetInput(), "output": at.GetOutput(),
-				"modes": base64.StdEncoding.EncodeToString(at.GetModes()),
+				"terminal": attached.GetTerminal(), "generation": attached.GetGeneration(), "input": attached.GetInput(), "output": attached.GetOutput(),
+				"modes": base64.StdEncoding.EncodeToString(attached.GetModes()),
 			}
 		}
-		m = map[string]any{"opened": opened}
-	case *warrenv1.ShellOutput_State:
+		message = map[string]any{"opened": opened}
+	case *warrenv1.ShellOutput_State: // the terminal's owner and watchers
 		state, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(o.State)
 		if err != nil {
 			return nil, false, fmt.Errorf("encode the terminal's state: %w", err)
 		}
-		m = map[string]any{"state": json.RawMessage(state)}
+		message = map[string]any{"state": json.RawMessage(state)}
 	case *warrenv1.ShellOutput_Exit:
-		m = map[string]any{"exit": map[string]any{"code": o.Exit.GetCode(), "signal": o.Exit.GetSignal()}}
-	case *warrenv1.ShellOutput_Acked:
-		m = map[string]any{"taken": o.Acked}
-	case *warrenv1.ShellOutput_Path:
+		message = map[string]any{"exit": map[string]any{"code": o.Exit.GetCode(), "signal": o.Exit.GetSignal()}}
+	case *warrenv1.ShellOutput_Acked: // how much input the device has acknowledged
+		message = map[string]any{"taken": o.Acked}
+	case *warrenv1.ShellOutput_Path: // the network path to the device
 		path, err := protojson.Marshal(o.Path)
 		if err != nil {
 			return nil, false, fmt.Errorf("encode path: %w", err)
 		}
-		m = map[string]any{"path": json.RawMessage(path)}
+		message = map[string]any{"path": json.RawMessage(path)}
 	default:
 		return nil, false, fmt.Errorf("output of %T: %w", o, errInvalidMessage)
 	}
 
-	data, err = json.Marshal(m)
+	data, err = json.Marshal(message)
 	return data, false, err
 }
 
@@ -195,8 +196,8 @@ func encodeError(err error) []byte {
 func errorFields(err error) map[string]any {
 	f := fault.Of(err)
 	fields := map[string]any{"kind": f.Kind.String(), "message": f.Error(), "hint": f.Hint, "id": f.ID}
-	if said := f.Said.Wire(); said != nil {
-		fields["said"] = said
+	if translatable := f.Said.Wire(); translatable != nil {
+		fields["said"] = translatable
 	}
 	return fields
 }

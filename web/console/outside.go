@@ -21,6 +21,11 @@ import (
 	"warren/node/host"
 )
 
+// A technician's node can have a public name, under which browsers on the internet reach it through
+// an ingress, a machine that passes their connections on. This file serves that name. Anybody gets
+// the page for quick support, where a guest shares a screen or camera. The technician gets a small
+// on-call console for a phone, after signing in with a passkey.
+
 // outsideProcedures returns the only procedures that a browser may call under the node's public
 // name, after signing in with a passkey.
 func outsideProcedures() []string {
@@ -74,11 +79,12 @@ type outsideHandler struct {
 	files   map[string]http.HandlerFunc // by path
 }
 
-// Outside implements host.Console.
+// Outside returns the handler for the node's public name. signIns verifies its bearer tokens.
 func (s *Server) Outside(signIns host.SignIns) http.Handler {
 	o := &outsideHandler{files: map[string]http.HandlerFunc{}, console: &Server{
-		cfg: s.cfg, signIns: signIns, api: s.api, sessions: s.sessions,
-		// A phone must not get the proofs by which local terminals recognise this node.
+		cfg: s.cfg, passkeySignIns: signIns, api: s.api, sessions: s.sessions,
+		// Derive another key, so that a phone cannot get the responses to challenges by which local
+		// terminals recognise this node.
 		keys:               newKeyring(s.keys.computeMAC("warren console outside v1\x00", nil), s.cfg.Now),
 		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst),
 		// Invalid tokens are not throttled, so that a signed-out phone always gets status 401.
@@ -110,7 +116,7 @@ func (o *outsideHandler) findRoute(r *http.Request) (serve http.HandlerFunc, met
 		return o.files[path], http.MethodGet
 	case slices.Contains(outsideProcedures(), r.RequestURI):
 		return s.requireSameOrigin(s.requireBearer(s.api)), http.MethodPost
-	case !s.signIns.Offered():
+	case !s.passkeySignIns.Offered(): // nobody could sign in or pair a passkey, so hide the on-call console
 		return nil, ""
 	case path == onCallPath:
 		return o.files["/oncall.html"], http.MethodGet
@@ -137,11 +143,11 @@ func (o *outsideHandler) guestPage(w http.ResponseWriter, r *http.Request) {
 // checkBearer verifies a bearer token that arrived over a connection from the local user owner. The
 // local console and the outside console each accept only their own tokens.
 func (s *Server) checkBearer(bearer string, owner int) (tokenClaims, error) {
-	if s.signIns == nil {
+	if isLocalConsole := s.passkeySignIns == nil; isLocalConsole {
 		return s.keys.verifyBearer(bearer, owner)
 	}
 
-	signIn, ok := s.signIns.Check(bearer)
+	signIn, ok := s.passkeySignIns.Check(bearer)
 	if !ok {
 		return tokenClaims{}, errInvalidBearer
 	}

@@ -73,7 +73,7 @@ func listPages(fsys fs.FS) (map[string]page, error) {
 	return out, nil
 }
 
-// importMapHash matches the only inline script of index.html. That script has no code, only the
+// importMap matches the only inline script of index.html. That script has no code, only the
 // hashes of the scripts that are loaded later.
 var importMap = regexp.MustCompile(`<script type="importmap">([^<]*)</script>`)
 

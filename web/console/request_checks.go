@@ -17,6 +17,10 @@ import (
 	"warren/node/fault"
 )
 
+// Every request to the web console passes the checks in this file. The local console serves
+// browsers on this machine. The outside console shares the checks, and serves browsers that reach
+// the node's public name over HTTPS and sign in with a passkey.
+
 const (
 	// headerTimeout and bodyTimeout limit how long a request may take to arrive.
 	headerTimeout = 5 * time.Second
@@ -93,7 +97,7 @@ func (s *Server) setSecurityHeaders(h http.Header, r *http.Request) {
 	if slices.Contains(s.hosts, r.Host) {
 		policy += " ws://" + r.Host // not all browsers include this in 'self'
 	}
-	if s.signIns != nil {
+	if isOutsideConsole := s.passkeySignIns != nil; isOutsideConsole {
 		policy += " wss://" + r.Host
 	}
 	h.Set("Content-Security-Policy", policy+"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
@@ -115,21 +119,21 @@ func (s *Server) findRoute(r *http.Request) (serve http.HandlerFunc, method stri
 		return s.cfg.Manual.ServeHTTP, http.MethodGet
 	}
 
-	founding := s.cfg.Local.Founding() // this machine is in no mesh yet
+	needsSetup := s.cfg.Local.Founding() // this machine is in no mesh yet
 	switch {
 	case path == enterPath:
 		return s.requireSameOrigin(s.serveEnter), http.MethodPost
-	case path == terminalPath && !founding:
+	case path == terminalPath && !needsSetup:
 		return s.serveTerminal, http.MethodGet
-	case path == desktopPath && !founding:
+	case path == desktopPath && !needsSetup:
 		return s.serveDesktop, http.MethodGet
-	case path == filesPath && !founding:
+	case path == filesPath && !needsSetup:
 		return s.serveFilePanel, http.MethodGet
-	case strings.HasPrefix(path, downloadPath) && !founding:
+	case strings.HasPrefix(path, downloadPath) && !needsSetup:
 		return s.requireSameOrigin(s.serveDownload), http.MethodGet
-	case founding && s.setupProcedures[path]:
+	case needsSetup && s.setupProcedures[path]:
 		return s.requireSameOrigin(s.requireBearer(s.setupAPI)), http.MethodPost
-	case !founding && slices.Contains(s.procedures(), path):
+	case !needsSetup && slices.Contains(s.procedures(), path):
 		return s.requireSameOrigin(s.requireBearer(s.api)), http.MethodPost
 	}
 	return nil, ""
@@ -137,7 +141,7 @@ func (s *Server) findRoute(r *http.Request) (serve http.HandlerFunc, method stri
 
 // isOwnOrigin reports whether origin is this console's origin.
 func (s *Server) isOwnOrigin(r *http.Request, origin string) bool {
-	if s.signIns != nil {
+	if isOutsideConsole := s.passkeySignIns != nil; isOutsideConsole {
 		return origin == "https://"+r.Host
 	}
 	host, ok := strings.CutPrefix(origin, "http://")
@@ -165,18 +169,20 @@ func (s *Server) requireSameOrigin(next http.HandlerFunc) http.HandlerFunc {
 func (s *Server) requireBearer(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		claims, err := s.authenticateRequest(r)
-		if !s.checkRateLimit(w, r, err == nil) {
+		authenticated := err == nil
+		if !s.checkRateLimit(w, r, authenticated) {
 			return
 		}
 
-		if err == nil {
-			err = s.cfg.Local.Admit(claims.uid)
+		if authenticated {
+			err = s.cfg.Local.Admit(claims.uid) // the user may have lost access since signing in
 		}
 		if err != nil {
 			s.writeError(w, r, err)
 			return
 		}
 
+		// Lift the restrictions that ServeHTTP has put on a stranger.
 		markAuthenticated(r.Context())
 		if !isStranger(r.Context()) {
 			w.Header().Del("Connection")
@@ -193,12 +199,13 @@ func (s *Server) requireBearer(next http.Handler) http.HandlerFunc {
 	}
 }
 
-// notSignedInError returns the error for a missing, invalid or expired bearer token.
+// notSignedInError returns the error for a missing, invalid or expired bearer token. It has a hint
+// (Try), a reason for programs (Because), and a code for translation (Says).
 func notSignedInError() error {
 	return fault.New(fault.Denied, "this page is not signed in, or no longer").Try("warren console").Because("bearer").Says(fault.NotLetIn)
 }
 
-// encodeError responds with err as a Connect service would. An invalid bearer token gets a
+// writeError responds with err as a Connect service would. An invalid bearer token gets a
 // different code than a missing permission, so that the page knows to ask for a new token.
 func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, errInvalidBearer) {
@@ -210,7 +217,10 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 
 // writeErrorWithCode responds with err and code. If code is 0, it is derived from err's kind.
 func (s *Server) writeErrorWithCode(w http.ResponseWriter, r *http.Request, code connect.Code, err error) {
-	wire := fault.Wire(s.cfg.Local.Errors.Tell(r.Context(), r.URL.Path, false, err))
+	const isKnownUser = false
+	loggedErr := s.cfg.Local.Errors.Tell(r.Context(), r.URL.Path, isKnownUser, err) // logs it, and adds an ID
+
+	wire := fault.Wire(loggedErr)
 	var c *connect.Error
 	if code != 0 && errors.As(wire, &c) {
 		wire = rpc.WithCode(c, code)
@@ -275,7 +285,8 @@ func (s *Server) bufferBody(w http.ResponseWriter, r *http.Request, limit int64,
 
 // serveEnter exchanges a one-time token for a bearer token.
 func (s *Server) serveEnter(w http.ResponseWriter, r *http.Request) {
-	if !s.checkRateLimit(w, r, false) || !s.bufferBody(w, r, maxEnterBody, strangerTimeout) {
+	const authenticated = false
+	if !s.checkRateLimit(w, r, authenticated) || !s.bufferBody(w, r, maxEnterBody, strangerTimeout) {
 		return
 	}
 

@@ -40,7 +40,7 @@ func (s *Server) serveWebSocket(w http.ResponseWriter, r *http.Request, protocol
 	}
 
 	ctx := r.Context()
-	if s.signIns != nil {
+	if isRemoteBrowser := s.passkeySignIns != nil; isRemoteBrowser {
 		go keepAlive(ctx, conn) // ends with the request
 	}
 	err = relay(ctx, conn)
@@ -61,7 +61,10 @@ func (s *Server) serveWebSocket(w http.ResponseWriter, r *http.Request, protocol
 
 	writeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	message := encodeError(s.cfg.Local.Errors.Tell(ctx, r.URL.Path, code == websocket.StatusNormalClosure, err))
+
+	// Log the error, which gives it an ID. Unknown users have a separate rate limit in the log.
+	isKnownUser := code == websocket.StatusNormalClosure
+	message := encodeError(s.cfg.Local.Errors.Tell(ctx, r.URL.Path, isKnownUser, err))
 	if conn.Write(writeCtx, websocket.MessageText, message) == nil && ctx.Err() == nil {
 		_ = conn.Close(code, "")
 	}
@@ -87,7 +90,8 @@ func readFirstMessage(ctx context.Context, conn *websocket.Conn) ([]byte, error)
 }
 
 // admitSession authenticates token and counts one more session in open, unless that would exceed
-// limit. An invalid token is never counted. The caller must release the returned lease.
+// limit. An invalid token is never counted. The returned lease limits the session to the token's
+// lifetime, and the caller must release it.
 func (s *Server) admitSession(ctx context.Context, token string, open *atomic.Int32, limit int32) (*lease, error) {
 	claims, err := s.authenticate(ctx, token)
 	if err != nil {
@@ -96,6 +100,7 @@ func (s *Server) admitSession(ctx context.Context, token string, open *atomic.In
 
 	if open.Add(1) > limit {
 		open.Add(-1)
+		// Try adds a hint, and Says a code by which the page translates the message.
 		return nil, fault.New(fault.Unavailable, "%d are open on this machine, which is the maximum", limit).Try("close one").Says(fault.TooManyOpen, strconv.Itoa(int(limit)))
 	}
 	return s.newLease(claims, ownerOf(ctx), func() { open.Add(-1) }), nil

@@ -36,25 +36,29 @@ func (s *Server) relayTerminal(ctx context.Context, conn *websocket.Conn) error 
 	if err != nil {
 		return err
 	}
-	m, err := readTerminalRequest(text)
+	request, err := readTerminalRequest(text)
 	if err != nil {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
 
-	lease, err := s.admitSession(ctx, m.Bearer, &s.terminals, maxTerminals)
+	// The lease ends the session when the bearer token expires, unless the page renews the token.
+	lease, err := s.admitSession(ctx, request.Bearer, &s.terminals, maxTerminals)
 	if err != nil {
 		return err
 	}
 	defer lease.release()
 
-	if m.Challenge != "" {
-		if err := conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"proof":%q}`, s.keys.answerChallenge(m.Challenge))); err != nil {
+	// Prove to a page that reconnects that this is still the same node, and not another program
+	// that has taken the port.
+	if request.Challenge != "" {
+		if err := conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"proof":%q}`, s.keys.answerChallenge(request.Challenge))); err != nil {
 			return err
 		}
 	}
 
-	open := m.toShellOpen()
-	if !s.cfg.Local.IsHost(open.GetDevice()) { // for a host behind a gateway, the terminal prompts for the user
+	open := request.toShellOpen()
+	// Fill in the default OS user. For a host in a gateway's LAN, the terminal asks for it instead.
+	if !s.cfg.Local.IsHost(open.GetDevice()) {
 		if open.User, err = lease.remoteUser(ctx, open.GetUser(), open.GetDevice(), shell.Verb); err != nil {
 			return err
 		}
@@ -82,7 +86,8 @@ type webTerminal struct {
 	inputAcked    atomic.Uint64 // bytes of input that the device has acknowledged
 }
 
-// Receive implements host.Program.
+// Receive returns first the request to open the terminal, and then the page's input: keystrokes
+// from binary messages, and controls such as a resize from text messages.
 func (t *webTerminal) Receive() (*warrenv1.ShellInput, error) {
 	if open := t.open; open != nil {
 		t.open = nil
@@ -118,7 +123,7 @@ func (t *webTerminal) Receive() (*warrenv1.ShellInput, error) {
 	}
 }
 
-// Send implements host.Program.
+// Send passes output to the page, and updates the counts that Receive checks for flow control.
 func (t *webTerminal) Send(out *warrenv1.ShellOutput) error {
 	data, binary, err := encodeOutput(out)
 	if err != nil {
