@@ -37,7 +37,8 @@ func (f *FS) Download(ctx context.Context, paths []Path, use func(Download) erro
 
 	p := paths[0]
 	if len(paths) > 1 {
-		return f.downloadArchive(ctx, p.sibling("").base(), paths, use)
+		parentName := p.sibling("").base()
+		return f.downloadArchive(ctx, parentName, paths, use)
 	}
 
 	target, info, err := f.followLinks(p)

@@ -17,6 +17,7 @@ import (
 // MaxEdit is the size, in bytes, of the largest file that the console's editor loads and saves.
 const MaxEdit = 1 << 20
 
+// tooLargeError has a hint (Try), and a code by which the page translates it (Says).
 func tooLargeError(p Path) error {
 	return fault.New(fault.Invalid, "%q is larger than %d MiB", p.base(), MaxEdit>>20).Try("download it").
 		Says(fault.FileTooLarge, p.base(), strconv.Itoa(MaxEdit>>20))
@@ -104,7 +105,8 @@ func (f *FS) Save(p Path, content []byte, version string) error {
 // replaceAtomically writes content to a temporary file with old's owner and mode, and renames it to
 // target.
 func (f *FS) replaceAtomically(target Path, old fs.FileInfo, content []byte) (err error) {
-	u, err := f.createTemp(target, true, old)
+	const replace = true
+	u, err := f.createTemp(target, replace, old)
 	if err != nil {
 		return err
 	}

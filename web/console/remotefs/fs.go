@@ -111,6 +111,7 @@ func (f *FS) List(ctx context.Context, dir Path) ([]Entry, error) {
 			continue
 		}
 
+		// Describe a link by its target, if that can be reached.
 		links.Go(func() error {
 			p := string(dir.child(info.Name()))
 			if target, err := requireAttributes(f.client.Stat(p)); err == nil {
@@ -132,6 +133,8 @@ func (f *FS) readDir(ctx context.Context, dir Path) ([]fs.FileInfo, error) {
 
 	f.listMu.Lock()
 	defer f.listMu.Unlock()
+
+	// The connection counts the entries as they arrive, and calls stop at the limit.
 	f.conn.listing.Store(&listing{stop: func() { stop(tooManyEntriesError(dir)) }})
 	defer f.conn.listing.Store(nil)
 

@@ -71,7 +71,8 @@ func (f *FS) listTree(ctx context.Context, roots []Path) ([]treeEntry, error) {
 	return all, nil
 }
 
-// isSkippable reports whether a fault concerns one file only.
+// isSkippable reports whether an error from toFault concerns one file only, going by the code of
+// its message.
 func isSkippable(err error) bool {
 	code := fault.Of(err).Said.Code
 	return code == fault.FileMissing || code == fault.FileDenied || code == fault.FileFailed

@@ -23,11 +23,12 @@ const (
 
 // upload is a file that is being written under a hidden, temporary name beside its target.
 type upload struct {
-	file         *sftp.File
-	temp, target Path
-	replace      bool
-	old          fs.FileInfo // the regular file that it replaces, if any
-	written      atomic.Int64
+	file    *sftp.File
+	temp    Path
+	target  Path
+	replace bool        // the target may exist
+	old     fs.FileInfo // the regular file that it replaces, if any
+	written atomic.Int64
 }
 
 // Create begins an upload to target and returns its temporary name, for Write
@@ -35,7 +36,7 @@ type upload struct {
 func (f *FS) Create(target Path, replace bool) (Path, error) {
 	old, err := f.lstat(target)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist): // nothing to replace
 	case err != nil:
 		return "", toFault(target, err)
 	case !old.Mode().IsRegular() && !isLink(old):
@@ -46,12 +47,12 @@ func (f *FS) Create(target Path, replace bool) (Path, error) {
 		if linked, err := requireAttributes(f.client.Stat(string(target))); err == nil && !linked.Mode().IsRegular() {
 			return "", notRegularError(target)
 		}
-		old = nil
+		old = nil // the link itself is replaced, so there is no owner or mode to keep
 	}
 
 	u, err := f.createTemp(target, replace, old)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", toFault(target.sibling(""), err)
+		return "", toFault(target.sibling(""), err) // it is the folder that is missing
 	}
 	if err != nil {
 		return "", toFault(target, err)
@@ -91,7 +92,7 @@ func (f *FS) isTargetProtected(u *upload) bool {
 	if u.old == nil {
 		return false
 	}
-	if own, err := requireAttributes(u.file.Stat()); err == nil && attributesOf(own).UID == attributesOf(u.old).UID {
+	if created, err := requireAttributes(u.file.Stat()); err == nil && attributesOf(created).UID == attributesOf(u.old).UID {
 		return false
 	}
 
@@ -119,7 +120,8 @@ func (f *FS) findUpload(temp Path, remove bool) (*upload, error) {
 
 // Write adds a part to an upload. Parts may come in any order.
 func (f *FS) Write(temp Path, offset int64, part []byte) error {
-	u, err := f.findUpload(temp, false)
+	const remove = false
+	u, err := f.findUpload(temp, remove)
 	if err != nil {
 		return err
 	}
@@ -135,7 +137,8 @@ func (f *FS) Write(temp Path, offset int64, part []byte) error {
 // upload is discarded. A replaced file keeps its permissions, and its owner if the OS user may set
 // that.
 func (f *FS) Commit(temp Path, size int64) error {
-	u, err := f.findUpload(temp, true)
+	const remove = true
+	u, err := f.findUpload(temp, remove)
 	if err != nil {
 		return err
 	}
@@ -182,7 +185,8 @@ func (f *FS) renameToTarget(u *upload) error {
 
 // Abort removes an unfinished upload.
 func (f *FS) Abort(temp Path) {
-	if u, err := f.findUpload(temp, true); err == nil {
+	const remove = true
+	if u, err := f.findUpload(temp, remove); err == nil {
 		f.discardUpload(u)
 	}
 }
