@@ -19,6 +19,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// Every machine keeps a copy of the mesh's trust log, which has three kinds of signed statements.
+// Entries form a hash chain, and admit members or name the policy by its hash. Changes form a
+// second chain, and edit the records of members and sites. Revocations belong to neither chain at
+// first. A View is the message that carries all three, from a controller, a peer or the disk.
+
 // MaxSize limits the size of an encoded View from the network or from disk, in bytes.
 const MaxSize = 64 << 20
 
@@ -31,7 +36,7 @@ var ErrGap = errors.New("part of the trust log is missing")
 
 // Now is an immutable snapshot of this machine's copy of the mesh's state.
 type Now struct {
-	Revision   uint64
+	Revision   uint64     // how far the controllers' replicated state had come
 	Log        *trust.Log // nil until the first View has arrived
 	Policy     *policy.Policy
 	PolicyText []byte
@@ -41,8 +46,10 @@ type Now struct {
 	// Astray is why the last received changes of members' records were rejected: their signer has
 	// been revoked since, or they belong to another history. The log itself continues without them.
 	Astray error
-	// Controller sent the newest View, and Leader is the Raft leader that it named.
-	Controller, Leader identity.NodeID
+	// Controller sent the newest View.
+	Controller identity.NodeID
+	// Leader is the Raft leader that Controller named.
+	Leader identity.NodeID
 	// Voters are the voting controllers that it named. The slice must not be modified.
 	Voters []identity.NodeID
 }
@@ -74,23 +81,23 @@ type Cache struct {
 	self    identity.NodeID
 	mesh    identity.MeshID
 	storage Storage
-	facts   *mesh.Directory
-	wanted  atomic.Pointer[[]identity.NodeID]
-	formats formatTable
-	reports keptReports
-	visible visibilityCache
-	shown   shownCache
+	facts   *mesh.Directory                   // the members' signed keys and endpoints
+	wanted  atomic.Pointer[[]identity.NodeID] // the machines whose facts are cached
+	formats formatTable                       // the schema version that each member reads
+	reports keptReports                       // revocations that only other members have
+	visible visibilityCache                   // which customers each viewer may see
+	shown   shownCache                        // the log without the hidden customers
 
 	saveRequests chan struct{} // has an element while a save is pending
 	running      atomic.Bool   // Run is receiving from saveRequests
 
 	mergeMu sync.Mutex  // serialises changes and saves; held during disk writes
-	packed  *packedLog  // the start of now.Log, in files of its own; nil while the log is short
+	packed  *packedLog  // the start of current.Log, in files of its own; nil while the log is short
 	onDisk  *packedLog  // the packed log that the stored View refers to
 	partial *partialLog // a long log whose parts are still arriving
 
 	mu      sync.Mutex
-	now     Now
+	current Now
 	stored  uint64 // revision that is on disk
 	changed chan struct{}
 }
@@ -101,8 +108,8 @@ func Open(meshID identity.MeshID, storage Storage) (*Cache, error) {
 	return OpenFor(identity.NodeID{}, meshID, storage)
 }
 
-// OpenFor is like Open, for the running node of the machine self. On a controller or a technician's
-// machine, the records of all machines stay in memory.
+// OpenFor loads the stored View for the running node of the machine self. On a controller or a
+// technician's machine, the records of all machines stay in memory.
 func OpenFor(self identity.NodeID, meshID identity.MeshID, storage Storage) (*Cache, error) {
 	c := &Cache{self: self, mesh: meshID, storage: storage, changed: make(chan struct{}), saveRequests: make(chan struct{}, 1)}
 	c.facts = mesh.NewDirectory(meshID, c.keepsFacts)
@@ -139,7 +146,7 @@ func (c *Cache) isMemberNode(id identity.NodeID) bool {
 func (c *Cache) Now() Now {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.now
+	return c.current
 }
 
 // Facts returns the members' signed statements of their keys and endpoints.
@@ -202,7 +209,8 @@ func (c *Cache) Revoke(s *warrenv1.Statement) (isNew bool, err error) {
 	}
 
 	next.Log = log
-	c.setCurrent(next, true)
+	const changed = true
+	c.setCurrent(next, changed)
 	return true, c.saveLocked()
 }
 
@@ -241,7 +249,8 @@ func (c *Cache) mergeMetadata(v *warrenv1.View) {
 // applyView returns next with the updates of v applied. prior is the log before v arrived. gapErr
 // is ErrGap if only changes of records are missing.
 func (c *Cache) applyView(next Now, prior *trust.Log, v *warrenv1.View) (_ Now, gapErr, err error) {
-	log, err := extendLog(c.mesh, next.Log, v, false)
+	const moreFollows = false
+	log, err := extendLog(c.mesh, next.Log, v, moreFollows)
 	if err != nil {
 		return next, nil, err
 	}
@@ -311,7 +320,8 @@ func (c *Cache) Adopt(log *trust.Log, policyText []byte, revision uint64, cluste
 	log, err := combineLogs(log, before.Log)
 	if err != nil {
 		next.Fork = err
-		c.setCurrent(next, false)
+		const changed = false
+		c.setCurrent(next, changed)
 		return err
 	}
 	if log != nil {
@@ -358,6 +368,8 @@ func combineLogs(log, cached *trust.Log) (*trust.Log, error) {
 	if log.Len() == cached.Len() && log.LastChange() == cached.LastChange() && len(Beyond(log, cached)) == 0 {
 		return cached, nil
 	}
+
+	// Carry over the revocations that this machine remembers from before a restore.
 	return log.Keep(cached.Kept()), nil
 }
 
@@ -392,8 +404,8 @@ func (c *Cache) persistUpdate(before Now, changed bool) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.stored < c.now.Revision {
-		c.stored = c.now.Revision
+	if c.stored < c.current.Revision {
+		c.stored = c.current.Revision
 		c.notifyLocked()
 	}
 	return nil
@@ -410,8 +422,8 @@ func (c *Cache) storedRevision() uint64 {
 func (c *Cache) setCurrent(next Now, changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	differs := changed || next.Revision != c.now.Revision || !next.sameCluster(c.now)
-	c.now = next
+	differs := changed || next.Revision != c.current.Revision || !next.sameCluster(c.current)
+	c.current = next
 	if differs {
 		c.notifyLocked()
 	}
@@ -453,6 +465,8 @@ func extendLog(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bo
 	if from > log.Len() {
 		return nil, fmt.Errorf("view begins at entry %d, and this machine holds %d: %w", from, log.Len(), ErrGap)
 	}
+
+	// Skip the entries that the log already has, provided that they are the same.
 	for len(entries) > 0 && from < log.Len() {
 		if !log.Contains(identity.HashOf(entries[0]), from) {
 			return nil, cmp.Or(log.Err(), fmt.Errorf("entry %d differs: %w", from, ErrFork))
@@ -468,29 +482,30 @@ func extendLog(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bo
 	return grown, err
 }
 
-// applyPolicy makes text the policy of n if its hash is in the log. If the text is withheld, or
+// applyPolicy makes text the current policy if its hash is in the log. If the text is withheld, or
 // this version cannot parse it, the policy allows nothing and PolicyErr says why. That is not
 // returned as an error, because it must not block revocations.
-func applyPolicy(n *Now, text []byte) {
-	want, revision := n.Log.Policy()
-	switch {
-	case revision == 0, n.PolicyText != nil && sha256.Sum256(n.PolicyText) == want:
+func applyPolicy(snapshot *Now, text []byte) {
+	want, revision := snapshot.Log.Policy()
+	isUpToDate := revision == 0 || (snapshot.PolicyText != nil && sha256.Sum256(snapshot.PolicyText) == want)
+	if isUpToDate {
 		return
-	case sha256.Sum256(text) != want:
+	}
+	if sha256.Sum256(text) != want {
 		// The old policy was replaced, and must not stay in force just because somebody withholds
 		// the new text.
-		n.Policy = nil
-		n.PolicyText = nil
-		n.PolicyErr = fmt.Errorf("the text of policy revision %d has not come yet", revision)
+		snapshot.Policy = nil
+		snapshot.PolicyText = nil
+		snapshot.PolicyErr = fmt.Errorf("the text of policy revision %d has not come yet", revision)
 		return
 	}
 
 	p, err := policy.Parse(text)
-	n.Policy = p
-	n.PolicyText = text
-	n.PolicyErr = nil
+	snapshot.Policy = p
+	snapshot.PolicyText = text
+	snapshot.PolicyErr = nil
 	if err != nil {
-		n.Policy = nil
-		n.PolicyErr = fmt.Errorf("policy revision %d cannot be read by this version of warren: %w", revision, err)
+		snapshot.Policy = nil
+		snapshot.PolicyErr = fmt.Errorf("policy revision %d cannot be read by this version of warren: %w", revision, err)
 	}
 }

@@ -10,8 +10,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// Format is the newest format of the replicated state that this version can read. A member reports
-// it when it follows a controller, and is sent nothing in a newer format.
+// Beside its entries, the trust log has a second hash chain of changes: signed edits of the records
+// of members and sites. Log.Changed returns that chain's length, and Log.Amend verifies and appends
+// changes. This file selects the changes that another machine lacks, and applies received changes.
+
+// Format is the newest format (schema version) of the replicated state that this release can read.
+// A member reports it when it subscribes to a controller, and is sent nothing in a newer format.
 const Format = command.Newest
 
 // changesSince is the first format with changes of members' records.
@@ -46,7 +50,7 @@ func (h Held) missingChanges(log *trust.Log) (from uint64, changes []*warrenv1.S
 	case h.Format < changesSince:
 		end = 0
 	case h.Format < command.SitesSince:
-		end = log.ChangedBeforeSites()
+		end = log.ChangedBeforeSites() // stop at the first change that needs the newer format
 	}
 
 	if from = h.changesIn(log); from >= end {
@@ -83,14 +87,14 @@ func applyChanges(log, prior *trust.Log, v *warrenv1.View) (*trust.Log, error) {
 // withChanges returns a replica's log plus the changes that only cached has. A replica lacks them
 // while it replays its log after a start, or until it has committed them after a recovery.
 func withChanges(log, cached *trust.Log) *trust.Log {
-	n := log.Changed()
-	if n >= cached.Changed() {
+	changeCount := log.Changed()
+	if changeCount >= cached.Changed() {
 		return log
 	}
-	if n > 0 && !cached.ContainsChange(log.LastChange(), n-1) {
-		return log
+	if changeCount > 0 && !cached.ContainsChange(log.LastChange(), changeCount-1) {
+		return log // the chains have diverged
 	}
 
-	next, _ := log.Amend(nil, cached.Changes(n)...)
+	next, _ := log.Amend(nil, cached.Changes(changeCount)...) // after an error, next has the valid changes
 	return next
 }

@@ -11,23 +11,27 @@ import (
 	"warren/mesh/identity"
 )
 
-// formatTable records the newest format of the replicated state that each member can read, so that
-// new features can wait for upgrades. Members report their format to controllers, which pass the
-// reports on to each other and to technicians' machines. The newest report counts.
+// A format is a numbered version of the replicated state's schema. The machines of a mesh may run
+// different releases of warren, so a new feature has to wait until the machines that it concerns
+// can read its format. Constants such as command.SitesSince name the first format with a feature.
+
+// formatTable records the newest format that each member can read. Members report their format to
+// controllers, which pass the reports on to each other and to technicians' machines. The newest
+// report counts.
 type formatTable struct {
 	mu       sync.Mutex
 	byMember map[identity.NodeID]formatReport
-	version  uint64        // counts the reports that had to be passed on
+	sequence uint64        // counts the reports that had to be passed on
 	changed  chan struct{} // closed at the next such report; nil while nobody waits
 }
 
 type formatReport struct {
-	format  uint32
-	time    int64  // Unix milliseconds
-	version uint64 // the table's version when this report last had to be passed on
+	format   uint32
+	time     int64  // Unix milliseconds
+	sequence uint64 // the table's sequence when this report last had to be passed on
 }
 
-// Heard records a member's report of the format that it reads. Versions from before formats
+// Heard records a member's report of the format that it reads. Releases from before formats
 // existed report 0.
 func (c *Cache) Heard(id identity.NodeID, format uint32, now time.Time) {
 	isNew := c.formats.addReport(id, format, c.formats.reportTime(id, now))
@@ -62,16 +66,17 @@ func (f *formatTable) addReport(id identity.NodeID, format uint32, at int64) boo
 		f.byMember = map[identity.NodeID]formatReport{}
 	}
 
-	next := formatReport{format, at, previous.version}
+	next := formatReport{format, at, previous.sequence}
 	if known && previous.time >= at { // the sender has missed the newer report
 		next.format = previous.format
 		next.time = previous.time
 	}
 
+	// An outdated report that differs counts too: passing the stored report on corrects its sender.
 	isNew := !known || previous.format != format
 	if isNew {
-		f.version++
-		next.version = f.version
+		f.sequence++
+		next.sequence = f.sequence
 		if f.changed != nil {
 			close(f.changed)
 			f.changed = nil
@@ -89,32 +94,33 @@ func (c *Cache) ForgetFormats() {
 	clear(c.formats.byMember)
 }
 
-// Formats returns the reports that are newer than the version seen, and the current version.
-func (c *Cache) Formats(seen uint64) (reports []*warrenv1.MemberFormat, version uint64) {
+// Formats returns the reports after the sequence number seen, and the number for the next call.
+func (c *Cache) Formats(seen uint64) (reports []*warrenv1.MemberFormat, sequence uint64) {
 	f := &c.formats
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	for id, s := range f.byMember {
-		if s.version > seen {
-			reports = append(reports, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
+	for id, report := range f.byMember {
+		if report.sequence > seen {
+			reports = append(reports, &warrenv1.MemberFormat{Node: id[:], Format: report.format, Time: report.time})
 		}
 	}
-	return reports, f.version
+	return reports, f.sequence
 }
 
-// FormatsOf is like Formats, but only for the given members.
-func (c *Cache) FormatsOf(members []identity.NodeID, seen uint64) (reports []*warrenv1.MemberFormat, version uint64) {
+// FormatsOf returns the given members' reports after the sequence number seen, and the number for
+// the next call.
+func (c *Cache) FormatsOf(members []identity.NodeID, seen uint64) (reports []*warrenv1.MemberFormat, sequence uint64) {
 	f := &c.formats
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	for _, id := range members {
-		if s := f.byMember[id]; s.version > seen {
-			reports = append(reports, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
+		if report := f.byMember[id]; report.sequence > seen {
+			reports = append(reports, &warrenv1.MemberFormat{Node: id[:], Format: report.format, Time: report.time})
 		}
 	}
-	return reports, f.version
+	return reports, f.sequence
 }
 
 // WatchFormats returns a channel that is closed when Formats has a new report.
@@ -128,11 +134,8 @@ func (c *Cache) WatchFormats() <-chan struct{} {
 	return f.changed
 }
 
-// Unready returns the names of the members, other than self, that have reported an older format,
-// and of the members that have reported none. It skips stock WireGuard clients, which read no
-// state, and expired machines, which nobody can upgrade remotely. For a machine that is still in
-// contact, a second clock must confirm the expiry: the clock of the controller that received its
-// report, or of any other member.
+// Unready returns the names of the members that a feature with this format has to wait for: the
+// members that have reported an older format, and the members that have reported none.
 func (c *Cache) Unready(format uint32, self identity.NodeID) (older, unknown []string) {
 	log := c.Now().Log
 	othersTime := sync.OnceValue(func() time.Time { return c.latestTimeOfOthers(log, self) })
@@ -140,14 +143,27 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, unknown []s
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	for d := range log.Devices() {
-		switch s, reported := c.formats.byMember[d.ID]; {
-		case d.Revoked || d.Ended(time.Now()):
-		case d.Client != nil || d.ID == self:
-		case d.Expired(time.Now()) && !d.Expired(time.UnixMilli(s.time)): // it has not reported since it expired
-		case d.Expired(time.Now()) && (!log.IsController(self) || d.Expired(othersTime())):
+		report, reported := c.formats.byMember[d.ID]
+		hasLeftMesh := d.Revoked || d.Ended(time.Now())
+		isStockClient := d.Client != nil // it runs only WireGuard, and reads no state
+		if hasLeftMesh || isStockClient || d.ID == self {
+			continue
+		}
+
+		// Nobody can remotely upgrade a machine whose membership was not renewed in time, so it is
+		// skipped too. But a controller's own clock may be wrong: if the machine still reports, the
+		// controller also needs another member's clock to confirm the expiry.
+		if d.Expired(time.Now()) {
+			reportedAfterExpiry := d.Expired(time.UnixMilli(report.time))
+			if !reportedAfterExpiry || !log.IsController(self) || d.Expired(othersTime()) {
+				continue
+			}
+		}
+
+		switch {
 		case !reported:
 			unknown = append(unknown, d.Name)
-		case s.format < format:
+		case report.format < format:
 			older = append(older, d.Name)
 		}
 	}
@@ -167,15 +183,17 @@ func (c *Cache) latestTimeOfOthers(log *trust.Log, self identity.NodeID) (latest
 // Needs returns the oldest format with which a member can read the log and the policy, or 0 if any
 // format will do.
 func (n Now) Needs() uint32 {
-	if n.Log != nil && n.Log.HasRecoveryRecords() {
+	if n.Log != nil && n.Log.HasRecoveryRecords() { // a new recovery key, or a late renewal
 		return command.RecoverySince
 	}
-	if n.Log != nil && n.Log.HasProviderRecords() {
+	if n.Log != nil && n.Log.HasProviderRecords() { // a customer's manager, or a long-lived invite
 		return command.ProvidersSince
 	}
-	if n.Policy.HasRecord() {
+	if n.Policy.HasRecord() { // a grant asks for sessions to be recorded
 		return command.RecordingsSince
 	}
+
+	// The policy syntax and the record fields that came with customers.
 	if n.Policy.HasNewerWords() || (n.Log != nil && n.Log.HasNewerRecords()) {
 		return command.CustomersSince
 	}
@@ -192,26 +210,31 @@ func (c *Cache) mergeFormats(list []*warrenv1.MemberFormat) {
 }
 
 // Older returns the names of the members, or only the controllers, whose reported format is too old
-// for changes of records.
+// for changes, the signed edits of members' records.
 func (c *Cache) Older(controllersOnly bool) []string {
 	return c.namesBelowFormat(changesSince, controllersOnly)
 }
 
 // ControllersBefore returns the names of the controllers that are too old for a command format.
-// Documents depend only on controllers, because other members never receive any.
-func (c *Cache) ControllersBefore(format uint32) []string { return c.namesBelowFormat(format, true) }
+// Signed documents, such as alert rules, wait only for controllers; other members receive none.
+func (c *Cache) ControllersBefore(format uint32) []string {
+	const controllersOnly = true
+	return c.namesBelowFormat(format, controllersOnly)
+}
 
-// WithoutSites is like Older, for the format with sites and WireGuard clients.
+// WithoutSites returns the names of the members, or only the controllers, whose reported format is
+// too old for sites and WireGuard clients.
 func (c *Cache) WithoutSites(controllersOnly bool) []string {
 	return c.namesBelowFormat(command.SitesSince, controllersOnly)
 }
 
 // Behind returns the names of the members that are too old to be sent the next change.
 func (c *Cache) Behind() []string {
+	const controllersOnly = false
 	if log := c.Now().Log; log != nil && log.HasSiteChanges() {
-		return c.WithoutSites(false)
+		return c.WithoutSites(controllersOnly)
 	}
-	return c.Older(false)
+	return c.Older(controllersOnly)
 }
 
 func (c *Cache) namesBelowFormat(format uint32, controllersOnly bool) []string {
@@ -223,9 +246,9 @@ func (c *Cache) namesBelowFormat(format uint32, controllersOnly bool) []string {
 	var out []string
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
-	for id, s := range c.formats.byMember {
+	for id, report := range c.formats.byMember {
 		d, ok := log.Device(id)
-		isOlder := ok && !d.Revoked && s.format < format
+		isOlder := ok && !d.Revoked && report.format < format
 		if isOlder && (!controllersOnly || log.IsController(id)) {
 			out = append(out, d.Name)
 		}
@@ -238,10 +261,10 @@ func (c *Cache) namesBelowFormat(format uint32, controllersOnly bool) []string {
 // Reads reports whether a member can read changes of records. It is true if there is no report.
 func (c *Cache) Reads(id identity.NodeID) bool { return c.readsFormat(id, changesSince) }
 
-// ReadsSites is like Reads, for sites and WireGuard clients.
+// ReadsSites reports whether a member can read sites and WireGuard clients, or has not reported.
 func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.readsFormat(id, command.SitesSince) }
 
-// BeforePools reports whether a member's reported format is too old for small address pools.
+// BeforePools reports whether a member's reported format is too old for gossip in small pools.
 func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.readsFormat(id, command.PoolsSince) }
 
 // BeforeLateRenewals reports whether a member's reported format is too old for the renewal of an
@@ -253,6 +276,6 @@ func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {
 func (c *Cache) readsFormat(id identity.NodeID, format uint32) bool {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
-	s, known := c.formats.byMember[id]
-	return !known || s.format >= format
+	report, known := c.formats.byMember[id]
+	return !known || report.format >= format
 }

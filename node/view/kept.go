@@ -11,6 +11,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// Restoring the controllers from a backup rolls the trust log back, and can lose revocations. A
+// machine that had verified such a revocation goes on enforcing it: the revocation is "kept". The
+// machine also reports it, so that others learn that its target is back in the mesh.
+
 // KeepRevocationsOf adopts only the revocations of another history of the mesh, such as a history
 // that a restore has abandoned. This machine must have verified that history.
 func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
@@ -18,18 +22,21 @@ func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
 	defer c.mergeMu.Unlock()
 
 	next := c.Now()
-	log, _, err := next.Log.Extend(nil, Beyond(other, next.Log))
+	missing := Beyond(other, next.Log)
+	log, _, err := next.Log.Extend(nil, missing)
 	if err != nil {
 		return err
 	}
 
+	// Extend skips a revocation whose signer the local log does not authorise. Keep those too.
 	log = log.KeepFrom(other)
 	if log == next.Log {
 		return nil
 	}
 
 	next.Log = log
-	c.setCurrent(next, true)
+	const changed = true
+	c.setCurrent(next, changed)
 	return c.saveLocked()
 }
 
@@ -39,10 +46,11 @@ func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
 type keptReports struct {
 	mu       sync.Mutex
 	byTarget map[string]*warrenv1.KeptRevocation
-	version  uint64
+	version  uint64 // counts the added reports
 }
 
-// NoteKeptElsewhere records such reports, one for each target that is still in the mesh.
+// NoteKeptElsewhere records other members' reports of kept revocations, one for each target that is
+// still in the mesh.
 func (c *Cache) NoteKeptElsewhere(reports []*warrenv1.KeptRevocation) {
 	if log := c.Now().Log; log != nil && c.reports.add(log, reports) {
 		c.notifyWatchers()
@@ -55,7 +63,7 @@ func (k *keptReports) add(log *trust.Log, reports []*warrenv1.KeptRevocation) (a
 
 	for _, r := range reports {
 		key := fmt.Sprintf("%d %x", r.GetKind(), r.GetTarget())
-		if !isOpenReport(log, r) || isOpenReport(log, k.byTarget[key]) {
+		if !isRelevantReport(log, r) || isRelevantReport(log, k.byTarget[key]) {
 			continue
 		}
 
@@ -69,7 +77,8 @@ func (k *keptReports) add(log *trust.Log, reports []*warrenv1.KeptRevocation) (a
 	return added
 }
 
-// KeptElsewhere returns the open reports and their version, or no reports if the version is seen.
+// KeptElsewhere returns the reports that still matter, and the version to pass as seen next time.
+// It returns no reports if none was added since seen.
 func (c *Cache) KeptElsewhere(seen uint64) (reports []*warrenv1.KeptRevocation, version uint64) {
 	log := c.Now().Log
 	k := &c.reports
@@ -80,16 +89,16 @@ func (c *Cache) KeptElsewhere(seen uint64) (reports []*warrenv1.KeptRevocation, 
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(k.byTarget)) {
-		if r := k.byTarget[key]; isOpenReport(log, r) {
+		if r := k.byTarget[key]; isRelevantReport(log, r) {
 			reports = append(reports, r)
 		}
 	}
 	return reports, k.version
 }
 
-// isOpenReport reports whether both the target and the reporter are still in the mesh. r may be
+// isRelevantReport reports whether both the target and the reporter are still in the mesh. r may be
 // nil.
-func isOpenReport(log *trust.Log, r *warrenv1.KeptRevocation) bool {
+func isRelevantReport(log *trust.Log, r *warrenv1.KeptRevocation) bool {
 	if len(r.GetReporter()) != len(identity.NodeID{}) {
 		return false
 	}

@@ -8,17 +8,25 @@ import (
 	"warren/consensus/command"
 )
 
-// Whole returns the cache's entire contents as one View, the message in which machines exchange the
-// trust log, the policy and facts (members' signed keys and endpoints).
+// This file builds the View messages that bring another machine up to date. A View can carry the
+// trust log's entries and revocations, its changes (signed edits of records), the policy text, and
+// facts (members' signed keys and endpoints). A Held says how much of these the receiver already
+// has, and the newest format (schema version) that it can read.
+
+// Whole returns the cache's entire contents as one View.
 func (c *Cache) Whole() *warrenv1.View {
-	v := c.updatesFor(Held{Format: Format}, false)
+	const inParts = false
+	v := c.updatesFor(Held{Format: Format}, inParts)
 	v.Facts = c.facts.All()
 	return v
 }
 
-// Newer returns the updates, without facts, for a machine that has the state h. From format 11 on,
-// a long log is sent in parts. Each part but the last has More set, and neither changes nor policy.
-func (c *Cache) Newer(h Held) *warrenv1.View { return c.updatesFor(h, h.Format >= command.PoolsSince) }
+// Newer returns the updates that the receiver lacks, without facts. From format 11 on, a long log
+// is sent in parts. Each part but the last has More set, and neither changes nor policy.
+func (c *Cache) Newer(receiver Held) *warrenv1.View {
+	readsParts := receiver.Format >= command.PoolsSince
+	return c.updatesFor(receiver, readsParts)
+}
 
 // Answer returns the response to a peer's request for updates, without facts. A peer that is ahead,
 // or has another history, gets only the revocations.
@@ -29,7 +37,8 @@ func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
 		Entries: min(peerEntries, log.Len()), Policy: Hash(req.GetPolicy()),
 		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: Hash(req.GetLastChange()),
 	})
-	if peerEntries == 0 || peerEntries > log.Len() || !log.Contains(Hash(req.GetHead()), peerEntries-1) {
+	peerHasPrefix := peerEntries > 0 && peerEntries <= log.Len() && log.Contains(Hash(req.GetHead()), peerEntries-1)
+	if !peerHasPrefix {
 		v.Entries = nil
 		v.FromSequence = peerEntries
 		v.Policy = nil
@@ -44,15 +53,16 @@ func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
 	return v
 }
 
-// Request returns the request that asks a peer for updates beyond n.
+// Request returns the request that asks a peer for everything newer than the snapshot n.
 func (n Now) Request() *warrenv1.NewerRequest {
 	id := n.Log.Mesh()
 	head := n.Log.Head()
 	policy := n.PolicyHash()
 	last := n.Log.LastChange()
+	changeCount := n.Log.Changed()
 	return &warrenv1.NewerRequest{
 		Mesh: id[:], Entries: n.Log.Len(), Head: head[:], Policy: policy[:],
-		Format: Format, Changes: n.Log.Changed(), LastChange: last[:],
+		Format: Format, Changes: changeCount, LastChange: last[:],
 	}
 }
 
@@ -60,17 +70,20 @@ func (n Now) Request() *warrenv1.NewerRequest {
 // that begins at that entry. Changes of records are sent later, when the machine follows a
 // controller and reports its format.
 func (c *Cache) First(from *uint64) *warrenv1.View {
-	var h Held
+	var receiver Held
 	if from != nil {
-		h.Entries = *from
+		receiver.Entries = *from
 	}
 
-	v := c.updatesFor(h, from != nil)
-	switch log := c.Now().Log; {
-	case v.GetMore():
-	case log != nil && log.Len() > fewEntries:
+	inParts := from != nil
+	v := c.updatesFor(receiver, inParts)
+	if v.GetMore() { // the facts come with the last part
+		return v
+	}
+
+	if log := c.Now().Log; log != nil && log.Len() > fewEntries {
 		v.Facts, _ = c.facts.OfSince(log.Controllers(), 0)
-	default:
+	} else {
 		v.Facts = c.facts.All()
 	}
 	return v
@@ -80,45 +93,48 @@ func (c *Cache) First(from *uint64) *warrenv1.View {
 // facts. It learns of the machines that concern it when it follows a controller.
 const fewEntries = 64
 
-func (c *Cache) updatesFor(h Held, inParts bool) *warrenv1.View {
-	n := c.Now()
-	v := c.viewWithoutLog(n, h)
-	if n.Log == nil {
+// updatesFor returns a View with what the receiver lacks. With inParts, it stops after one part.
+func (c *Cache) updatesFor(receiver Held, inParts bool) *warrenv1.View {
+	snapshot := c.Now()
+	v := c.viewWithoutLog(snapshot, receiver)
+	if snapshot.Log == nil {
 		return v
 	}
 
-	if h.Entries <= n.Log.Len() { // otherwise it is ahead or has forked, and gets all entries to compare
-		v.FromSequence = h.Entries
+	// A receiver with a longer log is ahead or has forked, and gets all entries to compare.
+	if receiver.Entries <= snapshot.Log.Len() {
+		v.FromSequence = receiver.Entries
 	}
-	v.Revocations = n.Log.Revocations()
+	v.Revocations = snapshot.Log.Revocations()
 	if !inParts {
-		v.Entries = n.Log.Entries(v.GetFromSequence())
+		v.Entries = snapshot.Log.Entries(v.GetFromSequence())
 	} else {
-		v.Entries, v.More = firstPart(n.Log.Stream(v.GetFromSequence()))
+		v.Entries, v.More = firstPart(snapshot.Log.Stream(v.GetFromSequence()))
 		if v.GetMore() {
 			v.Policy = nil
 			return v
 		}
 	}
 
-	v.FromChange, v.Changes = h.missingChanges(n.Log)
+	v.FromChange, v.Changes = receiver.missingChanges(snapshot.Log)
 	return v
 }
 
-// viewWithoutLog returns a View with the cluster's status, and with the policy text if h lacks it.
-func (c *Cache) viewWithoutLog(n Now, h Held) *warrenv1.View {
-	v := &warrenv1.View{Mesh: c.mesh[:], Revision: n.Revision, Controller: n.Controller[:], Leader: n.Leader[:]}
-	for _, id := range n.Voters {
+// viewWithoutLog returns a View with the Raft cluster's status, and with the policy text if the
+// receiver lacks it.
+func (c *Cache) viewWithoutLog(snapshot Now, receiver Held) *warrenv1.View {
+	v := &warrenv1.View{Mesh: c.mesh[:], Revision: snapshot.Revision, Controller: snapshot.Controller[:], Leader: snapshot.Leader[:]}
+	for _, id := range snapshot.Voters {
 		v.Voters = append(v.Voters, bytes.Clone(id[:]))
 	}
-	if len(n.PolicyText) > 0 && sha256.Sum256(n.PolicyText) != h.Policy {
-		v.Policy = n.PolicyText
+	if len(snapshot.PolicyText) > 0 && sha256.Sum256(snapshot.PolicyText) != receiver.Policy {
+		v.Policy = snapshot.PolicyText
 	}
 	return v
 }
 
 // Hash cuts or pads the bytes of a request to a hash for Held.
-func Hash(b []byte) (h [32]byte) {
-	copy(h[:], b)
-	return h
+func Hash(b []byte) (hash [32]byte) {
+	copy(hash[:], b)
+	return hash
 }

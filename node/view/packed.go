@@ -38,10 +38,11 @@ type Folder interface {
 // in use can go on reading its open files after they are removed. The garbage collector closes
 // them.
 type packedLog struct {
-	log             *trust.Log
-	entries, tables fileID
-	seal            []byte // from trust.Log.Pack; Unpack checks the files against it
-	resident        bool   // the records of all machines stay in memory
+	log      *trust.Log
+	entries  fileID // the file with the signed statements; later packings append to it
+	tables   fileID // the file with the lookup tables; each packing writes a new one
+	seal     []byte // from trust.Log.Pack; Unpack checks the files against it
+	resident bool   // the records of all machines stay in memory
 }
 
 type fileID [8]byte
@@ -81,7 +82,7 @@ func openIn(dir, name string, flag int) (f *os.File, err error) {
 
 // openPacked opens the packed log that a tail's header names, and also returns the tail's View.
 func (c *Cache) openPacked(folder Folder, tail []byte) (_ *packedLog, view []byte, err error) {
-	const fixed = 1 + 2*len(fileID{}) + 1
+	const fixed = 1 + 2*len(fileID{}) + 1 // the zero byte, two IDs and the seal's length
 	if len(tail) < fixed || len(tail) < fixed+int(tail[fixed-1]) {
 		return nil, nil, fmt.Errorf("%w: its header is cut", trust.ErrDamaged)
 	}
@@ -101,6 +102,8 @@ func (c *Cache) openPacked(folder Folder, tail []byte) (_ *packedLog, view []byt
 	if err == nil && p.log.Mesh() != c.mesh {
 		err = fmt.Errorf("%w: it is of another mesh", trust.ErrDamaged)
 	}
+
+	// Only the log itself tells this machine's role, so it may have to be unpacked a second time.
 	if err == nil && c.needsAllRecords(p.log) {
 		files.Resident = true
 		p.resident = true
@@ -123,23 +126,25 @@ func (c *Cache) needsAllRecords(log *trust.Log) bool {
 
 // packCurrent packs the current log if that is due.
 func (c *Cache) packCurrent() (err error) {
-	now := c.Now()
-	if now.Log == nil {
+	snapshot := c.Now()
+	if snapshot.Log == nil {
 		return nil
 	}
 
-	// A controller's log shares its memory with the replica's, so the packed log does not replace
-	// it.
-	isController := now.Log.IsController(c.self)
-	log, packed, err := c.packIfDue(now.Log, c.packed, c.needsAllRecords(now.Log) && !isController)
+	// A controller's log shares its memory with the Raft replica's log, so a controller writes the
+	// files but goes on using the log in memory.
+	isController := snapshot.Log.IsController(c.self)
+	resident := c.needsAllRecords(snapshot.Log) && !isController
+	log, packed, err := c.packIfDue(snapshot.Log, c.packed, resident)
 	if err != nil {
 		return err
 	}
 
 	c.packed = packed
-	if log != now.Log && !isController {
-		now.Log = log
-		c.setCurrent(now, true) // so that the watchers release the old log
+	if log != snapshot.Log && !isController {
+		snapshot.Log = log
+		const wakeWatchers = true // so that they release the old log
+		c.setCurrent(snapshot, wakeWatchers)
 	}
 	return nil
 }
@@ -156,7 +161,7 @@ func (c *Cache) packIfDue(log *trust.Log, earlier *packedLog, resident bool) (*t
 	}
 
 	if earlier != nil && !log.Descends(earlier.log) {
-		earlier = nil
+		earlier = nil // it is of another history, and cannot be extended
 	}
 	hasShortTail := earlier != nil && log.ChainSize()-earlier.log.ChainSize() <= tailSize
 	if hasShortTail && (earlier.resident || !resident) {

@@ -10,6 +10,6 @@ import (
 // RegisterRights returns a technician's current rights to the component register. Admins have all
 // rights, even while the policy cannot be read.
 func (c *Cache) RegisterRights(t trust.Technician) policy.RegisterRights {
-	now := c.Now()
-	return now.Policy.RegisterRights(now.Log, t, time.Now())
+	snapshot := c.Now()
+	return snapshot.Policy.RegisterRights(snapshot.Log, t, time.Now())
 }

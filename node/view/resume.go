@@ -10,22 +10,28 @@ import (
 	"warren/mesh/identity"
 )
 
-// Resume replaces the local history by the history in v, from a controller that an admin has
-// restored to an older state. Entries and changes that v lacks are discarded if they were signed no
-// later than until. A later one causes ErrFork, since no admin has given it up. Revocations stay,
-// even if the new history does not know their signers. If v has More set, pass the remaining parts
-// to Merge.
+// A machine normally refuses a trust log that does not extend its own. The exception is a resumed
+// history: an admin has restored a controller to an older state, and has given up what was signed
+// in between. A history is the log's entries together with its changes (signed edits of records).
+// A long history arrives in parts, as several View messages.
+
+// Resume replaces the local history by the resumed history in v. Entries and changes that v lacks
+// are discarded if they were signed no later than until. A later one causes ErrFork, since no admin
+// has given it up. Revocations stay, even if the new history does not know their signers. If v has
+// More set, pass the remaining parts to Merge.
 func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
 	c.mergeMu.Lock()
 	defer c.mergeMu.Unlock()
 
 	local := c.Now().Log
-	p := &partialLog{resumed: &until}
+	partial := &partialLog{resumed: &until}
 	if local == nil || v.GetFromSequence() > local.Len() {
 		return fmt.Errorf("resumed history: %w", ErrFork)
 	}
 
-	if n := v.GetFromSequence(); n > 0 { // the earlier parts were the same as ours
+	// If v is not the first part, the earlier parts matched the local log, so rebuild them from it.
+	// They must amount to at least one whole part.
+	if n := v.GetFromSequence(); n > 0 {
 		if first, more := firstPart(local.Stream(0)); !more || n < uint64(len(first)) {
 			return fmt.Errorf("resumed history lacks its first entries: %w", ErrFork)
 		}
@@ -34,12 +40,12 @@ func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
 			return err
 		}
 		shared.Entries = shared.GetEntries()[:n]
-		if _, _, err := c.verifyParts(p, Now{}, shared); err != nil {
+		if _, _, err := c.verifyParts(partial, Now{}, shared); err != nil {
 			return err
 		}
 	}
 
-	c.partial = p
+	c.partial = partial
 	return c.continueResume(v)
 }
 
@@ -47,29 +53,35 @@ func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
 // that history into force.
 func (c *Cache) continueResume(v *warrenv1.View) error {
 	before := c.Now()
-	p := c.partial
+	partial := c.partial
 	c.partial = nil
 
-	next, _, err := c.verifyParts(p, Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}, v)
-	if err == nil && v.GetMore() && p.log != nil {
-		c.partial = p
+	policyOnly := Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}
+	next, _, err := c.verifyParts(partial, policyOnly, v)
+	if err == nil && v.GetMore() && partial.log != nil {
+		c.partial = partial
 		return nil
 	}
 	if err != nil || next.Log == nil {
 		return errors.Join(fmt.Errorf("resumed history: %w", ErrFork), err)
 	}
 
-	if err := checkGivenUp(before.Log, next.Log, *p.resumed); err != nil {
+	if err := checkGivenUp(before.Log, next.Log, *partial.resumed); err != nil {
 		return err
 	}
-	next.Log, _, err = next.Log.Extend(nil, Beyond(before.Log, next.Log))
+
+	// Carry the revocations over: as signed statements if the new log accepts them, and otherwise,
+	// through KeepFrom, as revocations that only this machine enforces.
+	missing := Beyond(before.Log, next.Log)
+	next.Log, _, err = next.Log.Extend(nil, missing)
 	if err = errors.Join(err, before.Log.Err()); err != nil {
 		return err
 	}
 	next.Log = next.Log.KeepFrom(before.Log)
 
-	c.packed = p.packed
-	c.setCurrent(next, true)
+	c.packed = partial.packed
+	const changed = true
+	c.setCurrent(next, changed)
 	c.mergeMetadata(v)
 	if err := c.saveLocked(); err != nil {
 		return err
@@ -85,7 +97,8 @@ func (c *Cache) continueResume(v *warrenv1.View) error {
 // checkGivenUp refuses a history that lacks an entry or a change which was signed after until.
 func checkGivenUp(local, resumed *trust.Log, until time.Time) error {
 	isLater := func(s *warrenv1.Statement) bool {
-		// With a date in the future, a manager could block every restore.
+		// Ignore the statements of technicians who are not admins. Such a person could otherwise
+		// block every restore by signing with a date in the future.
 		t, byPerson := local.Technician(s.GetSignatures()[0].GetKey())
 		return (!byPerson || t.Admin) && trust.SignedAt(s).After(until)
 	}
@@ -115,6 +128,6 @@ func (c *Cache) ForgetRevision() {
 	defer c.mergeMu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now.Revision = 0
+	c.current.Revision = 0
 	c.stored = 0
 }

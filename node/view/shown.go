@@ -9,6 +9,9 @@ import (
 	"warren/mesh/identity"
 )
 
+// In a service provider's mesh, a user must see only some customers. policy.Visibility says which,
+// and trust.Shown is the trust log filtered to those customers' records.
+
 // shownCache is the last result of Shown, with the inputs that it was computed from.
 type shownCache struct {
 	mu       sync.Mutex
@@ -20,37 +23,37 @@ type shownCache struct {
 // Shown returns the log filtered to the members, technicians and sites that users of the machine
 // self may see. It uses the rights of the machine's technician, or else of the machine. It does not
 // distinguish local users, since every user that a node serves is that technician or can read the
-// state directory. Results compare equal until something changes. While Now has no Log, the result
-// cannot be used for lookups.
+// state directory. Results compare equal until something changes. Before the first log has arrived,
+// the result cannot be used for lookups.
 func (c *Cache) Shown(self identity.NodeID) trust.Shown {
-	now := c.Now()
-	if now.Log == nil {
-		return now.Log.Unfiltered()
+	snapshot := c.Now()
+	if snapshot.Log == nil {
+		return snapshot.Log.Unfiltered()
 	}
-	noCustomers := now.PolicyErr == nil && !now.Policy.HasBoundaries()
-	if noCustomers || now.Log.IsController(self) {
-		return now.Log.Unfiltered()
+	noCustomers := snapshot.PolicyErr == nil && !snapshot.Policy.HasBoundaries()
+	if noCustomers || snapshot.Log.IsController(self) {
+		return snapshot.Log.Unfiltered()
 	}
 
 	var technician string
-	if t, ok := now.Log.TechnicianOfNode(self); ok && !t.Revoked {
+	if t, ok := snapshot.Log.TechnicianOfNode(self); ok && !t.Revoked {
 		technician = t.Name
 	}
 	visible := c.Visible(self, technician)
 	if visible.All {
-		return now.Log.Unfiltered()
+		return snapshot.Log.Unfiltered()
 	}
 
-	s := &c.shown
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.whole != now.Log || !reflect.DeepEqual(s.visible, visible) {
-		own, _ := now.Log.Device(self)
-		s.visible = visible
-		s.whole = now.Log
-		s.filtered = now.Log.Only(withOwnCustomer{visible, own.Customer})
+	cache := &c.shown
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.whole != snapshot.Log || !reflect.DeepEqual(cache.visible, visible) {
+		machine, _ := snapshot.Log.Device(self)
+		cache.visible = visible
+		cache.whole = snapshot.Log
+		cache.filtered = snapshot.Log.Only(withOwnCustomer{visible, machine.Customer})
 	}
-	return s.filtered
+	return cache.filtered
 }
 
 // ShownTo returns log without the customers that visible hides.
@@ -65,9 +68,9 @@ func ShownTo(log *trust.Log, visible policy.Visibility) trust.Shown {
 // membership has ended.
 type withOwnCustomer struct {
 	policy.Visibility
-	own string
+	ownCustomer string
 }
 
 func (v withOwnCustomer) Customer(label string) bool {
-	return label == v.own || v.Visibility.Customer(label)
+	return label == v.ownCustomer || v.Visibility.Customer(label)
 }

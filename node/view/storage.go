@@ -15,6 +15,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// The Cache is stored as one View message: the trust log, the policy, and the members' signed keys
+// and endpoints (facts). A long log is packed, which means written to files of its own. The stored
+// View is then a tail: it names those files, and holds only the newer part of the log.
+
 // ErrLater is wrapped by a Storage that cannot write at the moment. The change takes effect anyway,
 // and Run stores it as soon as possible.
 var ErrLater = errors.New("not stored yet")
@@ -40,7 +44,7 @@ func (c *Cache) loadStored() error {
 		} else if err != nil {
 			return fmt.Errorf("read view: %w", err)
 		}
-		c.now.Log = c.packed.log
+		c.current.Log = c.packed.log
 		c.onDisk = c.packed
 	}
 
@@ -53,16 +57,16 @@ func (c *Cache) loadStored() error {
 	}
 
 	// The stored changes were checked when they arrived, so a later revocation does not block them.
-	if c.now, _, err = c.applyView(c.now, nil, v); err != nil {
+	if c.current, _, err = c.applyView(c.current, nil, v); err != nil {
 		return fmt.Errorf("stored view: %w", err)
 	}
-	c.now.Log = c.now.Log.Keep(v.GetKept())
-	if c.packed == nil && len(data) > packFrom { // an older version may have left it unpacked
+	c.current.Log = c.current.Log.Keep(v.GetKept()) // revocations remembered from before a restore
+	if c.packed == nil && len(data) > packFrom {    // an older version may have left it unpacked
 		c.storeLater()
 	}
 
 	c.mergeMetadata(v)
-	c.stored = c.now.Revision
+	c.stored = c.current.Revision
 	return nil
 }
 
@@ -80,25 +84,28 @@ func (c *Cache) saveLocked() error {
 		return fmt.Errorf("store view: %w", err)
 	}
 
-	now := c.Now()
-	v := c.viewWithoutLog(now, Held{})
+	// Collect the entries, changes of records and revocations that no packed file has.
+	snapshot := c.Now()
+	v := c.viewWithoutLog(snapshot, Held{})
 	if c.packed != nil {
 		base := c.packed.log
 		v.FromSequence = base.Len()
-		v.Entries = now.Log.Entries(base.Len())
-		v.FromChange = base.Changed()
-		v.Changes = now.Log.Changes(base.Changed())
-		v.Revocations = now.Log.RevocationsSince(base)
-	} else if now.Log != nil {
-		v.Entries = now.Log.Entries(0)
-		v.Changes = now.Log.Changes(0)
-		v.Revocations = now.Log.Revocations()
+		v.Entries = snapshot.Log.Entries(base.Len())
+		packedChanges := base.Changed()
+		v.FromChange = packedChanges
+		v.Changes = snapshot.Log.Changes(packedChanges)
+		v.Revocations = snapshot.Log.RevocationsSince(base)
+	} else if snapshot.Log != nil {
+		v.Entries = snapshot.Log.Entries(0)
+		v.Changes = snapshot.Log.Changes(0)
+		v.Revocations = snapshot.Log.Revocations()
 	}
-	if now.Log != nil && now.Log.Err() != nil {
-		return now.Log.Err()
+	if snapshot.Log != nil && snapshot.Log.Err() != nil { // reading a packed file failed, so v is incomplete
+		return snapshot.Log.Err()
 	}
 
-	v.Kept = now.Log.Kept()
+	// Add the data outside the signed history, such as the schema version that each member reads.
+	v.Kept = snapshot.Log.Kept()
 	v.Leader = nil
 	v.Facts = c.facts.All()
 	v.Formats, _ = c.Formats(0)
@@ -165,7 +172,7 @@ func (c *Cache) Run(ctx context.Context, period time.Duration) error {
 	wait := period
 	lastSave := time.Now()
 	requests := c.saveRequests
-	watch := c.facts.Watch()
+	factsChanged := c.facts.Watch()
 	var due <-chan time.Time // nil while there is nothing to store
 
 	for {
@@ -173,8 +180,8 @@ func (c *Cache) Run(ctx context.Context, period time.Duration) error {
 		case <-ctx.Done():
 			c.running.Store(false) // before the last save reads the state
 			return c.Save()
-		case <-watch:
-			watch = nil
+		case <-factsChanged:
+			factsChanged = nil // it stays closed, so ignore it until the save
 			if time.Since(lastSave) >= quietTime {
 				wait = period
 			}
@@ -187,7 +194,7 @@ func (c *Cache) Run(ctx context.Context, period time.Duration) error {
 		case <-due:
 			began := time.Now()
 			// Reset these before Save reads the state, so that no later change is missed.
-			watch = c.facts.Watch()
+			factsChanged = c.facts.Watch()
 			due = nil
 			requests = c.saveRequests
 			select {

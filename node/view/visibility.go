@@ -9,8 +9,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// visibilityCache has the results of Visible for one log and one policy. They are valid between
-// from and until; a zero until means no end.
+// In a service provider's mesh, the policy decides which customers' data each technician and each
+// machine may see. Computing that means compiling the policy, so the results are cached.
+
+// visibilityCache has the results of Visible for one log and one policy. Memberships and grants can
+// begin and end, so the results are valid only between from and until; a zero until means no end.
 type visibilityCache struct {
 	mu          sync.Mutex
 	log         *trust.Log
@@ -27,44 +30,45 @@ type viewer struct {
 // Visible returns which customers a technician may see or, if technician is empty, which the
 // programs on the machine node may see. While the policy cannot be read, only admins see any.
 func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibility {
-	now := c.Now()
+	snapshot := c.Now()
 	at := time.Now().Round(0) // wall time only, because the clock may be set
-	if now.PolicyErr != nil {
-		t, _ := now.Log.TechnicianByName(technician)
+	if snapshot.PolicyErr != nil {
+		t, _ := snapshot.Log.TechnicianByName(technician)
 		return policy.Visibility{All: t.Admin}
 	}
-	if !now.Policy.HasBoundaries() {
+	if hasCustomers := snapshot.Policy.HasBoundaries(); !hasCustomers {
 		return policy.Visibility{All: true}
 	}
 
-	v := &c.visible
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	inputsChanged := v.log != now.Log || v.policy != now.Policy
-	expired := !v.until.IsZero() && !at.Before(v.until)
-	if inputsChanged || at.Before(v.from) || expired {
-		v.log = now.Log
-		v.policy = now.Policy
-		v.results = map[viewer]policy.Visibility{}
+	cache := &c.visible
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	inputsChanged := cache.log != snapshot.Log || cache.policy != snapshot.Policy
+	expired := !cache.until.IsZero() && !at.Before(cache.until)
+	if inputsChanged || at.Before(cache.from) || expired {
+		cache.log = snapshot.Log
+		cache.policy = snapshot.Policy
+		cache.results = map[viewer]policy.Visibility{}
 	}
 
-	result, known := v.results[viewer{node, technician}]
+	result, known := cache.results[viewer{node, technician}]
 	if !known {
+		// A machine's rights depend only on the members that concern it; a technician's on all.
 		var members policy.Directory
 		if technician == "" {
-			members, v.until = now.Policy.Around(node, now.Log, at, nil)
+			members, cache.until = snapshot.Policy.Around(node, snapshot.Log, at, nil)
 		} else {
-			members, v.until = now.Policy.Members(now.Log, at)
+			members, cache.until = snapshot.Policy.Members(snapshot.Log, at)
 		}
 
-		compiled := policy.Compile(now.Policy, members)
+		compiled := policy.Compile(snapshot.Policy, members)
 		result = compiled.VisibleOn(node)
 		if technician != "" {
 			result = compiled.VisibleTo(technician)
 		}
 
-		v.from = at
-		v.results[viewer{node, technician}] = result
+		cache.from = at
+		cache.results[viewer{node, technician}] = result
 	}
 	return result
 }

@@ -17,6 +17,7 @@ func (c *Cache) Want(machines []identity.NodeID) {
 	}
 }
 
+// keepsFacts reports whether the facts of a machine belong in the cache.
 func (c *Cache) keepsFacts(id identity.NodeID) bool {
 	wanted := c.wanted.Load()
 	if wanted == nil || *wanted == nil || mesh.Among(*wanted, id) {
