@@ -20,6 +20,11 @@ import (
 	"warren/node/view"
 )
 
+// The trust log has two hash chains: entries, which admit members, and changes, which edit the
+// records of members and sites. A change names its predecessor, so the controllers reject it as
+// stale if another was committed first. It is then drafted and signed again, from a newer snapshot
+// (view.Now) of this machine's copy of the log.
+
 // Editor signs changes to the mesh's records on this machine, and has the controllers commit them.
 type Editor struct {
 	View      *view.Cache
@@ -85,40 +90,47 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 	var lastHead [32]byte
 	var resendCount uint64
 	for range tries {
-		now := e.View.Now()
+		snapshot := e.View.Now()
+		changeCount := snapshot.Log.Changed()
+
 		// Recovered controllers may lack the latest changes, and accept a change by a since-revoked
 		// admin only together with a later change by another signer. So while the head stays the
 		// same, each retry includes one more of the earlier changes.
-		if head := now.Log.LastChange(); head == lastHead && resendCount < now.Log.Changed() {
+		if head := snapshot.Log.LastChange(); head == lastHead && resendCount < changeCount {
 			resendCount++
 		} else {
 			lastHead = head
 			resendCount = 0
 		}
 
-		a, err := draft(now)
-		if err != nil || a.isEmpty() {
-			return now.Revision, err
+		amendment, err := draft(snapshot)
+		if err != nil || amendment.isEmpty() {
+			return snapshot.Revision, err
 		}
-		after, err := a.Sign(now.Log, key)
+		after, err := amendment.Sign(snapshot.Log, key)
 		if err != nil {
 			return 0, Unchangeable(err)
 		}
-		if err := e.CheckNames(ctx, now.Log, after); err != nil {
+		if err := e.CheckNames(ctx, snapshot.Log, after); err != nil {
 			return 0, err
 		}
 
-		if len(a.Entries) > 0 {
+		if len(amendment.Entries) > 0 {
 			resendCount = 0 // a refusal more likely means that the log has grown
 		}
-		revision, err = e.Propose(ctx, &warrenv1.MembersChanged{Entries: a.Entries, Changes: after.Changes(now.Log.Changed() - resendCount)})
-		switch sites := after.HasSiteChanges(); {
+		changes := after.Changes(changeCount - resendCount)
+		revision, err = e.Propose(ctx, &warrenv1.MembersChanged{Entries: amendment.Entries, Changes: changes})
+
+		// Only a stale change is retried. Three other errors mean that a controller is too old.
+		hasSiteChanges := after.HasSiteChanges()
+		isFirstSiteChange := hasSiteChanges && snapshot.Log.ChangedBeforeSites() == changeCount
+		switch {
 		case err == nil:
 			return revision, nil
 		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // an older controller sends the latter
-			return 0, e.Early(sites)
-		case errors.Is(err, state.ErrInvalid) && sites && now.Log.ChangedBeforeSites() == now.Log.Changed():
-			return 0, e.Early(sites) // it verified here, so the leader cannot read it
+			return 0, e.Early(hasSiteChanges)
+		case errors.Is(err, state.ErrInvalid) && isFirstSiteChange:
+			return 0, e.Early(hasSiteChanges) // it verified here, so the leader cannot read it
 		case !errors.Is(err, state.ErrStale):
 			return 0, err
 		}
@@ -143,7 +155,7 @@ func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, err
 
 		var signed *warrenv1.Statement
 		if signed, err = trust.SignChange(c, key); err == nil {
-			log, err = log.Amend(log, signed)
+			log, err = log.Amend(log, signed) // verifies and appends the change
 		}
 	}
 	return log, err
@@ -152,11 +164,12 @@ func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, err
 // Early returns the error for a change that not every controller's version supports yet. sites
 // selects the message for sites and WireGuard clients instead of machines.
 func (e *Editor) Early(sites bool) error {
+	const controllersOnly = true
 	what := "machines can be changed"
-	older := e.View.Older(true)
+	older := e.View.Older(controllersOnly)
 	if sites {
 		what = "routes, hosts and WireGuard clients can be added"
-		older = e.View.WithoutSites(true)
+		older = e.View.WithoutSites(controllersOnly)
 	}
 
 	if len(older) == 0 {

@@ -17,9 +17,10 @@ import (
 	"warren/node/fault"
 )
 
-// Any gateway of a site may serve the site's routes and hosts from its own LAN, so all gateways of
-// a site must belong to one customer. This is checked before signing. It is not a rule of the trust
-// log, so a log with mixed sites still verifies.
+// In a service provider's mesh, each machine belongs to one customer, or else to the provider. This
+// file keeps edits from mixing customers. Any gateway of a site may serve the site's addresses from
+// its own LAN, so all gateways of a site must belong to one customer. This is checked before
+// signing. It is not a rule of the trust log, so a log with mixed sites still verifies.
 
 // checkCustomers rejects changes that put gateways of different customers into one site. Gateways
 // that already share a site may keep or lose their customers, and may get a customer as long as no
@@ -40,10 +41,13 @@ func checkCustomers(before, after *trust.Log, changes []*warrenv1.MemberChange) 
 		}
 
 		for _, other := range after.Gateways(siteOf(updated)) {
+			if identity.SameCustomer(updated.Customer, other.Customer) {
+				continue
+			}
+
 			otherOld, _ := before.Device(other.ID)
 			alreadyTogether := siteOf(old) != "" && siteOf(old) == siteOf(otherOld)
 			switch {
-			case identity.SameCustomer(updated.Customer, other.Customer):
 			case !alreadyTogether:
 				return mixedSiteError(updated.Name, updated.Customer, other).Try("another --site, or --customer %q if %s is in that LAN", other.Customer, updated.Name)
 			case updated.Customer != old.Customer && updated.Customer != "" && other.Customer != "":
@@ -67,9 +71,9 @@ func CheckNewGateway(log trust.Records, name string, inv invite.Invite) error {
 	return nil
 }
 
-// editFor returns e with its site resolved for one machine, to the site of that name that belongs
-// to the machine's customer. A machine that leaves a customer leaves that customer's site too. If
-// sites is nil, e is returned unchanged.
+// editFor returns e with its site resolved for one machine. Records store a customer's site with
+// the customer's code as a prefix, as in "acme/Main Office", so a machine that changes its customer
+// changes its site too. If sites is nil, the mesh has no customers, and e is returned unchanged.
 func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.RecordEdit, error) {
 	if sites == nil || (e.Site == nil && e.Customer == nil) {
 		return e, nil
@@ -77,8 +81,9 @@ func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.Re
 
 	oldCode := identity.CustomerCode(d.Customer)
 	siteName := strings.TrimSpace(e.GetSite())
-	code := *cmp.Or(e.Customer, &oldCode)
+	code := *cmp.Or(e.Customer, &oldCode) // the customer after the edit
 	if e.Site == nil {
+		// Only the customer is edited. Keep the site's name, without the old customer's prefix.
 		siteName = identity.ShortSite(d.Site, oldCode)
 		atProviderSite := siteName == d.Site && sites[trust.SiteLabel(d.Site)].Customer == ""
 		if code == oldCode || atProviderSite {
@@ -86,6 +91,7 @@ func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.Re
 		}
 	}
 
+	// A machine that merely loses its customer keeps the bare name. Any other site is looked up.
 	placed := Site{Name: siteName}
 	if e.Site != nil || code != "" {
 		var err error
@@ -101,16 +107,20 @@ func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.Re
 }
 
 // checkPollerCustomers rejects an edit that moves a machine to a customer while the machine polls a
-// source that does not belong to that customer.
+// source (a switch, a cloud account or the like) that does not belong to that customer. The machine
+// would hold the secrets and readings of that source.
 func (m *Machines) checkPollerCustomers(ctx context.Context, e *warrenv1.RecordEdit) error {
-	if e.GetCustomer() == "" || !m.Editor.View.Now().Policy.HasBoundaries() {
+	if e.GetCustomer() == "" {
+		return nil
+	}
+	if hasCustomers := m.Editor.View.Now().Policy.HasBoundaries(); !hasCustomers {
 		return nil
 	}
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 		return nil // only admins read sources, and nobody else can sign the edit
 	}
 
-	versions, err := m.Editor.Documents.List(ctx, document.Source)
+	sources, err := m.Editor.Documents.List(ctx, document.Source)
 	if err != nil {
 		return err
 	}
@@ -124,7 +134,7 @@ func (m *Machines) checkPollerCustomers(ctx context.Context, e *warrenv1.RecordE
 		}
 	}
 
-	for _, v := range versions {
+	for _, v := range sources {
 		s := &agentlessv1.Source{}
 		if proto.Unmarshal(v.GetBody(), s) != nil || PollerFitsCustomer(e.GetCustomer(), s) {
 			continue

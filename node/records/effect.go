@@ -18,13 +18,18 @@ import (
 	"warren/node/view"
 )
 
-// effectOf previews changes to members' records: which fields change, and which access is gained or
-// lost among the members that the caller may see.
-func (m *Machines) effectOf(now view.Now, after *trust.Log, visible policy.Visibility, changes []*warrenv1.MemberChange) *warrenv1.RecordEffect {
+// The policy selects machines by name, tag, site and customer, so editing a machine's record can
+// change who may access what. This file computes that effect, which the user sees before signing.
+// A policy.Change is one difference in access: everybody in Who gains or loses, on every machine in
+// On, either some verbs (kinds of session) or some IP ports.
+
+// effectOf previews edits of members' records: which fields differ in after, and which access is
+// gained or lost among the members that the user may see.
+func (m *Machines) effectOf(snapshot view.Now, after *trust.Log, visible policy.Visibility, edits []*warrenv1.MemberChange) *warrenv1.RecordEffect {
 	out := &warrenv1.RecordEffect{}
-	for _, change := range changes {
-		id := identity.NodeID(change.GetNode())
-		old, _ := now.Log.Device(id)
+	for _, edit := range edits {
+		id := identity.NodeID(edit.GetNode())
+		old, _ := snapshot.Log.Device(id)
 		updated, _ := after.Device(id)
 		if fields := changedFields(old, updated); len(fields) > 0 {
 			out.Records = append(out.Records, &warrenv1.RecordChange{Id: id.String(), Name: old.Name, Fields: fields})
@@ -33,13 +38,14 @@ func (m *Machines) effectOf(now view.Now, after *trust.Log, visible policy.Visib
 	slices.SortFunc(out.Records, func(a, b *warrenv1.RecordChange) int { return strings.Compare(a.GetName(), b.GetName()) })
 
 	at := time.Now()
-	membersBefore, _ := policy.Members(view.ShownTo(now.Log, visible), at)
+	membersBefore, _ := policy.Members(view.ShownTo(snapshot.Log, visible), at)
 	membersAfter, _ := policy.Members(view.ShownTo(after, visible), at)
-	diff := policy.CompareMembers(now.Policy, membersBefore, membersAfter)
+	diff := policy.CompareMembers(snapshot.Policy, membersBefore, membersAfter)
 	out.Allowed = ChangesOf(diff.Allowed)
 	out.Denied = ChangesOf(diff.Denied)
 	out.Devices = uint32(len(membersBefore.Devices))
-	out.Access = append(AccessOf(diff.Allowed, false), AccessOf(diff.Denied, true)...)
+	const gained, lost = false, true
+	out.Access = append(AccessOf(diff.Allowed, gained), AccessOf(diff.Denied, lost)...)
 
 	// List the machines that should deny access now, but whose version is too old for the change.
 	for _, name := range m.Editor.View.Behind() {
@@ -98,10 +104,10 @@ func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 
 	for _, c := range changes {
 		rights := c.Verbs
-		ip := false
+		isPackets := false
 		if len(c.IP) > 0 {
 			rights = nil
-			ip = true
+			isPackets = true
 			for _, p := range c.IP {
 				rights = append(rights, p.String())
 			}
@@ -111,12 +117,12 @@ func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 			for _, right := range rights {
 				key := access{who, right, c.Period}
 				if byAccess[key] == nil {
-					byAccess[key] = &warrenv1.AccessChange{Who: who, Right: right, Ip: ip, Lost: lost}
+					byAccess[key] = &warrenv1.AccessChange{Who: who, Right: right, Ip: isPackets, Lost: lost}
 					machines[key] = map[string]bool{}
 					out = append(out, byAccess[key])
 				}
 				for _, d := range c.On {
-					if !ip || d != who {
+					if !isPackets || d != who { // packets from a machine to itself do not count
 						machines[key][d] = true
 					}
 				}
@@ -137,7 +143,7 @@ func accessText(a *warrenv1.AccessChange) string {
 	machines := "machines"
 	access, ofRegister := strings.CutPrefix(a.GetRight(), "register:")
 	switch {
-	case ofRegister:
+	case ofRegister: // rights to the component register are given per customer
 		action = access + " the register of"
 		machines = "customers"
 	case a.GetIp():
@@ -166,7 +172,7 @@ func ChangesOf(list []policy.Change) []*warrenv1.RightChange {
 	var out []*warrenv1.RightChange
 	for _, c := range list {
 		change := &warrenv1.RightChange{Who: c.Who, On: c.On, Users: c.Users, Except: c.Except, Later: c.Later}
-		change.From = max(0, c.Period.From.UnixMilli())
+		change.From = max(0, c.Period.From.UnixMilli()) // 0 if the period has no beginning
 		change.Until = max(0, c.Period.Until.UnixMilli())
 		for _, v := range c.Verbs {
 			change.Verbs = append(change.Verbs, string(v))

@@ -12,16 +12,17 @@ import (
 // gateWait is how long Gate waits for a machine that may have just joined to report its format.
 const gateWait = time.Second
 
-// Gate rejects a feature that needs format 9 of the replicated state, until every member has itself
-// reported support for that format. An older member would deny everything, even its own update.
-// what begins the error message, as in "customers can be added".
+// Gate rejects a feature that needs format 9 (a schema version) of the replicated state, until
+// every member has itself reported support for that format. An older member could not read the
+// state, and would deny everything, even its own update. what begins the error message, as in
+// "customers can be added".
 func (e *Editor) Gate(ctx context.Context, what string) error {
 	return e.GateFormat(ctx, command.CustomersSince, what)
 }
 
-// GateFormat is like Gate, for a feature that needs the given format.
+// GateFormat returns an error unless every member reads the given format, or it is already in use.
 func (e *Editor) GateFormat(ctx context.Context, format uint32, what string) error {
-	if e.View.Now().Needs() >= format { // older members are locked out already
+	if formatInUse := e.View.Now().Needs(); formatInUse >= format { // older members are locked out already
 		return nil
 	}
 
@@ -53,6 +54,7 @@ func (e *Editor) unreadyError(what string, older, unknown []string) error {
 		reasons = append(reasons, "no version is known of "+fault.FirstNames(unknown))
 	}
 
+	// An expired machine is listed only if no other clock confirms its expiry, so point that out.
 	first := append(older, unknown...)[0]
 	if d, _ := e.View.Now().Log.DeviceByName(first); d.Expired(time.Now()) {
 		reasons = append(reasons, "only this machine's clock, which shows "+fault.ClockReading(time.Now())+", says that "+first+" has expired")

@@ -17,6 +17,11 @@ import (
 	"warren/node/view"
 )
 
+// A mandate is an entry of the trust log by which an admin makes a technician the manager of one
+// customer's devices. A customer is identified by a short code, such as acme, which the policy
+// declares. This file appends entries to the log, and keeps the mandates in step with the policy
+// and with revocations.
+
 // Append commits the trust log entries that sign returns for the newest log. If a concurrent entry
 // comes first, it calls sign again. If sign returns no entries, Append succeeds.
 func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.Statement, error)) error {
@@ -49,7 +54,7 @@ func SigningEntry(body any, keys ...ed25519.PrivateKey) func(*trust.Log) ([]*war
 	return func(log *trust.Log) ([]*warrenv1.Statement, error) {
 		entry, err := trust.SignEntry(log.Draft(time.Now(), body), keys...)
 		if err == nil {
-			_, err = log.Append(entry)
+			_, err = log.Append(entry) // a dry run: log is immutable
 		}
 		if err != nil {
 			return nil, Unchangeable(cmp.Or(errors.Unwrap(err), err)) // without the entry's number
@@ -62,6 +67,9 @@ func SigningEntry(body any, keys ...ed25519.PrivateKey) func(*trust.Log) ([]*war
 // mandate: the right to manage one customer's devices.
 func MandateRecord(t trust.Technician, m trust.Mandate, p *policy.Policy) *warrenv1.MandateRecord {
 	record := &warrenv1.MandateRecord{Technician: t.Key, Customer: m.Customer, Tags: m.Tags, Sites: m.Sites}
+
+	// The names that a manager gives end in the customer's code. List the codes with the same
+	// ending, so that the manager of acme cannot take the names of big-acme.
 	for _, code := range p.Codes() {
 		if strings.HasSuffix(code, "-"+m.Customer) {
 			record.LongerCodes = append(record.LongerCodes, code)
@@ -110,18 +118,19 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 	})
 }
 
-// SettleRevocation withdraws the mandates of revoked technicians. It also signs a no-op change of
-// this machine on top of their latest changes, which new members would otherwise ignore.
+// SettleRevocation withdraws the mandates of revoked technicians, and preserves their past edits of
+// records. New members accept a revoked person's edit only if an admin has signed a later one. So
+// if necessary, it signs an edit that sets this machine's owner to its current value.
 func (e *Editor) SettleRevocation(ctx context.Context, key ed25519.PrivateKey) error {
 	if err := e.AlignMandates(ctx, key, e.View.Now().Policy); err != nil {
 		return err
 	}
 
-	_, err := e.Amend(ctx, key, func(now view.Now) (Amendment, error) {
-		if _, unvouched := now.Log.UnvouchedSigner(); !unvouched {
+	_, err := e.Amend(ctx, key, func(snapshot view.Now) (Amendment, error) {
+		if _, lastSignerRevoked := snapshot.Log.UnvouchedSigner(); !lastSignerRevoked {
 			return Amendment{}, nil
 		}
-		self, _ := now.Log.Device(e.Documents.Caller.Self)
+		self, _ := snapshot.Log.Device(e.Documents.Caller.Self)
 		return Amendment{Members: []*warrenv1.MemberChange{{Node: self.ID[:], Owner: &self.Owner}}}, nil
 	})
 	return err

@@ -16,6 +16,11 @@ import (
 	"warren/node/fault"
 )
 
+// Members, sites, and a site's routes (LANs), adopted hosts (named LAN addresses) and exit (to the
+// internet) are named in the trust log. Sources, the switches or cloud accounts that warren polls,
+// are named in documents on the controllers. The policy refers to all of them by bare name, so this
+// file checks for clashes between the two stores.
+
 // Names maps each name that a policy or a selector can refer to, to the kind of thing that has the
 // name, such as "a site".
 func Names(log trust.Records) map[string]string {
@@ -49,6 +54,8 @@ func Names(log trust.Records) map[string]string {
 // the caller expects several lookups, the sources are listed once, since a controller limits the
 // rate of a member's calls.
 func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string) bool {
+	// read fetches one source, or all if name is nil. The result's TakenNames lists the sources
+	// that exist, but are hidden from a technician who manages only some customers.
 	read := func(name *string) (documents.Stored, error) {
 		ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 		defer cancel()
@@ -77,21 +84,21 @@ func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string
 // would cover both. If no controller responds, the check passes and the change itself will fail.
 func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error {
 	old := Names(before)
-	next := Names(after)
-	maps.DeleteFunc(next, func(name, _ string) bool { return old[name] != "" })
+	added := Names(after)
+	maps.DeleteFunc(added, func(name, _ string) bool { return old[name] != "" })
 
-	isSource := e.SourceLookup(ctx, len(next))
-	for _, name := range slices.Sorted(maps.Keys(next)) {
+	isSource := e.SourceLookup(ctx, len(added))
+	for _, name := range slices.Sorted(maps.Keys(added)) {
 		if isSource(name) {
-			return fault.New(fault.Conflict, "%s cannot be called %q, which is the name of a source", next[name], name).Try("another name")
+			return fault.New(fault.Conflict, "%s cannot be called %q, which is the name of a source", added[name], name).Try("another name")
 		}
 	}
 	return nil
 }
 
-// OthersHave reports whether a name is taken by a member, a source or an adopted host, but by none
-// of the customer with that code. If the name is for a host, other hosts do not count, since their
-// sites distinguish them.
+// OthersHave reports whether a name is in use, but only outside the customer with that code. It
+// looks at members, sources and adopted hosts. If the name is for a host, other hosts do not count,
+// since their sites distinguish them.
 func (e *Editor) OthersHave(ctx context.Context, name, code string, forHost bool) bool {
 	log := e.View.Now().Log
 	var owners []string

@@ -16,13 +16,18 @@ import (
 	"warren/node/fault"
 )
 
-// Customers returns the sorted codes of the customers that the local caller may see. It includes
+// This file resolves the customers and sites that a user types. A service provider's customer is
+// identified by a short code, such as acme; the empty code means the provider itself. Records store
+// a customer's site with that code as a prefix, as in "acme/Main Office", but users may type the
+// short name without it. Sites are compared by their label, the name normalised for DNS.
+
+// Customers returns the sorted codes of the customers that the requesting user may see. It includes
 // the customers that the policy declares and the customers that members are labelled with.
 func (e *Editor) Customers(ctx context.Context) []string {
-	now := e.View.Now()
+	snapshot := e.View.Now()
 	visible := e.Documents.Caller.Visible(ctx)
-	codes := now.Policy.Codes()
-	for d := range now.Log.Devices() {
+	codes := snapshot.Policy.Codes()
+	for d := range snapshot.Log.Devices() {
 		if !d.Revoked && d.Customer != "" {
 			codes = append(codes, identity.CustomerCode(d.Customer))
 		}
@@ -32,10 +37,10 @@ func (e *Editor) Customers(ctx context.Context) []string {
 	return slices.DeleteFunc(slices.Compact(codes), func(code string) bool { return !visible.Customer(code) })
 }
 
-// Profiles returns the profiles of the current and former customers that the local caller may see,
-// by code.
+// Profiles returns the profiles (full name and agreed terms) of the current and former customers
+// that the requesting user may see, by code.
 func (e *Editor) Profiles(ctx context.Context) (map[string]*customerv1.Profile, error) {
-	if !e.View.Now().Policy.HasBoundaries() {
+	if hasCustomers := e.View.Now().Policy.HasBoundaries(); !hasCustomers {
 		return nil, nil
 	}
 
@@ -78,8 +83,8 @@ func (e *Editor) Customer(ctx context.Context, query string) (string, error) {
 // Place converts a site and a customer, as the user typed them, to the form that records store. An
 // empty customer defaults to the site's customer. Until the mesh has customers, both are unchanged.
 func (e *Editor) Place(ctx context.Context, site, customer string) (_, _ string, err error) {
-	now := e.View.Now()
-	if !now.Policy.HasBoundaries() {
+	snapshot := e.View.Now()
+	if hasCustomers := snapshot.Policy.HasBoundaries(); !hasCustomers {
 		return site, customer, nil
 	}
 
@@ -89,7 +94,7 @@ func (e *Editor) Place(ctx context.Context, site, customer string) (_, _ string,
 		}
 	}
 
-	sites := SitesOf(now.Log)
+	sites := SitesOf(snapshot.Log)
 	visible := e.Documents.Caller.Visible(ctx)
 	maps.DeleteFunc(sites, func(_ string, s Site) bool { return !visible.Customer(s.Customer) })
 	placed, err := sites.resolveForCustomer(strings.TrimSpace(site), strings.TrimSpace(customer))
@@ -106,7 +111,7 @@ type Sites map[string]Site
 // gateways come first, then members with a customer, then the member that joined first.
 func SitesOf(log trust.Records) Sites {
 	rank := func(d trust.Device) []uint64 {
-		out := []uint64{1, 1, d.Sequence}
+		out := []uint64{1, 1, d.Sequence} // compared in this order; the lowest wins
 		if d.IsGateway() {
 			out[0] = 0
 		}
@@ -180,11 +185,13 @@ func (sites Sites) resolveForCustomer(query, code string) (Site, error) {
 	if isExactMatch && found[0].Customer == "" { // the provider's own site, such as a data centre
 		return Site{query, code}, nil
 	}
-	if isExactMatch && identity.ShortSite(query, found[0].Customer) != query {
+	hasOtherCustomersPrefix := isExactMatch && identity.ShortSite(query, found[0].Customer) != query
+	if hasOtherCustomersPrefix {
 		return Site{}, fault.New(fault.Conflict, "the site %q belongs to the customer %s, not to %s", query, found[0].Customer, code).
 			Try("--site %q", identity.ShortSite(query, found[0].Customer))
 	}
 
+	// The site is new. Give it the customer's prefix, unless the user has typed that already.
 	name := identity.CustomerSite(code, identity.ShortSite(query, code))
 	if other, taken := sites[trust.SiteLabel(name)]; taken && other.Customer != code {
 		return Site{}, fault.New(fault.Conflict, "the site %q would have the same label as %q", name, other.Name).Try("another name")
@@ -192,7 +199,8 @@ func (sites Sites) resolveForCustomer(query, code string) (Site, error) {
 	return Site{name, code}, nil
 }
 
-// FindSite returns the stored name of the site that query names: see Sites.Find.
+// FindSite expands a site's short name to its stored name, among the records that the user may see.
+// It returns query unchanged if that is already a full name, or matches no site.
 func FindSite(log trust.Shown, query string) (string, error) {
 	if query == "" {
 		return "", nil

@@ -15,8 +15,8 @@ import (
 )
 
 // ReplacePolicy signs and commits a policy text that the caller has validated, as the successor of
-// revision, and returns the revision that has the text. It then updates the managers' mandates to
-// match the customers that the text declares.
+// revision, and returns the revision that has the text. It then updates the mandates, which let
+// technicians manage one customer's devices, to match the customers that the text declares.
 func (e *Editor) ReplacePolicy(ctx context.Context, key ed25519.PrivateKey, text []byte, revision uint64) (uint64, error) {
 	revision, err := e.commitPolicyIfChanged(ctx, key, text, revision)
 	if err != nil {
@@ -32,11 +32,12 @@ func (e *Editor) ReplacePolicy(ctx context.Context, key ed25519.PrivateKey, text
 }
 
 // SignPolicyAgain commits a new revision of the policy with the same text. Its purpose is the new
-// trust log entry, which brings the pending revocations into the log's hash chain.
+// trust log entry. A revocation removes rights at once, but frees its target's name and address
+// only when a later entry includes it in the log's hash chain.
 func (e *Editor) SignPolicyAgain(ctx context.Context, key ed25519.PrivateKey) error {
-	now := e.View.Now()
-	_, revision := now.Log.Policy()
-	_, err := e.commitPolicy(ctx, key, now.PolicyText, revision)
+	snapshot := e.View.Now()
+	_, revision := snapshot.Log.Policy()
+	_, err := e.commitPolicy(ctx, key, snapshot.PolicyText, revision)
 	return err
 }
 
@@ -55,7 +56,7 @@ func (e *Editor) commitPolicy(ctx context.Context, key ed25519.PrivateKey, text 
 	for range tries {
 		log := e.View.Now().Log
 		switch currentHash, current := log.Policy(); {
-		case currentHash == hash && current != revision:
+		case currentHash == hash && current != revision: // the same text was committed meanwhile
 			return current, nil
 		case current != revision:
 			return 0, fault.New(fault.Conflict, "somebody else has replaced the policy in the meantime; it is now at revision %d", current).Try("warren policy show")

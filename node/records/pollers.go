@@ -9,6 +9,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A source is something without an agent that warren monitors, such as a switch or a cloud account.
+// A poller is a member that queries it. A source is delegated if it was added not by an admin, but
+// by a manager: a technician who is in charge of one customer.
+
 // Pollers returns the members that may poll a source: the members that the source names, or the
 // gateways of its site if it names none. Members that CanPoll refuses are left out. Technicians,
 // controllers and pollers all decide by this function.
@@ -35,11 +39,13 @@ func IsOwnPoller(d trust.Device, customer string) bool {
 	return identity.SameCustomer(d.Customer, customer) && (d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway)
 }
 
-// CanPoll reports whether the record of a member allows it to be a poller. Revoked, removed and
-// unconfirmed members, WireGuard clients and private machines never poll.
+// CanPoll reports whether the record of a member allows it to be a poller. Revoked and removed
+// members, stock WireGuard clients and privately owned machines never poll. Nor does a machine that
+// joined by a long-lived invite link, until somebody confirms it.
 func CanPoll(d trust.Device) bool {
 	isActive := !d.Gone() && !d.Unconfirmed
-	return isActive && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+	isStockClient := d.Client != nil
+	return isActive && !isStockClient && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
 // PollerFitsCustomer reports whether a poller that belongs to pollerCustomer may hold the secrets

@@ -19,6 +19,11 @@ import (
 	"warren/node/view"
 )
 
+// An edit is what the user asks for, on one or more devices. It becomes an amendment: one change
+// for each affected record, signed by an admin or by a manager, whose mandate covers one customer's
+// devices. The edit's effect lists the changed fields, and who gains or loses access. Preview
+// returns the effect with a digest (Shown), which Change can require to be still the same.
+
 // maxEdited bounds the devices of one edit.
 const maxEdited = 1000
 
@@ -32,13 +37,14 @@ type Service struct {
 // Machines has the dependencies for editing the records of machines.
 type Machines struct {
 	Editor  *Editor
-	Caller  caller.Keys
+	Caller  caller.Keys // identifies the requesting user, and has their signing key
 	Devices *directory.Devices
 	// MayBe returns an error if a machine's operating system does not support a role.
 	MayBe func(ctx context.Context, d trust.Device, role string) error
 }
 
-// Preview implements RecordService.
+// Preview implements RecordService. It is open to admins, managers, and users who may see all
+// customers.
 func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error) {
 	m := s.Machines(ctx)
 	if _, err := m.Caller.WhoManager(ctx); err != nil && !m.Caller.Visible(ctx).All {
@@ -78,8 +84,8 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 	}
 
 	out := &warrenv1.ChangeRecordsResponse{}
-	out.Revision, err = m.Editor.Amend(ctx, key, func(now view.Now) (a Amendment, err error) {
-		if a, out.Effect, err = m.draftAmendment(ctx, now, edit); err != nil {
+	out.Revision, err = m.Editor.Amend(ctx, key, func(snapshot view.Now) (a Amendment, err error) {
+		if a, out.Effect, err = m.draftAmendment(ctx, snapshot, edit); err != nil {
 			return a, err
 		}
 		if shown := req.GetShown(); shown != "" && shown != effectDigest(out.GetEffect()) {
@@ -100,14 +106,15 @@ func (m *Machines) resolveEdit(ctx context.Context, e *warrenv1.RecordEdit) (*wa
 		return nil, err
 	}
 
-	f := m.Devices.Finder(ctx)
-	f.ExpectsDevices = true
-	devices, err := f.Selected(ctx, e.GetDevices(), f.All(ctx))
+	// Expand the selectors to the devices that they match.
+	finder := m.Devices.Finder(ctx)
+	finder.ExpectsDevices = true
+	devices, err := finder.Selected(ctx, e.GetDevices(), finder.All(ctx))
 	if err != nil {
 		return nil, err
 	}
 	if len(devices) == 0 {
-		return nil, f.NoMatch(e.GetDevices())
+		return nil, finder.NoMatch(e.GetDevices())
 	}
 
 	e = proto.CloneOf(e)
@@ -124,22 +131,23 @@ func (m *Machines) resolveEdit(ctx context.Context, e *warrenv1.RecordEdit) (*wa
 }
 
 // draftAmendment checks an edit, and returns the changes to sign and their effect.
-func (m *Machines) draftAmendment(ctx context.Context, now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
+func (m *Machines) draftAmendment(ctx context.Context, snapshot view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
 	visible := m.Caller.Visible(ctx)
-	if a.Members, err = m.memberChanges(now, visible, e); err != nil {
+	if a.Members, err = m.memberChanges(snapshot, visible, e); err != nil {
 		return a, nil, err
 	}
-	if t, _ := m.Caller.Who(ctx); len(t.Mandates) > 0 {
-		if err := now.Log.MayChange(t, a.Members); err != nil {
+	if t, _ := m.Caller.Who(ctx); len(t.Mandates) > 0 { // a manager must stay within their mandates
+		if err := snapshot.Log.MayChange(t, a.Members); err != nil {
 			return a, nil, caller.Refusal(err)
 		}
 	}
 
-	after, err := a.Preview(now.Log)
+	// Try the changes on a copy of the log. A site whose gateways all move is renamed with them.
+	after, err := a.Preview(snapshot.Log)
 	if err != nil {
 		return a, nil, err
 	}
-	if a.Sites, err = followGateways(now.Log, after); err != nil {
+	if a.Sites, err = followGateways(snapshot.Log, after); err != nil {
 		return a, nil, err
 	}
 	if after, err = (Amendment{Sites: a.Sites}).Preview(after); err != nil {
@@ -147,17 +155,17 @@ func (m *Machines) draftAmendment(ctx context.Context, now view.Now, e *warrenv1
 	}
 
 	if !e.GetUndo() {
-		err = checkSpellings(now.Log, after, a.Members)
+		err = checkSpellings(snapshot.Log, after, a.Members)
 	}
-	if err := cmp.Or(err, checkRoles(now.Log, a.Members)); err != nil {
+	if err := cmp.Or(err, checkRoles(snapshot.Log, a.Members)); err != nil {
 		return a, nil, err
 	}
-	return a, m.effectOf(now, after, visible, a.Members), nil
+	return a, m.effectOf(snapshot, after, visible, a.Members), nil
 }
 
 // memberChanges returns a change for each device that e alters, and for the WireGuard clients that
 // move along with their gateway.
-func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
+func (m *Machines) memberChanges(snapshot view.Now, visible policy.Visibility, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
 	if err := CheckEdit(e); err != nil {
 		return nil, err
 	}
@@ -165,7 +173,7 @@ func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *war
 	var devices []trust.Device
 	var ids []identity.NodeID
 	for _, device := range e.GetDevices() {
-		d, err := m.Devices.Live(device)
+		d, err := m.Devices.Live(device) // fails for a revoked or removed machine
 		if err != nil {
 			return nil, err
 		}
@@ -175,18 +183,19 @@ func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *war
 		}
 	}
 
+	// An undo applies the reverse of each machine's last change.
 	var reversals map[identity.NodeID]*warrenv1.MemberChange
 	if e.GetUndo() {
 		var err error
-		if reversals, err = now.Log.Reversals(ids); err != nil {
+		if reversals, err = snapshot.Log.Reversals(ids); err != nil {
 			return nil, err
 		}
 	}
 
 	var changes []*warrenv1.MemberChange
 	var sites Sites // nil until the mesh has customers
-	if now.Policy.HasBoundaries() {
-		sites = SitesOf(view.ShownTo(now.Log, visible))
+	if hasCustomers := snapshot.Policy.HasBoundaries(); hasCustomers {
+		sites = SitesOf(view.ShownTo(snapshot.Log, visible))
 	}
 	for _, d := range devices {
 		deviceEdit, err := sites.editFor(d, e)
@@ -204,11 +213,12 @@ func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *war
 		}
 	}
 
-	return append(changes, clientsFollowing(now.Log, changes, sites != nil)...), nil
+	return append(changes, clientsFollowing(snapshot.Log, changes, sites != nil)...), nil
 }
 
 // checkGatewaySupport rejects an edit that makes a machine a gateway if its system cannot be one.
 func (m *Machines) checkGatewaySupport(ctx context.Context, e *warrenv1.RecordEdit) error {
+	// Invalid edits and unknown devices pass here; memberChanges reports them.
 	if !e.GetGateway() || CheckEdit(e) != nil {
 		return nil
 	}
@@ -223,21 +233,22 @@ func (m *Machines) checkGatewaySupport(ctx context.Context, e *warrenv1.RecordEd
 	return nil
 }
 
-// checkRoles refuses to make a private machine a gateway, or to leave clients without one.
+// checkRoles refuses to make a privately owned machine a gateway, or to take that role from a
+// machine through which stock WireGuard clients connect.
 func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
-	retired := map[identity.NodeID]string{}
+	formerGateways := map[identity.NodeID]string{}
 	for _, c := range changes {
 		switch d, _ := log.Device(identity.NodeID(c.GetNode())); {
 		case c.GetGateway() && d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD:
 			return fault.New(fault.Denied, "%s is a private machine, so it cannot be a gateway", d.Name).Try("a managed machine in that LAN")
 		case c.Gateway != nil && !c.GetGateway():
-			retired[d.ID] = d.Name
+			formerGateways[d.ID] = d.Name
 		}
 	}
 
 	for d := range log.Devices() {
-		if d.Client != nil && !d.Revoked && retired[d.Client.Gateway] != "" {
-			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", retired[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name)
+		if d.Client != nil && !d.Revoked && formerGateways[d.Client.Gateway] != "" {
+			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", formerGateways[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name)
 		}
 	}
 	return nil
@@ -276,7 +287,8 @@ func CheckEdit(e *warrenv1.RecordEdit) error {
 	return CheckWords("", e.GetAddTags())
 }
 
-// CheckName rejects an invalid machine name.
+// CheckName rejects an invalid machine name. The error has a hint (Try), and a code by which the
+// console translates it (Says).
 func CheckName(name string) error {
 	if !identity.ValidName(name) {
 		return fault.New(fault.Invalid, "name %.200q is not valid: use 1 to %d of a-z, 0-9 and -, not starting or ending with -", name, identity.MaxName).
@@ -300,7 +312,7 @@ func CheckWords(name string, tags []string) error {
 
 // changeOf returns the change that e makes to the record d, or nil if it changes nothing.
 func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
-	m := &warrenv1.MemberChange{Node: bytes.Clone(d.ID[:])}
+	change := &warrenv1.MemberChange{Node: bytes.Clone(d.ID[:])}
 	differs := false
 	setText := func(into **string, want *string, have string) {
 		if want != nil && strings.TrimSpace(*want) != have {
@@ -309,10 +321,10 @@ func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
 			differs = true
 		}
 	}
-	setText(&m.Name, e.Name, d.Name)
-	setText(&m.Site, e.Site, d.Site)
-	setText(&m.Customer, e.Customer, d.Customer)
-	setText(&m.Owner, e.Owner, d.Owner)
+	setText(&change.Name, e.Name, d.Name)
+	setText(&change.Site, e.Site, d.Site)
+	setText(&change.Customer, e.Customer, d.Customer)
+	setText(&change.Owner, e.Owner, d.Owner)
 
 	tags := slices.DeleteFunc(slices.Clone(d.Tags), func(t string) bool { return slices.Contains(e.GetRemoveTags(), t) })
 	for _, t := range e.GetAddTags() {
@@ -321,17 +333,17 @@ func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
 		}
 	}
 	if !slices.Equal(tags, d.Tags) {
-		m.Tags = &warrenv1.TextList{Values: tags}
+		change.Tags = &warrenv1.TextList{Values: tags}
 		differs = true
 	}
 
 	if e.Gateway != nil && e.GetGateway() != d.IsGateway() {
-		m.Gateway = e.Gateway
+		change.Gateway = e.Gateway
 		differs = true
 	}
 
 	if !differs {
 		return nil
 	}
-	return m
+	return change
 }

@@ -9,37 +9,43 @@ import (
 	"warren/node/fault"
 )
 
+// A machine's record names its site as free text; the label is that name normalised for DNS. A site
+// can also have a record of its own, with the LANs (routes) that its gateways serve. This file
+// keeps the two consistent when machines are edited. before and after are the trust log without and
+// with the edit.
+
 // followGateways renames a site if all its gateways move to the same new site name, which has no
-// record yet. The site's routes then keep their virtual prefixes, and connections survive.
+// record yet. The site's LANs then keep their addresses in the mesh, and connections survive.
 func followGateways(before, after *trust.Log) ([]*warrenv1.SiteChange, error) {
 	var out []*warrenv1.SiteChange
 	renamedFrom := map[string]string{}
-	for _, s := range before.Sites() {
-		var names []string
+	for _, site := range before.Sites() {
+		// Collect the site names that this site's gateways have after the edit.
+		var newNames []string
 		moved := false
-		for _, old := range before.Gateways(s.Label) {
+		for _, old := range before.Gateways(site.Label) {
 			if updated, _ := after.Device(old.ID); updated.IsGateway() {
-				names = append(names, updated.Site)
+				newNames = append(newNames, updated.Site)
 				moved = moved || updated.Site != old.Site
 			}
 		}
 
-		names = slices.Compact(names)
-		movedTogether := moved && len(names) == 1
-		if !movedTogether || names[0] == "" || names[0] == s.Name {
+		newNames = slices.Compact(newNames)
+		movedTogether := moved && len(newNames) == 1
+		if !movedTogether || newNames[0] == "" || newNames[0] == site.Name {
 			continue
 		}
 
-		label := trust.SiteLabel(names[0])
-		if _, taken := before.Site(label); taken && label != s.Label {
-			continue
+		label := trust.SiteLabel(newNames[0])
+		if _, taken := before.Site(label); taken && label != site.Label {
+			continue // the gateways join an existing site
 		}
 		if other, merged := renamedFrom[label]; merged {
-			return nil, fault.New(fault.Conflict, "the sites %q and %q cannot both become %q", other, s.Name, names[0]).Try("one site at a time")
+			return nil, fault.New(fault.Conflict, "the sites %q and %q cannot both become %q", other, site.Name, newNames[0]).Try("one site at a time")
 		}
 
-		renamedFrom[label] = s.Name
-		out = append(out, &warrenv1.SiteChange{Site: s.Name, Rename: &names[0]})
+		renamedFrom[label] = site.Name
+		out = append(out, &warrenv1.SiteChange{Site: site.Name, Rename: &newNames[0]})
 	}
 	return out, nil
 }
@@ -60,6 +66,7 @@ func clientsFollowing(log *trust.Log, changes []*warrenv1.MemberChange, hasCusto
 			continue
 		}
 
+		// A field of a change is nil if it stays as it is.
 		gateway, _ := log.Device(d.Client.Gateway)
 		change := &warrenv1.MemberChange{Node: d.ID[:]}
 		if d.Site == gateway.Site {
