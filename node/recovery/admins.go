@@ -20,6 +20,10 @@ import (
 	"warren/node/statedir"
 )
 
+// This file encrypts files, such as backups, with age so that any admin can open them. So can the
+// holder of the recovery key, the mesh's emergency key, which is printed in recovery.txt. In age's
+// terms, a recipient is a public key, and an identity is a private key.
+
 // AdminKeys returns the public keys to which files for the admins are encrypted: the key of each
 // current admin, and the recovery key.
 func AdminKeys(log *trust.Log, now time.Time) (out []ed25519.PublicKey) {
@@ -90,8 +94,8 @@ func Decrypt(file []byte, key ed25519.PrivateKey) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// IdentityOfFile converts the text of recovery.txt to the result of Identity for its key, followed
-// by its line with the mesh's ID.
+// IdentityOfFile converts the text of recovery.txt to an identity: the key in OpenSSH's format,
+// followed by the file's "mesh id" line, which identityMatchesMesh checks.
 func IdentityOfFile(text []byte) ([]byte, error) {
 	key, err := statedir.ReadRecoveryKey(text)
 	if err != nil {

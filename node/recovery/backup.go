@@ -20,6 +20,10 @@ import (
 	"warren/node/view"
 )
 
+// A controller's backup is made in two steps: the running node supplies the replicated state
+// (Part), and the private keys and other files are then added from disk (Complete). Restoring has
+// two steps too: Prepare describes what will happen, and Restoration.Run writes the files.
+
 // Complete turns the result of Part into a full backup, by adding the keys, tickets and sensors
 // from the state directory.
 func Complete(dir statedir.Files, part []byte) (*warrenv1.Backup, error) {
@@ -36,7 +40,7 @@ func Complete(dir statedir.Files, part []byte) (*warrenv1.Backup, error) {
 
 	technician, err := dir.Technician()
 	switch {
-	case err == nil && technician.Sealed != nil:
+	case err == nil && technician.Sealed != nil: // encrypted with a passphrase, and stays so
 		if b.LockedTechnicianKey, err = json.Marshal(technician); err != nil {
 			return nil, err
 		}
@@ -59,6 +63,7 @@ func Complete(dir statedir.Files, part []byte) (*warrenv1.Backup, error) {
 }
 
 // Part returns the part of a backup that a controller's running node supplies. It has no keys.
+// facts are the members' signed keys and endpoints, and formats the schema versions that they read.
 func Part(s state.View, facts []*warrenv1.Statement, name string, now time.Time, formats ...*warrenv1.MemberFormat) ([]byte, error) {
 	snapshot, err := s.Marshal()
 	if err != nil {
@@ -72,7 +77,8 @@ func Part(s state.View, facts []*warrenv1.Statement, name string, now time.Time,
 
 // Restoration is a verified backup that Run restores onto this machine.
 type Restoration struct {
-	Mesh, Name string
+	Mesh       string // the mesh's name
+	Name       string // the controller's name
 	Made       time.Time
 	Technician string // name of the technician whose key is restored; may be empty
 	// DiscardNewer discards the changes signed since the backup, except for revocations.
@@ -118,18 +124,19 @@ func (r *Restoration) Removed() []string { return deviceNames(r.others) }
 // LeavesNoAdmin reports whether every admin's key was on a controller, and the backup has none.
 func (r *Restoration) LeavesNoAdmin() bool { return !r.isAdmin && !AdminOutlivesControllers(r.Log()) }
 
-// TooOld returns the names of the members that, according to the backup, run a version that can
-// forget a revocation.
+// TooOld returns the names of the members that, according to the backup, run a release that can
+// forget a revocation when a restore rolls the trust log back.
 func (r *Restoration) TooOld() []string {
-	remembers := map[string]bool{}
+	keepsRevocations := map[string]bool{}
 	for _, f := range r.backup.GetFormats() {
-		remembers[string(f.GetNode())] = f.GetFormat() >= command.RecoverySince
+		keepsRevocations[string(f.GetNode())] = f.GetFormat() >= command.RecoverySince
 	}
 
 	var old []string
 	for d := range r.Log().Devices() {
-		isMember := !d.Revoked && !d.Ended(time.Now()) && d.Client == nil
-		if isMember && !r.Log().IsController(d.ID) && !remembers[string(d.ID[:])] {
+		isStockClient := d.Client != nil
+		isMember := !d.Revoked && !d.Ended(time.Now()) && !isStockClient
+		if isMember && !r.Log().IsController(d.ID) && !keepsRevocations[string(d.ID[:])] {
 			old = append(old, d.Name)
 		}
 	}
@@ -138,18 +145,25 @@ func (r *Restoration) TooOld() []string {
 
 // Run restores the backup into a state directory, as the same controller and the mesh's only one.
 // The directory must be locked and belong to no mesh. The membership file is written last, so an
-// interrupted run can be repeated. recoveryKey may be nil.
+// interrupted run can be repeated. Run signs with recoveryKey, the mesh's emergency key, or with
+// the admin's key from the backup if that is nil.
 func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, uid int, log *slog.Logger) error {
 	now := time.Now()
 	trustLog := r.state.Log()
+
+	// Revoke the other controllers, so that they cannot continue the old cluster.
 	revocations, err := fenceControllers(trustLog, r.others, "lost; "+r.Name+" was restored alone", r.seed, recoveryKey, now)
 	if err != nil {
 		return err
 	}
-	if _, err := signingKey(trustLog, r.seed, recoveryKey); err != nil && (r.DiscardNewer || recoveryKey != nil) {
-		return needsSigner(err)
+
+	// Even with nobody to revoke, discarding changes needs a key, and a given key must be right.
+	needsKey := r.DiscardNewer || recoveryKey != nil
+	if _, err := signingKey(trustLog, r.seed, recoveryKey); err != nil && needsKey {
+		return missingSignerError(err)
 	}
 
+	// Write the keys, and a statement that tells members why the audit log has become shorter.
 	if err := dir.Leave(); err != nil { // clean up after an interrupted run
 		return err
 	}
@@ -165,6 +179,7 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 		}
 	}
 
+	// Write this machine's copy of the trust log and the policy, and then the Raft snapshot.
 	cache, err := view.Open(trustLog.Mesh(), dir.View())
 	if err != nil {
 		return err
@@ -188,6 +203,7 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 		return err
 	}
 
+	// Rescue has the node ask the members, at its next start, for changes since the backup.
 	return dir.SaveMember(statedir.Member{
 		Mesh: trustLog.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,
 		Rescue: statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer},

@@ -58,7 +58,7 @@ func fenceControllers(log *trust.Log, list []trust.Device, reason string, techni
 		if err != nil {
 			return nil, err
 		}
-		if _, err := log.Revoke(s); err != nil {
+		if _, err := log.Revoke(s); err != nil { // a dry run: log is immutable
 			return nil, fault.New(fault.Denied, "remove %s from the controllers: %w", d.Name, err)
 		}
 		out = append(out, s)
@@ -85,8 +85,9 @@ func signingKey(log *trust.Log, technicianSeed []byte, recoveryKey ed25519.Priva
 
 var errNoAdmin = errors.New("no admin's key is here to remove them from the controllers")
 
-// needsSigner converts an error of signingKey for the case that members must discard newer changes.
-func needsSigner(err error) error {
+// missingSignerError rewords an error of signingKey for the user, when the key is needed not to
+// revoke controllers, but to make members discard the changes that the restored controller lacks.
+func missingSignerError(err error) error {
 	if errors.Is(err, errNoAdmin) {
 		err = errors.New("members give up newer changes only on an admin's word, and no admin's key is here")
 	}

@@ -90,6 +90,7 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 		return nil, fault.New(fault.Invalid, "this backup cannot be used: %w", err)
 	}
 
+	// Anybody can encrypt to a public key, so decrypting does not show whose backup this is.
 	if !identityMatchesMesh(s.Log(), k.Identities) {
 		return nil, fault.New(fault.Denied, "this is a backup of another mesh than that key's, so it was not used").Because("altered").
 			Try("another copy of it; if the key's file was typed, check its line mesh id")

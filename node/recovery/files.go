@@ -22,9 +22,10 @@ import (
 // encryptionOverhead is more than age adds to the largest backup, in bytes.
 const encryptionOverhead = 1 << 20
 
-// addFiles adds to a backup the users' data that controllers keep outside Raft: tickets and
-// sensors. A file that cannot be read, or that would make the backup too large to restore, is
-// counted and left out, because the keys and the trust log matter more.
+// addFiles adds to a backup the users' data that controllers keep outside Raft: the help desk's
+// tickets, and the lists of sensors, with one file for each source (such as an MQTT broker). A file
+// that cannot be read, or that would make the backup too large to restore, is counted and left out,
+// because the keys and the trust log matter more.
 func addFiles(b *warrenv1.Backup, dir platform.Dir) {
 	b.Tickets, b.TicketsLeftOut = ticketFiles(dir.Tickets())
 	b.Sensors, b.SensorsLeftOut = catalog.SensorFiles(dir.Catalog())
@@ -95,6 +96,7 @@ func (r *Restoration) Omissions() []string {
 	return sentences
 }
 
+// hasBroker reports whether the backed-up mesh monitors an MQTT broker, and so should have sensors.
 func (r *Restoration) hasBroker() bool {
 	for v := range r.state.Snapshot().Documents().Newest() {
 		var source agentlessv1.Source
@@ -128,6 +130,7 @@ func NearBackupLimit(dir platform.Dir, stateBytes int) []problem.Problem {
 		}
 	}
 
+	// Word identifies the limit; Of and Then tell the user what is limited, and what happens then.
 	limit := problem.Limit{
 		Word: "backup", Of: "a controller's backup", Then: "it leaves tickets out",
 		Hint: "copy fleet/tickets from the controller's state folder along with each backup",

@@ -15,8 +15,8 @@ import (
 // admin's, it signs the revocation of the other controllers, and the statement that the audit log
 // continues from an older state.
 type AdminKey struct {
-	stored  statedir.Technician
-	seed    []byte // nil while the key is locked
+	stored  statedir.Technician // the key as it is on disk, possibly encrypted
+	seed    []byte              // nil while the key is locked
 	isAdmin bool
 }
 

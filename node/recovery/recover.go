@@ -14,25 +14,29 @@ import (
 	"warren/node/view"
 )
 
-// Recovery makes a surviving controller the mesh's only controller, after the others are lost.
+// Recovery makes a surviving controller the mesh's only controller, after the others are lost. It
+// works on the state directory while the node is stopped. It revokes the other controllers, and
+// rewrites the Raft cluster to one voter. At its next start, the node asks the members for signed
+// changes that only the lost controllers had committed.
 type Recovery struct {
-	Mesh, Name string
+	Mesh string // the mesh's name
+	Name string // this controller's name
 
 	AdminKey
 	self          identity.NodeID
 	others        []trust.Device // the other controllers
 	files         statedir.Files
 	mesh          identity.MeshID
-	cache         *view.Cache
+	cache         *view.Cache // this machine's copy of the trust log
 	member        statedir.Member
-	historySource string // see ChooseHistory
+	historySource string // ID of the only member to ask; empty for all
 }
 
 // Survivor prepares a Recovery from a controller's state directory, which must be locked. It
 // changes nothing.
 func Survivor(dir statedir.Files) (*Recovery, error) {
-	m, err := dir.Member()
-	stillJoining := err == nil && m.Pending != nil
+	member, err := dir.Member()
+	stillJoining := err == nil && member.Pending != nil
 	if isNotExist(err) || stillJoining {
 		return nil, fault.New(fault.NotFound, "this machine is not in a mesh").Because("no-mesh").Try("--state DIR, with the folder of a controller")
 	}
@@ -40,8 +44,8 @@ func Survivor(dir statedir.Files) (*Recovery, error) {
 		return nil, err
 	}
 
-	r := &Recovery{Mesh: m.MeshName, files: dir, member: m}
-	if r.mesh, err = m.MeshID(); err != nil {
+	r := &Recovery{Mesh: member.MeshName, files: dir, member: member}
+	if r.mesh, err = member.MeshID(); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
 	key, err := dir.NodeKey()
@@ -54,7 +58,7 @@ func Survivor(dir statedir.Files) (*Recovery, error) {
 
 	log := r.cache.Now().Log
 	if log == nil || !log.IsController(key.ID()) {
-		return nil, fault.New(fault.Conflict, "this machine is not a controller of mesh %q", m.MeshName).Try("again on a controller")
+		return nil, fault.New(fault.Conflict, "this machine is not a controller of mesh %q", member.MeshName).Try("again on a controller")
 	}
 	d, _ := log.Device(key.ID())
 	r.self = d.ID
@@ -86,15 +90,18 @@ func (r *Recovery) ChooseHistory(member string) error {
 	return nil
 }
 
-// Run makes the survivor the only controller. It may be repeated if it is
-// interrupted.
+// Run makes the survivor the only controller. It may be repeated if it is interrupted. It signs
+// with recoveryKey, the mesh's emergency key, or with the local admin's key if that is nil.
 func (r *Recovery) Run(recoveryKey ed25519.PrivateKey, log *slog.Logger) error {
 	revocations, err := fenceControllers(r.cache.Now().Log, r.others, "lost; "+r.Name+" was recovered alone", r.seed, recoveryKey, time.Now())
 	if err != nil {
 		return err
 	}
-	if _, err := signingKey(r.cache.Now().Log, r.seed, recoveryKey); err != nil && (r.historySource != "" || recoveryKey != nil) {
-		return needsSigner(err)
+
+	// Even with nobody to revoke, choosing a history needs a key, and a given key must be right.
+	needsKey := r.historySource != "" || recoveryKey != nil
+	if _, err := signingKey(r.cache.Now().Log, r.seed, recoveryKey); err != nil && needsKey {
+		return missingSignerError(err)
 	}
 
 	for _, s := range revocations { // before the cluster changes, so that this machine rejects those controllers
@@ -105,7 +112,7 @@ func (r *Recovery) Run(recoveryKey ed25519.PrivateKey, log *slog.Logger) error {
 
 	recovered, err := store.Recover(store.Config{Dir: r.files.Dir().Raft(), Self: r.self, Mesh: r.mesh, Log: log})
 	switch {
-	case errors.Is(err, store.ErrNothing):
+	case errors.Is(err, store.ErrNothing): // the directory has no Raft state
 		return fault.New(fault.Conflict, "%w", err).Try("warren restore FILE, or this on a controller that voted")
 	case errors.Is(err, store.ErrInUse), errors.Is(err, store.ErrForeign):
 		return fault.New(fault.Conflict, "%w", err)
@@ -113,17 +120,19 @@ func (r *Recovery) Run(recoveryKey ed25519.PrivateKey, log *slog.Logger) error {
 		return fault.New(fault.Invalid, "%w", err).Try("warren restore FILE")
 	}
 
-	// It is unknown at which record the audit log of a rolled-back controller has forked, so none
-	// of its earlier checkpoints can count. A rollback is the only reason to recover a lone
-	// controller.
-	undisputed := recovered.Snapshot().Audit().Size()
+	// Members remember checkpoints, the signed sizes and hashes of the audit log, and would take
+	// lost records for tampering. So sign a statement of how many records still stand. That is none
+	// if this controller was rolled back, since it is unknown where its log has forked. A rollback
+	// shows as contradicting checkpoints, and is the only reason to recover a lone controller.
+	undisputedRecords := recovered.Snapshot().Audit().Size()
 	if len(r.others) == 0 || len(storedWitness(r.files, r.cache.Now().Log).Contradictions()) > 0 {
-		undisputed = 0
+		undisputedRecords = 0
 	}
-	if err := saveResumption(r.files, r.cache.Now().Log, undisputed, r.seed, recoveryKey); err != nil {
+	if err := saveResumption(r.files, r.cache.Now().Log, undisputedRecords, r.seed, recoveryKey); err != nil {
 		return err
 	}
 
+	// Have the node ask the members at its next start.
 	r.member.Rescue = statedir.Rescue{Time: time.Now(), Pending: true, From: r.historySource}
 	return r.files.SaveMember(r.member)
 }

@@ -28,19 +28,21 @@ func saveResumption(dir statedir.Files, log *trust.Log, size uint64, technicianS
 		return err
 	}
 
-	w := storedWitness(dir, log)
-	if _, err := w.Resume(statement, func(ed25519.PublicKey) bool { return true }); err != nil {
+	witness := storedWitness(dir, log)
+	acceptSigner := func(ed25519.PublicKey) bool { return true } // signingKey has checked the key
+	if _, err := witness.Resume(statement, acceptSigner); err != nil {
 		return fault.New(fault.Internal, "%w", err)
 	}
 
-	data, err := w.Marshal()
+	data, err := witness.Marshal()
 	if err != nil {
 		return err
 	}
 	return dir.SaveCheckpoints(data)
 }
 
-// storedWitness loads the audit log checkpoints that this machine has stored.
+// storedWitness loads this machine's collection of checkpoints (signed sizes and hashes of the
+// audit log), in which the statements of saveResumption are stored too.
 func storedWitness(dir statedir.Files, log *trust.Log) *audit.Witness {
 	w := audit.NewWitness(log.Mesh(), log.IsController)
 	if data, err := dir.Checkpoints(); err == nil && len(data) > 0 {
