@@ -16,7 +16,9 @@ import (
 	"warren/node/platform"
 )
 
-// Files gives access to the files in one state directory.
+// Files gives access to the files in one state directory, where a node keeps its keys, its
+// membership and its copy of the mesh's state. Writing a state file keeps its previous generation,
+// which is read instead if the file is damaged.
 type Files struct{ dir platform.Dir }
 
 // At returns the Files of dir, which need not exist.
@@ -84,6 +86,7 @@ type Member struct {
 }
 
 // Rescue describes the work that remains for the node after a controller's restore or recovery.
+// Such a controller may have lost the latest signed changes, and collects them from the members.
 type Rescue struct {
 	Time time.Time `json:"time"`
 	// Pending is set until the node has asked the members for the changes signed before Time.
@@ -93,6 +96,7 @@ type Rescue struct {
 	// From is the ID of the one member whose history counts, if an admin has chosen one.
 	From string `json:"from,omitempty"`
 	// Fenced are the IDs of controllers that only the members knew of, so nobody has revoked them.
+	// They are kept out of the Raft cluster.
 	Fenced []string `json:"fenced,omitempty"`
 }
 
@@ -100,15 +104,18 @@ type Rescue struct {
 type Pending struct {
 	// Invite is the invite's ID.
 	Invite []byte `json:"invite"`
-	// Offer and Claim are the signed invite and this machine's signed claim on it, as protobuf.
-	Offer  []byte `json:"offer"`
-	Claim  []byte `json:"claim"`
+	// Offer is the signed invite, as protobuf.
+	Offer []byte `json:"offer"`
+	// Claim is this machine's signed request to join with that invite, as protobuf.
+	Claim []byte `json:"claim"`
+	// Phrase is the six words that the joining person and the approver compare.
 	Phrase string `json:"phrase"`
 	// Approval is true if a person has to approve the claim.
 	Approval bool `json:"approval"`
 	// Link is the whole invite link, until a controller has accepted the claim. While it is set,
-	// the only other fields in use are Invite, and Facts, which will go into the claim.
-	Link  string            `json:"link,omitempty"`
+	// the only other fields in use are Invite and Facts.
+	Link string `json:"link,omitempty"`
+	// Facts are the machine's description of itself, which will go into the claim.
 	Facts map[string]string `json:"facts,omitempty"`
 }
 
@@ -153,8 +160,8 @@ func (f Files) AddControllers(found []Controller) error {
 // View returns the storage of the machine's View, its verified copy of the mesh's state.
 func (f Files) View() ViewFile { return ViewFile{f} }
 
-// ViewFile implements view.Folder. It stores either a whole View, or only a tail: the part that is
-// not in the packed trust log in LogDir.
+// ViewFile implements view.Folder. A small View is stored whole. A long trust log is packed into
+// files in LogDir, and then only the rest of the View, its tail, is stored, under another name.
 type ViewFile struct{ files Files }
 
 func (f Files) viewTailPath() string { return f.dir.Path("view-tail") }
@@ -202,7 +209,7 @@ func writeInstead(path, other string, data []byte) error {
 	return nil
 }
 
-// AuditQueue returns the storage of the session notes that are not in the audit log yet.
+// AuditQueue returns the storage of the signed session events that are not in the audit log yet.
 func (f Files) AuditQueue() AuditQueueFile { return AuditQueueFile{f} }
 
 func (f Files) auditQueuePath() string  { return f.dir.Path("notebook") }
@@ -211,7 +218,8 @@ func (f Files) checkpointsPath() string { return f.dir.Path("checkpoints") }
 // AuditQueueFile implements auditqueue.Storage.
 type AuditQueueFile struct{ files Files }
 
-// Load reads the audit queue, or returns nil if there is none.
+// Load reads the audit queue, or returns nil if there is none. old reports that the data is from
+// the file's previous generation.
 func (f AuditQueueFile) Load() (data []byte, old bool, err error) {
 	data, old, err = platform.ReadFile(f.files.auditQueuePath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -225,7 +233,8 @@ func (f AuditQueueFile) Store(data []byte) error {
 	return platform.WriteFile(f.files.auditQueuePath(), data, 0o600)
 }
 
-// Checkpoints reads the stored audit log checkpoints, or returns nil if there are none.
+// Checkpoints reads the controllers' signed hashes of the audit log, or returns nil if none are
+// stored.
 func (f Files) Checkpoints() ([]byte, error) {
 	data, err := f.readFile(f.checkpointsPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -276,7 +285,7 @@ func (f Files) Files() []string {
 	}
 }
 
-// HostKeysPath returns the path of the file with the SSH keys of adopted hosts.
+// HostKeysPath returns the path of the file with the SSH keys of the LAN hosts behind a gateway.
 func (f Files) HostKeysPath() string { return f.dir.Path("host-keys") }
 
 // NeighboursPath returns the path of a gateway's file with the MAC addresses of its hosts.
@@ -290,8 +299,8 @@ func (f Files) ForwardsPath() string {
 // PasskeysPath returns the path of the file with the passkeys that sign in under the public name.
 func (f Files) PasskeysPath() string { return f.dir.Path("passkeys") }
 
-// PublicNamePath returns the path of the file with a technician's public name and its ACME
-// account key.
+// PublicNamePath returns the path of the file with a technician's public name, the DNS name under
+// which browsers reach their console, and its ACME account key.
 func (f Files) PublicNamePath() string { return f.dir.Path("public-name") }
 
 // PublicKeyPairPath returns the path of the public name's certificate and private key.

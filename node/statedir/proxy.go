@@ -28,7 +28,7 @@ func (f Files) Proxy(option string) (*webproxy.Proxy, error) {
 	if err := f.readJSON(f.proxyPath(), &stored); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if stored != nil && !stored.Optional {
+	if stored != nil && !stored.Optional { // Optional marks a proxy from the environment
 		return stored, nil
 	}
 	return cmp.Or(webproxy.FromEnvironment(), stored), nil

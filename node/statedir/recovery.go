@@ -37,6 +37,7 @@ delete this file.
 // ReadRecoveryKey finds the key in the output of RecoveryText, or in a text typed from paper. The
 // key may be on one line or several, with any separators between its groups.
 func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
+	// Convert the text to UTF-8, and try each line, each paragraph and each run of 13 groups.
 	plain := strings.ReplaceAll(string(policy.Text(text)), "\r", "")
 	amidText := regexp.MustCompile(`(\w{4}-){12}\w{4}`).FindAllString(plain, -1)
 	for _, part := range slices.Concat(strings.Split(plain, "\n"), strings.Split(plain, "\n\n"), amidText) {
