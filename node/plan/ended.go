@@ -6,11 +6,14 @@ import (
 	"warren/consensus/policy"
 )
 
-// dropEnded removes from the plan's directory the machines whose final (non-renewable) record has
-// ended according to Vouched, the latest time that a controller has signed. A slow local clock thus
-// extends nobody's membership, and a controller that lies about the time can only end one early.
+// dropEnded leaves out of the plan the machines whose fixed-term membership has ended by a
+// controller's clock: View.Vouched is the latest time that a controller has signed. b.dir already
+// lacks the machines that have ended by the local clock. A slow local clock thus extends nobody's
+// membership, and a controller that lies about the time can only end one early.
 func (b *builder) dropEnded() {
-	if !b.view.Vouched.After(b.view.Now) || !b.view.Log.HasNewerRecords() {
+	localClockIsBehind := b.view.Vouched.After(b.view.Now)
+	mayHaveFixedTerms := b.view.Log.HasNewerRecords()
+	if !localClockIsBehind || !mayHaveFixedTerms {
 		return
 	}
 

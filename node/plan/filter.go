@@ -11,19 +11,24 @@ import (
 	"warren/mesh/filter"
 )
 
+// A grant of the policy lets some parties send packets to others. A party is a member, or a
+// resource behind a gateway: a route (a site's LAN), one host in a LAN, or an exit to the internet.
+// LANs of different sites may overlap, so each route also has a virtual prefix, an alias that is
+// unique in the mesh.
+
 // addFilter fills in the plan's packet filter, which decides what connections peers may open to or
 // through this machine. The mesh's own ports are open to the whole overlay rather than to a list of
 // peers. WireGuard accepts packets only from peers, each from its own addresses, and so the rules
 // need not change as peers come and go.
 func (b *builder) addFilter() {
 	overlay := b.plan.Mesh.Routes
-	own := b.plan.Mesh.Addresses
+	ownPrefixes := b.plan.Mesh.Addresses
 	rules := &filter.Rules{List: []filter.Rule{
-		{Srcs: overlay, Dsts: own, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
-		{Srcs: overlay, Dsts: own, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},
-		{Srcs: overlay, Dsts: own, Protocol: filter.TCP, Ports: filter.Port(mesh.GossipPort)},
-		{Srcs: overlay, Dsts: own, Protocol: filter.UDP, Ports: filter.Port(mesh.GossipPort)},
-		{Srcs: overlay, Dsts: own, Protocol: filter.ICMP, Ports: filter.AllPorts()},
+		{Srcs: overlay, Dsts: ownPrefixes, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
+		{Srcs: overlay, Dsts: ownPrefixes, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},
+		{Srcs: overlay, Dsts: ownPrefixes, Protocol: filter.TCP, Ports: filter.Port(mesh.GossipPort)},
+		{Srcs: overlay, Dsts: ownPrefixes, Protocol: filter.UDP, Ports: filter.Port(mesh.GossipPort)},
+		{Srcs: overlay, Dsts: ownPrefixes, Protocol: filter.ICMP, Ports: filter.AllPorts()},
 	}}
 
 	allow := func(from, to []netip.Prefix, ip []policy.Ports) {
@@ -35,21 +40,24 @@ func (b *builder) addFilter() {
 		}
 	}
 
-	// A LAN host that begins a connection appears under its virtual address.
+	// Allow the granted packets to this machine. A LAN host that begins a connection appears under
+	// its virtual address.
 	virtual := func(r trust.Route) []netip.Prefix { return []netip.Prefix{r.Virtual} }
 	for _, g := range b.compiled.Packets(b.self.ID) {
-		allow(devicePrefixes(g.From), own, g.IP)
+		allow(devicePrefixes(g.From), ownPrefixes, g.IP)
 		if from := b.resourcePrefixes(g.From, virtual); from != nil {
-			allow(from, own, withoutMeshPorts(g.IP))
+			allow(from, ownPrefixes, withoutMeshPorts(g.IP))
 		}
 	}
 
+	// On a gateway, allow the granted packets to the resources and clients behind it.
 	for _, g := range b.compiled.Forwarded(b.self.ID) {
 		allow(slices.Concat(devicePrefixes(g.From), b.resourcePrefixes(g.From, virtual)),
 			slices.Concat(devicePrefixes(g.To), b.resourcePrefixes(g.To, b.lans.Routed)), g.IP)
 	}
 
-	allow(own, hostPrefixes(b.plan.Mesh.Clients), []policy.Ports{{Protocol: policy.ICMP}})
+	// A gateway may ping its own stock WireGuard clients.
+	allow(ownPrefixes, hostPrefixes(b.plan.Mesh.Clients), []policy.Ports{{Protocol: policy.ICMP}})
 	b.plan.Mesh.Filter = rules
 }
 
@@ -66,17 +74,17 @@ func devicePrefixes(p policy.Parties) []netip.Prefix {
 // resourcePrefixes returns the prefixes of the exits, routes and hosts in p. routePrefixes returns
 // the prefixes under which a route is reached.
 func (b *builder) resourcePrefixes(p policy.Parties, routePrefixes func(trust.Route) []netip.Prefix) (out []netip.Prefix) {
-	whole := map[*trust.Route]bool{}
+	listedRoutes := map[*trust.Route]bool{}
 	for _, r := range p.Resources {
 		switch {
 		case r.Kind == policy.Exit:
 			out = append(out, b.plan.Gateway.Exit...)
 		case r.Kind == policy.Route:
 			out = append(out, routePrefixes(*r.Route)...)
-			whole[r.Route] = true
-		case !whole[r.Route]:
-			for _, in := range routePrefixes(*r.Route) {
-				out = append(out, netip.PrefixFrom(gateway.Translate(r.Address, in), r.Address.BitLen()))
+			listedRoutes[r.Route] = true
+		case !listedRoutes[r.Route]: // a single host, unless its whole route is listed already
+			for _, prefix := range routePrefixes(*r.Route) {
+				out = append(out, netip.PrefixFrom(gateway.Translate(r.Address, prefix), r.Address.BitLen()))
 			}
 		}
 	}
@@ -113,9 +121,9 @@ func filterProtocol(p policy.Protocol) filter.Protocol {
 		return filter.UDP
 	case policy.ICMP:
 		return filter.ICMP
-	case policy.Any:
+	default:
+		return filter.Any
 	}
-	return filter.Any
 }
 
 func filterPorts(p policy.Ports) filter.Ports {

@@ -38,8 +38,9 @@ func NewLANs(sites []trust.Site) LANs {
 	return l
 }
 
-// Routed returns the prefixes under which members reach r: its virtual prefix, and then its real
-// LAN prefix unless that overlaps another route's or is on loopback.
+// Routed returns the prefixes under which members reach the LAN r. The first is its virtual prefix,
+// an alias that is unique in the mesh. Its real prefix follows, unless that overlaps another LAN's
+// or is on loopback.
 func (l LANs) Routed(r trust.Route) []netip.Prefix {
 	if l.overlapping[r.Prefix] || r.Prefix.Addr().IsLoopback() {
 		return []netip.Prefix{r.Virtual}

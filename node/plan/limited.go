@@ -8,18 +8,20 @@ import (
 	"warren/mesh/identity"
 )
 
-// addLimitedPeers fills in the limited peers: members that get a tunnel without a grant, because
-// this machine asks for them or shares a gossip pool with them. A limited peer never displaces a
-// full peer whose key it announces.
+// addLimitedPeers fills in the limited peers: members that get a tunnel although the policy grants
+// them no access. Either this machine asks for them, or they are in its pool, the small group with
+// which it gossips in a large mesh. A limited peer never displaces a full peer whose key it
+// announces.
 func (b *builder) addLimitedPeers() {
 	var poolMembers []identity.NodeID
 	if b.plan.Pool != nil {
 		poolMembers = slices.DeleteFunc(slices.Clone(b.plan.Pool.Members), func(id identity.NodeID) bool { return b.findPeer(id) != nil })
 	}
-	if len(b.wants.Limited)+len(poolMembers) == 0 || !b.isCurrentMember || b.view.Keys == nil {
+	if len(b.settings.Limited)+len(poolMembers) == 0 || !b.isCurrentMember || b.view.Keys == nil {
 		return
 	}
 
+	// Reserve the tunnel keys of the full peers.
 	owner := b.newKeyOwners(len(b.plan.Mesh.Peers))
 	for _, p := range b.plan.Mesh.Peers {
 		d, _ := b.view.Log.Device(p.ID)
@@ -30,10 +32,11 @@ func (b *builder) addLimitedPeers() {
 	for i := range b.dir.Devices {
 		d := &b.dir.Devices[i]
 		inPool := mesh.Among(poolMembers, d.ID)
-		if !inPool && !slices.Contains(b.wants.Limited, d.ID) {
+		if !inPool && !slices.Contains(b.settings.Limited, d.ID) {
 			continue
 		}
-		if d.ID == b.self.ID || d.Client != nil || b.findPeer(d.ID) != nil {
+		isStockClient := d.Client != nil
+		if d.ID == b.self.ID || isStockClient || b.findPeer(d.ID) != nil {
 			continue
 		}
 

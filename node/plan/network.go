@@ -13,11 +13,13 @@ import (
 	"warren/node/problem"
 )
 
-// addNetwork fills in the plan's overlay addresses, routes, peers and relays.
+// addNetwork fills in this machine's WireGuard configuration: its overlay addresses, routes, peers
+// and relays. Each member announces its own tunnel keys and endpoints in signed statements, and
+// can become a peer only once its keys are known.
 func (b *builder) addNetwork() {
-	c := &b.plan.Mesh
-	c.Addresses = hostPrefixes(b.ownAddresses())
-	c.Routes = []netip.Prefix{b.view.Log.Mesh().Prefix(), b.view.Log.IPv4Range()}
+	meshConfig := &b.plan.Mesh
+	meshConfig.Addresses = hostPrefixes(b.ownAddresses())
+	meshConfig.Routes = []netip.Prefix{b.view.Log.Mesh().Prefix(), b.view.Log.IPv4Range()}
 
 	candidates := b.peerCandidates()
 	owner := b.newKeyOwners(len(candidates))
@@ -30,9 +32,9 @@ func (b *builder) addNetwork() {
 	}
 	slices.SortFunc(accepted, func(a, b *keyedMember) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 
-	c.Peers = make([]mesh.Peer, len(accepted))
+	meshConfig.Peers = make([]mesh.Peer, len(accepted))
 	for i, m := range accepted {
-		c.Peers[i] = b.newPeer(*m)
+		meshConfig.Peers[i] = b.newPeer(*m)
 	}
 	b.addRelays()
 }
@@ -40,7 +42,8 @@ func (b *builder) addNetwork() {
 // keyedMember is a member with the tunnel keys that it has announced.
 type keyedMember struct {
 	*policy.Device
-	wireguard, disco [32]byte
+	wireguard [32]byte
+	disco     [32]byte // for the discovery of network paths
 }
 
 // peerCandidates returns the members that this machine may connect to and whose keys are known, in
@@ -54,6 +57,7 @@ func (b *builder) peerCandidates() []keyedMember {
 	if b.isCurrentMember {
 		all = b.reachableMembers()
 	} else {
+		// A machine whose membership has expired reaches only the controllers, which can renew it.
 		for i := range b.dir.Devices {
 			if d := &b.dir.Devices[i]; b.view.Log.IsController(d.ID) {
 				all = append(all, d)
@@ -125,7 +129,7 @@ func (b *builder) newPeer(m keyedMember) mesh.Peer {
 			p.Endpoints = append(p.Endpoints, e)
 		}
 	}
-	p.Home = announced.Home
+	p.Home = announced.Home // the relay at which the peer can be reached
 	return p
 }
 

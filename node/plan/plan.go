@@ -29,9 +29,10 @@ type View struct {
 	Keys      func(identity.NodeID) (identity.Keys, bool)
 	Endpoints func(identity.NodeID) (identity.Endpoints, bool)
 	Now       time.Time
-	// Vouched is the latest time that a controller has signed, unless it is far from Now.
+	// Vouched is the latest time that a controller has signed, unless it is far from Now. It keeps
+	// a slow local clock from extending memberships.
 	Vouched time.Time
-	// Older reports whether a member has announced a version without gossip pools. It may be nil.
+	// Older reports whether a member runs a release without gossip pools. It may be nil.
 	Older func(identity.NodeID) bool
 }
 
@@ -42,7 +43,8 @@ type Self struct {
 	RefuseRoutes bool
 	// Exit is the policy's name for the exit gateway that this machine wants to use, or empty.
 	Exit string
-	// Limited lists members whose peer port this machine wants to reach even without a grant.
+	// Limited lists members whose node-to-node API (the peer port) this machine wants to reach,
+	// even if the policy grants no access between the two.
 	Limited []identity.NodeID
 }
 
@@ -54,7 +56,8 @@ type Plan struct {
 	// Limited lists the members of Self.Limited and of the gossip pool that the policy does not
 	// make peers, sorted. They get a tunnel, but no rights.
 	Limited []mesh.Peer
-	// Pool is nil in a small mesh, where all peers gossip with each other.
+	// Pool is the small group with which this machine gossips. It is nil in a small mesh, where all
+	// peers gossip with each other.
 	Pool *Pool
 	// Silent lists the members that this machine may connect to, but that have announced no keys
 	// yet, sorted.
@@ -84,7 +87,8 @@ func For(view View, self Self) (Plan, error) {
 
 func buildPlan(view View, self Self) (Plan, error) {
 	record, ok := view.Log.Device(self.ID)
-	if !ok || record.Client != nil {
+	isStockClient := record.Client != nil // it runs only WireGuard, and needs no plan
+	if !ok || isStockClient {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
 
@@ -101,7 +105,8 @@ func buildPlan(view View, self Self) (Plan, error) {
 		return p, nil
 	}
 
-	b := &builder{view: view, self: record, wants: self, lans: NewLANs(view.Log.Sites()), plan: &p}
+	// List the current members that can concern this machine, and compile the policy for them.
+	b := &builder{view: view, self: record, settings: self, lans: NewLANs(view.Log.Sites()), plan: &p}
 	b.dir, p.Until = view.Policy.Around(self.ID, view.Log, view.Now, b.censusVisitor())
 	b.dropEnded()
 	b.compiled = policy.Compile(view.Policy, b.dir)
@@ -113,12 +118,12 @@ func buildPlan(view View, self Self) (Plan, error) {
 type builder struct {
 	view            View
 	self            trust.Device
-	wants           Self
+	settings        Self       // this machine's local settings
 	site            trust.Site // the site that self is a gateway of
 	lans            LANs
 	dir             policy.Directory // the machines that can concern self
-	census          census
-	isCurrentMember bool // self is a current member, and so is in dir
+	census          census           // all current machines, grouped for gossip pools
+	isCurrentMember bool             // self is a current member, and so is in dir
 	compiled        *policy.Compiled
 	plan            *Plan
 }

@@ -11,6 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// In a large mesh, a machine gossips only within small groups, called pools, and asks controllers
+// for updates about only the machines that concern it. Each machine computes its pools from the
+// trust log. The core machines (controllers, gateways, relays and technicians' machines) share one
+// pool; devices and gateways are pooled by customer and site. In this file a peer is a machine to
+// which there is a tunnel anyway. Other pool members become limited peers: a tunnel, but no rights.
+
 const (
 	// OnePool is the size of the largest mesh in which every machine gossips with all its peers.
 	OnePool = 32
@@ -26,24 +32,23 @@ const (
 // Pool describes whom a machine gossips with in a large mesh, which is divided into small pools.
 // Its lists are sorted.
 type Pool struct {
-	// Members lists the other machines in this machine's pools. Controllers, gateways, relays and
-	// technicians' machines share one pool, as far as they are each other's peers. Devices and
-	// gateways are in a pool of their customer.
+	// Members lists the other machines in this machine's pools. From the core pool it has only
+	// this machine's peers.
 	Members []identity.NodeID
-	// Only lists the members that are peers only because of the pool.
+	// Only lists the members to which there is a tunnel only because of the pool.
 	Only []identity.NodeID
-	// Older lists the peers whose version has no pools, and which therefore gossip with all their
+	// Older lists the peers whose release has no pools, and which therefore gossip with all their
 	// peers.
 	Older []identity.NodeID
-	// Unaware lists the peers that get updates about only some machines, and so need an
-	// introduction to this machine. Technicians' machines and controllers get updates about all
-	// machines, and all machines get updates about them.
+	// Unaware lists the peers that get updates about only some machines, so this machine asks the
+	// controllers to tell them about it. Technicians' machines and controllers get updates about
+	// all machines, and all machines get updates about them.
 	Unaware []identity.NodeID
 	// Wanted lists the machines that this machine needs updates about, including itself. Nil means
 	// all.
 	Wanted []identity.NodeID
-	// Others lists the pools that a technician's machine visits, each reduced to that machine's
-	// peers.
+	// Others lists, on a technician's machine, its peers in each of the other pools. It contacts
+	// one member of each to pass on revocations, and while no controller responds.
 	Others [][]identity.NodeID
 }
 
@@ -52,7 +57,7 @@ func (p *Pool) Has(id identity.NodeID) bool {
 	return p != nil && mesh.Among(p.Members, id)
 }
 
-// Concerns returns p.Wanted, or nil if p is nil.
+// Concerns returns the machines that this machine needs updates about, or nil for all.
 func (p *Pool) Concerns() []identity.NodeID {
 	if p == nil {
 		return nil
@@ -60,19 +65,21 @@ func (p *Pool) Concerns() []identity.NodeID {
 	return p.Wanted
 }
 
-// Covers reports whether an update stream that was requested for p carries everything that next
-// needs. Either may be nil.
+// Covers reports whether the updates that were requested from a controller for p are also right for
+// next, so that the subscription can stay. Either may be nil.
 func (p *Pool) Covers(next *Pool) bool {
 	if p.Concerns() == nil || next.Concerns() == nil {
-		return (p == nil) == (next == nil) && (p.Concerns() == nil) == (next.Concerns() == nil)
+		sameUseOfPools := (p == nil) == (next == nil)
+		bothWantAll := p.Concerns() == nil && next.Concerns() == nil
+		return sameUseOfPools && bothWantAll
 	}
 	return !slices.ContainsFunc(next.Wanted, func(id identity.NodeID) bool { return !mesh.Among(p.Wanted, id) })
 }
 
-// addPool fills in the pool, unless the mesh is small or a controller's version has no pools.
+// addPool fills in the pool, unless the mesh is small or a controller's release has no pools.
 func (b *builder) addPool() {
-	isOlder := func(id identity.NodeID) bool { return b.view.Older != nil && id != b.self.ID && b.view.Older(id) }
-	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), isOlder) {
+	lacksPools := func(id identity.NodeID) bool { return b.view.Older != nil && id != b.self.ID && b.view.Older(id) }
+	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), lacksPools) {
 		return
 	}
 
@@ -84,44 +91,53 @@ func (b *builder) addPool() {
 		hasTechnician[t.Node] = true
 	}
 
+	// Add the core pool, and set aside the peers whose release has no pools.
 	isCore := func(id identity.NodeID, roles []string) bool { return hasTechnician[id] || MayRelay(roles) }
 	selfIsCore := isCore(b.self.ID, b.self.Roles)
 	for i := range b.dir.Devices {
 		switch d := &b.dir.Devices[i]; {
-		case isOlder(d.ID) && b.findPeer(d.ID) != nil:
+		case lacksPools(d.ID) && b.findPeer(d.ID) != nil:
 			p.Older = append(p.Older, d.ID)
 		case selfIsCore && isCore(d.ID, d.Roles) && b.findPeer(d.ID) != nil:
 			p.Members = append(p.Members, d.ID)
 		}
 	}
 
+	// Add the pool of this machine's customer and site.
 	for _, pool := range b.divideIntoPools(hasTechnician) {
 		if mesh.Among(pool, b.self.ID) {
 			p.Members = append(p.Members, pool...)
 		} else if hasTechnician[b.self.ID] {
-			pool = slices.DeleteFunc(pool, func(id identity.NodeID) bool { return b.findPeer(id) == nil || isOlder(id) })
+			pool = slices.DeleteFunc(pool, func(id identity.NodeID) bool { return b.findPeer(id) == nil || lacksPools(id) })
 			p.Others = append(p.Others, pool)
 		}
 	}
 
-	p.Members = slices.DeleteFunc(mesh.Sorted(p.Members), func(id identity.NodeID) bool { return id == b.self.ID || isOlder(id) })
+	// Tidy the lists, and find the members that need a tunnel just for gossip.
+	p.Members = slices.DeleteFunc(mesh.Sorted(p.Members), func(id identity.NodeID) bool { return id == b.self.ID || lacksPools(id) })
 	p.Older = mesh.Sorted(p.Older)
 	b.addPoolToDirectory(p.Members)
 	p.Only = slices.DeleteFunc(slices.Clone(p.Members), func(id identity.NodeID) bool {
-		return b.findPeer(id) != nil || slices.Contains(b.wants.Limited, id)
+		return b.findPeer(id) != nil || slices.Contains(b.settings.Limited, id)
 	})
 
+	b.limitUpdates(p, hasTechnician)
+}
+
+// limitUpdates fills in p.Wanted and p.Unaware. They stay nil on technicians' machines, controllers
+// and relays, which get updates about all machines.
+func (b *builder) limitUpdates(p *Pool, hasTechnician map[identity.NodeID]bool) {
 	followsAll := func(id identity.NodeID) bool { return hasTechnician[id] || b.view.Log.IsController(id) }
 	if followsAll(b.self.ID) || slices.ContainsFunc(b.plan.Mesh.Relays, func(r mesh.Relay) bool { return r.ID == b.self.ID }) {
 		return
 	}
 
-	peers := slices.Clone(b.plan.Silent)
+	peers := slices.Clone(b.plan.Silent) // future peers, whose keys are not known yet
 	for _, peer := range b.plan.Mesh.Peers {
 		peers = append(peers, peer.ID)
 	}
 	if len(peers) <= maxWanted {
-		p.Wanted = mesh.Sorted(slices.Concat(peers, p.Members, b.wants.Limited, b.view.Log.Controllers(), []identity.NodeID{b.self.ID}))
+		p.Wanted = mesh.Sorted(slices.Concat(peers, p.Members, b.settings.Limited, b.view.Log.Controllers(), []identity.NodeID{b.self.ID}))
 	}
 	p.Unaware = mesh.Sorted(slices.DeleteFunc(peers, followsAll))
 }
@@ -129,8 +145,9 @@ func (b *builder) addPool() {
 // poolKey holds what the machines of a pool have in common. No pool spans two customers, and
 // private and unconfirmed machines have separate pools.
 type poolKey struct {
-	customer, site       string
-	private, unconfirmed bool
+	customer, site string
+	private        bool // owned by its user (BYOD)
+	unconfirmed    bool // admitted by a long-lived invite link, and not confirmed by a person yet
 }
 
 func poolKeyOf(d trust.Device) poolKey {
@@ -155,7 +172,9 @@ func (b *builder) censusVisitor() func(trust.Device) bool {
 	controllers := b.view.Log.Controllers()
 
 	return func(d trust.Device) bool {
-		if d.Client != nil || d.Ended(b.view.Vouched) {
+		isStockClient := d.Client != nil
+		membershipEnded := d.Ended(b.view.Vouched) // by the latest time that a controller has signed
+		if isStockClient || membershipEnded {
 			return false
 		}
 
@@ -164,7 +183,7 @@ func (b *builder) censusVisitor() func(trust.Device) bool {
 			key := poolKeyOf(d)
 			b.census.groups[key] = append(b.census.groups[key], d.ID)
 		}
-		return slices.Contains(b.wants.Limited, d.ID)
+		return slices.Contains(b.settings.Limited, d.ID)
 	}
 }
 
@@ -188,6 +207,7 @@ func (b *builder) divideIntoPools(hasTechnician map[identity.NodeID]bool) (out [
 		}
 	}
 
+	// Merge the sites that are too small into one group for each customer.
 	for key, ids := range groups {
 		if key.site != "" && len(ids) < minSitePool {
 			rest := poolKey{customer: key.customer}

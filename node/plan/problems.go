@@ -29,6 +29,7 @@ func (b *builder) addProblems() {
 	b.checkAdminCount()
 }
 
+// checkClock warns if the local clock is well before the newest signed time in the trust log.
 func (b *builder) checkClock() {
 	if !b.dir.Clock.Behind() {
 		return
@@ -42,18 +43,20 @@ func (b *builder) checkClock() {
 	})
 }
 
-// checkMembershipPeriod warns if this machine's renewable record has not begun, expires soon or has
-// expired.
+// checkMembershipPeriod warns if this machine's membership has not begun, expires soon or has
+// expired. A machine normally renews its membership through a controller, and the mesh accepts it
+// for policy.Grace beyond both ends of the period.
 func (b *builder) checkMembershipPeriod() {
 	end := b.self.NotAfter
-	if end.IsZero() || b.self.Final || b.view.Log.IsController(b.self.ID) {
+	isFixedTerm := b.self.Final // it is meant to end, and cannot be renewed
+	if end.IsZero() || isFixedTerm || b.view.Log.IsController(b.self.ID) {
 		return
 	}
 
 	day := func(t time.Time) string { return t.UTC().Format("2006-01-02") }
 	begin := b.self.NotBefore
 	now := b.view.Now
-	last := end.Add(policy.Grace)
+	graceEnd := end.Add(policy.Grace)
 
 	switch {
 	case now.Before(begin.Add(-policy.Grace)):
@@ -62,16 +65,16 @@ func (b *builder) checkMembershipPeriod() {
 			Summary: fmt.Sprintf("this machine's membership only begins on %s, so its clock must be behind", day(begin)),
 			Hint:    "timedatectl set-ntp true",
 		})
-	case !now.Before(last):
+	case !now.Before(graceEnd):
 		b.addProblem(problem.Problem{
-			Code: problem.RecordEnded, Severity: problem.Critical, Target: problem.Here, Since: last, Args: []string{day(end)},
+			Code: problem.RecordEnded, Severity: problem.Critical, Target: problem.Here, Since: graceEnd, Args: []string{day(end)},
 			Summary: fmt.Sprintf("this machine's membership expired on %s; it can only reach controllers", day(end)),
 			Hint:    problem.RenewHint(b.self.Name),
 		})
 	case !now.Before(end.Add(-expiryNotice)):
 		b.addProblem(problem.Problem{
-			Code: problem.RecordEnds, Severity: problem.Warning, Target: problem.Here, Since: end.Add(-expiryNotice), Args: []string{day(end), day(last)},
-			Summary: fmt.Sprintf("this machine's membership expires on %s, and on %s the mesh drops it", day(end), day(last)),
+			Code: problem.RecordEnds, Severity: problem.Warning, Target: problem.Here, Since: end.Add(-expiryNotice), Args: []string{day(end), day(graceEnd)},
+			Summary: fmt.Sprintf("this machine's membership expires on %s, and on %s the mesh drops it", day(end), day(graceEnd)),
 			Hint:    "warren doctor; the node renews its membership as soon as it reaches a controller",
 		})
 	default:
@@ -105,20 +108,20 @@ func (b *builder) checkAdminCount() {
 		return
 	}
 
-	only := admins[0]
-	if b.view.Log.IsController(only.Node) {
-		controller := deviceName(b.view.Log, only.Node)
+	onlyAdmin := admins[0]
+	if b.view.Log.IsController(onlyAdmin.Node) {
+		controller := deviceName(b.view.Log, onlyAdmin.Node)
 		b.addProblem(problem.Problem{
-			Code: problem.AdminOnController, Severity: problem.Info, Args: []string{only.Name, controller},
-			Summary: fmt.Sprintf("the key of %s, the only admin, is stored on controller %s", only.Name, controller),
+			Code: problem.AdminOnController, Severity: problem.Info, Args: []string{onlyAdmin.Name, controller},
+			Summary: fmt.Sprintf("the key of %s, the only admin, is stored on controller %s", onlyAdmin.Name, controller),
 			Hint:    inviteHint + ", and use the link on another machine",
 		})
 		return
 	}
 
 	b.addProblem(problem.Problem{
-		Code: problem.OneAdmin, Severity: problem.Info, Args: []string{only.Name},
-		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, only the recovery key can appoint another", only.Name),
+		Code: problem.OneAdmin, Severity: problem.Info, Args: []string{onlyAdmin.Name},
+		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, only the recovery key can appoint another", onlyAdmin.Name),
 		Hint:    inviteHint,
 	})
 }

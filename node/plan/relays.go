@@ -13,6 +13,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A relay is a member that helps machines which cannot reach each other directly. Its signed
+// endpoints announce its services: TLS ports at which machines wait for messages, STUN, and a UDP
+// port that relays packets. A machine's home relay is the relay at which it waits.
+
 // maxRelays bounds how many members serve as relays, because each machine asks all of them for its
 // own address every few minutes. Controllers are preferred, then the members that joined first, so
 // that all machines pick the same relays.
@@ -28,7 +32,7 @@ func (b *builder) relayMembers() []*policy.Device {
 	var out []*policy.Device
 	for i := range b.dir.Devices {
 		d := &b.dir.Devices[i]
-		if d.Client != nil || !MayRelay(d.Roles) {
+		if isStockClient := d.Client != nil; isStockClient || !MayRelay(d.Roles) {
 			continue
 		}
 		if e, ok := b.view.Endpoints(d.ID); ok && e.Relay != nil {
@@ -81,26 +85,26 @@ func (b *builder) addRelays() {
 		return
 	}
 
-	c := &b.plan.Mesh
+	meshConfig := &b.plan.Mesh
 	for _, d := range b.relayMembers() {
 		if b.findPeer(d.ID) == nil && d.ID != b.self.ID {
 			continue
 		}
 		e, _ := b.view.Endpoints(d.ID)
-		c.Relays = append(c.Relays, mesh.Relay{
+		meshConfig.Relays = append(meshConfig.Relays, mesh.Relay{
 			ID: d.ID, Name: d.Name, Certificate: e.Relay.Certificate,
 			TLS: tlsAddresses(e), STUN: e.Relay.STUN, PacketRelay: b.packetRelays(e),
 		})
 	}
 
 	if e, ok := b.view.Endpoints(b.self.ID); ok {
-		c.Home = e.Home
+		meshConfig.Home = e.Home
 	}
-	slices.SortFunc(c.Relays, func(a, b mesh.Relay) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	slices.SortFunc(meshConfig.Relays, func(a, b mesh.Relay) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 }
 
 // tlsAddresses returns a relay's public addresses, followed by its additional TLS ports on the same
-// hosts.
+// hosts. A relay without a public address is listed on loopback.
 func tlsAddresses(e identity.Endpoints) []string {
 	var out, hosts []string
 	add := func(address string) {
@@ -151,6 +155,7 @@ func (b *builder) packetRelays(e identity.Endpoints) []netip.AddrPort {
 	return out
 }
 
+// compareBool orders false before true.
 func compareBool(a, b bool) int {
 	switch {
 	case a == b:

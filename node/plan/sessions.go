@@ -7,9 +7,10 @@ import (
 	"warren/session"
 )
 
-// addSessions fills in which technicians may open which sessions on this machine and on its adopted
-// hosts. It leaves out a technician whose own machine is not a current member, since their key is
-// on that machine.
+// addSessions fills in which technicians may open which sessions on this machine. On a gateway that
+// includes the site's hosts: named LAN addresses without warren, for which the gateway serves the
+// sessions. It leaves out a technician whose own machine is not a current member (is not in
+// b.compiled), since their key is on that machine.
 func (b *builder) addSessions() {
 	if !b.isCurrentMember {
 		return
@@ -33,7 +34,8 @@ func (b *builder) addSessions() {
 		}
 	}
 
-	add("", b.compiled.Sessions(b.self.ID))
+	const thisMachine = ""
+	add(thisMachine, b.compiled.Sessions(b.self.ID))
 	for _, h := range b.site.Hosts {
 		b.plan.Session.Hosts = append(b.plan.Session.Hosts, session.Host{
 			Name: h.Name, Site: b.site.Label, Address: h.Address, SSH: h.SSH, Web: h.Web, VNC: h.VNC, MAC: h.MAC,
@@ -60,7 +62,7 @@ func splitGrant(g policy.SessionGrant) []session.Grant {
 		}
 	}
 
-	anyUser := []string{"", session.Any, "root"}
+	anyUser := []string{"", session.Any, "root"} // the wildcard alone does not cover root
 	record := map[policy.Record]session.Record{
 		policy.RecordIfPossible: session.RecordIfPossible,
 		policy.RecordRequired:   session.RecordRequired,

@@ -13,6 +13,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A gateway connects its site to the mesh. It serves routes (the site's LANs), stock WireGuard
+// clients such as phones, and perhaps an exit, through which members reach the internet. LANs of
+// different sites may overlap, so each route also has a virtual prefix, an alias that is unique in
+// the mesh. This file plans both sides: being a gateway, and using other gateways.
+
 // addGateway fills in the routes, exit and WireGuard clients that this machine serves, if it is a
 // gateway.
 func (b *builder) addGateway() {
@@ -20,15 +25,18 @@ func (b *builder) addGateway() {
 		return
 	}
 
-	c := &b.plan.Mesh
-	g := &b.plan.Gateway
-	g.Overlay = c.Routes
+	meshConfig := &b.plan.Mesh
+	gatewayPlan := &b.plan.Gateway
+	gatewayPlan.Overlay = meshConfig.Routes
+
+	// The gateway needs all sites' virtual prefixes, because no LAN host may send from them.
 	for _, site := range b.view.Log.Sites() {
 		for _, r := range site.Routes {
-			g.Virtual = append(g.Virtual, r.Virtual)
+			gatewayPlan.Virtual = append(gatewayPlan.Virtual, r.Virtual)
 		}
 	}
 
+	// Forward to the LANs of this gateway's own site.
 	b.site, _ = b.view.Log.Site(b.self.Site)
 	for _, r := range b.site.Routes {
 		route := gateway.Route{Prefix: r.Prefix, Virtual: r.Virtual, Probes: r.Probes}
@@ -37,24 +45,25 @@ func (b *builder) addGateway() {
 				route.Hosts = append(route.Hosts, h.Address)
 			}
 		}
-		g.Routes = append(g.Routes, route)
-		c.Forwarded = append(c.Forwarded, b.lans.Routed(r)...)
+		gatewayPlan.Routes = append(gatewayPlan.Routes, route)
+		meshConfig.Forwarded = append(meshConfig.Forwarded, b.lans.Routed(r)...)
 	}
 
 	if b.site.Exit != nil {
-		g.Exit = Internet(b.view.Log)
-		c.Forwarded = append(c.Forwarded, g.Exit...)
+		gatewayPlan.Exit = Internet(b.view.Log)
+		meshConfig.Forwarded = append(meshConfig.Forwarded, gatewayPlan.Exit...)
 	}
 
 	for i := range b.dir.Devices {
 		if d := &b.dir.Devices[i]; d.Client != nil && d.Client.Gateway == b.self.ID {
-			g.Clients = append(g.Clients, gateway.Client{ID: d.ID, WireGuard: d.Client.WireGuard, Addresses: d.Addresses})
-			c.Clients = append(c.Clients, d.Addresses...)
+			gatewayPlan.Clients = append(gatewayPlan.Clients, gateway.Client{ID: d.ID, WireGuard: d.Client.WireGuard, Addresses: d.Addresses})
+			meshConfig.Clients = append(meshConfig.Clients, d.Addresses...)
 		}
 	}
 }
 
-// addRemoteNetworks fills in the clients and networks behind other gateways.
+// addRemoteNetworks fills in the clients and networks behind other gateways, as far as the policy
+// connects them with this machine.
 func (b *builder) addRemoteNetworks() {
 	remote := b.compiled.Remote(b.self.ID)
 	for _, d := range remote.Devices {
@@ -63,7 +72,7 @@ func (b *builder) addRemoteNetworks() {
 		}
 	}
 
-	if b.wants.RefuseRoutes {
+	if b.settings.RefuseRoutes {
 		return
 	}
 	done := map[*trust.Route]bool{}
@@ -81,9 +90,10 @@ func (b *builder) addRemoteNetworks() {
 }
 
 // addExit routes the internet through the chosen exit gateway. If that exit is gone or not granted,
-// the network is added without gateways, so that no traffic leaves directly instead.
+// the network is added without gateways, so that no traffic leaves directly instead. A privately
+// owned machine uses no exit, and neither does a gateway that is an exit itself.
 func (b *builder) addExit() {
-	name := b.wants.Exit
+	name := b.settings.Exit
 	if name == "" || b.self.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD || b.site.Exit != nil {
 		return
 	}
@@ -96,6 +106,7 @@ func (b *builder) addExit() {
 	b.plan.Mesh.Networks = append(b.plan.Mesh.Networks, n)
 }
 
+// peersAmong returns the machines in ids to which the plan has a tunnel.
 func (b *builder) peersAmong(ids []identity.NodeID) []identity.NodeID {
 	return slices.DeleteFunc(slices.Clone(ids), func(id identity.NodeID) bool { return b.findPeer(id) == nil })
 }
