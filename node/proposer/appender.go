@@ -47,9 +47,9 @@ type Appender struct {
 }
 
 type appendRequest struct {
-	body   any
-	done   func(*trust.Log) bool
-	result chan error
+	body      any                   // the entry's content, for trust.Log.Draft
+	isApplied func(*trust.Log) bool // reports whether a log already has the entry's effect
+	result    chan error
 }
 
 // NewAppender returns an Appender that signs with a controller's key.
@@ -57,22 +57,23 @@ func NewAppender(replica Replica, key ed25519.PrivateKey) *Appender {
 	return &Appender{replica: replica, key: key, busy: make(chan struct{}, 1)}
 }
 
-// Append waits until an entry with body is committed, or done reports that the log has its effect.
-// It may call done from another goroutine, and after ctx has ended.
-func (a *Appender) Append(ctx context.Context, body any, done func(*trust.Log) bool) error {
-	own := &appendRequest{body, done, make(chan error, 1)}
+// Append waits until an entry with body is committed, or isApplied reports that the log has its
+// effect. It may call isApplied from another goroutine, and after ctx has ended.
+func (a *Appender) Append(ctx context.Context, body any, isApplied func(*trust.Log) bool) error {
+	request := &appendRequest{body, isApplied, make(chan error, 1)}
 	a.mu.Lock()
-	a.waiting = append(a.waiting, own)
+	a.waiting = append(a.waiting, request)
 	a.mu.Unlock()
 
+	// Whichever caller finds the Appender idle starts the next batch, for all waiting callers.
 	for {
 		select {
-		case err := <-own.result:
+		case err := <-request.result:
 			return err
 		case <-ctx.Done():
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			a.waiting = slices.DeleteFunc(a.waiting, func(w *appendRequest) bool { return w == own })
+			a.waiting = slices.DeleteFunc(a.waiting, func(w *appendRequest) bool { return w == request })
 			return ctx.Err()
 		case a.busy <- struct{}{}:
 			go func() { // ends within contentionTimeout for each entry; no single caller may cancel it
@@ -128,8 +129,8 @@ func (a *Appender) commitBatch(ctx context.Context, batch []*appendRequest) {
 		break
 	}
 
-	for _, w := range batch {
-		w.result <- err
+	for _, request := range batch {
+		request.result <- err
 	}
 }
 
@@ -139,29 +140,29 @@ func (a *Appender) commitBatch(ctx context.Context, batch []*appendRequest) {
 func (a *Appender) signChain(batch []*appendRequest) (rest []*appendRequest, entries []*warrenv1.Statement) {
 	committed := a.replica.State().Snapshot().Log()
 	log := committed
-	for _, w := range batch {
-		if w.done(committed) {
-			w.result <- nil
+	for _, request := range batch {
+		if request.isApplied(committed) {
+			request.result <- nil
 			continue
 		}
-		if w.done(log) { // a duplicate request gets the same result as the first
-			rest = append(rest, w)
+		if request.isApplied(log) { // a duplicate request gets the same result as the first
+			rest = append(rest, request)
 			continue
 		}
 
-		entry, err := trust.SignEntry(log.Draft(time.Now(), w.body), a.key)
+		entry, err := trust.SignEntry(log.Draft(time.Now(), request.body), a.key)
 		if err != nil {
-			w.result <- err
+			request.result <- err
 			continue
 		}
 		grown, err := log.Append(entry)
 		if err != nil {
-			w.result <- fault.New(fault.Denied, "%w", err)
+			request.result <- fault.New(fault.Denied, "%w", err)
 			continue
 		}
 
 		log = grown
-		rest = append(rest, w)
+		rest = append(rest, request)
 		entries = append(entries, entry)
 	}
 	return rest, entries

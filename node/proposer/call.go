@@ -20,12 +20,13 @@ func callController(ctx context.Context, call func(context.Context) error) error
 		WroteRequest: func(w httptrace.WroteRequestInfo) { sent.CompareAndSwap(false, w.Err == nil) },
 	}))
 
+	// Because sets the error's machine-readable reason, and Try a hint for the user.
 	switch {
 	case err == nil:
 		return nil
 	case isKeyRefused(err):
 		return fault.New(fault.Unavailable, "it does not know this machine as a member").Because(client.Unreached)
-	case fault.Of(err).Reason == "broken" && !sent.Load():
+	case fault.Of(err).Reason == "broken" && !sent.Load(): // the connection broke before the request
 		return fault.New(fault.Unavailable, "it closed the connection").Because(client.Unreached)
 	case !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled):
 		return err

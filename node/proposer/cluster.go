@@ -17,8 +17,9 @@ import (
 )
 
 // Cluster is the Proposer that a controller uses to commit commands. It uses its own Raft replica
-// if it is the leader, and otherwise calls the leader. It behaves like Remote before its replica
-// has caught up, and once its controller role is revoked.
+// (Local) if it is the leader, and otherwise calls the leader's Council service, the API between
+// controllers. Before its replica has caught up, and once its controller role is revoked, it asks
+// other controllers as any member does (Remote). A revision is a position in the replicated state.
 type Cluster struct {
 	Local
 	Remote Remote
@@ -43,7 +44,9 @@ func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, erro
 	if !c.IsController() {
 		return c.Remote.Propose(ctx, body)
 	}
-	if err := c.awaitRelease(ctx, body, CatchUpTime); err != nil {
+
+	// A restored controller holds commands back while it collects lost changes from the members.
+	if err := c.awaitCommitAllowed(ctx, body, CatchUpTime); err != nil {
 		return 0, err
 	}
 
@@ -57,19 +60,23 @@ func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, erro
 	}
 
 	var revision uint64
-	err = c.callLeader(ctx, Patience, func(ctx context.Context) error {
+	commitHere := func(ctx context.Context) error {
 		revision, err = c.ProposeHere(ctx, body)
 		return err
-	}, func(ctx context.Context, leader *client.Controller) error {
+	}
+	commitOnLeader := func(ctx context.Context, leader *client.Controller) error {
 		res, err := leader.Council.Order(ctx, &warrenv1.OrderRequest{Command: raw})
 		revision = res.GetRevision()
 		return err
-	})
+	}
+	err = c.callLeader(ctx, Patience, commitHere, commitOnLeader)
 	if err != nil {
 		return revision, restoreSentinel(err)
 	}
 
-	if cmd.Kind == command.RowsChanged { // readers of rows call Current, and a follower is up to 100 ms behind
+	// Wait for the local replica to apply the command, which takes a follower up to 100 ms. Rows of
+	// the component register need no wait, since their readers call Current first.
+	if cmd.Kind == command.RowsChanged {
 		return revision, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, Patience)
@@ -79,7 +86,7 @@ func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, erro
 }
 
 // Current makes the next read of this controller's replica linearisable, whichever controller
-// leads.
+// leads. It fetches the leader's revision, and waits until the replica has reached it.
 func (c *Cluster) Current(ctx context.Context) error {
 	var revision uint64
 	err := c.callLeader(ctx, Patience, func(ctx context.Context) error {
@@ -106,7 +113,7 @@ func (c *Cluster) Confirmed(ctx context.Context) bool {
 	return c.IsController() && c.Current(ctx) == nil
 }
 
-// Ledger implements Proposer.
+// Ledger implements Proposer. It lists the invites, and the claims (requests to join) on them.
 func (c *Cluster) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
 	if !c.caughtUp() {
 		return c.Remote.Ledger(ctx, claims)
@@ -125,7 +132,7 @@ func (c *Cluster) caughtUp() bool {
 	}
 
 	select {
-	case <-c.Founded:
+	case <-c.Founded: // closed once the replica has everything that this machine has seen
 		return true
 	default:
 		return len(c.Remote.Controllers()) == 0
@@ -148,7 +155,7 @@ func (c *Cluster) callLeader(ctx context.Context, limit time.Duration, local fun
 	timeout := time.After(Patience)
 	var last error
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
-		changed := c.Store.Changed()
+		leaderChanged := c.Store.Changed()
 		if c.IsController() && c.Leads() {
 			err := local(ctx)
 			if !isRetryable(err) {
@@ -166,7 +173,7 @@ func (c *Cluster) callLeader(ctx context.Context, limit time.Duration, local fun
 		}
 
 		select {
-		case <-changed:
+		case <-leaderChanged:
 		case <-time.After(wait):
 		case <-timeout:
 			return noLeaderError(last)
@@ -230,7 +237,7 @@ func (c *Cluster) Close() {
 	}
 }
 
-// AddVoter implements Proposer.
+// AddVoter implements Proposer. It has the leader promote a controller to a Raft voter.
 func (c *Cluster) AddVoter(ctx context.Context, node identity.NodeID) (voters int, err error) {
 	if !c.IsController() {
 		return c.Remote.AddVoter(ctx, node)
@@ -247,7 +254,7 @@ func (c *Cluster) AddVoter(ctx context.Context, node identity.NodeID) (voters in
 	return voters, restoreSentinel(err)
 }
 
-// RemoveController implements Proposer.
+// RemoveController implements Proposer. It has the leader remove and then revoke a controller.
 func (c *Cluster) RemoveController(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (voters int, err error) {
 	if !c.IsController() {
 		return c.Remote.RemoveController(ctx, node, revocation)

@@ -13,9 +13,9 @@ import (
 // wire.
 type refusal struct {
 	err    error
-	reason string
+	reason string // machine-readable; set by fault.Error.Because
 	kind   fault.Kind
-	hint   string
+	hint   string // what the user should try next; set by fault.Error.Try
 }
 
 func knownRefusals() []refusal {
@@ -60,11 +60,11 @@ func Fault(err error) error {
 	case errors.Is(err, store.ErrUnknownOutcome):
 		return withCause(fault.New(fault.Unavailable, "the outcome is not known").Try("check whether it took effect, then again if needed"), err)
 	case errors.Is(err, store.ErrDisk):
-		why := ""
+		detail := ""
 		if system := syscall.Errno(0); errors.As(err, &system) {
-			why = ": " + system.Error()
+			detail = ": " + system.Error()
 		}
-		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment, and this one's disk cannot be written to%s", why).
+		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment, and this one's disk cannot be written to%s", detail).
 			Try("free some space on the controllers").Because("no-leader"), err)
 	case errors.Is(err, store.ErrNoLeader), errors.Is(err, store.ErrNotLeader), errors.Is(err, store.ErrStopped):
 		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment").Try("again in a moment").Because("no-leader"), err)

@@ -20,7 +20,8 @@ const raiseAfter = 24 * time.Hour
 // JustUpgraded reports whether the upgrade is so recent that the format is raised only on demand.
 func (c *Cluster) JustUpgraded() bool { return time.Since(c.Upgraded) <= raiseAfter }
 
-// ProposeHere is the leader's side of Propose. It raises the format if the command needs that.
+// ProposeHere is the leader's side of Propose. If the command is refused because it needs a newer
+// format (state.ErrEarly), ProposeHere raises the format and retries.
 func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
 	for {
 		inForce := c.Store.State().Snapshot().Format()
@@ -29,6 +30,8 @@ func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, 
 			return revision, refusal
 		}
 
+		// Try this release's default format first. Go beyond it only if that is not enough, because
+		// the controllers then cannot go back to an older release.
 		wanted := uint32(command.NewestWritten)
 		if inForce >= wanted {
 			wanted = command.Newest
@@ -36,7 +39,7 @@ func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, 
 		if err := c.RaiseFormat(ctx, wanted); err != nil {
 			return 0, err
 		}
-		if c.Store.State().Snapshot().Format() == inForce {
+		if c.Store.State().Snapshot().Format() == inForce { // some controller is not ready
 			return 0, refusal
 		}
 	}

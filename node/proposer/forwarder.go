@@ -22,21 +22,22 @@ type Forwarder struct{ *Cluster }
 // Propose implements Proposer.
 func (f Forwarder) Propose(ctx context.Context, body proto.Message) (uint64, error) {
 	if f.IsController() && !f.awaitLeader(ctx) {
-		if err := f.Store.Trouble(); err != nil {
+		if err := f.Store.Trouble(); err != nil { // a failing disk explains why there is no leader
 			return 0, Fault(err)
 		}
 		return 0, noLeaderError(errors.New("this controller hears of none"))
 	}
 
+	// A restored controller holds commands back for a while. Do not wait long for that either.
 	if f.IsController() {
-		if err := f.awaitRelease(ctx, body, leaderWait); err != nil {
+		if err := f.awaitCommitAllowed(ctx, body, leaderWait); err != nil {
 			return 0, err
 		}
 	}
 	return f.Cluster.Propose(ctx, body)
 }
 
-// Ledger implements Proposer.
+// Ledger implements Proposer. It lists the invites, and the claims (requests to join) on them.
 func (f Forwarder) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
 	if f.caughtUp() && !f.awaitLeader(ctx) {
 		return nil, noLeaderError(errors.New("this controller hears of none"))
@@ -50,12 +51,12 @@ func (f Forwarder) awaitLeader(ctx context.Context) bool {
 	defer timeout.Stop()
 
 	for {
-		changed := f.Store.Changed()
+		leaderChanged := f.Store.Changed()
 		if _, known := f.Store.Leader(); known {
 			return true
 		}
 		select {
-		case <-changed:
+		case <-leaderChanged:
 		case <-timeout.C:
 			return false
 		case <-ctx.Done():

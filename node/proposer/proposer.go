@@ -23,7 +23,8 @@ const Patience = 10 * time.Second
 
 // Proposer commits commands to the controllers' Raft log, and reads the state that only they keep.
 type Proposer interface {
-	// Propose commits the command with that body, and returns its revision.
+	// Propose commits the command with that body, and returns its revision: the position of the
+	// replicated state that includes it.
 	Propose(ctx context.Context, body proto.Message) (revision uint64, err error)
 	// Ledger lists the invites and the claims, which are machines' requests to join with an invite.
 	Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error)
@@ -46,19 +47,19 @@ const (
 )
 
 // Local runs requests on a controller's own replica. Most of them work only on the leader, and fail
-// elsewhere with the reason "no-leader".
+// elsewhere with "no-leader" as their reason, the machine-readable word that Because sets.
 type Local struct {
 	Store *store.Store
 	// Founded is closed once the store holds everything that this machine has seen of the mesh.
 	// Before that, there is nothing that a command could refer to.
 	Founded <-chan struct{}
-	// Hold waits until a command of that kind may be committed, or returns why it may not. It may
-	// be nil.
+	// Hold waits until a command of that kind may be committed, or returns why it may not. A
+	// restored controller waits while it collects lost changes from the members. Hold may be nil.
 	Hold func(context.Context, command.Kind) error
 }
 
-// awaitRelease waits for Hold, up to limit.
-func (l Local) awaitRelease(ctx context.Context, body proto.Message, limit time.Duration) error {
+// awaitCommitAllowed waits for Hold, up to limit.
+func (l Local) awaitCommitAllowed(ctx context.Context, body proto.Message, limit time.Duration) error {
 	c, err := command.New(body)
 	if err != nil || l.Hold == nil {
 		return err
@@ -78,10 +79,10 @@ func (l Local) Propose(ctx context.Context, body proto.Message) (uint64, error) 
 
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	if err := l.awaitFounded(ctx); err != nil {
+	if err := l.awaitCaughtUp(ctx); err != nil {
 		return 0, err
 	}
-	if err := l.awaitRelease(ctx, body, leaderWait); err != nil {
+	if err := l.awaitCommitAllowed(ctx, body, leaderWait); err != nil {
 		return 0, err
 	}
 
@@ -89,7 +90,7 @@ func (l Local) Propose(ctx context.Context, body proto.Message) (uint64, error) 
 	return revision, Fault(err)
 }
 
-func (l Local) awaitFounded(ctx context.Context) error {
+func (l Local) awaitCaughtUp(ctx context.Context) error {
 	select {
 	case <-l.Founded:
 		return nil
@@ -104,7 +105,7 @@ func (l Local) awaitFounded(ctx context.Context) error {
 func (l Local) Current(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	if err := l.awaitFounded(ctx); err != nil {
+	if err := l.awaitCaughtUp(ctx); err != nil {
 		return 0, err
 	}
 
@@ -117,6 +118,8 @@ func LedgerOf(s state.View, claims Claims) *warrenv1.LedgerResponse {
 	out := &warrenv1.LedgerResponse{Revision: s.Revision()}
 	for _, i := range s.Invites() {
 		out.Invites = append(out.Invites, i.Statement)
+
+		// List a revoked invite separately if the reader cannot tell from the trust log.
 		if id := i.Invite.ID[:]; i.Revoked && !s.Log().InviteRevoked(id) {
 			out.Withdrawn = append(out.Withdrawn, id)
 		}
@@ -180,8 +183,8 @@ func (r Remote) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResp
 	return out, restoreSentinel(err)
 }
 
-// Renew submits a StillHere statement, which renews the membership of this machine or one of its
-// clients.
+// Renew submits a signed renewal request, which extends the membership of this machine or of one of
+// its stock WireGuard clients.
 func (r Remote) Renew(ctx context.Context, stillHere *warrenv1.Statement) error {
 	return restoreSentinel(r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
 		_, err := conn.Renew(ctx, &warrenv1.RenewRequest{Statement: stillHere})
@@ -192,7 +195,7 @@ func (r Remote) Renew(ctx context.Context, stillHere *warrenv1.Statement) error 
 // CatchUpTime bounds how long a new voter may take to catch up.
 const CatchUpTime = 2 * time.Minute
 
-// AddVoter implements Proposer.
+// AddVoter implements Proposer, through the Seat call of the controllers' Council service.
 func (r Remote) AddVoter(ctx context.Context, node identity.NodeID) (int, error) {
 	var voters int
 	err := r.callAnyWithin(ctx, CatchUpTime, func(ctx context.Context, conn *client.Controller) error {
@@ -203,7 +206,7 @@ func (r Remote) AddVoter(ctx context.Context, node identity.NodeID) (int, error)
 	return voters, restoreSentinel(err)
 }
 
-// RemoveController implements Proposer.
+// RemoveController implements Proposer, through the Council service's Unseat call.
 func (r Remote) RemoveController(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (int, error) {
 	var voters int
 	all := r.Controllers
@@ -234,8 +237,8 @@ func (r Remote) callAny(ctx context.Context, call func(context.Context, *client.
 	return r.callAnyWithin(ctx, Patience, call)
 }
 
-// callAnyWithin is like callAny, but a controller that has accepted the request may take until
-// limit to respond. The search for such a controller still ends after Patience.
+// callAnyWithin tries the controllers in rounds, for the timeout Patience, until one accepts the
+// request. That controller may take until limit to respond.
 func (r Remote) callAnyWithin(ctx context.Context, limit time.Duration, call func(context.Context, *client.Controller) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -248,7 +251,10 @@ func (r Remote) callAnyWithin(ctx context.Context, limit time.Duration, call fun
 			conn := client.NewController(r.Proxy, r.Key, controller.Node, controller.Addresses)
 			err := callController(ctx, func(ctx context.Context) error { return call(ctx, conn) })
 			conn.Close()
-			if noLeader != nil && err != nil && fault.Of(err).Reason == "late" { // its outcome stays unknown
+
+			// A request that was sent but timed out may have taken effect. Keep its reason "late",
+			// and add to the message that there was no leader before.
+			if noLeader != nil && err != nil && fault.Of(err).Reason == "late" {
 				return fault.New(fault.Unavailable, "%s; the last attempt got no answer in time", noLeader.Error()).Try("%s", fault.Of(err).Hint).Because("late")
 			}
 			if !isRetryable(err) {

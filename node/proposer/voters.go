@@ -17,6 +17,11 @@ import (
 	"warren/node/fault"
 )
 
+// The trust log says which machines may be controllers, and the Raft leader makes the cluster
+// follow it. A controller joins as a non-voting replica, and is promoted to a voter on request. It
+// must be able to read the mesh's format, the version of the commands in the Raft log. On errors,
+// Because sets a machine-readable reason, and Try a hint for the user.
+
 // progressTimeout bounds how long a controller may take to report its replication progress.
 const progressTimeout = 2 * time.Second
 
@@ -28,7 +33,7 @@ func (c *Cluster) Standing() *warrenv1.StandingResponse {
 	}
 }
 
-// fetchProgress asks a controller for its Standing.
+// fetchProgress asks a controller for its replication progress and its newest format.
 func (c *Cluster) fetchProgress(ctx context.Context, node identity.NodeID) (*warrenv1.StandingResponse, error) {
 	if node == c.Self {
 		return c.Standing(), nil
@@ -48,7 +53,7 @@ func (c *Cluster) fetchProgress(ctx context.Context, node identity.NodeID) (*war
 
 // AddVoterHere is the leader's side of AddVoter. Elsewhere it fails with the reason "no-leader".
 func (c *Cluster) AddVoterHere(ctx context.Context, node identity.NodeID) (int, error) {
-	if err := c.awaitFounded(ctx); err != nil {
+	if err := c.awaitCaughtUp(ctx); err != nil {
 		return 0, err
 	}
 	if log := c.Store.State().Log(); !log.IsController(node) {
@@ -59,8 +64,8 @@ func (c *Cluster) AddVoterHere(ctx context.Context, node identity.NodeID) (int, 
 	}
 
 	err := c.Store.Promote(ctx, node, func(ctx context.Context, node identity.NodeID) (uint64, error) {
-		s, err := c.fetchProgress(ctx, node)
-		return s.GetApplied(), err
+		progress, err := c.fetchProgress(ctx, node)
+		return progress.GetApplied(), err
 	})
 	if err != nil && fault.Of(err).Reason == client.Unreached {
 		return 0, c.unresponsiveError(node, err)
@@ -83,9 +88,9 @@ func (c *Cluster) awaitCompatible(ctx context.Context, node identity.NodeID) err
 	defer cancel()
 
 	for {
-		s, err := c.fetchProgress(ctx, node)
+		progress, err := c.fetchProgress(ctx, node)
 		if err == nil {
-			return c.checkFormat(node, s)
+			return c.checkFormat(node, progress)
 		}
 		if !retry.Pause(ctx, progressTimeout/10) {
 			return c.unresponsiveError(node, err)
@@ -94,9 +99,9 @@ func (c *Cluster) awaitCompatible(ctx context.Context, node identity.NodeID) err
 }
 
 // checkFormat refuses a controller whose version cannot read the log format that the mesh writes.
-func (c *Cluster) checkFormat(node identity.NodeID, s *warrenv1.StandingResponse) error {
+func (c *Cluster) checkFormat(node identity.NodeID, progress *warrenv1.StandingResponse) error {
 	view := c.Store.State().Snapshot()
-	if s.GetFormat() >= view.Format() {
+	if progress.GetFormat() >= view.Format() {
 		return nil
 	}
 	return fault.New(fault.Conflict, "%s runs a version of warren that is too old for this mesh", nameOf(view.Log(), node)).
@@ -129,17 +134,18 @@ func (c *Cluster) voterIDs() []identity.NodeID {
 // "no-leader" on other controllers, and on a leader that is itself being removed and has handed
 // over. It returns a conflict if the remaining voters would have no quorum.
 func (c *Cluster) RemoveControllerHere(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (int, error) {
-	if err := c.awaitFounded(ctx); err != nil {
+	if err := c.awaitCaughtUp(ctx); err != nil {
 		return 0, err
 	}
 
 	c.membershipMu.Lock()
 	defer c.membershipMu.Unlock()
 	log := c.Store.State().Log()
-	if _, err := log.Revoke(revocation); err != nil {
+	if _, err := log.Revoke(revocation); err != nil { // a dry run: log is immutable
 		return 0, fault.New(fault.Denied, "%w", err)
 	}
-	if remaining := slices.DeleteFunc(c.voterIDs(), func(id identity.NodeID) bool { return id == node }); len(remaining) < c.voterCount() {
+	remaining := slices.DeleteFunc(c.voterIDs(), func(id identity.NodeID) bool { return id == node })
+	if removesVoter := len(remaining) < c.voterCount(); removesVoter {
 		if err := c.checkQuorum(ctx, nameOf(log, node), remaining); err != nil {
 			return 0, err
 		}
@@ -193,7 +199,8 @@ func (c *Cluster) checkQuorum(ctx context.Context, name string, remaining []iden
 }
 
 // Reconcile makes the cluster's membership match the trust log, on the leader. It adds new
-// controllers as non-voting replicas, and removes machines that are no longer controllers.
+// controllers as non-voting replicas, unless a recovery has fenced them off, and removes machines
+// that are no longer controllers. It also raises the format once an upgrade has settled.
 func (c *Cluster) Reconcile(ctx context.Context) error {
 	c.membershipMu.Lock()
 	defer c.membershipMu.Unlock()
@@ -204,7 +211,7 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 
 	var errs []error
 	inCluster := map[identity.NodeID]bool{}
-	for _, v := range c.Store.Voters() {
+	for _, v := range c.Store.Voters() { // including the non-voting replicas
 		inCluster[v.Node] = true
 		if !log.IsController(v.Node) {
 			errs = append(errs, c.Store.Remove(ctx, v.Node))
@@ -215,18 +222,18 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		if inCluster[id] || (c.Fenced != nil && c.Fenced(id)) {
 			continue
 		}
-		s, err := c.fetchProgress(ctx, id)
+		progress, err := c.fetchProgress(ctx, id)
 		if err != nil { // an offline controller is added when it is back
 			continue
 		}
-		if err := c.checkFormat(id, s); err != nil {
+		if err := c.checkFormat(id, progress); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
 
-	if !c.JustUpgraded() {
+	if !c.JustUpgraded() { // until then, the upgrade can still be undone
 		errs = append(errs, c.RaiseFormat(ctx, command.NewestWritten))
 	}
 	return errors.Join(errs...)
