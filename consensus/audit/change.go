@@ -15,6 +15,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A change is a signed statement that edits machines or sites in the trust log. This file derives
+// its audit records, each with an act (what was done), a target, and named values from before and
+// after. A record's Statement field normally holds the hash of the signed statement behind it.
+
 // changeValue is the name of a record's last value if that value, instead of the Statement field,
 // holds the hash of the signed change. Members that run older versions receive no changes once the
 // mesh has a site or a client, and would treat a record as forged if they lack its Statement.
@@ -23,13 +27,13 @@ const changeValue = "change"
 // Changed returns the audit records of the signed change s, which took the trust log from before
 // to after. There is one record for each machine and each site that s changes.
 func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.AuditRecord, error) {
-	var m warrenv1.Change
-	if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
+	var payload warrenv1.Change
+	if err := proto.Unmarshal(s.GetPayload(), &payload); err != nil {
 		return nil, err
 	}
 
 	var out []*warrenv1.AuditRecord
-	for _, change := range m.GetMembers() {
+	for _, change := range payload.GetMembers() {
 		r := newRecord(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED, s)
 		describeMachine(r, before, after, identity.NodeID(change.GetNode()))
 		r.Target = Machine(before, identity.NodeID(change.GetNode())) // with its name from before the change
@@ -37,7 +41,7 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 		out = append(out, r)
 	}
 
-	for _, change := range m.GetSites() {
+	for _, change := range payload.GetSites() {
 		r := newRecord(warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, s) // older members cannot decode a new act
 		r.Target = &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE, Name: change.GetSite()}
 		name := cmp.Or(change.GetRename(), change.GetSite())
@@ -51,7 +55,10 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 
 	for _, r := range out {
 		r.Actors = signerParties(before, s)
-		if m.GetSequence() >= after.ChangedBeforeSites() {
+
+		// From the first change of a site or a client on, move the hash: see changeValue.
+		hiddenFromOlderMembers := payload.GetSequence() >= after.ChangedBeforeSites()
+		if hiddenFromOlderMembers {
 			r.After = append(r.After, namedValues(changeValue, hex.EncodeToString(r.GetStatement()))...)
 			r.Statement = nil
 		}
@@ -76,15 +83,16 @@ func isChange(a warrenv1.AuditAct) bool {
 	return a == warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED || a == warrenv1.AuditAct_AUDIT_ACT_SITE_CHANGED
 }
 
-// siteValues describes a site, including only the routes and hosts that m changes.
-func siteValues(s trust.Site, m *warrenv1.SiteChange) []*warrenv1.AuditValue {
+// siteValues describes a site: its name, its exit to the internet, and only those routes (LANs) and
+// hosts (named LAN addresses) that change touches.
+func siteValues(site trust.Site, change *warrenv1.SiteChange) []*warrenv1.AuditValue {
 	withTags := func(name string, tags []string) string {
 		return strings.Join(append([]string{name}, tags...), " tag:")
 	}
 
 	var routes, hosts []string
-	touched := touchedRoutes(m)
-	for _, r := range s.Routes {
+	touched := touchedRoutes(change)
+	for _, r := range site.Routes {
 		if touched[r.Prefix] {
 			text := fmt.Sprintf("%s %s virtual %s", withTags(r.Name, r.Tags), r.Prefix, r.Virtual)
 			for _, a := range r.Probes {
@@ -94,12 +102,12 @@ func siteValues(s trust.Site, m *warrenv1.SiteChange) []*warrenv1.AuditValue {
 		}
 	}
 
-	names := slices.Clone(m.GetRemoveHosts())
-	for _, h := range m.GetHosts() {
+	names := slices.Clone(change.GetRemoveHosts())
+	for _, h := range change.GetHosts() {
 		names = append(names, h.GetName())
 	}
 	for _, name := range names {
-		if h, ok := s.Host(name); ok {
+		if h, ok := site.Host(name); ok {
 			text := fmt.Sprintf("%s %s ssh %d web %d vnc %d", withTags(h.Name, h.Tags), h.Address, h.SSH, h.Web, h.VNC)
 			if h.MAC != [6]byte{} {
 				text += " mac " + hex.EncodeToString(h.MAC[:])
@@ -109,10 +117,10 @@ func siteValues(s trust.Site, m *warrenv1.SiteChange) []*warrenv1.AuditValue {
 	}
 
 	exit := ""
-	if s.Exit != nil {
-		exit = withTags(s.Exit.Name, s.Exit.Tags)
+	if site.Exit != nil {
+		exit = withTags(site.Exit.Name, site.Exit.Tags)
 	}
-	return namedValues("name", s.Name, "routes", strings.Join(routes, ", "), "hosts", strings.Join(hosts, ", "), "exit", exit)
+	return namedValues("name", site.Name, "routes", strings.Join(routes, ", "), "hosts", strings.Join(hosts, ", "), "exit", exit)
 }
 
 // touchedRoutes returns the prefixes of the routes that m sets or removes.

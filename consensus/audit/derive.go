@@ -18,9 +18,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// This file derives audit records from signed statements. Every controller hashes these records
-// into its Merkle root, so two versions that write an act differently compute different roots.
-// Golden files pin the bytes; new wording needs a new act.
+// This file derives audit records from signed statements. A record has an act (what was done), its
+// actors and its target (both are parties: a person, a machine, an invite and so on), and named
+// values from before and after. Every controller hashes these records into its Merkle root, so two
+// releases that write an act differently compute different roots. Golden files pin the bytes; new
+// wording needs a new act.
 
 // errWrongStatement is the error of Of for any other kind of statement.
 var errWrongStatement = errors.New("neither an entry nor a revocation")
@@ -59,7 +61,7 @@ func actOfEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []
 		return warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED, hash[:], nil
 	case *warrenv1.Entry_Technician:
 		return warrenv1.AuditAct_AUDIT_ACT_TECHNICIAN_ADMITTED, body.Technician.GetKey(), nil
-	case *warrenv1.Entry_Mandate:
+	case *warrenv1.Entry_Mandate: // lets a technician manage one customer's devices
 		if body.Mandate.GetWithdrawn() {
 			return warrenv1.AuditAct_AUDIT_ACT_MANAGER_REMOVED, body.Mandate.GetTechnician(), nil
 		}
@@ -72,16 +74,16 @@ func actOfEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []
 		return warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, nil, nil
 	case *warrenv1.Entry_RecoveryKey:
 		return warrenv1.AuditAct_AUDIT_ACT_RECOVERY_KEY_REPLACED, body.RecoveryKey.GetKey(), nil
-	case *warrenv1.Entry_Admission:
+	case *warrenv1.Entry_Admission: // a machine joins by an invite that needs no approval
 		var c warrenv1.Claim
 		err := proto.Unmarshal(body.Admission.GetClaim().GetPayload(), &c)
 		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, nodeID(c.GetNode()), err
-	case *warrenv1.Entry_LateRenewal:
+	case *warrenv1.Entry_LateRenewal: // admins renew an expired membership
 		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, body.LateRenewal.GetNode(), nil
-	case *warrenv1.Entry_Renewal:
-		var here warrenv1.StillHere
-		err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &here)
-		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, nodeID(here.GetKey()), err
+	case *warrenv1.Entry_Renewal: // a machine renews its own membership
+		var renewal warrenv1.StillHere
+		err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &renewal)
+		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, nodeID(renewal.GetKey()), err
 	default:
 		return 0, nil, errWrongStatement
 	}
@@ -141,7 +143,7 @@ func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditReco
 			r.Before = policyValues(hash[:], revision)
 		}
 		r.After = policyValues(body.Policy.GetHash(), body.Policy.GetRevision())
-	default:
+	default: // the entry admits or renews a machine
 		if adm := e.GetAdmission(); adm != nil {
 			if inv, err := invite.Read(adm.GetInvite(), after.Mesh()); err == nil {
 				r.Actors = []*warrenv1.AuditParty{Technician(after, inv.Signer)} // the invite's signer grants the admission, not the entry's
@@ -183,7 +185,7 @@ func Revocation(log *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditRecord, e
 
 	r := newRecord(act, s)
 	r.Actors = signerParties(log, s)
-	r.Reason = Cut(m.GetReason())
+	r.Reason = Cut(m.GetReason()) // truncated to MaxText
 	switch kind {
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE:
 		r.Target = Machine(log, identity.NodeID(m.GetTarget()))
@@ -207,7 +209,7 @@ func InviteMade(log *trust.Log, inv invite.Invite, s *warrenv1.Statement) *warre
 	r.Target = Invite(inv)
 
 	uses := strconv.Itoa(inv.Uses)
-	if inv.Lasting {
+	if inv.Lasting { // valid until it is revoked
 		uses = "any"
 	}
 
@@ -218,8 +220,8 @@ func InviteMade(log *trust.Log, inv invite.Invite, s *warrenv1.Statement) *warre
 	return r
 }
 
-// Claimed returns the audit record of a machine's claim on an invite. act says whether the machine
-// got one of the invite's uses, or was refused because none was left.
+// Claimed returns the audit record of a claim, a machine's request to join with an invite. act says
+// whether the machine got one of the invite's uses, or was refused because none was left.
 func Claimed(act warrenv1.AuditAct, inv invite.Invite, c invite.Claim, from string, s *warrenv1.Statement) *warrenv1.AuditRecord {
 	r := newRecord(act, s)
 	r.Actors = []*warrenv1.AuditParty{claimantParty(c)}

@@ -11,11 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// Document returns the audit record of a new version of a signed document. s contains the header h.
+// Document returns the audit record of a new revision of a signed document, such as the alert rules
+// or a job. s is the signed statement that contains the header h.
 //
-// Older versions treat an unknown act as a forgery, and look a policy's statement up in the trust
-// log. So the record is encoded as "policy replaced" with an empty Statement field, and has the
-// statement's hash as its target's ID. Shown undoes this encoding.
+// Older releases treat a record with an unknown act (kind of action) as a forgery, and look a
+// policy's statement up in the trust log. So the record is encoded as "policy replaced" with an
+// empty Statement field, and has the statement's hash as its target's ID. Shown undoes this.
 func Document(log *trust.Log, h *warrenv1.DocumentHeader, s *warrenv1.Statement) *warrenv1.AuditRecord {
 	hash := identity.HashOf(s)
 	r := &warrenv1.AuditRecord{
@@ -43,7 +44,7 @@ func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 		r.Act = warrenv1.AuditAct_AUDIT_ACT_DOCUMENT_CHANGED
 		r.Statement = r.GetTarget().GetId()
 	}
-	restoreChange(r)
+	restoreChange(r) // edits of machines and sites are disguised in a similar way
 	return r
 }
 

@@ -36,13 +36,15 @@ var (
 // Append returns a longer log and leaves the receiver unchanged. Both share memory, so if two logs
 // were appended from the same parent, only the later one may be appended to again. Any goroutine
 // may read a Log. The zero Log is empty.
+//
+// Old data is dropped in two stages. Before First, only important records are retained, but all
+// hashes remain. Before Base, the hashes too are merged into the roots of subtrees.
 type Log struct {
-	// For the records before base, only the root hashes of subtrees remain. peaks are the fewest
-	// subtrees that cover these records.
-	base            int64
-	subtrees, peaks []subtree
-	stored          []Hash // in tlog's storage order, from the leaf at base on
-	size            int64
+	base     int64     // the first record from which on all hashes are stored
+	subtrees []subtree // cover the records before base; a retained record keeps its own leaf
+	peaks    []subtree // the fewest subtrees that cover the same records
+	stored   []Hash    // in tlog's storage order, from the leaf at base on
+	size     int64
 
 	records     [][]byte // the newest records
 	recordBytes int      // their total size in a snapshot

@@ -32,8 +32,8 @@ var ErrNote = errors.New("note not acceptable")
 // form a numbered hash chain, so that gaps and changes can be detected.
 type Note struct {
 	Device   identity.NodeID
-	Chain    uint64
-	Sequence uint64
+	Chain    uint64   // the chain's number; a device that loses its chain starts a higher one
+	Sequence uint64   // the position in the chain, from 1
 	Previous [32]byte // hash of the previous note; zero in a chain's first note
 	Hash     [32]byte
 	Act      warrenv1.AuditAct
@@ -91,8 +91,11 @@ func OpenNote(s *warrenv1.Statement, mesh identity.MeshID) (Note, error) {
 	}
 	copy(n.Previous[:], m.GetPrevious())
 
-	first := m.GetSequence() == 1
-	badPrevious := first != (len(m.GetPrevious()) == 0) || !first && len(m.GetPrevious()) != len(n.Previous)
+	previousSize := len(n.Previous)
+	if m.GetSequence() == 1 { // a chain's first note has no predecessor
+		previousSize = 0
+	}
+	badPrevious := len(m.GetPrevious()) != previousSize
 	badTechnician := len(m.GetTechnician()) != 0 && len(m.GetTechnician()) != ed25519.PublicKeySize
 	switch {
 	case string(m.GetMesh()) != string(mesh[:]):
@@ -128,7 +131,7 @@ func actOf(k warrenv1.NoteKind) warrenv1.AuditAct {
 		return warrenv1.AuditAct_AUDIT_ACT_SESSION_ENDED
 	case warrenv1.NoteKind_NOTE_KIND_REFUSED:
 		return warrenv1.AuditAct_AUDIT_ACT_SESSION_REFUSED
-	case warrenv1.NoteKind_NOTE_KIND_NOTED:
+	case warrenv1.NoteKind_NOTE_KIND_NOTED: // an event within a session
 		return warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED
 	default:
 		return warrenv1.AuditAct_AUDIT_ACT_UNSPECIFIED
@@ -155,16 +158,20 @@ var ErrAstray = errors.New("note does not continue the device's chain")
 func (c Chain) Next(n Note) (next Chain, known bool, missing uint64, newChain bool, err error) {
 	next = Chain{Number: n.Chain, Sequence: n.Sequence, Head: n.Hash}
 	switch {
-	case n.Chain < c.Number:
+	case n.Chain < c.Number: // of an abandoned chain
 		return c, false, 0, false, fmt.Errorf("%w: chain %d after %d", ErrAstray, n.Chain, c.Number)
 	case n.Chain > c.Number:
-		return next, false, n.Sequence - 1, c.Number != 0, nil
-	case n.Sequence < c.Sequence || n.Sequence == c.Sequence && n.Hash == c.Head:
+		missing = n.Sequence - 1
+		newChain = c.Number != 0 // the device's very first chain does not count
+		return next, false, missing, newChain, nil
+	case n.Sequence < c.Sequence || n.Sequence == c.Sequence && n.Hash == c.Head: // a duplicate
 		return c, true, 0, false, nil
 	case n.Sequence == c.Sequence:
 		return c, false, 0, false, fmt.Errorf("%w: another note %d", ErrAstray, n.Sequence)
 	case n.Sequence == c.Sequence+1 && n.Previous != c.Head:
 		return c, false, 0, false, fmt.Errorf("%w: note %d follows another", ErrAstray, n.Sequence)
 	}
-	return next, false, n.Sequence - c.Sequence - 1, false, nil
+
+	missing = n.Sequence - c.Sequence - 1
+	return next, false, missing, false, nil
 }

@@ -12,6 +12,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// Controllers sign checkpoints: the size and Merkle root of the audit log. Each member's Witness
+// collects them, and records a contradiction if two cannot both be true. Restoring a controller
+// from a backup would look like such tampering, so an admin has to declare it.
+
 // Resumption is an admin's signed statement that a controller continues its audit log from an
 // older state, as after a restore. Checkpoints of more than Size records that were signed up to
 // Time cover lost records, and do not count as contradictions.
@@ -79,7 +83,10 @@ func (w *Witness) Resume(s *warrenv1.Statement, maySign func(ed25519.PublicKey) 
 // forgetLost drops the lost checkpoints and their contradictions. The caller holds w.mu.
 func (w *Witness) forgetLost() {
 	w.verified = slices.DeleteFunc(w.verified, w.isLost)
-	w.contradictions = slices.DeleteFunc(w.contradictions, func(k Contradiction) bool { return w.isLost(k.Held) || w.isLost(k.Told) })
+	w.contradictions = slices.DeleteFunc(w.contradictions, func(k Contradiction) bool {
+		known, received := k.Held, k.Told
+		return w.isLost(known) || w.isLost(received)
+	})
 	for id, list := range w.received {
 		if w.received[id] = slices.DeleteFunc(list, w.isLost); len(w.received[id]) == 0 {
 			delete(w.received, id)

@@ -12,9 +12,10 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// A Log retains important records after they have dropped out of its newest KeepRecords. All
-// controllers must retain the same records, so changing a rule or a limit in this file requires a
-// new command format.
+// The audit log holds its newest KeepRecords records in full, from the sequence number First on. It
+// retains important records after they have dropped out of that window. All controllers must retain
+// the same records, so changing a rule or a limit in this file requires a new format (version) of
+// the Raft commands.
 const (
 	// RetainFor is how long a record that is not routine stays readable, at least.
 	RetainFor = 366 * 24 * time.Hour
@@ -33,8 +34,8 @@ const (
 	// selfStarted is a job run that its own machine started. Most are repeats that an older version
 	// did not mark as routine.
 	selfStarted
-	// orderedRun is a job run that another machine ordered.
-	orderedRun
+	// requestedRun is a job run that another machine requested.
+	requestedRun
 	// personal is every other record, such as a person's session or change.
 	personal
 )
@@ -44,6 +45,7 @@ func rankOf(r *warrenv1.AuditRecord) rank {
 		return routine
 	}
 
+	// The record of a session or a job run carries a note: the device's own signed report of it.
 	var note warrenv1.Note
 	_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // package state has verified the note, if there is one
 	switch {
@@ -54,7 +56,7 @@ func rankOf(r *warrenv1.AuditRecord) rank {
 	case bytes.Equal(note.GetFrom(), r.GetTarget().GetId()):
 		return selfStarted
 	}
-	return orderedRun
+	return requestedRun
 }
 
 func isTechnician(p *warrenv1.AuditParty) bool {
@@ -69,8 +71,8 @@ type retainedRecord struct {
 	raw      []byte
 }
 
-// AppendRetaining is Append, but retains the records that the new one displaces unless they are
-// routine. now is the time of the new record.
+// AppendRetaining returns the log with a record added. It retains the records that the new one
+// pushes out of the window, unless they are routine. now is the time of the new record.
 func (l Log) AppendRetaining(record []byte, now time.Time) Log {
 	next := l.Append(record)
 	for sequence := l.First(); sequence < next.First(); sequence++ {
@@ -87,7 +89,7 @@ func (l Log) AppendRetaining(record []byte, now time.Time) Log {
 	}
 
 	if limit := next.RoomToRetain(); next.retainedBytes > limit {
-		next.evictDownTo(limit / 16 * 15)
+		next.evictDownTo(limit / 16 * 15) // leave room, so that not every append evicts
 	}
 	return next
 }
@@ -133,7 +135,7 @@ func (l *Log) dropRetained(shouldDrop func(retainedRecord) bool) {
 // evictDownTo drops retained records until they take at most limit bytes: the lowest rank first,
 // and within a rank the oldest first.
 func (l *Log) evictDownTo(limit int) {
-	for _, lowest := range []rank{selfStarted, orderedRun, personal} {
+	for _, lowest := range []rank{selfStarted, requestedRun, personal} {
 		l.dropRetained(func(r retainedRecord) bool { return r.rank == lowest && l.retainedBytes > limit })
 	}
 }
@@ -181,7 +183,8 @@ func (l Log) From(sequence uint64) iter.Seq2[uint64, []byte] {
 	}
 }
 
-// Before is like From, but yields the records before sequence, the newest first.
+// Before yields the sequence number and the bytes of each readable record before sequence, the
+// newest first.
 func (l Log) Before(sequence uint64) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
 		for n := min(sequence, l.Size()); n > l.First(); n-- {

@@ -20,8 +20,11 @@ const (
 // the run is routine. The mark is removed from other runs, because the author of a job chooses its
 // ID and could otherwise pass the job off as routine.
 func MarkSession(id [sessionSize]byte, verb string, routine bool) [sessionSize]byte {
+	if verb != runVerb {
+		return id
+	}
+
 	switch {
-	case verb != runVerb:
 	case routine:
 		copy(id[sessionSize-len(routineMark):], routineMark)
 	case isRoutineSession(id[:]):

@@ -8,6 +8,10 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
+// The audit log is a Merkle tree with one leaf for each record. To bound its memory, the leaves
+// before the sequence number base are merged into the roots of complete subtrees. The exception is
+// retained records: old but important records that stay readable, and need their own leaves.
+
 const (
 	// KeepHashes is how many of the newest records keep their own hashes. A checkpoint within
 	// them can always be compared with the log.
@@ -113,9 +117,9 @@ func (l Log) subtreeOf(sequence uint64) int {
 	return sort.Search(len(l.subtrees), func(i int) bool { return l.subtrees[i].end() > sequence })
 }
 
-// Hashes returns at most limit hashes that cover the records in [from, next), in the form of an
-// AuditSnapshot. next is at most to, which must not be before Base. The error is ErrDropped if from
-// is in the middle of a subtree.
+// Hashes returns at most limit hashes that cover the records in [from, next), concatenated. The
+// roots of subtrees come first, each with its height in levels; the rest are leaves. next is at
+// most to, which must not be before Base. The error is ErrDropped if from is inside a subtree.
 func (l Log) Hashes(from, to uint64, limit int) (hashes, levels []byte, next uint64, err error) {
 	next = from
 	for _, s := range l.subtrees[l.subtreeOf(from):] {

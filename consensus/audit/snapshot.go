@@ -11,7 +11,9 @@ import (
 // ErrRestore says that leaf hashes and records do not fit together.
 var ErrRestore = errors.New("audit log not acceptable")
 
-// Snapshot returns the log in its stored form. It does not fill in the devices' chains of notes.
+// Snapshot returns the audit log in its stored form, which has three parts: the Merkle tree's
+// hashes (Leaves and Levels), all of the newest records (Records), and the older records that were
+// important enough to keep (Retained). The caller fills in the message's other fields.
 func (l Log) Snapshot() *warrenv1.AuditSnapshot {
 	m := &warrenv1.AuditSnapshot{Records: l.records}
 	m.Leaves, m.Levels, _, _ = l.Hashes(0, l.Size(), math.MaxInt) // a subtree begins at 0

@@ -12,9 +12,16 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file lets any machine check that a controller has not tampered with the audit log. It has
+// three kinds of evidence. Checkpoints are sizes and Merkle roots of the log that controllers
+// signed earlier. Notes are devices' signed, hash-chained reports of sessions, carried in the
+// records. And the machine's own trust log has the signed statements that records cite: entries,
+// revocations, and changes (edits of machines and sites).
+
 // Copy is an audit log as downloaded from a controller, for Verify to check.
 type Copy struct {
-	// Leaves and Levels cover the records before First, as in an AuditSnapshot.
+	// Leaves and Levels are the hashes, and the heights of the subtrees, that stand in for the
+	// records before First.
 	Leaves, Levels []byte
 	First          uint64
 	// Retained are the canonical bytes of some records before First, the oldest first.
@@ -66,20 +73,21 @@ type Finding struct {
 const maxFindings = 100
 
 // Verify checks a whole audit log against this machine's own checkpoints and trust log.
-func Verify(c Copy, h Held) Report {
-	v := &verifier{local: h, citations: map[[32]byte]citingRecord{}, changed: map[changedKey]changedAt{}, chains: map[identity.NodeID]Chain{}}
-	if h.Log != nil {
-		v.knownNames = h.Log.Names()
+func Verify(download Copy, evidence Held) Report {
+	v := &verifier{local: evidence, citations: map[[32]byte]citingRecord{}, changed: map[changedKey]changedAt{}, chains: map[identity.NodeID]Chain{}}
+	if evidence.Log != nil {
+		v.knownNames = evidence.Log.Names()
 	}
 
-	v.tree, _ = treeOf(c.Leaves, c.Levels) // after an error it is empty
-	if v.tree.Size() != c.First {
-		v.addFinding(0, c.First, "the controller gave %d hashes for the %d records it has no more", v.tree.Size(), c.First)
+	// Rebuild the Merkle tree, and check each record on the way.
+	v.tree, _ = treeOf(download.Leaves, download.Levels) // after an error it is empty
+	if v.tree.Size() != download.First {
+		v.addFinding(0, download.First, "the controller gave %d hashes for the %d records it has no more", v.tree.Size(), download.First)
 		return v.report
 	}
 
-	v.checkRetained(c.Retained)
-	for _, raw := range c.Records {
+	v.checkRetained(download.Retained)
+	for _, raw := range download.Records {
 		v.checkRecord(v.tree.Size(), raw)
 		v.tree = v.tree.appendLeaf(LeafOf(raw))
 	}
@@ -87,7 +95,7 @@ func Verify(c Copy, h Held) Report {
 		v.addFinding(0, base-1, "the controller has dropped the hashes of %d records too early", base)
 	}
 
-	v.compareCheckpoints(c.Checkpoint)
+	v.compareCheckpoints(download.Checkpoint)
 	v.checkTrustLog()
 
 	slices.SortStableFunc(v.report.Findings, func(a, b Finding) int { return int(a.First) - int(b.First) }) // below MaxSize
@@ -182,7 +190,7 @@ func (v *verifier) checkRecord(at uint64, raw []byte) {
 		return
 	}
 
-	restoreChange(r)
+	restoreChange(r) // undoes the encoding for older releases
 	if isChange(r.GetAct()) {
 		v.indexChange(at, r)
 		return
@@ -264,6 +272,8 @@ func (v *verifier) checkNote(at uint64, r *warrenv1.AuditRecord) {
 		v.addFinding(at, at, "record %d says something else than the device it is of", at)
 	}
 
+	// The record must admit any gap or restart in the device's chain. That can be checked only if
+	// the device's previous note was seen, or the copy has all records.
 	v.report.Notes++
 	chain, started := v.chains[n.Device]
 	next, known, missing, newChain, err := chain.Next(n)
@@ -340,13 +350,17 @@ func (v *verifier) checkTrustLog() {
 		for _, hash := range e.GetRevocations() {
 			included[[32]byte(hash)] = true
 		}
-		v.expectRecord(s, true)
+		const required = true
+		v.expectRecord(s, required)
 	}
 	for _, s := range log.Revocations() {
 		v.expectRecord(s, included[identity.HashOf(s)])
 	}
 
 	v.checkChanges()
+
+	// expectRecord has removed the matched citations. The rest are forged, unless they are newer
+	// than the local trust log.
 	for _, c := range v.citations {
 		r, err := Decode(c.raw)
 		if err == nil && hasTrustLogEntry(r.GetAct()) && r.GetRevision() <= v.local.Revision {
@@ -383,6 +397,8 @@ func (v *verifier) checkChanges() {
 		}
 	}
 
+	// The remaining records match no change. That is fine only if they are newer than the local
+	// log.
 	for key, at := range v.changed {
 		if at.revision <= v.local.Revision {
 			v.addFinding(at.record, at.record, "record %d says that %s was changed, and nobody signed that", at.record, v.nameOf(key))

@@ -41,6 +41,10 @@ type Contradiction struct {
 // Witness collects the controllers' checkpoints (signed sizes and roots of the audit log) on one
 // machine, to detect rewritten history. It keeps a list of verified checkpoints, each proved to
 // extend the previous one, and each controller's newest checkpoint. It is safe for concurrent use.
+//
+// Hear takes in a checkpoint. Due lists the proofs that the caller should fetch from controllers,
+// and Settle checks each of them. An admin's Resumption, after a restore from a backup, declares
+// some checkpoints lost, and they are then ignored.
 type Witness struct {
 	// Now is this machine's clock, and is set before the first use. If it is nil, no checkpoint
 	// counts as misdated.
@@ -96,7 +100,7 @@ func (w *Witness) Hear(s *warrenv1.Statement) (isNew bool, err error) {
 	}
 
 	previous, ok := w.newestOf(c.Node)
-	if ok && !c.Time.After(previous.Time) {
+	if ok && !c.Time.After(previous.Time) { // not the newest, but it may still be evidence
 		return false, w.checkConflicts(c)
 	}
 	if !ok && len(w.received) >= maxSigners {
@@ -191,12 +195,12 @@ func (w *Witness) allCheckpoints() []Checkpoint {
 }
 
 // addContradiction records a contradiction and returns it as an error. The caller holds w.mu.
-func (w *Witness) addContradiction(known, received Checkpoint, why string) error {
+func (w *Witness) addContradiction(known, received Checkpoint, reason string) error {
 	if !w.isContradicting(received) && len(w.contradictions) < maxContradictions {
-		w.contradictions = append(w.contradictions, Contradiction{known, received, why})
+		w.contradictions = append(w.contradictions, Contradiction{known, received, reason})
 		w.notifyWatchers()
 	}
-	return fmt.Errorf("%w: node %s: %s", ErrContradiction, received.Node.Short(), why)
+	return fmt.Errorf("%w: node %s: %s", ErrContradiction, received.Node.Short(), reason)
 }
 
 // Question is a pair of checkpoints that needs a consistency proof: that the longer log extends the
@@ -217,8 +221,12 @@ func (w *Witness) Due() []Question {
 	for _, list := range w.received {
 		for _, c := range list {
 			at, found := slices.BinarySearchFunc(w.verified, c.Size, bySize)
+			if found || w.isContradicting(c) {
+				continue
+			}
+
+			// Compare c with the next shorter verified log, or else with the shortest.
 			switch {
-			case found || w.isContradicting(c):
 			case at > 0:
 				out = append(out, Question{w.verified[at-1], c})
 			case len(w.verified) > 0:

@@ -10,6 +10,14 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
+// A Witness collects checkpoints, the controllers' signed sizes and hashes of the audit log, to
+// detect rewritten history. It is stored as a Witnessed message with these fields:
+//
+//	Line     the checkpoints that are proved to extend each other, by size
+//	Heard    each controller's newest checkpoint, and earlier ones that await a proof
+//	Against  contradictions: a known checkpoint (Held) and a conflicting one received later (Told)
+//	Resumed  resumptions: admins' statements that a restore has rolled the log back
+
 // MaxMemory limits the size of a marshalled Witness, in bytes.
 const MaxMemory = 1 << 20
 
@@ -22,25 +30,25 @@ func (w *Witness) Marshal() ([]byte, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	m := &warrenv1.Witnessed{}
+	stored := &warrenv1.Witnessed{}
 	for _, c := range w.verified {
-		m.Line = append(m.Line, c.Statement)
+		stored.Line = append(stored.Line, c.Statement)
 	}
 	for _, list := range w.received {
 		for _, c := range list {
-			m.Heard = append(m.Heard, c.Statement)
+			stored.Heard = append(stored.Heard, c.Statement)
 		}
 	}
 	for _, k := range w.contradictions {
-		m.Against = append(m.Against, &warrenv1.Contradicting{
+		stored.Against = append(stored.Against, &warrenv1.Contradicting{
 			Held: k.Held.Statement, Told: k.Told.Statement, Why: k.Why,
 		})
 	}
 	for _, r := range w.sortedResumptions() {
-		m.Resumed = append(m.Resumed, r.Statement)
+		stored.Resumed = append(stored.Resumed, r.Statement)
 	}
 
-	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	return proto.MarshalOptions{Deterministic: true}.Marshal(stored)
 }
 
 // Unmarshal replaces the state of w by the output of Marshal, and verifies all signatures again.
@@ -50,18 +58,18 @@ func (w *Witness) Unmarshal(raw []byte) error {
 		return fmt.Errorf("%w: %d bytes", ErrMemory, len(raw))
 	}
 
-	var m warrenv1.Witnessed
-	if err := (proto.UnmarshalOptions{RecursionLimit: 8}).Unmarshal(raw, &m); err != nil {
+	var stored warrenv1.Witnessed
+	if err := (proto.UnmarshalOptions{RecursionLimit: 8}).Unmarshal(raw, &stored); err != nil {
 		return errors.Join(ErrMemory, err)
 	}
-	tooLarge := len(m.GetLine()) > maxVerified || len(m.GetHeard()) > maxSigners*maxReceived ||
-		len(m.GetAgainst()) > maxContradictions || len(m.GetResumed()) > maxSigners
+	tooLarge := len(stored.GetLine()) > maxVerified || len(stored.GetHeard()) > maxSigners*maxReceived ||
+		len(stored.GetAgainst()) > maxContradictions || len(stored.GetResumed()) > maxSigners
 	if tooLarge {
 		return fmt.Errorf("%w: too much of it", ErrMemory)
 	}
 
 	next := NewWitness(w.mesh, w.isController)
-	for _, s := range m.GetLine() {
+	for _, s := range stored.GetLine() {
 		c, err := OpenCheckpoint(s, w.mesh)
 		if err != nil {
 			return errors.Join(ErrMemory, err)
@@ -72,7 +80,7 @@ func (w *Witness) Unmarshal(raw []byte) error {
 		return fmt.Errorf("%w: out of order", ErrMemory)
 	}
 
-	for _, s := range m.GetHeard() {
+	for _, s := range stored.GetHeard() {
 		c, err := OpenCheckpoint(s, w.mesh)
 		if err != nil {
 			return errors.Join(ErrMemory, err)
@@ -85,7 +93,7 @@ func (w *Witness) Unmarshal(raw []byte) error {
 		next.received[c.Node] = append(list, c)
 	}
 
-	for _, k := range m.GetAgainst() {
+	for _, k := range stored.GetAgainst() {
 		known, err := OpenCheckpoint(k.GetHeld(), w.mesh)
 		received, err2 := OpenCheckpoint(k.GetTold(), w.mesh)
 		if err := errors.Join(err, err2); err != nil {
@@ -94,7 +102,7 @@ func (w *Witness) Unmarshal(raw []byte) error {
 		next.contradictions = append(next.contradictions, Contradiction{known, received, Cut(k.GetWhy())})
 	}
 
-	for _, s := range m.GetResumed() {
+	for _, s := range stored.GetResumed() {
 		r, err := openResumption(s, w.mesh)
 		if err != nil {
 			return errors.Join(ErrMemory, err)
