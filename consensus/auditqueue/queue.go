@@ -48,9 +48,9 @@ type Config struct {
 type Event struct {
 	Kind       warrenv1.NoteKind
 	Session    [16]byte
-	Technician []byte
-	From       identity.NodeID
-	Verb       string
+	Technician []byte          // the public key of the person, if any
+	From       identity.NodeID // the machine that asked for the session
+	Verb       string          // the kind of session, such as "shell"
 	OSUser     string
 	Reason     string
 	Cause      string
@@ -60,17 +60,19 @@ type Event struct {
 }
 
 // Queue holds a device's notes (signed, hash-chained session events) until a controller has put
-// them into the audit log.
+// them into the audit log. Add signs a note, Run saves it, Waiting hands it out for sending, and
+// Done removes it. A device that has lost its place in its chain starts another chain with a higher
+// number.
 type Queue struct {
 	cfg Config
 
 	mu            sync.Mutex
-	chain         audit.Chain
+	chain         audit.Chain // the chain's number, and the position and hash of its newest note
 	waiting       []*warrenv1.Statement
-	savedSequence uint64 // sequence number of the newest note that is on disk
-	dropped       uint64
-	open          []*warrenv1.Note // the opening notes of the sessions that have not ended
-	unnoted       uint64           // events skipped by the rate limit since the last note
+	savedSequence uint64           // sequence number of the newest note that is on disk
+	dropped       uint64           // notes lost because the queue was full
+	openSessions  []*warrenv1.Note // the opening notes of the sessions that have not ended
+	skipped       uint64           // events skipped by the rate limit since the last note
 	windowStart   time.Time        // start of the minute that counts covers
 	counts        map[warrenv1.NoteKind]int
 	dirty         bool
@@ -86,45 +88,46 @@ func Open(cfg Config) *Queue {
 	}
 
 	q := &Queue{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{})}
-	data, old, err := cfg.Storage.Load()
+	data, rolledBack, err := cfg.Storage.Load()
 	if err == nil && len(data) > 0 {
 		err = q.restore(data)
 	}
 	switch {
 	case err != nil:
 		cfg.Log.Error("queue of session notes is lost; another one begins", "err", err)
-	case old:
+	case rolledBack:
 		cfg.Log.Error("newest notes of sessions are lost; another chain of notes begins")
 		q.startChain(q.chain.Number)
 	}
-	if !old {
+	if !rolledBack {
 		q.savedSequence = q.chain.Sequence
 	}
 
-	for _, n := range q.open {
+	for _, n := range q.openSessions {
 		q.appendNote(&warrenv1.Note{
 			Kind: warrenv1.NoteKind_NOTE_KIND_ENDED, Session: n.GetSession(), Technician: n.GetTechnician(), From: n.GetFrom(),
 			Verb: n.GetVerb(), OsUser: n.GetOsUser(), Reason: n.GetReason(), Cause: "the node of the device ended",
 			Time: cfg.Now().UnixMilli(),
 		})
 	}
-	q.open = nil
+	q.openSessions = nil
 	return q
 }
 
 // restore verifies a stored queue and loads it into q.
 func (q *Queue) restore(data []byte) error {
-	var m warrenv1.Notebook
-	if err := proto.Unmarshal(data, &m); err != nil {
+	var stored warrenv1.Notebook
+	if err := proto.Unmarshal(data, &stored); err != nil {
 		return fmt.Errorf("decode: %w", err)
 	}
-	if len(m.GetWaiting()) > MaxWaiting || len(m.GetOpen()) > maxOpen {
-		return fmt.Errorf("%d notes and %d sessions", len(m.GetWaiting()), len(m.GetOpen()))
+	if len(stored.GetWaiting()) > MaxWaiting || len(stored.GetOpen()) > maxOpen {
+		return fmt.Errorf("%d notes and %d sessions", len(stored.GetWaiting()), len(stored.GetOpen()))
 	}
 
-	c := m.GetChain()
+	// The waiting notes must be this device's, without a gap, and end at the stored head.
+	storedChain := stored.GetChain()
 	var chain audit.Chain
-	for _, s := range m.GetWaiting() {
+	for _, s := range stored.GetWaiting() {
 		n, err := audit.OpenNote(s, q.cfg.Mesh)
 		if err != nil {
 			return err
@@ -144,21 +147,22 @@ func (q *Queue) restore(data []byte) error {
 		chain = next
 	}
 
-	q.chain = audit.Chain{Number: c.GetChain(), Sequence: c.GetSequence()}
-	copy(q.chain.Head[:], c.GetHead())
+	q.chain = audit.Chain{Number: storedChain.GetChain(), Sequence: storedChain.GetSequence()}
+	copy(q.chain.Head[:], storedChain.GetHead())
 	endsAtHead := chain.Number == q.chain.Number && chain.Sequence == q.chain.Sequence && chain.Head == q.chain.Head
-	if len(m.GetWaiting()) > 0 && !endsAtHead {
+	if len(stored.GetWaiting()) > 0 && !endsAtHead {
 		return errors.New("the newest note is not the chain's")
 	}
 
-	q.waiting = m.GetWaiting()
-	q.dropped = m.GetDropped()
-	q.open = m.GetOpen()
+	q.waiting = stored.GetWaiting()
+	q.dropped = stored.GetDropped()
+	q.openSessions = stored.GetOpen()
 	return nil
 }
 
 // startChain starts a new chain whose number is higher than above, and signs the waiting notes
-// again as part of it. It does not write them to disk.
+// again as part of it. It does not write them to disk. The number is at least the current time, so
+// that it also exceeds the number of a chain whose file was lost.
 func (q *Queue) startChain(above uint64) {
 	old := q.waiting
 	q.chain = audit.Chain{Number: max(above+1, uint64(max(0, q.cfg.Now().UnixMilli())))}
@@ -223,26 +227,26 @@ func (q *Queue) Add(e Event) {
 	defer q.mu.Unlock()
 
 	if q.exceedsRateLimit(e) {
-		q.unnoted++
+		q.skipped++
 		return
 	}
 
-	e.Session = audit.MarkSession(e.Session, e.Verb, e.Routine)
+	e.Session = audit.MarkSession(e.Session, e.Verb, e.Routine) // encodes Routine in the ID
 	n := &warrenv1.Note{
 		Kind: e.Kind, Session: e.Session[:], Technician: e.Technician, From: e.From[:], Verb: e.Verb, OsUser: e.OSUser,
-		Reason: e.Reason, Cause: e.Cause, Time: max(0, e.Time.UnixMilli()), Unnoted: q.unnoted,
+		Reason: e.Reason, Cause: e.Cause, Time: max(0, e.Time.UnixMilli()), Unnoted: q.skipped,
 	}
-	q.unnoted = 0
+	q.skipped = 0
 
 	sameSession := func(o *warrenv1.Note) bool { return string(o.GetSession()) == string(e.Session[:]) }
 	switch e.Kind {
 	case warrenv1.NoteKind_NOTE_KIND_OPENED:
-		if len(q.open) < maxOpen {
-			q.open = append(q.open, n)
+		if len(q.openSessions) < maxOpen {
+			q.openSessions = append(q.openSessions, n)
 		}
 	case warrenv1.NoteKind_NOTE_KIND_ENDED:
-		q.open = slices.DeleteFunc(q.open, sameSession)
-	default:
+		q.openSessions = slices.DeleteFunc(q.openSessions, sameSession)
+	default: // other events neither open nor end a session
 	}
 	q.appendNote(n)
 }
@@ -252,7 +256,9 @@ func (q *Queue) exceedsRateLimit(e Event) bool {
 	if e.Kind != warrenv1.NoteKind_NOTE_KIND_REFUSED && e.Kind != warrenv1.NoteKind_NOTE_KIND_NOTED {
 		return false
 	}
-	if runs, _ := audit.ParseRepeats(e.Cause); e.Routine && runs > 0 { // all jobs note their counts at midnight
+
+	// Summaries of a job's repeated runs are exempt, because all jobs send theirs at midnight.
+	if runs, _ := audit.ParseRepeats(e.Cause); e.Routine && runs > 0 {
 		return false
 	}
 
@@ -304,7 +310,7 @@ func (q *Queue) Save() error {
 		Chain: &warrenv1.NoteChain{
 			Device: device[:], Chain: chain.Number, Sequence: chain.Sequence, Head: chain.Head[:],
 		},
-		Waiting: slices.Clone(q.waiting), Dropped: q.dropped, Open: slices.Clone(q.open),
+		Waiting: slices.Clone(q.waiting), Dropped: q.dropped, Open: slices.Clone(q.openSessions),
 	}
 	q.mu.Unlock()
 
@@ -320,7 +326,7 @@ func (q *Queue) Save() error {
 		return fmt.Errorf("store the audit queue: %w", err)
 	}
 
-	if q.chain.Number == chain.Number {
+	if q.chain.Number == chain.Number { // no new chain began during the write
 		q.savedSequence = chain.Sequence
 	}
 	close(q.changed)
