@@ -21,7 +21,7 @@ func (s *Store) adaptElectionTimeout() {
 	timeout := heartbeat
 	var doubleAt time.Time // zero while there is a leader
 	for {
-		changed := s.Changed()
+		leaderChanged := s.Changed()
 		_, hasLeader := s.Leader()
 		switch now := time.Now(); {
 		case hasLeader:
@@ -43,7 +43,7 @@ func (s *Store) adaptElectionTimeout() {
 		select {
 		case <-s.stopped:
 			return
-		case <-changed:
+		case <-leaderChanged:
 		case <-timer:
 		}
 	}

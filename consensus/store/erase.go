@@ -10,8 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// keyErased is the stable store's key for the newest erasure of register rows that has been purged
-// from all files.
+// A user can erase rows of the component register, the list of a firm's hardware and software. That
+// removes them from the state, but their text remains in the Raft log and in older snapshots. This
+// file purges it: it starts a new log file, pads the log with empty entries, takes a snapshot, and
+// deletes everything older. An erasure is identified by a rising sequence number.
+
+// keyErased is the stable store's key for the newest erasure that has been purged from all files.
 const keyErased = "warren/erased"
 
 const (
@@ -25,14 +29,13 @@ const (
 	maxErasePause = 10 * time.Minute
 )
 
-// followErasures purges erased rows of the component register from disk, until the store stops.
-// Otherwise their text would remain in the log entries that wrote them, and in older snapshots.
+// followErasures purges each new erasure from disk, until the store stops.
 func (s *Store) followErasures() {
 	for {
 		changed := s.State().Watch()
-		erased := s.State().Snapshot().Rows().Erased()
-		if done, _ := s.disk.GetUint64([]byte(keyErased)); erased > done {
-			if !s.purgeErased(erased) {
+		erasure := s.State().Snapshot().Rows().Erased()
+		if purged, _ := s.disk.GetUint64([]byte(keyErased)); erasure > purged {
+			if !s.purgeErased(erasure) {
 				return
 			}
 			continue
@@ -48,7 +51,7 @@ func (s *Store) followErasures() {
 
 // purgeErased retries until no file contains the entries applied so far, or a later erasure
 // supersedes this one. It returns false if the store stops first.
-func (s *Store) purgeErased(erased uint64) (running bool) {
+func (s *Store) purgeErased(erasure uint64) (running bool) {
 	sleep := func(d time.Duration) bool {
 		select {
 		case <-s.stopped:
@@ -57,14 +60,14 @@ func (s *Store) purgeErased(erased uint64) (running bool) {
 			return true
 		}
 	}
-	superseded := func() bool { return s.State().Snapshot().Rows().Erased() != erased }
+	superseded := func() bool { return s.State().Snapshot().Rows().Erased() != erasure }
 
 	index := s.raft.AppliedIndex()
 	if !sleep(erasePause) || superseded() {
-		return superseded()
+		return superseded() // if so, the caller starts again with the later erasure
 	}
 
-	s.disk.endSegment.Store(true)
+	s.disk.endSegment.Store(true) // the log can delete only whole files
 	for pause := erasePause; sleep(pause); pause = min(2*pause, maxErasePause) {
 		for n := 0; n < 2*eraseTail && s.raft.State() == raft.Leader; n++ {
 			s.raft.Barrier(erasePause) // not awaited: Raft may never resolve it if it shuts down
@@ -75,7 +78,7 @@ func (s *Store) purgeErased(erased uint64) (running bool) {
 
 		gone, err := s.dropThrough(index)
 		if gone {
-			err = s.disk.SetUint64([]byte(keyErased), erased)
+			err = s.disk.SetUint64([]byte(keyErased), erasure)
 		}
 		purged := gone && err == nil
 		if purged || superseded() {
@@ -91,6 +94,7 @@ func (s *Store) purgeErased(erased uint64) (running bool) {
 // dropThrough replaces all snapshots, and the log except for its tail, by a new snapshot. It
 // reports whether the entries up to index are gone from all files.
 func (s *Store) dropThrough(index uint64) (gone bool, _ error) {
+	// Take a snapshot with a short tail, so that Raft compacts the log, and restore the setting.
 	if err := s.updateRaftConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = eraseTail }); err != nil {
 		return false, err
 	}
@@ -103,6 +107,7 @@ func (s *Store) dropThrough(index uint64) (gone bool, _ error) {
 		return false, err
 	}
 
+	// Delete the snapshots before the newest intact one, including damaged ones.
 	intact, err := s.snaps.List()
 	if err != nil || len(intact) == 0 {
 		return false, err
@@ -117,6 +122,7 @@ func (s *Store) dropThrough(index uint64) (gone bool, _ error) {
 		return false, err
 	}
 
+	// Each log file is named after its first index. All remaining files must begin after index.
 	segments, err := filepath.Glob(filepath.Join(s.disk.folder, "*.wal"))
 	for _, path := range segments {
 		var first uint64

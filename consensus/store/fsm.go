@@ -49,7 +49,7 @@ func (m *fsm) Apply(entry *raft.Log) any {
 	if errors.Is(err, command.ErrUnknownKind) {
 		return state.Result{Err: m.haltAt(entry.Index, err)}
 	}
-	if err != nil {
+	if err != nil { // a malformed command is refused, and does not halt the fsm
 		m.markApplied(entry.Index)
 		return state.Result{Err: fmt.Errorf("%w: %w", state.ErrInvalid, err), Revision: m.state.Revision()}
 	}
@@ -92,6 +92,7 @@ func (m *fsm) loadSnapshot(source io.Reader) error {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
 
+	// Skip the signatures that this machine has already checked in its own trust log.
 	var known *trust.Log
 	if m.verified != nil {
 		known = m.verified()

@@ -51,7 +51,7 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		clone.Extensions = entryChecksum(e)
 		checksummed[i] = &clone
 	}
-	if d.endSegment.Swap(false) {
+	if d.endSegment.Swap(false) { // pad the last entry, so that raft-wal starts a new file
 		last := checksummed[len(checksummed)-1]
 		last.Extensions = append(last.Extensions, make([]byte, d.segmentBytes)...)
 	}
@@ -66,14 +66,15 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 
-	d.truncated = nil
+	d.truncated = nil // the entries that these replace need no longer be restorable
 	if err := d.writeMark(entries[len(entries)-1].Index); err != nil {
 		d.hclog.Warn("mark of the log stays behind", "err", err) // harmless; a power cut does the same
 	}
 	return nil
 }
 
-// GetLog implements raft.LogStore.
+// GetLog implements raft.LogStore. If an entry was removed for a replacement that then could not be
+// written, GetLog puts it back first.
 func (d *disk) GetLog(index uint64, entry *raft.Log) error {
 	err := d.readEntry(index, entry)
 	if errors.Is(err, raft.ErrLogNotFound) && d.restoreTruncated(index) {
@@ -106,7 +107,7 @@ func (d *disk) DeleteRange(first, last uint64) error {
 }
 
 func (d *disk) deleteEntries(first, last uint64) error {
-	if d.termLost.Load() {
+	if d.termLost.Load() { // Raft's newest term is not on disk, so nothing may be written
 		return errTermLost
 	}
 	if err := d.reopenAfterFailure(); err != nil {
@@ -122,13 +123,13 @@ func (d *disk) deleteEntries(first, last uint64) error {
 		return err
 	}
 
-	if last >= end && first > begin {
+	if last >= end && first > begin { // only the log's end is deleted
 		if err := d.writeMark(first - 1); err != nil {
 			return err
 		}
 		return d.truncateTail(first, end)
 	}
-	if last >= end {
+	if last >= end { // the whole log is deleted
 		if err := d.writeMark(0); err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ func (s slogSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		slogLevel = slog.LevelWarn
 	case hclog.Warn:
 		slogLevel = slog.LevelInfo
-	case hclog.Info, hclog.Debug:
+	case hclog.Info, hclog.Debug: // these stay at slog.LevelDebug
 	default:
 		return
 	}

@@ -147,16 +147,16 @@ func (s *Store) HandOver(ctx context.Context) error {
 		return nil
 	}
 
-	changed := s.Changed()
+	leaderChanged := s.Changed()
 	if err := s.awaitFuture(ctx, s.raft.LeadershipTransfer()); err != nil && !errors.Is(err, errRefused) {
 		return err
 	}
 
 	for s.raft.State() == raft.Leader {
-		if err := s.waitFor(ctx, changed, nil); err != nil {
+		if err := s.waitFor(ctx, leaderChanged, nil); err != nil {
 			return err
 		}
-		changed = s.Changed()
+		leaderChanged = s.Changed()
 	}
 	return nil
 }
@@ -228,8 +228,8 @@ func (s *Store) Applied() uint64 {
 	return s.raft.AppliedIndex()
 }
 
-// Current calls Verify on the leader and returns the state's revision. A follower passes that
-// revision to Reach for a linearisable read.
+// Current confirms that this controller leads and has applied all committed commands, and returns
+// the state's revision. A follower passes that revision to Reach for a linearisable read.
 func (s *Store) Current(ctx context.Context) (uint64, error) {
 	if err := s.Verify(ctx); err != nil {
 		return 0, err

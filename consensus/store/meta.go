@@ -163,6 +163,7 @@ func (m *metaFile) SetStable(key, value []byte) error {
 		stable[string(key)] = bytes.Clone(value)
 	}
 
+	// Hold a vote's term back, and write it together with the next key.
 	if string(key) == keyVoteTerm {
 		m.pendingVoteTerm = bytes.Clone(value)
 		return nil

@@ -19,8 +19,8 @@ import (
 const retryDelay = 10 * time.Millisecond
 
 // Bootstrap makes this controller the only voter of a new cluster, and proposes founding, a
-// MeshFounded command. After a crash at any point, another call continues the work. If the mesh was
-// founded with another genesis, it returns state.ErrFounded. It waits for Run.
+// MeshFounded command. After a crash at any point, another call continues the work. If another mesh
+// was founded here, it returns state.ErrFounded. It waits for Run.
 func (s *Store) Bootstrap(ctx context.Context, founding command.Command) error {
 	if founding.Kind != command.MeshFounded {
 		return fmt.Errorf("bootstrap with %s: %w", founding.Kind, state.ErrInvalid)
@@ -48,8 +48,8 @@ func (s *Store) Bootstrap(ctx context.Context, founding command.Command) error {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 
-	// A second founding would change nothing, but its format would halt an older version that reads
-	// the log.
+	// Wait until the log is applied, and stop if the mesh is founded already. A second founding
+	// would change nothing, but its newer format would halt an older release that reads the log.
 	if _, err := s.Current(ctx); err != nil || s.holdsMeshOf(founding) {
 		return err
 	}
@@ -57,6 +57,8 @@ func (s *Store) Bootstrap(ctx context.Context, founding command.Command) error {
 	return err
 }
 
+// holdsMeshOf reports whether the state has the mesh that founding would create. A mesh's ID is the
+// hash of the first entry of its trust log.
 func (s *Store) holdsMeshOf(founding command.Command) bool {
 	body, _ := founding.Body.(*warrenv1.MeshFounded)
 	log := s.State().Log()
@@ -94,8 +96,8 @@ func (s *Store) Propose(ctx context.Context, c command.Command) (uint64, error) 
 	}
 }
 
-// checkFormat rejects a command whose format not every controller supports yet. Once in the log,
-// the command would halt those controllers.
+// checkFormat rejects a command that needs a newer format (version of the command set) than the
+// controllers have agreed on. Once in the log, the command would halt the older controllers.
 func (s *Store) checkFormat(ctx context.Context, c command.Command) error {
 	if c.Kind == command.MeshFounded || c.Format() <= s.State().Snapshot().Format() {
 		return nil
@@ -180,7 +182,7 @@ func (s *Store) awaitRunning(ctx context.Context) error {
 // requireLeader waits until a leader is known, and fails if it is another controller.
 func (s *Store) requireLeader(ctx context.Context) error {
 	for {
-		changed := s.Changed()
+		leaderChanged := s.Changed()
 		leader, known := s.Leader()
 		switch {
 		case known && leader == s.cfg.Self:
@@ -188,7 +190,7 @@ func (s *Store) requireLeader(ctx context.Context) error {
 		case known:
 			return &NotLeaderError{Leader: leader}
 		}
-		if err := s.waitFor(ctx, changed, nil); err != nil {
+		if err := s.waitFor(ctx, leaderChanged, nil); err != nil {
 			return err
 		}
 	}

@@ -67,7 +67,9 @@ func Seed(cfg Config, snapshot []byte) error {
 		return fmt.Errorf("seed %s: %w", cfg.Dir, err)
 	}
 
-	sink, err := s.snaps.Create(raft.SnapshotVersionMax, max(checked.Revision(), 1), term, singleVoterConfig(cfg.Self), 1, addressEncoder(cfg.Self))
+	const configurationIndex = 1
+	index := max(checked.Revision(), 1)
+	sink, err := s.snaps.Create(raft.SnapshotVersionMax, index, term, singleVoterConfig(cfg.Self), configurationIndex, addressEncoder(cfg.Self))
 	if err != nil {
 		return fmt.Errorf("seed %s: %w", cfg.Dir, err)
 	}

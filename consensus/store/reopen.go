@@ -103,28 +103,30 @@ func (d *disk) reopenAfterFailure() error {
 // reconcileTail makes the reopened log next end as Raft expects. It deletes the entries that a
 // failed write left behind, and restores the entries that were truncated for that write.
 func (d *disk) reconcileTail(next *wal.WAL) error {
-	have, err := next.LastIndex()
+	actualEnd, err := next.LastIndex()
 	if err != nil {
 		return err
 	}
-	end, err := d.wal.LastIndex()
+	expectedEnd, err := d.wal.LastIndex()
 	if err != nil {
 		return err
 	}
 
 	if n := len(d.truncated); n > 0 {
-		end = d.truncated[n-1].Index
+		expectedEnd = d.truncated[n-1].Index
 	}
-	if have > end {
-		return next.DeleteRange(end+1, have)
+	if actualEnd > expectedEnd {
+		return next.DeleteRange(expectedEnd+1, actualEnd)
 	}
 
+	// Copy the entries that next lacks, from memory if they were truncated, or else from the old
+	// log.
 	first, err := d.wal.FirstIndex()
 	if err != nil {
 		return err
 	}
 	var missing []*raft.Log
-	for i := max(first, have+1); i <= end; i++ {
+	for i := max(first, actualEnd+1); i <= expectedEnd; i++ {
 		if n := len(d.truncated); n > 0 && i >= d.truncated[0].Index {
 			missing = append(missing, d.truncated[i-d.truncated[0].Index])
 			continue
@@ -220,6 +222,7 @@ func (s retryingStore) SetUint64(key []byte, value uint64) error {
 		select {
 		case <-time.After(termRetryDelay):
 		case <-s.stopped:
+			// Report success, so that Raft can shut down. termLost blocks all further writes.
 			s.termLost.Store(true)
 			return nil
 		}

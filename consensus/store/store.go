@@ -51,7 +51,7 @@ type Config struct {
 	SnapshotEvery uint64
 	// Now stamps commands; nil is time.Now.
 	Now func() time.Time
-	// DocumentTime stamps documents instead, unless it is nil.
+	// DocumentTime stamps the commands that store signed documents instead, unless it is nil.
 	DocumentTime func() time.Time
 	// Verified returns this machine's own trust log, so that its signatures need not be checked
 	// again in a snapshot. It may be nil.
@@ -164,6 +164,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	defer s.stopProposals()
 
+	// Start the transport and Raft.
 	g, ctx := errgroup.WithContext(ctx)
 	hlog := newHCLogger(s.log)
 	streams := newLayer(s.cfg.Transport, s.cfg.Self)
@@ -185,6 +186,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	s.raft = r
 
+	// Start the background tasks: announcing leaders, tuning elections, and purging erased data.
 	observations, stopObserving := observeLeadership(r)
 	g.Go(func() error {
 		s.forwardObservations(observations)
@@ -208,6 +210,7 @@ func (s *Store) Run(ctx context.Context) error {
 		cause = s.fsm.haltReason()
 	}
 
+	// Shut down, giving pending proposals a chance to finish first.
 	s.handOverOnExit()
 	s.stopProposals()
 	stopObserving()
@@ -317,7 +320,8 @@ func (s *Store) drainProposals() {
 // observeLeadership subscribes to Raft's changes of leader. The returned function unsubscribes.
 func observeLeadership(r *raft.Raft) (<-chan raft.Observation, func()) {
 	observations := make(chan raft.Observation, 16)
-	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
+	const blocking = false
+	observer := raft.NewObserver(observations, blocking, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState:
 			return true

@@ -59,7 +59,7 @@ func repairTail(dir string, meta types.MetaStore, now time.Time) error {
 	}
 
 	switch {
-	case scan.indexStart == 0 && !scan.torn:
+	case scan.indexStart == 0 && !scan.torn: // an ordinary open segment
 		return nil
 	case !scan.sealed:
 		if err := f.Truncate(scan.committed); err != nil {
@@ -73,6 +73,7 @@ func repairTail(dir string, meta types.MetaStore, now time.Time) error {
 		return fmt.Errorf("log segment %s is sealed and empty: %w", f.Name(), types.ErrCorrupt)
 	}
 
+	// Record the rotation: seal the tail, and add the next segment.
 	tail.SealTime = now
 	tail.MaxIndex = tail.BaseIndex + scan.entries - 1
 	tail.IndexStart = uint64(scan.indexStart)
@@ -104,7 +105,7 @@ type segmentScan struct {
 // the last batch needs its checksum verified, because each earlier batch was acknowledged before
 // the next began. For a file of another version the result is empty.
 func scanSegment(f io.ReaderAt) (segmentScan, error) {
-	var s segmentScan
+	var scan segmentScan
 	var before segmentScan // as of the batch before the last
 	var entries uint64
 	var crc uint32
@@ -112,47 +113,48 @@ func scanSegment(f io.ReaderAt) (segmentScan, error) {
 	var header [frameHeaderSize]byte
 
 	if _, err := f.ReadAt(header[:], 0); err != nil && !errors.Is(err, io.EOF) {
-		return s, err
+		return scan, err
 	}
 	// A header that never reached the disk is zero.
 	if magic := binary.LittleEndian.Uint64(header[:]); magic != fileMagic && magic != 0 {
-		return s, nil
+		return scan, nil
 	}
 
 	for {
 		if _, err := f.ReadAt(header[:], offset); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return s, err
+			return scan, err
 		}
 
+		// A frame's header has its type, and then its length or, for a commit, the batch's CRC.
 		value := binary.LittleEndian.Uint32(header[4:])
 		size := int64(frameHeaderSize)
 		switch header[0] {
 		case segment.FrameEntry, segment.FrameIndex:
 			if value > segment.MaxEntrySize {
-				return verifyLastBatch(f, s, before, crc)
+				return verifyLastBatch(f, scan, before, crc)
 			}
-			size += (int64(value) + frameHeaderSize - 1) / frameHeaderSize * frameHeaderSize
+			size += (int64(value) + frameHeaderSize - 1) / frameHeaderSize * frameHeaderSize // padded to 8 bytes
 			if header[0] == segment.FrameEntry {
 				entries++
-				s.torn = true
+				scan.torn = true
 			} else {
-				s.indexStart = offset + frameHeaderSize
+				scan.indexStart = offset + frameHeaderSize
 			}
 		case segment.FrameCommit:
-			before = segmentScan{entries: s.entries, committed: s.committed, indexStart: s.indexStart}
+			before = segmentScan{entries: scan.entries, committed: scan.committed, indexStart: scan.indexStart}
 			crc = value
-			s.entries = entries
-			s.committed = offset + frameHeaderSize
-			s.sealed = s.indexStart != 0
-			s.torn = false
-		default:
-			return verifyLastBatch(f, s, before, crc)
+			scan.entries = entries
+			scan.committed = offset + frameHeaderSize
+			scan.sealed = scan.indexStart != 0
+			scan.torn = false
+		default: // the end of the written frames
+			return verifyLastBatch(f, scan, before, crc)
 		}
 		offset += size
 	}
-	return verifyLastBatch(f, s, before, crc)
+	return verifyLastBatch(f, scan, before, crc)
 }
 
 // verifyLastBatch checks the last batch of a sealed segment against crc, from its commit frame. On
