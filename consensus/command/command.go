@@ -11,6 +11,11 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
+// A command is one entry of the controllers' Raft log: a protobuf body in an envelope. Three things
+// are versioned. A release is a version of warren itself. Command.Version is the version of one
+// kind's body. The format is a mesh-wide number that says which kinds and features may be used, so
+// that controllers of different releases can share one log.
+
 // MaxSize bounds an encoded command: 1 MiB.
 const MaxSize = 1 << 20
 
@@ -18,7 +23,7 @@ const MaxSize = 1 << 20
 const maxDepth = 16
 
 var (
-	// ErrUnknownKind means that a newer version wrote the command. A controller must stop applying
+	// ErrUnknownKind means that a newer release wrote the command. A controller must stop applying
 	// commands at that point.
 	ErrUnknownKind = errors.New("command of a kind this version does not know")
 	// ErrMalformed means that the bytes are not a command, or exceed MaxSize.
@@ -31,21 +36,21 @@ type Kind uint32
 // The kinds of warren.v1 (command.proto, audit.proto, document.proto, rows.proto).
 const (
 	MeshFounded     Kind = 1
-	EntriesAppended Kind = 2
+	EntriesAppended Kind = 2 // adds entries to the trust log
 	PolicyReplaced  Kind = 3
 	InviteMade      Kind = 4
-	InviteClaimed   Kind = 5
+	InviteClaimed   Kind = 5 // a machine asks to join
 	ClaimRejected   Kind = 6
 	Revoked         Kind = 7
 	FormatRaised    Kind = 8
-	AuditNoted      Kind = 12
-	MembersChanged  Kind = 13
-	DocumentChanged Kind = 14
-	RowsChanged     Kind = 15
-	AuditShortened  Kind = 16
+	AuditNoted      Kind = 12 // a device's signed reports (notes) of sessions
+	MembersChanged  Kind = 13 // signed edits (changes) of machines and sites
+	DocumentChanged Kind = 14 // a signed document, such as alert rules or a job
+	RowsChanged     Kind = 15 // rows of the register of hardware, software and services
+	AuditShortened  Kind = 16 // drops old hashes of the audit log
 )
 
-// Newest is the newest format of commands that this version knows. A format is a set of kinds and
+// Newest is the newest format of commands that this release knows. A format is a set of kinds and
 // rules. A mesh's format only rises, and every controller that holds the log must know it. A kind
 // is written only once the mesh has reached its format. Each format adds to the one before:
 //
@@ -62,8 +67,8 @@ const (
 //	   be final or have a level of support; an invite may have such a level, or no end
 //	10: a document may be a backup plan or store, a secret, a crisis or a drill
 //	11: members of a large mesh gossip in small pools
-//	12: a grant may have "record"
-//	13: an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
+//	12: a grant of the policy may ask for sessions to be recorded
+//	13: a technician may manage one customer, a machine may await confirmation, an inviter may revoke
 //	   their invite, and a document may list published packages or a customer's alert settings
 //	14: kind 16; a member keeps its revocations through a restore, and offers its log to a
 //	   controller that lacks some of it; an entry can replace the recovery key, or renew an
@@ -72,7 +77,7 @@ const Newest = 14
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
 // a command that requires it, because that keeps its controllers from going back to an older
-// version.
+// release.
 const NewestWritten = ProvidersSince
 
 // RecoverySince is the first format whose members keep their revocations through a restore.
@@ -229,6 +234,7 @@ func New(body proto.Message) (Command, error) {
 
 // Format returns the first format in which every controller can decode the command.
 func (c Command) Format() uint32 {
+	// Two kinds have gained a field later: accompanying log entries, and further revocations.
 	if m, ok := c.Body.(*warrenv1.MembersChanged); ok && len(m.GetEntries()) > 0 {
 		return SitesSince
 	}
@@ -280,7 +286,7 @@ func Encode(kind Kind, body proto.Message) ([]byte, error) {
 	return Command{Kind: kind, Version: kind.newestVersion(), Body: body}.Encode()
 }
 
-// Decode reads what Encode wrote, of this version or an older one. Errors are
+// Decode reads what Encode wrote, in this release or an older one. Errors are
 // ErrUnknownKind and ErrMalformed.
 func Decode(raw []byte) (Command, error) {
 	if len(raw) > MaxSize {
@@ -330,7 +336,7 @@ func requestedFormat(body proto.Message) uint32 {
 	}
 }
 
-// HasUnknown reports whether m or a message inside it has fields that this version does not know.
+// HasUnknown reports whether m or a message inside it has fields that this release does not know.
 // If one controller skipped a field that another applied, their states would diverge.
 func HasUnknown(m proto.Message) bool { return hasUnknown(m.ProtoReflect()) }
 
@@ -343,6 +349,7 @@ func hasUnknown(m protoreflect.Message) bool {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.Message() == nil || f.IsMap():
+			return true // go on with the next field
 		case f.IsList():
 			for i := range v.List().Len() {
 				found = found || hasUnknown(v.List().Get(i).Message())
