@@ -13,6 +13,11 @@ import (
 	"warren/consensus/trust"
 )
 
+// Some kinds of document that only admins write are delegable: a manager may write them too. A
+// manager is a technician with a mandate, an admin's signed permission to look after one customer.
+// These kinds are that customer's alert settings, and its sources: the switches, brokers and other
+// things that warren polls.
+
 // The kinds that hold a customer's own alert settings, under the customer's code.
 const (
 	CustomerThresholds = "customer-thresholds"
@@ -20,6 +25,7 @@ const (
 )
 
 const (
+	// managersSince is the first format of Raft commands with managers.
 	managersSince = 13
 	// maxPerManager limits the bytes that one manager takes of a quota, so that they cannot use up
 	// the space of other customers.
@@ -28,20 +34,21 @@ const (
 	maxDocumentsPerManager = 1000
 )
 
-// DelegatedTo reports whether a technician may write, replace or delete a version as a manager,
-// that is, under an admin's mandate for one customer.
+// DelegatedTo reports whether a technician may write, replace or delete this version of a document
+// as a manager.
 func (v *Version) DelegatedTo(t trust.Technician) bool {
 	return slices.ContainsFunc(t.Mandates, v.coveredBy)
 }
 
-// coveredBy reports whether a mandate covers the version.
+// coveredBy reports whether a mandate covers the version. It must be of a delegable kind, belong to
+// the mandate's customer, and never expire.
 func (v *Version) coveredBy(m trust.Mandate) bool {
 	switch {
 	case !v.kind.Delegable || v.Customer != m.Customer || v.Expires != 0:
 		return false
-	case v.Kind != Source:
+	case v.Kind != Source: // alert settings are named by the customer's code
 		return v.Name == m.Customer
-	case v.Deleted:
+	case v.Deleted: // a deletion has no body to check
 		return m.CheckName(v.Name) == nil
 	}
 
@@ -49,7 +56,8 @@ func (v *Version) coveredBy(m trust.Mandate) bool {
 	return proto.Unmarshal(v.Body, &s) == nil && s.GetName() == v.Name && CheckDelegatedSource(&s, m) == nil
 }
 
-// CheckDelegatedSource refuses a source that a mandate does not cover, with a trust.OutsideMandate.
+// CheckDelegatedSource returns a trust.OutsideMandate error unless the source is marked as added by
+// a manager of the mandate's customer, and has a name, tags and site that the mandate allows.
 func CheckDelegatedSource(s *agentlessv1.Source, m trust.Mandate) error {
 	if !s.GetDelegated() || s.GetCustomer() != m.Customer || s.GetId() != DelegatedSourceID(s) {
 		return trust.OutsideMandate(fmt.Sprintf("the source %.70s is not one of those that the managers of %s have added", s.GetName(), m.Customer))

@@ -7,8 +7,10 @@ import (
 	"warren/mesh/identity"
 )
 
-// Kind holds the rules for one kind of document. All controllers have to refuse the same documents,
-// so a new kind or a changed limit needs a new format of commands.
+// Kind holds the rules for one kind of document. A document is something that a technician signs
+// and the controllers store, such as the alert rules, a script or a job. All controllers have to
+// refuse the same documents, so a new kind or a changed limit needs a new format: the mesh-wide
+// version number of the Raft commands.
 type Kind struct {
 	// MaxBody is in bytes.
 	MaxBody int
@@ -19,9 +21,10 @@ type Kind struct {
 	// Admin kinds are written by admins. The others are written by any technician,
 	// and replaced only by their author or an admin.
 	Admin bool
-	// Delegable kinds are Admin kinds that a manager may write too, for their customer.
+	// Delegable kinds are Admin kinds that a manager, a technician in charge of one customer, may
+	// write too, for that customer.
 	Delegable bool
-	// Sealed kinds hold secrets.
+	// Sealed kinds hold secrets, which are encrypted so that only controllers can read them.
 	Sealed bool
 	// Since is the first format of commands with the kind. It is 0 for the kinds that are as old as
 	// documents.
@@ -55,8 +58,12 @@ const (
 )
 
 // quota limits the total size and number of documents, with their history. Named kinds with equal
-// quotas share one. Sizes are in bytes.
-type quota struct{ perAuthor, bytes, documents int }
+// quotas share one.
+type quota struct {
+	perAuthor int // bytes for one technician
+	bytes     int // bytes for all technicians together
+	documents int // 0 for no limit
+}
 
 // The kinds that hold a job.
 const (
@@ -67,7 +74,8 @@ const (
 	JobCancellation = "job-cancellation"
 )
 
-// The kinds that pollers work from.
+// The kinds for monitoring without an agent: a Source says what to poll, and a Profile is an SNMP
+// profile.
 const (
 	Source  = "source"
 	Profile = "profile"
@@ -79,10 +87,10 @@ const (
 	Customer = "customer"
 	// Provider is the name and the logo on reports.
 	Provider = "provider"
-	// Thresholds adjusts the rules in force for everything, a customer, a site or a machine.
+	// Thresholds adjusts the alert rules for everything, a customer, a site or a machine.
 	Thresholds = "thresholds"
-	// ReceiverSecret is one password or token of a receiver, or a former receivers file that was
-	// sealed whole.
+	// ReceiverSecret is one password or token of a receiver of alerts, or a former receivers file
+	// that was sealed whole.
 	ReceiverSecret = "receiver-secret"
 	// KeyProtection says whether the key of the technician of that name has a passphrase.
 	KeyProtection = "key-protection"
@@ -126,11 +134,12 @@ const (
 	// MaxCustomers bounds the customers, former ones included.
 	MaxCustomers = 2000
 
-	jobsSince      = 7
-	sourcesSince   = 8
-	customersSince = 9
-	badDaysSince   = 10
-	providersSince = 13
+	// The formats that introduced each group of kinds.
+	jobsSince        = 7
+	sourcesSince     = 8
+	customersSince   = 9
+	emergenciesSince = 10
+	providersSince   = 13
 )
 
 // KindOf returns the rules for a kind, and whether the kind is known.
@@ -171,15 +180,15 @@ func KindOf(kind string) (Kind, bool) {
 	case KeyProtection:
 		return Kind{MaxBody: 64, History: 1, Named: true, Readers: Admins, Since: customersSince, quota: quota{4 << 10, 2 << 20, 0}}, true
 	case BackupPlan, BackupStore:
-		return Kind{MaxBody: 64 << 10, History: 1, Named: true, Admin: true, Readers: Admins, Since: badDaysSince, quota: quota{12 << 20, 12 << 20, 3000}}, true
+		return Kind{MaxBody: 64 << 10, History: 1, Named: true, Admin: true, Readers: Admins, Since: emergenciesSince, quota: quota{12 << 20, 12 << 20, 3000}}, true
 	case BackupProgram:
-		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Readers: Admins, Since: badDaysSince}, true
+		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Readers: Admins, Since: emergenciesSince}, true
 	case Secret:
-		return Kind{MaxBody: 64 << 10, History: 3, Named: true, Readers: OfCustomer, Since: badDaysSince, quota: quota{8 << 20, 16 << 20, 10_000}}, true
+		return Kind{MaxBody: 64 << 10, History: 3, Named: true, Readers: OfCustomer, Since: emergenciesSince, quota: quota{8 << 20, 16 << 20, 10_000}}, true
 	case Drill:
-		return Kind{MaxBody: 4 << 10, History: 20, Admin: true, Since: badDaysSince}, true
+		return Kind{MaxBody: 4 << 10, History: 20, Admin: true, Since: emergenciesSince}, true
 	case Crisis:
-		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, Readers: OfCustomer, InRoster: true, Since: badDaysSince, quota: quota{2 << 20, 2 << 20, MaxCustomers + 1}}, true
+		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, Readers: OfCustomer, InRoster: true, Since: emergenciesSince, quota: quota{2 << 20, 2 << 20, MaxCustomers + 1}}, true
 	case Packages:
 		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Since: providersSince}, true
 	case Job:

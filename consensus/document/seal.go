@@ -14,6 +14,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A document with secrets is sealed: its author encrypts the text with a random content key, and
+// encrypts that key to each controller in the signed header. A controller that is added later is
+// not in the header, so the other controllers pass the key on to it in signed statements.
+
 const (
 	keySize      = 32
 	sealOverhead = 12 + 16 // AES-GCM's nonce and tag
@@ -57,9 +61,9 @@ func cipherOf(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// sealingContext returns the string that binds a sealed key to one text of one kind. The receivers
-// file and its secrets count as one kind, so that a secret can take over the text of a file that
-// was sealed whole.
+// sealingContext returns the string that binds a sealed key to one text of one kind of document.
+// The alert receivers' file and its separate secrets count as one kind, so that a ReceiverSecret
+// can reuse the encrypted text of a file that was sealed whole.
 func sealingContext(h *warrenv1.DocumentHeader) string {
 	kind := h.GetKind()
 	if kind == ReceiverSecret {
@@ -83,12 +87,13 @@ func recipientOf(k *warrenv1.SealedKey) identity.NodeID { return identity.NodeID
 // passedKey is a verified DocumentKey: a content key that one controller has passed on to another.
 type passedKey struct {
 	kind     string
-	document [32]byte
+	document [32]byte // the Hash of the version that the key opens
 	from     identity.NodeID
 	key      *warrenv1.SealedKey
 }
 
-func openKey(s *warrenv1.Statement) (passedKey, error) {
+// verifyPassedKey verifies the signature and the form of a passed key. It decrypts nothing.
+func verifyPassedKey(s *warrenv1.Statement) (passedKey, error) {
 	var m warrenv1.DocumentKey
 	signers, err := identity.Open(s, identity.TypeDocumentKey, &m)
 	if err != nil {
@@ -122,6 +127,7 @@ func (v *Version) Holders() []identity.NodeID {
 	return out
 }
 
+// contentKey decrypts a controller's copy of the content key, and skips copies that are wrong.
 func (v *Version) contentKey(node identity.NodeKey) ([]byte, error) {
 	for _, k := range v.allKeys() {
 		if recipientOf(k) != node.ID() {

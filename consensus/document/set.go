@@ -15,6 +15,12 @@ import (
 	"warren/consensus/trust"
 )
 
+// A document is something that a technician signs and the controllers store, such as alert rules or
+// a job. It is identified by its kind and, for named kinds, a name. Each Version has the next
+// Revision of its document, and in Seen the set's sequence number as the author saw it. Revisions
+// restart once a document has been dropped, so it is Seen that keeps old versions from being
+// replayed.
+
 const (
 	// MaxPerAuthor and MaxNamed limit the bytes that silences, searches and report schedules take
 	// with their history: for one technician, and in total.
@@ -36,12 +42,11 @@ const (
 
 // Set is an immutable collection of documents with their history. The zero value is empty.
 type Set struct {
-	documents []history // sorted by kind and name
-	// sequence counts the changes. A new header's Seen must be at least floor, which blocks replays
-	// of dropped documents; see warrenv1.DocumentSnapshot.
-	sequence, floor uint64
-	due             map[string]int64 // by author, in Unix milliseconds; see chargeRateLimit
-	size            int
+	documents     []history        // sorted by kind and name
+	sequence      uint64           // counts the changes
+	floor         uint64           // the lowest Seen that a new version may have
+	bucketEmptyAt map[string]int64 // by author, in Unix milliseconds; see chargeRateLimit
+	size          int
 }
 
 // history is the kept versions of one document, newest first.
@@ -125,11 +130,12 @@ func (s Set) Put(doc *warrenv1.SignedDocument, log *trust.Log, now time.Time) (S
 
 // checkNextVersion checks that v may follow the versions before it.
 func (s Set) checkNextVersion(v *Version, before history, log *trust.Log) error {
+	// Inviter, which serves more than invites, fails if the technician may not sign at that time.
 	_, admin, err := log.Inviter(v.signer, v.Time)
 	if err != nil {
 		return err
 	}
-	if v.byManager {
+	if v.byManager { // not an admin, but in charge of one customer
 		if err := checkDelegated(v, before, log); err != nil {
 			return err
 		}
@@ -165,7 +171,7 @@ func (s Set) checkNextVersion(v *Version, before history, log *trust.Log) error 
 
 // ownerOf returns the only technician besides admins who may write v, or "" if anybody may.
 func (s Set) ownerOf(v *Version, before history) string {
-	if v.kind.Of != "" {
+	if v.kind.Of != "" { // an attachment, such as a job's approval, has its parent's owner
 		before = s.History(v.kind.Of, v.Name)
 	}
 	if len(before) == 0 || (!v.kind.Job && !before[0].InForce(v.Time)) {
@@ -208,6 +214,7 @@ func (s *Set) dropEnded(now time.Time) {
 	cutoff := now.Add(-Linger)
 	hasEnded := func(v *Version) bool { return v.kind.Named && !v.InForce(cutoff) && v.Time.Before(cutoff) }
 
+	// A job is dropped together with its approval and cancellation, which share its name.
 	endedJobs := map[string]bool{}
 	for v := range s.Newest() {
 		if !v.kind.Job || !hasEnded(v) {
@@ -242,17 +249,18 @@ func (s *Set) chargeRateLimit(v *Version, now time.Time) error {
 		burst = MaxSources * ChangeEvery.Milliseconds()
 	}
 
-	due := maps.Collect(maps.All(s.due))
-	maps.DeleteFunc(due, func(name string, t int64) bool {
+	// Copy the buckets, since older sets share the map, and drop the empty and the overfull ones.
+	emptyAt := maps.Collect(maps.All(s.bucketEmptyAt))
+	maps.DeleteFunc(emptyAt, func(name string, t int64) bool {
 		isFarTooFull := t > at+2*burst && strings.HasSuffix(name, sourcesBucket) == bulk
 		return t < at || isFarTooFull
 	})
 
-	due[author] = max(due[author], at) + ChangeEvery.Milliseconds()
-	if due[author] > at+burst {
+	emptyAt[author] = max(emptyAt[author], at) + ChangeEvery.Milliseconds()
+	if emptyAt[author] > at+burst {
 		return fmt.Errorf("%w by %s", ErrOften, v.Author)
 	}
-	s.due = due
+	s.bucketEmptyAt = emptyAt
 	return nil
 }
 
@@ -294,15 +302,15 @@ func (s *Set) updateSize() {
 	for _, h := range s.documents {
 		s.size += h.size()
 	}
-	for author := range s.due {
+	for author := range s.bucketEmptyAt {
 		s.size += len(author) + framing
 	}
 }
 
-// AddKey returns the set with the key from a statement of Version.Reseal. It returns s if the key
-// is not needed.
+// AddKey returns the set with a key added, which one controller has passed to another so that it
+// can decrypt a document's secrets (see Version.Reseal). It returns s if the key is not needed.
 func (s Set) AddKey(statement *warrenv1.Statement, log *trust.Log) (Set, error) {
-	k, err := openKey(statement)
+	k, err := verifyPassedKey(statement)
 	if err != nil {
 		return s, err
 	}
@@ -342,7 +350,7 @@ func (s Set) Snapshot() *warrenv1.DocumentSnapshot {
 		return nil
 	}
 
-	m := &warrenv1.DocumentSnapshot{Sequence: s.sequence, Floor: s.floor, Due: s.due}
+	m := &warrenv1.DocumentSnapshot{Sequence: s.sequence, Floor: s.floor, Due: s.bucketEmptyAt}
 	for _, h := range s.documents {
 		for _, v := range slices.Backward(h) {
 			m.Versions = append(m.Versions, v.stored)
@@ -356,7 +364,7 @@ func Restore(m *warrenv1.DocumentSnapshot, log *trust.Log) (Set, error) {
 	if m == nil {
 		return Set{}, nil
 	}
-	s := Set{sequence: m.GetSequence(), floor: m.GetFloor(), due: m.GetDue()}
+	s := Set{sequence: m.GetSequence(), floor: m.GetFloor(), bucketEmptyAt: m.GetDue()}
 	if s.sequence == 0 || s.floor > s.sequence {
 		return Set{}, fmt.Errorf("%w: sequence %d with floor %d", ErrInvalid, s.sequence, s.floor)
 	}
@@ -370,7 +378,7 @@ func Restore(m *warrenv1.DocumentSnapshot, log *trust.Log) (Set, error) {
 		switch {
 		case v.Seen >= s.sequence:
 			return Set{}, fmt.Errorf("%w: %s is newer than the set", ErrInvalid, v.Title())
-		case i == len(s.documents):
+		case i == len(s.documents): // the oldest version of the next document
 			s.documents = append(s.documents, history{v})
 		case found && v.Revision == s.documents[i][0].Revision+1 && len(s.documents[i]) < v.kind.History:
 			s.documents[i] = slices.Insert(s.documents[i], 0, v)

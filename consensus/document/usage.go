@@ -2,7 +2,8 @@ package document
 
 import "time"
 
-// Usage is how much of one quota is used.
+// Usage is how much of one quota is used. A quota limits the stored documents of one or more kinds,
+// both in total and for each author.
 type Usage struct {
 	// Kind is one of the kinds that share the quota.
 	Kind string
@@ -25,6 +26,8 @@ func (s Set) Usage(now time.Time) (all []Usage) {
 		bytes, documents int
 	}
 	totals := map[account]total{}
+
+	// add counts a document, whose newest version is h[0], against one account.
 	add := func(h history, author string, limit quota) {
 		a := account{h[0].kind.quota, author}
 		totals[a] = total{h[0].Kind, limit, totals[a].bytes + h.size(), totals[a].documents + 1}
@@ -36,7 +39,7 @@ func (s Set) Usage(now time.Time) (all []Usage) {
 			continue
 		}
 		add(h, "", q)
-		if h[0].byManager {
+		if h[0].byManager { // the manager of one customer has lower limits than an admin
 			add(h, h[0].Author, quota{bytes: maxPerManager, documents: maxDocumentsPerManager})
 		} else if q.perAuthor < q.bytes {
 			add(h, h[0].Author, quota{bytes: q.perAuthor})

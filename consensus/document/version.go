@@ -17,6 +17,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A document is something that a technician signs and the controllers store, such as alert rules or
+// a job. The signature covers a header with the hash of the body. A kind of document with secrets
+// is sealed: its whole text is encrypted with a content key, and that key to each controller.
+
 // The reasons why a document is refused. Errors of packages trust and identity are passed through.
 var (
 	ErrInvalid = errors.New("document not acceptable")
@@ -35,9 +39,11 @@ type Draft struct {
 	Kind, Name string
 	// Customer is a customer's code, EveryCustomer, or empty.
 	Customer string
-	// Revision is the newest revision plus one. Seen is the Sequence of the set in which the author
-	// looked that revision up.
-	Revision, Seen uint64
+	// Revision is the document's newest revision plus one.
+	Revision uint64
+	// Seen is the Set's count of changes when the author looked that revision up. It prevents
+	// replays.
+	Seen uint64
 	// Expires is zero for never.
 	Expires time.Time
 	Deleted bool
@@ -84,16 +90,16 @@ type Version struct {
 	Hash [32]byte
 	// Author is the technician's name.
 	Author string
-	// Time is the leader's clock when the version was ordered.
+	// Time is the Raft leader's clock when the version was committed.
 	Time time.Time
 	Body []byte
 
 	kind       Kind
-	byManager  bool
+	byManager  bool // the kind is for admins, but its author only manages one customer
 	signer     ed25519.PublicKey
 	stored     *warrenv1.StoredDocument
-	size       int // of stored
-	passedKeys []passedKey
+	size       int         // of stored
+	passedKeys []passedKey // content keys for controllers that were added later
 }
 
 // Open verifies a stored version. It checks only the properties that stay true, since the author
@@ -115,6 +121,8 @@ func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 		return nil, fmt.Errorf("%w: %.80q %s", ErrInvalid, v.Title(), flaw)
 	}
 
+	// The author must be a technician. For a kind that admins write, any other author must at some
+	// time have had a mandate (an admin's permission to manage the customer) that covers v.
 	t, ok := log.Technician(v.signer)
 	v.byManager = v.kind.Admin && !t.Admin
 	if !ok || (v.byManager && !slices.ContainsFunc(log.MandatesEver(v.signer, v.Customer), v.coveredBy)) {
@@ -123,7 +131,7 @@ func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 	v.Author = t.Name
 
 	for _, s := range m.GetKeys() {
-		k, err := openKey(s)
+		k, err := verifyPassedKey(s)
 		if err != nil {
 			return nil, err
 		}
