@@ -22,16 +22,18 @@ const (
 	MaxFact = 256
 )
 
-// Claim is a machine's signed request to join the mesh with an invite.
+// Claim is a machine's signed request to join the mesh with an invite. It is signed with the invite
+// key, which is derived from the secret in the invite link and so proves possession of the link,
+// and with the machine's own node key.
 type Claim struct {
 	Mesh    identity.MeshID
 	Invite  ID
 	Node    identity.NodeID
 	NodeKey ed25519.PublicKey
 	Name    string
-	// Keys are the node's WireGuard and disco keys, and KeysStatement is the node's signature of
-	// them.
-	Keys          identity.Keys
+	// Keys are the node's keys for WireGuard and for path discovery.
+	Keys identity.Keys
+	// KeysStatement is the node's signed announcement of Keys.
 	KeysStatement *warrenv1.Statement
 	// Facts are the machine's own description of itself. They are for a person to read, never a
 	// basis for decisions.
@@ -49,7 +51,8 @@ type Claim struct {
 // FactPerson is the key in Facts for a joining technician's own name.
 const FactPerson = "person"
 
-// FactFormat is the key in Facts for the newest format that the machine reads.
+// FactFormat is the key in Facts for the newest format (schema version of the mesh's state) that
+// the machine reads.
 const FactFormat = "format"
 
 // Format returns the newest format that the machine reads, or 0 for versions before format 9.
@@ -105,7 +108,7 @@ func OpenClaim(s *warrenv1.Statement, inv Invite) (Claim, error) {
 	if (c.Technician != nil) != (inv.Role == RoleTechnician) {
 		return Claim{}, fmt.Errorf("%w: a technician's key belongs to the role technician", ErrInvalid)
 	}
-	if inv.Approval {
+	if inv.Approval { // a person approves the claim, so a requested address is ignored
 		c.IPv4 = netip.Addr{}
 	} else if !c.IPv4.IsValid() {
 		return Claim{}, fmt.Errorf("%w: a claim without approval has to name its IPv4 address", ErrInvalid)
@@ -115,7 +118,8 @@ func OpenClaim(s *warrenv1.Statement, inv Invite) (Claim, error) {
 	if c.Technician != nil {
 		required = append(required, c.Technician)
 	}
-	// If one key served in two parts, a stranger's signature could make up the count.
+
+	// If one key served in two roles, a stranger's signature could make up the count.
 	if inv.Key.Equal(c.NodeKey) || inv.Key.Equal(c.Technician) || c.NodeKey.Equal(c.Technician) {
 		return Claim{}, fmt.Errorf("%w: one key in two parts", ErrInvalid)
 	}

@@ -41,8 +41,8 @@ var (
 	// ErrNotYet and ErrExpired mean that now is outside the invite's validity.
 	ErrNotYet  = errors.New("invite not valid yet")
 	ErrExpired = errors.New("invite expired")
-	// ErrAhead means that the invite names a head that this log lacks. The log is either out of
-	// date or a different one.
+	// ErrAhead means that the invite names a newest entry (head) that this trust log lacks. The log
+	// is either out of date or a different one.
 	ErrAhead = errors.New("invite is newer than this trust log")
 )
 
@@ -58,17 +58,17 @@ type Log interface {
 }
 
 // Invite is a technician's signed offer to join the mesh. It sets the role and labels that the
-// holder of its link may get.
+// holder of its link may get. The holder answers with a claim, a signed request to join.
 type Invite struct {
 	Mesh      identity.MeshID
 	ID        ID
-	Key       ed25519.PublicKey
+	Key       ed25519.PublicKey // derived from the link's secret; verifies claims
 	Role      string
 	Tags      []string
 	Site      string
 	Customer  string
-	Ownership warrenv1.Ownership
-	Support   warrenv1.Support
+	Ownership warrenv1.Ownership // managed by the firm, or privately owned (BYOD)
+	Support   warrenv1.Support   // what technicians may do on a private machine
 	// Services lists the services that are announced to the owner of a private machine, as
 	// "NAME:PORT".
 	Services []string
@@ -120,8 +120,9 @@ func Read(s *warrenv1.Statement, mesh identity.MeshID) (Invite, error) {
 	return inv, nil
 }
 
-// Open is Read plus the checks against the log: the signer may make this invite, the invite is not
-// revoked, and the log has the head that the invite names. Checking the time is left to Invite.At.
+// Open verifies an invite's signature and form, and checks it against the log: the signer may make
+// this invite, the invite is not revoked, and the log has the head that the invite names. Checking
+// the time is left to Invite.At.
 func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) {
 	inv, err := Read(s, mesh)
 	if err != nil {
@@ -151,11 +152,12 @@ func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) 
 	return inv, nil
 }
 
-// Newer reports whether versions before format 9 refuse the invite.
+// Newer reports whether the invite uses a feature that needs format 9 (a schema version) of the
+// mesh's state. Older releases refuse such an invite.
 func (i Invite) Newer() bool { return i.Lasting || i.Support != warrenv1.Support_SUPPORT_UNSPECIFIED }
 
 // Long reports whether the invite has an end, but lasts longer than MaxLifetime. The machines that
-// it admits are then unconfirmed. Versions before format 13 refuse such an invite.
+// it admits are then restricted until a person confirms them. Such an invite needs format 13.
 func (i Invite) Long() bool { return !i.Lasting && i.NotAfter.Sub(i.NotBefore) > MaxLifetime }
 
 // LongestLife returns how long an invite with or without approval may last.

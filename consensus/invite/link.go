@@ -34,6 +34,9 @@ var (
 	errTruncated = fmt.Errorf("%w: its end is missing", ErrAltered)
 )
 
+// A link ends in marker and a body in base64url:
+//
+//	version | mesh ID | invite ID | secret | count | count * (node ID, length, address) | checksum
 const (
 	linkVersion = 1
 	marker      = "w1."

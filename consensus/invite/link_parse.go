@@ -12,7 +12,8 @@ import (
 )
 
 // This file undoes the changes that mail programs, chats and link scanners make to an invite link.
-// Guessing is safe, because the link's checksum shows whether a guess is right.
+// Guessing is safe, because the link's checksum shows whether a guess is right. A link is a URL
+// whose fragment is marker ("w1.") followed by base64url.
 
 // ParseLink finds a result of Link.String in a text as people copy it: in brackets or quotes, with
 // a full stop after it, wrapped, quoted-printable, percent-encoded, with invisible characters, or
@@ -162,7 +163,7 @@ func readLeadingLink(text string, gaps []bool) (Link, error) {
 		end = len(text)
 	}
 	usable := min(end, base64.RawURLEncoding.EncodedLen(maxBody))
-	if usable%4 == 1 {
+	if usable%4 == 1 { // no base64 text has such a length
 		usable--
 	}
 

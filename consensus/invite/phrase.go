@@ -32,6 +32,7 @@ func Phrase(node ed25519.PublicKey, id ID, mesh identity.MeshID) string {
 	list := wordList()
 	out := make([]string, phraseWords)
 	for i := range out {
+		// Read the three bytes that contain the word's bits, and cut those bits out.
 		bit := i * wordBits
 		n := uint32(sum[bit/8])<<16 | uint32(sum[bit/8+1])<<8 | uint32(sum[bit/8+2])
 		out[i] = list[n>>(24-wordBits-bit%8)&(1<<wordBits-1)]

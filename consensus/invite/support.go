@@ -39,6 +39,8 @@ func ParseService(text string) (name string, port uint16, ok bool) {
 	return name, uint16(n), validPort && identity.ValidName(name)
 }
 
+// checkSupport allows a support level only for a privately owned machine, and a list of services
+// only at the level "services".
 func checkSupport(inv Invite) error {
 	switch {
 	case inv.Support != warrenv1.Support_SUPPORT_UNSPECIFIED && (SupportWord(inv.Support) == "" || inv.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD):
