@@ -19,8 +19,13 @@ import (
 	"warren/mesh/identity"
 )
 
+// The register lists a firm's hardware, software and services as rows of text. A technician signs a
+// batch: a header with one entry for each row, which has the hash of the row's body (a salt and the
+// text). The bodies are outside the signature, so one can be dropped while the rest still verify.
+// Removing a row adds a version without a body; erasing drops the row's earlier versions.
+
 // Limits of the register's rows. All controllers have to refuse the same batches, so changing a
-// limit needs a new format of commands.
+// limit needs a new format (version) of the Raft commands.
 const (
 	// MaxRows bounds the rows of one command.
 	MaxRows = 500
@@ -67,9 +72,11 @@ func ParseID(text string) (ID, bool) {
 
 // Draft is a batch of row versions before it is signed.
 type Draft struct {
-	Table, Customer, Cause string
-	Change                 ID
-	Rows                   []DraftRow
+	Table    string
+	Customer string // a customer's code; empty for the service provider's own rows
+	Cause    string // one word, such as "edit", "import" or "undo"
+	Change   ID     // shared by all batches of one edit or import
+	Rows     []DraftRow
 }
 
 // DraftRow is the next version of a row.
@@ -170,7 +177,7 @@ func findFlaw(h *warrenv1.RowBatch, bodies []string, mesh identity.MeshID) strin
 		switch body := bodies[i]; {
 		case seen[e.GetId()], e.GetRevision() == 0, len(e.GetHash()) != 0 && len(e.GetHash()) != sha256.Size:
 			return "has a row twice, or with an impossible revision or hash"
-		case body == "":
+		case body == "": // nothing to check: the row is removed, or its body was dropped
 		case len(body) < saltSize || len(body) > saltSize+MaxText:
 			return fmt.Sprintf("has a row without a salt, or of over %d bytes", MaxText)
 		case !bytes.Equal(e.GetHash(), hashBody(body)):

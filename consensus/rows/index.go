@@ -50,16 +50,16 @@ func (x index[V]) all() iter.Seq2[uint64, V] {
 func (x index[V]) unsharedSlots(other index[V]) iter.Seq2[uint64, V] {
 	return func(yield func(uint64, V) bool) {
 		for i := range uint64(shardCount) {
-			own, _, _ := x.findSlot(i)
+			ours, _, _ := x.findSlot(i)
 			theirs, _, _ := other.findSlot(i)
-			if len(own) == 0 {
+			if len(ours) == 0 {
 				continue
 			}
-			if isShared := len(own) == len(theirs) && &own[0] == &theirs[0]; isShared {
+			if isShared := len(ours) == len(theirs) && &ours[0] == &theirs[0]; isShared {
 				continue
 			}
 
-			for _, s := range own {
+			for _, s := range ours {
 				if !yield(s.key, s.value) {
 					return
 				}
@@ -83,7 +83,8 @@ func (x index[V]) startEdit() *indexEdit[V] {
 	return e
 }
 
-// writableShard is like findSlot, but first copies the key's shard if it is still shared.
+// writableShard returns the key's shard and its position there. It first copies the shard if the
+// old index still shares it.
 func (e *indexEdit[V]) writableShard(key uint64) (shard *[]slot[V], at int, found bool) {
 	old, at, found := e.findSlot(key)
 	shard = &e.shards[key%shardCount]

@@ -12,6 +12,11 @@ import (
 	"warren/consensus/trust"
 )
 
+// The register lists a firm's hardware, software and services as rows of text. Rows are written in
+// signed batches, which the controllers number in sequence. A batch has an entry for each row, with
+// the hash of the row's body; the body itself can be dropped later. An entry without a hash removes
+// its row. An entry may also erase, which drops all earlier versions of the row.
+
 // Version is one revision of a row.
 type Version struct {
 	*Batch
@@ -69,9 +74,9 @@ func (s Set) All() iter.Seq2[ID, []Version] {
 // has. It is fast if one set was derived from the other.
 func (s Set) Differing(other Set) iter.Seq[ID] {
 	return func(yield func(ID) bool) {
-		for id, own := range s.rows.unsharedSlots(other.rows) {
+		for id, ours := range s.rows.unsharedSlots(other.rows) {
 			theirs := other.rows.get(id)
-			differs := len(theirs) == 0 || theirs[0].Batch != own[0].Batch
+			differs := len(theirs) == 0 || theirs[0].Batch != ours[0].Batch
 			if differs && !yield(ID(id)) {
 				return
 			}
@@ -90,44 +95,47 @@ func (s Set) Differing(other Set) iter.Seq[ID] {
 // accepts only batches that just remove rows or do not make the set larger.
 func (s Set) Put(batches []*warrenv1.SignedRows, log *trust.Log, now time.Time, maxSize int) (Set, []*warrenv1.SignedRows, error) {
 	var (
-		e       = s.startEdit()
+		edit    = s.startEdit()
 		added   []*warrenv1.SignedRows
 		count   int
 		hasText bool
 	)
-	for _, m := range batches {
-		count += len(m.GetBodies())
+	for _, signed := range batches {
+		count += len(signed.GetBodies())
 		if count > MaxRows {
 			return s, nil, fmt.Errorf("%w: over %d rows at once", ErrInvalid, MaxRows)
 		}
 
-		b, entries, err := verifyBatch(&warrenv1.StoredRows{Rows: m, Sequence: e.sequence + 1, Time: now.UnixMilli()}, log)
+		b, entries, err := verifyBatch(&warrenv1.StoredRows{Rows: signed, Sequence: edit.sequence + 1, Time: now.UnixMilli()}, log)
 		if err != nil {
 			return s, nil, err
 		}
-		if slices.ContainsFunc(e.rows.get(entries[0].GetId()), b.hasVersion) {
+		isRepeat := slices.ContainsFunc(edit.rows.get(entries[0].GetId()), b.hasVersion)
+		if isRepeat {
 			continue
 		}
 
-		if _, _, err := log.Inviter(m.GetBatch().GetSignatures()[0].GetKey(), now); err != nil {
+		// Inviter, which serves more than invites, fails if the technician may not sign at that
+		// time.
+		if _, _, err := log.Inviter(signed.GetBatch().GetSignatures()[0].GetKey(), now); err != nil {
 			return s, nil, err
 		}
 		for i, entry := range entries {
-			if err := checkNextVersion(e.rows.get(entry.GetId()), b, entry, m.GetBodies()[i]); err != nil {
+			if err := checkNextVersion(edit.rows.get(entry.GetId()), b, entry, signed.GetBodies()[i]); err != nil {
 				return s, nil, err
 			}
 			hasText = hasText || len(entry.GetHash()) > 0
 		}
 
-		e.addBatch(b, entries, m.GetBodies())
-		added = append(added, m)
+		edit.addBatch(b, entries, signed.GetBodies())
+		added = append(added, signed)
 	}
 
 	maxSize = min(maxSize, MaxBytes)
-	if hasText && e.size > max(maxSize, s.size) {
+	if hasText && edit.size > max(maxSize, s.size) {
 		return s, nil, fmt.Errorf("%w: it has room for %d MiB", ErrFull, max(maxSize, 0)>>20)
 	}
-	return e.toSet(), added, nil
+	return edit.toSet(), added, nil
 }
 
 // hasVersion reports whether v comes from a batch with the same signed payload as b.
@@ -151,7 +159,7 @@ func checkNextVersion(history []Version, b *Batch, entry *warrenv1.RowEntry, bod
 		return fmt.Errorf("%w: row %s cannot change its table or customer", ErrInvalid, id)
 	case entry.GetRevision() != newest.Revision+1:
 		return fmt.Errorf("%w: row %s", ErrStale, id)
-	case body == "" && newest.Removed() && !erasesHistory:
+	case body == "" && newest.Removed() && !erasesHistory: // a second removal must erase something
 		return fmt.Errorf("%w: there is no row %s to remove", ErrInvalid, id)
 	}
 	return nil
@@ -164,18 +172,18 @@ func (s Set) Extend(batches []*warrenv1.StoredRows, log *trust.Log) (Set, error)
 		return s, nil
 	}
 
-	e := s.startEdit()
+	edit := s.startEdit()
 	for _, m := range batches {
 		b, entries, err := verifyBatch(m, log)
 		if err != nil {
 			return s, err
 		}
-		if b.Sequence <= e.sequence {
-			return s, fmt.Errorf("%w: batch %d comes after %d", ErrInvalid, b.Sequence, e.sequence)
+		if b.Sequence <= edit.sequence {
+			return s, fmt.Errorf("%w: batch %d comes after %d", ErrInvalid, b.Sequence, edit.sequence)
 		}
-		e.addBatch(b, entries, m.GetRows().GetBodies())
+		edit.addBatch(b, entries, m.GetRows().GetBodies())
 	}
-	return e.toSet(), nil
+	return edit.toSet(), nil
 }
 
 // After yields the batches after a sequence, in order, with the bodies that are still kept. If
@@ -202,9 +210,10 @@ func (s Set) After(sequence uint64, wanted func(*Batch) bool) iter.Seq[*warrenv1
 	}
 }
 
+// storedForm rebuilds the message of a batch. The bodies of dropped versions stay empty.
 func (s Set) storedForm(b *Batch) *warrenv1.StoredRows {
 	m := &warrenv1.SignedRows{Batch: b.statement}
-	h, _ := Claimed(m)
+	h, _ := Claimed(m) // decodes the header, which was verified when the batch was added
 	m.Bodies = make([]string, len(h.GetEntries()))
 	for i, entry := range h.GetEntries() {
 		for _, v := range s.rows.get(entry.GetId()) {
@@ -235,7 +244,7 @@ func (e *setEdit) toSet() Set {
 // addBatch makes each entry its row's newest version, unless its body was dropped or the row
 // already has that revision or a later one.
 func (e *setEdit) addBatch(b *Batch, entries []*warrenv1.RowEntry, bodies []string) {
-	taken := 0
+	added := 0
 	for i, entry := range entries {
 		old := e.rows.get(entry.GetId())
 		body := bodies[i]
@@ -258,15 +267,15 @@ func (e *setEdit) addBatch(b *Batch, entries []*warrenv1.RowEntry, bodies []stri
 
 		e.rows.set(entry.GetId(), slices.Concat([]Version{{b, entry.GetRevision(), body}}, old[:keep]))
 		e.size += len(body)
-		taken++
+		added++
 	}
 
 	e.sequence = b.Sequence
 	if b.Erases {
 		e.erased = b.Sequence
 	}
-	if taken > 0 {
-		e.batches.set(b.Sequence, countedBatch{b, taken})
+	if added > 0 {
+		e.batches.set(b.Sequence, countedBatch{b, added})
 		e.size += b.snapshotSize()
 	}
 }
