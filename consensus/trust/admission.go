@@ -11,6 +11,9 @@ import (
 	"warren/consensus/invite"
 )
 
+// An admission is a log entry that holds two signed statements: an invite, which a technician has
+// handed out as a link, and a claim, by which a machine asks to join with that invite.
+
 // applyAdmission admits a machine on its invite alone, without an admin's approval. The authority
 // comes from the signed invite and claim inside m. A controller must sign the entry's place in the
 // chain, because otherwise anybody with an invite link could hand a machine a forged chain.
@@ -43,6 +46,7 @@ func (w *writer) applyAdmission(m *warrenv1.Admission) error {
 		return fmt.Errorf("%w: %d of %d", ErrUsed, used, inv.Uses)
 	}
 
+	// A machine that joins by a long-lived link stays unconfirmed until somebody confirms it.
 	return w.addDevice(Device{
 		ID: claim.Node, Key: claim.NodeKey, Name: claim.Name, Roles: []string{inv.Role}, Tags: inv.Tags,
 		Site: inv.Site, Customer: inv.Customer, Ownership: inv.Ownership, IPv4: claim.IPv4,

@@ -13,15 +13,20 @@ import (
 	"warren/mesh/identity"
 )
 
-// batch is the working state of one call of Extend, which appends several entries to a log. An
-// entry can fold pending revocations, which makes them part of the chain.
+// The trust log is a hash chain of signed entries. A revocation is signed outside that chain, and
+// is "pending" until an entry "folds" it, which means that the entry lists the revocation's hash.
+// Folding fixes the revocation's place in history: entries that its target (a technician, machine
+// or invite) authorised before that place stay valid.
+
+// batch is the working state of one call of Extend, which appends several entries to a log.
 type batch struct {
-	log     *Log
+	log     *Log // replaced by a longer log after each entry
 	entries []decodedEntry
-	// offered are the revocations that came with the call. known has both the offered and the
-	// pending revocations, by hash.
-	offered []revocation
-	known   map[[32]byte][]revocation
+	// received are the revocations that came with the call.
+	received []revocation
+	// revocationsByHash has both the received and the pending revocations. The hash leaves out the
+	// signature, so revocations by different signers can share one.
+	revocationsByHash map[[32]byte][]revocation
 	// foldedTargets has the targets of the revocations that entries of this batch fold. Such a
 	// target does not count as revoked for the entries before the one that folds its revocation.
 	foldedTargets map[string]struct{}
@@ -32,19 +37,22 @@ type batch struct {
 // appendEntries verifies and appends the entries of one call. checkOf returns the signature check
 // for the entry at an index.
 func (l *Log) appendEntries(entries, revocations []*warrenv1.Statement, isPartial bool, checkOf func(int) identity.Check) (*batch, error) {
-	all := make([]decodedEntry, len(entries))
+	decoded := make([]decodedEntry, len(entries))
 	for i, s := range entries {
 		var err error
-		if all[i], err = decodeEntryWith(checkOf(i), s); err != nil {
+		if decoded[i], err = decodeEntryWith(checkOf(i), s); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", l.Len()+uint64(i), err)
 		}
 	}
-	if isPartial { // each part comes with all revocations, and the last part verifies the rest
-		revocations = foldedBy(all, revocations)
+	// A long log arrives in several calls, each with all revocations. Those that no entry folds are
+	// left to the last call.
+	if isPartial {
+		revocations = foldedBy(decoded, revocations)
 	}
 
-	b, err := l.newBatch(all, revocations)
+	b, err := l.newBatch(decoded, revocations)
 	if err != nil {
+		// l.Err is a failure to read the log from disk. It comes first, as it may have caused err.
 		return nil, cmp.Or(l.Err(), err)
 	}
 
@@ -76,9 +84,9 @@ func foldedBy(entries []decodedEntry, revocations []*warrenv1.Statement) (folded
 
 // newBatch decodes and indexes the revocations, and notes which of them the entries fold.
 func (l *Log) newBatch(entries []decodedEntry, revocations []*warrenv1.Statement) (*batch, error) {
-	b := &batch{log: l, entries: entries, known: map[[32]byte][]revocation{}, foldedTargets: map[string]struct{}{}}
+	b := &batch{log: l, entries: entries, revocationsByHash: map[[32]byte][]revocation{}, foldedTargets: map[string]struct{}{}}
 	for r := range l.pending.targets.all(nil) {
-		b.known[r.hash] = append(b.known[r.hash], r)
+		b.revocationsByHash[r.hash] = append(b.revocationsByHash[r.hash], r)
 	}
 
 	for i, s := range revocations {
@@ -86,8 +94,9 @@ func (l *Log) newBatch(entries []decodedEntry, revocations []*warrenv1.Statement
 		if l.folded.hashes.has(hash[:]) { // already folded, so it can have no further effect
 			continue
 		}
-		if at := slices.IndexFunc(b.known[hash], func(r revocation) bool { return proto.Equal(r.statement, s) }); at >= 0 {
-			b.offered = append(b.offered, b.known[hash][at])
+		// Reuse an identical revocation, whose signature is verified already.
+		if at := slices.IndexFunc(b.revocationsByHash[hash], func(r revocation) bool { return proto.Equal(r.statement, s) }); at >= 0 {
+			b.received = append(b.received, b.revocationsByHash[hash][at])
 			continue
 		}
 
@@ -95,8 +104,8 @@ func (l *Log) newBatch(entries []decodedEntry, revocations []*warrenv1.Statement
 		if err != nil {
 			return nil, fmt.Errorf("revocation %d: %w", i, err)
 		}
-		b.offered = append(b.offered, r)
-		b.known[r.hash] = append(b.known[r.hash], r)
+		b.received = append(b.received, r)
+		b.revocationsByHash[r.hash] = append(b.revocationsByHash[r.hash], r)
 	}
 
 	for i, d := range entries {
@@ -104,7 +113,7 @@ func (l *Log) newBatch(entries []decodedEntry, revocations []*warrenv1.Statement
 			if len(h) != sha256.Size {
 				return nil, fmt.Errorf("entry %d: %w: a revocation's hash of %d bytes", l.Len()+uint64(i), ErrInvalid, len(h))
 			}
-			for _, r := range b.known[[32]byte(h)] {
+			for _, r := range b.revocationsByHash[[32]byte(h)] {
 				b.foldedTargets[string(targetKey(r.kind, r.target))] = struct{}{}
 			}
 		}
@@ -113,42 +122,44 @@ func (l *Log) newBatch(entries []decodedEntry, revocations []*warrenv1.Statement
 }
 
 // appendEntry verifies one entry and adds it to the batch's log.
-func (b *batch) appendEntry(d decodedEntry) error {
+func (b *batch) appendEntry(decoded decodedEntry) error {
 	l := b.log
-	if l.Contains(d.hash, d.entry.GetSequence()) {
+	if l.Contains(decoded.hash, decoded.entry.GetSequence()) {
 		return ErrKnown
 	}
-	if d.entry.GetSequence() != l.Len() || !bytes.Equal(d.entry.GetParent(), l.head[:]) {
+	if decoded.entry.GetSequence() != l.Len() || !bytes.Equal(decoded.entry.GetParent(), l.head[:]) {
 		return fmt.Errorf("%w: the head is %d (%x)", ErrParent, l.Len()-1, l.head[:4])
 	}
 
+	// Work on a copy: first fold the revocations, then apply the entry's body.
 	next := *l
-	for _, h := range d.entry.GetRevocations() {
+	for _, h := range decoded.entry.GetRevocations() {
 		if err := b.foldByHash(&next, [32]byte(h)); err != nil {
 			return err
 		}
 	}
 
-	w := writer{Log: &next, batch: b, decodedEntry: d}
+	w := writer{Log: &next, batch: b, decodedEntry: decoded}
 	if err := w.applyEntry(); err != nil {
 		return err
 	}
 
 	// Pending revocations are dropped only after the entry has been checked, so that a signer
 	// cannot escape a pending revocation by folding first.
-	if len(d.entry.GetRevocations()) != 0 {
+	if len(decoded.entry.GetRevocations()) != 0 {
 		next.dropOutdated()
+		// mustFold lists the revocations that earlier partial batches expect an entry to fold.
 		next.mustFold = slices.DeleteFunc(slices.Clone(next.mustFold), func(key string) bool { return next.folded.targets.has([]byte(key)) })
 	}
 
-	next.head = d.hash
-	// A manager's entry does not advance the log's time. Timed grants end by that time, so a
-	// manager could otherwise end other customers' grants.
-	if _, byManager := l.signingManager(d.signers, l.Len()); !byManager {
-		next.signed = d.signedAt()
+	next.head = decoded.hash
+	// Timed grants of the policy end by the log's time. A manager's rights cover single customers
+	// only, so their entry does not advance that time, or they could end other customers' grants.
+	if _, byManager := l.signingManager(decoded.signers, l.Len()); !byManager {
+		next.signed = decoded.signedAt()
 	}
-	next.entries = next.entries.with(sequenceKey(d.entry.GetSequence()), chainLink{d.statement, d.hash})
-	next.size += sizeOf(d.statement)
+	next.entries = next.entries.with(sequenceKey(decoded.entry.GetSequence()), chainLink{decoded.statement, decoded.hash})
+	next.size += sizeOf(decoded.statement)
 	b.log = &next
 	return nil
 }
@@ -160,8 +171,9 @@ func (b *batch) foldByHash(next *Log, hash [32]byte) error {
 		return fmt.Errorf("%w: revocation %x is folded already", ErrInvalid, hash[:4])
 	}
 
+	// Of the revocations with this hash, one acceptable signer is enough.
 	err := fmt.Errorf("%w: %x", ErrMissing, hash[:4])
-	for _, r := range b.known[hash] {
+	for _, r := range b.revocationsByHash[hash] {
 		if err = b.log.checkRevoker(r); err != nil {
 			continue
 		}

@@ -13,23 +13,28 @@ import (
 	"warren/mesh/identity"
 )
 
+// The mesh has two hash chains of signed statements. "Entries" form the log itself, and admit
+// machines and technicians. "Changes" form a second chain, and edit machines (name, tags, role and
+// so on) and sites afterwards. Each change is "signed on" an entry: it names the newest entry that
+// its signer knew. Changes are signed by admins or by a manager, a technician to whom an entry
+// called a mandate delegates one customer's devices.
+
 // MaxMembers is the limit on the machines in one change, and also on the sites in one change.
 const MaxMembers = 256
 
-// changeChain is a second signed chain beside the log, which holds the changes of members' records
-// since they joined. Changes refer to entries of the log, but the log does not depend on changes,
-// so it reads the same for a member whose version does not support them.
+// changeChain holds the changes, and the indexes derived from them. Entries do not depend on
+// changes, so the log reads the same for a member whose release does not support changes.
 type changeChain struct {
 	head        [32]byte        // hash of the newest change
 	list        tree[chainLink] // by sequence
 	signedOn    uint64          // sequence of the log entry that the newest change was signed on
-	size        int
-	beforeSites uint64 // see ChangedBeforeSites
+	size        int             // of all changes, in bytes
+	beforeSites uint64          // see ChangedBeforeSites
 
 	edits tree[recordEdit]      // by NodeID
 	names tree[identity.NodeID] // maps each name that a change has assigned to its machine
 
-	clientKeys tree[struct{}] // every WireGuard key that a client ever had
+	clientKeys tree[struct{}] // every key that a stock WireGuard client ever had
 	byMandate  tree[int]      // how many changes of machines a manager has signed, by the mandate's sequence
 }
 
@@ -75,11 +80,12 @@ func decodeChange(s *warrenv1.Statement, mesh identity.MeshID) (change, error) {
 
 // DraftChange returns an unsigned change that follows the newest change and names the log's head.
 func (l *Log) DraftChange(now time.Time, members ...*warrenv1.MemberChange) *warrenv1.Change {
+	changeCount := l.Changed()
 	c := &warrenv1.Change{
-		Mesh: bytes.Clone(l.mesh[:]), Sequence: l.Changed(), Head: bytes.Clone(l.head[:]), HeadSequence: l.Len() - 1,
+		Mesh: bytes.Clone(l.mesh[:]), Sequence: changeCount, Head: bytes.Clone(l.head[:]), HeadSequence: l.Len() - 1,
 		Time: now.UnixMilli(), Members: members,
 	}
-	if l.Changed() != 0 {
+	if changeCount != 0 {
 		c.Parent = bytes.Clone(l.changes.head[:])
 	}
 	return c
@@ -93,8 +99,8 @@ func SignChange(c *warrenv1.Change, keys ...ed25519.PrivateKey) (*warrenv1.State
 // Changed returns the number of changes. The newest change has the sequence Changed() - 1.
 func (l *Log) Changed() uint64 { return uint64(l.changes.list.len()) }
 
-// ChangedBeforeSites returns the number of changes before the first that has a site or a client. A
-// member whose version supports neither can verify only that many.
+// ChangedBeforeSites returns the number of changes before the first that edits a site or a stock
+// WireGuard client. A member whose release supports neither can verify only that many.
 func (l *Log) ChangedBeforeSites() uint64 { return l.changes.beforeSites }
 
 // HasSiteChanges reports whether any change has a site or a client.
@@ -129,6 +135,8 @@ func (l *Log) Changes(from uint64) []*warrenv1.Statement {
 //
 // If a change is refused, the result has the changes before it, and the error gives the reason.
 func (l *Log) Amend(previous *Log, statements ...*warrenv1.Statement) (*Log, error) {
+	// All machines must reach the same verdict, so revocations that only this machine has ("kept"
+	// ones) are set aside for the verification, and put back afterwards.
 	shared := l.withoutKept()
 	next, err := shared.amendAll(previous.withoutKept(), statements)
 	return l.carryKept(shared, next), err
@@ -136,8 +144,8 @@ func (l *Log) Amend(previous *Log, statements ...*warrenv1.Statement) (*Log, err
 
 // amendAll implements Amend. It returns the log up to the last change that is not in doubt.
 func (l *Log) amendAll(previous *Log, statements []*warrenv1.Statement) (*Log, error) {
-	next := l
-	vouched := l
+	next := l    // has every valid change so far
+	vouched := l // lacks the trailing changes that still wait for an admin to vouch
 	for _, s := range statements {
 		hasUnvouched := vouched != next
 		c, err := decodeChange(s, l.mesh)
@@ -148,9 +156,11 @@ func (l *Log) amendAll(previous *Log, statements []*warrenv1.Statement) (*Log, e
 			return vouched, fmt.Errorf("change %d: %w", c.body.GetSequence(), err)
 		}
 
+		// A current admin's change vouches for all changes before it. A manager's change does not,
+		// and so inherits the doubt.
 		_, byManager := l.signingManager(c.signers, c.body.GetHeadSequence())
 		doubtful := previous.hasOutdatedSigner(c) || (hasUnvouched && byManager)
-		if !doubtful || l.vouchedChanges.has(c.hash[:]) {
+		if !doubtful || l.vouchedChanges.has(c.hash[:]) { // a mandate names this change
 			vouched = next
 		}
 	}
@@ -173,45 +183,49 @@ func (l *Log) Would(c *warrenv1.Change) (*Log, error) {
 
 // appendChange returns a log that includes c. If c is refused, it returns l and the reason.
 func (l *Log) appendChange(c change) (*Log, error) {
-	m := c.body
+	body := c.body
+	changeCount := l.Changed()
+
+	// The change must follow the newest change, and be signed on an entry that this log has.
 	var parent []byte
-	if l.Changed() != 0 {
+	if changeCount != 0 {
 		parent = l.changes.head[:]
 	}
 	switch {
-	case l.ContainsChange(c.hash, m.GetSequence()):
+	case l.ContainsChange(c.hash, body.GetSequence()):
 		return l, ErrKnown
-	case m.GetSequence() != l.Changed() || !bytes.Equal(m.GetParent(), parent):
-		return l, fmt.Errorf("%w: the newest change is %d (%x)", ErrParent, int64(l.Changed())-1, l.changes.head[:4])
-	case m.GetHeadSequence() >= l.Len():
-		return l, fmt.Errorf("%w: it was signed on entry %d", ErrMissing, m.GetHeadSequence())
-	case len(m.GetHead()) != len(l.head) || !l.Contains([32]byte(m.GetHead()), m.GetHeadSequence()):
+	case body.GetSequence() != changeCount || !bytes.Equal(body.GetParent(), parent):
+		return l, fmt.Errorf("%w: the newest change is %d (%x)", ErrParent, int64(changeCount)-1, l.changes.head[:4])
+	case body.GetHeadSequence() >= l.Len():
+		return l, fmt.Errorf("%w: it was signed on entry %d", ErrMissing, body.GetHeadSequence())
+	case len(body.GetHead()) != len(l.head) || !l.Contains([32]byte(body.GetHead()), body.GetHeadSequence()):
 		return l, fmt.Errorf("%w: it was signed on another history", ErrParent)
-	case m.GetHeadSequence() < l.changes.signedOn:
-		return l, fmt.Errorf("%w: it was signed on entry %d, the change before it on %d", ErrInvalid, m.GetHeadSequence(), l.changes.signedOn)
+	case body.GetHeadSequence() < l.changes.signedOn:
+		return l, fmt.Errorf("%w: it was signed on entry %d, the change before it on %d", ErrInvalid, body.GetHeadSequence(), l.changes.signedOn)
 	}
 
+	// Apply the change to a copy first, since its effect decides how many admins must sign.
 	next := *l
-	atSigning := logAt{Log: &next, entry: m.GetHeadSequence()}
-	need, err := atSigning.applyChange(m)
+	atSigning := logAt{Log: &next, entry: body.GetHeadSequence()}
+	requiredAdmins, err := atSigning.applyChange(body)
 	if err != nil {
 		return l, err
 	}
-	if err := (logAt{Log: l, entry: atSigning.entry}).checkSigners(c, need); err != nil {
+	if err := (logAt{Log: l, entry: atSigning.entry}).checkSigners(c, requiredAdmins); err != nil {
 		return l, err
 	}
-	if err := next.countChange(c); err != nil {
+	if err := next.chargeManagerQuota(c); err != nil {
 		return l, err
 	}
 
-	hasClient := slices.ContainsFunc(m.GetMembers(), func(one *warrenv1.MemberChange) bool { return one.GetClient() != nil })
-	if l.changes.beforeSites == l.Changed() && len(m.GetSites()) == 0 && !hasClient {
+	hasClient := slices.ContainsFunc(body.GetMembers(), func(edit *warrenv1.MemberChange) bool { return edit.GetClient() != nil })
+	if l.changes.beforeSites == changeCount && len(body.GetSites()) == 0 && !hasClient {
 		next.changes.beforeSites++
 	}
 
 	next.changes.head = c.hash
-	next.changes.signedOn = m.GetHeadSequence()
-	next.changes.list = next.changes.list.with(sequenceKey(m.GetSequence()), chainLink{c.statement, c.hash})
+	next.changes.signedOn = body.GetHeadSequence()
+	next.changes.list = next.changes.list.with(sequenceKey(body.GetSequence()), chainLink{c.statement, c.hash})
 	next.changes.size += sizeOf(c.statement)
 	return &next, nil
 }
@@ -224,37 +238,38 @@ type logAt struct {
 
 // applyChange edits the machines and then the sites of a change, and returns how many admins must
 // sign it.
-func (l logAt) applyChange(m *warrenv1.Change) (need uint32, err error) {
+func (l logAt) applyChange(m *warrenv1.Change) (requiredAdmins uint32, err error) {
 	seen := map[string]bool{}
-	for _, one := range m.GetMembers() {
-		if seen[string(one.GetNode())] {
+	for _, edit := range m.GetMembers() {
+		if seen[string(edit.GetNode())] {
 			return 0, fmt.Errorf("%w: one machine twice", ErrInvalid)
 		}
-		seen[string(one.GetNode())] = true
-		k, err := l.editMember(one)
+		seen[string(edit.GetNode())] = true
+		threshold, err := l.editMember(edit)
 		if err != nil {
 			return 0, err
 		}
-		need = max(need, k)
+		requiredAdmins = max(requiredAdmins, threshold)
 	}
 
 	clear(seen)
-	for _, one := range m.GetSites() {
-		from := SiteLabel(one.GetSite())
-		to := SiteLabel(cmp.Or(one.GetRename(), one.GetSite()))
+	for _, edit := range m.GetSites() {
+		from := SiteLabel(edit.GetSite())
+		to := SiteLabel(cmp.Or(edit.GetRename(), edit.GetSite()))
 		if seen[from] || seen[to] {
 			return 0, fmt.Errorf("%w: one site twice", ErrInvalid)
 		}
 		seen[from] = true
 		seen[to] = true
-		if err := l.editSite(one); err != nil {
+		if err := l.editSite(edit); err != nil {
 			return 0, err
 		}
-		need = max(need, l.thresholds.gateway)
+		requiredAdmins = max(requiredAdmins, l.thresholds.gateway)
 	}
-	return need, nil
+	return requiredAdmins, nil
 }
 
+// wasRevoked reports whether an entry up to l.entry has recorded ("folded") a revocation of target.
 func (l logAt) wasRevoked(kind warrenv1.RevocationKind, target []byte) bool {
 	r, ok := l.folded.targets.get(targetKey(kind, target))
 	return ok && r.entry <= l.entry
@@ -306,6 +321,8 @@ func (l logAt) checkSigners(c change, threshold uint32) error {
 		}
 	}
 
+	// A signer confirms a new machine only in their own name. Removals are for managers, who cannot
+	// sign revocations.
 	first, _ := l.technicians.get(c.signers[0])
 	for _, m := range c.body.GetMembers() {
 		if name := m.GetConfirmedBy(); name != "" && name != first.Name {
@@ -319,8 +336,8 @@ func (l logAt) checkSigners(c change, threshold uint32) error {
 	if byManager {
 		return l.checkManagerChange(manager, c.body)
 	}
-	if need := min(int(threshold), l.countAdmins()); len(c.signers) < need {
-		return fmt.Errorf("%w: %d admins signed, %d must", ErrUnauthorised, len(c.signers), need)
+	if requiredAdmins := min(int(threshold), l.countAdmins()); len(c.signers) < requiredAdmins {
+		return fmt.Errorf("%w: %d admins signed, %d must", ErrUnauthorised, len(c.signers), requiredAdmins)
 	}
 	return nil
 }

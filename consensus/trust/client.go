@@ -9,12 +9,13 @@ import (
 	"warren/mesh/identity"
 )
 
-// Client marks a device as a stock WireGuard client.
+// Client marks a device as a stock WireGuard client: a phone or router that does not run warren,
+// and reaches the mesh through a gateway.
 type Client struct {
 	// Gateway is the machine at which the client's tunnel ends. It was a gateway when the client
 	// was added.
 	Gateway   identity.NodeID
-	WireGuard [32]byte
+	WireGuard [32]byte // the client's public key
 	// Expires is zero if the client never expires.
 	Expires time.Time
 }
@@ -34,7 +35,7 @@ func (l logAt) registerClient(d Device, m *warrenv1.ClientRecord) (*Client, erro
 		return nil, fmt.Errorf("%w: client %s expires at %d", ErrInvalid, d.Name, m.GetExpires())
 	case d.Client != nil && (d.Client.Gateway != c.Gateway || d.Client.WireGuard != c.WireGuard):
 		return nil, fmt.Errorf("%w: the gateway and key of client %s cannot be changed", ErrInvalid, d.Name)
-	case d.Client != nil:
+	case d.Client != nil: // already a client, so only the expiry changes
 		return c, nil
 	case !slices.Equal(d.Roles, []string{RoleDevice}) || l.anyTechnician(func(t Technician) bool { return t.Node == d.ID }):
 		return nil, fmt.Errorf("%w: %s has another role, so it cannot be a WireGuard client", ErrInvalid, d.Name)

@@ -13,9 +13,10 @@ import (
 	"warren/mesh/identity"
 )
 
-// coder encodes and decodes the records in a packed log's files. It either reads values from in or
-// appends them to out, so that one function for each type serves both directions. Encoding modifies
-// no value. The bytes never leave this machine. A change of their layout must raise packFormat.
+// coder encodes and decodes the records of a packed log, which is a trust log stored in files. It
+// either reads values from in or appends them to out, so that one function for each type serves
+// both directions: "to code" a value means either. Encoding modifies no value. The bytes never
+// leave this machine. A change of their layout must raise packFormat.
 type coder struct {
 	reading bool
 	in      string
@@ -37,7 +38,7 @@ func unpackValue[V any](t *table, raw string) (v V, ok bool) {
 // codeValue encodes or decodes any type that a Log stores in a tree, or in a list inside one.
 func codeValue[V any](c *coder, value *V) {
 	switch v := any(value).(type) {
-	case *struct{}:
+	case *struct{}: // takes no bytes
 	case *int:
 		codeNumbers(c, v)
 	case *string:
@@ -306,7 +307,7 @@ func codeList[V any](c *coder, v *[]V) {
 
 	if c.reading && n != 0 {
 		if n < 0 || n-1 > len(c.in) { // each element takes at least one byte
-			c.readBytes(-1)
+			c.readBytes(-1) // marks the coder as failed
 			return
 		}
 		*v = make([]V, n-1)

@@ -15,6 +15,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file looks up machines and technicians. The log stores the original record that a machine
+// joined with, and a look-up applies the later signed edits ("changes") and revocations to it. If
+// Log.unfiltered is set, the log is one viewer's filtered copy, and its look-ups also leave out the
+// customers that this viewer may not see.
+
 // The roles of a device record.
 const (
 	RoleDevice     = "device"
@@ -36,30 +41,33 @@ type Device struct {
 	Ownership warrenv1.Ownership
 	Owner     string
 	IPv4      netip.Addr
-	// Routes has, for a gateway, the real and the virtual prefix of each route of its site.
+	// Routes has, for a gateway, two prefixes for each LAN of its site: the real one, and its alias
+	// that is unique in the mesh.
 	Routes    []netip.Prefix
 	NotBefore time.Time
 	// NotAfter is zero for a record that never expires.
 	NotAfter time.Time
 	// Final means that the record ends exactly at NotAfter, and cannot be renewed.
 	Final bool
-	// Removed means that a manager has ended the record. The record is then final, and counts as
-	// ended whatever the clock shows.
+	// Removed means that the manager of the machine's customer has ended the record. The record is
+	// then final, and counts as ended whatever the clock shows.
 	Removed bool
 	// Unconfirmed means that a long-lived invite link has admitted the machine, and nobody has
 	// confirmed it yet.
 	Unconfirmed bool
-	// Support is the support level of a privately owned machine.
+	// Support caps what the policy can allow on a privately owned machine.
 	Support warrenv1.Support
-	Epoch   uint64
+	// Epoch rises by one with each renewal of the record.
+	Epoch uint64
 	// Invite is the ID of the invite that the machine joined with: 8 bytes, or nil.
-	Invite   []byte
+	Invite []byte
+	// Sequence is the position in the log of the entry that admitted the machine.
 	Sequence uint64
 	Revoked  bool
 	// Approver is the technician who signed or confirmed the record, or whose invite needed no
 	// approval.
 	Approver string
-	// Client is nil for a machine that runs warren.
+	// Client is set for a stock WireGuard client, and nil for a machine that runs warren.
 	Client *Client
 
 	// originalRoles are the roles that the machine joined with, which determine how its record is
@@ -93,8 +101,8 @@ type Technician struct {
 	Invite   []byte
 	Sequence uint64
 	Revoked  bool
-	// Mandates are the technician's current mandates, sorted by customer. A revoked technician has
-	// none.
+	// Mandates each make the technician the manager of one customer's devices. They are sorted by
+	// customer. A revoked technician has none.
 	Mandates []Mandate
 }
 
@@ -130,8 +138,8 @@ func (l *Log) currentDevice(d Device) (Device, bool) {
 	return d, true
 }
 
-// DevicesByID yields the same machines as Devices, sorted by NodeID. That is the order of a packed
-// log's file, so it is several times as fast.
+// DevicesByID yields the same machines as Devices, sorted by NodeID. That is their order on disk,
+// so it is several times as fast.
 func (l *Log) DevicesByID() iter.Seq[Device] {
 	return func(yield func(Device) bool) {
 		for original := range l.devices.all(nil) {
@@ -151,15 +159,17 @@ func (l *Log) DevicesByID() iter.Seq[Device] {
 func (l *Log) DeviceByName(name string) (Device, bool) {
 	name = strings.ToLower(name)
 	id, ok := l.names.get([]byte(name))
-	if given, changed := l.changes.names.get([]byte(name)); changed && (!ok || !l.Revoked(kindNode, given[:])) {
-		id = given
+	// A machine that was renamed to this name wins over one that joined under it, unless revoked.
+	if renamedID, isAssigned := l.changes.names.get([]byte(name)); isAssigned && (!ok || !l.Revoked(kindNode, renamedID[:])) {
+		id = renamedID
 		ok = true
 	}
 	if !ok {
 		return Device{}, false
 	}
 
-	if d, shown := l.Device(id); shown && d.Name == name {
+	// The machine may have been renamed since.
+	if d, found := l.Device(id); found && d.Name == name {
 		return d, true
 	}
 	return Device{}, false
@@ -189,12 +199,13 @@ func (l *Log) Devices() iter.Seq[Device] {
 				continue
 			}
 
+			// Yield the renamed machines that sort before d.
 			for len(renamed) != 0 {
-				r, shown := l.Device(renamed[0])
+				r, found := l.Device(renamed[0])
 				if r.Name >= d.Name {
 					break
 				}
-				if shown && !yield(r) {
+				if found && !yield(r) {
 					return
 				}
 				renamed = renamed[1:]
@@ -245,9 +256,9 @@ func (l *Log) TechnicianByName(name string) (Technician, bool) {
 	return l.Technician([]byte(key))
 }
 
-// HasID reports whether word is the technician's key in hex, or at least its first eight digits.
-func (t Technician) HasID(word string) bool {
-	return len(word) >= 8 && strings.HasPrefix(hex.EncodeToString(t.Key), word)
+// HasID reports whether id is the technician's key in hex, or at least its first eight digits.
+func (t Technician) HasID(id string) bool {
+	return len(id) >= 8 && strings.HasPrefix(hex.EncodeToString(t.Key), id)
 }
 
 // NameOrID returns how to refer to a technician in a command: by name, or by ID once somebody else
@@ -309,6 +320,6 @@ func (l *Log) InviteUses(invite []byte) []identity.NodeID {
 	return slices.Collect(l.inviteUses.all(invite))
 }
 
-// HasNewerRecords reports whether any record is final or has a support level. Versions before
-// format 9 refuse the log from that entry on.
+// HasNewerRecords reports whether any record sets Final or Support. Releases that read only data
+// formats before 9 refuse the log from that entry on.
 func (l *Log) HasNewerRecords() bool { return l.newerRecords }

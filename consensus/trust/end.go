@@ -11,6 +11,9 @@ import (
 	"warren/mesh/identity"
 )
 
+// A membership ends in one of three ways. An admin revokes the machine; a manager, who looks after
+// one customer's devices, removes it by a signed change of its record; or its record runs out.
+
 // Ended reports whether a manager has removed the machine, or its record is final (not renewable)
 // and has run out at now.
 func (d Device) Ended(now time.Time) bool { return d.Removed || (d.Final && !now.Before(d.NotAfter)) }
@@ -33,6 +36,7 @@ func (l *Log) UpToRemoval(id identity.NodeID, knownEntries, knownChanges uint64)
 			continue
 		}
 
+		// A change is verified against the log up to the entry that it names as its head.
 		if needed := c.GetHeadSequence() + 1; needed > knownEntries {
 			entries = l.Entries(knownEntries)[:needed-knownEntries]
 		}

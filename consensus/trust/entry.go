@@ -13,8 +13,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// MaxFolds is the most pending revocations that one entry can fold, that is, make part of the
-// chain.
+// An entry is one link of the trust log's hash chain, and travels in a Statement, an envelope with
+// signatures. Revocations are signed outside the chain, and are "pending" until an entry "folds"
+// them into it by listing their hashes.
+
+// MaxFolds is the most pending revocations that one entry can fold.
 const MaxFolds = 256
 
 // maxUnixMillis is the end of the year 9999, the latest valid time.
@@ -49,6 +52,8 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	case *warrenv1.ControllerRecord:
 		e.Body = &warrenv1.Entry_Controller{Controller: b}
 	case *warrenv1.MandateRecord:
+		// A mandate appoints a customer's manager. It also names the count and the hash of the
+		// signed record edits ("changes") so far, by which its signers vouch for those edits.
 		b = proto.CloneOf(b)
 		b.Changes = l.Changed()
 		b.LastChange = bytes.Clone(l.changes.head[:])
@@ -61,6 +66,7 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 		e.Body = &warrenv1.Entry_LateRenewal{LateRenewal: b}
 	}
 
+	// Fold the pending revocations, oldest first.
 	seen := map[[32]byte]bool{} // two people may have signed the same payload
 	for _, r := range l.pending.inOrder() {
 		if !seen[r.hash] && len(seen) < MaxFolds {

@@ -6,11 +6,14 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Keep returns a log in which the targets count as revoked, although no statement in it says so.
-// These kept revocations are ones that this machine has verified in another history of the mesh.
+// A machine may have to give up its trust log for another history of the same mesh, which lacks
+// some revocations. So that nobody regains access that way, the machine remembers their targets as
+// "kept" revocations, which are unsigned and local to it.
 //
-// They affect only look-ups. Entries, changes and revocations are verified without them, since all
-// machines have to reach the same verdict.
+// Kept revocations affect only look-ups. New statements are verified against the "shared" log,
+// which is the log without them, since all machines have to reach the same verdict.
+
+// Keep returns a log in which the targets count as revoked, although no statement in it says so.
 func (l *Log) Keep(revocations []*warrenv1.KeptRevocation) *Log {
 	for _, r := range revocations {
 		if l != nil && !l.Revoked(r.GetKind(), r.GetTarget()) {
@@ -25,9 +28,9 @@ func (l *Log) Keep(revocations []*warrenv1.KeptRevocation) *Log {
 // KeepFrom calls Keep for all technicians, machines and controllers that are revoked or removed in
 // the other log.
 func (l *Log) KeepFrom(other *Log) *Log {
-	out := other.Kept()
+	revoked := other.Kept()
 	add := func(kind warrenv1.RevocationKind, target []byte) {
-		out = append(out, &warrenv1.KeptRevocation{Kind: kind, Target: target})
+		revoked = append(revoked, &warrenv1.KeptRevocation{Kind: kind, Target: target})
 	}
 
 	for _, t := range other.Technicians() {
@@ -40,15 +43,16 @@ func (l *Log) KeepFrom(other *Log) *Log {
 		if other.Revoked(kindController, d.ID[:]) {
 			add(kindController, d.ID[:])
 		}
-		if !d.Gone() {
+		if isRevokedOrRemoved := d.Gone(); !isRevokedOrRemoved {
 			continue
 		}
+		// A machine that this log shows as removed too is locked out already.
 		if here, _ := l.Device(d.ID); !here.Removed {
 			add(kindNode, d.ID[:])
 		}
 	}
 
-	return l.Keep(out)
+	return l.Keep(revoked)
 }
 
 // Kept lists the revocations that Keep has added and nobody has signed again. The log may be nil.
@@ -105,7 +109,7 @@ func (l *Log) carryKept(shared, next *Log) *Log {
 	switch {
 	case next == shared:
 		return l
-	case next == nil || shared == l:
+	case next == nil || shared == l: // the update failed, or there is nothing to put back
 		return next
 	}
 

@@ -10,14 +10,20 @@ import (
 	"warren/mesh/identity"
 )
 
+// A change is a signed edit of machines or sites. Once its signer is revoked, the change might be
+// a backdated forgery, so machines that lack it accept it only if an admin vouches for it, by
+// signing a later statement that names its hash. These functions report on such changes.
+
 // UnvouchedSigner returns the signer of the newest change if they are revoked and no admin has
-// vouched for it. A machine that lacks that change does not accept it; see Amend.
+// vouched for it.
 func (l *Log) UnvouchedSigner() (Technician, bool) {
-	last, ok := l.changes.list.get(sequenceKey(l.Changed() - 1))
+	changeCount := l.Changed()
+	last, ok := l.changes.list.get(sequenceKey(changeCount - 1))
 	if !ok || l.vouchedChanges.has(last.hash[:]) {
 		return Technician{}, false
 	}
 
+	// Ignore the revocations that only this machine knows of.
 	signer, _ := l.withoutKept().Technician(last.statement.GetSignatures()[0].GetKey())
 	return signer, signer.Revoked
 }

@@ -34,7 +34,7 @@ var (
 	ErrOverlap = errors.New("prefixes clash")
 	// ErrUsed means that an invite has no uses left.
 	ErrUsed = errors.New("invite used up")
-	// ErrMissing means that an entry folds a revocation that is not available.
+	// ErrMissing means that an entry names a revocation that is not available.
 	ErrMissing = errors.New("revocation missing")
 	// ErrLastAdmin means that a revocation would leave no admin who can sign.
 	ErrLastAdmin = errors.New("the last admin can be revoked with the recovery key only")
@@ -42,9 +42,13 @@ var (
 	ErrFull = errors.New("no free IPv4 address")
 )
 
-// Log is a verified trust log: the chain of entries, the revocations, the changes of records, and
-// the indexes derived from them. A revocation is pending until an entry folds it into the chain by
-// naming its hash.
+// Log is a verified trust log, which records who belongs to the mesh and who may sign what. It
+// holds three kinds of signed statements, and the indexes derived from them:
+//   - Entries form a hash chain, and admit machines, technicians and policies. An entry's sequence
+//     is its position, and the head is the last entry.
+//   - Revocations are signed outside the chain. One is "pending" until an entry "folds" it into the
+//     chain by naming its hash.
+//   - Changes form a second chain, and edit machines and sites.
 //
 // A Log is immutable. Append, Extend, Revoke and Amend return a new Log that shares the unchanged
 // parts. All methods are safe for concurrent use.
@@ -52,18 +56,20 @@ type Log struct {
 	mesh       identity.MeshID
 	name       string
 	recovery   ed25519.PublicKey
-	thresholds thresholds
+	thresholds thresholds // how many admins must sign each kind of entry
 	ipv4       netip.Prefix
 
 	head    [32]byte
 	entries tree[chainLink] // by sequence
 	size    int             // of the entries, in bytes
-	signed  time.Time
+	signed  time.Time       // see Signed
 
-	// These flags mark entries that older versions refuse; see HasNewerRecords, HasProviderRecords
-	// and HasRecoveryRecords.
-	newerRecords, providerRecords, recoveryRecords bool
-	replacedKeys                                   []replacedKey
+	// These flags are set once the log has a kind of entry that older releases refuse.
+	newerRecords    bool // a machine that cannot be renewed, or has a support level
+	providerRecords bool // a mandate, or a machine admitted by a long-lived invite link
+	recoveryRecords bool // a new recovery key, or the renewal of an expired machine
+
+	replacedKeys []replacedKey // former recovery keys, oldest first
 
 	devices         tree[Device]          // original records, by NodeID
 	listing         tree[identity.NodeID] // keyed by original name, a zero byte and NodeID
@@ -77,26 +83,30 @@ type Log struct {
 	technicianNodes tree[string]     // the key of the last technician to work from each NodeID
 	admins          int              // counts the admins without a folded revocation
 
+	// A mandate is an entry that makes a technician the manager of one customer's devices.
 	mandates       tree[Mandate]  // keyed by technician's key, customer, a zero byte and sequence
 	vouchedChanges tree[struct{}] // the hashes of changes that mandates name
 
 	controllers tree[identity.NodeID]
-	policy      [32]byte
-	revision    uint64
+	policy      [32]byte // hash of the policy's text
+	revision    uint64   // of the policy
 
 	folded  foldedSet
 	pending pendingSet
 	changes changeChain
-	kept    tree[*warrenv1.KeptRevocation] // by kind and target; see Keep
+	// kept has the revocations that only this machine remembers, from a history of the mesh that
+	// was given up. They are set aside while statements are verified (withoutKept), so that all
+	// machines agree, and put back afterwards (carryKept).
+	kept tree[*warrenv1.KeptRevocation]
 	// mustFold has the targetKeys of pending revocations that ExtendPart has ignored in order to
 	// accept an entry. A later entry has to fold each of them.
 	mustFold []string
-	damage   *damage // nil unless the log was packed
+	damage   *damage // the first read error; nil unless Pack has moved the log to disk
 
 	sites    siteIndex
 	gateways tree[identity.NodeID] // keyed by site label, a zero byte and sequence
 
-	// These fields are set only in a filtered log, which comes from Only.
+	// These fields are set only in a copy that hides some customers from a viewer; see Log.Only.
 	unfiltered *Log
 	visible    Visibility
 }
@@ -179,9 +189,9 @@ func (l *Log) Append(entries ...*warrenv1.Statement) (*Log, error) {
 	return next, err
 }
 
-// Extend is Append for a follower, which receives entries and revocations together. The entries may
-// fold those revocations, and the remaining revocations are then added as by Revoke. refused has an
-// error for each remaining revocation that could not be added.
+// Extend appends entries together with revocations, as a member receives them from a controller.
+// The entries may fold those revocations, and the remaining revocations become pending. refused has
+// an error for each remaining revocation that could not be added.
 func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, refused []error, err error) {
 	return l.extendSkippingVerified(entries, revocations, 0)
 }
@@ -189,8 +199,9 @@ func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, ref
 // extendSkippingVerified implements Extend. verified is the number of leading entries whose
 // signatures are not checked again.
 func (l *Log) extendSkippingVerified(entries, revocations []*warrenv1.Statement, verified int) (next *Log, refused []error, err error) {
+	const isPartial = false
 	shared := l.withoutKept()
-	b, err := shared.appendEntries(entries, revocations, false, func(i int) identity.Check {
+	b, err := shared.appendEntries(entries, revocations, isPartial, func(i int) identity.Check {
 		if i < verified {
 			return func(ed25519.PublicKey, []byte, []byte) bool { return true }
 		}
@@ -205,7 +216,7 @@ func (l *Log) extendSkippingVerified(entries, revocations []*warrenv1.Statement,
 		return nil, nil, fmt.Errorf("%w: the signer or subject of an entry, and no later entry folds that", ErrRevoked)
 	}
 
-	for _, r := range b.offered {
+	for _, r := range b.received {
 		grown, err := next.addPending(r)
 		if err != nil {
 			refused = append(refused, fmt.Errorf("revocation %x: %w", r.hash[:4], err))
@@ -220,18 +231,19 @@ func (l *Log) extendSkippingVerified(entries, revocations []*warrenv1.Statement,
 	return l.carryKept(shared, next), refused, nil
 }
 
-// ExtendPart is Extend for one part of a long log, which can so be verified as a stream. It accepts
-// only the revocations that the entries fold. Use the result only for Pack, for ExtendPart, and for
-// Extend with the last part. That last call refuses anything that a single call for all parts would
-// have refused.
+// ExtendPart appends one chunk of a long log, so that the log can be verified as a stream. It
+// accepts only the revocations that the entries fold. Use the result only for Pack, for ExtendPart,
+// and for Extend with the last chunk. That last call refuses anything that a single call for all
+// chunks would have refused.
 func (l *Log) ExtendPart(entries, revocations []*warrenv1.Statement) (*Log, error) {
 	return l.ExtendPartWith(ed25519.Verify, entries, revocations)
 }
 
 // ExtendPartWith is ExtendPart with a custom check of the entries' signatures.
 func (l *Log) ExtendPartWith(check identity.Check, entries, revocations []*warrenv1.Statement) (*Log, error) {
+	const isPartial = true
 	shared := l.withoutKept()
-	b, err := shared.appendEntries(entries, revocations, true, func(int) identity.Check { return check })
+	b, err := shared.appendEntries(entries, revocations, isPartial, func(int) identity.Check { return check })
 	if err != nil {
 		return nil, err
 	}

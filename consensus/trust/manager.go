@@ -12,6 +12,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// A manager is a technician who is not an admin, but holds a "mandate": an admin-signed record that
+// delegates one customer's devices to them. A manager signs alone, and signs two things: log
+// entries that admit a machine, and "changes", which edit, confirm or remove admitted machines.
+// This file keeps both within the mandate. They may concern only that customer's "plain" devices:
+// machines that run warren, have no other role, are not privately owned and are no technician's.
+
 // signingManager returns the sole signer of a statement if they were a manager at the given entry,
 // that is, had a mandate for a customer. The caller checks whether they are revoked or expired.
 func (l *Log) signingManager(signers identity.Signers, entry uint64) (Technician, bool) {
@@ -37,7 +43,8 @@ func (t Technician) MandateFor(d Device) (Mandate, error) {
 	if !ok {
 		return m, outsideMandate("%s belongs to no customer that %s manages", d.Name, t.Name)
 	}
-	if !slices.Equal(d.Roles, []string{RoleDevice}) || d.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED || d.Client != nil {
+	isStockClient := d.Client != nil
+	if !slices.Equal(d.Roles, []string{RoleDevice}) || d.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED || isStockClient {
 		return m, notPlainDeviceError(d)
 	}
 	return m, nil
@@ -58,11 +65,12 @@ func (t Technician) MayApprove(d Device) error {
 
 // applyManagerApproval adds a new machine whose record the manager t has signed.
 func (w *writer) applyManagerApproval(t Technician, record *warrenv1.DeviceRecord) error {
+	// Inviter fails if the manager is revoked, or may not sign at that time.
 	if _, _, err := w.Inviter(t.Key, w.decodedEntry.signedAt()); err != nil {
 		return err
 	}
-	// By folding revocations into the chain, a manager could decide which of two admins has revoked
-	// the other.
+	// An entry that lists ("folds") revocations fixes their order. A manager could use that to
+	// decide which of two admins has revoked the other.
 	if len(w.entry.GetRevocations()) != 0 {
 		return outsideMandate("a manager's entry folds no revocations")
 	}
@@ -78,12 +86,12 @@ func (w *writer) applyManagerApproval(t Technician, record *warrenv1.DeviceRecor
 		return notPlainDeviceError(d)
 	}
 
-	m, _ := t.Mandate(d.Customer)
-	if m.approvals >= MaxApprovals {
-		return outsideMandate("the mandate for %s has been used for %d approvals, and an admin has to sign it anew", m.Customer, MaxApprovals)
+	mandate, _ := t.Mandate(d.Customer)
+	if mandate.approvals >= MaxApprovals {
+		return outsideMandate("the mandate for %s has been used for %d approvals, and an admin has to sign it anew", mandate.Customer, MaxApprovals)
 	}
-	m.approvals++
-	w.putMandate(t.Key, m)
+	mandate.approvals++
+	w.putMandate(t.Key, mandate)
 
 	d.Approver = t.Name
 	// The record may name any invite. Restore the use counts, so that a manager cannot use up
@@ -117,6 +125,7 @@ func (l logAt) checkManagerChange(t Technician, c *warrenv1.Change) error {
 		if err := t.checkManagerEdit(d, change); err != nil {
 			return err
 		}
+		// A machine from which a technician works is left to admins.
 		if l.technicianNodes.has(d.ID[:]) && l.anyTechnician(func(other Technician) bool { return other.Node == d.ID }) {
 			return notPlainDeviceError(d)
 		}
@@ -125,27 +134,28 @@ func (l logAt) checkManagerChange(t Technician, c *warrenv1.Change) error {
 }
 
 // checkManagerEdit checks that a change of one machine stays within the manager's mandate.
-func (t Technician) checkManagerEdit(before Device, c *warrenv1.MemberChange) error {
-	m, err := t.MandateFor(before)
+func (t Technician) checkManagerEdit(before Device, edit *warrenv1.MemberChange) error {
+	mandate, err := t.MandateFor(before)
 	if err != nil {
 		return err
 	}
 
+	// Copy the fields that a manager may set. If the copy differs, the change sets another field.
 	allowed := &warrenv1.MemberChange{
-		Node: c.GetNode(), Name: c.Name, Tags: c.GetTags(), Site: c.Site, Owner: c.Owner, ConfirmedBy: c.GetConfirmedBy(), Removal: c.GetRemoval(),
+		Node: edit.GetNode(), Name: edit.Name, Tags: edit.GetTags(), Site: edit.Site, Owner: edit.Owner, ConfirmedBy: edit.GetConfirmedBy(), Removal: edit.GetRemoval(),
 	}
-	if !proto.Equal(c, allowed) {
+	if !proto.Equal(edit, allowed) {
 		return outsideMandate("only an admin changes the customer, the role or the routes of %s", before.Name)
 	}
 
-	after := recordEdit{MemberChange: c}.applyTo(before)
-	if c.GetConfirmedBy() != "" { // a confirmation makes the name and all tags take effect
+	after := recordEdit{MemberChange: edit}.applyTo(before)
+	if edit.GetConfirmedBy() != "" { // a confirmation makes the name and all tags take effect
 		if err := t.MayApprove(after); err != nil {
 			return err
 		}
 	}
-	if c.Name != nil {
-		if err := m.CheckName(after.Name); err != nil {
+	if edit.Name != nil {
+		if err := mandate.CheckName(after.Name); err != nil {
 			return err
 		}
 	}
@@ -153,12 +163,13 @@ func (t Technician) checkManagerEdit(before Device, c *warrenv1.MemberChange) er
 	addedOrRemoved := slices.DeleteFunc(slices.Concat(before.Tags, after.Tags), func(tag string) bool {
 		return slices.Contains(before.Tags, tag) && slices.Contains(after.Tags, tag)
 	})
-	return m.CheckLabels(addedOrRemoved, c.GetSite())
+	return mandate.CheckLabels(addedOrRemoved, edit.GetSite())
 }
 
-// countChange charges a manager's change to their newest mandate. Every member keeps all changes,
-// and their records push older ones out of the audit log.
-func (l *Log) countChange(c change) error {
+// chargeManagerQuota counts a manager's change against the quota of their newest mandate. The quota
+// exists because every member stores all changes, and each pushes older records out of the audit
+// log.
+func (l *Log) chargeManagerQuota(c change) error {
 	t, byManager := l.signingManager(c.signers, c.body.GetHeadSequence())
 	if !byManager {
 		return nil
@@ -190,7 +201,7 @@ func (l *Log) MandatesUsed(t Technician) (percent int) {
 
 // isNameContested reports whether d's changed name ends in its customer's code, as the names that
 // managers assign do, and another machine has joined under that name. A manager could cause this by
-// signing a change on an entry from before the other machine joined.
+// backdating a rename to a log entry from before the other machine joined.
 func (l *Log) isNameContested(d Device) bool {
 	if l.mandates.len() == 0 || !strings.HasSuffix(d.Name, "-"+identity.CustomerCode(d.Customer)) {
 		return false
@@ -200,7 +211,8 @@ func (l *Log) isNameContested(d Device) bool {
 }
 
 // hasOutdatedSigner reports whether a signer of a change has been revoked, or one of their mandates
-// was replaced or withdrawn after the entry that the change names. l may be nil.
+// was replaced or withdrawn after the newest log entry that the signer claims to have known. l may
+// be nil.
 func (l *Log) hasOutdatedSigner(c change) bool {
 	if l == nil {
 		return false

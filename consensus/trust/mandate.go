@@ -24,21 +24,25 @@ const (
 	MaxManagedCode = 48
 )
 
-// Mandate makes a technician the manager of one customer. Its slices are shared, and must not be
-// changed.
+// Mandate is an admin-signed log entry that makes a technician the manager of one customer: they
+// may then admit and edit that customer's devices without an admin. A later mandate for the same
+// technician and customer replaces or withdraws it. Its slices are shared, and must not be changed.
 type Mandate struct {
-	// Customer is the customer's code.
+	// Customer is the customer's code: the canonical form ("acme") of the free-text label ("ACME")
+	// that records carry.
 	Customer string
-	// Tags and Sites list the values that the manager may assign.
-	Tags, Sites []string
+	// Tags lists the tags that the manager may assign.
+	Tags []string
+	// Sites lists the sites that the manager may assign.
+	Sites []string
 	// LongerCodes are the codes of other customers that end in this customer's code, such as
-	// big-acme for acme.
+	// big-acme for acme. The manager may not assign names that end in them.
 	LongerCodes []string
 	// Sequence is the position of the mandate's entry in the log.
 	Sequence uint64
 
-	withdrawn bool
-	approvals int
+	withdrawn bool // this entry only ends the mandate before it
+	approvals int  // how many machines were admitted under this mandate
 }
 
 // OutsideMandate is an ErrUnauthorised. Its text says what a manager may not do, and names nothing
@@ -117,12 +121,14 @@ func (l *Log) MandatesEver(key []byte, label string) []Mandate {
 	return slices.DeleteFunc(all, func(m Mandate) bool { return m.withdrawn })
 }
 
-// mandatesAt returns the result of Mandates as the log stood at an entry.
+// mandatesAt returns the technician's mandates that were in force at the entry with that sequence.
 func (l *Log) mandatesAt(key []byte, entry uint64) (out []Mandate) {
 	if l.mandates.len() == 0 || len(key) != ed25519.PublicKeySize {
 		return nil
 	}
 
+	// Mandates are sorted by customer and then by sequence, so each replaces its predecessor in
+	// out.
 	for m := range l.mandates.all(key) {
 		if m.Sequence > entry {
 			continue
@@ -163,7 +169,7 @@ func (w *writer) applyMandate(r *warrenv1.MandateRecord) error {
 		return fmt.Errorf("%w: %s is an admin, and manages every customer already", ErrInvalid, t.Name)
 	case !t.NotAfter.IsZero():
 		return fmt.Errorf("%w: %s was let in for a time, and as a manager could let machines in for good", ErrInvalid, t.Name)
-	case !m.withdrawn && w.folded.has(kindTechnician, t.Key):
+	case !m.withdrawn && w.folded.has(kindTechnician, t.Key): // revoked in the chain
 		return fmt.Errorf("%w: technician %s", ErrRevoked, t.Name)
 	case !identity.ValidName(m.Customer) || identity.CustomerCode(m.Customer) != m.Customer || len(m.Customer) > MaxManagedCode:
 		return fmt.Errorf("%w: a manager's customer needs a code of at most %d characters", ErrInvalid, MaxManagedCode)
@@ -178,10 +184,14 @@ func (w *writer) applyMandate(r *warrenv1.MandateRecord) error {
 
 	w.providerRecords = true
 	w.putMandate(t.Key, m)
+
+	// The record names the newest signed edit of machines that the admins knew. That edit and the
+	// ones before it stay acceptable even if their signer loses the right to sign.
 	w.vouchedChanges = w.vouchedChanges.with(bytes.Clone(r.GetLastChange()), struct{}{})
 	return nil
 }
 
 // HasProviderRecords reports whether the log has a mandate, or a machine that a long-lived invite
-// link has admitted. Versions before format 13 refuse the log from that entry on.
+// link has admitted. Releases that read only data formats before 13 refuse the log from that entry
+// on.
 func (l *Log) HasProviderRecords() bool { return l.providerRecords }

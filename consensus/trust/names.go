@@ -7,9 +7,9 @@ import (
 )
 
 // FreeName returns name if a new machine can have it, and otherwise the first free one of name-2,
-// name-3 and so on. folding says whether the machine's entry will fold pending revocations into the
-// chain, which frees the names of the revoked machines. Admins' entries do so, and admissions do
-// not.
+// name-3 and so on. A revoked machine's name becomes free once a log entry lists ("folds") its
+// revocation. folding says whether the new machine's entry will fold the outstanding revocations,
+// which only entries signed by admins do.
 func (l *Log) FreeName(name string, folding bool) string {
 	isTaken := func(names tree[identity.NodeID], name string) bool {
 		holder, ok := names.get([]byte(name))
@@ -20,10 +20,11 @@ func (l *Log) FreeName(name string, folding bool) string {
 		return !willBeFreed
 	}
 
+	// Check both the names that machines joined under and the names that they were given later.
 	return l.firstFreeName(name, func(name string) bool { return !isTaken(l.names, name) && !isTaken(l.changes.names, name) })
 }
 
-// FreeTechnicianName is FreeName for a technician, whose entry is always an admin's. The name of a
+// FreeTechnicianName returns name, or else name-2 and so on, for a new technician. The name of a
 // technician who was admitted for a limited time is never free again, so that nobody inherits the
 // grants and documents that were left behind.
 func (l *Log) FreeTechnicianName(name string) string {
@@ -47,11 +48,12 @@ func (l *Log) firstFreeName(name string, isFree func(string) bool) string {
 // SiteLabel converts a site's name to a DNS label.
 func SiteLabel(name string) string { return identity.Label(name) }
 
-// FreeManagedName is FreeName for a machine that a manager admits. It tries NAME-CODE, NAME-2-CODE
-// and so on, where CODE is the customer's code.
+// FreeManagedName returns a free name for a machine that a customer's manager admits under the
+// mandate m. It tries NAME-CODE, NAME-2-CODE and so on, where CODE is the customer's code.
 func (l *Log) FreeManagedName(name string, m Mandate) string {
+	const folding = false
 	candidate := m.Suffixed(name)
-	for n := 2; m.CheckName(candidate) != nil || l.FreeName(candidate, false) != candidate; n++ {
+	for n := 2; m.CheckName(candidate) != nil || l.FreeName(candidate, folding) != candidate; n++ {
 		candidate = identity.Suffixed(name, fmt.Sprintf("-%d-%s", n, m.Customer))
 	}
 	return candidate

@@ -12,6 +12,11 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
+// Packing moves a verified trust log to disk, to save memory and to start without verifying again.
+// Each of the log's sorted maps ("trees") becomes a "table" of checksummed blocks in a file. An
+// index lists the blocks of all tables and holds the log's other fields. The "seal" is a few bytes
+// that locate the index and hold its hash; the caller stores them, and passes them to Unpack.
+
 // ErrDamaged means that the files of a packed log do not hold what was written to them.
 var ErrDamaged = errors.New("the stored trust log is damaged")
 
@@ -69,9 +74,11 @@ func (l *Log) packedTrees() (large, small []packable) {
 	}
 	small = []packable{
 		&l.technicians, &l.technicianNames, &l.technicianNodes, &l.controllers, &l.gateways,
-		&l.sites.byLabel, &l.sites.names, &l.sites.own, &l.sites.virtual, &l.sites.removed, &l.sites.retired,
+		&l.sites.byLabel, &l.sites.names, &l.sites.lans, &l.sites.virtual, &l.sites.removed, &l.sites.retired,
 	}
-	if l.providerRecords { // other logs keep the layout that older versions read
+	// Only a service provider's log has these trees. Other logs keep the layout that older releases
+	// read.
+	if l.providerRecords {
 		small = append(small, &l.mandates, &l.vouchedChanges, &l.changes.byMandate)
 	}
 	return large, small
@@ -87,7 +94,7 @@ func (l *Log) codeFields(c *coder) {
 	c.codePrefix(&l.ipv4)
 	c.codeTimes(&l.signed)
 	c.codeFlags(&l.newerRecords, &l.providerRecords, &l.recoveryRecords)
-	if l.recoveryRecords { // other logs keep the layout that older versions read
+	if l.recoveryRecords { // other logs keep the layout that older releases read
 		codeList(c, &l.replacedKeys)
 	}
 
@@ -100,6 +107,7 @@ func (l *Log) codeFields(c *coder) {
 // writeTable writes the tree's records from a key on, and returns how many the whole tree has.
 func (t *tree[V]) writeTable(w *tableWriter, from []byte) int {
 	var c coder
+	// Records in memory are encoded first. Records that are on disk already go straight to w.add.
 	t.walk(from, nil, func(key []byte, v V) bool {
 		c.out = c.out[:0]
 		codeValue(&c, &v)
@@ -130,7 +138,8 @@ func (t *tree[V]) loadTable(packed *table, count int, resident bool) {
 // needs. earlier is nil, or a log that Pack or Unpack returned for the same f.Entries and that l
 // descends from; its entries are not written again.
 //
-// Kept and pending revocations are in the returned log, but not in the files.
+// The files hold only the revocations that an entry has recorded ("folded"). The others, which are
+// pending or kept only by this machine, stay in the memory of the returned log.
 func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error) {
 	var index coder
 	l.codeFields(&index)
@@ -142,6 +151,7 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 		from = sequenceKey(earlier.Len())
 	}
 
+	// Write the new entries, then all other trees, and last the index.
 	add := func(t packable, w *tableWriter, from []byte) {
 		count := t.writeTable(w, from)
 		blocks := w.finishTable()
@@ -160,7 +170,8 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 		return nil, nil, err
 	}
 
-	if packed, err = openTables(f, index.out, false); err != nil {
+	const verifyBlocks = false
+	if packed, err = openTables(f, index.out, verifyBlocks); err != nil {
 		return nil, nil, err
 	}
 	packed.pending = l.pending
@@ -168,7 +179,8 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 	packed.kept = l.kept
 
 	var c coder
-	(&seal{packFormat, tables.offset, int64(len(index.out)), sha256.Sum256(index.out)}).codeFields(&c)
+	indexSeal := seal{format: packFormat, offset: tables.offset, size: int64(len(index.out)), sum: sha256.Sum256(index.out)}
+	indexSeal.codeFields(&c)
 	return packed, c.out, nil
 }
 
@@ -188,12 +200,13 @@ func Unpack(f Files, sealed []byte) (*Log, error) {
 	if err != nil || sha256.Sum256(index) != s.sum {
 		return nil, errors.Join(fmt.Errorf("%w: the checksum of its index differs", ErrDamaged), err)
 	}
-	return openTables(f, index, true)
+	const verifyBlocks = true
+	return openTables(f, index, verifyBlocks)
 }
 
-// openTables opens the tables that an index lists. If check is set, it verifies each block's
-// checksum.
-func openTables(f Files, index []byte, check bool) (*Log, error) {
+// openTables opens the tables that an index lists. If verifyBlocks is set, it reads every block to
+// verify its checksum.
+func openTables(f Files, index []byte, verifyBlocks bool) (*Log, error) {
 	l := &Log{damage: &damage{}}
 	c := &coder{reading: true, in: string(index)}
 	l.codeFields(c)
@@ -207,13 +220,14 @@ func openTables(f Files, index []byte, check bool) (*Log, error) {
 		if c.failed {
 			return
 		}
-		for i := 0; check && i < len(packed.blocks) && l.Err() == nil; i++ {
+		for i := 0; verifyBlocks && i < len(packed.blocks) && l.Err() == nil; i++ {
 			buffer = packed.readBlock(&packed.blocks[i], buffer)
 		}
 		t.loadTable(packed, count, resident)
 	}
 
-	open(&l.entries, f.Entries, false)
+	const entriesResident = false
+	open(&l.entries, f.Entries, entriesResident)
 	large, small := l.packedTrees()
 	for i, t := range slices.Concat(large, small) {
 		open(t, f.Tables, f.Resident || i >= len(large))
@@ -241,9 +255,11 @@ func (l *Log) Err() error {
 	return nil
 }
 
-// Descends reports whether l has all the entries and changes of earlier.
+// Descends reports whether l continues both hash chains of earlier: its entries, and its changes
+// (signed edits of records).
 func (l *Log) Descends(earlier *Log) bool {
-	return l.Contains(earlier.head, earlier.Len()-1) && (earlier.Changed() == 0 || l.ContainsChange(earlier.changes.head, earlier.Changed()-1))
+	changeCount := earlier.Changed()
+	return l.Contains(earlier.head, earlier.Len()-1) && (changeCount == 0 || l.ContainsChange(earlier.changes.head, changeCount-1))
 }
 
 // RevocationsSince returns the revocations of l that are not folded into the chain of earlier, a
@@ -258,11 +274,13 @@ func (l *Log) ChainSize() int { return l.Size() - l.pending.size }
 // TakesNothing reports whether l takes no right away compared with earlier, which it descends from:
 // it has the same revocations, changes, mandates and policy, and only adds or renews members.
 func (l *Log) TakesNothing(earlier *Log) bool {
+	// A descendant has only grown, so sizes are compared in place of contents.
 	samePolicy := l.revision == earlier.revision
 	sameRevocations := l.folded.size == earlier.folded.size && l.pending.size == earlier.pending.size
 	sameChanges := l.changes.size == earlier.changes.size
 	return samePolicy && sameRevocations && sameChanges && l.SameMandates(earlier)
 }
 
-// SameMandates reports whether l, which descends from earlier, has no further entry with a mandate.
+// SameMandates reports whether l, which descends from earlier, has no further mandate, which is an
+// entry that appoints or dismisses a customer's manager.
 func (l *Log) SameMandates(earlier *Log) bool { return l.mandates.len() == earlier.mandates.len() }

@@ -6,6 +6,11 @@ import (
 	"slices"
 )
 
+// A route makes a site's LAN reachable from the mesh. Many sites use the same real prefix, such as
+// 192.168.1.0/24, so each route also has a "virtual" prefix: an alias of the same length that is
+// unique in the mesh. This file checks prefixes, and allocates virtual ones from fixed address
+// blocks, the "pools".
+
 // A route's prefix has at least this many bits, which excludes default routes and their halves.
 const (
 	minRouteBits4 = 8
@@ -90,8 +95,7 @@ func (l *Log) CheckPrefix(p netip.Prefix) error {
 	return nil
 }
 
-// allPools returns the blocks that virtual prefixes come from, in order of preference. A virtual
-// prefix is a LAN's alias that is unique in the mesh. The first block is reserved for benchmarks
+// allPools returns the pools in order of preference. The first is reserved for benchmarks
 // (RFC 2544), so LANs seldom use it.
 func (l *Log) allPools() []netip.Prefix {
 	v4 := []netip.Prefix{netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("10.160.0.0/12")}
@@ -112,26 +116,27 @@ func (l *Log) VirtualPools() []netip.Prefix {
 	return out
 }
 
-// FreeVirtual proposes a virtual prefix for the LAN own of the site with that label. It prefers the
+// FreeVirtual proposes a virtual prefix for a LAN of the site with that label. It prefers the
 // virtual prefix that the LAN had before, and then the lowest free prefix of the pools, which
 // leaves the widest blocks whole. The prefixes of other removed routes come last, since bookmarks
 // may still point to them.
-func (l *Log) FreeVirtual(label string, own netip.Prefix) (netip.Prefix, bool) {
-	s := l.sites
-	s.own.add(own, 1)
-	inUse := []prefixSet{s.virtual, s.own}
-	if former, ok := s.removed.get(removedKey(label, own)); ok {
-		if p, ok := lowestFree(former.Virtual, own.Bits(), inUse); ok {
+func (l *Log) FreeVirtual(label string, lan netip.Prefix) (netip.Prefix, bool) {
+	sites := l.sites // a copy, so adding the LAN leaves the log as it is
+	sites.lans.add(lan, 1)
+	inUse := []prefixSet{sites.virtual, sites.lans}
+	if former, ok := sites.removed.get(removedKey(label, lan)); ok {
+		if p, ok := lowestFree(former.Virtual, lan.Bits(), inUse); ok {
 			return p, true
 		}
 	}
 
-	for _, avoid := range [][]prefixSet{{s.virtual, s.own, s.retired}, inUse} {
+	// The first round also avoids the retired prefixes, which removed routes had.
+	for _, avoid := range [][]prefixSet{{sites.virtual, sites.lans, sites.retired}, inUse} {
 		for _, pool := range l.allPools() {
-			if pool.Addr().Is4() != own.Addr().Is4() || pool.Bits() > own.Bits() {
+			if pool.Addr().Is4() != lan.Addr().Is4() || pool.Bits() > lan.Bits() {
 				continue
 			}
-			if p, ok := lowestFree(pool, own.Bits(), avoid); ok {
+			if p, ok := lowestFree(pool, lan.Bits(), avoid); ok {
 				return p, true
 			}
 		}
@@ -154,7 +159,7 @@ func lowestFree(block netip.Prefix, bits int, avoid []prefixSet) (netip.Prefix, 
 	switch {
 	case !taken:
 		return netip.PrefixFrom(block.Addr(), bits), true
-	case other.Bits() <= n || n == bits:
+	case other.Bits() <= n || n == bits: // the whole block is taken, or its halves would be too small
 		return netip.Prefix{}, false
 	}
 

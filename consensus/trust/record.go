@@ -11,6 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
+// Each entry of the trust log carries one record: the genesis, which founds the mesh, or a
+// technician, a machine, a controller or a policy's hash. This file validates records and adds them
+// to the log's indexes. A writer is a private copy of the log, with the entry being applied. Its
+// set "folded" has the revocations that entries have recorded in the chain. Only these free a name
+// or an address, since all machines agree on them.
+
 // Limits of the records of machines and technicians, and of the genesis.
 const (
 	MaxTags   = 32
@@ -34,24 +40,25 @@ func CheckName(name string) error {
 }
 
 // logFromGenesis checks the first entry of a mesh, and returns a log with only that entry.
-func logFromGenesis(d decodedEntry) (*Log, error) {
-	g := d.entry.GetGenesis()
+func logFromGenesis(decoded decodedEntry) (*Log, error) {
+	genesis := decoded.entry.GetGenesis()
 	switch {
-	case g == nil:
+	case genesis == nil:
 		return nil, fmt.Errorf("%w: the first entry founds no mesh", ErrInvalid)
-	case len(d.entry.GetParent()) != 0 || d.entry.GetSequence() != 0 || len(d.entry.GetRevocations()) != 0:
+	case len(decoded.entry.GetParent()) != 0 || decoded.entry.GetSequence() != 0 || len(decoded.entry.GetRevocations()) != 0:
 		return nil, fmt.Errorf("%w: a genesis comes before all else", ErrInvalid)
-	case CheckName(g.GetName()) != nil:
-		return nil, CheckName(g.GetName())
-	case len(g.GetNonce()) != nonceSize:
-		return nil, fmt.Errorf("%w: a nonce of %d bytes, want %d", ErrInvalid, len(g.GetNonce()), nonceSize)
-	case len(g.GetRecoveryKey()) != ed25519.PublicKeySize:
-		return nil, fmt.Errorf("%w: a recovery key of %d bytes", ErrInvalid, len(g.GetRecoveryKey()))
+	case CheckName(genesis.GetName()) != nil:
+		return nil, CheckName(genesis.GetName())
+	case len(genesis.GetNonce()) != nonceSize:
+		return nil, fmt.Errorf("%w: a nonce of %d bytes, want %d", ErrInvalid, len(genesis.GetNonce()), nonceSize)
+	case len(genesis.GetRecoveryKey()) != ed25519.PublicKeySize:
+		return nil, fmt.Errorf("%w: a recovery key of %d bytes", ErrInvalid, len(genesis.GetRecoveryKey()))
 	}
 
-	t := g.GetThresholds()
+	// A threshold is the number of admins who must sign one kind of entry.
+	t := genesis.GetThresholds()
 	l := &Log{
-		mesh: d.hash, name: g.GetName(), recovery: g.GetRecoveryKey(),
+		mesh: decoded.hash, name: genesis.GetName(), recovery: genesis.GetRecoveryKey(),
 		thresholds: thresholds{t.GetAdmin(), t.GetController(), t.GetDevice(), t.GetGateway(), t.GetPolicy()},
 	}
 	for _, k := range []uint32{t.GetAdmin(), t.GetController(), t.GetDevice(), t.GetGateway(), t.GetPolicy()} {
@@ -61,26 +68,26 @@ func logFromGenesis(d decodedEntry) (*Log, error) {
 	}
 
 	var err error
-	if l.ipv4, err = netip.ParsePrefix(g.GetIpv4Range()); err != nil || !validIPv4Range(l.ipv4) {
-		return nil, fmt.Errorf("%w: IPv4 range %.40q, want a /%d to /%d", ErrInvalid, g.GetIpv4Range(), minRangeBits, maxRangeBits)
+	if l.ipv4, err = netip.ParsePrefix(genesis.GetIpv4Range()); err != nil || !validIPv4Range(l.ipv4) {
+		return nil, fmt.Errorf("%w: IPv4 range %.40q, want a /%d to /%d", ErrInvalid, genesis.GetIpv4Range(), minRangeBits, maxRangeBits)
 	}
-	if !g.GetFounder().GetAdmin() || len(d.signers) != 1 || !d.signers.Has(g.GetFounder().GetKey()) {
+	if !genesis.GetFounder().GetAdmin() || len(decoded.signers) != 1 || !decoded.signers.Has(genesis.GetFounder().GetKey()) {
 		return nil, fmt.Errorf("%w: the founder, an admin, signs the genesis, and nobody else", ErrUnauthorised)
 	}
 
-	w := writer{Log: l, batch: &batch{}, decodedEntry: d}
-	if err := w.addTechnician(g.GetFounder()); err != nil {
+	w := writer{Log: l, batch: &batch{}, decodedEntry: decoded}
+	if err := w.addTechnician(genesis.GetFounder()); err != nil {
 		return nil, err
 	}
-	founder, _ := l.technicians.get(g.GetFounder().GetKey())
-	if err := founder.checkValidAt(d.signedAt()); err != nil {
+	founder, _ := l.technicians.get(genesis.GetFounder().GetKey())
+	if err := founder.checkValidAt(decoded.signedAt()); err != nil {
 		return nil, err
 	}
 
-	l.head = d.hash
-	l.signed = d.signedAt()
-	l.entries = l.entries.with(sequenceKey(0), chainLink{d.statement, d.hash})
-	l.size = sizeOf(d.statement)
+	l.head = decoded.hash
+	l.signed = decoded.signedAt()
+	l.entries = l.entries.with(sequenceKey(0), chainLink{decoded.statement, decoded.hash})
+	l.size = sizeOf(decoded.statement)
 	return l, nil
 }
 
@@ -146,6 +153,7 @@ func (l *Log) isNodeKey(key ed25519.PublicKey) bool {
 	return l.devices.has(id[:])
 }
 
+// addController makes a machine a controller. Its record must already have that role.
 func (w *writer) addController(m *warrenv1.ControllerRecord) error {
 	id := identity.NodeIDOf(m.GetKey())
 	d, ok := w.devices.get(id[:])
@@ -205,7 +213,7 @@ func (w *writer) parseDevice(m *warrenv1.DeviceRecord) (Device, error) {
 		return Device{}, fmt.Errorf("%w: ownership %d", ErrInvalid, d.Ownership)
 	case !validPeriod(m.GetNotBefore(), m.GetNotAfter()):
 		return Device{}, fmt.Errorf("%w: device %.80q ends before it begins", ErrInvalid, d.Name)
-	case d.Final && (d.NotAfter.IsZero() || slices.Contains(d.Roles, RoleController)):
+	case d.Final && (d.NotAfter.IsZero() || slices.Contains(d.Roles, RoleController)): // Final: not renewable
 		return Device{}, fmt.Errorf("%w: a final record needs an end, and is no controller's", ErrInvalid)
 	case len(d.Roles) == 0 || !allValidAndDistinct(d.Roles, validRole):
 		return Device{}, fmt.Errorf("%w: roles %.200q", ErrInvalid, d.Roles)
@@ -283,12 +291,13 @@ func (w *writer) addDevice(d Device) error {
 		return fmt.Errorf("%w: device name %s", ErrDuplicate, d.Name)
 	}
 
+	// Note if the record uses a feature that older releases refuse.
 	w.newerRecords = w.newerRecords || d.Final || d.Support != warrenv1.Support_SUPPORT_UNSPECIFIED
 	w.providerRecords = w.providerRecords || d.Unconfirmed
 
 	w.devices = w.devices.with(d.ID[:], d)
 	w.listing = w.listing.with(append([]byte(d.Name+"\x00"), d.ID[:]...), d.ID)
-	w.indexGateway(Device{}, d)
+	w.indexGateway(Device{}, d) // a new machine has no earlier record
 	w.names = w.names.with([]byte(d.Name), d.ID)
 	w.addresses = w.addresses.with(d.IPv4.AsSlice(), d.ID)
 

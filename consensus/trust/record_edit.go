@@ -12,12 +12,16 @@ import (
 	"warren/mesh/identity"
 )
 
-// recordEdit is the combined effect of all signed changes on one machine's original record, which
-// is the record that the machine joined with.
+// A machine's "original record" comes from the log entry that admitted it. Later edits are signed
+// separately as "changes", and are laid over the original at each look-up. Entries are verified
+// without regard to changes, so a newcomer can clash with a name that a change has assigned; this
+// file deals with that too. A logAt is the log as it stood when a change was signed.
+
+// recordEdit is the combined effect of all changes on one machine's original record.
 type recordEdit struct {
-	*warrenv1.MemberChange // the newest value of each field
-	routes                 []netip.Prefix
-	client                 *Client
+	*warrenv1.MemberChange                // the newest value of each field
+	routes                 []netip.Prefix // MemberChange.Routes, parsed
+	client                 *Client        // set if the device is a stock WireGuard client
 }
 
 // applyChanges returns a machine's original record with all signed changes applied.
@@ -30,12 +34,15 @@ func (l *Log) applyChanges(d Device) Device {
 	if ok {
 		d = e.applyTo(d)
 	}
+	// A gateway serves the routes of its site.
 	if d.IsGateway() {
 		if s, ok := l.sites.byLabel.get([]byte(SiteLabel(d.Site))); ok {
 			d.Routes = s.prefixes
 		}
 	}
 
+	// A name is contested if a customer's manager may have assigned it although another machine
+	// joined under it.
 	holder, taken := l.changes.names.get([]byte(d.Name))
 	isContested := taken && holder == d.ID && l.isNameContested(d)
 	if isContested || l.isNameUsedByOther(d, holder, taken) {
@@ -104,64 +111,68 @@ func (e recordEdit) applyTo(d Device) Device {
 }
 
 // editMember checks and applies a change of one machine, and returns how many admins must sign it.
-func (l logAt) editMember(m *warrenv1.MemberChange) (need uint32, err error) {
-	original, ok := l.findMember(m.GetNode())
+func (l logAt) editMember(edit *warrenv1.MemberChange) (requiredAdmins uint32, err error) {
+	original, ok := l.findMember(edit.GetNode())
 	if !ok {
-		return 0, fmt.Errorf("%w: no machine %.32x in the mesh", ErrUnauthorised, m.GetNode())
+		return 0, fmt.Errorf("%w: no machine %.32x in the mesh", ErrUnauthorised, edit.GetNode())
 	}
-	if proto.Equal(m, &warrenv1.MemberChange{Node: m.GetNode()}) {
+	if proto.Equal(edit, &warrenv1.MemberChange{Node: edit.GetNode()}) {
 		return 0, fmt.Errorf("%w: a change of machine %s that changes nothing", ErrInvalid, original.ID.Short())
 	}
 
-	e, known := l.changes.edits.get(original.ID[:])
+	merged, known := l.changes.edits.get(original.ID[:])
 	before := original
 	if known {
-		before = e.applyTo(original)
+		before = merged.applyTo(original)
 	}
-	if err := checkConfirmationAndRemoval(before, m); err != nil {
+	if err := checkConfirmationAndRemoval(before, edit); err != nil {
 		return 0, err
 	}
 
-	e = recordEdit{MemberChange: mergeMemberChanges(e.MemberChange, m), routes: e.routes, client: e.client}
-	if m.Gateway != nil && !m.GetGateway() && m.Routes == nil {
+	// Merge the change into the earlier ones.
+	merged = recordEdit{MemberChange: mergeMemberChanges(merged.MemberChange, edit), routes: merged.routes, client: merged.client}
+	if edit.Gateway != nil && !edit.GetGateway() && edit.Routes == nil {
 		// Clear the routes, or they would return when the machine becomes a gateway again.
-		e.Routes = &warrenv1.TextList{}
-		e.routes = nil
+		merged.Routes = &warrenv1.TextList{}
+		merged.routes = nil
 	}
-	if m.Client != nil {
-		if e.client, err = l.registerClient(before, m.GetClient()); err != nil {
+	if edit.Client != nil {
+		if merged.client, err = l.registerClient(before, edit.GetClient()); err != nil {
 			return 0, err
 		}
 	}
 
-	after := e.applyTo(original)
+	// Check the record that results.
+	after := merged.applyTo(original)
 	if after.Client != nil && after.IsGateway() {
 		return 0, fmt.Errorf("%w: %s is a WireGuard client, so it cannot be a gateway", ErrInvalid, before.Name)
 	}
-	if m.Routes != nil {
-		if e.routes, err = l.parseRoutes(m.GetRoutes().GetValues(), after.Roles); err != nil {
+	if edit.Routes != nil {
+		if merged.routes, err = l.parseRoutes(edit.GetRoutes().GetValues(), after.Roles); err != nil {
 			return 0, err
 		}
 	}
 	if err := after.checkLabels(); err != nil {
 		return 0, err
 	}
-	if m.Name != nil {
+	if edit.Name != nil {
 		if err := l.renameDevice(original, before.Name, after.Name); err != nil {
 			return 0, err
 		}
 	}
 
-	l.changes.edits = l.changes.edits.with(original.ID[:], e)
+	// Store the edit. The most sensitive role, before or after, decides how many admins must sign.
+	l.changes.edits = l.changes.edits.with(original.ID[:], merged)
 	l.indexGateway(before, after)
-	if m.Client != nil {
-		need = l.thresholds.gateway
+	if edit.Client != nil {
+		requiredAdmins = l.thresholds.gateway
 	}
-	return max(need, l.deviceThreshold(before.Roles), l.deviceThreshold(after.Roles)), nil
+	return max(requiredAdmins, l.deviceThreshold(before.Roles), l.deviceThreshold(after.Roles)), nil
 }
 
-// checkConfirmationAndRemoval checks the rules for confirming and removing a machine, and refuses a
-// new role for a machine that is unconfirmed or removed.
+// checkConfirmationAndRemoval checks the rules for confirming a machine that joined by a long-lived
+// invite link, and for a manager's removal of a machine. It also refuses a new role for a machine
+// that is unconfirmed or removed.
 func checkConfirmationAndRemoval(d Device, m *warrenv1.MemberChange) error {
 	addsRole := m.GetGateway() || m.Client != nil
 	switch removal := m.GetRemoval(); {
@@ -170,6 +181,7 @@ func checkConfirmationAndRemoval(d Device, m *warrenv1.MemberChange) error {
 	case (d.Unconfirmed || d.Removed) && addsRole:
 		return fmt.Errorf("%w: %s is unconfirmed or removed, so it cannot have another role", ErrInvalid, d.Name)
 	case removal == nil:
+		return nil
 	case d.Removed:
 		return fmt.Errorf("%w: %s has been removed already", ErrInvalid, d.Name)
 	case removal.GetTime() == 0 || !validPeriod(0, removal.GetTime()) || !identity.ValidText(removal.GetReason(), MaxReason):
@@ -228,9 +240,9 @@ func mergeMemberChanges(older, newer *warrenv1.MemberChange) *warrenv1.MemberCha
 	return out
 }
 
-// Mistaken returns an ErrDuplicate if a change has given a machine's original name to another
-// machine, a route, a host or an exit, and nil otherwise. The log accepts such a machine, because
-// its own rules ignore changes, but controllers refuse to order its entry.
+// Mistaken checks whether a new machine could be mistaken for something else. It returns an
+// ErrDuplicate if a change has given the machine's original name to another machine, a route, a
+// host or an exit. The log accepts such a machine, but controllers refuse to append its entry.
 func (l *Log) Mistaken(id identity.NodeID) error {
 	d, ok := l.devices.get(id[:])
 	if !ok {
@@ -238,7 +250,7 @@ func (l *Log) Mistaken(id identity.NodeID) error {
 	}
 
 	holder, given := l.changes.names.get([]byte(d.Name))
-	if given && holder != id && !l.folded.has(kindNode, holder[:]) {
+	if given && holder != id && !l.folded.has(kindNode, holder[:]) { // the holder is not revoked in the chain
 		return fmt.Errorf("%w: device name %s", ErrDuplicate, d.Name)
 	}
 	return l.checkUnusedBySites(d.Name)
@@ -301,6 +313,7 @@ func (l *Log) Reversals(machines []identity.NodeID) (map[identity.NodeID]*warren
 		records[id] = &record{before: original}
 	}
 
+	// Replay all changes, keeping each record one change behind.
 	for c := range l.changes.list.all(nil) {
 		var m warrenv1.Change
 		if err := proto.Unmarshal(c.statement.GetPayload(), &m); err != nil {

@@ -10,6 +10,9 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
+// The recovery key is a printed key for emergencies. Without any admin, it can appoint technicians
+// and revoke anybody, even the last admin.
+
 // replacedKey is a recovery key that is no longer valid.
 type replacedKey struct {
 	key []byte
@@ -20,12 +23,13 @@ type replacedKey struct {
 // replaceRecoveryKey applies an entry that replaces the recovery key. Both the old key and the
 // admins must sign, since either alone could take the mesh from the other for good.
 func (w *writer) replaceRecoveryKey(m *warrenv1.RecoveryKeyRecord) error {
+	// Check the admins' signatures on a copy of the writer that lacks the recovery key's.
 	admins := *w
 	admins.signers = slices.DeleteFunc(slices.Clone(w.signers), func(key ed25519.PublicKey) bool { return key.Equal(w.recovery) })
 	if len(admins.signers) == 0 || !w.signers.Has(w.recovery) {
 		return fmt.Errorf("%w: the old recovery key and an admin have to sign", ErrUnauthorised)
 	}
-	if _, err := admins.checkSigners(w.thresholds.admin, false); err != nil {
+	if _, err := admins.checkSigners(w.thresholds.admin, adminsOnly); err != nil {
 		return err
 	}
 
@@ -86,6 +90,6 @@ func (l *Log) entryAt(sequence uint64) *warrenv1.Statement {
 	return e.statement
 }
 
-// HasRecoveryRecords reports whether the log has an entry that members before format 14 refuse: a
-// new recovery key or a late renewal.
+// HasRecoveryRecords reports whether the log has a new recovery key, or the renewal of an expired
+// machine. Releases that read only data formats before 14 refuse such entries.
 func (l *Log) HasRecoveryRecords() bool { return l.recoveryRecords }

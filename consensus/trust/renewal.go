@@ -10,6 +10,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A machine's record in the trust log runs out at NotAfter. To renew it, the machine signs a
+// "still here" request, which a controller appends to the log. Each renewal raises the record's
+// Epoch by one, so that a request cannot be replayed. A record marked Final cannot be renewed.
+
 // Lifetimes of machines' records, from the day they are signed or renewed. A controller's record
 // never expires, so that a mesh cannot lose its Raft voters through expiry.
 const (
@@ -27,7 +31,8 @@ const ExpiryNotice = 14 * 24 * time.Hour
 
 // Expired reports whether a record was not renewed in time, so that only admins can renew it.
 func (d Device) Expired(now time.Time) bool {
-	isRenewable := !d.Gone() && !d.Final && !d.NotAfter.IsZero()
+	isRevokedOrRemoved := d.Gone()
+	isRenewable := !isRevokedOrRemoved && !d.Final && !d.NotAfter.IsZero()
 	return isRenewable && !now.Before(d.NotAfter.Add(RenewalGrace))
 }
 
@@ -86,7 +91,7 @@ func (d Device) SignStillHere(mesh identity.MeshID, now time.Time, key identity.
 // applyRenewal extends a record's lifetime. It changes nothing else, so no admin has to sign: the
 // machine proves that it is alive and has its key, and an unwanted machine can be revoked.
 //
-// As with an admission, a controller signs the entry's place and time. Otherwise a machine could
+// A controller signs the entry's place in the log and its time. Otherwise a machine could
 // forge a chain of renewals into the far future and mislead other machines with it. A renewal is
 // refused before RenewAt, so that renewals cannot fill the chain, and after RenewalGrace.
 func (w *writer) applyRenewal(m *warrenv1.Renewal) error {
@@ -135,7 +140,7 @@ func (w *writer) applyRenewal(m *warrenv1.Renewal) error {
 // still off, or whose clock is wrong.
 func (w *writer) applyLateRenewal(m *warrenv1.LateRenewal) error {
 	d, known := w.devices.get(m.GetNode())
-	if _, err := w.checkSigners(w.deviceThreshold(d.Roles), false); err != nil {
+	if _, err := w.checkSigners(w.deviceThreshold(d.Roles), adminsOnly); err != nil {
 		return err
 	}
 	switch {
@@ -146,7 +151,7 @@ func (w *writer) applyLateRenewal(m *warrenv1.LateRenewal) error {
 	}
 
 	w.extendLife(d)
-	w.recoveryRecords = true
+	w.recoveryRecords = true // notes that older releases cannot read the log from here on
 	return nil
 }
 
@@ -158,8 +163,8 @@ func (w *writer) extendLife(d Device) {
 }
 
 // checkSignedByController checks an entry that needs no admin's signature. Exactly one controller
-// that is not revoked must have signed it. It must not fold revocations into the chain, because no
-// admin has signed for their order.
+// that is not revoked must have signed it. It must not list ("fold") revocations, because that
+// fixes their order in the log, which is for admins to decide.
 func (w *writer) checkSignedByController() error {
 	id := identity.NodeIDOf(w.signers[0])
 	byOneController := len(w.signers) == 1 && w.controllers.has(id[:])

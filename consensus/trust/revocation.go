@@ -14,13 +14,19 @@ import (
 	"warren/mesh/identity"
 )
 
+// A revocation withdraws the rights of its target. It is signed outside the log's hash chain of
+// entries, so that it can be made offline, and takes effect at once. It is "pending" until a later
+// entry "folds" it into the chain by listing its hash. Machines may know different pending
+// revocations, but machines with the same chain agree on the folded ones.
+
+// The kinds of target. kindController revokes only a machine's controller role.
 const (
 	kindNode       = warrenv1.RevocationKind_REVOCATION_KIND_NODE
 	kindTechnician = warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN
 	kindInvite     = warrenv1.RevocationKind_REVOCATION_KIND_INVITE
 	kindController = warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER
 
-	inviteSize = 8
+	inviteSize = 8 // of an invite's ID, in bytes
 )
 
 // MaxReason bounds a revocation's reason, in bytes.
@@ -35,7 +41,7 @@ type revocation struct {
 	target    []byte
 	signer    ed25519.PublicKey
 	time      time.Time
-	arrival   uint64
+	arrival   uint64 // orders the pending revocations
 	// entry is the sequence of the entry that folds the revocation into the chain.
 	entry uint64
 }
@@ -46,15 +52,15 @@ type foldedSet struct {
 	targets tree[revocation] // the first revocation of each kind and target
 	hashes  tree[struct{}]
 	order   tree[revocation] // by the order of folding
-	size    int
+	size    int              // in bytes
 }
 
 // pendingSet holds the revocations that no entry has folded yet. They remove rights, but free no
 // name or address, so that two logs with the same chain agree on what the chain allows.
 type pendingSet struct {
 	targets  tree[revocation] // by kind, target and signer
-	arrivals uint64
-	size     int
+	arrivals uint64           // the next revocation's arrival number
+	size     int              // in bytes
 }
 
 func targetKey(kind warrenv1.RevocationKind, target []byte) []byte {
@@ -181,6 +187,8 @@ func (l *Log) Revoke(s *warrenv1.Statement) (*Log, error) {
 		return nil, err
 	}
 
+	// All machines must reach the same verdict, so revocations that only this machine has ("kept"
+	// ones) are set aside for the check, and put back afterwards.
 	shared := l.withoutKept()
 	next, err := shared.addPending(r)
 	if l.Err() != nil {
@@ -189,6 +197,7 @@ func (l *Log) Revoke(s *warrenv1.Statement) (*Log, error) {
 	return l.carryKept(shared, next), err
 }
 
+// addPending checks the signer's right to revoke, and returns a log in which r is pending.
 func (l *Log) addPending(r revocation) (*Log, error) {
 	if l.folded.has(r.kind, r.target) || l.pending.targets.has(r.pendingKey()) {
 		return l, nil
@@ -201,6 +210,7 @@ func (l *Log) addPending(r revocation) (*Log, error) {
 		return nil, fmt.Errorf("%w: technician %s, who signed the revocation", ErrRevoked, t.Name)
 	}
 
+	// Only the recovery key may revoke the last admin.
 	t, ok := l.Technician(r.target)
 	revokesTechnician := r.kind == kindTechnician && ok
 	revokesLiveAdmin := revokesTechnician && t.Admin && !t.Revoked
@@ -219,6 +229,7 @@ func (l *Log) checkRevoker(r revocation) error {
 	if r.signer.Equal(l.recovery) {
 		return nil
 	}
+	// A machine may revoke itself, or its own controller role.
 	if r.kind == kindNode || r.kind == kindController {
 		id := identity.NodeIDOf(r.signer)
 		if bytes.Equal(id[:], r.target) && l.devices.has(r.target) {
@@ -266,8 +277,9 @@ func (l *Log) revocationsAfter(skip int) []*warrenv1.Statement {
 	return out
 }
 
-// Revoked reports whether a target has a folded or a pending revocation, or was revoked in an
-// earlier history (see Keep). A target is a NodeID, a technician's key or an invite's ID.
+// Revoked reports whether a target has a folded or a pending revocation, or one that this machine
+// has kept from an abandoned history of the mesh. If the log's files are damaged, every target
+// counts as revoked. A target is a NodeID, a technician's key or an invite's ID.
 func (l *Log) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
 	if l.folded.has(kind, target) || l.isKept(kind, target) || l.Err() != nil {
 		return true

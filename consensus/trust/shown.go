@@ -54,10 +54,10 @@ type embeddedRecords = Records
 // never existed. Controllers are always included, but without the fields that would reveal a hidden
 // customer. The call is cheap, since filtering happens at each look-up.
 func (l *Log) Only(v Visibility) Shown {
-	part := *l
-	part.unfiltered = l
-	part.visible = v
-	return Shown{embeddedRecords: &part, hides: true}
+	filtered := *l
+	filtered.unfiltered = l
+	filtered.visible = v
+	return Shown{embeddedRecords: &filtered, hides: true}
 }
 
 // Unfiltered returns all records. It is for admins, and for viewers from whom no customer is

@@ -17,7 +17,9 @@ const (
 // Site holds the routes, hosts and exit that the gateways of one location serve. It exists while it
 // has any of them. Its slices are shared and must not be modified.
 type Site struct {
-	Name, Label string
+	Name string
+	// Label is Name as a DNS label. It identifies the site, however the name is spelt.
+	Label string
 	// Routes are in the order they were added; no two overlap.
 	Routes []Route
 	// Hosts are sorted by name.
@@ -25,16 +27,21 @@ type Site struct {
 	Exit  *Exit
 }
 
-// Route is a LAN of a site. Prefix is its real prefix. Virtual is an alias with the same family and
-// length, which overlaps no other prefix in the mesh.
+// Route is a LAN of a site.
 type Route struct {
-	Prefix, Virtual netip.Prefix
-	Name            string
-	Tags            []string
-	Probes          []netip.Addr
+	// Prefix is the LAN's real prefix, which other sites may use too.
+	Prefix netip.Prefix
+	// Virtual is an alias with the same family and length, which overlaps no other prefix in the
+	// mesh.
+	Virtual netip.Prefix
+	Name    string
+	Tags    []string
+	// Probes are addresses in the LAN, of which one has to answer a gateway.
+	Probes []netip.Addr
 }
 
-// Host is a named address in a site's LAN that a gateway has adopted. It need not be in any route.
+// Host is an address in a site's LAN that technicians reach by name, through a gateway. It need not
+// be in any route.
 type Host struct {
 	Name    string
 	Address netip.Addr
@@ -52,9 +59,9 @@ type Exit struct {
 }
 
 // RouteOf finds the route whose real prefix contains an address.
-func (s Site) RouteOf(own netip.Addr) (Route, bool) {
+func (s Site) RouteOf(address netip.Addr) (Route, bool) {
 	for _, r := range s.Routes {
-		if r.Prefix.Contains(own) {
+		if r.Prefix.Contains(address) {
 			return r, true
 		}
 	}
@@ -77,15 +84,15 @@ func (s Site) hostIndex(name string) (int, bool) {
 type siteIndex struct {
 	byLabel tree[storedSite]
 	names   tree[nameUse]
-	own     prefixSet // the real prefixes of routes, and the addresses of hosts
-	virtual prefixSet
+	lans    prefixSet // the real prefixes of routes, and the addresses of hosts
+	virtual prefixSet // the virtual prefixes of routes
 
-	// Removed routes guide FreeVirtual, and no rule depends on them.
+	// Removed routes only guide the choice of new virtual prefixes. No rule depends on them.
 	removed tree[Route] // by removedKey
 	retired prefixSet   // their virtual prefixes
 }
 
-func removedKey(label string, own netip.Prefix) []byte { return own.AppendTo([]byte(label + "\x00")) }
+func removedKey(label string, lan netip.Prefix) []byte { return lan.AppendTo([]byte(label + "\x00")) }
 
 type storedSite struct {
 	Site
@@ -123,7 +130,7 @@ func (l *Log) Site(nameOrLabel string) (Site, bool) {
 func (l *Log) Gateways(label string) []Device {
 	var out []Device
 	for id := range l.gateways.all([]byte(label + "\x00")) {
-		if d, _ := l.Device(id); !d.Revoked && d.Site != "" { // a gateway that Only hides has no site
+		if d, _ := l.Device(id); !d.Revoked && d.Site != "" { // a gateway that is hidden from the viewer has no site
 			out = append(out, d)
 		}
 	}

@@ -13,6 +13,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file applies an admin's signed edit of a site, a location whose gateways serve three kinds
+// of things: routes (whole LANs), hosts (single named addresses) and an exit (internet access).
+// Real LAN prefixes may repeat between sites, so each route also has a "virtual" prefix, an alias
+// that must overlap nothing else in the mesh. A site is identified by its name as a DNS label.
+
 // The kinds of named things in a site, worded for error messages.
 const (
 	aRoute = "a route"
@@ -20,7 +25,9 @@ const (
 	anExit = "an exit"
 )
 
-// siteWriter applies one SiteChange to its own copy of the site.
+// siteWriter applies one SiteChange to its own copy of the site. It also updates the mesh-wide
+// indexes in logAt.sites, which count the uses of each name and prefix. The log is a copy too, and
+// is discarded after an error.
 type siteWriter struct {
 	logAt
 	site Site
@@ -43,6 +50,7 @@ func (l logAt) editSite(m *warrenv1.SiteChange) error {
 		return fmt.Errorf("%w: a mesh has at most %d sites", ErrInvalid, MaxSites)
 	}
 
+	// Take the site out of the index, edit it, and put it back under its possibly new label.
 	w := &siteWriter{l, Site{Name: name, Label: SiteLabel(name), Routes: slices.Clone(s.Routes), Hosts: slices.Clone(s.Hosts), Exit: s.Exit}}
 	l.sites.byLabel = l.sites.byLabel.without([]byte(w.site.Label))
 	for _, step := range []func(*warrenv1.SiteChange) error{w.renameSite, w.applyRemovals, w.applyAdditions} {
@@ -76,6 +84,7 @@ func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
 		return fmt.Errorf("%w: site %q already has the label %s", ErrDuplicate, other.Name, other.Label)
 	}
 
+	// The memory of the site's removed routes moves to the new label.
 	from := w.site.Label
 	to := SiteLabel(m.GetRename())
 	for r := range w.sites.removed.all([]byte(from + "\x00")) {
@@ -91,11 +100,13 @@ func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
 // it.
 func (w *siteWriter) applyRemovals(m *warrenv1.SiteChange) error {
 	for _, text := range m.GetRemoveRoutes() {
-		prefix, _ := netip.ParsePrefix(text)
+		prefix, _ := netip.ParsePrefix(text) // an invalid prefix matches no route
 		i := slices.IndexFunc(w.site.Routes, func(r Route) bool { return r.Prefix == prefix })
 		if i < 0 {
 			return fmt.Errorf("%w: site %q has no route %.60q", ErrInvalid, w.site.Name, text)
 		}
+		// Remember the route, so that its virtual prefix is proposed again for the same LAN, and
+		// only as a last resort for another.
 		w.sites.removed = w.sites.removed.with(removedKey(w.site.Label, prefix), w.site.Routes[i])
 		w.sites.retired.add(w.site.Routes[i].Virtual, 1)
 		w.removeRoute(i)
@@ -122,7 +133,7 @@ func (w *siteWriter) applyRemovals(m *warrenv1.SiteChange) error {
 func (w *siteWriter) removeRoute(i int) {
 	r := w.site.Routes[i]
 	w.releaseName(r.Name)
-	w.sites.own.add(r.Prefix, -1)
+	w.sites.lans.add(r.Prefix, -1)
 	w.sites.virtual.add(r.Virtual, -1)
 	w.site.Routes = slices.Delete(w.site.Routes, i, i+1)
 }
@@ -130,7 +141,7 @@ func (w *siteWriter) removeRoute(i int) {
 func (w *siteWriter) removeHost(i int) {
 	h := w.site.Hosts[i]
 	w.releaseName(h.Name)
-	w.sites.own.add(hostPrefix(h.Address), -1)
+	w.sites.lans.add(hostPrefix(h.Address), -1)
 	w.site.Hosts = slices.Delete(w.site.Hosts, i, i+1)
 }
 
@@ -191,21 +202,22 @@ func (w *siteWriter) addRoute(m *warrenv1.RouteRecord) error {
 	switch {
 	case i < 0 && len(routes) >= MaxSiteRoutes:
 		return fmt.Errorf("%w: a site has at most %d routes", ErrInvalid, MaxSiteRoutes)
-	case i < 0:
+	case i < 0: // a new route goes last
 		i = len(routes)
 	case routes[i].Prefix != r.Prefix:
 		return fmt.Errorf("%w: %s overlaps the route %s of site %q", ErrOverlap, r.Prefix, routes[i].Prefix, w.site.Name)
 	case routes[i].Virtual != r.Virtual:
 		return fmt.Errorf("%w: %s keeps the virtual prefix %s until it is removed", ErrOverlap, r.Prefix, routes[i].Virtual)
-	default:
+	default: // the same prefixes, so replace the route in place
 		w.removeRoute(i)
 	}
 
+	// A virtual prefix may overlap neither another virtual prefix nor any LAN, its own included.
 	if err := cmp.Or(w.checkNoVirtualOverlap(r.Prefix), w.checkNoVirtualOverlap(r.Virtual)); err != nil {
 		return err
 	}
-	w.sites.own.add(r.Prefix, 1)
-	if other, taken := w.sites.own.findOverlap(r.Virtual); taken {
+	w.sites.lans.add(r.Prefix, 1)
+	if other, taken := w.sites.lans.findOverlap(r.Virtual); taken {
 		return fmt.Errorf("%w: the virtual prefix %s overlaps %s in a site's LAN", ErrOverlap, r.Virtual, other)
 	}
 
@@ -237,7 +249,7 @@ func (w *siteWriter) parseHost(m *warrenv1.HostRecord) (Host, error) {
 		return h, fmt.Errorf("%w: a port is a number from 1 to %d", ErrInvalid, math.MaxUint16)
 	case len(m.GetMac()) != 0 && len(m.GetMac()) != len(h.MAC):
 		return h, fmt.Errorf("%w: a MAC address has %d bytes, not %d", ErrInvalid, len(h.MAC), len(m.GetMac()))
-	case a.IsLoopback(): // only a gateway that runs on loopback dials it
+	case a.IsLoopback(): // exempt from CheckPrefix: only a gateway that runs on loopback dials it
 		return h, nil
 	}
 	return h, w.CheckPrefix(hostPrefix(a))
@@ -260,7 +272,7 @@ func (w *siteWriter) addHost(m *warrenv1.HostRecord) error {
 		return err
 	}
 
-	w.sites.own.add(hostPrefix(h.Address), 1)
+	w.sites.lans.add(hostPrefix(h.Address), 1)
 	w.site.Hosts = slices.Insert(w.site.Hosts, i, h)
 	return w.reserveName(aHost, h.Name, h.Tags)
 }
@@ -275,6 +287,7 @@ func (w *siteWriter) reserveName(kind, name string, tags []string) error {
 	use, used := w.sites.names.get([]byte(name))
 	switch {
 	case used && (use.kind != kind || kind == anExit):
+		// Routes may share a name, and so may hosts. For any other reuse, this returns the error.
 		return w.checkUnusedBySites(name)
 	case w.hasDeviceNamed(name, identity.NodeID{}):
 		return fmt.Errorf("%w: %s is the name of a device", ErrDuplicate, name)

@@ -21,8 +21,9 @@ const (
 	maxBlockSize    = 16 << 20
 )
 
-// table is a sorted run of records in a file of a packed log. A record is a length-prefixed key and
-// a length-prefixed value. Only the list of blocks and the block that was read last are in memory.
+// table is a sorted run of records in one of the files that store a trust log. A record is a
+// length-prefixed key and a length-prefixed value. Only the list of blocks and the block that was
+// read last are in memory.
 type table struct {
 	file   io.ReaderAt
 	damage *damage

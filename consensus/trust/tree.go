@@ -12,8 +12,8 @@ import (
 // a change copies O(log n) of it. A tree that was packed reads from a table on disk, and keeps only
 // later changes in memory.
 type tree[V any] struct {
-	root   *iradix.Tree
-	packed *table
+	root   *iradix.Tree // the records in memory, which override the table's
+	packed *table       // the records on disk, or nil
 	count  int
 }
 
@@ -23,7 +23,7 @@ type tombstone struct{}
 func (t tree[V]) get(key []byte) (v V, ok bool) {
 	if t.root != nil {
 		if got, changed := t.root.Get(key); changed {
-			v, ok = got.(V)
+			v, ok = got.(V) // false for a tombstone
 			return v, ok
 		}
 	}
@@ -105,43 +105,46 @@ func (t tree[V]) values(from, prefix []byte) iter.Seq[V] {
 // goes to inMemory or to inTable, and the walk stops when either returns false.
 func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, inTable func(key, raw []byte) bool) {
 	var (
-		it   *iradix.Iterator
-		next []byte
-		got  any
-		more bool
+		it          *iradix.Iterator
+		memoryKey   []byte
+		memoryValue any
+		more        bool
 	)
 	if t.root != nil {
 		it = t.root.Root().Iterator()
-		if len(from) == len(prefix) {
+		if len(from) == len(prefix) { // a walk by prefix, or of the whole tree
 			it.SeekPrefix(prefix)
 		} else {
 			it.SeekLowerBound(from)
 		}
-		next, got, more = it.Next()
+		memoryKey, memoryValue, more = it.Next()
 	}
 
+	// advance visits the current record in memory, unless it is a tombstone, and moves to the next.
 	advance := func() bool {
-		if v, ok := got.(V); ok && !inMemory(next, v) {
+		if v, ok := memoryValue.(V); ok && !inMemory(memoryKey, v) {
 			return false
 		}
-		next, got, more = it.Next()
+		memoryKey, memoryValue, more = it.Next()
 		return true
 	}
 
+	// Merge the two sorted sequences. For equal keys, the record in memory wins.
 	for key, raw := range t.packed.recordsFrom(from) {
 		if !bytes.HasPrefix(key, prefix) {
 			break
 		}
-		for more && bytes.Compare(next, key) < 0 {
+		for more && bytes.Compare(memoryKey, key) < 0 {
 			if !advance() {
 				return
 			}
 		}
-		if replaced := more && bytes.Equal(next, key); !replaced && !inTable(key, raw) {
+		if replaced := more && bytes.Equal(memoryKey, key); !replaced && !inTable(key, raw) {
 			return
 		}
 	}
 
+	// Visit the records in memory that sort after the table's last.
 	for more && advance() {
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// Visibility decides which customers' records a viewer may see. Log.Only filters a log by it.
+// Visibility decides which customers' records a viewer may see. A log that is filtered for a viewer
+// has it in Log.visible, and the complete log in Log.unfiltered, which is nil otherwise.
 type Visibility interface {
 	// Customer reports whether a customer is visible. The empty label stands for the service
 	// provider itself, and is always visible.
@@ -22,6 +23,7 @@ type Visibility interface {
 func (l *Log) filterDevice(d Device) (_ Device, shown bool) {
 	switch {
 	case l.visible.Customer(d.Customer):
+		return d, true
 	case l.IsController(d.ID):
 		d.Customer = ""
 		d.Site = ""
@@ -62,6 +64,7 @@ func (l *Log) hidesSite(s Site) bool {
 		}
 	}
 
+	// The site is hidden if it has customers' gateways, and the filter hides the customer of each.
 	gateways = slices.DeleteFunc(gateways, func(d Device) bool { return d.Customer == "" })
 	return len(gateways) > 0 && !slices.ContainsFunc(gateways, func(d Device) bool {
 		d, _ = l.filterDevice(d)

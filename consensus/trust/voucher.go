@@ -11,6 +11,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A joining machine has to verify its invite before it may see the trust log. It knows only the
+// mesh ID, which is the hash of the log's first entry, the genesis. So it is sent "vouchers": a few
+// log entries that work like a certificate chain from the genesis to the inviter. The chain starts
+// at one of the two keys in the genesis: the founder's, or the emergency recovery key.
+
 // MaxVouchers limits the length of the chain of records from a mesh's founder to an inviter.
 const MaxVouchers = 64
 
@@ -18,8 +23,10 @@ const MaxVouchers = 64
 // signature, and nothing about anybody else. They are the genesis, and then the records that lead
 // from the founder to the key, each signed by technicians from earlier records.
 func (l *Log) Vouchers(key []byte) ([]*warrenv1.Statement, error) {
+	// Walk backwards, from each technician to the first signer of their record.
 	var chain []*warrenv1.Statement
 	for range MaxVouchers {
+		// A recovery key is proved by the genesis, and the entries that replaced each earlier one.
 		if generation := l.recoveryGeneration(key); generation >= 0 {
 			start := []*warrenv1.Statement{l.entryAt(0)}
 			for _, replaced := range l.replacedKeys[:generation] {
@@ -38,7 +45,7 @@ func (l *Log) Vouchers(key []byte) ([]*warrenv1.Statement, error) {
 		}
 
 		chain = append([]*warrenv1.Statement{e.statement}, chain...)
-		if t.Sequence == 0 {
+		if t.Sequence == 0 { // the founder, whose record is in the genesis
 			return chain, nil
 		}
 		key = e.statement.GetSignatures()[0].GetKey()
@@ -50,9 +57,9 @@ func (l *Log) Vouchers(key []byte) ([]*warrenv1.Statement, error) {
 // signatures show. The machine learns of revocations only with the whole log, once it is admitted.
 // Vouched implements invite.Log.
 type Vouched struct {
-	genesis  *Log
-	recovery ed25519.PublicKey
-	known    map[string]Technician
+	genesis     *Log
+	recovery    ed25519.PublicKey     // the recovery key after the vouchers so far
+	technicians map[string]Technician // by key
 }
 
 // OpenVouchers verifies the result of Vouchers against the mesh ID that an invite link pins.
@@ -69,9 +76,9 @@ func OpenVouchers(mesh identity.MeshID, vouchers []*warrenv1.Statement) (*Vouche
 		return nil, err
 	}
 
-	v := &Vouched{genesis: l, recovery: l.recovery, known: map[string]Technician{}}
+	v := &Vouched{genesis: l, recovery: l.recovery, technicians: map[string]Technician{}}
 	for _, t := range l.Technicians() {
-		v.known[string(t.Key)] = t
+		v.technicians[string(t.Key)] = t
 	}
 	for _, s := range vouchers[1:] {
 		if err := v.addVoucher(s); err != nil {
@@ -87,11 +94,13 @@ func (v *Vouched) addVoucher(s *warrenv1.Statement) error {
 	if err != nil {
 		return err
 	}
+	// A new recovery key needs the old key's signature.
 	if next := d.entry.GetRecoveryKey(); next != nil && d.signers.Has(v.recovery) {
 		v.recovery = next.GetKey()
 		return nil
 	}
 
+	// A technician needs the signatures of admins from earlier vouchers, or of the recovery key.
 	m := d.entry.GetTechnician()
 	if m == nil {
 		return fmt.Errorf("%w: a voucher that is no technician's record", ErrInvalid)
@@ -109,7 +118,7 @@ func (v *Vouched) addVoucher(s *warrenv1.Statement) error {
 	if err != nil {
 		return err
 	}
-	v.known[string(t.Key)] = t
+	v.technicians[string(t.Key)] = t
 	return nil
 }
 
@@ -121,14 +130,15 @@ func (v *Vouched) Mesh() identity.MeshID { return v.genesis.mesh }
 
 // Inviter returns the name of the technician with a key, and whether they are an admin.
 func (v *Vouched) Inviter(key []byte, at time.Time) (name string, admin bool, err error) {
-	t, ok := v.known[string(key)]
+	t, ok := v.technicians[string(key)]
 	if !ok {
 		return "", false, fmt.Errorf("%w: nobody vouches for key %s", ErrUnauthorised, identity.NodeIDOf(key).Short())
 	}
 	return t.Name, t.Admin, t.checkValidAt(at)
 }
 
-// Contains always returns true, because the log that could answer arrives only later.
+// Contains is asked whether the log has the entry with a hash and a sequence. It always returns
+// true, because the log that could answer arrives only later.
 func (v *Vouched) Contains([32]byte, uint64) bool { return true }
 
 // Revoked always returns false, because vouchers say nothing about revocations.

@@ -13,7 +13,17 @@ import (
 // min(threshold, number of admins), and never less than one.
 type thresholds struct{ admin, controller, device, gateway, policy uint32 }
 
-// writer checks one entry and applies it in place to Log, a copy that is not shared yet.
+// Values for the allowRecovery parameter of writer.checkSigners.
+const (
+	adminsOnly          = false
+	adminsOrRecoveryKey = true
+)
+
+// writer checks one entry of the trust log, and applies it in place to Log, a copy that is not
+// shared yet. The entry is one of a batch, the entries that are appended together.
+//
+// Revocations are signed outside the log's chain of entries. One is "pending" until an entry
+// "folds" it into the chain by listing its hash, which settles what was signed before it.
 type writer struct {
 	*Log
 	batch *batch
@@ -24,17 +34,18 @@ type writer struct {
 func (w *writer) applyEntry() error {
 	switch body := w.entry.GetBody().(type) {
 	case *warrenv1.Entry_Technician:
-		if _, err := w.checkSigners(w.thresholds.admin, true); err != nil {
+		if _, err := w.checkSigners(w.thresholds.admin, adminsOrRecoveryKey); err != nil {
 			return err
 		}
 		return w.addTechnician(body.Technician)
 	case *warrenv1.Entry_Controller:
-		if _, err := w.checkSigners(w.thresholds.controller, false); err != nil {
+		if _, err := w.checkSigners(w.thresholds.controller, adminsOnly); err != nil {
 			return err
 		}
 		return w.addController(body.Controller)
 	case *warrenv1.Entry_Mandate:
-		if _, err := w.checkSigners(max(w.thresholds.admin, w.thresholds.device), false); err != nil {
+		// A mandate appoints a manager, who can then admit one customer's devices without an admin.
+		if _, err := w.checkSigners(max(w.thresholds.admin, w.thresholds.device), adminsOnly); err != nil {
 			return err
 		}
 		return w.applyMandate(body.Mandate)
@@ -42,7 +53,7 @@ func (w *writer) applyEntry() error {
 		if t, ok := w.signingManager(w.signers, w.Len()); ok {
 			return w.applyManagerApproval(t, body.Device)
 		}
-		approver, err := w.checkSigners(w.deviceThreshold(body.Device.GetRoles()), false)
+		approver, err := w.checkSigners(w.deviceThreshold(body.Device.GetRoles()), adminsOnly)
 		if err != nil {
 			return err
 		}
@@ -54,10 +65,11 @@ func (w *writer) applyEntry() error {
 		d.Approver = approver
 		return w.addDevice(d)
 	case *warrenv1.Entry_Policy:
-		if _, err := w.checkSigners(w.thresholds.policy, false); err != nil {
+		if _, err := w.checkSigners(w.thresholds.policy, adminsOnly); err != nil {
 			return err
 		}
 		return w.replacePolicy(body.Policy)
+		// The following four kinds check their signers themselves.
 	case *warrenv1.Entry_Admission:
 		return w.applyAdmission(body.Admission)
 	case *warrenv1.Entry_Renewal:
@@ -106,14 +118,16 @@ func (w *writer) checkSigners(threshold uint32, allowRecovery bool) (approver st
 	return approver, nil
 }
 
-// Inviter is like Log.Inviter, but uses writer.Revoked.
+// Inviter returns the name of the technician with a key and whether they are an admin, or an error
+// if they may not sign this entry. It serves for any signer; the name comes from invite.Log.
 func (w *writer) Inviter(key []byte, at time.Time) (name string, admin bool, err error) {
 	return w.findSigner(key, at, w.Revoked)
 }
 
-// Revoked is like Log.Revoked, but ignores a pending revocation that a later entry of the batch
-// folds into the chain, since this entry came first. In a partial batch it ignores every pending
-// revocation, and notes in mustFold that a later part has to fold it.
+// Revoked reports whether a target counts as revoked at this entry. It ignores a pending revocation
+// that a later entry of the batch folds, since this entry came first. If the batch is partial, more
+// entries follow that it cannot see yet. It then ignores every pending revocation, and notes in
+// mustFold that one of those entries has to fold it.
 func (w *writer) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
 	key := string(targetKey(kind, target))
 	if _, later := w.batch.foldedTargets[key]; later {
