@@ -8,26 +8,31 @@ import (
 	"warren/mesh/identity"
 )
 
-// Around is like Members, but lists only the members that matter to the machine self: for its
-// peers, the rights on it, and what it may see. If self is a plain device, Around leaves out the
-// plain devices with which no grant can connect it, so that the Directory does not grow with the
-// mesh. also, unless nil, is called for every current member, and keeps it if it returns true. p
-// may be nil.
-func (p *Policy) Around(self identity.NodeID, log *trust.Log, now time.Time, also func(trust.Device) bool) (Directory, time.Time) {
-	own, _ := log.Device(self)
-	isRelevant := p.relevanceFilter(own, log)
-	keep := func(d trust.Device) bool { return (also != nil && also(d)) || isRelevant(d) }
+// Each machine evaluates the policy over a Directory, a list of the mesh's members. Most members
+// are "plain" devices: they run warren, and have no role but "device". Two plain devices matter to
+// each other only if an "ip" grant lets one send packets to the other. So a plain device can leave
+// most others out, and its Directory does not grow with the mesh.
+
+// Around returns the current members that matter to the machine self: for its peers, the rights on
+// it, and what it may see. It also returns when a membership or a grant next begins or ends, or
+// zero for never. alsoKeep, unless nil, is called for every current member, and keeps it if it
+// returns true. p may be nil.
+func (p *Policy) Around(self identity.NodeID, log *trust.Log, now time.Time, alsoKeep func(trust.Device) bool) (Directory, time.Time) {
+	local, _ := log.Device(self)
+	isRelevant := p.relevanceFilter(local, log)
+	keep := func(d trust.Device) bool { return (alsoKeep != nil && alsoKeep(d)) || isRelevant(d) }
 
 	dir, until := filteredMembers(log, now, keep)
 	return dir, earlierOf(until, p.NextChange(log, now))
 }
 
-// relevanceFilter returns a function that reports whether a machine can matter to own.
-func (p *Policy) relevanceFilter(own trust.Device, log *trust.Log) func(trust.Device) bool {
+// relevanceFilter returns a function that reports whether a machine can matter to local.
+func (p *Policy) relevanceFilter(local trust.Device, log *trust.Log) func(trust.Device) bool {
 	isPlain := func(d trust.Device) bool {
-		return len(d.Roles) == 1 && d.Roles[0] == trust.RoleDevice && d.Client == nil
+		isStockClient := d.Client != nil
+		return len(d.Roles) == 1 && d.Roles[0] == trust.RoleDevice && !isStockClient
 	}
-	if _, hasTechnician := log.TechnicianOfNode(own.ID); hasTechnician || !isPlain(own) {
+	if _, hasTechnician := log.TechnicianOfNode(local.ID); hasTechnician || !isPlain(local) {
 		return func(trust.Device) bool { return true }
 	}
 
@@ -37,9 +42,9 @@ func (p *Policy) relevanceFilter(own trust.Device, log *trust.Log) func(trust.De
 	}
 
 	near := &neighbours{locations: map[[2]string]location{}}
-	near.collectSelectors(p, own)
+	near.collectSelectors(p, local)
 	return func(d trust.Device) bool {
-		alwaysMatters := !isPlain(d) || technicianNodes[d.ID] || d.ID == own.ID
+		alwaysMatters := !isPlain(d) || technicianNodes[d.ID] || d.ID == local.ID
 		return alwaysMatters || near.has(d)
 	}
 }
@@ -47,11 +52,10 @@ func (p *Policy) relevanceFilter(own trust.Device, log *trust.Log) func(trust.De
 // neighbours matches the plain devices that may share an "ip" grant with one given plain device. It
 // can match more devices than Compile would, but never fewer.
 type neighbours struct {
-	customer string
-	// The selectors in anywhere apply across customers. The selectors in inside apply only if no
-	// customer boundary separates the two devices.
-	anywhere, inside []Selector
-	locations        map[[2]string]location
+	customer  string                 // the code of the given device's customer
+	anywhere  []Selector             // these apply across customers
+	inside    []Selector             // these do not apply to another customer's devices
+	locations map[[2]string]location // caches locationOf, by a record's site and customer
 }
 
 // location is a machine's site labels and customer code, as selectors spell them.
@@ -60,13 +64,13 @@ type location struct {
 	code  string
 }
 
-// collectSelectors collects the other end of each "ip" grant that selects own.
-func (n *neighbours) collectSelectors(p *Policy, own trust.Device) {
+// collectSelectors collects the other end of each "ip" grant that selects local.
+func (n *neighbours) collectSelectors(p *Policy, local trust.Device) {
 	if p == nil {
 		return
 	}
 
-	n.customer = n.locationOf(own).code
+	n.customer = n.locationOf(local).code
 	for i := range p.Grants {
 		g := &p.Grants[i]
 		into := &n.anywhere
@@ -74,15 +78,17 @@ func (n *neighbours) collectSelectors(p *Policy, own trust.Device) {
 			continue
 		}
 
-		isBounded := p.boundaries && !g.Across
+		// A grant stays inside each customer if it says "within". If the policy separates
+		// customers, so does any grant that neither says "across" nor names customers at both ends.
+		isBounded := p.hasBoundaries && !g.Across
 		if g.Within.isSet() || (isBounded && !g.namesCustomersAtBothEnds()) {
 			into = &n.inside
 		}
 
-		if n.anySelects(g.Src, own) {
+		if n.anySelects(g.Src, local) {
 			*into = append(*into, g.Dst...)
 		}
-		if n.anySelects(g.Dst, own) {
+		if n.anySelects(g.Dst, local) {
 			*into = append(*into, g.Src...)
 		}
 	}
@@ -126,7 +132,7 @@ func (n *neighbours) anySelects(list []Selector, d trust.Device) bool {
 			return slices.Contains(n.locationOf(d).sites, s.Name)
 		case Name:
 			return s.Name == d.Name
-		case InGroup:
+		case InGroup: // groups hold only technicians
 		}
 		return false
 	})

@@ -9,12 +9,18 @@ import (
 	"warren/mesh/identity"
 )
 
-// Each device and resource is in a zone, which is the customer that it belongs to as far as packets
-// are concerned. A zone is a customer's code, the empty string for no customer, or mixedZone.
+// A service provider's policy can make customers "boundaries": packets then pass between two
+// customers only by a grant that says "across" or names both. A grant that says "within" applies
+// inside each customer separately. This file enforces both by splitting grants into smaller
+// "parts".
+//
+// Devices and resources (the routes, hosts and exits behind gateways) are numbered by "position".
+// Each is in a "zone", the customer that it belongs to as far as packets are concerned. A zone is a
+// customer's code, the empty string for no customer, or mixedZone.
 
-// mixedZone is the zone of a client or resource behind the gateways of several customers, or behind
-// a gateway of a customer other than its own. It exchanges packets with no customer, nor with
-// itself.
+// mixedZone is the zone of a stock WireGuard client or a resource behind the gateways of several
+// customers, or behind a gateway of a customer other than its own. It exchanges packets with no
+// customer, nor with itself.
 const mixedZone = "(mixed)"
 
 // assignZones indexes every device and resource by customer, zone and site.
@@ -24,27 +30,28 @@ func (x *index) assignZones() {
 		sites []string
 		code  string
 	}
-	known := map[labels]selectorNames{}
+	cache := map[labels]selectorNames{}
 	namesOf := func(d *Device) selectorNames {
-		w, ok := known[labels{d.Site, d.Customer}]
+		cached, ok := cache[labels{d.Site, d.Customer}]
 		if !ok {
-			w = selectorNames{siteLabels(d.Site, d.Customer), identity.CustomerCode(d.Customer)}
-			known[labels{d.Site, d.Customer}] = w
+			cached = selectorNames{siteLabels(d.Site, d.Customer), identity.CustomerCode(d.Customer)}
+			cache[labels{d.Site, d.Customer}] = cached
 		}
-		return w
+		return cached
 	}
 
 	x.zone = make([]string, x.size)
 	for i := range x.size {
-		var own selectorNames
+		var names selectorNames
 		r := x.resourceAt(i)
 		if r == nil {
-			own = namesOf(&x.dir.Devices[i])
+			names = namesOf(&x.dir.Devices[i])
 		} else if r.Site != "" {
-			own.sites = []string{r.Site}
+			names.sites = []string{r.Site}
 		}
 
-		zone := own.code
+		// Anything that does not run warren also takes on the customers of its gateways.
+		zone := names.code
 		if !x.agents.has(i) {
 			for g := range x.gatewaysOf(i) {
 				gateway := namesOf(&x.dir.Devices[g])
@@ -59,14 +66,14 @@ func (x *index) assignZones() {
 			}
 		}
 
-		if own.code == "" && zone != mixedZone {
-			own.code = zone
+		if names.code == "" && zone != mixedZone {
+			names.code = zone
 		}
 		x.zone[i] = zone
-		x.addToSets(x.sites, own.sites, i)
+		x.addToSets(x.sites, names.sites, i)
 		x.addToSets(x.zones, []string{zone}, i)
-		if own.code != "" {
-			x.addToSets(x.customers, []string{own.code}, i)
+		if names.code != "" {
+			x.addToSets(x.customers, []string{names.code}, i)
 		}
 	}
 
@@ -90,7 +97,7 @@ func (x *index) staffOf(p *Policy, code string) bitSet {
 		out.addAll(x.selectTechnicians(p, s))
 	}
 
-	for t, node := range x.nodes {
+	for t, node := range x.technicianNodes {
 		if node >= 0 && x.zone[node] == code {
 			out.add(t)
 		}
@@ -103,14 +110,14 @@ func (x *index) staffOf(p *Policy, code string) bitSet {
 func (c *Compiled) splitByCustomer(g compiledGrant, staff func(code string) bitSet) []compiledGrant {
 	x := c.index
 	// Parts are never written to, so they share their empty sets.
-	none := x.setOf()
+	emptySet := x.setOf()
 	empty := g
-	empty.people = newSet(len(x.dir.Technicians))
-	empty.nodes = none
-	empty.verbTargets = none
-	empty.targets = none
-	empty.senders = none
-	empty.receivers = none
+	empty.technicians = newSet(len(x.dir.Technicians))
+	empty.technicianNodes = emptySet
+	empty.verbTargets = emptySet
+	empty.targets = emptySet
+	empty.senders = emptySet
+	empty.receivers = emptySet
 
 	var parts []compiledGrant
 	addPackets := func(from, to bitSet) {
@@ -124,33 +131,37 @@ func (c *Compiled) splitByCustomer(g compiledGrant, staff func(code string) bitS
 
 	switch {
 	case g.Within.isSet():
+		// Each customer gets a part for the verbs (session rights) of its staff, and one for
+		// packets.
 		persons := x.namedPersons(c.policy, g.Grant)
 		for _, code := range c.codesWithin(g.Within) {
-			if people := g.people.intersect(staff(code)); !people.isEmpty() {
+			if people := g.technicians.intersect(staff(code)); !people.isEmpty() {
 				part := empty
 				part.customer = code
-				part.people = people
-				part.nodes = x.nodesOf(people)
+				part.technicians = people
+				part.technicianNodes = x.nodesOf(people)
 				part.targets = g.targets.intersect(x.customers[code])
 				part.verbTargets = g.verbTargets.intersect(x.customers[code])
 				parts = append(parts, part)
 			}
 			if g.IP != nil {
+				// The customer's machines may send, and so may its named staff from the provider's
+				// machines.
 				from := x.nodesOf(persons.intersect(staff(code))).intersect(x.zones[""])
 				from.addAll(x.zones[code])
 				addPackets(from, x.zones[code])
 			}
 		}
 		return parts
-	case !c.policy.boundaries || !x.crossesImplicitly(&g):
+	case !c.policy.hasBoundaries || !x.crossesImplicitly(&g): // no boundary cuts this grant
 		return []compiledGrant{g}
 	}
 
 	// Boundaries restrict neither verbs, nor packets to or from a machine without a customer.
 	if g.verbs != 0 {
 		verbs := g
-		verbs.senders = none
-		verbs.receivers = none
+		verbs.senders = emptySet
+		verbs.receivers = emptySet
 		parts = append(parts, verbs)
 	}
 	addPackets(g.senders, x.zones[""])
@@ -158,14 +169,14 @@ func (c *Compiled) splitByCustomer(g compiledGrant, staff func(code string) bitS
 
 	// Other packets stay within their customer, unless the grant names both customers.
 	from := customersIn(g.Src)
-	named := x.setOf()
+	namedReceivers := x.setOf()
 	for code := range customersIn(g.Dst) {
-		named.addAll(x.zones[code])
+		namedReceivers.addAll(x.zones[code])
 	}
 	for _, code := range x.codes {
 		to := x.zones[code]
 		if from[code] {
-			to = slices.Clone(named)
+			to = slices.Clone(namedReceivers)
 			to.addAll(x.zones[code])
 		}
 		addPackets(x.zones[code], to)
@@ -238,8 +249,8 @@ func (x *index) crossesImplicitly(g *compiledGrant) bool {
 
 // zonesOf returns the zones that contain an element of s, in no order and without the zone "".
 func (x *index) zonesOf(s bitSet) (out []string) {
-	for zone, things := range x.zones {
-		if zone != "" && things.overlaps(s) {
+	for zone, positions := range x.zones {
+		if zone != "" && positions.overlaps(s) {
 			out = append(out, zone)
 		}
 	}
@@ -277,7 +288,7 @@ type Crossing struct {
 // Crossings lists the grants whose packets would be cut if a policy without customer boundaries got
 // them. It returns nil if p is nil or already has boundaries.
 func (p *Policy) Crossings(dir Directory) []Crossing {
-	if p == nil || p.boundaries {
+	if p == nil || p.hasBoundaries {
 		return nil
 	}
 

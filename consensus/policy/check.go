@@ -8,17 +8,22 @@ import (
 	"warren/mesh/identity"
 )
 
+// A policy can contain tests. Each names a source, one right, and the destinations on which that
+// right must be allowed or denied. The right is either a verb, which is something a technician does
+// on a machine (such as "shell"), or, if Test.Verb is empty, sending packets to a port.
+
 // Check runs the policy's own tests against the members in dir. The error is of type Errors, and
 // has each failed expectation with its place in the text.
 //
 // A policy may be written before the machines join. If no member has a tag or role, or a group has
-// no technician yet, the test runs for imagined members that have only that property. Any other
-// unknown name fails its test, because nothing is known about its future holder, and it may be
-// misspelt.
+// no technician yet, the test runs for made-up ("imagined") members with only that property. Any
+// other unknown name fails its test, because nothing is known about its future holder, and it may
+// be misspelt.
 func (p *Policy) Check(dir Directory) error {
-	t := &tester{devices: len(dir.Devices), technicians: len(dir.Technicians)}
+	t := &tester{realDevices: len(dir.Devices), realTechnicians: len(dir.Technicians)}
 	allGrants := compileOn(p, newIndex(dir.withImaginedMembers(p)))
-	// A clock that is behind fails no test, since a change of the policy may be its remedy.
+	// Unlike access decisions, tests keep timed grants while the machine's clock is behind, since a
+	// change of the policy may be needed to repair that clock.
 	activeGrants := allGrants.withoutGrants(func(g compiledGrant) bool { return !dir.Clock.inPeriod(g.Period) })
 
 	for _, test := range p.Tests {
@@ -49,7 +54,7 @@ func (d Directory) withImaginedMembers(p *Policy) Directory {
 			out.Devices = append(out.Devices, dev)
 		}
 	}
-	mayBeCustomer := func(code string) bool { return !p.boundaries || p.Declares(code) }
+	mayBeCustomer := func(code string) bool { return !p.hasBoundaries || p.Declares(code) }
 
 	for _, t := range p.Tests {
 		for _, s := range slices.Concat([]Selector{t.Src}, t.Allow, t.Deny) {
@@ -69,6 +74,7 @@ func (d Directory) withImaginedMembers(p *Policy) Directory {
 			}
 		}
 
+		// The source is a group's member who has not joined yet.
 		if p.inGroup(t.Src) && !x.isTechnician(t.Src.Name) && x.selectByName(t.Src.Name) == nil {
 			out.imagineTechnician(t.Src.Name)
 		}
@@ -108,8 +114,8 @@ func (d *Directory) imagineTechnician(name string) {
 type tester struct {
 	compiled *Compiled
 	// These count the real members. Imagined members have the positions after them.
-	devices, technicians int
-	errs                 Errors
+	realDevices, realTechnicians int
+	errs                         Errors
 }
 
 func (t *tester) fail(at Place, format string, args ...any) {
@@ -123,21 +129,24 @@ func (t *tester) runTest(test Test) {
 		return
 	}
 
+	const wantAllowed, wantDenied = true, false
 	for _, s := range test.Allow {
-		t.checkExpectation(test, s, sources, true)
+		t.checkExpectation(test, s, sources, wantAllowed)
 	}
 	for _, s := range test.Deny {
-		t.checkExpectation(test, s, sources, false)
+		t.checkExpectation(test, s, sources, wantDenied)
 	}
 }
 
 // testSources returns the technicians or machines that a test's src selects.
 func (t *tester) testSources(test Test) bitSet {
 	if test.Verb != "" {
-		return excludeImagined(test.Src, t.compiled.index.selectTechnicians(t.compiled.policy, test.Src), t.technicians)
+		return excludeImagined(test.Src, t.compiled.index.selectTechnicians(t.compiled.policy, test.Src), t.realTechnicians)
 	}
+	// Leave out the sources that can never send packets, unless none would remain.
 	x := t.compiled.index
-	return excludeImagined(test.Src, x.selectSenders(t.compiled.policy, test.Src), t.devices).withoutUnlessEmpty(x.unrouted).withoutUnlessEmpty(x.exits).withoutUnlessEmpty(x.closedToPackets)
+	senders := excludeImagined(test.Src, x.selectSenders(t.compiled.policy, test.Src), t.realDevices)
+	return senders.withoutUnlessEmpty(x.unroutedHosts).withoutUnlessEmpty(x.exits).withoutUnlessEmpty(x.closedToPackets)
 }
 
 // testTargets returns the destinations that dst selects. It leaves out those that can never have
@@ -145,14 +154,14 @@ func (t *tester) testSources(test Test) bitSet {
 // no test.
 func (t *tester) testTargets(test Test, dst Selector) bitSet {
 	x := t.compiled.index
-	found := excludeImagined(dst, x.selectTargets(dst), t.devices)
+	found := excludeImagined(dst, x.selectTargets(dst), t.realDevices)
 	if test.Verb == "" {
-		return found.withoutUnlessEmpty(x.unrouted).withoutUnlessEmpty(x.closedToPackets)
+		return found.withoutUnlessEmpty(x.unroutedHosts).withoutUnlessEmpty(x.closedToPackets)
 	}
 
-	for _, n := range []targetKind{kindClient, kindLAN, kindExit, kindInventory} {
-		if !n.supportsVerb(test.Verb) {
-			found = found.withoutUnlessEmpty(x.byKind[n])
+	for _, kind := range []targetKind{kindClient, kindLAN, kindExit, kindInventory} {
+		if !kind.supportsVerb(test.Verb) {
+			found = found.withoutUnlessEmpty(x.byKind[kind])
 		}
 	}
 	return found
@@ -204,22 +213,22 @@ func (t *tester) checkExpectation(test Test, dst Selector, sources bitSet, want 
 	}
 
 	pairs := 0
-	for s := range sources.all() {
-		allowed := t.allowedTargets(test, s)
-		for d := range t.targetsWithin(test, s, targets).all() {
-			if test.Verb == "" && s == d {
+	for source := range sources.all() {
+		allowed := t.allowedTargets(test, source)
+		for target := range t.targetsWithin(test, source, targets).all() {
+			if test.Verb == "" && source == target { // a machine's packets to itself pass no filter
 				continue
 			}
 			pairs++
-			if allowed.has(d) == want {
+			if allowed.has(target) == want {
 				continue
 			}
 
-			verb := "denied"
+			expected := "denied"
 			if want {
-				verb = "allowed"
+				expected = "allowed"
 			}
-			t.fail(dst.Place, "should be %s: %s", verb, t.decidePair(test, s, d).Reason)
+			t.fail(dst.Place, "should be %s: %s", expected, t.decidePair(test, source, target).Reason)
 			return
 		}
 	}
@@ -229,7 +238,8 @@ func (t *tester) checkExpectation(test Test, dst Selector, sources bitSet, want 
 	}
 }
 
-// targetsWithin returns the targets that the test's "within" leaves for one source.
+// targetsWithin applies the test's "within", which keeps only the targets in the source's own
+// customer: the one that a machine belongs to (its zone), or those whose staff a technician is in.
 func (t *tester) targetsWithin(test Test, source int, targets bitSet) bitSet {
 	if !test.Within.isSet() {
 		return targets
@@ -255,8 +265,8 @@ func (t *tester) targetsWithin(test Test, source int, targets bitSet) bitSet {
 
 func (x *index) personAt(t int) person {
 	who := person{name: x.dir.Technicians[t].Name, admin: x.dir.Technicians[t].Admin}
-	if x.nodes[t] >= 0 {
-		who.customer = x.zone[x.nodes[t]]
+	if x.technicianNodes[t] >= 0 {
+		who.customer = x.zone[x.technicianNodes[t]]
 	}
 	return who
 }
@@ -293,11 +303,11 @@ func (x *index) isTechnician(name string) bool {
 func (c *Compiled) verbTargets(technician int, verb Verb, user string) bitSet {
 	out := c.index.setOf()
 	for _, g := range c.grants {
-		givesVerb := g.verbs&verb.bit() != 0 && g.people.has(technician)
+		givesVerb := g.verbs&verb.bit() != 0 && g.technicians.has(technician)
 		if givesVerb && (!verb.TakesUser() || allowsUser(g.Users, user)) {
-			for n := range numKinds {
-				if g.verbsOn(n)&verb.bit() != 0 {
-					out.addAll(g.targets.intersect(c.index.byKind[n]))
+			for kind := range numKinds {
+				if g.verbsOn(kind)&verb.bit() != 0 {
+					out.addAll(g.targets.intersect(c.index.byKind[kind]))
 				}
 			}
 		}
@@ -314,6 +324,7 @@ func (c *Compiled) packetTargets(src int, proto Protocol, port uint16) bitSet {
 		}
 	}
 
+	// Only some machines may use an exit to the internet, and other access implies ping.
 	if !c.index.exitUsers.has(src) {
 		out = out.without(c.index.exits)
 	}

@@ -8,23 +8,31 @@ import (
 	"warren/mesh/identity"
 )
 
+// Before an admin signs a new policy, warren shows which rights it adds and removes. A right is a
+// verb (something a technician does on a machine, such as "shell") or sending packets to a port.
+// Members that may join later are covered by "imagined" members, made up to match one selector
+// each. Machines and resources (the routes, hosts and exits of sites) are numbered by "position".
+
 // Change is a right that only one of two policies gives: everybody in Who has it on everything in
 // On. Either Verbs or IP is set.
 type Change struct {
-	// Who has names of technicians or, if IP is set, of machines. On has names of machines.
-	// Resources appear as Resource.String writes them. If Later is set, both have selectors as in a
-	// policy, which stand for members that join later.
-	Who, On []string
+	// Who has names of technicians or, if IP is set, of machines and resources.
+	Who []string
+	// On has names of machines and resources.
+	On []string
 	// Verbs has a policy's verbs with their qualifiers: "view by consent", "view unattended" if
 	// only the need for consent changes, "clipboard in", or "forward tcp:80 udp:53" if ports are
 	// limited. "register:read" and "register:write" stand alone, and On then has customers'
 	// selectors, or "*".
 	Verbs []string
-	// Users are the OS users, for verbs that take one. "*" means any user except the users in
-	// Except and the users that must be named explicitly (see package osuser).
-	Users, Except []string
-	IP            []Ports
-	Later         bool
+	// Users are the OS users, for verbs that take one. "*" means any user that need not be named
+	// explicitly, as root must be.
+	Users []string
+	// Except has the users that "*" in Users leaves out.
+	Except []string
+	IP     []Ports
+	// Later means that the change is about members that join later. Who and On then have selectors.
+	Later bool
 	// Period is when the policies differ in this right. Its From is zero if they already do.
 	Period Period
 }
@@ -32,9 +40,8 @@ type Change struct {
 // Comparison lists the differences between what two policies allow. Both lists are empty if only
 // the texts differ.
 type Comparison struct {
-	// Allowed has the rights that only the second policy gives, and Denied the rights that only the
-	// first gives.
-	Allowed, Denied []Change
+	Allowed []Change // the rights that only the second policy gives
+	Denied  []Change // the rights that only the first policy gives
 }
 
 // Compare evaluates both policies, of which either may be nil, over every technician, machine,
@@ -74,11 +81,12 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 		}
 	}
 
+	// Access to the register, the inventory of hardware and software, is compared separately.
 	out.addRegisterChanges(current, future)
 	return out
 }
 
-// CompareMembers is Compare for one policy and two states of the same members,
+// CompareMembers returns how one policy's rights differ between two states of the same members,
 // which may differ in names, tags, roles, sites and customers but not in who owns a machine or is
 // a controller. Resources may also come and go. It uses the names in before.
 func CompareMembers(p *Policy, before, after Directory) Comparison {
@@ -86,6 +94,7 @@ func CompareMembers(p *Policy, before, after Directory) Comparison {
 		return Comparison{}
 	}
 
+	// Reorder after, so that each device and resource has the same position on both sides.
 	indexByID := make(map[identity.NodeID]int, len(after.Devices))
 	for i := range after.Devices {
 		indexByID[after.Devices[i].ID] = i
@@ -134,20 +143,22 @@ func pairOf(x *index, before, after *Compiled) *policyPair {
 	p.grants = slices.Concat(p.before.grants, p.after.grants)
 	p.edited = newSet(len(p.grants))
 
+	// Note on which sides each grant occurs.
+	const inBefore, inAfter = 1, 2
 	split := len(p.before.grants)
 	keys := make([]string, len(p.grants))
-	sides := map[string]int{} // 1 for before, 2 for after, 3 for both
+	sides := map[string]int{}
 	for i := range p.grants {
 		keys[i] = p.grants[i].equalityKey()
 		if i < split {
-			sides[keys[i]] |= 1
+			sides[keys[i]] |= inBefore
 		} else {
-			sides[keys[i]] |= 2
+			sides[keys[i]] |= inAfter
 		}
 	}
 
 	for i, key := range keys {
-		if sides[key] != 3 {
+		if sides[key] != inBefore|inAfter {
 			p.edited.add(i)
 		}
 	}
@@ -157,10 +168,11 @@ func pairOf(x *index, before, after *Compiled) *policyPair {
 // equalityKey is equal for two grants with the same rights, sources, targets and period.
 func (g *compiledGrant) equalityKey() string {
 	return fmt.Sprintf("%d %t %d %d %q %v %s.", g.verbs, g.Consent, g.Clipboard, g.Record, g.Users, g.IP, g.Period) +
-		g.targets.mapKey() + g.receivers.mapKey() + g.people.mapKey() + g.senders.mapKey()
+		g.targets.mapKey() + g.receivers.mapKey() + g.technicians.mapKey() + g.senders.mapKey()
 }
 
-// memberClass is a group of members that no grant of either policy distinguishes.
+// memberClass is a group of members that no grant of either policy distinguishes, so that they can
+// be compared as one.
 type memberClass struct {
 	grants  bitSet // the grants that select them, by index in policyPair.grants
 	members []int
@@ -203,13 +215,15 @@ func groupIntoClasses(positions bitSet, grantsAt []bitSet, extraKey func(i int) 
 func (p *policyPair) targetPositions() bitSet {
 	out := fullSet(p.index.size)
 	if p.isImagined { // the machines of imagined technicians are not destinations
-		for _, node := range p.index.nodes {
+		for _, node := range p.index.technicianNodes {
 			out.remove(node)
 		}
 	}
 	return out
 }
 
+// kindKey returns a key for the kind of position i: managed machine, private machine, LAN and so
+// on.
 func (p *policyPair) kindKey(i int) string { return string('0' + rune(p.index.kindAt(i))) }
 
 // peeringKey returns a key of everything that decides the peers of i, and whom it may ping, under
@@ -222,9 +236,9 @@ func (p *policyPair) peeringKey(i int, grantsAt ...[]bitSet) string {
 
 	key := []byte(p.kindKey(i))
 	switch {
-	case p.index.clients.has(i):
+	case p.index.clients.has(i): // a stock WireGuard client's peers depend on its gateway
 		key = append(key, p.index.dir.Devices[i].Client.Gateway[:]...)
-	case p.before.index.behindGateway[i] != nil || p.after.index.behindGateway[i] != nil:
+	case p.before.index.behindGateway[i] != nil || p.after.index.behindGateway[i] != nil: // a gateway is a class of its own
 		key = fmt.Appendf(key, " gateway %d ", i)
 	}
 	if c := p.index.roles["controller"]; c != nil && c.has(i) {

@@ -5,12 +5,18 @@ import (
 	"strings"
 )
 
+// Two policies are compared in a table. Its rows are "subjects" (who has a right), and its columns
+// "objects" (on what). Each row or column is a class of members that the same grants select, and a
+// cell holds the rights that differ. fillCells computes the cells, and summariseCells turns them
+// into a list for people.
+//
+// One table is made for the real members, and one for "imagined" members: stand-ins for those that
+// join later, each named after a selector, such as "*" or "tag:web in customer:acme".
+
 // diffTable holds the differences between two policies in one kind of right: sessions or packets.
-// Its subjects (who has a right) and objects (on what) are classes of members that no grant
-// distinguishes. The members are either real, or imagined to stand for members that join later.
 type diffTable struct {
 	pair                    *policyPair
-	rights                  rightCatalog
+	rights                  rightCatalog // numbers all rights of this kind
 	subjects, objects       []memberClass
 	subjectName, objectName func(i int) string
 	added, removed          []diffCell
@@ -18,8 +24,8 @@ type diffTable struct {
 
 // diffCell holds the rights that changed between one class of subjects and one class of objects.
 type diffCell struct {
-	subject, object int
-	rights          bitSet
+	subject, object int    // indexes in diffTable.subjects and diffTable.objects
+	rights          bitSet // indexes in diffTable.rights
 	period          Period
 }
 
@@ -28,14 +34,16 @@ func (p *policyPair) diffSessions() *diffTable {
 	t := &diffTable{pair: p, rights: sessionRights(p.grants), subjectName: p.technicianName, objectName: p.index.nameAt}
 	noExtraKey := func(int) string { return "" }
 	technicians := len(p.index.dir.Technicians)
-	grantsByTechnician := p.grantsByPosition(technicians, func(g *compiledGrant) bitSet { return g.people })
+	grantsByTechnician := p.grantsByPosition(technicians, func(g *compiledGrant) bitSet { return g.technicians })
 	t.subjects = groupIntoClasses(fullSet(technicians), grantsByTechnician, noExtraKey)
 	grantsByTarget := p.grantsByPosition(p.index.size, func(g *compiledGrant) bitSet { return g.targets })
 	t.objects = groupIntoClasses(p.targetPositions(), grantsByTarget, p.kindKey)
 
+	// Drop the rights that the kind of object rules out, such as unattended use of a private
+	// machine.
 	t.fillCells(func(_, o memberClass, r bitSet, _ *Compiled, _ Period) {
-		if n := p.index.kindAt(o.members[0]); n != kindManaged {
-			t.rights.keepOnly(r, func(one right) bool { return n.supportsVerb(one.verb) && (n != kindBYOD || !one.unattended) })
+		if kind := p.index.kindAt(o.members[0]); kind != kindManaged {
+			t.rights.keepOnly(r, func(one right) bool { return kind.supportsVerb(one.verb) && (kind != kindBYOD || !one.unattended) })
 		}
 	})
 	return t
@@ -46,28 +54,30 @@ func (p *policyPair) diffPackets() *diffTable {
 	t := &diffTable{pair: p, rights: packetRights(p.grants), subjectName: p.senderName, objectName: p.index.nameAt}
 	senders := p.grantsByPosition(p.index.size, func(g *compiledGrant) bitSet { return g.senders })
 	receivers := p.grantsByPosition(p.index.size, func(g *compiledGrant) bitSet { return g.receivers })
-	nodes := p.grantsByPosition(p.index.size, func(g *compiledGrant) bitSet { return g.nodes })
+	nodes := p.grantsByPosition(p.index.size, func(g *compiledGrant) bitSet { return g.technicianNodes })
 	peeringKey := func(i int) string { return p.peeringKey(i, senders, receivers, nodes) }
 	t.subjects = groupIntoClasses(fullSet(p.index.size), senders, peeringKey)
 	t.objects = groupIntoClasses(p.targetPositions(), receivers, peeringKey)
 
 	pings := p.cachedPingTargets()
 	icmp := slices.Index(t.rights.list, right{ip: Ports{Protocol: ICMP}})
-	t.fillCells(func(s, o memberClass, r bitSet, other *Compiled, during Period) {
-		if p.isImagined || r.isEmpty() {
+	t.fillCells(func(s, o memberClass, rights bitSet, other *Compiled, during Period) {
+		if p.isImagined || rights.isEmpty() {
 			return
 		}
 
 		// One pair of members, distinct if possible, stands for the two classes.
-		a := s.members[0]
-		b := o.members[len(o.members)-1]
-		if a == b {
-			a = s.members[len(s.members)-1]
+		sender := s.members[0]
+		receiver := o.members[len(o.members)-1]
+		if sender == receiver {
+			sender = s.members[len(s.members)-1]
 		}
-		if p.index.exits.has(b) && !p.index.exitUsers.has(a) {
-			clear(r)
-		} else if r.has(icmp) && pings(other, a, during).has(b) {
-			r.remove(icmp)
+		// Ignore an internet exit that the sender can never use, and ICMP if the other policy
+		// implies pings anyway.
+		if p.index.exits.has(receiver) && !p.index.exitUsers.has(sender) {
+			clear(rights)
+		} else if rights.has(icmp) && pings(other, sender, during).has(receiver) {
+			rights.remove(icmp)
 		}
 	})
 	return t
@@ -96,45 +106,49 @@ func (p *policyPair) technicianName(i int) string { return p.index.dir.Technicia
 
 // senderName returns the name by which a policy refers to a machine as a source.
 func (p *policyPair) senderName(i int) string {
-	if t := slices.Index(p.index.nodes, i); p.isImagined && t >= 0 {
+	if t := slices.Index(p.index.technicianNodes, i); p.isImagined && t >= 0 {
 		return p.technicianName(t)
 	}
 	return p.index.nameAt(i)
 }
 
-// fillCells computes added and removed. dropIneffective removes from r the rights that make no
-// difference, because they are allowed under the other policy anyway, or under no policy at all.
-func (t *diffTable) fillCells(dropIneffective func(s, o memberClass, r bitSet, other *Compiled, during Period)) {
-	split := len(t.pair.before.grants)
-	for i, s := range t.subjects {
-		edited := s.grants.intersect(t.pair.edited)
+// fillCells computes added and removed. dropIneffective removes from its set the rights that make
+// no difference, because they are allowed under the other policy anyway, or under no policy at all.
+func (t *diffTable) fillCells(dropIneffective func(subject, object memberClass, r bitSet, other *Compiled, during Period)) {
+	firstNewGrant := len(t.pair.before.grants) // pair.grants has the old policy's grants, then the new one's
+	for i, subject := range t.subjects {
+		// A cell can differ only if a grant that one policy lacks selects both of its classes.
+		edited := subject.grants.intersect(t.pair.edited)
 		if edited.isEmpty() {
 			continue
 		}
-		for j, o := range t.objects {
-			if !edited.overlaps(o.grants) {
+		for j, object := range t.objects {
+			if !edited.overlaps(object.grants) {
 				continue
 			}
 
-			both := s.grants.intersect(o.grants)
-			for _, period := range t.pair.periodsOf(both) {
-				old := newSet(len(t.rights.list))
-				now := newSet(len(t.rights.list))
+			// Add up each policy's rights, for each period in which none of these grants begins or
+			// ends.
+			commonGrants := subject.grants.intersect(object.grants)
+			for _, period := range t.pair.periodsOf(commonGrants) {
+				oldRights := newSet(len(t.rights.list))
+				newRights := newSet(len(t.rights.list))
 				clock := t.pair.clockAtStart(period)
-				for g := range both.all() {
+				for g := range commonGrants.all() {
 					switch {
 					case !clock.inPeriod(t.pair.grants[g].Period):
-					case g < split:
-						old.addAll(t.grantedRights(g, o))
+						continue
+					case g < firstNewGrant:
+						oldRights.addAll(t.grantedRights(g, object))
 					default:
-						now.addAll(t.grantedRights(g, o))
+						newRights.addAll(t.grantedRights(g, object))
 					}
 				}
 
-				added := now.without(old)
-				removed := old.without(now)
-				dropIneffective(s, o, added, t.pair.before, period)
-				dropIneffective(s, o, removed, t.pair.after, period)
+				added := newRights.without(oldRights)
+				removed := oldRights.without(newRights)
+				dropIneffective(subject, object, added, t.pair.before, period)
+				dropIneffective(subject, object, removed, t.pair.after, period)
 				t.added = appendCell(t.added, diffCell{i, j, added, period})
 				t.removed = appendCell(t.removed, diffCell{i, j, removed, period})
 			}
@@ -159,7 +173,8 @@ func appendCell(list []diffCell, c diffCell) []diffCell {
 	return append(list, c)
 }
 
-// grantedRights returns the rights that a grant gives on a class of objects; see verbsOn.
+// grantedRights returns the rights that a grant gives on a class of objects. Nobody can consent at
+// a LAN host, so a grant that needs consent gives no access to the screen there.
 func (t *diffTable) grantedRights(grant int, o memberClass) bitSet {
 	out := t.rights.byGrant[grant]
 	if t.pair.grants[grant].Consent && t.pair.index.kindAt(o.members[0]) == kindLAN {
@@ -236,6 +251,7 @@ func (t *diffTable) looseKey(c diffCell) string {
 
 // unseenCells returns the cells without the rights that are in seen or in a more general cell.
 func (t *diffTable) unseenCells(cells []diffCell, seen map[string]bitSet) []diffCell {
+	const everyone = 0 // the index of the class that has "*"
 	type pair [2]int
 	type cellKey struct {
 		pair
@@ -250,15 +266,24 @@ func (t *diffTable) unseenCells(cells []diffCell, seen map[string]bitSet) []diff
 	objects := t.widerClasses(t.objects, t.objectName)
 	var out []diffCell
 	for _, c := range cells {
+		// Subtract the rights that the real members show.
 		key := t.exactKey(c)
-		if c.object == 0 || t.pair.index.zone[t.objects[c.object].members[0]] != "" { // the object is "*", or belongs to a customer
+		if c.object == everyone || t.pair.index.zone[t.objects[c.object].members[0]] != "" { // the object is "*", or belongs to a customer
 			key = t.looseKey(c)
 		}
 		rest := c.rights.without(seen[key])
 
-		s := subjects[c.subject]
-		o := objects[c.object]
-		for _, wider := range []pair{{0, 0}, {0, c.object}, {c.subject, 0}, {s, o}, {s, c.object}, {c.subject, o}} { // the first class has "*"
+		// Subtract the rights of the cells with a more general subject, object or both.
+		widerSubject := subjects[c.subject]
+		widerObject := objects[c.object]
+		for _, wider := range []pair{
+			{everyone, everyone},
+			{everyone, c.object},
+			{c.subject, everyone},
+			{widerSubject, widerObject},
+			{widerSubject, c.object},
+			{c.subject, widerObject},
+		} {
 			if wider != (pair{c.subject, c.object}) {
 				rest = rest.without(rightsAt[cellKey{wider, c.period}])
 			}
@@ -293,7 +318,7 @@ type changeGroup struct {
 func (t *diffTable) summariseCells(cells []diffCell) []Change {
 	var out []Change
 	for _, group := range t.groupCells(cells) {
-		same := map[string]int{}
+		indexByObjects := map[string]int{}
 		for _, s := range group.subjects {
 			objects := slices.Collect(group.objects[s].all())
 			if len(objects) == 1 && t.isSelfTraffic(diffCell{subject: s, object: objects[0]}) {
@@ -301,10 +326,10 @@ func (t *diffTable) summariseCells(cells []diffCell) []Change {
 			}
 
 			key := group.objects[s].mapKey()
-			i, known := same[key]
+			i, known := indexByObjects[key]
 			if !known {
 				i = len(out)
-				same[key] = i
+				indexByObjects[key] = i
 				c := group.change
 				for _, o := range objects {
 					c.On = append(c.On, t.memberNames(t.objects[o], t.objectName)...)
@@ -358,12 +383,12 @@ func (t *diffTable) groupCells(cells []diffCell) []*changeGroup {
 func (t *diffTable) memberNames(c memberClass, name func(i int) string) []string {
 	var out []string
 	for _, i := range c.members {
-		word := name(i)
-		if t.pair.isImagined && slices.Contains(out, word) {
+		memberName := name(i)
+		if t.pair.isImagined && slices.Contains(out, memberName) {
 			continue
 		}
-		out = append(out, word)
-		if t.pair.isImagined && (word == "*" || word == "*"+imaginedIn+anyCustomer) {
+		out = append(out, memberName)
+		if t.pair.isImagined && (memberName == "*" || memberName == "*"+imaginedIn+anyCustomer) {
 			break
 		}
 	}

@@ -7,13 +7,18 @@ import (
 	"warren/mesh/identity"
 )
 
+// A policy is a list of grants. A grant gives technicians "verbs" (things to do on a machine, such
+// as shell or view), or lets machines send packets, or both. Compiling resolves a grant's
+// selectors, such as "tag:web", to bit sets of "positions": indexes in the Directory, which lists
+// the mesh's technicians, devices and resources (the routes, hosts and exits of sites).
+
 // Compiled decides access under one Policy for the members of one Directory. It is immutable.
-// Compiling costs a few steps for each selector and 64 devices. Its private methods identify
-// technicians, devices and resources by their positions in the Directory.
+// Compiling costs a few steps for each selector and 64 devices.
 type Compiled struct {
 	policy *Policy
 	index  *index
-	// grants has the parts of the active grants, in the policy's order; see splitByCustomer.
+	// grants has the active grants, in the policy's order. A grant that must keep customers apart
+	// is split into several parts, in each of which every source reaches every destination.
 	grants []compiledGrant
 	// unsplit has every grant in one piece, regardless of customers and time.
 	unsplit []compiledGrant
@@ -22,16 +27,16 @@ type Compiled struct {
 // compiledGrant is a Grant, or a part of one, with its selectors resolved to sets of positions.
 type compiledGrant struct {
 	*Grant
-	number      int    // index in Policy.Grants
-	customer    string // the customer that "within" confines this part's verbs to
-	verbs       verbSet
-	people      bitSet // technicians who have the verbs
-	nodes       bitSet // their machines
-	targets     bitSet
-	verbTargets bitSet  // the targets on which some verb takes effect
-	senders     bitSet  // the machines that may send, if the grant has IP
-	receivers   bitSet  // the targets that they may send to
-	forward     []Ports // the ports that Forward is limited to
+	number          int    // index in Policy.Grants
+	customer        string // the customer that "within" confines this part's verbs to
+	verbs           verbSet
+	technicians     bitSet  // technicians who have the verbs
+	technicianNodes bitSet  // their machines
+	targets         bitSet  // everything that Dst selects
+	verbTargets     bitSet  // the targets on which some verb takes effect
+	senders         bitSet  // the machines that may send, if the grant has IP
+	receivers       bitSet  // the targets that they may send to
+	forward         []Ports // the ports that Forward is limited to
 }
 
 // Compile resolves every selector of the grants that are active by dir.Clock. A nil p allows
@@ -57,8 +62,8 @@ func compileOn(p *Policy, x *index) *Compiled {
 	for i := range p.Grants {
 		g := compiledGrant{
 			Grant: &p.Grants[i], number: i,
-			people:  newSet(len(x.dir.Technicians)),
-			senders: x.setOf(), targets: x.setOf(),
+			technicians: newSet(len(x.dir.Technicians)),
+			senders:     x.setOf(), targets: x.setOf(),
 		}
 		for _, v := range g.Verbs {
 			g.verbs |= v.bit()
@@ -68,9 +73,10 @@ func compileOn(p *Policy, x *index) *Compiled {
 			g.verbs &^= Forward.bit()
 		}
 
+		// Resolve the selectors.
 		for _, s := range g.Src {
 			if g.verbs != 0 {
-				g.people.addAll(x.selectTechnicians(p, s))
+				g.technicians.addAll(x.selectTechnicians(p, s))
 			}
 			if g.IP != nil {
 				g.senders.addAll(x.selectSenders(p, s))
@@ -78,24 +84,26 @@ func compileOn(p *Policy, x *index) *Compiled {
 		}
 		for _, s := range g.Dst {
 			targets := x.selectTargets(s)
-			if s.Kind == Name { // an unconfirmed machine has chosen its own name
+			if s.Kind == Name { // a machine that nobody has confirmed yet chose its own name
 				targets = targets.without(x.byKind[kindUnconfirmed])
 			}
 			g.targets.addAll(targets)
 		}
 
-		g.nodes = x.nodesOf(g.people)
-		g.senders.removeAll(x.unrouted)
+		g.technicianNodes = x.nodesOf(g.technicians)
+		// Whatever the grant says, remove those that can never send or receive, such as hosts
+		// outside any route, and the targets whose kind supports none of the verbs.
+		g.senders.removeAll(x.unroutedHosts)
 		g.senders.removeAll(x.exits)
 		g.senders.removeAll(x.closedToPackets)
 		g.senders.removeAll(x.byKind[kindUnconfirmed])
 
-		g.receivers = g.targets.without(x.unrouted)
+		g.receivers = g.targets.without(x.unroutedHosts)
 		g.verbTargets = slices.Clone(g.targets)
 		g.receivers.removeAll(x.closedToPackets)
-		for n := range numKinds {
-			if g.verbsOn(n) == 0 {
-				g.verbTargets.removeAll(x.byKind[n])
+		for kind := range numKinds {
+			if g.verbsOn(kind) == 0 {
+				g.verbTargets.removeAll(x.byKind[kind])
 			}
 		}
 
@@ -153,11 +161,12 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 		return denyWithReason("%s", kind.refusalReason(where, verb))
 	}
 
+	// Look for a grant that allows the verb outright, and remember those that fall short.
 	otherUserGrant := -1
 	consentGrant := -1
 	for at := range c.grants {
 		g := &c.grants[at]
-		if g.verbs&bit == 0 || !g.people.has(technician) || !g.targets.has(device) {
+		if g.verbs&bit == 0 || !g.technicians.has(technician) || !g.targets.has(device) {
 			continue
 		}
 
@@ -166,7 +175,8 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 			otherUserGrant = i
 			continue
 		}
-		if verb.Watches() && (g.Consent || kind == kindBYOD) {
+		showsScreen := verb.Watches()
+		if showsScreen && (g.Consent || kind == kindBYOD) { // a private machine always asks its user
 			if consentGrant < 0 {
 				consentGrant = i
 			}
@@ -198,7 +208,7 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 func (c *Compiled) clipboardDirections(technician, device int) Clipboard {
 	var out Clipboard
 	for _, g := range c.grants {
-		if g.verbsOn(c.index.kindAt(device))&Control.bit() != 0 && g.people.has(technician) && g.targets.has(device) {
+		if g.verbsOn(c.index.kindAt(device))&Control.bit() != 0 && g.technicians.has(technician) && g.targets.has(device) {
 			out |= g.Clipboard
 		}
 	}
@@ -261,8 +271,8 @@ func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision 
 	case proto != TCP && proto != UDP && proto != ICMP:
 		return denyWithReason("packets are tcp, udp or icmp")
 	}
-	if why := c.index.noPacketsReason(src, dst); why != "" {
-		return denyWithReason("%s", why)
+	if reason := c.index.noPacketsReason(src, dst); reason != "" {
+		return denyWithReason("%s", reason)
 	}
 
 	for _, g := range c.grants {
@@ -271,6 +281,7 @@ func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision 
 		}
 	}
 
+	// No grant matches, but other access implies ping. Agents are the machines that run warren.
 	if proto == ICMP && c.pingTargets(src).has(dst) {
 		if !c.index.agents.has(src) || !c.index.agents.has(dst) {
 			return Decision{Allowed: true, Grant: -1, Reason: fmt.Sprintf("other access between %s and %s includes ping", from, to)}
@@ -278,10 +289,11 @@ func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision 
 		return Decision{Allowed: true, Grant: -1, Reason: fmt.Sprintf("%s and %s may meet, and peers may ping each other", from, to)}
 	}
 
-	if why := c.index.closedEndReason(src, dst); why != "" {
-		return denyWithReason("%s", why)
+	// The packets are denied. Find the most specific reason.
+	if reason := c.index.closedEndReason(src, dst); reason != "" {
+		return denyWithReason("%s", reason)
 	}
-	if c.policy.boundaries && boundaryBetween(c.index.zone[src], c.index.zone[dst]) {
+	if c.policy.hasBoundaries && boundaryBetween(c.index.zone[src], c.index.zone[dst]) {
 		return denyWithReason("no grant lets %s send %s to %s across customers: %s %s, and %s %s", from, ports, to, from, c.index.describeOwner(src), to, c.index.describeOwner(dst))
 	}
 	return denyWithReason("no grant lets %s send %s to %s", from, ports, to)

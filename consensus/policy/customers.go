@@ -9,12 +9,13 @@ import (
 	"warren/mesh/identity"
 )
 
-// Customer is a customer that the policy declares under the key "customers".
+// Customer is a firm that a service provider looks after, as the policy declares it under the key
+// "customers".
 type Customer struct {
-	Code string
+	Code string // the canonical short name, such as "acme"
 	// Technicians has the names and groups of the customer's staff.
 	Technicians []Selector
-	Place
+	Place       // in the policy's text
 }
 
 // Within makes a grant or a test apply inside each customer separately: in all customers, or in the
@@ -42,8 +43,9 @@ func validCode(code string) bool {
 	return identity.ValidName(code) && identity.CustomerCode(code) == code
 }
 
+// readCustomers parses "customers". The key's presence alone separates customers from each other.
 func (r *reader) readCustomers(v *hujson.Value) {
-	r.out.boundaries = true
+	r.out.hasBoundaries = true
 	r.out.byCode = map[string]int{}
 	r.readMembers(v, `"customers"`, func(at Place, code string, value *hujson.Value) {
 		if !validCode(code) {
@@ -53,7 +55,7 @@ func (r *reader) readCustomers(v *hujson.Value) {
 
 		c := Customer{Code: code, Place: at}
 		r.readObject(value, "a customer", field{"technicians", func(v *hujson.Value) {
-			r.readList(v, `"technicians"`, true, r.selectorReader(&c.Technicians, sourceSide()))
+			r.readList(v, `"technicians"`, mayBeEmpty, r.selectorReader(&c.Technicians, sourceSide()))
 		}})
 		for _, s := range c.Technicians {
 			if s.Kind != Name && s.Kind != InGroup {
@@ -66,6 +68,7 @@ func (r *reader) readCustomers(v *hujson.Value) {
 	})
 }
 
+// withinReader returns a function that parses "within": the string "each", or a list of codes.
 func (r *reader) withinReader(into *Within) func(*hujson.Value) {
 	return func(v *hujson.Value) {
 		if word, ok := v.Value.(hujson.Literal); ok {
@@ -76,10 +79,10 @@ func (r *reader) withinReader(into *Within) func(*hujson.Value) {
 			return
 		}
 
-		r.readList(v, `"within"`, false, func(v *hujson.Value) {
+		r.readList(v, `"within"`, mustNotBeEmpty, func(v *hujson.Value) {
 			word, ok := r.readWord(v, "a customer")
 			switch code := strings.TrimPrefix(word, "customer:"); {
-			case !ok:
+			case !ok: // readWord has reported the mistake
 			case !validCode(code):
 				r.fail(r.placeOf(v), "%s is not a customer's code: %s", quote(word), nameRule)
 			case !slices.Contains(into.Codes, code):
@@ -89,9 +92,10 @@ func (r *reader) withinReader(into *Within) func(*hujson.Value) {
 	}
 }
 
-// HasBoundaries reports whether the policy has the key "customers", which makes every customer's
-// label a boundary of access and of data. A nil p has none.
-func (p *Policy) HasBoundaries() bool { return p != nil && p.boundaries }
+// HasBoundaries reports whether the policy separates customers, which it does if it has the key
+// "customers". Packets then pass between customers only by a grant that says so, and each viewer
+// sees only the customers that concern them. A nil p separates none.
+func (p *Policy) HasBoundaries() bool { return p != nil && p.hasBoundaries }
 
 // Declares reports whether "customers" has a code.
 func (p *Policy) Declares(code string) bool {
@@ -121,6 +125,6 @@ func (p *Policy) listedStaff(code string) []Selector {
 	return nil
 }
 
-// HasNewerWords reports whether the policy uses syntax that versions before format 9 cannot read.
-// Those versions would then allow nothing.
-func (p *Policy) HasNewerWords() bool { return p != nil && p.hasNewerWords }
+// HasNewerWords reports whether the policy uses syntax that came with data format 9 or later, such
+// as "customers", "within" or "until". Older releases cannot parse it, and would allow nothing.
+func (p *Policy) HasNewerWords() bool { return p != nil && p.usesNewerSyntax }

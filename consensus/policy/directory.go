@@ -17,7 +17,8 @@ import (
 type Directory struct {
 	Devices     []Device
 	Technicians []Technician
-	// Resources are grouped by site, with a site's routes before its hosts.
+	// Resources are the routes, hosts and exits behind gateways. They are grouped by site, with a
+	// site's routes before its hosts.
 	Resources []Resource
 	// Clock decides which grants are active.
 	Clock Clock
@@ -32,7 +33,7 @@ type Device struct {
 	// Roles are "controller", "gateway", "device", "technician", "rendezvous".
 	Roles          []string
 	Ownership      warrenv1.Ownership
-	Support        warrenv1.Support
+	Support        warrenv1.Support // caps what the policy can allow on a private machine
 	Site, Customer string
 	// Addresses are the overlay addresses, IPv6 first.
 	Addresses []netip.Addr
@@ -40,7 +41,8 @@ type Device struct {
 	Sequence uint64
 	// Client is set for a stock WireGuard client.
 	Client *trust.Client
-	// Unconfirmed machines match no name or tag of a grant, send no packets and run no jobs.
+	// Unconfirmed means that the machine joined by a long-lived link, and nobody has confirmed it
+	// yet. It matches no name or tag of a grant, sends no packets and runs no jobs.
 	Unconfirmed bool
 	// Approver is the name of the technician who has admitted the machine.
 	Approver string
@@ -55,60 +57,66 @@ type Technician struct {
 	Key   ed25519.PublicKey
 	Admin bool
 	Node  identity.NodeID
-	// Manages has the codes of the customers for which they have a mandate.
+	// Manages has the codes of the customers whose devices they may admit and edit.
 	Manages []string
 }
 
-// index resolves selectors to positions in a Directory. A device's position is its index in
-// Devices, and resources follow after the devices. Technicians have positions of their own.
+// index resolves a policy's selectors, such as "tag:web", to sets of positions in a Directory. A
+// device's position is its index in Devices, and resources follow after the devices. Technicians
+// have positions of their own.
+//
+// When policies are compared, a Directory holds "imagined" members, made up to stand for future
+// ones. They can have names such as "ann in customer:acme", which the selector "ann" must match.
 type index struct {
-	dir              Directory
-	size             int // devices and resources
-	byID             map[identity.NodeID]int
-	byName           map[string]int
-	resources        map[string][]int // by the names that select them
-	technicians      map[string]int
-	nodes            []int         // position of each technician's node, or -1
-	behindGateway    map[int][]int // clients and resources, by gateway
-	tags, roles      map[string]bitSet
-	customers, sites map[string]bitSet // by code, and by label
-	codes            []string          // of customers, sorted
+	dir             Directory
+	size            int // devices and resources
+	byID            map[identity.NodeID]int
+	byName          map[string]int
+	resources       map[string][]int // resources and imagined devices, by the names that select them
+	technicians     map[string]int
+	technicianNodes []int         // position of each technician's node, or -1
+	behindGateway   map[int][]int // clients and resources, by gateway
+	tags, roles     map[string]bitSet
+	customers       map[string]bitSet // by code
+	sites           map[string]bitSet // by label
+	codes           []string          // of customers, sorted
 	// A zone is the customer that a position belongs to as far as packets are concerned: a code, ""
 	// for no customer, or mixedZone. zone is by position, and zones is the reverse mapping.
 	zone  []string
 	zones map[string]bitSet
-	// namesakes has the further technicians that a name selects. They are the imagined ones that
-	// Compare makes up, such as "ann in customer:acme".
-	namesakes map[string][]int
-	byKind    [numKinds]bitSet
-	// Every device is an agent, which runs warren, or a client.
-	everyDevice, agents, clients bitSet
-	exits, exitUsers             bitSet
-	unrouted                     bitSet // hosts outside their site's routes
-	closedToPackets              bitSet // private machines whose level of support allows no packets
+	// namesakes has the imagined technicians that a name selects too.
+	namesakes       map[string][]int
+	byKind          [numKinds]bitSet
+	everyDevice     bitSet // agents and clients
+	agents          bitSet // devices that run warren
+	clients         bitSet // stock WireGuard clients
+	exits           bitSet // resources that lead to the internet
+	exitUsers       bitSet // devices that can be granted an exit
+	unroutedHosts   bitSet // hosts outside their site's routes
+	closedToPackets bitSet // private machines whose level of support allows no packets
 }
 
 func newIndex(dir Directory) *index {
 	x := &index{
-		dir:           dir,
-		size:          len(dir.Devices) + len(dir.Resources),
-		byID:          make(map[identity.NodeID]int, len(dir.Devices)),
-		byName:        make(map[string]int, len(dir.Devices)),
-		resources:     map[string][]int{},
-		technicians:   make(map[string]int, len(dir.Technicians)),
-		nodes:         make([]int, len(dir.Technicians)),
-		behindGateway: map[int][]int{},
-		tags:          map[string]bitSet{},
-		roles:         map[string]bitSet{},
-		customers:     map[string]bitSet{},
-		sites:         map[string]bitSet{},
-		zones:         map[string]bitSet{},
-		namesakes:     map[string][]int{},
+		dir:             dir,
+		size:            len(dir.Devices) + len(dir.Resources),
+		byID:            make(map[identity.NodeID]int, len(dir.Devices)),
+		byName:          make(map[string]int, len(dir.Devices)),
+		resources:       map[string][]int{},
+		technicians:     make(map[string]int, len(dir.Technicians)),
+		technicianNodes: make([]int, len(dir.Technicians)),
+		behindGateway:   map[int][]int{},
+		tags:            map[string]bitSet{},
+		roles:           map[string]bitSet{},
+		customers:       map[string]bitSet{},
+		sites:           map[string]bitSet{},
+		zones:           map[string]bitSet{},
+		namesakes:       map[string][]int{},
 	}
 	x.everyDevice = x.setOf()
 	x.clients = x.setOf()
 	x.exits = x.setOf()
-	x.unrouted = x.setOf()
+	x.unroutedHosts = x.setOf()
 	x.closedToPackets = x.setOf()
 
 	for i := range dir.Devices {
@@ -126,7 +134,7 @@ func newIndex(dir Directory) *index {
 		if d.Support == warrenv1.Support_SUPPORT_INVENTORY || d.Support == warrenv1.Support_SUPPORT_SCREEN {
 			x.closedToPackets.add(i)
 		}
-		if name, _, ok := strings.Cut(d.Name, imaginedIn); ok {
+		if name, _, ok := strings.Cut(d.Name, imaginedIn); ok { // an imagined "NAME in CUSTOMER"
 			x.resources[name] = append(x.resources[name], i)
 		}
 	}
@@ -142,9 +150,9 @@ func newIndex(dir Directory) *index {
 		if name, _, ok := strings.Cut(t.Name, imaginedIn); ok {
 			x.namesakes[name] = append(x.namesakes[name], i)
 		}
-		x.nodes[i] = -1
+		x.technicianNodes[i] = -1
 		if n, ok := x.byID[t.Node]; ok {
-			x.nodes[i] = n
+			x.technicianNodes[i] = n
 		}
 	}
 	return x
@@ -162,8 +170,8 @@ func (x *index) addResource(i int) {
 	case r.Kind == Exit:
 		x.exits.add(i)
 	case r.Route == nil:
-		x.unrouted.add(i)
-	case r.Kind == Host:
+		x.unroutedHosts.add(i)
+	case r.Kind == Host: // a host is also selected through its route
 		selectedBy(r.Route.Name, r.Route.Tags)
 	}
 }
@@ -264,7 +272,7 @@ func (x *index) selectTechnicians(p *Policy, s Selector) bitSet {
 		}
 	case OfCustomer:
 		return x.staffOf(p, s.Name)
-	case WithTag, AtSite:
+	case WithTag, AtSite: // these select only machines
 	}
 	return out
 }
@@ -283,7 +291,7 @@ func (x *index) selectSenders(p *Policy, s Selector) bitSet {
 		out := x.nodesOf(x.selectTechnicians(p, s))
 		out.addAll(x.setOf(x.resources[s.Name]...)) // only imagined members share a technician's name
 		return out
-	case InGroup, InRole:
+	case InGroup, InRole: // these select technicians, who stand for their machines
 	}
 	return x.nodesOf(x.selectTechnicians(p, s))
 }
@@ -291,8 +299,8 @@ func (x *index) selectSenders(p *Policy, s Selector) bitSet {
 func (x *index) nodesOf(people bitSet) bitSet {
 	out := x.setOf()
 	for i := range people.all() {
-		if x.nodes[i] >= 0 {
-			out.add(x.nodes[i])
+		if x.technicianNodes[i] >= 0 {
+			out.add(x.technicianNodes[i])
 		}
 	}
 	return out
@@ -313,7 +321,7 @@ func (x *index) selectTargets(s Selector) bitSet {
 		return x.withoutExits(x.sites[s.Name])
 	case Name:
 		return x.selectByName(s.Name)
-	case InGroup:
+	case InGroup: // a group is never a destination
 	}
 	return nil
 }
@@ -326,8 +334,8 @@ func (x *index) withoutExits(s bitSet) bitSet {
 	return s
 }
 
-// selectByName returns the positions that a name selects, or nil. In a Question, the name may also
-// be "HOST.SITE" or an address.
+// selectByName returns the positions that a name selects, or nil. In a query about access, unlike
+// in a policy, the name may also be "HOST.SITE" or an address.
 func (x *index) selectByName(name string) bitSet {
 	found := slices.Clone(x.resources[name])
 	if i, ok := x.byName[name]; ok {

@@ -11,8 +11,9 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// The functions in this file edit the text of a policy. They preserve the formatting and the
-// comments of everything that they do not add or remove.
+// The functions in this file edit the text of a policy, which is HuJSON: JSON with comments and
+// trailing commas. They preserve the formatting and the comments of everything that they do not add
+// or remove. The parser attaches comments and white space to each value as a hujson.Extra.
 
 // editText parses text as HuJSON, lets change modify the outer object, and returns the new text.
 func editText(text []byte, change func(root *hujson.Object) error) ([]byte, error) {
@@ -105,6 +106,7 @@ func dropItems[T any](list []T, end *hujson.Extra, edgesOf edgesFunc[T], shouldD
 			continue
 		}
 
+		// next is the filler after the item: before the next item, or before the closing bracket.
 		before, after := edgesOf(&list[i])
 		next := end
 		if i+1 < len(list) {
@@ -117,9 +119,9 @@ func dropItems[T any](list []T, end *hujson.Extra, edgesOf edgesFunc[T], shouldD
 
 		comments, _ := cutLastLine(*before)
 		switch rest := bytes.TrimLeft(*next, " \t\r"); {
-		case bytes.HasPrefix(rest, []byte("\n")):
+		case bytes.HasPrefix(rest, []byte("\n")): // the item ended its line
 			*next = slices.Concat(comments, *next)
-		case next != end || len(comments)+len(rest) > 0:
+		case next != end || len(comments)+len(rest) > 0: // the rest of the line takes the item's place
 			*next = slices.Concat(*before, rest)
 		}
 		list = slices.Delete(list, i, i+1)
@@ -205,7 +207,7 @@ func RemoveEnded(text, inForce []byte, now time.Time) (shorter []byte, removed [
 		return nil
 	})
 
-	slices.Reverse(removed)
+	slices.Reverse(removed) // dropElements goes backwards
 	return shorter, removed, err
 }
 
@@ -262,7 +264,8 @@ func KeepCustomers(text, inForce []byte) ([]byte, error) {
 
 // RemoveCustomer returns a policy's text without a customer: its declaration, its selectors, and
 // the grants and tests that this leaves empty. also has further selectors to remove, such as the
-// names of its machines and "site:LABEL". The key "customers" stays, and with it the boundaries.
+// names of its machines and "site:LABEL". The key "customers" stays even if it is empty, since its
+// presence keeps customers separated.
 func RemoveCustomer(text []byte, code string, also ...string) ([]byte, error) {
 	removed := []Selector{{Kind: OfCustomer, Name: code}}
 	for _, word := range also {
@@ -278,6 +281,8 @@ func RemoveCustomer(text []byte, code string, also ...string) ([]byte, error) {
 
 	return editText(text, func(root *hujson.Object) error {
 		dropMembers(asObject(valueOf(root, "customers")), func(key string, _ hujson.ValueTrimmed) bool { return key == code })
+		// Remove the code from each "within" list, and drop the grants and tests that listed only
+		// it.
 		for _, key := range []string{"grants", "tests"} {
 			dropElements(asList(valueOf(root, key)), func(v hujson.ValueTrimmed) bool {
 				return dropElements(asList(valueOf(asObject(v), "within")), func(v hujson.ValueTrimmed) bool {

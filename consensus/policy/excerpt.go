@@ -8,11 +8,16 @@ import (
 	"warren/mesh/identity"
 )
 
-// Shown returns a copy of p that mentions nothing that v hides. dir and sources hold what v shows,
-// and the copy makes the same decisions about them. Groups are expanded, tags and tests are left
-// out, and a grant that is only about hidden things keeps its index but has no selectors. One thing
-// is lost: the verbs that a hidden customer's staff have from a grant that also has packets. A nil
-// p stays nil.
+// A policy can name all of a service provider's customers, but a viewer may be allowed to see only
+// some. Shown redacts the policy for such a viewer, and Excerpt prints their grants from the
+// result.
+
+// Shown returns a copy of p that mentions nothing that v hides. dir has the visible members, and
+// sources the visible polling targets (for devices without an agent); the copy makes the same
+// decisions about them. Groups are expanded, tags and tests are left out, and a grant that is only
+// about hidden things keeps its index but has no selectors. One thing is lost: the session rights
+// ("verbs") that a hidden customer's staff have from a grant that also has packets. A nil p stays
+// nil.
 func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 	if p == nil {
 		return nil
@@ -27,13 +32,15 @@ func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 			return false
 		case OfCustomer:
 			return !showsCustomer(s.Name)
-		case Name, WithTag, AtSite, InGroup:
+		case Name, WithTag, AtSite, InGroup: // hidden if they select nothing visible
 		}
 		isTechnician := s.Kind == Name && x.isTechnician(s.Name)
 		return x.selectTargets(s).isEmpty() && !selectsSource(s) && !isTechnician
 	}
 
-	// peopleOnly means that list names no machines, so that a hidden customer stands for its staff.
+	// visibleSelectors replaces groups by their technicians' names, and drops hidden selectors. If
+	// list names only people, a hidden customer stands for its staff, and is replaced likewise.
+	const onlyPeople, alsoMachines = true, false
 	visibleSelectors := func(list []Selector, peopleOnly bool) (out []Selector) {
 		for _, s := range list {
 			isHiddenStaff := s.Kind == OfCustomer && peopleOnly && !showsCustomer(s.Name)
@@ -48,18 +55,18 @@ func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 		return slices.DeleteFunc(out, isHidden)
 	}
 
-	out := &Policy{boundaries: p.boundaries, hasNewerWords: p.hasNewerWords, recording: p.recording, byCode: map[string]int{}}
+	out := &Policy{hasBoundaries: p.hasBoundaries, usesNewerSyntax: p.usesNewerSyntax, recording: p.recording, byCode: map[string]int{}}
 	for _, c := range p.Customers {
 		if showsCustomer(c.Code) {
 			out.byCode[c.Code] = len(out.Customers)
-			c.Technicians = visibleSelectors(c.Technicians, true)
+			c.Technicians = visibleSelectors(c.Technicians, onlyPeople)
 			out.Customers = append(out.Customers, c)
 		}
 	}
 
 	for _, g := range p.Grants {
 		g.Src = visibleSelectors(g.Src, g.IP == nil)
-		g.Dst = visibleSelectors(g.Dst, false)
+		g.Dst = visibleSelectors(g.Dst, alsoMachines)
 		g.Within.Codes = slices.DeleteFunc(slices.Clone(g.Within.Codes), func(code string) bool { return !showsCustomer(code) })
 		withinHiddenOnly := g.Within.Codes != nil && len(g.Within.Codes) == 0
 		if len(g.Src) == 0 || len(g.Dst) == 0 || withinHiddenOnly {
@@ -81,6 +88,7 @@ func (p *Policy) Excerpt(dir Directory, technician string, node identity.NodeID)
 	t, isPerson := c.index.technicians[technician]
 	d, isMember := c.index.byID[node]
 
+	// List the customers, naming none of their staff but the viewer.
 	var b strings.Builder
 	b.WriteString("// This is an excerpt: the grants that apply to you. Admins see the whole policy.\n{\n\t\"customers\": {\n")
 	for _, customer := range p.Customers {
@@ -94,7 +102,7 @@ func (p *Policy) Excerpt(dir Directory, technician string, node identity.NodeID)
 	b.WriteString("\t},\n\t\"grants\": [\n")
 	applies := newSet(len(p.Grants))
 	for _, g := range c.grants {
-		hasVerbs := isPerson && g.people.has(t)
+		hasVerbs := isPerson && g.technicians.has(t)
 		isSender := isMember && g.senders.has(d)
 		isDestination := isMember && (g.receivers.has(d) || g.verbTargets.has(d))
 		isSource := hasVerbs || isSender
@@ -103,6 +111,8 @@ func (p *Policy) Excerpt(dir Directory, technician string, node identity.NodeID)
 		}
 	}
 
+	// Print those grants, and the ones that open some of the register (the inventory) to the
+	// viewer.
 	for i := range p.Grants {
 		g := &p.Grants[i]
 		if applies.has(i) || (isPerson && !p.grantedOwners(g, c.index.personAt(t)).None()) {

@@ -10,6 +10,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file answers a person's question "may SRC do this on DST, and why?". It runs the question as
+// a policy test over each pair of source and destination. The right is a verb (something that a
+// technician does on a machine, such as "shell") or, if the verb is empty, sending packets.
+// Destinations are machines or resources: the routes, named hosts and internet exits of sites.
+
 // Question asks whether everything that Src selects has a right on everything that Dst selects. The
 // right is a Verb as User, the packets in IP, or access to the Register.
 type Question struct {
@@ -19,7 +24,7 @@ type Question struct {
 	User string
 	// IP is one port, or ICMP.
 	IP Ports
-	// Register is the access to the rows of Dst, which is then a customer or "*".
+	// Register is the access to Dst's rows in the inventory. Dst is then a customer or "*".
 	Register Access
 	// Relays are the machines that currently serve as relays.
 	Relays []identity.NodeID
@@ -64,9 +69,9 @@ func ParseQuestion(src, dst, verb, user string) (Question, error) {
 		return q.withRegisterVerb(verb)
 	}
 
-	p, why := parsePorts(verb)
+	p, reason := parsePorts(verb)
 	switch {
-	case why != "":
+	case reason != "":
 		return q, fmt.Errorf("unknown verb %s; verbs are %s; packets are tcp:PORT, udp:PORT or icmp", quote(verb),
 			joinWithCommas(Verbs(), func(v Verb) string { return string(v) }))
 	case p.Protocol == Any || p.First != p.Last:
@@ -141,7 +146,7 @@ func (p *Policy) mentionsSelector(s Selector) bool {
 		return p.Declares(s.Name)
 	case WithTag:
 		return slices.ContainsFunc(p.Tags, func(t Tag) bool { return t.Name == s.Name })
-	case Everyone, InRole, AtSite:
+	case Everyone, InRole, AtSite: // these cannot be declared
 	}
 	return false
 }
@@ -149,15 +154,16 @@ func (p *Policy) mentionsSelector(s Selector) bool {
 // Selects reports whether a destination selector matches any member or resource.
 func (d Directory) Selects(dst Selector) bool { return !newIndex(d).selectTargets(dst).isEmpty() }
 
-// Explain answers q for the members in dir. If a selector matches nobody, it answers for an
-// imagined member and says so.
+// Explain answers q for the members in dir. If a selector matches nobody, it answers for a made-up
+// ("imagined") member and says so.
 func (p *Policy) Explain(q Question, dir Directory) Answer {
 	if q.Register != NoRows {
 		return p.explainRegister(q, dir)
 	}
 
+	// Turn the question into a test that expects the access to be allowed.
 	asTest := &Policy{Groups: p.Groups, Grants: p.Grants, Tests: []Test{{Src: q.Src, Verb: q.Verb, User: q.User, IP: q.IP, Allow: []Selector{q.Dst}}}}
-	t := &tester{compiled: Compile(p, dir.withImaginedMembers(asTest)), devices: len(dir.Devices), technicians: len(dir.Technicians)}
+	t := &tester{compiled: Compile(p, dir.withImaginedMembers(asTest)), realDevices: len(dir.Devices), realTechnicians: len(dir.Technicians)}
 	test := asTest.Tests[0]
 	e := &explainer{tester: t, test: test, relays: t.compiled.index.setOf(), pings: map[int]bitSet{}}
 	for _, id := range q.Relays {
@@ -175,6 +181,7 @@ func (p *Policy) Explain(q Question, dir Directory) Answer {
 	fromMachines := fromDevice || q.Src.machinesOnly() || customerWithoutStaff
 	toRoute := to != nil && to.Kind == Route
 
+	// Deal with questions that make no sense as asked, or else judge each pair.
 	switch {
 	case test.Verb == Ping && fromMachines: // a machine's ping is a packet
 		q.Verb = ""
@@ -223,6 +230,7 @@ func (e *explainer) addDenial(format string, args ...any) {
 	e.denyReasons = append(e.denyReasons, fmt.Sprintf(format, args...))
 }
 
+// explainPairs judges every pair, and words the reasons of the first few.
 func (e *explainer) explainPairs(sources, targets bitSet) {
 	pairs := 0
 	for src := range sources.all() {
@@ -233,14 +241,15 @@ func (e *explainer) explainPairs(sources, targets bitSet) {
 			}
 			pairs++
 			if !allowed.has(dst) {
-				if why := e.implicitPingReason(src, dst); why != "" {
-					e.allowReasons = append(e.allowReasons, why)[:min(len(e.allowReasons)+1, maxReasons)]
+				if reason := e.implicitPingReason(src, dst); reason != "" {
+					e.allowReasons = append(e.allowReasons, reason)[:min(len(e.allowReasons)+1, maxReasons)]
 					continue
 				}
 			}
 
 			e.isUngrantable = e.isUngrantable || e.noGrantHelps(src, dst)
-			if c := e.tester.compiled; e.test.Verb == "" && c.policy.boundaries && boundaryBetween(c.index.zone[src], c.index.zone[dst]) {
+			// A position's zone is the customer that it belongs to.
+			if c := e.tester.compiled; e.test.Verb == "" && c.policy.hasBoundaries && boundaryBetween(c.index.zone[src], c.index.zone[dst]) {
 				e.crossesBoundary = true
 			}
 
@@ -267,7 +276,7 @@ func (e *explainer) noGrantHelps(src, dst int) bool {
 	if e.test.Verb == "" {
 		return x.noPacketsReason(src, dst) != "" || x.closedEndReason(src, dst) != ""
 	}
-	return !x.kindAt(dst).supportsVerb(e.test.Verb) || x.nodes[src] < 0
+	return !x.kindAt(dst).supportsVerb(e.test.Verb) || x.technicianNodes[src] < 0 // or the technician's machine is no member
 }
 
 func (e *explainer) explainPair(src, dst int) {
@@ -283,7 +292,7 @@ func (e *explainer) explainPair(src, dst int) {
 		if len(e.denyReasons) == 1 && !e.noGrantHelps(src, dst) {
 			e.explainNearMisses(src, dst)
 		}
-	case e.test.Verb != "" && c.index.nodes[src] < 0:
+	case e.test.Verb != "" && c.index.technicianNodes[src] < 0:
 		e.addDenial("%s, but the machine %s works from is no member in force", decision.Reason, c.index.dir.Technicians[src].Name)
 	default:
 		e.allowReasons = append(e.allowReasons, decision.Reason)
@@ -299,7 +308,7 @@ func (e *explainer) explainNearMisses(src, dst int) {
 	}
 	where := c.index.nameAt(dst)
 
-	for i, g := range c.unsplit {
+	for i, g := range c.unsplit { // all grants as written, regardless of customers and time
 		if len(e.denyReasons) >= maxReasons {
 			return
 		}
@@ -309,7 +318,7 @@ func (e *explainer) explainNearMisses(src, dst int) {
 			hasSource = g.senders.has(src)
 			hasRight = slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(e.test.IP.Protocol, e.test.IP.First) })
 		} else {
-			hasSource = g.people.has(src)
+			hasSource = g.technicians.has(src)
 			hasRight = g.verbs&e.test.Verb.bit() != 0
 		}
 		hasTarget := g.targets.has(dst)
@@ -320,6 +329,7 @@ func (e *explainer) explainNearMisses(src, dst int) {
 		case hasSource && hasRight && hasTarget:
 			e.explainRestriction(&g, src, dst)
 		case isOutsideWithin || c.index.dir.Clock.Ended(g.Until): // the grant lacks more than one thing
+			continue
 		case lacksOnlyTarget && c.index.resourceAt(dst) != nil && slices.ContainsFunc(g.Dst, func(s Selector) bool { return s.Kind == Everyone }):
 			e.addDenial("%s gives %s on *, which does not include routes, hosts and exits", c.grantName(i), what)
 		case lacksOnlyTarget:
@@ -348,6 +358,7 @@ func (e *explainer) explainRestriction(g *compiledGrant, src, dst int) {
 		e.addDenial("%s has not begun", name)
 	case !x.dir.Clock.surelyInPeriod(g.Period):
 		e.addDenial("%s %s", name, endUnknown)
+		// Without "within", only the separation of customers is left as a cause.
 	case !g.Within.isSet():
 		if e.test.Verb == "" {
 			e.addDenial(`%s does not say "across": true, nor does it name both customers`, name)

@@ -13,9 +13,9 @@ func (e *explainer) implicitPingReason(src, dst int) string {
 	x := c.index
 
 	switch {
-	case e.test.Verb == Ping && x.nodes[src] >= 0 && x.kindAt(dst).supportsVerb(Ping):
+	case e.test.Verb == Ping && x.technicianNodes[src] >= 0 && x.kindAt(dst).supportsVerb(Ping):
 		who := x.dir.Technicians[src].Name
-		node := x.nodes[src]
+		node := x.technicianNodes[src]
 		if node == dst {
 			return fmt.Sprintf("%s works from %s, and a machine can ping itself", who, x.nameAt(dst))
 		}
@@ -27,11 +27,12 @@ func (e *explainer) implicitPingReason(src, dst int) string {
 		if e.pings[node].has(dst) {
 			return fmt.Sprintf("%s works from %s, which may meet %s and so ping it", who, x.nameAt(node), x.nameAt(dst))
 		}
-		src = node
-	case e.test.Verb != "" || e.test.IP.Protocol != ICMP:
+		src = node // go on to check the technician's machine against the relays
+	case e.test.Verb != "" || e.test.IP.Protocol != ICMP: // not a ping that could pass
 		return ""
 	}
 
+	// One end has to be a relay, and the other a machine that runs warren.
 	for _, pair := range [][2]int{{dst, src}, {src, dst}} {
 		if e.relays.has(pair[0]) && x.agents.has(pair[1]) {
 			return fmt.Sprintf("%s is a relay, so it and %s may meet and ping each other", x.nameAt(pair[0]), x.nameAt(pair[1]))

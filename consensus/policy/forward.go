@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// The verb "forward" lets a technician forward connections through a machine. If the same grant has
+// an "ip" list, that list also limits the ports.
+
 // allPorts returns every port of TCP and UDP.
 func allPorts() []Ports { return []Ports{{TCP, 0, math.MaxUint16}, {UDP, 0, math.MaxUint16}} }
 
@@ -31,7 +34,7 @@ func (c *Compiled) describeForward(technician, device int, verb Verb) string {
 
 	var ports []Ports
 	for _, g := range c.grants {
-		if g.people.has(technician) && g.targets.has(device) {
+		if g.technicians.has(technician) && g.targets.has(device) {
 			ports = append(ports, g.forward...)
 		}
 	}
@@ -42,7 +45,7 @@ func (c *Compiled) describeForward(technician, device int, verb Verb) string {
 	return "; the policy limits it to " + joinWithCommas(ports, Ports.String)
 }
 
-// forwardRight returns the name that a Change uses for the right to forward these ports.
+// forwardRight names the right to forward these ports, for a comparison of two policies.
 func forwardRight(ports []Ports) string {
 	words := []string{string(Forward)}
 	if !slices.Equal(ports, allPorts()) {

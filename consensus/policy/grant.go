@@ -9,7 +9,8 @@ import (
 	"warren/consensus/trust"
 )
 
-// Gives reports whether some grant gives a technician a verb other than ping, now or later.
+// Gives reports whether some grant gives a technician a verb (a session right such as "shell")
+// other than ping, now or later.
 func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) bool {
 	who := personOf(log, t)
 	clock := ClockOf(log, now)
@@ -19,6 +20,7 @@ func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) boo
 			return false
 		}
 
+		// A grant with "within" counts only if the technician is staff of one of its customers.
 		appliesAt := func(code string) bool { return g.Within.has(code) && p.isStaffOf(code, who) }
 		return !g.Within.isSet() || appliesAt(who.customer) || slices.ContainsFunc(p.Codes(), appliesAt)
 	})
@@ -29,8 +31,8 @@ func NewGrant(src, dst, verbs, users []string) string {
 	return Period{}.NewGrant(src, dst, verbs, users, "")
 }
 
-// NewGrant is like the function NewGrant, for a grant that is limited to the period p. If register
-// is not empty, it becomes the value of "register", and verbs may be empty.
+// NewGrant returns a grant in policy syntax that is limited to the period p. register is "read" or
+// "write" for access to the inventory, in which case verbs may be empty, and otherwise "".
 func (p Period) NewGrant(src, dst, verbs, users []string, register string) string {
 	text := `{"src": ` + quotedList(src) + `, "dst": ` + quotedList(dst)
 	if len(verbs) > 0 {

@@ -10,14 +10,21 @@ import (
 	"warren/mesh/identity"
 )
 
-// Compare makes up imagined members to stand for the members that may join later. An imagined
-// member of a customer has a name such as "tag:web in customer:acme". anyCustomer and
-// anotherCustomer are two imagined customers that no policy names.
+// A comparison of two policies must also show what changes for members that have not joined yet. So
+// it makes up "imagined" members, one for each selector in the grants: a machine named "tag:web"
+// has just that tag. Since grants can depend on the customer, there are also imagined members such
+// as "tag:web in customer:acme".
+
+// imaginedIn joins the halves of such a name. anyCustomer and anotherCustomer are two imagined
+// customers that no policy names.
 const (
 	imaginedIn      = " in "
 	anyCustomer     = "any customer"
 	anotherCustomer = "another customer"
 )
+
+// noCustomer is the customer of a member that belongs to none.
+const noCustomer = ""
 
 // imaginedDirectory returns one imagined member for each selector in either policy's grants. The
 // member is named after the selector, and only that selector and "*" match it. The members that
@@ -25,31 +32,34 @@ const (
 // customer, and are repeated in each customer in which a grant could treat them differently.
 func imaginedDirectory(before, after *Policy) Directory {
 	m := &imaginedMembers{seen: map[string]bool{}}
-	m.addDevice("*", "", Device{})
+	m.addDevice("*", noCustomer, Device{})
 	for _, role := range destinationSide().roles {
-		m.addDevice("role:"+role, "", Device{Roles: []string{role}})
+		m.addDevice("role:"+role, noCustomer, Device{Roles: []string{role}})
 	}
-	m.addTechnician("*", "", Technician{})
-	m.addTechnician("role:admin", "", Technician{Admin: true})
+	m.addTechnician("*", noCustomer, Technician{})
+	m.addTechnician("role:admin", noCustomer, Technician{Admin: true})
 
 	restaffed := customersWithChangedStaff(before, after)
 	for _, p := range []*Policy{before, after} {
 		for _, g := range p.Groups {
 			for _, one := range g.Members {
-				m.addTechnician(one.Name, "", Technician{})
+				m.addTechnician(one.Name, noCustomer, Technician{})
 			}
 		}
 		for _, c := range p.Customers {
-			m.addSources(p, c.Technicians, "")
+			m.addSources(p, c.Technicians, noCustomer)
 		}
 		for _, g := range p.Grants {
-			m.addSources(p, g.Src, "")
-			m.addDestinations(g.Dst, "")
-			if g.IP != nil && (g.Across || before.boundaries != after.boundaries) {
+			m.addSources(p, g.Src, noCustomer)
+			m.addDestinations(g.Dst, noCustomer)
+			// Packets between two different customers may be affected.
+			if g.IP != nil && (g.Across || before.hasBoundaries != after.hasBoundaries) {
 				m.addSources(p, g.Src, anyCustomer)
 				m.addDestinations(g.Dst, anotherCustomer)
 			}
 
+			// A grant with "within" applies inside each of its customers, and to that customer's
+			// staff.
 			codes := g.Within.Codes
 			if g.Within.Each {
 				codes = slices.AppendSeq([]string{anyCustomer}, maps.Keys(customersIn(slices.Concat(g.Src, g.Dst))))
@@ -117,7 +127,7 @@ func (d Directory) withImaginedRoutes(members *index, grants []Grant) Directory 
 			} else if s.Kind == AtSite {
 				r.Site = s.Name
 			} else if s.Kind == OfCustomer {
-				r.Gateways = []identity.NodeID{imaginedID("device " + s.String())}
+				r.Gateways = []identity.NodeID{imaginedID("device " + s.String())} // a route has its gateway's customer
 			} else if s.Kind != Name || device || members.isTechnician(s.Name) {
 				continue
 			}
@@ -177,7 +187,7 @@ func (m *imaginedMembers) addDestinations(list []Selector, customer string) {
 			m.addDevice(s.String(), customer, Device{Site: s.Name})
 		case OfCustomer:
 			m.addDevice("*", s.Name, Device{})
-		case InGroup:
+		case InGroup: // a group is never a destination
 		}
 	}
 }
@@ -185,7 +195,7 @@ func (m *imaginedMembers) addDestinations(list []Selector, customer string) {
 // imaginedName returns the name and the customer label of the imagined member for a selector.
 func imaginedName(selector, customer string) (name, label string) {
 	switch {
-	case customer == "":
+	case customer == noCustomer:
 		return selector, ""
 	case customer == anyCustomer || customer == anotherCustomer:
 		return selector + imaginedIn + customer, imaginedID(customer).String()

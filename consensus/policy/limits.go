@@ -6,17 +6,21 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// targetKind classifies a destination by the limits that apply to it, whatever a grant says.
+// Some limits apply whatever the policy grants. They depend on the kind of the destination, and
+// restrict both verbs (things that technicians do, such as shell or view) and packets. Devices,
+// routes, hosts and exits are identified by their positions in the Directory, the list of members.
+
+// targetKind classifies a destination by the limits that apply to it.
 type targetKind uint8
 
 const (
-	kindManaged targetKind = iota
-	kindUnconfirmed
-	kindBYOD
-	kindInventory // a private machine that only reports its inventory
-	kindClient
-	kindLAN // a route or a host
-	kindExit
+	kindManaged     targetKind = iota // an ordinary machine, without limits
+	kindUnconfirmed                   // joined by a long-lived invite link, and not yet confirmed
+	kindBYOD                          // a private machine, which belongs to its user
+	kindInventory                     // a private machine that only reports its inventory
+	kindClient                        // a stock WireGuard client, which does not run warren
+	kindLAN                           // a site's route or host, behind a gateway
+	kindExit                          // a site's way out to the internet
 	numKinds
 )
 
@@ -109,7 +113,7 @@ func (x *index) closedEndReason(src, dst int) string {
 // noPacketsReason explains why no grant can let src send to dst, or returns "" if a grant can.
 func (x *index) noPacketsReason(src, dst int) string {
 	for _, i := range []int{src, dst} {
-		if x.unrouted.has(i) {
+		if x.unroutedHosts.has(i) {
 			return fmt.Sprintf("%s is in no route of its site, so only sessions reach it", x.nameAt(i))
 		}
 	}

@@ -10,6 +10,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A mandate lets a technician, the "manager", give one customer's machines certain names, tags and
+// sites. Grants select machines by these, so a manager can open access without editing the policy.
+// This file shows that effect to the admin who signs a mandate or a grant.
+
 // Opens describes the access that a mandate lets a customer's manager open. It returns a line for
 // each right that arises when a machine gets one of the mandate's tags or sites, and for each name
 // in the policy that the manager could give to a machine. p may be nil.
@@ -18,6 +22,7 @@ func (p *Policy) Opens(m trust.Mandate, dir Directory) (lines []string) {
 		return nil
 	}
 
+	// Compare a made-up machine of the customer with and without each tag or site.
 	withMachine := func(tags []string, site string) Directory {
 		out := dir
 		out.Devices = append(slices.Clip(dir.Devices), Device{
@@ -26,9 +31,9 @@ func (p *Policy) Opens(m trust.Mandate, dir Directory) (lines []string) {
 		})
 		return out
 	}
-	add := func(word string, after Directory) {
+	add := func(selector string, after Directory) {
 		for _, c := range CompareMembers(p, withMachine(nil, ""), after).Allowed {
-			lines = append(lines, fmt.Sprintf("%s lets %s use %s on %s", word, firstFew(c.Who), c.Right(), firstFew(c.On)))
+			lines = append(lines, fmt.Sprintf("%s lets %s use %s on %s", selector, firstFew(c.Who), c.Right(), firstFew(c.On)))
 		}
 	}
 
@@ -82,7 +87,7 @@ func canAssign(m trust.Mandate, s Selector) bool {
 		return slices.Contains(m.Tags, s.Name)
 	case AtSite:
 		return slices.ContainsFunc(m.Sites, func(site string) bool { return slices.Contains(siteLabels(site, m.Customer), s.Name) })
-	case Everyone, InGroup, InRole, OfCustomer:
+	case Everyone, InGroup, InRole, OfCustomer: // a manager cannot assign these
 	}
 	return false
 }

@@ -10,8 +10,14 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
-// Level is a set of rights that the access matrix, a form of technicians by customers, offers as
-// one choice. A higher level includes the lower ones.
+// The access matrix is a form with a cell for each technician and customer, by which admins edit
+// the policy without touching its text. A cell offers a Level of verbs (session rights), and access
+// to the customer's rows in the register, the inventory of hardware and software. Cells reads the
+// matrix from the grants, and SetCells writes it back. The form edits only grants of exactly the
+// shape that it writes, and merely lists the others.
+
+// Level is a set of rights that a cell offers as one choice. A higher level includes the lower
+// ones.
 type Level uint8
 
 // The levels.
@@ -35,7 +41,7 @@ func (l Level) asGrant() Grant {
 		return Grant{Verbs: []Verb{Shell, View, Control, Ping}, Users: []string{"*"}, Clipboard: both}
 	case Full:
 		return Grant{Verbs: Verbs(), Users: []string{"*", osuser.Root}, Clipboard: both}
-	case NoAccess:
+	case NoAccess: // gives nothing
 	}
 	return Grant{}
 }
@@ -72,8 +78,8 @@ func (g *Grant) Includes() Level {
 	return NoAccess
 }
 
-// ClosedHosts returns the names of a customer's adopted hosts on which a technician has no verb
-// other than ping.
+// ClosedHosts returns the names of a customer's hosts (named LAN addresses behind a gateway) on
+// which a technician has no verb other than ping.
 func (c *Compiled) ClosedHosts(technician, code string) (names []string) {
 	opens := func(v Verb) bool { return v != Ping }
 	for i := range c.index.customers[code].all() {
@@ -84,7 +90,9 @@ func (c *Compiled) ClosedHosts(technician, code string) (names []string) {
 	return names
 }
 
-// exactAccess is exactLevel for access to the register, which a form gives by a separate grant.
+// exactAccess returns the access to the register that a grant gives to one named technician. It
+// returns NoRows if the grant says anything else, since the form gives that access by its own
+// grant.
 func (g *Grant) exactAccess() Access {
 	if !g.isSimple() || g.Verbs != nil {
 		return NoRows
@@ -113,7 +121,7 @@ type Cell struct {
 	// Level and Until can be changed with SetCells. A zero Until means no end.
 	Level Level
 	Until time.Time
-	// Register and RegisterUntil are the same for the customer's rows.
+	// Register is the access to the customer's rows in the register, which ends at RegisterUntil.
 	Register      Access
 	RegisterUntil time.Time
 	// Others has the indexes in Policy.Grants of further grants that give the technician rights on
@@ -130,7 +138,7 @@ func (c Cell) dstSelector() Selector {
 }
 
 // Cells returns the cells that are not empty, ordered by technician as in dir, then by customer. A
-// nil p has none.
+// nil p has none. sources are the polling targets for agentless devices, which grants select too.
 func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 	if p == nil {
 		return nil
@@ -140,14 +148,15 @@ func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 	codes := append([]string{""}, c.codesWithin(Within{Each: true})...)
 	grants := make([]map[string][]int, len(dir.Technicians))
 	labels := labelsOfAll(sources)
+	// Collect the grants of verbs, by technician and customer.
 	for i := range c.grants {
 		g := &c.grants[i]
-		if g.people.isEmpty() || dir.Clock.Ended(g.Until) {
+		if g.technicians.isEmpty() || dir.Clock.Ended(g.Until) {
 			continue
 		}
 
 		touched := c.affectedCustomers(g, codes, labels)
-		for t := range g.people.all() {
+		for t := range g.technicians.all() {
 			if grants[t] == nil {
 				grants[t] = map[string][]int{}
 			}
@@ -157,6 +166,7 @@ func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 		}
 	}
 
+	// Add the grants of the register, and build the cells.
 	for t, person := range dir.Technicians {
 		rows := p.registerCells(c.index.personAt(t), dir.Clock)
 		for _, code := range codes {
@@ -174,11 +184,11 @@ func (p *Policy) registerCells(who person, clock Clock) map[string][]int {
 	out := map[string][]int{}
 	for i := range p.Grants {
 		if g := &p.Grants[i]; !clock.Ended(g.Until) {
-			rows := p.grantedOwners(g, who)
-			if rows.All {
-				rows.Codes = []string{""}
+			owners := p.grantedOwners(g, who)
+			if owners.All {
+				owners.Codes = []string{""}
 			}
-			for _, code := range rows.Codes {
+			for _, code := range owners.Codes {
 				out[code] = append(out[code], i)
 			}
 		}
@@ -186,7 +196,7 @@ func (p *Policy) registerCells(who person, clock Clock) map[string][]int {
 	return out
 }
 
-// affectedCustomers returns the customer codes of the cells that a part of a grant belongs in.
+// affectedCustomers returns the customer codes of the cells that a compiled grant belongs in.
 // codes has "" followed by all customers' codes.
 func (c *Compiled) affectedCustomers(g *compiledGrant, codes []string, sources []labelledSource) (out []string) {
 	named := customersIn(g.Dst)
@@ -195,13 +205,14 @@ func (c *Compiled) affectedCustomers(g *compiledGrant, codes []string, sources [
 	}
 
 	everything := slices.ContainsFunc(g.Dst, Selector{Kind: Everyone}.sameAs)
-	if g.customer != "" {
+	if g.customer != "" { // "within" confines it to this customer
 		if everything || named[g.customer] || !g.targets.isEmpty() {
 			return []string{g.customer}
 		}
 		return nil
 	}
 
+	// Devices that "*" selects do not put the grant into every customer's cell.
 	specificTargets := g.targets
 	if everything {
 		specificTargets = specificTargets.without(c.index.everyDevice)
@@ -212,6 +223,7 @@ func (c *Compiled) affectedCustomers(g *compiledGrant, codes []string, sources [
 		}
 	}
 
+	// The cell "" takes grants on "*", on no customer at all, or on the provider's own things.
 	isGeneral := everything || out == nil
 	if isGeneral || named[""] || g.targets.overlaps(c.index.zones[""]) {
 		out = append(out, "")
@@ -267,6 +279,8 @@ func SetCells(text []byte, cells ...Cell) ([]byte, error) {
 	})
 }
 
+// writeGrants writes the cell into the policy's syntax tree: its level, and then its register
+// access.
 func (c Cell) writeGrants(root *hujson.Object, parsed map[hujson.ValueTrimmed]*Grant) error {
 	if c.Level > Full {
 		return fmt.Errorf("there is no level %d", c.Level)
@@ -289,30 +303,32 @@ func (c Cell) replaceGrants(root *hujson.Object, parsed map[hujson.ValueTrimmed]
 	g.Src = []Selector{{Name: c.Technician}}
 	g.Dst = []Selector{c.dstSelector()}
 
-	var shared *hujson.Array
+	// Take the customer out of the technician's grants of this kind, and drop those left empty. One
+	// grant with the wanted rank and end is spared, and its "dst" is reused.
+	var reusedDst *hujson.Array
 	dropElements(asList(valueOf(root, "grants")), func(v hujson.ValueTrimmed) bool {
 		old := parsed[v]
 		dst := asList(valueOf(asObject(v), "dst"))
 		if rank(old) == 0 || old.Src[0].Name != c.Technician {
 			return false
 		}
-		if rank(old) == rank(&g) && old.Until.Equal(g.Until) && shared == nil {
-			shared = dst
+		if rank(old) == rank(&g) && old.Until.Equal(g.Until) && reusedDst == nil {
+			reusedDst = dst
 			return false
 		}
 		return dropElements(dst, c.isNamedBy)
 	})
 
 	switch {
-	case rank(&g) == 0:
-	case shared == nil:
+	case rank(&g) == 0: // the cell gives nothing, so there is nothing to add
+	case reusedDst == nil:
 		if err := addGrant(root, g.Text()); err != nil {
 			return err
 		}
 		list := asList(valueOf(root, "grants")).Elements
 		parsed[list[len(list)-1].Value] = &g
-	case !slices.ContainsFunc(shared.Elements, func(v hujson.Value) bool { return c.isNamedBy(v.Value) }):
-		shared.Elements = append(shared.Elements, hujson.Value{BeforeExtra: hujson.Extra(" "), Value: hujson.String(c.dstSelector().String())})
+	case !slices.ContainsFunc(reusedDst.Elements, func(v hujson.Value) bool { return c.isNamedBy(v.Value) }):
+		reusedDst.Elements = append(reusedDst.Elements, hujson.Value{BeforeExtra: hujson.Extra(" "), Value: hujson.String(c.dstSelector().String())})
 	}
 	return nil
 }

@@ -11,6 +11,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// The trust log has a signed record of everybody who ever joined. This file works out who is a
+// member now, without fully trusting the machine's clock. Clock.Signed is the time of the log's
+// newest entry. A clock that shows a clearly earlier time is "behind", and cannot tell whether
+// something has ended.
+
 // Grace is how long a machine's record counts before it begins and after it ends. It bridges wrong
 // clocks, and a renewal that found no controller to sign it. A technician's authority has no such
 // grace; see Members.
@@ -18,9 +23,9 @@ const Grace = 7 * 24 * time.Hour
 
 // Members returns the machines and technicians of log that are in force at now: not revoked, and
 // within their validity. Machines have Grace. Controllers never expire, since a machine that cannot
-// reach a controller cannot be renewed. Technicians, clients and final records end exactly on time,
-// and a client also ends with its gateway. While the clock is Behind, none of these three is a
-// member if it has an end.
+// reach a controller cannot be renewed. Technicians, stock WireGuard clients and final (not
+// renewable) records end exactly on time, and a client also ends with its gateway. While the clock
+// is behind, none of these three is a member if it has an end.
 //
 // until is when the result changes through time alone, or zero for never. A caller that caches a
 // policy's decisions uses Policy.Members instead.
@@ -30,6 +35,7 @@ func Members(log trust.Records, now time.Time) (dir Directory, until time.Time) 
 
 // filteredMembers is Members with only the machines for which keep returns true.
 func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) bool) (dir Directory, until time.Time) {
+	// noteChange lowers until to the earliest future time that it is given.
 	noteChange := func(t time.Time) {
 		if t.After(now) && (until.IsZero() || t.Before(until)) {
 			until = t
@@ -45,18 +51,23 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 		return dir.Clock.surelyBefore(end)
 	}
 
-	var kept []*Device // pointers sort several times faster than devices
+	// Select the machines.
+	var members []*Device // pointers sort several times faster than devices
 	var gateways []trust.Device
 	controllers := log.Controllers()
 	overlay := log.Mesh().Prefix()
 	for d := range log.DevicesByID() {
-		if d.Gone() || (d.Client != nil && !notEnded(d.Client.Expires)) {
+		isRevokedOrRemoved := d.Gone()
+		isStockClient := d.Client != nil
+		if isRevokedOrRemoved || (isStockClient && !notEnded(d.Client.Expires)) {
 			continue
 		}
 
 		controller := slices.Contains(controllers, d.ID)
 		begins := d.NotBefore
-		if behind { // Clock.Signed is no substitute, since a manager's approval does not advance it
+		// A clock that is behind cannot judge the start. Nor can Clock.Signed, which does not
+		// advance when a customer's manager admits a machine.
+		if behind {
 			begins = time.Time{}
 		}
 		if !controller && !inValidity(expiryTime, begins, d.NotAfter, Grace, noteChange) {
@@ -69,19 +80,20 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 			continue
 		}
 
-		kept = append(kept, new(deviceFromRecord(overlay, d, controller)))
+		members = append(members, new(deviceFromRecord(overlay, d, controller)))
 		if d.IsGateway() {
 			gateways = append(gateways, d)
 		}
 	}
 
-	slices.SortFunc(kept, func(a, b *Device) int { return strings.Compare(a.Name, b.Name) })
-	dir.Devices = slices.Grow(dir.Devices, len(kept))
-	for _, d := range kept {
+	slices.SortFunc(members, func(a, b *Device) int { return strings.Compare(a.Name, b.Name) })
+	dir.Devices = slices.Grow(dir.Devices, len(members))
+	for _, d := range members {
 		dir.Devices = append(dir.Devices, *d)
 	}
 	dir.attachSites(gateways, log.Sites())
 
+	// Select the technicians.
 	for _, t := range log.Technicians() {
 		if !t.Revoked {
 			noteChange(t.NotBefore)
@@ -102,18 +114,19 @@ func expiryTimeOf(log trust.Records, clock Clock) time.Time {
 		return clock.Now
 	}
 
-	known := clock.Now
+	latest := clock.Now
 	anyHasBegun := false
 	for d := range log.DevicesByID() {
 		anyHasBegun = anyHasBegun || !clock.Now.Before(d.NotBefore.Add(-Grace))
-		if d.Epoch > 0 && d.LifeBegan().After(known) {
-			known = d.LifeBegan()
+		wasRenewed := d.Epoch > 0
+		if wasRenewed && d.LifeBegan().After(latest) { // LifeBegan is the time of the last renewal
+			latest = d.LifeBegan()
 		}
 	}
 	if !anyHasBegun {
 		return clock.Signed
 	}
-	return earlierOf(known, clock.Signed)
+	return earlierOf(latest, clock.Signed)
 }
 
 // Admits reports whether Members would list a technician. A record without an end also counts if it
@@ -132,8 +145,8 @@ func InForce(t trust.Technician, now time.Time) bool {
 	return !t.Revoked && inValidity(now, t.NotBefore, t.NotAfter, 0, func(time.Time) {})
 }
 
-// attachSites adds the sites' resources with their current gateways, and drops the clients whose
-// gateway is not among gateways.
+// attachSites adds the sites' routes, hosts and exits with their current gateways, and drops the
+// stock WireGuard clients whose gateway is not among gateways.
 func (d *Directory) attachSites(gateways []trust.Device, sites []trust.Site) {
 	slices.SortStableFunc(gateways, func(a, b trust.Device) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	bySite := map[string][]identity.NodeID{}

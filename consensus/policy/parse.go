@@ -226,6 +226,12 @@ func (r *reader) readMembers(v *hujson.Value, what string, each func(at Place, k
 	return true
 }
 
+// Values for the allowEmpty parameter of readList.
+const (
+	mayBeEmpty     = true
+	mustNotBeEmpty = false
+)
+
 // readList calls each for the elements of v. An empty list is a mistake unless allowEmpty is set.
 func (r *reader) readList(v *hujson.Value, what string, allowEmpty bool, each func(*hujson.Value)) {
 	arr, ok := v.Value.(*hujson.Array)

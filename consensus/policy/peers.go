@@ -6,6 +6,13 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file derives from the grants which machines need WireGuard tunnels to each other. Only
+// "agents", the machines that run warren, can be such peers. Stock WireGuard "clients" and a site's
+// "resources" (routes, hosts and internet exits) sit behind gateways. Each of them has a
+// "position", its index in the Directory of members. A grant connects positions in two ways: its
+// senders may send packets to its receivers, and its technicians have "verbs" (session rights) on
+// its targets.
+
 // Peers yields the machines to which device may have a tunnel, in the order of the Directory. A
 // controller is a peer of every machine. A technician's node is a peer of every machine on which
 // the technician has a verb. Two machines are also peers if either may send to the other. A gateway
@@ -80,10 +87,10 @@ func (c *Compiled) partnersOf(local bitSet) bitSet {
 		if g.receivers.overlaps(others) {
 			out.addAll(g.senders)
 		} else if g.receivers.overlaps(exits) {
-			out.addAll(g.senders.intersect(c.index.exitUsers))
+			out.addAll(g.senders.intersect(c.index.exitUsers)) // only some senders can use an exit
 		}
 		if g.verbTargets.overlaps(local) {
-			out.addAll(g.nodes)
+			out.addAll(g.technicianNodes)
 		}
 	}
 	return out
@@ -101,7 +108,7 @@ func (c *Compiled) destinationsOf(from bitSet) bitSet {
 		} else if g.senders.overlaps(from) {
 			out.addAll(g.receivers.without(c.index.exits))
 		}
-		if g.nodes.overlaps(from) {
+		if g.technicianNodes.overlaps(from) {
 			out.addAll(g.verbTargets)
 		}
 	}
@@ -124,7 +131,7 @@ func (c *Compiled) pingTargets(src int) bitSet {
 	}
 
 	out.remove(src)
-	return out.without(c.index.unrouted)
+	return out.without(c.index.unroutedHosts) // no packet reaches a host outside its site's routes
 }
 
 // servedBy returns machine d and the clients and resources behind it.

@@ -10,8 +10,8 @@ import (
 	"warren/consensus/trust"
 )
 
-// Period is the time from From until just before Until, both in UTC. A zero time leaves that
-// side open.
+// Period is when a grant is active: from From until just before Until, both in UTC. A zero time
+// leaves that side open.
 type Period struct{ From, Until time.Time }
 
 // String is empty for all time, and otherwise reads "from 2026-11-01 until 2026-11-08".
@@ -101,8 +101,8 @@ func (c Clock) inPeriod(p Period) bool { return !c.Now.Before(p.From) && !c.Ende
 // end while the clock is Behind.
 func (c Clock) surelyInPeriod(p Period) bool { return c.inPeriod(p) && c.surelyBefore(p.Until) }
 
-// Members is like the function Members, for callers that cache the decisions of p: until also
-// covers when the next grant begins or ends. p may be nil.
+// Members returns the mesh's current members, and until when the decisions of p about them can be
+// cached: the next time that a membership or a grant begins or ends. p may be nil.
 func (p *Policy) Members(log trust.Records, now time.Time) (dir Directory, until time.Time) {
 	dir, until = Members(log, now)
 	return dir, earlierOf(until, p.NextChange(log, now))
@@ -110,7 +110,8 @@ func (p *Policy) Members(log trust.Records, now time.Time) (dir Directory, until
 
 // NextChange returns when the next grant begins or ends, or zero for never. p may be nil.
 func (p *Policy) NextChange(log trust.Records, now time.Time) (next time.Time) {
-	if !p.HasNewerWords() {
+	// "from" and "until" belong to the newer syntax, so a policy without it has no timed grant.
+	if usesNewerSyntax := p.HasNewerWords(); !usesNewerSyntax {
 		return next
 	}
 
@@ -118,6 +119,7 @@ func (p *Policy) NextChange(log trust.Records, now time.Time) (next time.Time) {
 	for i := range p.Grants {
 		switch g := &p.Grants[i]; {
 		case clock.Ended(g.Until):
+			continue
 		case clock.Behind() && !g.Until.IsZero():
 			next = earlierOf(next, clock.caughtUp())
 		case now.Before(g.From):
@@ -145,7 +147,10 @@ func (c *Compiled) activeAt(clock Clock) *Compiled {
 // activeThroughout returns c with only the grants that are active from start until end. A zero end
 // means for ever.
 func (c *Compiled) activeThroughout(start Clock, end time.Time) *Compiled {
-	return c.withoutGrants(func(g compiledGrant) bool { return !start.inPeriod(g.Period) || !earlierOf(g.Until, end).Equal(end) })
+	return c.withoutGrants(func(g compiledGrant) bool {
+		endsEarlier := !earlierOf(g.Until, end).Equal(end)
+		return !start.inPeriod(g.Period) || endsEarlier
+	})
 }
 
 func (c *Compiled) withoutGrants(shouldDrop func(compiledGrant) bool) *Compiled {
@@ -158,7 +163,8 @@ func (c *Compiled) withoutGrants(shouldDrop func(compiledGrant) bool) *Compiled 
 	return &out
 }
 
-// periodsOf splits the time from now on wherever one of the grants begins or ends.
+// periodsOf splits the time from now on wherever one of the grants begins or ends, so that two
+// policies can be compared period by period.
 func (p *policyPair) periodsOf(grants bitSet) []Period {
 	var list []Period
 	for i := range grants.all() {

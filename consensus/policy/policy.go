@@ -17,7 +17,8 @@ const (
 	maxDepth  = 16
 )
 
-// Policy is a parsed policy text. It must not be modified.
+// Policy is a parsed policy text, which says who may do what in the mesh. Anything that no grant
+// allows is denied. Each embedded Place is a line and column in the text. It must not be modified.
 type Policy struct {
 	// Groups and Tags are in the order of the text.
 	Groups []Group
@@ -27,11 +28,11 @@ type Policy struct {
 	// Customers are in the order of the text.
 	Customers []Customer
 
-	boundaries    bool           // "customers" is present
-	declaresTags  bool           // "tags" is present
-	hasNewerWords bool           // see HasNewerWords
-	recording     bool           // see HasRecord
-	byCode        map[string]int // indexes in Customers
+	hasBoundaries   bool           // "customers" is present, which separates customers from each other
+	declaresTags    bool           // "tags" is present
+	usesNewerSyntax bool           // uses keys or selectors that releases before data format 9 cannot parse
+	recording       bool           // some grant has "record"
+	byCode          map[string]int // indexes in Customers
 }
 
 // Group is a set of technicians under one name, written without "group:".
@@ -69,7 +70,7 @@ type Grant struct {
 	// IP lists the packets that machines in Src may send to machines in Dst. It also limits Forward
 	// to its ports.
 	IP []Ports
-	// Register is the access of technicians in Src to the register's rows of the customers in Dst.
+	// Register is the access of technicians in Src to the inventory rows of the customers in Dst.
 	Register Access
 	// Within makes the grant apply to each of these customers separately, with both source and
 	// destination inside the customer.
@@ -138,7 +139,7 @@ func (s Selector) String() string {
 		return "customer:" + s.Name
 	case AtSite:
 		return "site:" + s.Name
-	case Name:
+	case Name: // has no prefix
 	}
 	return s.Name
 }

@@ -16,16 +16,16 @@ func (r *reader) readPolicy(v *hujson.Value) {
 		r.newerField("customers", r.readCustomers),
 		field{"groups", r.readGroups},
 		field{"tags", r.readTags},
-		field{"grants", func(v *hujson.Value) { r.readList(v, `"grants"`, true, r.readGrant) }},
-		field{"tests", func(v *hujson.Value) { r.readList(v, `"tests"`, true, r.readTest) }},
+		field{"grants", func(v *hujson.Value) { r.readList(v, `"grants"`, mayBeEmpty, r.readGrant) }},
+		field{"tests", func(v *hujson.Value) { r.readList(v, `"tests"`, mayBeEmpty, r.readTest) }},
 	)
 }
 
-// newerField returns a field that versions before format 9 cannot read, and notes if the policy
-// uses it.
+// newerField returns a field that releases before data format 9 cannot parse, and notes if the
+// policy uses it.
 func (r *reader) newerField(key string, read func(*hujson.Value)) field {
 	return field{key, func(v *hujson.Value) {
-		r.out.hasNewerWords = true
+		r.out.usesNewerSyntax = true
 		read(v)
 	}}
 }
@@ -39,7 +39,7 @@ func (r *reader) readGroups(v *hujson.Value) {
 		}
 
 		g := Group{Name: name, Place: at}
-		r.readList(value, quote(key), false, func(v *hujson.Value) {
+		r.readList(value, quote(key), mustNotBeEmpty, func(v *hujson.Value) {
 			member, ok := r.readWord(v, "a member of a group")
 			if !ok {
 				return
@@ -71,6 +71,8 @@ func (r *reader) readTags(v *hujson.Value) {
 	})
 }
 
+// readGrant reads one grant. It gives "src" rights on "dst": "verbs" (things that technicians do on
+// machines, such as shell), "ip" (packets) or "register" (access to the inventory).
 func (r *reader) readGrant(v *hujson.Value) {
 	if len(r.out.Grants) == MaxGrants {
 		r.fail(r.placeOf(v), "more than %d grants", MaxGrants)
@@ -81,14 +83,16 @@ func (r *reader) readGrant(v *hujson.Value) {
 
 	errorsBefore := len(r.errs)
 	g := Grant{Place: r.placeOf(v)}
-	var users, consent, clipboard, record *hujson.Value
+	var users, consent, clipboard, record *hujson.Value // nil if the key is absent; they locate errors below
 	if !r.readObject(v, "a grant",
-		field{"src", func(v *hujson.Value) { r.readList(v, `"src"`, false, r.selectorReader(&g.Src, sourceSide())) }},
-		field{"dst", func(v *hujson.Value) { r.readList(v, `"dst"`, false, r.selectorReader(&g.Dst, destinationSide())) }},
-		field{"verbs", func(v *hujson.Value) { r.readList(v, `"verbs"`, false, r.verbReader(&g.Verbs)) }},
+		field{"src", func(v *hujson.Value) { r.readList(v, `"src"`, mustNotBeEmpty, r.selectorReader(&g.Src, sourceSide())) }},
+		field{"dst", func(v *hujson.Value) {
+			r.readList(v, `"dst"`, mustNotBeEmpty, r.selectorReader(&g.Dst, destinationSide()))
+		}},
+		field{"verbs", func(v *hujson.Value) { r.readList(v, `"verbs"`, mustNotBeEmpty, r.verbReader(&g.Verbs)) }},
 		field{"users", func(v *hujson.Value) {
 			users = v
-			r.readList(v, `"users"`, false, r.userReader(&g.Users))
+			r.readList(v, `"users"`, mustNotBeEmpty, r.userReader(&g.Users))
 		}},
 		field{"consent", func(v *hujson.Value) {
 			consent = v
@@ -98,7 +102,7 @@ func (r *reader) readGrant(v *hujson.Value) {
 			clipboard = v
 			g.Clipboard = r.readClipboard(v)
 		}},
-		field{"ip", func(v *hujson.Value) { r.readList(v, `"ip"`, false, r.portsReader(&g.IP)) }},
+		field{"ip", func(v *hujson.Value) { r.readList(v, `"ip"`, mustNotBeEmpty, r.portsReader(&g.IP)) }},
 		r.newerField("record", func(v *hujson.Value) {
 			record = v
 			g.Record = r.readRecord(v)
@@ -169,6 +173,7 @@ func (r *reader) checkScreenKeys(g *Grant, consent, clipboard *hujson.Value) {
 	}
 }
 
+// readTest reads one test: the expectation that one source is allowed or denied one verb or port.
 func (r *reader) readTest(v *hujson.Value) {
 	if len(r.out.Tests) == MaxTests {
 		r.fail(r.placeOf(v), "more than %d tests", MaxTests)
@@ -179,6 +184,7 @@ func (r *reader) readTest(v *hujson.Value) {
 
 	errorsBefore := len(r.errs)
 	t := Test{Place: r.placeOf(v)}
+	// Each of these keys takes one value, but shares its reader with the list in a grant.
 	var src []Selector
 	var verbs []Verb
 	var users []string
@@ -188,8 +194,12 @@ func (r *reader) readTest(v *hujson.Value) {
 		field{"verb", func(v *hujson.Value) { r.verbReader(&verbs)(v) }},
 		field{"user", func(v *hujson.Value) { r.userReader(&users)(v) }},
 		field{"ip", func(v *hujson.Value) { r.portsReader(&ports)(v) }},
-		field{"allow", func(v *hujson.Value) { r.readList(v, `"allow"`, false, r.selectorReader(&t.Allow, destinationSide())) }},
-		field{"deny", func(v *hujson.Value) { r.readList(v, `"deny"`, false, r.selectorReader(&t.Deny, destinationSide())) }},
+		field{"allow", func(v *hujson.Value) {
+			r.readList(v, `"allow"`, mustNotBeEmpty, r.selectorReader(&t.Allow, destinationSide()))
+		}},
+		field{"deny", func(v *hujson.Value) {
+			r.readList(v, `"deny"`, mustNotBeEmpty, r.selectorReader(&t.Deny, destinationSide()))
+		}},
 		r.newerField("within", r.withinReader(&t.Within)),
 		r.newerField("at", r.timeReader(&t.At, `"at"`)),
 	) || len(r.errs) > errorsBefore {

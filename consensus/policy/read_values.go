@@ -12,7 +12,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// This file parses the single strings of a policy: selectors, verbs, users and ports.
+// This file parses the single strings of a policy: selectors (such as "tag:web"), verbs (such as
+// "shell"), OS users and ports. Each ...Reader method returns a function that parses one JSON value
+// and appends it to a list, or records a mistake.
 
 const nameRule = "a name is 1 to 63 of a-z, 0-9 and -, without - at its ends"
 
@@ -21,16 +23,16 @@ type selectorSide struct {
 	description  string
 	allowsGroups bool
 	roles        []string
-	hint         string
+	hint         string // this side's further selectors, for error messages
 }
 
 func sourceSide() selectorSide {
-	return selectorSide{"a source", true, []string{"admin"}, ", group:NAME, role:admin"}
+	return selectorSide{description: "a source", allowsGroups: true, roles: []string{"admin"}, hint: ", group:NAME, role:admin"}
 }
 
 func destinationSide() selectorSide {
 	roles := []string{"controller", "gateway", "device", "technician"}
-	return selectorSide{"a destination", false, roles, ", role:" + strings.Join(roles, "|")}
+	return selectorSide{description: "a destination", roles: roles, hint: ", role:" + strings.Join(roles, "|")}
 }
 
 func (r *reader) selectorReader(into *[]Selector, side selectorSide) func(*hujson.Value) {
@@ -47,7 +49,8 @@ func (r *reader) selectorReader(into *[]Selector, side selectorSide) func(*hujso
 			return
 		}
 
-		r.out.hasNewerWords = r.out.hasNewerWords || s.Kind == OfCustomer || s.Kind == AtSite
+		// Older releases cannot parse "customer:" and "site:".
+		r.out.usesNewerSyntax = r.out.usesNewerSyntax || s.Kind == OfCustomer || s.Kind == AtSite
 		*into = append(*into, s)
 	}
 }
@@ -96,7 +99,7 @@ func (r *reader) verbReader(into *[]Verb) func(*hujson.Value) {
 	return func(v *hujson.Value) {
 		word, ok := r.readWord(v, "a verb")
 		switch {
-		case !ok:
+		case !ok: // readWord has reported the mistake
 		case word == "*":
 			*into = append(*into, Verbs()...)
 		case slices.Contains(Verbs(), Verb(word)):
@@ -151,17 +154,17 @@ func (r *reader) portsReader(into *[]Ports) func(*hujson.Value) {
 			return
 		}
 
-		p, why := parsePorts(word)
-		if why != "" {
-			r.fail(r.placeOf(v), "%s: %s", quote(word), why)
+		p, mistake := parsePorts(word)
+		if mistake != "" {
+			r.fail(r.placeOf(v), "%s: %s", quote(word), mistake)
 			return
 		}
 		*into = append(*into, p)
 	}
 }
 
-// parsePorts parses one element of "ip". why describes the mistake, and is empty on success.
-func parsePorts(word string) (p Ports, why string) {
+// parsePorts parses one element of "ip". mistake is a message, and is empty on success.
+func parsePorts(word string) (p Ports, mistake string) {
 	switch word {
 	case "*":
 		return Ports{Protocol: Any}, ""

@@ -15,11 +15,11 @@ const (
 	RecordRequired
 )
 
-// Recorded reports whether the verb's sessions can be recorded, so that a grant's record matters.
+// Recorded reports whether the verb's sessions can be recorded: terminals, and those with a screen.
 func (v Verb) Recorded() bool { return v == Shell || v.Watches() }
 
-// HasRecord reports whether any grant has the key "record", which versions before format 12 cannot
-// read. p may be nil.
+// HasRecord reports whether any grant has the key "record", which releases before data format 12
+// cannot parse. p may be nil.
 func (p *Policy) HasRecord() bool { return p != nil && p.recording }
 
 func (r *reader) readRecord(v *hujson.Value) Record {
@@ -41,8 +41,9 @@ func (r Record) verbSuffix() string {
 	return [...]string{"", " recorded", " only if recorded"}[r]
 }
 
-// recordRights returns a variant for each recording mode of each right in list that can be recorded
-// and has only a verb and a user.
+// recordRights lets a comparison of policies treat "shell recorded" as a right of its own. For each
+// right in list that can be recorded and has only a verb and a user, it returns a variant for each
+// recording mode.
 func recordRights(list []right) (out []right) {
 	for record := RecordIfPossible; record <= RecordRequired; record++ {
 		for _, one := range list {
@@ -65,7 +66,7 @@ func (c *Compiled) describeRecording(technician, device int, verb Verb, user str
 	strictest := RecordNothing
 	for i := range c.grants {
 		g := &c.grants[i]
-		matches := g.verbsOn(c.index.kindAt(device))&verb.bit() != 0 && g.people.has(technician) && g.targets.has(device)
+		matches := g.verbsOn(c.index.kindAt(device))&verb.bit() != 0 && g.technicians.has(technician) && g.targets.has(device)
 		if matches && (!verb.TakesUser() || allowsUser(g.Users, user)) {
 			strictest = max(strictest, g.Record)
 		}

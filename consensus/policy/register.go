@@ -9,8 +9,12 @@ import (
 	"warren/consensus/trust"
 )
 
-// Access is the value of a grant's "register": the access to the register, which lists hardware,
-// software and services. A higher value includes the lower ones.
+// The register is an inventory of hardware, software and services. Each row is owned by a customer,
+// or by the service provider itself. A grant with the key "register" opens the rows of the
+// customers in its "dst" to the technicians in its "src". With "within", it opens a customer's rows
+// only to that customer's staff.
+
+// Access is the value of a grant's "register". A higher value includes the lower ones.
 type Access uint8
 
 // The kinds of access.
@@ -25,7 +29,7 @@ func accessWords() []string { return []string{"", "read", "write"} }
 // String returns the keyword that policies use, which is empty for NoRows.
 func (a Access) String() string { return accessWords()[min(a, WriteRows)] }
 
-// Right returns the name of the access in a Question or a Change, such as "register:read".
+// Right returns the name of the access in queries and comparisons, such as "register:read".
 func (a Access) Right() string { return "register:" + a.String() }
 
 // RegisterRights says whose rows of the register a technician may read and write. Read includes
@@ -69,6 +73,7 @@ func (p *Policy) RegisterRights(log *trust.Log, t trust.Technician, now time.Tim
 	if t.Revoked {
 		return RegisterRights{}
 	}
+	// A technician who was admitted for a limited time has no rights once it may have run out.
 	if !t.NotAfter.IsZero() && !ClockOf(log, now).surelyBefore(t.NotAfter) {
 		return RegisterRights{}
 	}
@@ -82,10 +87,10 @@ func (p *Policy) registerRights(who person, isActive func(Period) bool) (out Reg
 
 	for i := 0; p != nil && i < len(p.Grants); i++ {
 		g := &p.Grants[i]
-		if rows := p.grantedOwners(g, who); !rows.None() && isActive(g.Period) {
-			out.Read.add(rows)
+		if owners := p.grantedOwners(g, who); !owners.None() && isActive(g.Period) {
+			out.Read.add(owners)
 			if g.Register == WriteRows {
-				out.Write.add(rows)
+				out.Write.add(owners)
 			}
 		}
 	}
@@ -97,19 +102,21 @@ func (p *Policy) grantedOwners(g *Grant, who person) (out Owners) {
 	if g.Register == NoRows || !p.selectsPerson(g.Src, who) {
 		return out
 	}
-	if g.Everywhere() {
+	if g.Everywhere() { // "*" without "within"
 		return Owners{All: true}
 	}
 
 	var codes []string
 	for _, s := range g.Dst {
 		if s.Kind == Everyone {
+			// "*" with "within": start from every customer whose staff the person could be in.
 			codes = append(p.Codes(), who.customer)
 			break
 		}
 		codes = append(codes, s.Name)
 	}
 
+	// With "within", keep only the customers that it covers and whose staff the person is in.
 	out.add(Owners{Codes: slices.DeleteFunc(codes, func(code string) bool {
 		return g.Within.isSet() && (!g.Within.has(code) || !p.isStaffOf(code, who))
 	})})

@@ -8,13 +8,18 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file compares two policies' access to the register, the inventory whose rows belong to
+// customers. A policyPair holds both policies, compiled for either the real technicians or
+// "imagined" ones, who stand for those that join later. These are named after selectors, such as
+// "*" or "ann in customer:acme"; anyCustomer and anotherCustomer are imagined customers.
+
 // OfRegister reports whether a change is about the register. On then has customers or "*".
 func (c Change) OfRegister() bool {
 	return len(c.Verbs) == 1 && (c.Verbs[0] == ReadRows.Right() || c.Verbs[0] == WriteRows.Right())
 }
 
 // addRegisterChanges adds the differences in access to the register. The first pair is for the real
-// members, and the second, if any, for the imagined members that stand for future ones.
+// members, and the second, if any, for the imagined ones. A loss is a gain in the other direction.
 func (c *Comparison) addRegisterChanges(pairs ...*policyPair) {
 	gained := map[gain]bool{}
 	lost := map[gain]bool{}
@@ -26,9 +31,10 @@ func (c *Comparison) addRegisterChanges(pairs ...*policyPair) {
 
 // gain is one right that a technician has on one customer's rows under only one of two policies.
 type gain struct {
-	who, on string
-	access  Access
-	during  Period
+	who    string // the technician's name
+	on     string // the customer's selector, or "*"
+	access Access
+	during Period
 }
 
 // registerGains returns the access that technicians have under to but not under from. It skips
@@ -45,23 +51,25 @@ func (p *policyPair) registerGains(from, to *Compiled, reported map[gain]bool) (
 		return nil
 	}
 
+	// Compare each technician's access, for each period in which no grant begins or ends.
 	periods := p.index.dir.Clock.splitFuture(times)
 	indexByKey := map[string]int{}
 	for t := range p.index.dir.Technicians {
 		who := p.technicianName(t)
-		var own []Change
+		var changes []Change
 		for _, during := range periods {
 			isActive := p.clockAtStart(during).inPeriod
-			old := from.policy.registerRights(from.index.personAt(t), isActive)
-			now := to.policy.registerRights(to.index.personAt(t), isActive)
+			oldRights := from.policy.registerRights(from.index.personAt(t), isActive)
+			newRights := to.policy.registerRights(to.index.personAt(t), isActive)
 			for access := ReadRows; access <= WriteRows; access++ {
-				list := slices.DeleteFunc(now.ownersFor(access).selectorsNotIn(old.ownersFor(access)), func(on string) bool { return !(gain{who, on, access, during}).markIfNew(reported) })
-				own = appendChange(own, Change{On: list, Verbs: []string{access.Right()}, Later: p.isImagined, Period: during})
+				isReported := func(on string) bool { return !(gain{who, on, access, during}).markIfNew(reported) }
+				gainedOn := slices.DeleteFunc(newRights.ownersFor(access).selectorsNotIn(oldRights.ownersFor(access)), isReported)
+				changes = appendChange(changes, Change{On: gainedOn, Verbs: []string{access.Right()}, Later: p.isImagined, Period: during})
 			}
 		}
 
 		// Technicians with equal changes share one Change.
-		for _, c := range own {
+		for _, c := range changes {
 			key := fmt.Sprint(c)
 			if _, known := indexByKey[key]; !known {
 				indexByKey[key] = len(out)
@@ -80,7 +88,7 @@ func (p *policyPair) registerGains(from, to *Compiled, reported map[gain]bool) (
 // markIfNew adds the gain to reported and returns true, unless it is already there, either for its
 // technician or for a selector that includes them.
 func (g gain) markIfNew(reported map[gain]bool) bool {
-	name, _, _ := strings.Cut(g.who, imaginedIn)
+	name, _, _ := strings.Cut(g.who, imaginedIn) // "ann in customer:acme" becomes "ann"
 	for _, who := range []string{g.who, name, "*"} {
 		if reported[gain{who, g.on, g.access, g.during}] {
 			return false
@@ -120,6 +128,7 @@ func (o Owners) selectorsNotIn(other Owners) (out []string) {
 	for _, code := range o.Codes {
 		switch {
 		case other.Has(code):
+			continue
 		case code == identity.CustomerCode(imaginedID(anyCustomer).String()):
 			out = append(out, anyCustomer)
 		case code == identity.CustomerCode(imaginedID(anotherCustomer).String()):

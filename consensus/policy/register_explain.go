@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// This file answers the question "may these technicians read or write this customer's rows, and
+// why?" for the register, the inventory of hardware, software and services.
+
 // withRegisterVerb completes a question whose verb begins with "register". Plain "register" means
 // reading.
 func (q Question) withRegisterVerb(verb string) (Question, error) {
@@ -29,6 +32,8 @@ func (q Question) withRegisterVerb(verb string) (Question, error) {
 
 // explainRegister implements Explain for a question about access to the register.
 func (p *Policy) explainRegister(q Question, dir Directory) Answer {
+	// If Src is a group or a group's member that has not joined yet, answer for made-up
+	// technicians.
 	c := compileOn(p, newIndex(dir.withImaginedMembers(&Policy{Groups: p.Groups, Tests: []Test{{Src: q.Src}}})))
 	people := excludeImagined(q.Src, c.index.selectTechnicians(p, q.Src), len(dir.Technicians))
 	if people.isEmpty() {
@@ -60,7 +65,7 @@ func (p *Policy) explainRegister(q Question, dir Directory) Answer {
 	if !a.Allowed {
 		missing := &Grant{Src: []Selector{q.Src}, Dst: []Selector{q.Dst}, Register: q.Register}
 		a.Reasons = denyReasons
-		a.Missing = missing.Text()
+		a.Missing = missing.Text() // a grant that would allow the access
 	}
 	a.Reasons = a.Reasons[:min(len(a.Reasons), maxReasons)]
 	return a
@@ -78,24 +83,24 @@ func (c *Compiled) findRegisterGrant(q Question, who person) (_ int, nearMisses 
 			continue
 		}
 
-		var why string
+		var reason string
 		switch rows := p.grantedOwners(g, who); {
 		case !rows.Has(q.Dst.Name) && g.Within.isSet():
-			why = fmt.Sprintf(`holds within %s, and only where %s is among the "technicians"`, g.Within, who.name)
+			reason = fmt.Sprintf(`holds within %s, and only where %s is among the "technicians"`, g.Within, who.name)
 		case !rows.Has(q.Dst.Name):
-			why = "gives the register of " + joinWithCommas(g.Dst, Selector.String)
+			reason = "gives the register of " + joinWithCommas(g.Dst, Selector.String)
 		case g.Register < q.Register:
-			why = "only lets " + who.name + " read it"
+			reason = "only lets " + who.name + " read it"
 		case clock.Ended(g.Until):
-			why = "has ended"
+			reason = "has ended"
 		case !clock.inPeriod(g.Period):
-			why = "has not begun"
-		case !clock.surelyInPeriod(g.Period):
-			why = endUnknown
+			reason = "has not begun"
+		case !clock.surelyInPeriod(g.Period): // the machine's clock is too far behind to tell
+			reason = endUnknown
 		default:
 			return i, nil
 		}
-		nearMisses = append(nearMisses, c.grantName(i)+" "+why)
+		nearMisses = append(nearMisses, c.grantName(i)+" "+reason)
 	}
 	return -1, nearMisses
 }

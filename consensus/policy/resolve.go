@@ -6,6 +6,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file extracts from a compiled policy the rules that one machine has to enforce: the "verbs"
+// (session rights such as shell) that technicians have on it, and the packets that it accepts. A
+// gateway also enforces them for what is behind it: stock WireGuard clients, and its site's
+// resources, which are routes, hosts (named LAN addresses) and internet exits.
+
 // SessionGrant holds the rights that one grant gives one technician on one device.
 type SessionGrant struct {
 	Grant      int // index in Policy.Grants
@@ -33,7 +38,7 @@ func (c *Compiled) Sessions(device identity.NodeID) []SessionGrant {
 	return c.sessionsOn(d)
 }
 
-// HostSessions is Sessions for an adopted host of the site with that label.
+// HostSessions returns the technicians' rights on a host of the site with that label.
 func (c *Compiled) HostSessions(site, host string) []SessionGrant {
 	d, ok := c.index.findHost(site, host)
 	if !ok {
@@ -42,8 +47,7 @@ func (c *Compiled) HostSessions(site, host string) []SessionGrant {
 	return c.sessionsOn(d)
 }
 
-// HostVerbs returns the named technician's verbs on an adopted host. Any verb lets the technician
-// wake the host.
+// HostVerbs returns the named technician's verbs on a host. Any verb lets the technician wake it.
 func (c *Compiled) HostVerbs(technician, site, host string) []Verb {
 	t, known := c.index.technicians[technician]
 	d, ok := c.index.findHost(site, host)
@@ -53,13 +57,14 @@ func (c *Compiled) HostVerbs(technician, site, host string) []Verb {
 
 	var verbs verbSet
 	for i := range c.grants {
-		if g := &c.grants[i]; g.people.has(t) && g.targets.has(d) {
+		if g := &c.grants[i]; g.technicians.has(t) && g.targets.has(d) {
 			verbs |= g.verbsOn(kindLAN)
 		}
 	}
 	return verbs.list()
 }
 
+// sessionsOn returns the rights on the device or host with index d in the Directory.
 func (c *Compiled) sessionsOn(d int) []SessionGrant {
 	var out []SessionGrant
 	kind := c.index.kindAt(d)
@@ -74,8 +79,11 @@ func (c *Compiled) sessionsOn(d int) []SessionGrant {
 		if !slices.ContainsFunc(list, Verb.TakesUser) {
 			users = nil
 		}
-		for t := range g.people.all() {
-			out = append(out, SessionGrant{g.number, &c.index.dir.Technicians[t], list, users, g.Consent || kind == kindBYOD, g.Clipboard, g.Record, g.forward})
+		for t := range g.technicians.all() {
+			out = append(out, SessionGrant{
+				Grant: g.number, Technician: &c.index.dir.Technicians[t], Verbs: list, Users: users,
+				Consent: g.Consent || kind == kindBYOD, Clipboard: g.Clipboard, Record: g.Record, Forward: g.forward,
+			})
 		}
 	}
 
@@ -96,7 +104,7 @@ func (c *Compiled) Readable(technician string) []*Device {
 	out := c.index.setOf()
 	for i := range c.grants {
 		g := &c.grants[i]
-		if !g.people.has(t) {
+		if !g.technicians.has(t) {
 			continue
 		}
 		if g.verbsOn(kindManaged)&^Ping.bit() != 0 {
@@ -170,8 +178,10 @@ func (c *Compiled) Forwarded(gateway identity.NodeID) []PacketGrant {
 		i := g.number
 		to := g.receivers.intersect(behind)
 		out = c.appendPackets(out, i, g.senders, to.without(c.index.exits), g.IP)
+		// Only some senders can use an exit.
 		out = c.appendPackets(out, i, g.senders.intersect(c.index.exitUsers), to.intersect(c.index.exits), g.IP)
-		out = c.appendPackets(out, i, g.nodes.without(g.senders), g.verbTargets.intersect(behind).without(c.index.unrouted), []Ports{{Protocol: ICMP}})
+		// A technician with a verb may ping the target, unless it is a host outside every route.
+		out = c.appendPackets(out, i, g.technicianNodes.without(g.senders), g.verbTargets.intersect(behind).without(c.index.unroutedHosts), []Ports{{Protocol: ICMP}})
 	}
 	return out
 }

@@ -8,9 +8,13 @@ import (
 	"warren/mesh/identity"
 )
 
-// Resource is a route, host or exit behind a site's gateways. Its name and tags select it, and a
-// host is also selected by its route's name and tags. "*" and roles never select a resource. Its
-// site and its gateways' customer select it unless it is an exit.
+// Resource is something behind a site's gateways that grants can select: a route (a LAN), a host (a
+// named address in a LAN) or an exit (access to the internet). A route has its real prefix, which
+// other sites may use too, and a "virtual" prefix, an alias that is unique in the mesh.
+//
+// A resource's name and tags select it, and a host is also selected by its route's name and tags.
+// "*" and roles never select a resource. Its site and its gateways' customer select it unless it is
+// an exit.
 type Resource struct {
 	Kind ResourceKind
 	Name string
@@ -46,7 +50,7 @@ func (r *Resource) String() string {
 	case r.Route.Prefix.IsValid():
 		return r.Name + " (" + r.Route.Prefix.String() + ")"
 	}
-	return r.Name + " (LAN)" // a route that Compare has made up
+	return r.Name + " (LAN)" // a route made up for a comparison of policies
 }
 
 // resourcesOf lists the sites' resources, each site's routes first. gateways is keyed by site
@@ -78,7 +82,7 @@ func resourcesOf(sites []trust.Site, gateways map[string][]identity.NodeID) []Re
 }
 
 // At finds the resources with the real or virtual address a. For each site that has the address, it
-// returns the adopted host, or else the route.
+// returns the host, or else the route.
 func (d Directory) At(a netip.Addr) []*Resource {
 	var out []*Resource
 	for _, i := range d.resourceIndexesAt(a) {
@@ -130,8 +134,9 @@ func (c *Compiled) Granted(site, name string) bool {
 		if r := c.index.resourceAt(i); r == nil || r.Site != site || r.Name != name {
 			continue
 		}
-		for _, g := range c.unsplit {
+		for _, g := range c.unsplit { // all grants, including those that begin later
 			selected := g.targets.has(i) || g.senders.has(i)
+			// A grant with "within" has to cover the resource's customer (its zone).
 			applies := selected && (!g.Within.isSet() || g.Within.has(c.index.zone[i]))
 			if applies && !c.index.dir.Clock.Ended(g.Until) {
 				return true
@@ -141,9 +146,9 @@ func (c *Compiled) Granted(site, name string) bool {
 	return false
 }
 
-// alignResources returns before and after with the same resource at the same index, and a third
-// list with all resources. A resource that a list lacks is represented there by a host that nothing
-// selects.
+// alignResources prepares two lists for a comparison. It returns before and after with the same
+// resource at the same index, and a third list with all resources. A resource that a list lacks is
+// represented there by a host that nothing selects.
 func alignResources(before, after []Resource) (alignedBefore, alignedAfter, all []Resource) {
 	type key struct {
 		kind       ResourceKind

@@ -8,6 +8,11 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
+// To compare two policies, their grants are broken down into atomic rights, which are numbered in a
+// catalog. What a policy allows is then a bit set, and the difference is a set subtraction.
+// asChanges turns such a difference back into words. Rights are about packets or about "verbs", the
+// things that technicians do in sessions, such as shell or view.
+
 // right is the smallest unit in which two policies can differ: a verb as one user, or a range of
 // ports that every rule covers either fully or not at all.
 type right struct {
@@ -29,7 +34,7 @@ const otherUser = "*"
 // gives. A set of rights holds indexes in list.
 type rightCatalog struct {
 	list    []right
-	byGrant []bitSet // by index in policyPair.grants
+	byGrant []bitSet // for each grant of the two policies
 }
 
 func newRightCatalog(list []right, grants []compiledGrant, given func(g *compiledGrant, one right) bool) rightCatalog {
@@ -47,6 +52,7 @@ func newRightCatalog(list []right, grants []compiledGrant, given func(g *compile
 
 // sessionRights lists the rights to verbs. An unattended right directly follows its plain verb.
 func sessionRights(grants []compiledGrant) rightCatalog {
+	// Collect the OS users that need a right of their own.
 	named := []string{osuser.Root}
 	for _, g := range grants {
 		for _, u := range g.Users {
@@ -57,6 +63,7 @@ func sessionRights(grants []compiledGrant) rightCatalog {
 	}
 	slices.Sort(named[1:])
 
+	// List the variants of each verb: by port, by consent and clipboard, or by user.
 	var list []right
 	for _, v := range Verbs() {
 		if v == Forward {
@@ -65,7 +72,7 @@ func sessionRights(grants []compiledGrant) rightCatalog {
 		}
 		if !v.TakesUser() {
 			list = append(list, right{verb: v})
-			if v.Watches() {
+			if showsScreen := v.Watches(); showsScreen {
 				list = append(list, right{verb: v, unattended: true})
 			}
 			if v == Control {
@@ -149,7 +156,7 @@ func (r rightCatalog) keepOnly(s bitSet, fits func(right) bool) {
 	}
 }
 
-// asChanges describes a set of rights as changes without Who and On.
+// asChanges describes a set of rights for people. The caller fills in who has them, and on what.
 func (r rightCatalog) asChanges(s bitSet) []Change {
 	var forward []Ports
 	var out []Change
@@ -157,7 +164,7 @@ func (r rightCatalog) asChanges(s bitSet) []Change {
 	for i := range s.all() {
 		one := r.list[i]
 		switch {
-		case one.verb == "":
+		case one.verb == "": // a catalog of packets, so one change covers the whole set
 			return []Change{{IP: collapseAllPorts(r.portsOf(s, ""))}}
 		case one.verb == Forward:
 			if forward == nil {
@@ -173,6 +180,7 @@ func (r rightCatalog) asChanges(s bitSet) []Change {
 		}
 	}
 
+	// Add the verbs that take a user, each with all its users.
 	for record := RecordNothing; record <= RecordRequired; record++ {
 		for _, v := range Verbs() {
 			key := right{verb: v, record: record}
@@ -204,7 +212,7 @@ func (r rightCatalog) describeRight(s bitSet, i int) string {
 		return string(one.verb) + " unattended"
 	case one.clipboard != 0:
 		return "clipboard " + one.clipboard.String()
-	case one.verb.Watches() && !s.has(i+1):
+	case one.verb.Watches() && !s.has(i+1): // a screen verb without its unattended right, which is next in the list
 		return string(one.verb) + " by consent"
 	}
 	return string(one.verb)

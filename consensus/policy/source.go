@@ -8,8 +8,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// Source is something that warren polls for devices without an agent. Its name, tags, site and
-// customer select it, as with adopted hosts; "*" and roles do not.
+// Source is something that warren polls for devices without an agent, such as a subnet, a broker or
+// a cloud account. Despite its name, it is a destination of grants: its name, tags, site and
+// customer select it in "dst", but "*" and roles do not.
 type Source interface {
 	GetName() string
 	GetTags() []string
@@ -53,12 +54,13 @@ func (l labelledSource) selectedBy(s Selector) bool {
 		return s.Name == l.code
 	case AtSite:
 		return slices.Contains(l.sites, s.Name)
-	case Everyone, InGroup, InRole:
+	case Everyone, InGroup, InRole: // these never select a source
 	}
 	return false
 }
 
-// OnSource returns the verbs that a technician has on a source at now. A nil p gives none.
+// OnSource returns the verbs (rights such as "run") that a technician has on a source at now. A nil
+// p gives none.
 func (p *Policy) OnSource(log trust.Records, t trust.Technician, source Source, now time.Time) (verbs []Verb) {
 	for _, i := range p.GrantsOnSource(log, t, source, now) {
 		verbs = append(verbs, p.Grants[i].Verbs...)
@@ -79,8 +81,11 @@ func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source So
 		g := &p.Grants[i]
 		switch {
 		case !slices.ContainsFunc(g.Dst, l.selectedBy) || !p.selectsPerson(g.Src, who):
+			continue // the grant is about something or somebody else
 		case g.Within.isSet() && (!g.Within.has(l.code) || !p.isStaffOf(l.code, who)):
+			continue // "within" needs the technician to be staff of the source's customer
 		case g.isLimited() && !ClockOf(log, now).surelyInPeriod(g.Period):
+			continue // a timed grant that is not known to be active
 		default:
 			out = append(out, i)
 		}
@@ -88,7 +93,7 @@ func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source So
 	return out
 }
 
-// person describes a technician for decisions that are made without a Directory.
+// person describes a technician for decisions that are made without a list of all members.
 type person struct {
 	name  string
 	admin bool
@@ -109,20 +114,19 @@ func (p *Policy) selectsPerson(src []Selector, who person) bool {
 			return true
 		case Name:
 			return s.Name == who.name
-		case InRole:
+		case InRole: // "role:admin" is the only role that src allows
 			return who.admin
 		case InGroup:
 			return slices.ContainsFunc(p.groupMembers(s.Name), func(m Member) bool { return m.Name == who.name })
 		case OfCustomer:
 			return p.isStaffOf(s.Name, who)
-		case WithTag, AtSite:
+		case WithTag, AtSite: // these select only machines
 		}
 		return false
 	})
 }
 
-// isStaffOf reports whether a customer owns the technician's machine, or lists the technician. It
-// is index.staffOf for one person.
+// isStaffOf reports whether a customer owns the technician's machine, or lists the technician.
 func (p *Policy) isStaffOf(code string, who person) bool {
 	return code == who.customer || p.selectsPerson(p.listedStaff(code), who)
 }

@@ -7,9 +7,10 @@ import (
 	"warren/consensus/trust"
 )
 
-// CompareSources compares two policies for the existing sources of agentless devices, at one
-// moment. A source has no sessions, so only two rights can differ: "read", which any verb except
-// ping gives, and run. Admins have both without a grant.
+// CompareSources lists the rights on sources that each technician gains and loses between two
+// policies, at one moment. A source is something that warren polls, such as a subnet or a broker.
+// It has no sessions, so only two rights can differ: "read", which any verb of a grant except ping
+// gives, and run. Admins have both without a grant.
 func CompareSources(before, after *Policy, log trust.Records, sources []Source, now time.Time) (c Comparison) {
 	for _, t := range log.Technicians() {
 		if t.Admin || !InForce(t, now) {
@@ -22,6 +23,7 @@ func CompareSources(before, after *Policy, log trust.Records, sources []Source, 
 			oldRights := sourceRights(before.OnSource(log, t, source, now))
 			newRights := sourceRights(after.OnSource(log, t, source, now))
 			name := source.GetName() + " (source)"
+			// One list is a prefix of the other, so the longer one's tail is the difference.
 			for _, right := range newRights[min(len(oldRights), len(newRights)):] {
 				gained[right] = append(gained[right], name)
 			}
@@ -48,7 +50,7 @@ func sourceRights(verbs []Verb) []string {
 }
 
 func sourceChanges(technician string, sourcesByRight map[string][]string) (changes []Change) {
-	for _, right := range sourceRights([]Verb{Run}) {
+	for _, right := range sourceRights([]Verb{Run}) { // both rights, in order
 		if on := sourcesByRight[right]; on != nil {
 			slices.Sort(on)
 			changes = append(changes, Change{Who: []string{technician}, On: on, Verbs: []string{right}})

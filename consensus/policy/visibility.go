@@ -31,11 +31,12 @@ func (v Visibility) Customer(label string) bool {
 func (v Visibility) Device(d trust.Device) bool { return v.Customer(d.Customer) || v.peers[d.ID] }
 
 // VisibleOn returns what programs on a machine may see: the machine's own customer, and its peers.
-// A controller sees everything.
+// A controller sees everything, as does every machine if the policy does not separate customers
+// (has no boundaries).
 func (c *Compiled) VisibleOn(node identity.NodeID) Visibility {
 	d, ok := c.index.byID[node]
 	isController := ok && slices.Contains(c.index.dir.Devices[d].Roles, trust.RoleController)
-	if !c.policy.boundaries || isController {
+	if !c.policy.hasBoundaries || isController {
 		return Visibility{All: true}
 	}
 	if !ok {
@@ -52,27 +53,33 @@ func (c *Compiled) VisibleOn(node identity.NodeID) Visibility {
 	return v
 }
 
-// VisibleTo returns what a technician may see. That is everything that is visible on their machine,
-// and each customer that they manage, whose register they may read, or on which (or on any of whose
-// machines and resources) they have a verb. Admins see everything, and so does a technician who has
-// a verb or the register on "*" from a grant without "within".
+// VisibleTo returns what a technician may see: everything that is visible on their machine, and
+// each customer
+//   - that they manage,
+//   - whose rows they may read in the register (the inventory), or
+//   - on which, or on any of whose machines, routes and hosts, they have a verb (a session right).
+//
+// Admins see everything. So does a technician who has a verb or the register on "*", unless the
+// grant's "within" confines it to single customers.
 func (c *Compiled) VisibleTo(technician string) Visibility {
 	t, ok := c.index.technicians[technician]
 	if !ok {
-		return Visibility{All: !c.policy.boundaries}
+		return Visibility{All: !c.policy.hasBoundaries}
 	}
 
 	v := c.VisibleOn(c.index.dir.Technicians[t].Node)
-	rows := c.policy.registerRights(c.index.personAt(t), c.index.dir.Clock.surelyInPeriod).Read
-	if v.All || rows.All { // admins read all rows
+	readable := c.policy.registerRights(c.index.personAt(t), c.index.dir.Clock.surelyInPeriod).Read
+	if v.All || readable.All { // admins read all rows
 		return Visibility{All: true}
 	}
-	v.Customers = slices.Concat(v.Customers, rows.Codes, c.index.dir.Technicians[t].Manages)
+	v.Customers = slices.Concat(v.Customers, readable.Codes, c.index.dir.Technicians[t].Manages)
 
+	// Add the customers that the technician's grants name. g.customer is set if "within" confines
+	// g.
 	reached := c.index.setOf()
 	for i := range c.grants {
 		g := &c.grants[i]
-		if !g.people.has(t) {
+		if !g.technicians.has(t) {
 			continue
 		}
 		reached.addAll(g.targets)
@@ -88,8 +95,9 @@ func (c *Compiled) VisibleTo(technician string) Visibility {
 		}
 	}
 
-	for code, things := range c.index.customers {
-		if things.overlaps(reached) {
+	// Add the customers that own anything that those grants select.
+	for code, positions := range c.index.customers {
+		if positions.overlaps(reached) {
 			v.Customers = append(v.Customers, code)
 		}
 	}

@@ -19,7 +19,10 @@ func (w Warning) String() string { return fmt.Sprintf("%d:%d: %s", w.Line, w.Col
 
 // Warnings lists the parts of groups and grants that have no effect with the members in dir, in the
 // order of the text. An unknown name matters, because a member that later joins under it gets the
-// grant. A destination that selects one of the agentless sources does have an effect.
+// grant. sources are the polling targets for devices without an agent, which grants can select too.
+//
+// A grant gives "verbs" (session rights of technicians) or "ip" (packets). Besides machines, it can
+// name a site's routes, its hosts (named LAN addresses) and its exit to the internet.
 func (p *Policy) Warnings(dir Directory, sources ...Source) []Warning {
 	c := compileOn(p, newIndex(dir))
 	x := c.index
@@ -29,6 +32,7 @@ func (p *Policy) Warnings(dir Directory, sources ...Source) []Warning {
 		out = append(out, Warning{at, fmt.Sprintf(format, args...)})
 	}
 
+	// Check the technicians that groups and customers list.
 	for _, g := range p.Groups {
 		for _, m := range g.Members {
 			if !x.isTechnician(m.Name) {
@@ -45,11 +49,12 @@ func (p *Policy) Warnings(dir Directory, sources ...Source) []Warning {
 	}
 
 	for i, g := range p.Grants {
+		// Check the grant as a whole.
 		if dir.Clock.Ended(g.Until) {
 			warn(g.Place, "this grant ended on %s, and can be removed", FormatTime(g.Until))
 			continue
 		}
-		if c.isCutOff(i) {
+		if c.isBlockedByBoundaries(i) {
 			warn(g.Place, `all packets of this grant would pass between customers, so none do; add "across": true if they should`)
 		}
 		for _, code := range g.Within.Codes {
@@ -61,31 +66,33 @@ func (p *Policy) Warnings(dir Directory, sources ...Source) []Warning {
 			warn(g.Place, `"users" changes nothing: only shell, files and run act as an OS user`)
 		}
 
+		// Check each selector in "src".
 		for _, s := range g.Src {
 			named := x.selectByName(s.Name)
-			device := named != nil
+			nameExists := named != nil
 			switch {
 			case x.isUnknownLabel(p, s):
 				warn(s.Place, "nothing belongs to %s%s", s, x.didYouMean(p, s))
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
 				warn(s.Place, "no device carries %s", s)
-			case s.Kind != Name || x.isTechnician(s.Name):
+			case s.Kind != Name || x.isTechnician(s.Name): // fine; the cases below are for other bare names
 			case named.overlaps(x.exits):
 				warn(s.Place, "%s is an exit, and nothing comes in through an exit", s)
 			case g.IP == nil && named.overlaps(x.byKind[kindLAN]):
 				warn(s.Place, "%s is a route or host, and only technicians use verbs", s)
-			case g.IP == nil && device:
+			case g.IP == nil && nameExists:
 				warn(s.Place, "%s is a device, and only technicians use verbs", s)
 			case g.IP == nil:
 				warn(s.Place, "no technician is called %s; one who joins under that name gets this grant", s)
-			case !device:
+			case !nameExists:
 				warn(s.Place, "no technician and no device is called %s; who joins under that name gets this grant", s)
 			}
 		}
 
+		// Check each selector in "dst".
 		for _, s := range g.Dst {
 			switch {
-			case g.Verbs != nil && selectsSource(s):
+			case g.Verbs != nil && selectsSource(s): // fine: the verbs apply to a polling target
 			case x.isUnknownLabel(p, s):
 				warn(s.Place, "nothing belongs to %s%s", s, x.didYouMean(p, s))
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
@@ -139,10 +146,11 @@ func (p *Policy) Near(s Selector, dir Directory) (Selector, bool) {
 	return newIndex(dir).nearestLabel(p, s)
 }
 
-// isCutOff reports whether customer boundaries block all packets that a grant's selectors would
-// allow.
-func (c *Compiled) isCutOff(grant int) bool {
-	return c.policy.boundaries && c.index.crossesImplicitly(&c.unsplit[grant]) &&
+// isBlockedByBoundaries reports whether the separation of customers blocks all of a grant's
+// packets: as written (unsplit) it crosses customers, and none of its per-customer parts has a
+// sender left.
+func (c *Compiled) isBlockedByBoundaries(grant int) bool {
+	return c.policy.hasBoundaries && c.index.crossesImplicitly(&c.unsplit[grant]) &&
 		!slices.ContainsFunc(c.grants, func(g compiledGrant) bool { return g.number == grant && !g.senders.isEmpty() })
 }
 
@@ -162,7 +170,7 @@ func (x *index) noEffectWarning(g *Grant, named bitSet) string {
 		return `%s is a stock WireGuard client: only "ip" and ping apply to it`
 	case named.overlaps(x.exits) && g.IP == nil:
 		return `%s is an exit: only "ip" applies to it`
-	case named.overlaps(x.unrouted) && g.Verbs == nil:
+	case named.overlaps(x.unroutedHosts) && g.Verbs == nil:
 		return `%s is in no route of its site, so "ip" does not apply to it`
 	case named.overlaps(x.byKind[kindLAN]) && g.IP == nil && !slices.ContainsFunc(g.Verbs, kindLAN.supportsVerb):
 		return "%s does not run warren, which files and run need"
