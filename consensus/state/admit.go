@@ -13,11 +13,16 @@ import (
 	"warren/mesh/identity"
 )
 
+// Joining the mesh takes three signed steps. A technician makes an "invite", which fixes a role,
+// tags and so on. A machine sends a "claim" on that invite. Then an entry of the trust log admits
+// the machine: a record that an approver has signed, or an "admission" if the invite needs no
+// approval. This file runs on the controllers at the third step.
+
 // admitClaims checks every new record that names an invite against that invite and the machine's
 // claim on it, and marks the claim as admitted. A record whose scope differs from the invite's is
 // refused. So the inviter and the approver have signed the same thing, and an approval cannot widen
 // an invite by mistake or by a trick.
-func (ch *change) admitClaims(log *trust.Log, entries []*warrenv1.Statement) error {
+func (tx *transaction) admitClaims(log *trust.Log, entries []*warrenv1.Statement) error {
 	for _, s := range entries {
 		e, err := decodeEntry(s)
 		if err != nil {
@@ -26,11 +31,11 @@ func (ch *change) admitClaims(log *trust.Log, entries []*warrenv1.Statement) err
 
 		switch body := e.GetBody().(type) {
 		case *warrenv1.Entry_Device:
-			err = ch.admitDevice(log, body.Device)
+			err = tx.admitDevice(log, body.Device)
 		case *warrenv1.Entry_Technician:
-			err = ch.admitTechnician(log, body.Technician)
+			err = tx.admitTechnician(log, body.Technician)
 		case *warrenv1.Entry_Admission:
-			err = ch.admitWithoutApproval(log, body.Admission)
+			err = tx.admitWithoutApproval(log, body.Admission)
 		}
 		if err != nil {
 			return err
@@ -39,12 +44,12 @@ func (ch *change) admitClaims(log *trust.Log, entries []*warrenv1.Statement) err
 	return nil
 }
 
-func (ch *change) admitDevice(log *trust.Log, m *warrenv1.DeviceRecord) error {
-	if len(m.GetInvite()) == 0 {
+func (tx *transaction) admitDevice(log *trust.Log, m *warrenv1.DeviceRecord) error {
+	if len(m.GetInvite()) == 0 { // admitted without an invite, so there is nothing to compare
 		return nil
 	}
 
-	row, claim, err := ch.findClaimToAdmit(log, m.GetInvite(), identity.NodeIDOf(m.GetKey()))
+	row, claim, err := tx.findClaimToAdmit(log, m.GetInvite(), identity.NodeIDOf(m.GetKey()))
 	if err != nil {
 		return err
 	}
@@ -65,18 +70,18 @@ func (ch *change) admitDevice(log *trust.Log, m *warrenv1.DeviceRecord) error {
 		return fmt.Errorf("%w: another level of support than the invite's", ErrDenied)
 	}
 
-	ch.setClaimState(claim, claimAdmitted, nil)
+	tx.setClaimState(claim, claimAdmitted, nil)
 	return nil
 }
 
-func (ch *change) admitTechnician(log *trust.Log, m *warrenv1.TechnicianRecord) error {
-	if len(m.GetInvite()) == 0 {
+func (tx *transaction) admitTechnician(log *trust.Log, m *warrenv1.TechnicianRecord) error {
+	if len(m.GetInvite()) == 0 { // admitted without an invite, so there is nothing to compare
 		return nil
 	}
 
 	var node identity.NodeID
 	copy(node[:], m.GetNode())
-	row, claim, err := ch.findClaimToAdmit(log, m.GetInvite(), node)
+	row, claim, err := tx.findClaimToAdmit(log, m.GetInvite(), node)
 	if err != nil {
 		return err
 	}
@@ -89,17 +94,19 @@ func (ch *change) admitTechnician(log *trust.Log, m *warrenv1.TechnicianRecord) 
 		return fmt.Errorf("%w: the invite makes no admin", ErrDenied)
 	}
 
-	ch.setClaimState(claim, claimAdmitted, nil)
+	tx.setClaimState(claim, claimAdmitted, nil)
 	return nil
 }
 
-func (ch *change) admitWithoutApproval(log *trust.Log, m *warrenv1.Admission) error {
+// admitWithoutApproval only checks that the admission holds the stored invite. The trust log
+// derives the record from that invite, so the two cannot differ.
+func (tx *transaction) admitWithoutApproval(log *trust.Log, m *warrenv1.Admission) error {
 	var c warrenv1.Claim
 	if err := proto.Unmarshal(m.GetClaim().GetPayload(), &c); err != nil {
 		return fmt.Errorf("%w: decode claim: %w", ErrInvalid, err)
 	}
 
-	row, claim, err := ch.findClaimToAdmit(log, c.GetInvite(), identity.NodeIDOf(c.GetNode()))
+	row, claim, err := tx.findClaimToAdmit(log, c.GetInvite(), identity.NodeIDOf(c.GetNode()))
 	if err != nil {
 		return err
 	}
@@ -107,20 +114,20 @@ func (ch *change) admitWithoutApproval(log *trust.Log, m *warrenv1.Admission) er
 		return fmt.Errorf("%w: another invite under the same number", ErrDenied)
 	}
 
-	ch.setClaimState(claim, claimAdmitted, nil)
+	tx.setClaimState(claim, claimAdmitted, nil)
 	return nil
 }
 
 // findClaimToAdmit finds the invite that a record names, and node's claim on it. The claim may
 // already be admitted, because a technician and their machine are two records for one claim.
-func (ch *change) findClaimToAdmit(log *trust.Log, id []byte, node identity.NodeID) (*inviteRow, *claimRow, error) {
+func (tx *transaction) findClaimToAdmit(log *trust.Log, id []byte, node identity.NodeID) (*inviteRow, *claimRow, error) {
 	var inviteID invite.ID
 	if copy(inviteID[:], id) != len(id) {
 		return nil, nil, fmt.Errorf("%w: an invite id of %d bytes", ErrInvalid, len(id))
 	}
 
-	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(inviteID))
-	claim := getRow[claimRow](ch.txn, tableClaims, byID, claimKey(inviteID, node))
+	row := getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(inviteID))
+	claim := getRow[claimRow](tx.txn, tableClaims, byID, claimKey(inviteID, node))
 	switch {
 	case row == nil:
 		return nil, nil, fmt.Errorf("%w: no invite %s", ErrUnknown, inviteKey(inviteID))
@@ -134,15 +141,16 @@ func (ch *change) findClaimToAdmit(log *trust.Log, id []byte, node identity.Node
 	return row, claim, nil
 }
 
-func (ch *change) setClaimState(claim *claimRow, state int, rejection *warrenv1.Statement) {
+// setClaimState stores the decision on a claim. rejection is nil unless the claim is rejected.
+func (tx *transaction) setClaimState(claim *claimRow, state int, rejection *warrenv1.Statement) {
 	if claim.State == claimPending {
-		ch.meta.pending--
+		tx.meta.pending--
 	}
 
 	next := *claim
 	next.State = state
 	next.rejection = rejection
-	ch.putRow(tableClaims, &next)
+	tx.putRow(tableClaims, &next)
 }
 
 func sameSet(a, b []string) bool {

@@ -12,39 +12,46 @@ import (
 	"warren/mesh/identity"
 )
 
-// CaughtUp returns a snapshot of v that also has the further statements of a longer trust log, and
-// the text of that log's policy. It is for a controller that has lost the end of its log. Commands
-// cannot restore that part, because they need the invites, the claims and each earlier policy's
-// text, which only controllers had. The audit log gains a record for each statement, with the time
-// now.
+// A controller can lose the end of its trust log while other members still have it. The lost part
+// consists of signed statements: entries (which admit members), changes (which edit their records)
+// and revocations. Ordinary commands cannot replay them, because they need the invites, the claims
+// on them and each earlier policy's text, which only controllers had. So a new snapshot is built
+// instead.
+
+// CaughtUp returns an encoded snapshot of v that also has the further statements of a longer trust
+// log, and the text of that log's policy. The audit log gains a record for each statement, with the
+// time now.
 //
 // No command may be applied to v's State meanwhile, since the two share the audit log's memory.
 func (v View) CaughtUp(longer *trust.Log, policy []byte, revision uint64, now time.Time) ([]byte, error) {
 	db := v.db.Snapshot()
-	ch := &change{txn: db.Txn(true), meta: v.meta, now: now}
-	defer ch.txn.Abort()
-	if err := ch.catchUp(longer); err != nil {
+	tx := &transaction{txn: db.Txn(true), meta: v.meta, now: now}
+	defer tx.txn.Abort()
+	if err := tx.catchUp(longer); err != nil {
 		return nil, err
 	}
-	if err := checkPolicyText(policy, ch.meta.log); err != nil {
+	if err := checkPolicyText(policy, tx.meta.log); err != nil {
 		return nil, err
 	}
 
-	ch.meta.policy = policy
-	ch.meta.revision = revision
-	ch.appendAuditRecords()
-	ch.txn.Commit()
-	return View{db: db, meta: ch.meta}.Marshal()
+	tx.meta.policy = policy
+	tx.meta.revision = revision
+	tx.appendAuditRecords()
+	tx.txn.Commit()
+	return View{db: db, meta: tx.meta}.Marshal()
 }
 
-func (ch *change) catchUp(longer *trust.Log) error {
-	before := ch.meta.log
+// catchUp verifies the further statements of longer against the state's own log, and adopts them.
+func (tx *transaction) catchUp(longer *trust.Log) error {
+	before := tx.meta.log
 	if !longer.Descends(before) {
 		return fmt.Errorf("%w: it does not continue this controller's log", ErrStale)
 	}
 	entries := longer.Entries(before.Len())
-	changes := longer.Changes(before.Changed())
+	changeCount := before.Changed()
+	changes := longer.Changes(changeCount)
 
+	// A revocation that is refused is left out, and does not stop the rest.
 	extended, _, err := before.Extend(entries, longer.Revocations())
 	if err != nil {
 		return err
@@ -53,40 +60,45 @@ func (ch *change) catchUp(longer *trust.Log) error {
 	if err != nil {
 		return err
 	}
-	if countNameClashes(next) > countNameClashes(before) { // the log alone would let a manager take a name
+
+	// Check rules that controllers enforce, but the trust log does not. Without the first, a
+	// customer's manager could take another machine's name.
+	if countNameClashes(next) > countNameClashes(before) {
 		return fmt.Errorf("%w: it gives two machines the same name", ErrTaken)
 	}
-	if err := ch.checkControllerTimes(entries); err != nil {
+	if err := tx.checkControllerTimes(entries); err != nil {
 		return err
 	}
 
-	if err := errors.Join(ch.recordEntries(extended, before.Len()), ch.recordChanges(extended, changes), ch.recordRevocations(next)); err != nil {
+	if err := errors.Join(tx.recordEntries(extended, before.Len()), tx.recordChanges(extended, changes), tx.recordRevocations(next)); err != nil {
 		return err
 	}
 
-	for _, claim := range listRows[claimRow](ch.txn, tableClaims, byState, claimPending) {
+	// A machine that waited for approval may have been admitted in the lost part.
+	for _, claim := range listRows[claimRow](tx.txn, tableClaims, byState, claimPending) {
 		if _, joined := next.Device(claim.claim.Node); joined {
-			ch.setClaimState(claim, claimAdmitted, nil)
+			tx.setClaimState(claim, claimAdmitted, nil)
 		}
 	}
 
+	// Such entries need a newer format of commands, and the command that raised it may be lost too.
 	if next.HasRecoveryRecords() {
-		ch.meta.format = max(ch.meta.format, command.RecoverySince)
+		tx.meta.format = max(tx.meta.format, command.RecoverySince)
 	}
-	ch.setLog(next)
+	tx.setLog(next)
 	return nil
 }
 
 // checkControllerTimes refuses entries that a controller has dated in the future, since timed
 // grants end by the time of the newest entry.
-func (ch *change) checkControllerTimes(entries []*warrenv1.Statement) error {
+func (tx *transaction) checkControllerTimes(entries []*warrenv1.Statement) error {
 	for _, s := range entries {
 		e, err := decodeEntry(s)
 		if err != nil {
 			return err
 		}
 		byController := e.GetRenewal() != nil || e.GetAdmission() != nil
-		if ahead := unixMilli(e.GetTime()).Sub(ch.now); byController && ahead > MaxSkew {
+		if ahead := unixMilli(e.GetTime()).Sub(tx.now); byController && ahead > MaxSkew {
 			return fmt.Errorf("%w: entry %d is %s ahead of this controller's clock", ErrInvalid, e.GetSequence(), ahead.Round(time.Minute))
 		}
 	}
@@ -94,9 +106,9 @@ func (ch *change) checkControllerTimes(entries []*warrenv1.Statement) error {
 }
 
 // recordRevocations queues an audit record for each revocation of next that the state's log lacks.
-func (ch *change) recordRevocations(next *trust.Log) error {
+func (tx *transaction) recordRevocations(next *trust.Log) error {
 	recorded := map[[32]byte]bool{}
-	for _, s := range ch.meta.log.Revocations() {
+	for _, s := range tx.meta.log.Revocations() {
 		recorded[identity.HashOf(s)] = true
 	}
 
@@ -108,7 +120,7 @@ func (ch *change) recordRevocations(next *trust.Log) error {
 		if err != nil {
 			return err
 		}
-		ch.queueRecord(r)
+		tx.queueAuditRecord(r)
 	}
 	return nil
 }

@@ -12,10 +12,13 @@ import (
 	"warren/mesh/identity"
 )
 
+// The trust log has two chains of signed statements. "Entries" admit members, and "changes" later
+// edit their records (name, tags and so on) and the sites. Log.Amend verifies and appends changes.
+
 // changeMembers applies signed changes of members' records, all or none. If the log already has all
 // of them, it succeeds and changes nothing.
-func (ch *change) changeMembers(m *warrenv1.MembersChanged) error {
-	log := ch.meta.log
+func (tx *transaction) changeMembers(m *warrenv1.MembersChanged) error {
+	log := tx.meta.log
 	if len(m.GetChanges()) == 0 || len(m.GetChanges()) > MaxEntries {
 		return fmt.Errorf("%w: %d changes, want 1 to %d", ErrInvalid, len(m.GetChanges()), MaxEntries)
 	}
@@ -23,32 +26,35 @@ func (ch *change) changeMembers(m *warrenv1.MembersChanged) error {
 		return nil
 	}
 
+	// The command may bring entries too, which go first.
 	if len(m.GetEntries()) > 0 {
-		if err := ch.appendEntries(&warrenv1.EntriesAppended{Entries: m.GetEntries()}); err != nil {
+		if err := tx.appendEntries(&warrenv1.EntriesAppended{Entries: m.GetEntries()}); err != nil {
 			return err
 		}
-		log = ch.meta.log
+		log = tx.meta.log
 	}
 
-	// Passing log makes Amend doubt a signer who is revoked by now, whichever entry the change
-	// names.
+	// Amend checks each signer against the log as it was at signing. Passing the current log makes
+	// it also catch a signer who has been revoked since.
 	next, err := log.Amend(log, m.GetChanges()...)
 	if err != nil {
 		return err
 	}
-	if ch.meta.commandFormat() < command.SitesSince && next.HasSiteChanges() {
-		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commandFormat())
+	// Sites wait until the mesh has moved to a command format that includes them.
+	if tx.meta.commandFormat() < command.SitesSince && next.HasSiteChanges() {
+		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, tx.meta.commandFormat())
 	}
 
-	if err := ch.recordChanges(log, m.GetChanges()); err != nil {
+	if err := tx.recordChanges(log, m.GetChanges()); err != nil {
 		return err
 	}
-	ch.setLog(next)
+	tx.setLog(next)
 	return nil
 }
 
-// recordChanges queues the audit records for changes that continue the log before.
-func (ch *change) recordChanges(before *trust.Log, changes []*warrenv1.Statement) error {
+// recordChanges queues the audit records for changes that are verified already. It replays them one
+// by one on the log before, since each record describes the difference that its change made.
+func (tx *transaction) recordChanges(before *trust.Log, changes []*warrenv1.Statement) error {
 	for _, s := range changes {
 		after, err := before.Amend(nil, s)
 		if err != nil {
@@ -60,7 +66,7 @@ func (ch *change) recordChanges(before *trust.Log, changes []*warrenv1.Statement
 		}
 
 		for _, r := range records {
-			ch.queueRecord(r)
+			tx.queueAuditRecord(r)
 		}
 		before = after
 	}
@@ -82,7 +88,7 @@ func hasAllChanges(log *trust.Log, changes []*warrenv1.Statement) bool {
 // The trust log cannot refuse them, because it must read the same for members that do not support
 // changes. next is the log with the entries appended.
 func checkNewcomerNames(next *trust.Log, entries []*warrenv1.Statement) error {
-	if next.Changed() == 0 {
+	if changeCount := next.Changed(); changeCount == 0 {
 		return nil
 	}
 
@@ -92,17 +98,17 @@ func checkNewcomerNames(next *trust.Log, entries []*warrenv1.Statement) error {
 			return err
 		}
 		if t := e.GetTechnician(); t != nil {
-			if err := next.MistakenTechnician(t.GetKey()); err != nil {
-				return err
+			if clash := next.MistakenTechnician(t.GetKey()); clash != nil {
+				return clash
 			}
 		}
 
 		id, ok := deviceOf(e)
-		if !ok || e.GetRenewal() != nil || e.GetLateRenewal() != nil {
+		if !ok || e.GetRenewal() != nil || e.GetLateRenewal() != nil { // not a new machine
 			continue
 		}
-		if err := next.Mistaken(id); err != nil {
-			return err
+		if clash := next.Mistaken(id); clash != nil {
+			return clash
 		}
 	}
 	return nil

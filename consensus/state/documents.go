@@ -8,35 +8,36 @@ import (
 	"warren/consensus/document"
 )
 
-// Documents returns the signed documents, apart from jobs.
+// Documents returns the signed settings that controllers act on, such as alert rules and scripts.
+// Jobs are documents too, but are stored apart.
 func (v View) Documents() document.Set { return v.meta.documents }
 
 // Jobs returns the documents that hold jobs.
 func (v View) Jobs() document.Set { return v.meta.jobs }
 
-// changeDocument stores a document's next version, or a sealed document's key for a new controller.
-// A repeated command succeeds and changes nothing.
-func (ch *change) changeDocument(m *warrenv1.DocumentChanged) (err error) {
-	kind := document.ClaimedKind(m.GetDocument())
-	set := &ch.meta.documents
-	if kind.Since > ch.meta.commandFormat() {
-		return fmt.Errorf("%w: the document is of format %d, in force is %d", ErrEarly, kind.Since, ch.meta.commandFormat())
+// changeDocument stores a document's next version or, for a document with encrypted secrets, its
+// key for a new controller. A repeated command succeeds and changes nothing.
+func (tx *transaction) changeDocument(m *warrenv1.DocumentChanged) (err error) {
+	kind := document.ClaimedKind(m.GetDocument()) // as the header states it; Put verifies it
+	set := &tx.meta.documents
+	if kind.Since > tx.meta.commandFormat() { // not all controllers may know this kind yet
+		return fmt.Errorf("%w: the document is of format %d, in force is %d", ErrEarly, kind.Since, tx.meta.commandFormat())
 	}
 	if kind.Job {
-		set = &ch.meta.jobs
+		set = &tx.meta.jobs
 	}
 
 	before := *set
-	var v *document.Version
+	var version *document.Version // nil unless a new version was stored
 	if m.GetKey() != nil {
-		*set, err = before.AddKey(m.GetKey(), ch.meta.log)
+		*set, err = before.AddKey(m.GetKey(), tx.meta.log)
 	} else {
-		*set, v, err = before.Put(m.GetDocument(), ch.meta.log, ch.now)
+		*set, version, err = before.Put(m.GetDocument(), tx.meta.log, tx.now)
 	}
 
-	if v != nil {
-		ch.queueRecord(audit.Document(ch.meta.log, v.DocumentHeader, m.GetDocument().GetHeader()))
+	if version != nil {
+		tx.queueAuditRecord(audit.Document(tx.meta.log, version.DocumentHeader, m.GetDocument().GetHeader()))
 	}
-	ch.dirty = set.Sequence() != before.Sequence()
+	tx.dirty = set.Sequence() != before.Sequence()
 	return err
 }

@@ -15,16 +15,21 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file applies the Raft commands that extend the trust log, the signed record of who belongs
+// to the mesh. The log is a hash chain of "entries", of which the first is the genesis. Revocations
+// are signed outside the chain, and are "pending" until an entry "folds" them in by listing their
+// hashes. Package trust verifies the signatures; the checks here are the controllers' own.
+
 // foundMesh creates the trust log from its first entries. Repeating the same genesis succeeds and
 // changes nothing, because the founder cannot always know whether the command took effect.
-func (ch *change) foundMesh(m *warrenv1.MeshFounded) error {
+func (tx *transaction) foundMesh(m *warrenv1.MeshFounded) error {
 	entries := m.GetEntries()
 	if len(entries) == 0 {
 		return fmt.Errorf("%w: no genesis", ErrInvalid)
 	}
-	if ch.meta.log != nil {
-		if id := ch.meta.log.Mesh(); identity.HashOf(entries[0]) != id {
-			return fmt.Errorf("%w: %s", ErrFounded, ch.meta.log.Name())
+	if tx.meta.log != nil {
+		if id := tx.meta.log.Mesh(); identity.HashOf(entries[0]) != id {
+			return fmt.Errorf("%w: %s", ErrFounded, tx.meta.log.Name())
 		}
 		return nil
 	}
@@ -33,7 +38,7 @@ func (ch *change) foundMesh(m *warrenv1.MeshFounded) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.admitClaims(log, entries[1:]); err != nil {
+	if err := tx.admitClaims(log, entries[1:]); err != nil {
 		return err
 	}
 	if log, err = log.Append(entries[1:]...); err != nil {
@@ -43,12 +48,12 @@ func (ch *change) foundMesh(m *warrenv1.MeshFounded) error {
 		return err
 	}
 
-	ch.meta.policy = m.GetPolicy()
-	ch.meta.format = m.GetFormat()
-	if err := ch.recordEntries(log, 0); err != nil {
+	tx.meta.policy = m.GetPolicy()
+	tx.meta.format = m.GetFormat()
+	if err := tx.recordEntries(log, 0); err != nil {
 		return err
 	}
-	ch.setLog(log)
+	tx.setLog(log)
 	return nil
 }
 
@@ -58,7 +63,7 @@ const MaxSkew = 10 * time.Minute
 
 // appendEntries appends entries to the trust log, all or none. If the log already has all of them,
 // it succeeds and changes nothing.
-func (ch *change) appendEntries(m *warrenv1.EntriesAppended) error {
+func (tx *transaction) appendEntries(m *warrenv1.EntriesAppended) error {
 	for _, s := range m.GetEntries() {
 		e, err := decodeEntry(s)
 		if err != nil {
@@ -68,23 +73,27 @@ func (ch *change) appendEntries(m *warrenv1.EntriesAppended) error {
 			return fmt.Errorf("%w: a policy's entry needs its text beside it", ErrInvalid)
 		}
 
-		off := ch.now.Sub(time.UnixMilli(e.GetTime())).Abs()
-		if e.GetLateRenewal() != nil && off > trust.ClockSkew {
-			return fmt.Errorf("%w: the clocks of the signer and the controller differ by %s", ErrInvalid, off.Round(time.Hour))
+		// A renewal extends a machine's membership from the entry's time, so that time has to be
+		// right. A controller signs an ordinary renewal, and admins a late one, after the expiry.
+		skew := tx.now.Sub(time.UnixMilli(e.GetTime())).Abs()
+		if e.GetLateRenewal() != nil && skew > trust.ClockSkew {
+			return fmt.Errorf("%w: the clocks of the signer and the controller differ by %s", ErrInvalid, skew.Round(time.Hour))
 		}
-		if e.GetRenewal() != nil && off > MaxSkew {
-			return fmt.Errorf("%w: the controller's clock is %s off", ErrInvalid, off.Round(time.Second))
+		if e.GetRenewal() != nil && skew > MaxSkew {
+			return fmt.Errorf("%w: the controller's clock is %s off", ErrInvalid, skew.Round(time.Second))
 		}
 	}
-	return ch.appendAll(m.GetEntries())
+	return tx.appendAll(m.GetEntries())
 }
 
-func (ch *change) appendAll(entries []*warrenv1.Statement) error {
+// appendAll verifies and appends entries, and queues their audit records. Entries that the log has
+// already count as success, so that a command can be retried.
+func (tx *transaction) appendAll(entries []*warrenv1.Statement) error {
 	if len(entries) == 0 || len(entries) > MaxEntries {
 		return fmt.Errorf("%w: %d entries, want 1 to %d", ErrInvalid, len(entries), MaxEntries)
 	}
 
-	log := ch.meta.log
+	log := tx.meta.log
 	if known, err := hasAllEntries(log, entries); err != nil || known {
 		return err
 	}
@@ -97,14 +106,17 @@ func (ch *change) appendAll(entries []*warrenv1.Statement) error {
 		return err
 	}
 
-	if next.HasNewerRecords() && ch.meta.commandFormat() < command.CustomersSince {
-		return fmt.Errorf("%w: the record is of format %d, in force is %d", ErrEarly, command.CustomersSince, ch.meta.commandFormat())
+	// Newer kinds of entries wait until the mesh's format, which all controllers support, allows
+	// them. The three checks cover: records that are not renewable or have a support level;
+	// customers' managers and long-lived invites; new recovery keys and late renewals.
+	if next.HasNewerRecords() && tx.meta.commandFormat() < command.CustomersSince {
+		return fmt.Errorf("%w: the record is of format %d, in force is %d", ErrEarly, command.CustomersSince, tx.meta.commandFormat())
 	}
-	if next.HasProviderRecords() && ch.meta.commandFormat() < command.ProvidersSince {
-		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commandFormat())
+	if next.HasProviderRecords() && tx.meta.commandFormat() < command.ProvidersSince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.ProvidersSince, tx.meta.commandFormat())
 	}
-	if next.HasRecoveryRecords() && ch.meta.commandFormat() < command.RecoverySince {
-		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RecoverySince, ch.meta.commandFormat())
+	if next.HasRecoveryRecords() && tx.meta.commandFormat() < command.RecoverySince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RecoverySince, tx.meta.commandFormat())
 	}
 
 	if err := checkMandatesCurrent(log, entries); err != nil {
@@ -114,18 +126,19 @@ func (ch *change) appendAll(entries []*warrenv1.Statement) error {
 		return err
 	}
 
-	if err := ch.admitClaims(log, entries); err != nil {
+	// Check the newcomers against their invites, and mark their requests to join as admitted.
+	if err := tx.admitClaims(log, entries); err != nil {
 		return err
 	}
-	if err := ch.recordEntries(next, log.Len()); err != nil {
+	if err := tx.recordEntries(next, log.Len()); err != nil {
 		return err
 	}
-	ch.setLog(next)
+	tx.setLog(next)
 	return nil
 }
 
 // replacePolicy replaces the policy's text, and appends the entry that signs its hash.
-func (ch *change) replacePolicy(m *warrenv1.PolicyReplaced) error {
+func (tx *transaction) replacePolicy(m *warrenv1.PolicyReplaced) error {
 	e, err := decodeEntry(m.GetEntry())
 	if err != nil {
 		return err
@@ -142,51 +155,52 @@ func (ch *change) replacePolicy(m *warrenv1.PolicyReplaced) error {
 	}
 
 	entries := []*warrenv1.Statement{m.GetEntry()}
-	if known, err := hasAllEntries(ch.meta.log, entries); err != nil || known {
+	if known, err := hasAllEntries(tx.meta.log, entries); err != nil || known {
 		return err
 	}
-	_, revision := ch.meta.log.Policy()
+	_, revision := tx.meta.log.Policy()
 	if m.GetIfRevision() != revision || record.GetRevision() != revision+1 {
 		return fmt.Errorf("%w: the policy is at revision %d, this one replaces %d", ErrStale, revision, m.GetIfRevision())
 	}
 
-	if err := ch.appendAll(entries); err != nil {
+	if err := tx.appendAll(entries); err != nil {
 		return err
 	}
-	ch.meta.policy = m.GetPolicy()
+	tx.meta.policy = m.GetPolicy()
 	return nil
 }
 
 // addRevocations applies the revocations of a command. A revocation is never removed.
-func (ch *change) addRevocations(m *warrenv1.Revoked) error {
+func (tx *transaction) addRevocations(m *warrenv1.Revoked) error {
 	for _, s := range append([]*warrenv1.Statement{m.GetRevocation()}, m.GetMore()...) {
-		if err := ch.revokeOne(s); err != nil {
+		if err := tx.revokeOne(s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (ch *change) revokeOne(s *warrenv1.Statement) error {
-	log, err := ch.meta.log.Revoke(s)
+func (tx *transaction) revokeOne(s *warrenv1.Statement) error {
+	log, err := tx.meta.log.Revoke(s)
 	if errors.Is(err, trust.ErrUnauthorised) {
-		if row := ch.ownInvite(s); row != nil {
-			return ch.withdrawInvite(row, s)
+		// The log refuses a technician who is no admin, but they may withdraw their own invite.
+		if row := tx.findWithdrawnInvite(s); row != nil {
+			return tx.withdrawInvite(row, s)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if log == ch.meta.log {
+	if log == tx.meta.log { // already revoked
 		return nil
 	}
 
-	r, err := audit.Revocation(ch.meta.log, s)
+	r, err := audit.Revocation(tx.meta.log, s)
 	if err != nil {
 		return err
 	}
-	ch.queueRecord(r)
-	ch.setLog(log)
+	tx.queueAuditRecord(r)
+	tx.setLog(log)
 	return nil
 }
 
@@ -217,9 +231,9 @@ func checkFoldsPending(log *trust.Log, entries []*warrenv1.Statement) error {
 	for _, s := range entries {
 		e, err := decodeEntry(s)
 		if err != nil {
-			continue
+			continue // Log.Append will refuse it
 		}
-		if e.GetAdmission() != nil || e.GetRenewal() != nil || log.SignedByManager(s) {
+		if e.GetAdmission() != nil || e.GetRenewal() != nil || log.SignedByManager(s) { // not signed by admins
 			continue
 		}
 
@@ -231,11 +245,14 @@ func checkFoldsPending(log *trust.Log, entries []*warrenv1.Statement) error {
 	return nil
 }
 
-// checkMandatesCurrent requires each mandate to name the newest change. Otherwise members would
-// doubt the changes that its manager has signed in the meantime.
+// checkMandatesCurrent checks the mandates, the entries that appoint or dismiss a customer's
+// manager. A mandate vouches for the signed edits of machines ("changes") that it counts, and has
+// to count them all. Otherwise members would doubt the edits that its manager has signed in the
+// meantime.
 func checkMandatesCurrent(log *trust.Log, entries []*warrenv1.Statement) error {
+	changeCount := log.Changed()
 	for _, s := range entries {
-		if e, err := decodeEntry(s); err == nil && e.GetMandate() != nil && e.GetMandate().GetChanges() < log.Changed() {
+		if e, err := decodeEntry(s); err == nil && e.GetMandate() != nil && e.GetMandate().GetChanges() < changeCount {
 			return fmt.Errorf("%w: a machine was changed", ErrStale)
 		}
 	}

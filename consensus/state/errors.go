@@ -43,15 +43,15 @@ var (
 
 // classifyRefusal returns err so that it wraps exactly one of this package's errors.
 func classifyRefusal(err error) error {
-	for _, own := range []error{
+	for _, reason := range []error{
 		ErrFounded, ErrStale, ErrUsed, ErrExpired, ErrRevoked, ErrUnknown, ErrDenied, ErrTaken, ErrFull, ErrOften, ErrEarly, ErrInvalid,
 	} {
-		if errors.Is(err, own) {
+		if errors.Is(err, reason) {
 			return err
 		}
 	}
 
-	for _, pair := range []struct{ theirs, own error }{
+	for _, pair := range []struct{ cause, reason error }{
 		{trust.ErrParent, ErrStale},
 		{trust.ErrMissing, ErrStale},
 		{trust.ErrKnown, ErrStale},
@@ -79,8 +79,8 @@ func classifyRefusal(err error) error {
 		{audit.ErrNote, ErrInvalid},
 		{identity.ErrStatement, ErrInvalid},
 	} {
-		if errors.Is(err, pair.theirs) {
-			return fmt.Errorf("%w: %w", pair.own, err)
+		if errors.Is(err, pair.cause) {
+			return fmt.Errorf("%w: %w", pair.reason, err)
 		}
 	}
 

@@ -16,65 +16,71 @@ import (
 	"warren/mesh/identity"
 )
 
+// An invite is a technician's signed permission to join the mesh, handed out as a link. A machine
+// asks to join by a signed "claim", which takes one of the invite's "uses", and is pending until
+// the machine is admitted or rejected. A "lasting" invite has no end, and no limit on its uses.
+
 const (
 	// maxLeaderLag is how far the leader's clock may lag behind an inviter's.
 	maxLeaderLag = 10 * time.Minute
 	// forgetAfter is how long after its end an invite may be dropped to free space.
 	forgetAfter = 30 * 24 * time.Hour
-	// MaxWaiting limits the machines that wait on one lasting invite (an invite without an end), so
-	// that a leaked link cannot keep out the machines that use other links.
+	// MaxWaiting limits the pending claims on one lasting invite, so that a leaked link cannot keep
+	// out the machines that use other links.
 	MaxWaiting = 100
 )
 
 // makeInvite stores an invite. Repeating the same invite succeeds and changes nothing.
-func (ch *change) makeInvite(m *warrenv1.InviteMade) error {
+func (tx *transaction) makeInvite(m *warrenv1.InviteMade) error {
 	s := m.GetInvite()
-	inv, err := invite.Open(s, ch.meta.log.Mesh(), ch.meta.log)
+	inv, err := invite.Open(s, tx.meta.log.Mesh(), tx.meta.log)
 	if err != nil {
 		return err
 	}
-	if needs := FormatOf(inv); ch.meta.commandFormat() < needs {
-		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, needs, ch.meta.commandFormat())
+	if needs := FormatOf(inv); tx.meta.commandFormat() < needs {
+		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, needs, tx.meta.commandFormat())
 	}
 
-	if row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(inv.ID)); row != nil {
+	if row := getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(inv.ID)); row != nil {
 		if identity.HashOf(row.statement) == identity.HashOf(s) {
 			return nil
 		}
 		return fmt.Errorf("%w: invite %s", ErrTaken, inviteKey(inv.ID))
 	}
 
-	if err := checkInviteTime(inv, ch.now); err != nil {
+	if err := checkInviteTime(inv, tx.now); err != nil {
 		return err
 	}
-	if inv.NotBefore.After(ch.now.Add(maxLeaderLag)) {
+	if inv.NotBefore.After(tx.now.Add(maxLeaderLag)) {
 		return fmt.Errorf("%w: invite %s begins in the future, by the controller's clock", ErrInvalid, inviteKey(inv.ID))
 	}
-	if err := ch.checkInviteLimits(inv); err != nil {
+	if err := tx.checkInviteLimits(inv); err != nil {
 		return err
 	}
-	if err := ch.makeSpaceForInvite(); err != nil {
+	if err := tx.makeSpaceForInvite(); err != nil {
 		return err
 	}
 
-	ch.putRow(tableInvites, newInvite(inv, s, ch.now))
-	ch.meta.invites++
-	ch.queueRecord(audit.InviteMade(ch.meta.log, inv, s))
+	tx.putRow(tableInvites, newInvite(inv, s, tx.now))
+	tx.meta.invites++
+	tx.queueAuditRecord(audit.InviteMade(tx.meta.log, inv, s))
 	return nil
 }
 
-// FormatOf returns the oldest format that supports an invite, or 0 if every format does.
+// FormatOf returns the oldest format (version of the controllers' command set) that supports an
+// invite, or 0 if every format does.
 func FormatOf(inv invite.Invite) uint32 {
 	switch {
-	case inv.Long():
+	case inv.Long(): // has an end, but lasts longer than an ordinary invite may
 		return command.ProvidersSince
-	case inv.Newer():
+	case inv.Newer(): // is lasting, or sets a support level
 		return command.CustomersSince
 	}
 	return 0
 }
 
-// checkInviteTime is Invite.At with a tolerance for a leader whose clock lags.
+// checkInviteTime checks that an invite is valid at now, with a tolerance for a leader whose clock
+// lags.
 func checkInviteTime(inv invite.Invite, now time.Time) error {
 	err := inv.At(now)
 	if errors.Is(err, invite.ErrNotYet) && !now.Add(maxLeaderLag).Before(inv.NotBefore) {
@@ -86,52 +92,52 @@ func checkInviteTime(inv invite.Invite, now time.Time) error {
 // makeSpaceForInvite drops invites that ended long ago, with their claims, if the table is full. It
 // fails if the table is then still full. The members that those invites admitted stay in the trust
 // log.
-func (ch *change) makeSpaceForInvite() error {
-	if ch.meta.invites < MaxInvites {
+func (tx *transaction) makeSpaceForInvite() error {
+	if tx.meta.invites < MaxInvites {
 		return nil
 	}
 
-	ch.forgetInvites(listRows[inviteRow](ch.txn, tableInvites, byID), forgetAfter)
-	if ch.meta.invites >= MaxInvites {
-		return fmt.Errorf("%w: %d invites", ErrFull, ch.meta.invites)
+	tx.forgetInvites(listRows[inviteRow](tx.txn, tableInvites, byID), forgetAfter)
+	if tx.meta.invites >= MaxInvites {
+		return fmt.Errorf("%w: %d invites", ErrFull, tx.meta.invites)
 	}
 	return nil
 }
 
 // forgetInvites drops the invites in rows that ended at least minAge ago and that no machine waits
-// on. It also drops lasting invites that were withdrawn, since nobody can approve their waiting
+// on. It also drops lasting invites that were revoked, since nobody can approve their waiting
 // machines any more.
-func (ch *change) forgetInvites(rows []*inviteRow, minAge time.Duration) {
+func (tx *transaction) forgetInvites(rows []*inviteRow, minAge time.Duration) {
 	for _, row := range rows {
-		stillLasts := row.invite.Lasting && !ch.isWithdrawn(row)
-		isRecent := !row.invite.Lasting && ch.now.Sub(row.invite.NotAfter) < minAge
+		stillLasts := row.invite.Lasting && !tx.isInviteOrInviterRevoked(row)
+		isRecent := !row.invite.Lasting && tx.now.Sub(row.invite.NotAfter) < minAge
 		if stillLasts || isRecent {
 			continue
 		}
 
-		claims := listRows[claimRow](ch.txn, tableClaims, byInvite, row.ID)
+		claims := listRows[claimRow](tx.txn, tableClaims, byInvite, row.ID)
 		waiting := countPending(claims)
 		if waiting > 0 && !row.invite.Lasting {
 			continue
 		}
 
 		for _, claim := range claims {
-			ch.deleteRow(tableClaims, claim)
-			ch.meta.claims--
+			tx.deleteRow(tableClaims, claim)
+			tx.meta.claims--
 		}
-		ch.meta.pending -= waiting
+		tx.meta.pending -= waiting
 
 		if row.invite.Lasting && row.withdrawal != nil {
-			continue // keep the row with its withdrawal, or the invite could be replayed
+			continue // only this row holds the inviter's revocation; without it the invite could be replayed
 		}
-		ch.deleteRow(tableInvites, row)
-		ch.meta.invites--
+		tx.deleteRow(tableInvites, row)
+		tx.meta.invites--
 	}
 }
 
-// isWithdrawn reports whether an invite or its inviter was revoked.
-func (ch *change) isWithdrawn(row *inviteRow) bool {
-	return row.isRevoked(ch.meta.log) || ch.meta.log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer)
+// isInviteOrInviterRevoked reports whether an invite or its inviter was revoked.
+func (tx *transaction) isInviteOrInviterRevoked(row *inviteRow) bool {
+	return row.isRevoked(tx.meta.log) || tx.meta.log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer)
 }
 
 func countPending(claims []*claimRow) (n int) {
@@ -148,46 +154,47 @@ func countPending(claims []*claimRow) (n int) {
 //
 // A machine that holds a use may claim again, and while it waits, its newer claim replaces the
 // older. A machine beyond the number of uses is refused, and the attempt is counted and shown.
-func (ch *change) claimInvite(m *warrenv1.InviteClaimed) error {
+func (tx *transaction) claimInvite(m *warrenv1.InviteClaimed) error {
 	s := m.GetClaim()
 	if !identity.ValidText(m.GetFrom(), MaxFrom) {
 		return fmt.Errorf("%w: an address that is not printable or over %d bytes", ErrInvalid, MaxFrom)
 	}
-	row, claim, err := ch.verifyClaim(s)
+	row, claim, err := tx.verifyClaim(s)
 	if err != nil {
 		return err
 	}
 
-	earlier := getRow[claimRow](ch.txn, tableClaims, byID, claimKey(claim.Invite, claim.Node))
-	switch {
-	case earlier == nil:
-	case earlier.State == claimRejected:
-		return fmt.Errorf("%w: machine %s was turned down", ErrDenied, claim.Node.Short())
-	case earlier.State == claimAdmitted, identity.HashOf(earlier.statement) == identity.HashOf(s):
-		return nil
+	earlier := getRow[claimRow](tx.txn, tableClaims, byID, claimKey(claim.Invite, claim.Node))
+	if earlier != nil {
+		if earlier.State == claimRejected {
+			return fmt.Errorf("%w: machine %s was turned down", ErrDenied, claim.Node.Short())
+		}
+		if earlier.State == claimAdmitted || identity.HashOf(earlier.statement) == identity.HashOf(s) {
+			return nil // a retry changes nothing
+		}
 	}
 
-	if err := ch.checkClaimable(row, claim); err != nil {
+	if err := tx.checkClaimable(row, claim); err != nil {
 		return err
 	}
 	if earlier == nil {
-		if err := ch.reserveUse(row, claim, m); err != nil {
+		if err := tx.reserveUse(row, claim, m); err != nil {
 			return err
 		}
-		ch.queueRecord(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CLAIMED, row.invite, claim, m.GetFrom(), s))
+		tx.queueAuditRecord(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CLAIMED, row.invite, claim, m.GetFrom(), s))
 	} else if claim.Time.Before(earlier.claim.Time) || claim.Keys.Counter < earlier.claim.Keys.Counter {
 		return fmt.Errorf("%w: machine %s sent a newer claim before", ErrStale, claim.Node.Short())
 	}
 
 	next := newClaim(claim, s)
 	next.from = m.GetFrom()
-	next.time = ch.now
-	ch.putRow(tableClaims, next)
+	next.time = tx.now
+	tx.putRow(tableClaims, next)
 	return nil
 }
 
 // verifyClaim verifies a claim against the invite that it names.
-func (ch *change) verifyClaim(s *warrenv1.Statement) (*inviteRow, invite.Claim, error) {
+func (tx *transaction) verifyClaim(s *warrenv1.Statement) (*inviteRow, invite.Claim, error) {
 	var c warrenv1.Claim
 	if err := identity.Decode(s, identity.TypeClaim, &c); err != nil {
 		return nil, invite.Claim{}, err
@@ -197,7 +204,7 @@ func (ch *change) verifyClaim(s *warrenv1.Statement) (*inviteRow, invite.Claim, 
 		return nil, invite.Claim{}, fmt.Errorf("%w: an invite id of %d bytes", ErrInvalid, len(c.GetInvite()))
 	}
 
-	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
+	row := getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(id))
 	if row == nil {
 		return nil, invite.Claim{}, fmt.Errorf("%w: no invite %s", ErrUnknown, inviteKey(id))
 	}
@@ -206,8 +213,8 @@ func (ch *change) verifyClaim(s *warrenv1.Statement) (*inviteRow, invite.Claim, 
 }
 
 // checkClaimable checks that the invite still accepts claims, and that this machine may claim it.
-func (ch *change) checkClaimable(row *inviteRow, claim invite.Claim) error {
-	log := ch.meta.log
+func (tx *transaction) checkClaimable(row *inviteRow, claim invite.Claim) error {
+	log := tx.meta.log
 	switch {
 	case row.isRevoked(log):
 		return fmt.Errorf("%w: invite %s", ErrRevoked, row.ID)
@@ -216,16 +223,17 @@ func (ch *change) checkClaimable(row *inviteRow, claim invite.Claim) error {
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer):
 		return fmt.Errorf("%w: technician %s, who made invite %s", ErrRevoked, row.invite.Inviter, row.ID)
 	}
+	// A machine that is already a member can claim only a technician's invite.
 	if d, ok := log.Device(claim.Node); ok && row.invite.Role != invite.RoleTechnician {
 		return fmt.Errorf("%w: machine %s is in the mesh as %s", ErrTaken, claim.Node.Short(), d.Name)
 	}
-	return checkInviteTime(row.invite, ch.now)
+	return checkInviteTime(row.invite, tx.now)
 }
 
 // reserveUse counts a new claim against the invite's uses and the state's limits. If no use is
 // left, it records the refused attempt.
-func (ch *change) reserveUse(row *inviteRow, claim invite.Claim, m *warrenv1.InviteClaimed) error {
-	claims := listRows[claimRow](ch.txn, tableClaims, byInvite, row.ID)
+func (tx *transaction) reserveUse(row *inviteRow, claim invite.Claim, m *warrenv1.InviteClaimed) error {
+	claims := listRows[claimRow](tx.txn, tableClaims, byInvite, row.ID)
 	used := len(claims)
 	if row.invite.Lasting && countPending(claims) >= MaxWaiting {
 		return fmt.Errorf("%w: %d machines wait on invite %s", ErrFull, MaxWaiting, row.ID)
@@ -233,46 +241,50 @@ func (ch *change) reserveUse(row *inviteRow, claim invite.Claim, m *warrenv1.Inv
 	if row.invite.Spent(used) {
 		if row.refused.Count < MaxRefused {
 			next := *row
-			next.refused = Refused{Count: row.refused.Count + 1, Node: claim.Node, From: m.GetFrom(), Time: ch.now}
-			ch.putRow(tableInvites, &next)
-			ch.commitOnError = true
-			ch.queueRecord(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_CLAIM_REFUSED, row.invite, claim, m.GetFrom(), m.GetClaim()))
+			next.refused = Refused{Count: row.refused.Count + 1, Node: claim.Node, From: m.GetFrom(), Time: tx.now}
+			tx.putRow(tableInvites, &next)
+			tx.commitOnError = true
+			tx.queueAuditRecord(audit.Claimed(warrenv1.AuditAct_AUDIT_ACT_CLAIM_REFUSED, row.invite, claim, m.GetFrom(), m.GetClaim()))
 		}
 		return fmt.Errorf("%w: invite %s, %d of %d", ErrUsed, row.ID, used, row.invite.Uses)
 	}
 
-	if ch.meta.pending >= MaxPending || ch.meta.claims >= MaxClaims {
-		ch.forgetInvites(slices.DeleteFunc(listRows[inviteRow](ch.txn, tableInvites, byID), func(r *inviteRow) bool { return !r.invite.Lasting }), 0)
+	if tx.meta.pending >= MaxPending || tx.meta.claims >= MaxClaims {
+		// Make space by dropping the claims on revoked lasting invites.
+		lasting := slices.DeleteFunc(listRows[inviteRow](tx.txn, tableInvites, byID), func(r *inviteRow) bool { return !r.invite.Lasting })
+		tx.forgetInvites(lasting, 0)
 	}
-	if ch.meta.pending >= MaxPending {
-		return fmt.Errorf("%w: %d claims wait for a decision", ErrFull, ch.meta.pending)
+	if tx.meta.pending >= MaxPending {
+		return fmt.Errorf("%w: %d claims wait for a decision", ErrFull, tx.meta.pending)
 	}
-	if ch.meta.claims >= MaxClaims {
-		return fmt.Errorf("%w: %d claims", ErrFull, ch.meta.claims)
+	if tx.meta.claims >= MaxClaims {
+		return fmt.Errorf("%w: %d claims", ErrFull, tx.meta.claims)
 	}
 
-	ch.meta.claims++
-	ch.meta.pending++
+	tx.meta.claims++
+	tx.meta.pending++
 	return nil
 }
 
 // rejectClaim rejects a machine's claim for good. Repeating the rejection changes nothing.
-func (ch *change) rejectClaim(m *warrenv1.ClaimRejected) error {
+func (tx *transaction) rejectClaim(m *warrenv1.ClaimRejected) error {
 	s := m.GetRejection()
-	id, node, signer, at, err := readRejection(s, ch.meta.log.Mesh())
+	id, node, signer, at, err := readRejection(s, tx.meta.log.Mesh())
 	if err != nil {
 		return err
 	}
 
-	name, admin, err := ch.meta.log.Inviter(signer, at)
+	// Admins may reject any claim, and a customer's manager the claims of that customer's devices.
+	// Inviter looks up any signer, and fails if they are revoked or may not sign at that time.
+	name, admin, err := tx.meta.log.Inviter(signer, at)
 	if err != nil {
 		return err
 	}
-	if t, _ := ch.meta.log.Technician(signer); !admin && !t.Manages(ch.plainInviteCustomer(id)) {
+	if t, _ := tx.meta.log.Technician(signer); !admin && !t.Manages(tx.plainInviteCustomer(id)) {
 		return fmt.Errorf("%w: %s is no admin", ErrDenied, name)
 	}
 
-	claim := getRow[claimRow](ch.txn, tableClaims, byID, claimKey(id, node))
+	claim := getRow[claimRow](tx.txn, tableClaims, byID, claimKey(id, node))
 	switch {
 	case claim == nil:
 		return fmt.Errorf("%w: machine %s claimed no use of invite %s", ErrUnknown, node.Short(), inviteKey(id))
@@ -282,15 +294,15 @@ func (ch *change) rejectClaim(m *warrenv1.ClaimRejected) error {
 		return fmt.Errorf("%w: machine %s is admitted; it can be revoked", ErrStale, node.Short())
 	}
 
-	ch.setClaimState(claim, claimRejected, s)
-	ch.queueRecord(audit.Rejected(ch.meta.log, claim.claim, s))
+	tx.setClaimState(claim, claimRejected, s)
+	tx.queueAuditRecord(audit.Rejected(tx.meta.log, claim.claim, s))
 	return nil
 }
 
-// plainInviteCustomer returns the customer of an invite for plain managed devices, whose claims
-// that customer's managers may reject. It returns "" for any other invite.
-func (ch *change) plainInviteCustomer(id invite.ID) string {
-	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
+// plainInviteCustomer returns the customer of an invite for ordinary devices that are not privately
+// owned, whose claims that customer's managers may reject. It returns "" for any other invite.
+func (tx *transaction) plainInviteCustomer(id invite.ID) string {
+	row := getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(id))
 	if row == nil || row.invite.Role != invite.RoleDevice || row.invite.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED {
 		return ""
 	}

@@ -9,7 +9,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// Limits on the invites of one technician, and on the audit notes of one device.
+// Limits on the invites of one technician, and on the audit notes of one device. A note is a
+// device's signed report of a session event. A device links its notes in a numbered chain, and its
+// chainRow holds the newest recorded position and the state of its rate limit.
 const (
 	// MaxOpen limits one technician's invites that still accept machines.
 	MaxOpen = 500
@@ -30,18 +32,18 @@ const (
 // checkInviteLimits keeps one technician from filling the table of invites, which would keep all
 // others from inviting. It uses the leader's timestamps, because an invite's own times are chosen
 // by its author.
-func (ch *change) checkInviteLimits(inv invite.Invite) error {
-	rows := ch.invitesOfSameSigner(inv)
-	if len(rows) < MaxHourly {
+func (tx *transaction) checkInviteLimits(inv invite.Invite) error {
+	rows := tx.invitesOfSameSigner(inv)
+	if len(rows) < MaxHourly { // too few to reach any limit
 		return nil
 	}
 
 	var recent, open int
 	for _, row := range rows {
-		if ch.now.Sub(row.made).Abs() < time.Hour { // a clock set back must not shut anybody out for longer
+		if tx.now.Sub(row.made).Abs() < time.Hour { // a clock set back must not shut anybody out for longer
 			recent++
 		}
-		if ch.isOpen(row) {
+		if tx.isOpen(row) {
 			open++
 		}
 	}
@@ -55,38 +57,40 @@ func (ch *change) checkInviteLimits(inv invite.Invite) error {
 		return nil
 	}
 
-	ch.forgetInvites(rows, forgetOwnAfter)
-	if left := len(ch.invitesOfSameSigner(inv)); left >= MaxKept {
+	tx.forgetInvites(rows, forgetOwnAfter)
+	if left := len(tx.invitesOfSameSigner(inv)); left >= MaxKept {
 		return fmt.Errorf("%w: technician %s has %d invites", ErrFull, inv.Inviter, left)
 	}
 	return nil
 }
 
-func (ch *change) invitesOfSameSigner(inv invite.Invite) []*inviteRow {
-	return listRows[inviteRow](ch.txn, tableInvites, bySigner, newInvite(inv, nil, time.Time{}).Signer)
+func (tx *transaction) invitesOfSameSigner(inv invite.Invite) []*inviteRow {
+	return listRows[inviteRow](tx.txn, tableInvites, bySigner, newInvite(inv, nil, time.Time{}).Signer)
 }
 
 // isOpen reports whether an invite still accepts machines.
-func (ch *change) isOpen(row *inviteRow) bool {
-	if row.invite.Lasting {
-		return !ch.isWithdrawn(row)
+func (tx *transaction) isOpen(row *inviteRow) bool {
+	if row.invite.Lasting { // has no end, and no limit on its uses
+		return !tx.isInviteOrInviterRevoked(row)
 	}
-	return ch.now.Before(row.invite.NotAfter) && !row.isRevoked(ch.meta.log) &&
-		len(listRows[claimRow](ch.txn, tableClaims, byInvite, row.ID)) < row.invite.Uses
+	return tx.now.Before(row.invite.NotAfter) && !row.isRevoked(tx.meta.log) &&
+		len(listRows[claimRow](tx.txn, tableClaims, byInvite, row.ID)) < row.invite.Uses
 }
 
 // chargeNotes applies a device's rate limit to new notes. The limit is a leaky bucket, stored as
-// the time row.due at which it is empty. Each note moves that time by NoteEvery, up to NotesAtOnce
-// notes ahead of now. ITU-T I.371 calls this the virtual scheduling algorithm.
-func (ch *change) chargeNotes(row *chainRow, notes int) error {
-	if ch.meta.commandFormat() < limitsSince || notes == 0 {
+// the time row.emptyAt at which it is empty. Each note moves that time by NoteEvery, up to
+// NotesAtOnce notes ahead of now. ITU-T I.371 calls this the virtual scheduling algorithm.
+func (tx *transaction) chargeNotes(row *chainRow, notes int) error {
+	// All controllers must refuse alike, so the limit applies only from a version of the command
+	// set on.
+	if tx.meta.commandFormat() < limitsSince || notes == 0 {
 		return nil
 	}
-	if left := row.notesLeft(ch.now); notes > left {
+	if left := row.notesLeft(tx.now); notes > left {
 		return fmt.Errorf("%w: machine %s has %d new notes and may have %d recorded now", ErrOften, row.node.Short(), notes, left)
 	}
 
-	row.due = row.bucketEmptyAt(ch.now).Add(time.Duration(notes) * NoteEvery)
+	row.emptyAt = row.bucketEmptyAt(tx.now).Add(time.Duration(notes) * NoteEvery)
 	return nil
 }
 
@@ -94,10 +98,10 @@ func (ch *change) chargeNotes(row *chainRow, notes int) error {
 // that is more than two bursts ahead can only come from a leader with a wrong clock, and is
 // ignored.
 func (r *chainRow) bucketEmptyAt(now time.Time) time.Time {
-	if r.due.Before(now) || r.due.After(now.Add(2*NotesAtOnce*NoteEvery)) {
+	if r.emptyAt.Before(now) || r.emptyAt.After(now.Add(2*NotesAtOnce*NoteEvery)) {
 		return now
 	}
-	return r.due
+	return r.emptyAt
 }
 
 // notesLeft returns how many further notes of the device may be recorded now.

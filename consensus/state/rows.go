@@ -10,17 +10,17 @@ import (
 func (v View) Rows() rows.Set { return v.meta.register }
 
 // changeRows stores the next versions of rows. A repeated command succeeds and changes nothing.
-func (ch *change) changeRows(m *warrenv1.RowsChanged) error {
-	before := ch.meta.register
+func (tx *transaction) changeRows(m *warrenv1.RowsChanged) error {
+	before := tx.meta.register
 	// The register may grow until the whole state reaches the share of the size limit for rows.
-	maxSize := ch.sizeLimit/allEighths*eighthsForRows - (ch.meta.totalSize() - before.Size())
-	set, added, err := before.Put(m.GetBatches(), ch.meta.log, ch.now, maxSize)
+	maxSize := tx.sizeLimit/allEighths*eighthsForRows - (tx.meta.totalSize() - before.Size())
+	set, added, err := before.Put(m.GetBatches(), tx.meta.log, tx.now, maxSize)
 	for _, batch := range added {
-		h, _ := rows.Claimed(batch)
-		ch.queueRecord(audit.Rows(ch.meta.log, h, batch.GetBatch()))
+		header, _ := rows.Claimed(batch) // the header, which Put has verified
+		tx.queueAuditRecord(audit.Rows(tx.meta.log, header, batch.GetBatch()))
 	}
 
-	ch.meta.register = set
-	ch.dirty = len(added) > 0
+	tx.meta.register = set
+	tx.dirty = len(added) > 0
 	return err
 }

@@ -35,40 +35,43 @@ type (
 	meta struct {
 		ID       string
 		log      *trust.Log // nil before founding
-		policy   []byte
-		revision uint64
-		format   uint32 // the format of commands; 0 means 1
+		policy   []byte     // the policy's text
+		revision uint64     // the Raft index of the last command that changed anything
+		format   uint32     // the version of the command set in use; 0 means 1
 		audit    audit.Log
 
-		documents, jobs document.Set
-		register        rows.Set
+		documents document.Set // signed settings, such as alert rules
+		jobs      document.Set
+		register  rows.Set // the inventory of hardware, software and services
 
-		invites, claims, pending, chains int // counts of rows
+		invites, claims, pending, chains int // counts of rows; pending counts the undecided claims
 		rowBytes                         int // the sum of all rows' snapshotSize
 	}
+	// inviteRow holds a technician's signed permission to join the mesh.
 	inviteRow struct {
 		ID         string
 		Signer     string // hex
 		invite     invite.Invite
 		made       time.Time // the leader's clock when the invite was stored
 		statement  *warrenv1.Statement
-		refused    Refused
+		refused    Refused             // the attempts to join after the invite was used up
 		withdrawal *warrenv1.Statement // nil unless the inviter has revoked it
 	}
-	// chainRow holds the position of a device's chain of audit notes.
+	// chainRow holds how far the audit log has received a device's hash chain of session reports.
 	chainRow struct {
-		ID    string // the NodeID
-		node  identity.NodeID
-		chain audit.Chain
-		due   time.Time // for the rate limit; see chargeNotes
+		ID      string // the NodeID
+		node    identity.NodeID
+		chain   audit.Chain
+		emptyAt time.Time // when the leaky bucket of the device's rate limit is empty
 	}
+	// claimRow holds a machine's signed request to join with an invite.
 	claimRow struct {
 		ID        string // the invite's ID followed by the NodeID
 		Invite    string
-		State     int
+		State     int // claimPending, claimAdmitted or claimRejected
 		claim     invite.Claim
 		statement *warrenv1.Statement
-		from      string
+		from      string // the network address that the claim came from
 		time      time.Time
 		rejection *warrenv1.Statement
 	}

@@ -8,15 +8,16 @@ import (
 	"warren/consensus/command"
 )
 
-// limitsSince is the first format of commands in which the state's size is limited. The limit is
-// tied to a format, because all controllers have to refuse the same commands.
+// limitsSince is the first format (version of the command set) in which the replicated state's size
+// is limited. The limit is tied to a format, because all controllers have to refuse the same
+// commands.
 const limitsSince = 3
 
 // How full the state may get for each kind of command, in eighths of its size limit. A controller
 // that starts or joins could not load a state that has outgrown its snapshot. Commands from
 // machines are refused at three quarters, so that people can still fix the problem. People's
-// commands are refused at seven eighths, so that they can still revoke. The register's rows stop
-// growing first, so that they never keep a machine out.
+// commands are refused at seven eighths, so that they can still revoke. The rows of the register
+// (the inventory) stop growing first, so that they never keep a machine out.
 const (
 	eighthsForRows     = 5
 	eighthsForMachines = 6
@@ -30,13 +31,14 @@ func (m *meta) checkSize(kind command.Kind, sizeLimit int) error {
 		return nil
 	}
 
-	eighths := eighthsForPeople
+	var eighths int
 	switch kind {
 	case command.InviteClaimed, command.AuditNoted:
 		eighths = eighthsForMachines
 	case command.Revoked, command.FormatRaised, command.AuditShortened:
 		eighths = allEighths
 	default:
+		eighths = eighthsForPeople
 	}
 
 	size := m.totalSize()

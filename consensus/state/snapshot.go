@@ -17,6 +17,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A snapshot is the controllers' whole replicated state in one message. Besides the trust log, it
+// holds the invites and their "claims", the machines' requests to join. A claim is "rejected" by a
+// person, or "refused" because the invite was used up; only a count is stored of the latter.
+// A snapshot states two format numbers: that of its own layout, and that of the mesh's commands.
+
 const (
 	// Format is the version of the layout that Marshal writes. It only rises, and older layouts
 	// stay readable.
@@ -26,7 +31,7 @@ const (
 )
 
 var (
-	// ErrFormat means that a newer version wrote a snapshot.
+	// ErrFormat means that a newer release wrote a snapshot.
 	ErrFormat = errors.New("snapshot of a newer version")
 	// ErrSnapshot means that the bytes are not a snapshot, or fail verification.
 	ErrSnapshot = errors.New("snapshot not acceptable")
@@ -64,7 +69,7 @@ func (v View) Marshal() ([]byte, error) {
 	m.Audit = v.marshalAudit(txn)
 	m.Documents = v.meta.documents.Snapshot()
 	m.Jobs = v.meta.jobs.Snapshot()
-	m.Rows = slices.Collect(v.meta.register.After(0, nil))
+	m.Rows = slices.Collect(v.meta.register.After(0, nil)) // all of them, unfiltered
 
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
@@ -101,31 +106,33 @@ func (s *State) UnmarshalBeside(known *trust.Log, raw []byte) error {
 		return fmt.Errorf("%w: format %d, this one reads %d", ErrFormat, m.GetFormat(), Format)
 	}
 
-	ch := &change{txn: s.db.Txn(true), meta: meta{ID: tableMeta}}
-	defer ch.txn.Abort()
+	tx := &transaction{txn: s.db.Txn(true), meta: meta{ID: tableMeta}}
+	defer tx.txn.Abort()
 	for _, table := range []string{tableMeta, tableInvites, tableClaims, tableChains} {
-		if _, err := ch.txn.DeleteAll(table, byID); err != nil {
+		if _, err := tx.txn.DeleteAll(table, byID); err != nil {
 			return fmt.Errorf("empty %s: %w", table, err)
 		}
 	}
-	if err := ch.restoreSnapshot(&m, known); err != nil {
+	if err := tx.restoreSnapshot(&m, known); err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 
-	ch.meta.revision = m.GetRevision()
-	ch.putRow(tableMeta, &ch.meta)
-	ch.txn.Commit()
+	tx.meta.revision = m.GetRevision()
+	tx.putRow(tableMeta, &tx.meta)
+	tx.txn.Commit()
 	return nil
 }
 
-func (ch *change) restoreSnapshot(m *warrenv1.Snapshot, known *trust.Log) error {
-	if len(m.GetEntries()) == 0 {
+// restoreSnapshot verifies each section of a snapshot, and writes it to the emptied database.
+func (tx *transaction) restoreSnapshot(m *warrenv1.Snapshot, known *trust.Log) error {
+	if len(m.GetEntries()) == 0 { // no mesh is founded yet, so everything else must be empty too
 		if proto.Size(m) != proto.Size(&warrenv1.Snapshot{Format: m.GetFormat(), Revision: m.GetRevision()}) {
 			return errors.New("content without a genesis")
 		}
 		return nil
 	}
 
+	// The trust log comes first, since everything else is verified against it.
 	log, err := trust.Reopen(known, identity.HashOf(m.GetEntries()[0]), m.GetEntries(), m.GetRevocations())
 	if err != nil {
 		return err
@@ -137,53 +144,54 @@ func (ch *change) restoreSnapshot(m *warrenv1.Snapshot, known *trust.Log) error 
 		return err
 	}
 
-	ch.meta.policy = m.GetPolicy()
-	ch.meta.format = m.GetCommands()
-	ch.setLog(log)
+	tx.meta.policy = m.GetPolicy()
+	tx.meta.format = m.GetCommands()
+	tx.setLog(log)
 
+	// Restore the invites, and their withdrawals: revocations by an inviter who is no admin.
 	if len(m.GetInviteTimes()) != len(m.GetInvites()) {
 		return fmt.Errorf("%w: %d times of %d invites", ErrInvalid, len(m.GetInviteTimes()), len(m.GetInvites()))
 	}
 	for i, s := range m.GetInvites() {
-		if err := ch.restoreInvite(s, m.GetInviteTimes()[i]); err != nil {
+		if err := tx.restoreInvite(s, m.GetInviteTimes()[i]); err != nil {
 			return fmt.Errorf("invite %d: %w", i, err)
 		}
 	}
 	for i, s := range m.GetWithdrawals() {
-		row := ch.ownInvite(s)
+		row := tx.findWithdrawnInvite(s)
 		if row == nil {
 			return fmt.Errorf("withdrawal %d: %w: it is not signed by the inviter", i, ErrDenied)
 		}
-		ch.putWithdrawal(*row, s)
+		tx.putWithdrawal(*row, s)
 	}
 
 	for i, r := range m.GetRefused() {
-		if err := ch.restoreRefused(r); err != nil {
+		if err := tx.restoreRefused(r); err != nil {
 			return fmt.Errorf("refused claims %d: %w", i, err)
 		}
 	}
 	for i, c := range m.GetClaims() {
-		if err := ch.restoreClaim(c); err != nil {
+		if err := tx.restoreClaim(c); err != nil {
 			return fmt.Errorf("claim %d: %w", i, err)
 		}
 	}
 
-	if ch.meta.documents, err = document.Restore(m.GetDocuments(), log); err != nil {
+	if tx.meta.documents, err = document.Restore(m.GetDocuments(), log); err != nil {
 		return err
 	}
-	if ch.meta.jobs, err = document.Restore(m.GetJobs(), log); err != nil {
+	if tx.meta.jobs, err = document.Restore(m.GetJobs(), log); err != nil {
 		return err
 	}
-	if ch.meta.register, err = ch.meta.register.Extend(m.GetRows(), log); err != nil {
+	if tx.meta.register, err = tx.meta.register.Extend(m.GetRows(), log); err != nil {
 		return err
 	}
-	return ch.restoreAudit(m.GetAudit())
+	return tx.restoreAudit(m.GetAudit())
 }
 
 // restoreInvite checks only the properties of an invite that stay true, since the invite or its
 // signer may have been revoked after it was stored.
-func (ch *change) restoreInvite(s *warrenv1.Statement, made int64) error {
-	inv, err := invite.Read(s, ch.meta.log.Mesh())
+func (tx *transaction) restoreInvite(s *warrenv1.Statement, made int64) error {
+	inv, err := invite.Read(s, tx.meta.log.Mesh())
 	if err != nil {
 		return err
 	}
@@ -191,26 +199,26 @@ func (ch *change) restoreInvite(s *warrenv1.Statement, made int64) error {
 		return fmt.Errorf("%w: time %d", ErrInvalid, made)
 	}
 
-	t, ok := ch.meta.log.Technician(inv.Signer)
+	t, ok := tx.meta.log.Technician(inv.Signer)
 	needsAdmin := inv.Role == invite.RoleTechnician || !inv.Approval
 	mayInvite := t.Admin || !needsAdmin
 	switch {
 	case !ok || t.Name != inv.Inviter || !mayInvite:
 		return fmt.Errorf("%w: its signer may not give it", ErrDenied)
-	case !ch.meta.log.Contains(inv.Head, inv.HeadSequence):
+	case !tx.meta.log.Contains(inv.Head, inv.HeadSequence):
 		return fmt.Errorf("%w: newer than the trust log", ErrStale)
-	case getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(inv.ID)) != nil:
+	case getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(inv.ID)) != nil:
 		return fmt.Errorf("%w: invite %s", ErrTaken, inviteKey(inv.ID))
-	case ch.meta.invites >= MaxInvites:
+	case tx.meta.invites >= MaxInvites:
 		return fmt.Errorf("%w: over %d invites", ErrFull, MaxInvites)
 	}
 
-	ch.putRow(tableInvites, newInvite(inv, s, unixMilli(made)))
-	ch.meta.invites++
+	tx.putRow(tableInvites, newInvite(inv, s, unixMilli(made)))
+	tx.meta.invites++
 	return nil
 }
 
-func (ch *change) restoreRefused(r *warrenv1.RefusedClaims) error {
+func (tx *transaction) restoreRefused(r *warrenv1.RefusedClaims) error {
 	var id invite.ID
 	refused := Refused{Count: int(r.GetCount()), From: r.GetFrom(), Time: unixMilli(r.GetTime())}
 	copy(id[:], r.GetInvite())
@@ -223,19 +231,19 @@ func (ch *change) restoreRefused(r *warrenv1.RefusedClaims) error {
 		return fmt.Errorf("%w: a count of %d", ErrInvalid, r.GetCount())
 	}
 
-	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
+	row := getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(id))
 	if row == nil || row.refused.Count != 0 {
 		return fmt.Errorf("%w: no invite %s, or twice", ErrUnknown, inviteKey(id))
 	}
 
 	next := *row
 	next.refused = refused
-	ch.putRow(tableInvites, &next)
+	tx.putRow(tableInvites, &next)
 	return nil
 }
 
-func (ch *change) restoreClaim(m *warrenv1.StoredClaim) error {
-	inviteRow, claim, err := ch.verifyClaim(m.GetClaim())
+func (tx *transaction) restoreClaim(m *warrenv1.StoredClaim) error {
+	inviteRow, claim, err := tx.verifyClaim(m.GetClaim())
 	if err != nil {
 		return err
 	}
@@ -249,28 +257,29 @@ func (ch *change) restoreClaim(m *warrenv1.StoredClaim) error {
 	switch {
 	case !identity.ValidText(row.from, MaxFrom) || !validTime(m.GetTime()):
 		return fmt.Errorf("%w: time %d, from %.40q", ErrInvalid, m.GetTime(), row.from)
-	case getRow[claimRow](ch.txn, tableClaims, byID, row.ID) != nil:
+	case getRow[claimRow](tx.txn, tableClaims, byID, row.ID) != nil:
 		return fmt.Errorf("%w: two claims of machine %s", ErrTaken, claim.Node.Short())
-	case !inviteRow.invite.Lasting && inviteRow.invite.Spent(len(listRows[claimRow](ch.txn, tableClaims, byInvite, row.Invite))):
+		// A lasting invite has no limit on its uses, so its claims need not be counted.
+	case !inviteRow.invite.Lasting && inviteRow.invite.Spent(len(listRows[claimRow](tx.txn, tableClaims, byInvite, row.Invite))):
 		return fmt.Errorf("%w: invite %s", ErrUsed, row.Invite)
-	case ch.meta.claims >= MaxClaims, row.State == claimPending && ch.meta.pending >= MaxPending:
-		return fmt.Errorf("%w: %d claims, %d of them pending", ErrFull, ch.meta.claims, ch.meta.pending)
+	case tx.meta.claims >= MaxClaims, row.State == claimPending && tx.meta.pending >= MaxPending:
+		return fmt.Errorf("%w: %d claims, %d of them pending", ErrFull, tx.meta.claims, tx.meta.pending)
 	}
-	if err := ch.checkClaimState(row); err != nil {
+	if err := tx.checkClaimState(row); err != nil {
 		return err
 	}
 
-	ch.meta.claims++
+	tx.meta.claims++
 	if row.State == claimPending {
-		ch.meta.pending++
+		tx.meta.pending++
 	}
-	ch.putRow(tableClaims, row)
+	tx.putRow(tableClaims, row)
 	return nil
 }
 
 // checkClaimState checks that a restored claim's state is backed by a record in the trust log if it
 // is admitted, and by a valid rejection if it is rejected.
-func (ch *change) checkClaimState(row *claimRow) error {
+func (tx *transaction) checkClaimState(row *claimRow) error {
 	if (row.State == claimRejected) != (row.rejection != nil) {
 		return fmt.Errorf("%w: state %d with or without a rejection", ErrInvalid, row.State)
 	}
@@ -279,19 +288,21 @@ func (ch *change) checkClaimState(row *claimRow) error {
 	case claimPending:
 		return nil
 	case claimAdmitted:
-		_, device := ch.meta.log.Device(row.claim.Node)
-		_, technician := ch.meta.log.Technician(row.claim.Technician)
+		_, device := tx.meta.log.Device(row.claim.Node)
+		_, technician := tx.meta.log.Technician(row.claim.Technician)
 		if !device && !technician {
 			return fmt.Errorf("%w: machine %s is not in the trust log", ErrDenied, row.claim.Node.Short())
 		}
 		return nil
 	case claimRejected:
-		id, node, signer, _, err := readRejection(row.rejection, ch.meta.log.Mesh())
+		id, node, signer, _, err := readRejection(row.rejection, tx.meta.log.Mesh())
 		if err != nil {
 			return err
 		}
-		wasManager := len(ch.meta.log.MandatesEver(signer, ch.plainInviteCustomer(id))) > 0
-		t, _ := ch.meta.log.Technician(signer)
+		// A customer's manager may have lost that right (the mandate) since, so past mandates
+		// count.
+		wasManager := len(tx.meta.log.MandatesEver(signer, tx.plainInviteCustomer(id))) > 0
+		t, _ := tx.meta.log.Technician(signer)
 		mayReject := t.Admin || wasManager
 		if !mayReject || claimKey(id, node) != row.ID {
 			return fmt.Errorf("%w: rejection by nobody who may", ErrDenied)

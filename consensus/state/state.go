@@ -11,12 +11,12 @@ import (
 	"warren/consensus/trust"
 )
 
-// Limits of the state.
+// Limits of the state. A claim is a machine's request to join the mesh with an invite.
 const (
 	// MaxPolicy bounds the policy's text. With its signed entry it has to fit
 	// into one command.
 	MaxPolicy = command.MaxSize - 128<<10
-	// MaxEntries bounds the entries of one command.
+	// MaxEntries bounds the trust log's entries in one command.
 	MaxEntries = 2048
 	// MaxInvites and MaxClaims limit the stored invites and claims. Invites that ended long ago are
 	// dropped to free space.
@@ -26,7 +26,7 @@ const (
 	MaxPending = 10_000
 	// MaxFrom bounds the address a claim came from, in bytes.
 	MaxFrom = 256
-	// MaxChains limits the devices whose chains of audit notes are tracked.
+	// MaxChains limits the devices whose hash chains of session reports the audit log tracks.
 	MaxChains = 100_000
 	// MaxRefused is the highest count of refused claims on an invite.
 	MaxRefused = 255
@@ -60,22 +60,23 @@ func New() *State {
 // Apply applies the command that Raft committed at index. It is deterministic, and returns a result
 // for every input; see the package's guarantees.
 func (s *State) Apply(index uint64, c command.Command) (result Result) {
-	ch := &change{txn: s.db.Txn(true), now: c.Time, sizeLimit: s.sizeLimit}
-	ch.meta = metaIn(ch.txn)
-	before := ch.meta.revision
-	defer ch.txn.Abort() // does nothing after a commit
+	tx := &transaction{txn: s.db.Txn(true), now: c.Time, sizeLimit: s.sizeLimit}
+	tx.meta = metaIn(tx.txn)
+	before := tx.meta.revision
+	defer tx.txn.Abort() // does nothing after a commit
 	defer func() {
 		if p := recover(); p != nil {
 			result = Result{Err: fmt.Errorf("%w: applying %s panicked: %v", ErrInvalid, c.Kind, p), Revision: before}
 		}
 	}()
 
-	err := ch.applyCommand(c)
-	commit := ch.dirty && (err == nil || ch.commitOnError)
+	err := tx.applyCommand(c)
+	commit := tx.dirty && (err == nil || tx.commitOnError)
+	// The audit records count towards the size limit, so they are added before it is checked.
 	if commit {
-		ch.meta.revision = index
-		ch.appendAuditRecords()
-		if full := ch.meta.checkSize(c.Kind, s.sizeLimit); full != nil {
+		tx.meta.revision = index
+		tx.appendAuditRecords()
+		if full := tx.meta.checkSize(c.Kind, s.sizeLimit); full != nil {
 			commit = false
 			if err == nil {
 				err = full
@@ -90,108 +91,110 @@ func (s *State) Apply(index uint64, c command.Command) (result Result) {
 		return Result{Err: err, Revision: before}
 	}
 
-	ch.putRow(tableMeta, &ch.meta)
-	ch.txn.Commit()
+	tx.putRow(tableMeta, &tx.meta)
+	tx.txn.Commit()
 	return Result{Err: err, Revision: index}
 }
 
-// change is the transaction in which one command is applied.
-type change struct {
+// transaction holds the uncommitted effects of one command.
+type transaction struct {
 	txn       *memdb.Txn
-	meta      meta
-	now       time.Time
-	sizeLimit int // State.sizeLimit
+	meta      meta      // a working copy of all state outside the tables
+	now       time.Time // the leader's time, from the command
+	sizeLimit int       // State.sizeLimit
 	// dirty means that something was written.
 	dirty bool
 	// commitOnError means that the writes are committed although the command was refused.
 	commitOnError bool
-	// records are added to the audit log when the transaction commits.
-	records []*warrenv1.AuditRecord
+	// auditRecords are added to the audit log when the transaction commits.
+	auditRecords []*warrenv1.AuditRecord
 }
 
-func (ch *change) applyCommand(c command.Command) error {
+func (tx *transaction) applyCommand(c command.Command) error {
 	if c.Time.IsZero() {
 		return fmt.Errorf("%w: no leader stamped it", ErrInvalid)
 	}
 	if body, ok := c.Body.(*warrenv1.MeshFounded); ok {
-		return ch.foundMesh(body)
+		return tx.foundMesh(body)
 	}
-	if ch.meta.log == nil {
+	if tx.meta.log == nil {
 		return fmt.Errorf("%w: no mesh is founded here", ErrInvalid)
 	}
-	if c.Format() > ch.meta.commandFormat() {
-		return fmt.Errorf("%w: it is of format %d, in force is %d", ErrEarly, c.Format(), ch.meta.commandFormat())
+	if c.Format() > tx.meta.commandFormat() {
+		return fmt.Errorf("%w: it is of format %d, in force is %d", ErrEarly, c.Format(), tx.meta.commandFormat())
 	}
 
 	switch body := c.Body.(type) {
 	case *warrenv1.FormatRaised:
-		return ch.raiseFormat(body)
+		return tx.raiseFormat(body)
 	case *warrenv1.EntriesAppended:
-		return ch.appendEntries(body)
+		return tx.appendEntries(body)
 	case *warrenv1.PolicyReplaced:
-		return ch.replacePolicy(body)
+		return tx.replacePolicy(body)
 	case *warrenv1.InviteMade:
-		return ch.makeInvite(body)
+		return tx.makeInvite(body)
 	case *warrenv1.InviteClaimed:
-		return ch.claimInvite(body)
+		return tx.claimInvite(body)
 	case *warrenv1.ClaimRejected:
-		return ch.rejectClaim(body)
+		return tx.rejectClaim(body)
 	case *warrenv1.Revoked:
-		return ch.addRevocations(body)
+		return tx.addRevocations(body)
 	case *warrenv1.AuditNoted:
-		return ch.recordNotes(body)
+		return tx.recordNotes(body)
 	case *warrenv1.MembersChanged:
-		return ch.changeMembers(body)
+		return tx.changeMembers(body)
 	case *warrenv1.DocumentChanged:
-		return ch.changeDocument(body)
+		return tx.changeDocument(body)
 	case *warrenv1.RowsChanged:
-		return ch.changeRows(body)
+		return tx.changeRows(body)
 	case *warrenv1.AuditShortened:
-		ch.dirty = ch.meta.audit.CanShorten()
-		ch.meta.audit = ch.meta.audit.Shorten()
+		// Drop the audit log's old hashes, if there are enough of them.
+		tx.dirty = tx.meta.audit.CanShorten()
+		tx.meta.audit = tx.meta.audit.Shorten()
 		return nil
 	default:
 		return fmt.Errorf("%w: a body of %T", ErrInvalid, c.Body)
 	}
 }
 
-// commandFormat returns the mesh's current format of commands.
+// commandFormat returns the mesh's current format: the version of the command set, which is raised
+// only once all controllers support the new one.
 func (m *meta) commandFormat() uint32 { return max(m.format, 1) }
 
 // raiseFormat switches to a newer format. The same or an older format changes nothing.
-func (ch *change) raiseFormat(m *warrenv1.FormatRaised) error {
-	if m.GetFormat() > ch.meta.commandFormat() {
-		ch.meta.format = m.GetFormat()
-		ch.dirty = true
+func (tx *transaction) raiseFormat(m *warrenv1.FormatRaised) error {
+	if m.GetFormat() > tx.meta.commandFormat() {
+		tx.meta.format = m.GetFormat()
+		tx.dirty = true
 	}
 	return nil
 }
 
 // putRow inserts or replaces a row. It panics only if the row does not match the schema.
-func (ch *change) putRow(table string, r row) {
-	ch.meta.rowBytes += r.snapshotSize()
-	if old, err := ch.txn.First(table, byID, r.primaryKey()); err != nil {
+func (tx *transaction) putRow(table string, r row) {
+	tx.meta.rowBytes += r.snapshotSize()
+	if old, err := tx.txn.First(table, byID, r.primaryKey()); err != nil {
 		panic(err)
 	} else if old, ok := old.(row); ok {
-		ch.meta.rowBytes -= old.snapshotSize()
+		tx.meta.rowBytes -= old.snapshotSize()
 	}
 
-	if err := ch.txn.Insert(table, r); err != nil {
+	if err := tx.txn.Insert(table, r); err != nil {
 		panic(err)
 	}
-	ch.dirty = true
+	tx.dirty = true
 }
 
-func (ch *change) deleteRow(table string, r row) {
-	ch.meta.rowBytes -= r.snapshotSize()
-	if err := ch.txn.Delete(table, r); err != nil {
+func (tx *transaction) deleteRow(table string, r row) {
+	tx.meta.rowBytes -= r.snapshotSize()
+	if err := tx.txn.Delete(table, r); err != nil {
 		panic(err)
 	}
-	ch.dirty = true
+	tx.dirty = true
 }
 
 // setLog replaces the trust log.
-func (ch *change) setLog(log *trust.Log) {
-	ch.meta.log = log
-	ch.dirty = true
+func (tx *transaction) setLog(log *trust.Log) {
+	tx.meta.log = log
+	tx.dirty = true
 }

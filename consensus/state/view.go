@@ -14,17 +14,17 @@ import (
 	"warren/mesh/identity"
 )
 
-// View is the state at one moment. It is immutable, and its methods may be called from any
-// goroutine. Their results are shared and must not be modified.
+// View is the controllers' replicated state at one moment. It is immutable, and its methods may be
+// called from any goroutine. Their results are shared and must not be modified.
 type View struct {
 	db   *memdb.MemDB
 	meta meta
 }
 
-// InviteRow is an invite with its uses and its status.
+// InviteRow is an invite, which lets a number of machines ask to join the mesh, with its status.
 type InviteRow struct {
 	Invite    invite.Invite
-	Statement *warrenv1.Statement
+	Statement *warrenv1.Statement // the signed form of Invite
 	// Nodes are the machines that have claimed the invite's uses, oldest claim first.
 	Nodes   []identity.NodeID
 	Refused Refused
@@ -42,11 +42,11 @@ type Refused struct {
 	Time time.Time
 }
 
-// ClaimRow is a machine's claim on an invite, with its status.
+// ClaimRow is a claim, a machine's signed request to join with an invite, with its status.
 type ClaimRow struct {
 	Claim     invite.Claim
 	Statement *warrenv1.Statement
-	// From is the underlay address the claim came from.
+	// From is the address, outside the mesh's overlay network, that the claim came from.
 	From string
 	// Time is the leader's clock when the claim came.
 	Time  time.Time
@@ -77,7 +77,7 @@ func (v View) Log() *trust.Log { return v.meta.log }
 // Policy returns the policy's text. Its revision is in the trust log.
 func (v View) Policy() []byte { return v.meta.policy }
 
-// Format returns the mesh's current format of commands, which is at least 1; see command.Newest.
+// Format returns the version of the command set that the mesh currently uses, which is at least 1.
 func (v View) Format() uint32 { return v.meta.commandFormat() }
 
 // Revision returns the Raft index of the newest change, or 0 before the first.
@@ -92,7 +92,7 @@ func (v View) Size() int { return v.meta.totalSize() }
 // Audit returns the audit log.
 func (v View) Audit() audit.Log { return v.meta.audit }
 
-// Chain returns the position of a device's chain of audit notes.
+// Chain returns how far the audit log has received a device's hash chain of session reports.
 func (v View) Chain(device identity.NodeID) audit.Chain {
 	if row := getRow[chainRow](v.db.Txn(false), tableChains, byID, device.String()); row != nil {
 		return row.chain

@@ -15,15 +15,15 @@ import (
 // withdrawal is stored with the invite instead. Such an invite always needs approval, so a
 // controller that ignores the withdrawal admits nobody.
 
-// ownInvite returns the invite that a statement revokes if the inviter has signed the statement,
-// and nil otherwise.
-func (ch *change) ownInvite(s *warrenv1.Statement) *inviteRow {
-	id, signer, ok := trust.OpenInviteRevocation(s, ch.meta.log.Mesh())
+// findWithdrawnInvite returns the invite that a statement revokes if the inviter has signed the
+// statement, and nil otherwise.
+func (tx *transaction) findWithdrawnInvite(s *warrenv1.Statement) *inviteRow {
+	id, signer, ok := trust.OpenInviteRevocation(s, tx.meta.log.Mesh())
 	if !ok {
 		return nil
 	}
 
-	row := getRow[inviteRow](ch.txn, tableInvites, byID, inviteKey(invite.ID(id)))
+	row := getRow[inviteRow](tx.txn, tableInvites, byID, inviteKey(invite.ID(id)))
 	if row == nil || !row.invite.Signer.Equal(signer) {
 		return nil
 	}
@@ -31,26 +31,26 @@ func (ch *change) ownInvite(s *warrenv1.Statement) *inviteRow {
 }
 
 // withdrawInvite stores an inviter's revocation. A second one changes nothing.
-func (ch *change) withdrawInvite(row *inviteRow, s *warrenv1.Statement) error {
-	if ch.meta.commandFormat() < command.ProvidersSince {
-		return fmt.Errorf("%w: a withdrawal is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commandFormat())
+func (tx *transaction) withdrawInvite(row *inviteRow, s *warrenv1.Statement) error {
+	if tx.meta.commandFormat() < command.ProvidersSince { // not all controllers may know withdrawals yet
+		return fmt.Errorf("%w: a withdrawal is of format %d, in force is %d", ErrEarly, command.ProvidersSince, tx.meta.commandFormat())
 	}
-	if ch.isWithdrawn(row) {
+	if tx.isInviteOrInviterRevoked(row) {
 		return nil
 	}
 
-	r, err := audit.Revocation(ch.meta.log, s)
+	r, err := audit.Revocation(tx.meta.log, s)
 	if err != nil {
 		return err
 	}
-	ch.queueRecord(r)
-	ch.putWithdrawal(*row, s)
+	tx.queueAuditRecord(r)
+	tx.putWithdrawal(*row, s)
 	return nil
 }
 
-func (ch *change) putWithdrawal(row inviteRow, s *warrenv1.Statement) {
+func (tx *transaction) putWithdrawal(row inviteRow, s *warrenv1.Statement) {
 	row.withdrawal = s
-	ch.putRow(tableInvites, &row)
+	tx.putRow(tableInvites, &row)
 }
 
 // isRevoked reports whether an admin or the inviter has revoked the invite.

@@ -26,7 +26,9 @@ var Epoch = time.Date(2026, 11, 23, 8, 0, 0, 0, time.UTC)
 // Policy is the policy text with which every Mesh is founded.
 const Policy = `{"grants": []}`
 
-// Mesh holds the keys of a test mesh, and builds signed commands as its founder.
+// Mesh holds the keys of a test mesh, and builds signed commands for the controllers' state machine
+// as its founder. Machines and invites are identified by numbers, from which their keys are
+// derived. A Mesh applies nothing, so methods that depend on the trust log take it as a parameter.
 type Mesh struct {
 	TB       testing.TB
 	Name     string
@@ -113,9 +115,9 @@ func (m *Mesh) InviteID(n int) invite.ID {
 	return invite.ID(sum[:8])
 }
 
-// Invite makes invite n, for one plain device, valid for an hour, and with approval. The change
-// functions can modify it before it is signed.
-func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *warrenv1.InviteMade {
+// Invite makes invite n, for one plain device, valid for an hour, and with approval. The edits can
+// modify it before it is signed.
+func (m *Mesh) Invite(log *trust.Log, n int, edits ...func(*warrenv1.Invite)) *warrenv1.InviteMade {
 	m.TB.Helper()
 	id := m.InviteID(n)
 	mesh := log.Mesh()
@@ -126,7 +128,7 @@ func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *
 		NotAfter: Epoch.Add(time.Hour).Unix(), Approval: true, Head: head[:], HeadSequence: log.Len() - 1,
 		Inviter: "owner",
 	}
-	for _, f := range change {
+	for _, f := range edits {
 		f(inv)
 	}
 
@@ -135,9 +137,9 @@ func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *
 	return &warrenv1.InviteMade{Invite: s}
 }
 
-// Claim returns a machine's claim on invite n. If technician is not nil, the claim carries that
-// key. The change functions can modify the claim before it is signed.
-func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateKey, change ...func(*warrenv1.Claim)) *warrenv1.InviteClaimed {
+// Claim returns a machine's request to join with invite n. If technician is not nil, the claim
+// carries that key. The edits can modify the claim before it is signed.
+func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateKey, edits ...func(*warrenv1.Claim)) *warrenv1.InviteClaimed {
 	m.TB.Helper()
 	node := m.Machine(machine)
 	id := m.InviteID(n)
@@ -151,7 +153,7 @@ func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateK
 		Facts: map[string]string{"os": "linux"}, Nonce: make([]byte, 32), Ipv4: ip.AsSlice(),
 		Time: Epoch.Add(time.Minute).UnixMilli(),
 	}
-	for _, f := range change {
+	for _, f := range edits {
 		f(c)
 	}
 
@@ -160,9 +162,9 @@ func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateK
 	return &warrenv1.InviteClaimed{Claim: s, From: "192.0.2.1:41820"}
 }
 
-// Record returns a device record for a machine that matches the invite exactly. The change
-// functions can modify it.
-func (m *Mesh) Record(log *trust.Log, inv *warrenv1.InviteMade, machine int, change ...func(*warrenv1.DeviceRecord)) *warrenv1.DeviceRecord {
+// Record returns a device record for a machine that matches the invite exactly. The edits can
+// modify it.
+func (m *Mesh) Record(log *trust.Log, inv *warrenv1.InviteMade, machine int, edits ...func(*warrenv1.DeviceRecord)) *warrenv1.DeviceRecord {
 	m.TB.Helper()
 	var invited warrenv1.Invite
 	m.must(proto.Unmarshal(inv.GetInvite().GetPayload(), &invited))
@@ -173,7 +175,7 @@ func (m *Mesh) Record(log *trust.Log, inv *warrenv1.InviteMade, machine int, cha
 	r.Customer = invited.GetCustomer()
 	r.Ownership = invited.GetOwnership()
 	r.Invite = invited.GetId()
-	for _, f := range change {
+	for _, f := range edits {
 		f(r)
 	}
 	return r
@@ -187,7 +189,7 @@ func (m *Mesh) Append(log *trust.Log, bodies ...any) *warrenv1.EntriesAppended {
 		e := log.Draft(Epoch.Add(time.Minute), body)
 		s := m.signEntry(e)
 		out.Entries = append(out.Entries, s)
-		if next, err := log.Append(s); err == nil {
+		if next, err := log.Append(s); err == nil { // a test may want an invalid entry
 			log = next
 		}
 	}
@@ -247,7 +249,7 @@ func (m *Mesh) deviceRecord(log *trust.Log, node identity.NodeKey, name, role st
 func (m *Mesh) signEntry(e *warrenv1.Entry) *warrenv1.Statement {
 	m.TB.Helper()
 	keys := []ed25519.PrivateKey{m.Founder}
-	if e.GetAdmission() != nil {
+	if e.GetAdmission() != nil { // the controller signs an admission without approval
 		keys = []ed25519.PrivateKey{m.Node.Signer()}
 	}
 	s, err := trust.SignEntry(e, keys...)
@@ -272,7 +274,8 @@ func hashText(text string) []byte {
 	return sum[:]
 }
 
-// NoteChain makes a machine's audit notes, each linked to the previous one.
+// NoteChain makes a machine's audit notes (signed session reports), each linked to the previous
+// one.
 type NoteChain struct {
 	mesh     *Mesh
 	machine  int
@@ -286,9 +289,9 @@ func (m *Mesh) NoteChain(machine int, chain uint64) *NoteChain {
 	return &NoteChain{mesh: m, machine: machine, chain: chain}
 }
 
-// Note makes the next note, which says that the founder has opened a shell. The change functions
-// can modify it before it is signed.
-func (c *NoteChain) Note(log *trust.Log, change ...func(*warrenv1.Note)) *warrenv1.Statement {
+// Note makes the next note, which says that the founder has opened a shell. The edits can modify it
+// before it is signed.
+func (c *NoteChain) Note(log *trust.Log, edits ...func(*warrenv1.Note)) *warrenv1.Statement {
 	c.mesh.TB.Helper()
 	c.sequence++
 	mesh := log.Mesh()
@@ -299,7 +302,7 @@ func (c *NoteChain) Note(log *trust.Log, change ...func(*warrenv1.Note)) *warren
 		Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, Session: session[:16], Technician: publicKey(c.mesh.Founder),
 		From: from[:], Verb: "shell", OsUser: "root", Reason: "ticket 7", Time: Epoch.Add(time.Minute).UnixMilli(),
 	}
-	for _, f := range change {
+	for _, f := range edits {
 		f(n)
 	}
 
