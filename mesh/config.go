@@ -7,10 +7,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// These ports inside the overlay belong to the mesh itself. Every peer may reach them, and no
-// policy opens or closes them. They differ from every underlay port that a node may listen on,
-// because a node binds its underlay ports on all addresses, including the overlay's. They are below
-// 1024, so that no other user of the machine can bind them first.
+// These ports inside the overlay (the WireGuard network) belong to the mesh itself. Except for
+// MetricsPort, every peer may reach them, and no policy opens or closes them. They differ from
+// every port that a node may listen on in the underlay (the physical network), because a node binds
+// those on all addresses, including the overlay's. They are below 1024, so that no other user of
+// the machine can bind them first.
 const (
 	// PeerPort is the TCP port of the API that members offer each other.
 	PeerPort = 418
@@ -18,9 +19,8 @@ const (
 	SessionPort = 418
 	// GossipPort is the UDP and TCP port of package gossip.
 	GossipPort = 419
-	// MetricsPort is where programs read a machine's metrics, and a controller's
-	// Prometheus API. It is closed until an ip grant opens it. It is below 1024, so no
-	// other user can bind it first, and no exporter uses it.
+	// MetricsPort is where programs read a machine's metrics, and a controller's Prometheus API. It
+	// is closed until an "ip" grant in the access policy opens it. No exporter uses this number.
 	MetricsPort = 420
 )
 
@@ -34,8 +34,8 @@ func OwnPort(port uint16) bool {
 // firewall says. Those are the ports that the node itself serves.
 func BypassesFirewall(port uint16) bool { return OwnPort(port) || port == MetricsPort }
 
-// Config is the desired state of the tunnel: the part of a node's Plan that concerns packets. The
-// zero value describes a machine without peers.
+// Config is the desired state of this machine's tunnels, which the node computes from the
+// membership and the access policy. The zero value describes a machine without peers.
 type Config struct {
 	Self identity.NodeID
 	Mesh identity.MeshID
@@ -52,15 +52,16 @@ type Config struct {
 	// Forwarded are the destinations to which this machine forwards packets as a gateway, in the
 	// form in which members dial them.
 	Forwarded []netip.Prefix
-	// Clients are the overlay addresses of the stock WireGuard clients whose tunnels
-	// end at this machine.
+	// Clients are the overlay addresses of the stock WireGuard clients (phones or routers without
+	// warren) whose tunnels end at this machine.
 	Clients []netip.Addr
 	// Filter says which flows peers may open to this machine; nil allows nothing.
 	Filter *filter.Rules
 	// Relays are the members that help other members to connect, sorted by ID. They include this
 	// machine if it is a relay.
 	Relays []Relay
-	// Home is the relay at which this machine last waited for messages; zero means none.
+	// Home is this machine's last home relay, to which it stays connected so that peers can reach
+	// it there. Zero means none.
 	Home identity.NodeID
 	// Large is set if the mesh has so many machines that idle traffic on tunnels and relays must be
 	// kept low.
@@ -70,8 +71,10 @@ type Config struct {
 // Peer is a member with which this machine may have a tunnel.
 type Peer struct {
 	ID identity.NodeID
-	// WireGuard and Disco are Curve25519 public keys.
-	WireGuard, Disco [32]byte
+	// WireGuard is the Curve25519 public key of the peer's tunnels.
+	WireGuard [32]byte
+	// Disco is its Curve25519 public key for path discovery (NAT traversal).
+	Disco [32]byte
 	// Addresses are the peer's overlay addresses, IPv6 first.
 	Addresses []netip.Addr
 	// AllowedIPs are the prefixes that WireGuard accepts only from this peer, and routes to it: the
@@ -79,18 +82,24 @@ type Peer struct {
 	AllowedIPs []netip.Prefix
 	// Endpoints are underlay addresses, as the peer stated them; may be empty.
 	Endpoints []netip.AddrPort
-	// Home is the relay at which the peer waits for messages; zero means none.
+	// Home is the peer's home relay; zero means none.
 	Home identity.NodeID
-	// A Limited peer can reach only PeerPort, whatever the filter says. If it is also InPool, which
-	// means in this machine's gossip pool, it can reach GossipPort too.
-	Limited, InPool bool
+	// Limited marks a peer that has a tunnel although the policy grants it nothing. It can reach
+	// only PeerPort, whatever the filter says.
+	Limited bool
+	// InPool marks a Limited peer that this machine gossips with. It can reach GossipPort too.
+	InPool bool
 }
 
-// ExitNetwork is the ID of the Network that is the internet behind an exit.
+// ExitNetwork is the ID of the Network that stands for the internet, when this machine reaches it
+// through an exit gateway.
 const ExitNetwork = "exit"
 
 // Network is a LAN of another site, or the internet behind an exit. Packets are
 // accepted from any of its gateways, and sent to one of them.
+//
+// Sites may use the same LAN addresses, so each LAN also has a virtual prefix that is unique in the
+// mesh. Its gateways translate between the two.
 type Network struct {
 	// ID is the text of the virtual prefix, or ExitNetwork.
 	ID string
@@ -109,7 +118,7 @@ type Relay struct {
 	Name string
 	// Certificate is the SHA-256 of the certificate at its TLS addresses.
 	Certificate [32]byte
-	// TLS are its "HOST:PORT" addresses for DERP over TLS, in order of preference.
+	// TLS are its "HOST:PORT" addresses for DERP (Tailscale's relay protocol), the preferred first.
 	TLS []string
 	// STUN are the UDP ports on the same hosts that tell callers which address
 	// and port they come from.

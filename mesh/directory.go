@@ -25,44 +25,47 @@ var ErrStranger = errors.New("not a member")
 
 // Directory holds the newest verified key statement and endpoint statement of each member. In these
 // signed statements a machine publishes its tunnel keys and its underlay addresses.
+//
+// Two numbers give an order. A statement's counter is set by its signer, and the highest wins. The
+// directory's version counts local changes, so that readers can ask for what is new to them.
 type Directory struct {
 	mesh     identity.MeshID
 	isMember func(identity.NodeID) bool
 
 	mu      sync.Mutex
-	facts   map[factID]*list.Element // of *fact
-	order   *list.List               // oldest change first
+	entries map[entryID]*list.Element // of *entry
+	order   *list.List                // oldest change first
 	version uint64
-	digest  [sha256.Size]byte // XOR of the fingerprints of all facts
+	digest  [sha256.Size]byte // XOR of the fingerprints of all entries
 	changed chan struct{}
 }
 
-// factID names one of the statements of a node.
-type factID struct {
+// entryID names one of the statements of a node.
+type entryID struct {
 	node identity.NodeID
 	kind identity.Type
 }
 
-// fact is a verified statement with its decoded content.
-type fact struct {
-	id        factID
+// entry is a verified statement with its decoded content.
+type entry struct {
+	id        entryID
 	statement *warrenv1.Statement
 	counter   uint64 // orders the statements of one node
-	version   uint64 // the directory's version when the fact was stored
+	version   uint64 // the directory's version when the entry was stored
 	// Either keys or endpoints is set, depending on id.kind.
 	keys      identity.Keys
 	endpoints identity.Endpoints
 }
 
 // fingerprint identifies the statement. There is only one for each node, kind and counter.
-func (f *fact) fingerprint() [sha256.Size]byte {
-	b := append(f.id.node[:len(f.id.node):len(f.id.node)], f.id.kind...)
-	return sha256.Sum256(binary.BigEndian.AppendUint64(b, f.counter))
+func (ent *entry) fingerprint() [sha256.Size]byte {
+	b := append(ent.id.node[:len(ent.id.node):len(ent.id.node)], ent.id.kind...)
+	return sha256.Sum256(binary.BigEndian.AppendUint64(b, ent.counter))
 }
 
-// toggleInDigest adds f to the digest, or removes it if it was added before. The caller holds mu.
-func (d *Directory) toggleInDigest(f *fact) {
-	fingerprint := f.fingerprint()
+// toggleInDigest adds ent to the digest, or removes it if it was added before. The caller holds mu.
+func (d *Directory) toggleInDigest(ent *entry) {
+	fingerprint := ent.fingerprint()
 	subtle.XORBytes(d.digest[:], d.digest[:], fingerprint[:])
 }
 
@@ -72,7 +75,7 @@ func (d *Directory) toggleInDigest(f *fact) {
 func NewDirectory(mesh identity.MeshID, isMember func(identity.NodeID) bool) *Directory {
 	return &Directory{
 		mesh: mesh, isMember: isMember,
-		facts: map[factID]*list.Element{}, order: list.New(), changed: make(chan struct{}),
+		entries: map[entryID]*list.Element{}, order: list.New(), changed: make(chan struct{}),
 	}
 }
 
@@ -93,18 +96,18 @@ func (d *Directory) Merge(s *warrenv1.Statement) (changed bool, err error) {
 		return false, nil
 	}
 
-	f, err := d.verifyStatement(id, s)
+	ent, err := d.verifyStatement(id, s)
 	if err != nil {
 		return false, err
 	}
-	return d.storeIfNewer(f), nil
+	return d.storeIfNewer(ent), nil
 }
 
 // peekStatement decodes the node, kind and counter of a statement without verifying it. The result
 // serves only to skip the signature check for a statement that would be dropped anyway.
-func peekStatement(s *warrenv1.Statement) (factID, uint64, error) {
+func peekStatement(s *warrenv1.Statement) (entryID, uint64, error) {
 	if n := len(s.GetPayload()); n > MaxFact {
-		return factID{}, 0, fmt.Errorf("statement of %d bytes is over %d: %w", n, MaxFact, identity.ErrStatement)
+		return entryID{}, 0, fmt.Errorf("statement of %d bytes is over %d: %w", n, MaxFact, identity.ErrStatement)
 	}
 
 	var m interface {
@@ -119,65 +122,66 @@ func peekStatement(s *warrenv1.Statement) (factID, uint64, error) {
 	case identity.TypeEndpoints:
 		m = &warrenv1.Endpoints{}
 	default:
-		return factID{}, 0, fmt.Errorf("type %.40q is neither keys nor endpoints: %w", kind, identity.ErrStatement)
+		return entryID{}, 0, fmt.Errorf("type %.40q is neither keys nor endpoints: %w", kind, identity.ErrStatement)
 	}
 
 	if err := proto.Unmarshal(s.GetPayload(), m); err != nil {
-		return factID{}, 0, fmt.Errorf("decode %s: %w", kind, errors.Join(identity.ErrStatement, err))
+		return entryID{}, 0, fmt.Errorf("decode %s: %w", kind, errors.Join(identity.ErrStatement, err))
 	}
-	return factID{identity.NodeIDOf(m.GetNode()), kind}, m.GetCounter(), nil
+	return entryID{identity.NodeIDOf(m.GetNode()), kind}, m.GetCounter(), nil
 }
 
-func (d *Directory) verifyStatement(id factID, s *warrenv1.Statement) (*fact, error) {
-	f := &fact{id: id, statement: s}
+func (d *Directory) verifyStatement(id entryID, s *warrenv1.Statement) (*entry, error) {
+	ent := &entry{id: id, statement: s}
 	var err error
 	if id.kind == identity.TypeKeys {
-		f.keys, err = identity.OpenKeys(s, d.mesh)
-		f.counter = f.keys.Counter
+		ent.keys, err = identity.OpenKeys(s, d.mesh)
+		ent.counter = ent.keys.Counter
 	} else {
-		f.endpoints, err = identity.OpenEndpoints(s, d.mesh)
-		f.counter = f.endpoints.Counter
+		ent.endpoints, err = identity.OpenEndpoints(s, d.mesh)
+		ent.counter = ent.endpoints.Counter
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s of %s: %w", id.kind, id.node.Short(), err)
 	}
-	return f, nil
+	return ent, nil
 }
 
 // hasSameOrNewer reports whether the statement stored under id has at least the given counter.
-func (d *Directory) hasSameOrNewer(id factID, counter uint64) bool {
+func (d *Directory) hasSameOrNewer(id entryID, counter uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f := d.findLocked(id)
-	return f != nil && counter <= f.counter
+	ent := d.findLocked(id)
+	return ent != nil && counter <= ent.counter
 }
 
-// storeIfNewer stores f and returns true, unless a statement at least as new has arrived meanwhile.
-func (d *Directory) storeIfNewer(f *fact) bool {
+// storeIfNewer stores ent and returns true, unless a statement at least as new has arrived
+// meanwhile.
+func (d *Directory) storeIfNewer(ent *entry) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if e, ok := d.facts[f.id]; ok {
-		stored, _ := e.Value.(*fact)
-		if f.counter <= stored.counter {
+	if e, ok := d.entries[ent.id]; ok {
+		stored, _ := e.Value.(*entry)
+		if ent.counter <= stored.counter {
 			return false
 		}
 		d.toggleInDigest(stored)
 		d.order.Remove(e)
 	}
 
-	d.toggleInDigest(f)
+	d.toggleInDigest(ent)
 	d.version++
-	f.version = d.version
-	d.facts[f.id] = d.order.PushBack(f)
+	ent.version = d.version
+	d.entries[ent.id] = d.order.PushBack(ent)
 	d.notifyWatchers()
 	return true
 }
 
-func (d *Directory) findLocked(id factID) *fact {
-	if e, ok := d.facts[id]; ok {
-		f, _ := e.Value.(*fact)
-		return f
+func (d *Directory) findLocked(id entryID) *entry {
+	if e, ok := d.entries[id]; ok {
+		ent, _ := e.Value.(*entry)
+		return ent
 	}
 	return nil
 }
@@ -191,8 +195,8 @@ func (d *Directory) notifyWatchers() {
 func (d *Directory) Keys(node identity.NodeID) (identity.Keys, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f := d.findLocked(factID{node, identity.TypeKeys}); f != nil {
-		return f.keys, true
+	if ent := d.findLocked(entryID{node, identity.TypeKeys}); ent != nil {
+		return ent.keys, true
 	}
 	return identity.Keys{}, false
 }
@@ -202,8 +206,8 @@ func (d *Directory) Keys(node identity.NodeID) (identity.Keys, bool) {
 func (d *Directory) Endpoints(node identity.NodeID) (identity.Endpoints, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f := d.findLocked(factID{node, identity.TypeEndpoints}); f != nil {
-		return f.endpoints, true
+	if ent := d.findLocked(entryID{node, identity.TypeEndpoints}); ent != nil {
+		return ent.endpoints, true
 	}
 	return identity.Endpoints{}, false
 }
@@ -227,8 +231,8 @@ func (d *Directory) OfSince(nodes []identity.NodeID, version uint64) (out []*war
 
 	for _, node := range nodes {
 		for _, kind := range []identity.Type{identity.TypeKeys, identity.TypeEndpoints} {
-			if f := d.findLocked(factID{node, kind}); f != nil && f.version > version {
-				out = append(out, f.statement)
+			if ent := d.findLocked(entryID{node, kind}); ent != nil && ent.version > version {
+				out = append(out, ent.statement)
 			}
 		}
 	}
@@ -247,10 +251,11 @@ func (d *Directory) Since(version uint64) ([]*warrenv1.Statement, uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	// Walk back to the oldest entry that is newer than version, and collect from there on.
 	first := d.order.Back()
 	n := 0
 	for e := first; e != nil; e = e.Prev() {
-		if f, _ := e.Value.(*fact); f.version <= version {
+		if ent, _ := e.Value.(*entry); ent.version <= version {
 			break
 		}
 		first = e
@@ -259,8 +264,8 @@ func (d *Directory) Since(version uint64) ([]*warrenv1.Statement, uint64) {
 
 	out := make([]*warrenv1.Statement, 0, n)
 	for e := first; len(out) < n; e = e.Next() {
-		f, _ := e.Value.(*fact)
-		out = append(out, f.statement)
+		ent, _ := e.Value.(*entry)
+		out = append(out, ent.statement)
 	}
 	return out, d.version
 }
@@ -284,10 +289,10 @@ func (d *Directory) Watch() <-chan struct{} {
 // Prune drops the statements of machines that are no longer members, and returns how many it
 // dropped. Call it when the membership has changed.
 func (d *Directory) Prune() int {
-	var gone []factID
-	for _, id := range d.factIDs() {
+	var formerMembers []entryID
+	for _, id := range d.entryIDs() {
 		if !d.isMember(id.node) {
-			gone = append(gone, id)
+			formerMembers = append(formerMembers, id)
 		}
 	}
 
@@ -295,12 +300,12 @@ func (d *Directory) Prune() int {
 	defer d.mu.Unlock()
 
 	n := 0
-	for _, id := range gone {
-		if e, ok := d.facts[id]; ok {
-			f, _ := e.Value.(*fact)
-			d.toggleInDigest(f)
+	for _, id := range formerMembers {
+		if e, ok := d.entries[id]; ok {
+			ent, _ := e.Value.(*entry)
+			d.toggleInDigest(ent)
 			d.order.Remove(e)
-			delete(d.facts, id)
+			delete(d.entries, id)
 			n++
 		}
 	}
@@ -312,12 +317,12 @@ func (d *Directory) Prune() int {
 	return n
 }
 
-func (d *Directory) factIDs() []factID {
+func (d *Directory) entryIDs() []entryID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	out := make([]factID, 0, len(d.facts))
-	for id := range d.facts {
+	out := make([]entryID, 0, len(d.entries))
+	for id := range d.entries {
 		out = append(out, id)
 	}
 	return out
