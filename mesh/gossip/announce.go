@@ -10,6 +10,11 @@ import (
 	"warren/internal/retry"
 )
 
+// Each member gossips a little signed metadata, which tells its peers how up to date it is: the
+// head (last entry) of its trust log, its policy revision, its number of signed changes to members'
+// records, and a digest of its revocations. A peer that has less then fetches from it. This file
+// decides when to announce new metadata; the memberlist library carries it.
+
 const (
 	// A new head of the trust log changes the metadata of all members at once, and a hundred
 	// announcements would fill memberlist's queue for half a minute. So each member first waits a
@@ -25,9 +30,9 @@ const (
 	digestRefreshInterval = 5 * time.Minute
 )
 
-// announceChanges gossips this machine's signed metadata (Told) whenever it changes, until ctx
-// ends. While the machine is stranded, that is, reaches no controller, it also announces regularly
-// as a sign of life.
+// announceChanges gossips this machine's metadata whenever it changes, until ctx ends. While the
+// machine is stranded, that is, reaches no controller, it also announces regularly as a sign of
+// life.
 func (p *Pool) announceChanges(ctx context.Context, list *memberlist.Memberlist) error {
 	announcedAt := time.Now()
 	refresh := time.NewTicker(digestRefreshInterval)
@@ -41,6 +46,7 @@ func (p *Pool) announceChanges(ctx context.Context, list *memberlist.Memberlist)
 			signOfLifeDue = time.After(time.Until(announcedAt.Add(StrandedEvery)))
 		}
 
+		// Wait for a reason to announce, and then for the delay that goes with that reason.
 		select {
 		case <-ctx.Done():
 			return nil
@@ -58,7 +64,7 @@ func (p *Pool) announceChanges(ctx context.Context, list *memberlist.Memberlist)
 			if !p.delayAnnouncement(ctx, p.repeatDelay()) {
 				return nil
 			}
-		case <-p.announceNow:
+		case <-p.announceNow: // urgent, so no random delay
 		}
 
 		if !retry.Pause(ctx, max(0, time.Until(announcedAt.Add(minAnnounceInterval)))) {
@@ -68,10 +74,14 @@ func (p *Pool) announceChanges(ctx context.Context, list *memberlist.Memberlist)
 		announced, mustRenew := p.peers.lastAnnounced()
 		current := p.currentMeta()
 		if !isRefresh {
-			// A change in only these fields waits for the periodic refresh.
+			// The digest of stored statements (Facts) and the number of peers are worth announcing
+			// only at the periodic refresh, so leave them out of the comparison.
 			announced.Facts = current.Facts
 			announced.Peers = current.Peers
 		}
+
+		// Skip unchanged metadata, unless peers are about to stop accepting the last signed copy
+		// (mustRenew) or need a sign of life.
 		if !mustRenew && !isSignOfLife && announced == current {
 			continue
 		}
@@ -120,7 +130,7 @@ func (p *Pool) isAlreadyAnnounced() bool {
 
 	for _, m := range p.peers.listMembers() {
 		sameVersions := m.Head == state.Head && m.Policy == state.Policy && m.Changes == state.Changes
-		if m.Online && sameVersions && m.Revocations == state.digest {
+		if m.Online && sameVersions && m.Revocations == state.revocationDigest {
 			return true
 		}
 	}

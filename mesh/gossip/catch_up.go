@@ -9,6 +9,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// Members replicate four things: the trust log (the signed chain that defines the membership), the
+// access policy, the signed changes to members' records, and the revocations. Each member gossips
+// its position in all four. This file fetches from a peer whose position is ahead of ours, so that
+// updates spread even without a controller.
+
 const (
 	// Before a fetch we wait a random time of up to fetchDelayPerMember for each online member, and
 	// at most maxFetchDelay. All members have heard the same announcement, and a controller may
@@ -19,8 +24,8 @@ const (
 	minFetchInterval = time.Second
 	// fetchTimeout limits one fetch.
 	fetchTimeout = 30 * time.Second
-	// A peer whose offer has not changed is retried after minPeerBackoff, which doubles up to
-	// maxPeerBackoff. It may have data that we cannot accept.
+	// If neither a peer's position nor ours has changed, the peer is retried after minPeerBackoff,
+	// which doubles up to maxPeerBackoff. It may have data that we cannot accept.
 	minPeerBackoff = 2 * time.Second
 	maxPeerBackoff = 5 * time.Minute
 	// maxFetchInterval limits the time between two fetches from any peers, which doubles while the
@@ -28,46 +33,51 @@ const (
 	maxFetchInterval = time.Minute
 )
 
-// offer pairs the versions that a peer has announced with this machine's versions.
-type offer struct {
-	head, ownHead               Head
-	policy, ownPolicy           uint64
-	changes, ownChanges         uint64
-	revocations, ownRevocations [16]byte
+// position says how much of the replicated state a member has.
+type position struct {
+	head        Head     // length and last hash of the trust log
+	policy      uint64   // revision of the policy
+	changes     uint64   // number of changes to members' records
+	revocations [16]byte // digest of all revocations
 }
+
+// positionPair holds the position that a peer has announced, and this machine's position.
+type positionPair struct{ theirs, ours position }
 
 // fetchAttempt records the last fetch from a peer, and when it may be repeated.
 type fetchAttempt struct {
-	offer   offer
-	retryAt time.Time
-	backoff time.Duration
+	positions positionPair
+	retryAt   time.Time
+	backoff   time.Duration
 }
 
-// catchUp fetches from peers that are ahead of this machine in the trust log, the policy, the
-// record changes or the revocations. It also reports forked logs. It runs until ctx ends.
+// catchUp fetches from peers that are ahead of this machine, and reports peers whose trust log has
+// forked from ours. It runs until ctx ends.
 func (p *Pool) catchUp(ctx context.Context) error {
 	tried := map[identity.NodeID]fetchAttempt{}
 	forked := map[identity.NodeID]Head{}
 	interval := minFetchInterval
 	for {
-		watch := p.peers.watchChanges()
+		peersChanged := p.peers.watchChanges()
 		p.reportForks(forked)
-		peer, next := p.pickPeerAhead(tried, time.Now())
+		peer, nextRetry := p.pickPeerAhead(tried, time.Now())
 		if peer.IsZero() {
+			// There is nobody to fetch from. Wait for a change, or for the end of a back-off.
 			var retryDue <-chan time.Time
-			if !next.IsZero() {
-				retryDue = time.After(time.Until(next))
+			if !nextRetry.IsZero() {
+				retryDue = time.After(time.Until(nextRetry))
 			}
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-watch:
-			case <-p.applied:
+			case <-peersChanged:
+			case <-p.applied: // this machine's own state was updated
 			case <-retryDue:
 			}
 			continue
 		}
 
+		// Pause, and pick again, because the update may arrive by itself meanwhile.
 		online, _ := p.peers.countPeers()
 		if !retry.Pause(ctx, rand.N(min(time.Duration(online+1)*fetchDelayPerMember, maxFetchDelay))) {
 			return nil
@@ -87,19 +97,20 @@ func (p *Pool) catchUp(ctx context.Context) error {
 	}
 }
 
-// fetchFrom calls Config.Behind for peer, and returns false if that did not advance our state.
+// fetchFrom fetches from peer through the callback Config.Behind, and records the attempt in tried.
+// It returns false if the fetch did not advance our position.
 func (p *Pool) fetchFrom(ctx context.Context, peer identity.NodeID, tried map[identity.NodeID]fetchAttempt) bool {
-	m, ok := p.peers.findMember(peer)
+	member, ok := p.peers.findMember(peer)
 	if !ok {
-		return true
+		return true // the peer has just been removed, which is no reason to slow down
 	}
 
-	o := p.offerOf(m)
-	a := tried[peer]
-	if a.offer != o {
-		a = fetchAttempt{offer: o}
+	before := p.currentPositions(member)
+	attempt := tried[peer]
+	if attempt.positions != before {
+		attempt = fetchAttempt{positions: before}
 	}
-	a.backoff = min(max(2*a.backoff, minPeerBackoff), maxPeerBackoff)
+	attempt.backoff = min(max(2*attempt.backoff, minPeerBackoff), maxPeerBackoff)
 
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
@@ -107,77 +118,81 @@ func (p *Pool) fetchFrom(ctx context.Context, peer identity.NodeID, tried map[id
 		p.cfg.Log.Debug("peer with more gave none", "node", peer.Short(), "err", err)
 	}
 
-	a.retryAt = time.Now().Add(retry.Jitter(a.backoff))
-	tried[peer] = a
-	return p.offerOf(m) != o
+	attempt.retryAt = time.Now().Add(retry.Jitter(attempt.backoff))
+	tried[peer] = attempt
+	return p.currentPositions(member) != before
 }
 
-func (p *Pool) offerOf(m Member) offer {
+func (p *Pool) currentPositions(m Member) positionPair {
 	state := p.state.Load()
-	return offer{
-		head: m.Head, ownHead: state.Head, policy: m.Policy, ownPolicy: state.Policy,
-		changes: m.Changes, ownChanges: state.Changes,
-		revocations: m.Revocations, ownRevocations: state.digest,
+	return positionPair{
+		theirs: position{head: m.Head, policy: m.Policy, changes: m.Changes, revocations: m.Revocations},
+		ours:   position{head: state.Head, policy: state.Policy, changes: state.Changes, revocations: state.revocationDigest},
 	}
 }
 
 // pickPeerAhead chooses the online peer to fetch from. Among the peers that are ahead and not in
-// back-off, it picks one with the longest log. If all are in back-off, next is when the first may
-// be retried.
-func (p *Pool) pickPeerAhead(tried map[identity.NodeID]fetchAttempt, now time.Time) (best identity.NodeID, next time.Time) {
-	if p.cfg.Behind == nil {
-		return best, next
+// back-off, it picks one with the longest log. If all are in back-off, nextRetry is when the first
+// may be retried.
+func (p *Pool) pickPeerAhead(tried map[identity.NodeID]fetchAttempt, now time.Time) (best identity.NodeID, nextRetry time.Time) {
+	if p.cfg.Behind == nil { // fetching is not configured
+		return best, nextRetry
 	}
 
 	state := p.state.Load()
 	var maxEntries uint64
 	ties := 0
-	for _, m := range p.peers.listMembers() {
-		hasNewerState := m.Head.Entries > state.Head.Entries || m.Policy > state.Policy || m.Changes > state.Changes
-		hasOtherRevocations := m.Revoked >= uint32(len(state.Revocations)) && m.Revoked > 0 && m.Revocations != state.digest
+	for _, member := range p.peers.listMembers() {
+		hasNewerState := member.Head.Entries > state.Head.Entries || member.Policy > state.Policy || member.Changes > state.Changes
+		// A peer with at least as many revocations (Revoked) but another digest has one that we
+		// lack.
+		hasOtherRevocations := member.Revoked >= uint32(len(state.Revocations)) && member.Revoked > 0 && member.Revocations != state.revocationDigest
 		isAhead := hasNewerState || hasOtherRevocations
-		if !m.Online || !isAhead {
+		if !member.Online || !isAhead {
 			continue
 		}
-		if a, ok := tried[m.ID]; ok && a.offer == p.offerOf(m) && now.Before(a.retryAt) {
-			if next.IsZero() || a.retryAt.Before(next) {
-				next = a.retryAt
+		if a, ok := tried[member.ID]; ok && a.positions == p.currentPositions(member) && now.Before(a.retryAt) {
+			if nextRetry.IsZero() || a.retryAt.Before(nextRetry) {
+				nextRetry = a.retryAt
 			}
 			continue
 		}
 
 		switch {
-		case best.IsZero() || m.Head.Entries > maxEntries:
-			best = m.ID
-			maxEntries = m.Head.Entries
+		case best.IsZero() || member.Head.Entries > maxEntries:
+			best = member.ID
+			maxEntries = member.Head.Entries
 			ties = 1
-		case m.Head.Entries == maxEntries:
+		case member.Head.Entries == maxEntries:
 			ties++
-			if rand.IntN(ties) == 0 {
-				best = m.ID
+			if rand.IntN(ties) == 0 { // gives each of the tied peers the same chance
+				best = member.ID
 			}
 		}
 	}
-	return best, next
+	return best, nextRetry
 }
 
-// reportForks raises an event, once for each head, when a peer's log is not a prefix of our log.
+// reportForks raises an event when a peer's log is not a prefix of our log. forked holds the head
+// that was last reported for each peer, so that no event is repeated.
 func (p *Pool) reportForks(forked map[identity.NodeID]Head) {
 	if p.cfg.Known == nil {
 		return
 	}
 
-	own := p.state.Load().Head
+	ourHead := p.state.Load().Head
 	for _, m := range p.peers.listMembers() {
-		if m.Head.Entries == 0 || m.Head.Entries > own.Entries || forked[m.ID] == m.Head {
+		// A log that is longer than ours can be compared only after we have caught up.
+		if m.Head.Entries == 0 || m.Head.Entries > ourHead.Entries || forked[m.ID] == m.Head {
 			continue
 		}
-		if p.cfg.Known(m.Head.Hash, m.Head.Entries) {
+		isPrefixOfOurs := p.cfg.Known(m.Head.Hash, m.Head.Entries)
+		if isPrefixOfOurs {
 			delete(forked, m.ID)
 			continue
 		}
 
 		forked[m.ID] = m.Head
-		p.queueEvent(Event{Kind: HeadForked, Node: m.ID, Was: own, Now: m.Head})
+		p.queueEvent(Event{Kind: HeadForked, Node: m.ID, Was: ourHead, Now: m.Head})
 	}
 }

@@ -10,12 +10,17 @@ import (
 	"warren/mesh/identity"
 )
 
-// This file validates the claims, in memberlist's messages, that a member is alive, suspect or
-// dead.
+// The memberlist library gossips claims that a member is alive, and accusations that it is suspect
+// or dead. The claim with the highest incarnation number wins, and a member refutes an accusation
+// by raising its number. memberlist believes anybody, so this file validates each claim first.
+//
+// The proof is the member's signed metadata. Besides its content (the type Told: head of the trust
+// log, power state and so on), it has a counter, which orders it and exposes replays, and a
+// ceiling, which is the highest incarnation that anybody may claim for the member.
 
-// incarnationHeadroom is for how many of memberlist's incarnation numbers one signed metadata is
-// valid. Refuting a false accusation uses one. With fewer than renewalMargin left, the member signs
-// new metadata.
+// incarnationHeadroom is how far the ceiling of new metadata lies above the current incarnation.
+// Each refutation uses up one number. With fewer than renewalMargin left, the member signs new
+// metadata.
 const (
 	incarnationHeadroom = 256
 	renewalMargin       = 32
@@ -31,10 +36,6 @@ var (
 // acceptAlive checks a claim by the peer source that member id is alive, and stores the metadata
 // raw that comes with it. Any peer may pass on such a claim, but the member itself must have signed
 // the metadata.
-//
-// memberlist orders the claims about a member by an incarnation number, which the member raises to
-// refute an accusation. The signed metadata has a ceiling for that number, and a counter against
-// replays.
 func (t *peerTable) acceptAlive(source, id identity.NodeID, raw []byte, incarnation uint32) error {
 	if id == t.self {
 		return t.acceptOwnMeta(raw, incarnation)
@@ -43,11 +44,12 @@ func (t *peerTable) acceptAlive(source, id identity.NodeID, raw []byte, incarnat
 		return errNotPeer
 	}
 
+	// Metadata that equals the stored copy needs no second signature check.
 	t.mu.Lock()
 	p := t.peers[id]
-	known := p != nil && bytes.Equal(p.raw, raw)
+	isStored := p != nil && bytes.Equal(p.raw, raw)
 	var verified meta
-	if known {
+	if isStored {
 		verified = meta{counter: p.counter, ceiling: p.ceiling}
 	}
 	t.mu.Unlock()
@@ -55,7 +57,7 @@ func (t *peerTable) acceptAlive(source, id identity.NodeID, raw []byte, incarnat
 	switch {
 	case p == nil:
 		return errNotPeer
-	case !known:
+	case !isStored:
 		var err error
 		if verified, err = openMeta(t.mesh, raw); err != nil {
 			return errors.Join(errForged, err)
@@ -65,67 +67,77 @@ func (t *peerTable) acceptAlive(source, id identity.NodeID, raw []byte, incarnat
 		}
 	}
 
+	// Nothing could ever outbid the largest incarnation, so it is always refused.
 	if incarnation > verified.ceiling || incarnation == math.MaxUint32 {
 		return errAboveCeiling
 	}
-	return t.storeMeta(source, id, raw, verified, incarnation, known)
+	return t.storeMeta(source, id, raw, verified, incarnation, isStored)
 }
 
-// storeMeta stores verified metadata unless newer metadata is known. Older metadata is accepted
-// from the member itself, because its clock may have been set back and nobody else can send from
-// its address. The exception is just after a reboot announcement.
-func (t *peerTable) storeMeta(source, id identity.NodeID, raw []byte, m meta, incarnation uint32, known bool) error {
+// storeMeta stores the verified metadata m of member id, unless it is a replay. If isStored says
+// that this metadata is stored already, only the incarnation is updated.
+func (t *peerTable) storeMeta(source, id identity.NodeID, raw []byte, m meta, incarnation uint32, isStored bool) error {
 	t.mu.Lock()
 	p := t.peers[id]
 	if p == nil {
 		t.mu.Unlock()
 		return errNotPeer
 	}
-	if m.counter < p.counter && (source != id || time.Since(p.rebootFlagAt) < announcementHold) {
+
+	// Older metadata is accepted only from the member itself, whose clock may have been set back;
+	// nobody else can send from its address. Just after a reboot announcement even that is refused,
+	// so that a delayed message cannot undo the announcement.
+	if m.counter < p.counter && (source != id || time.Since(p.rebootFlagAt) < rebootAnnouncementHold) {
 		t.mu.Unlock()
 		return errReplayed
 	}
 
 	p.incarnation = max(p.incarnation, incarnation)
-	if known {
+	if isStored {
 		t.mu.Unlock()
 		return nil
 	}
 
-	// A late message names an older head of the trust log, so only newer metadata can raise an
-	// alarm.
-	prev := p.Told
+	// The metadata with the highest counter is kept separately. A delayed message names an older
+	// head of the trust log, which must not be mistaken for a rollback.
+	prevContent := p.Told
 	prevNewest := p.newest
 	newer := m.counter > p.newest.counter
 	p.raw = bytes.Clone(raw)
 	if newer {
-		p.newest = statedHead{m.counter, m.Head, p.raw}
+		p.newest = announcedHead{m.counter, m.Head, p.raw}
 	}
 
-	// The peer relies on the controllers to report its presence, but says that it reaches none.
+	// A quiet peer relies on the controllers to report its presence. If it says that it reaches
+	// none of them, it is stranded, and its metadata serves as its sign of life.
 	stranded := p.quiet && m.Power&Stranded != 0
 	p.Told = m.Told
 	p.counter = m.counter
 	p.ceiling = m.ceiling
 
-	if (prev.Power^m.Power)&Rebooting != 0 {
+	// Record when the flags for reboot and sleep were toggled.
+	if (prevContent.Power^m.Power)&Rebooting != 0 {
 		p.rebootFlagAt = time.Now()
 	}
-	if (prev.Power^m.Power)&Suspending != 0 {
+	if (prevContent.Power^m.Power)&Suspending != 0 {
 		p.suspendFlagAt = time.Time{}
 		if p.Online {
 			p.suspendFlagAt = time.Now()
 		}
 	}
 
-	if prev != p.Told {
+	if prevContent != p.Told {
 		t.notifyWatchers()
 	}
 	t.mu.Unlock()
 
+	// Report a trust log that has become shorter.
 	if newer && m.Head.Entries < prevNewest.head.Entries {
 		t.onEvent(Event{Kind: HeadBackwards, Node: id, Was: prevNewest.head, Now: m.Head})
 	}
+
+	// Pass a sign of life on. If its counter has fallen behind, send the peer its own newest
+	// metadata instead, so that it continues from that counter.
 	if stranded && newer {
 		t.onStranded(id, bytes.Clone(raw))
 	} else if stranded && source == id {
@@ -165,7 +177,7 @@ func (t *peerTable) acceptOwnMeta(raw []byte, incarnation uint32) error {
 	}
 
 	if !isCurrent && earlier.counter >= t.local.rawCounter {
-		t.local.superseded = true
+		t.local.superseded = true // peers would reject our current metadata as a replay
 	}
 	mustRenew := t.trackRefutation(incarnation)
 	t.mu.Unlock()
@@ -191,10 +203,11 @@ func (t *peerTable) needsRenewal() bool {
 	return t.local.superseded || t.local.incarnation+renewalMargin > t.local.ceiling
 }
 
-// acceptAccusation checks a claim by member from that member id is suspect, is dead or has left. In
-// a push/pull the claim carries the accused member's metadata; otherwise raw is nil.
-func (t *peerTable) acceptAccusation(id, from identity.NodeID, incarnation uint32, raw []byte) error {
-	if from != t.self && !t.isMember(from) {
+// acceptAccusation checks a claim by accuser that member id is suspect, is dead or has left. When
+// peers exchange their whole member lists, raw is the accused member's metadata; otherwise it is
+// nil.
+func (t *peerTable) acceptAccusation(id, accuser identity.NodeID, incarnation uint32, raw []byte) error {
+	if accuser != t.self && !t.isMember(accuser) {
 		return errNotPeer
 	}
 
@@ -276,8 +289,8 @@ func (t *peerTable) checkListable(id identity.NodeID, raw []byte) error {
 	return nil
 }
 
-// signNextMeta signs and returns this machine's next metadata. memberlist raises its incarnation
-// for each.
+// signNextMeta signs and returns this machine's next metadata. Its counter is the time in Unix
+// milliseconds, unless that would not be an increase.
 func (t *peerTable) signNextMeta(key identity.NodeKey, content Told, now time.Time) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -286,7 +299,7 @@ func (t *peerTable) signNextMeta(key identity.NodeKey, content Told, now time.Ti
 	t.local.rawCounter = t.local.counter
 	t.local.superseded = false
 
-	t.local.incarnation++
+	t.local.incarnation++ // as memberlist does for each new metadata
 	t.local.ceiling = min(t.local.incarnation, math.MaxUint32-2*incarnationHeadroom) + incarnationHeadroom
 	t.local.raw = signMeta(key, t.mesh, meta{Told: content, counter: t.local.counter, ceiling: t.local.ceiling})
 	return t.local.raw

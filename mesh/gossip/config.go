@@ -15,7 +15,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// Config configures a gossip Pool. Fields without a documented default are required.
+// Config configures a Pool, which is this machine's membership in a group of gossiping peers. The
+// peers detect each other's failures, announce in signed metadata how up to date they are, and
+// spread signed statements: machines' tunnel keys and endpoints, and revocations.
+//
+// Fields without a documented default are required.
 type Config struct {
 	// Key signs the metadata that this machine announces.
 	Key  identity.NodeKey
@@ -35,10 +39,10 @@ type Config struct {
 
 	// Facts returns the stored key and endpoint statements, with the most recently changed last.
 	Facts func() []*warrenv1.Statement
-	// Merge verifies and stores a fact or a revocation, and reports whether it was new. Only new
-	// statements are passed on to other peers. One goroutine calls it, and it may be slow:
-	// statements queue meanwhile, and any that overflow the queue are dropped and arrive again by
-	// push/pull.
+	// Merge verifies and stores a statement, and reports whether it was new. Only new statements
+	// are passed on to other peers. One goroutine calls it, and it may be slow: statements queue
+	// meanwhile, and any that overflow the queue are dropped and arrive again with memberlist's
+	// periodic state exchange.
 	Merge func(*warrenv1.Statement) (isNew bool, err error)
 	// Behind fetches from a peer that seems to be ahead of this machine in the trust log, the
 	// record changes, the policy or the revocations. Calls do not overlap. If it is nil, nothing is
@@ -75,15 +79,19 @@ type State struct {
 	// Quiet lists, sorted, the peers whose presence the controllers report. Unless they send first,
 	// they are sent no probes, and no updates except revocations.
 	Quiet []identity.NodeID
-	// Stranded is set while a member of a small pool reaches no controller.
+	// Stranded is set while this machine belongs to a large mesh, in which it gossips with only a
+	// small pool, and reaches no controller.
 	Stranded bool
-	Roles    Roles
-	Head     Head
+	// Roles are this machine's roles in the mesh.
+	Roles Roles
+	// Head is the end of this machine's trust log, the signed chain that defines the membership.
+	Head Head
 	// Policy is the revision of the stored policy text.
 	Policy uint64
-	// Changes is the number of stored changes to members' records.
+	// Changes is the number of stored changes, which are admins' signed edits of members' records.
 	Changes uint64
-	// SinceSites is how many of those changes a warren version without sites cannot read.
+	// SinceSites is how many of those changes are unreadable for warren releases that predate
+	// sites.
 	SinceSites uint64
 	// Revocations are all stored revocations, with the newest last. They must not be modified.
 	Revocations []*warrenv1.Statement
@@ -102,9 +110,10 @@ const (
 
 // Event is an anomaly in a member's trust log that an operator should know of.
 type Event struct {
-	Kind     EventKind
-	Node     identity.NodeID
-	Was, Now Head
+	Kind EventKind
+	Node identity.NodeID
+	Was  Head // the member's earlier head, or our own head for HeadForked
+	Now  Head // the head that the member announces
 }
 
 // Member is the last known status of a peer.
@@ -123,14 +132,19 @@ type Stats struct {
 	Packets, Streams uint64
 	// Strangers counts packets and streams from addresses that belong to no peer.
 	Strangers uint64
-	// Malformed messages could not be decoded. Forged messages made a claim that their subject did
-	// not make, and Replayed messages an outdated claim. Unknown messages were not about a peer.
-	Malformed, Forged, Replayed, Unknown uint64
-	// Limited messages exceeded a peer's rate limit, Dropped messages found a queue full, and
-	// Unsent messages were refused by the socket.
-	Limited, Dropped, Unsent uint64
-	// Merged, Old and Refused count the statements that were new, already known and rejected.
-	Merged, Old, Refused uint64
+
+	Malformed uint64 // messages that could not be decoded
+	Forged    uint64 // messages with a claim that their subject did not make
+	Replayed  uint64 // messages with an outdated claim
+	Unknown   uint64 // messages that were not about a peer
+
+	Limited uint64 // messages beyond a peer's rate limit
+	Dropped uint64 // messages that found a queue full
+	Unsent  uint64 // messages that the socket refused
+
+	Merged  uint64 // statements that were new
+	Old     uint64 // statements that were already known
+	Refused uint64 // statements that were rejected
 	// Oversize statements were too long for a packet and went over streams.
 	Oversize uint64
 	// Expelled counts the members that were removed from memberlist because they are no longer
@@ -138,6 +152,7 @@ type Stats struct {
 	Expelled uint64
 }
 
+// counters holds the live values of Stats.
 type counters struct {
 	packets, streams, strangers, malformed, forged, replayed, unknown atomic.Uint64
 	limited, dropped, unsent, merged, old, refused, oversize          atomic.Uint64

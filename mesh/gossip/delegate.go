@@ -16,6 +16,9 @@ import (
 // delegate implements memberlist's callbacks. memberlist calls them from its own goroutines,
 // sometimes with its locks held, so they must neither block nor call memberlist. All input has
 // already passed the guard, which validates each message from the network.
+//
+// Two payloads of warren pass through here. A member's metadata says how up to date that member is.
+// Statements are signed messages that all members store, such as tunnel keys and revocations.
 type delegate struct {
 	pool  *Pool
 	peers *peerTable
@@ -37,7 +40,8 @@ func (d *delegate) NotifyMsg(b []byte) {
 // would crowd them out in busy periods.
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState returns a summary of the statements that this machine has, for a push/pull.
+// LocalState returns a summary of this machine's statements, for memberlist's periodic state
+// exchange with one peer (push/pull).
 func (d *delegate) LocalState(bool) []byte { return d.pool.localSummary().encode() }
 
 // MergeRemoteState receives a peer's summary, and sends the peer the statements that it lacks.

@@ -14,9 +14,14 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file spreads signed statements among the peers. A statement is a revocation, which has
+// priority, or else a "fact", such as a machine's tunnel keys or endpoints. Each member verifies
+// what it receives, and passes on the new statements in UDP packets. Lost statements are repaired
+// at memberlist's periodic state exchange (push/pull): the peers swap summaries of what they have,
+// and send each other the missing statements as batches over TCP streams.
+
 const (
-	// Signed statements are facts (keys and endpoints) or revocations, and spread in packets. In
-	// each gossipInterval, gossipFanout peers get up to packetsPerPeer full packets each. Every
+	// In each gossipInterval, gossipFanout peers get up to packetsPerPeer full packets each. Every
 	// statement is sent retransmitMult times, or twice or three times as often in pools of ten or a
 	// hundred members.
 	gossipInterval = 200 * time.Millisecond
@@ -57,7 +62,9 @@ func (p *Pool) Broadcast(s *warrenv1.Statement) error {
 	p.mu.Lock()
 	p.seen.add(identity.HashOf(s))
 	p.mu.Unlock()
-	return p.spreadStatement(s, true)
+
+	const isOrigin = true
+	return p.spreadStatement(s, isOrigin)
 }
 
 // queueReceived queues the statements of a message for verification. It does not block: a statement
@@ -160,13 +167,14 @@ func (p *Pool) mergeOne(received receivedStatement) {
 	}
 
 	p.stats.merged.Add(1)
-	if err := p.spreadStatement(received.statement, false); err != nil {
+	const isOrigin = false
+	if err := p.spreadStatement(received.statement, isOrigin); err != nil {
 		p.cfg.Log.Warn("statement was not passed on", "err", err)
 	}
 }
 
-// broadcast is a statement in the retransmit queue. A newer statement on the same subject replaces
-// it.
+// broadcast is a statement in the retransmit queue. Its name is the statement's subject, such as
+// one machine's endpoints. A newer statement on the same subject replaces it.
 type broadcast struct {
 	name string
 	data []byte
@@ -191,6 +199,8 @@ func (p *Pool) spreadStatement(s *warrenv1.Statement, isOrigin bool) error {
 		return fmt.Errorf("encode statement: %w", err)
 	}
 
+	// In a large mesh, packets skip the quiet peers, which rely on the controllers for updates. So
+	// revocations also go over streams there, even while no controller is reachable (Stranded).
 	state := p.state.Load()
 	gossipMayMissPeers := len(state.Quiet) > 0 || state.Stranded
 	if s.GetType() == string(identity.TypeRevocation) && gossipMayMissPeers {
@@ -210,6 +220,8 @@ func (p *Pool) spreadStatement(s *warrenv1.Statement, isOrigin bool) error {
 	p.queue.QueueBroadcast(&broadcast{string(name[:]), data})
 	p.queue.Prune(maxQueued)
 	trySignal(p.wakeGossip)
+
+	// Random gossip tends to miss the leaves, which have few peers, so they get a direct copy.
 	p.leaves.add(p.peers.leafPeers(), name, data)
 	return nil
 }
@@ -219,13 +231,13 @@ func (p *Pool) spreadStatement(s *warrenv1.Statement, isOrigin bool) error {
 // less connected peers, which may not be peers of the origin.
 func (p *Pool) spreadOversize(message []byte, isOrigin bool) {
 	if isOrigin {
-		for _, id := range p.peers.pickRandom(-1, true) {
+		for _, id := range p.peers.pickRandom(noLimit, amongOnline) {
 			p.queueBatch(id, message)
 		}
 		return
 	}
 
-	to := append(p.peers.pickRandom(gossipFanout, true), p.peers.lessConnectedPeers()...)
+	to := append(p.peers.pickRandom(gossipFanout, amongOnline), p.peers.lessConnectedPeers()...)
 	slices.SortFunc(to, func(a, b identity.NodeID) int { return slices.Compare(a[:], b[:]) })
 	for _, id := range slices.Compact(to) {
 		p.queueBatch(id, message)
@@ -248,7 +260,7 @@ func (p *Pool) gossipStatements(ctx context.Context, list *memberlist.Memberlist
 
 		for p.queue.NumQueued() > 0 {
 			watch := p.peers.watchChanges()
-			to := p.peers.pickRandom(gossipFanout, true)
+			to := p.peers.pickRandom(gossipFanout, amongOnline)
 			if len(to) == 0 {
 				select {
 				case <-ctx.Done():
@@ -301,19 +313,20 @@ func (p *Pool) sendInPackets(list *memberlist.Memberlist, to identity.NodeID, st
 	flush()
 }
 
-// localSummary summarises the statements that this machine has.
+// localSummary summarises the statements that this machine has: the highest counter for each
+// subject of a fact, a digest of all revocations, and which revocations are the most recent.
 func (p *Pool) localSummary() summary {
 	state := p.state.Load()
 	s := summary{
-		facts: map[subject]uint64{}, recent: make(map[subject]bool, len(state.recent)),
-		revoked: uint32(len(state.Revocations)), revocations: state.digest,
+		facts: map[subject]uint64{}, recentRevocations: make(map[subject]bool, len(state.recentRevocations)),
+		revocationCount: uint32(len(state.Revocations)), revocationDigest: state.revocationDigest,
 	}
 
 	for _, f := range p.factCache.entriesFor(p.cfg.Facts()) {
 		s.facts[f.subject] = max(s.facts[f.subject], f.counter)
 	}
-	for key := range state.recent {
-		s.recent[key] = true
+	for key := range state.recentRevocations {
+		s.recentRevocations[key] = true
 	}
 	return s
 }
@@ -329,9 +342,9 @@ func (p *Pool) sendMissing(peer identity.NodeID, b []byte) {
 
 	state := p.state.Load()
 	var lacking []*warrenv1.Statement
-	if theirs.revocations != state.digest {
-		for key, r := range state.recent {
-			if !theirs.recent[key] {
+	if theirs.revocationDigest != state.revocationDigest {
+		for key, r := range state.recentRevocations {
+			if !theirs.recentRevocations[key] {
 				lacking = append(lacking, r)
 			}
 		}
@@ -401,7 +414,7 @@ func (p *Pool) sendBatches(ctx context.Context, list *memberlist.Memberlist) err
 }
 
 func (p *Pool) sendBatch(list *memberlist.Memberlist, batch outgoingBatch) {
-	defer p.peers.allowDials(batch.to)()
+	defer p.peers.allowDials(batch.to)() // permits the stream even to a quiet peer
 	n := &memberlist.Node{Name: batch.to.String(), Addr: p.guard.overlayIP(batch.to), Port: mesh.GossipPort}
 	if err := list.SendReliable(n, batch.data); err != nil {
 		p.stats.unsent.Add(1)

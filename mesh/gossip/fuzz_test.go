@@ -46,18 +46,18 @@ func FuzzMeta(f *testing.F) {
 func FuzzSummary(f *testing.F) {
 	f.Add(summary{}.encode())
 	f.Add(summary{
-		facts: map[subject]uint64{{1}: 4, {2}: 9}, recent: map[subject]bool{{3}: true}, revoked: 1, revocations: [16]byte{5},
+		facts: map[subject]uint64{{1}: 4, {2}: 9}, recentRevocations: map[subject]bool{{3}: true}, revocationCount: 1, revocationDigest: [16]byte{5},
 	}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := decodeSummary(b)
 		if err != nil {
 			return
 		}
-		if len(s.facts) > maxFacts || len(s.recent) > maxRecent {
-			t.Fatalf("%d facts, %d recent", len(s.facts), len(s.recent))
+		if len(s.facts) > maxFacts || len(s.recentRevocations) > maxRecent {
+			t.Fatalf("%d facts, %d recent", len(s.facts), len(s.recentRevocations))
 		}
 		again, err := decodeSummary(s.encode())
-		if err != nil || again.factsDigest() != s.factsDigest() || again.revoked != s.revoked || len(again.recent) != len(s.recent) {
+		if err != nil || again.factsDigest() != s.factsDigest() || again.revocationCount != s.revocationCount || len(again.recentRevocations) != len(s.recentRevocations) {
 			t.Fatalf("it did not come back: %v", err)
 		}
 	})
@@ -96,7 +96,7 @@ func fuzzGuard(t testing.TB) (*guard, *fleet) {
 	fl := newFleet(t, 3, 1)
 	r := newPeerTable(fl.ids[0], fl.mesh, func(id identity.NodeID) bool { return slices.Contains(fl.ids, id) })
 	r.requestRenewal, r.onEvent = func() {}, func(Event) {}
-	r.expel, r.onOfflineHeard = func(identity.NodeID, uint32) {}, func(identity.NodeID) {}
+	r.expel, r.onOfflineSender = func(identity.NodeID, uint32) {}, func(identity.NodeID) {}
 	r.setPeers(fl.ids)
 	r.signNextMeta(fl.keys[0], Told{}, epoch())
 	g := &guard{peers: r, mesh: fl.mesh, label: string(fl.mesh[:]), port: mesh.GossipPort, stats: &counters{}}

@@ -34,6 +34,9 @@ const (
 // guard decodes, checks and re-encodes every incoming message before memberlist sees it, because
 // memberlist trusts all input. A message that passes is well formed, concerns only members, and
 // carries only metadata that its member has signed.
+//
+// Throughout, source is the peer that really sent the bytes, as its overlay address proves.
+// Addresses inside a message are never trusted, but derived again from node IDs.
 type guard struct {
 	peers *peerTable
 	mesh  identity.MeshID
@@ -55,6 +58,8 @@ func (g *guard) checkPacket(source identity.NodeID, b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The optional checksum is a type byte and a CRC-32 of the rest.
 	if len(b) > 5 && b[0] == kindCRC {
 		if crc32.ChecksumIEEE(b[5:]) != binary.BigEndian.Uint32(b[1:5]) {
 			return nil, fmt.Errorf("checksum: %w", errMalformed)
@@ -67,6 +72,7 @@ func (g *guard) checkPacket(source identity.NodeID, b []byte) ([]byte, error) {
 		return nil, err
 	}
 
+	// A malformed message rejects the whole packet; any other refusal drops only that message.
 	kept := make([][]byte, 0, len(parts))
 	for _, part := range parts {
 		out, err := g.checkMessage(source, part)
@@ -145,7 +151,8 @@ func (g *guard) joinParts(parts [][]byte) []byte {
 	return append(out, bytes.Join(parts, nil)...)
 }
 
-// checkMessage checks and re-encodes one message of a packet.
+// checkMessage checks and re-encodes one message of a packet. It returns neither bytes nor an error
+// for a valid message that memberlist must not see.
 func (g *guard) checkMessage(source identity.NodeID, b []byte) ([]byte, error) {
 	kind := b[0]
 	if kind == kindUser {
@@ -203,6 +210,7 @@ func (g *guard) checkPing(source identity.NodeID, m message) ([]byte, error) {
 	return p, nil
 }
 
+// checkIndirectPing checks a request to ping a third member on behalf of source.
 func (g *guard) checkIndirectPing(source identity.NodeID, m message) ([]byte, error) {
 	if m.sourceNode != source.String() {
 		return nil, errForged
@@ -213,8 +221,8 @@ func (g *guard) checkIndirectPing(source identity.NodeID, m message) ([]byte, er
 	}
 
 	if quiet, _ := g.peers.isQuiet(target); quiet || !g.peers.isPeer(target) {
-		// We may not talk to the target, or do not probe it. Without a nack, the requester would
-		// consider itself unhealthy.
+		// The target is not our peer, or is quiet: the controllers report its presence, so we never
+		// ping it. Decline with a nack, or the requester would consider itself unhealthy.
 		if m.nack {
 			g.nack(source, m.seq)
 		}
@@ -234,6 +242,7 @@ func (g *guard) checkIndirectPing(source identity.NodeID, m message) ([]byte, er
 	return p, nil
 }
 
+// checkAlive checks a claim that a member is alive, and stores the signed metadata in it.
 func (g *guard) checkAlive(source identity.NodeID, m message) ([]byte, error) {
 	id, err := parseNode(m.node)
 	if err != nil {
@@ -261,38 +270,39 @@ func (g *guard) packAlive(id identity.NodeID, incarnation uint32, meta, versions
 	return p
 }
 
-// checkAccusation checks a claim that a member is suspect or dead. An unconfirmed claim of death is
-// downgraded to a suspicion.
+// checkAccusation checks a claim that a member is suspect or dead. A claim of death is downgraded
+// to a suspicion, unless the member itself or a second peer makes it.
 func (g *guard) checkAccusation(source identity.NodeID, kind byte, m message) ([]byte, error) {
 	id, err := parseNode(m.node)
 	if err != nil {
 		return nil, err
 	}
-	from, err := parseNode(m.from)
+	accuser, err := parseNode(m.from)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := g.peers.acceptAccusation(id, from, m.incarnation, nil); err != nil {
+	var noMetadata []byte // an accusation in a packet carries none
+	if err := g.peers.acceptAccusation(id, accuser, m.incarnation, noMetadata); err != nil {
 		return nil, err
 	}
 	if kind == kindDead && !g.peers.confirmDeath(source, id, m.incarnation) {
 		kind = kindSuspect
 	}
-	return packAccusation(kind, m.incarnation, id, from), nil
+	return packAccusation(kind, m.incarnation, id, accuser), nil
 }
 
-func packAccusation(kind byte, incarnation uint32, id, from identity.NodeID) []byte {
+func packAccusation(kind byte, incarnation uint32, id, accuser identity.NodeID) []byte {
 	var p packer
 	p.beginMessage(kind, 3)
 	p.putNumber("Incarnation", uint64(incarnation))
 	p.putText("Node", []byte(id.String()))
-	p.putText("From", []byte(from.String()))
+	p.putText("From", []byte(accuser.String()))
 	return p
 }
 
 // peekOutgoing returns the kind of the first message in one of our own packets, and its sequence
-// number if it is a ping.
+// number if it is a ping. An unreadable packet yields kindCompound, which no single message has.
 func (g *guard) peekOutgoing(b []byte) (kind byte, seq uint32) {
 	b, err := g.stripLabel(b)
 	if err != nil {

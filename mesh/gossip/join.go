@@ -12,6 +12,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// The gossip pool consists of this machine and its configured peers. The memberlist library treats
+// a peer as online only after it has learnt of it. "Joining" a peer brings that about: the two
+// machines connect and exchange their lists of members.
+
 const (
 	// joinPeerCount is how many peers a member joins with at the start, and after it has been
 	// alone.
@@ -24,13 +28,14 @@ const (
 	maxJoinInterval       = 30 * time.Second
 	// maxAloneDelay limits the time between attempts while no peer is online.
 	maxAloneDelay = 8 * time.Second
-	// heardJoinPause is the pause after joining a peer that sent a packet while listed as offline.
-	heardJoinPause = 50 * time.Millisecond
+	// promptedJoinPause is the pause after joining a peer that sent a packet while listed as
+	// offline.
+	promptedJoinPause = 50 * time.Millisecond
 	// newPeersJoinInterval limits how often newly configured peers make us fetch a member list.
 	newPeersJoinInterval = 5 * time.Second
 )
 
-// keepJoining joins the gossip pool, and keeps trying the peers that are not in it, until ctx ends.
+// keepJoining joins peers at the start, and keeps trying the offline peers, until ctx ends.
 func (p *Pool) keepJoining(ctx context.Context, list *memberlist.Memberlist) error {
 	// aloneDelay is the back-off while no peer is online. startupDelay keeps the first intervals
 	// short, because members that start together can miss each other's first announcement.
@@ -42,11 +47,13 @@ func (p *Pool) keepJoining(ctx context.Context, list *memberlist.Memberlist) err
 		online, all := p.peers.countPeers()
 		wait := min(max(time.Duration(online)*joinIntervalPerMember, minJoinInterval), maxJoinInterval, startupDelay)
 		startupDelay = min(2*startupDelay, maxJoinInterval)
+
+		// Try every offline peer if we are alone, and otherwise just one.
 		switch {
 		case all == 0:
 			wait = maxJoinInterval
 		case online == 0:
-			p.joinPeers(ctx, list, p.peers.pickRandom(-1, false), joinPeerCount)
+			p.joinPeers(ctx, list, p.peers.pickRandom(noLimit, amongOffline), joinPeerCount)
 			if online, _ = p.peers.countPeers(); online == 0 {
 				wait = aloneDelay
 				aloneDelay = min(2*aloneDelay, maxAloneDelay)
@@ -54,18 +61,19 @@ func (p *Pool) keepJoining(ctx context.Context, list *memberlist.Memberlist) err
 				aloneDelay = minJoinInterval / 4
 			}
 		case online < all:
-			p.joinPeers(ctx, list, p.peers.pickRandom(1, false), 1)
+			p.joinPeers(ctx, list, p.peers.pickRandom(1, amongOffline), 1)
 		}
 
+		// Wait for the next round, or for an event that makes a join worthwhile now.
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(retry.Jitter(wait)):
-		case id := <-p.heard:
-			// The peer is up and knows us, but we do not list it as online.
+		case id := <-p.offlineSenders:
+			// The peer has sent a packet, so it is up, but we did not list it as online.
 			if !p.peers.isOnline(id) {
 				p.joinPeers(ctx, list, []identity.NodeID{id}, 1)
-				if !retry.Pause(ctx, heardJoinPause) {
+				if !retry.Pause(ctx, promptedJoinPause) {
 					return nil
 				}
 			}
@@ -77,7 +85,7 @@ func (p *Pool) keepJoining(ctx context.Context, list *memberlist.Memberlist) err
 				return nil
 			}
 			listFetchedAt = time.Now()
-			p.joinPeers(ctx, list, p.peers.pickRandom(1, true), 1)
+			p.joinPeers(ctx, list, p.peers.pickRandom(1, amongOnline), 1)
 		}
 	}
 }
@@ -93,6 +101,7 @@ func (p *Pool) joinPeers(ctx context.Context, list *memberlist.Memberlist, ids [
 		var g errgroup.Group
 		for _, id := range batch {
 			g.Go(func() error {
+				// In a large mesh, the transport dials most peers only with this permission.
 				defer p.peers.allowDials(id)()
 				if _, err := list.Join([]string{id.String() + "/" + p.guard.addrPort(id).String()}); err == nil {
 					answered <- struct{}{}

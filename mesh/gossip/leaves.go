@@ -19,9 +19,9 @@ const (
 	maxQueuedPerLeaf = 256
 )
 
-// leafQueue holds statements for leaves, which are peers that have few peers of their own. Random
-// gossip tends to miss a leaf, because only those few peers can reach it, so each leaf is sent
-// every statement directly.
+// leafQueue holds signed statements, such as new keys or revocations, for leaves. A leaf is a peer
+// that has few peers of its own. Random gossip tends to miss it, because only those few can reach
+// it, so each leaf is sent every statement directly.
 type leafQueue struct {
 	mu      sync.Mutex // guards the following
 	pending map[identity.NodeID]map[subject][]byte
@@ -30,7 +30,7 @@ type leafQueue struct {
 }
 
 // add queues an encoded statement for each leaf in to. It replaces a queued statement on the same
-// subject.
+// subject, such as one machine's endpoints.
 func (q *leafQueue) add(to []identity.NodeID, name subject, data []byte) {
 	if len(to) == 0 {
 		return

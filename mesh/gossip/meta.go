@@ -10,6 +10,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// The memberlist library gossips a few bytes of metadata for each member. warren fills them with a
+// signed summary of how up to date the member is, so that peers notice when they lack something.
+// This file defines that metadata and its binary encoding. Newer releases append fields, so the
+// last fields are optional.
+
 // MaxMeta is memberlist's limit on a member's metadata, in bytes. Our metadata has 197 to 206
 // bytes.
 const MaxMeta = 512
@@ -35,7 +40,8 @@ const (
 	Relay
 )
 
-// Head is the end of a trust log.
+// Head is the end of a trust log, the signed chain that defines the membership: the hash of its
+// last entry, and its length.
 type Head struct {
 	Hash    [32]byte
 	Entries uint64
@@ -48,27 +54,29 @@ type Told struct {
 	Head  Head
 	// Policy is the revision of the policy text the member holds.
 	Policy uint64
-	// Revoked counts the revocations the member holds, and Revocations is a
-	// digest of them.
-	Revoked     uint32
+	// Revoked counts the revocations that the member holds.
+	Revoked uint32
+	// Revocations is a digest of those revocations.
 	Revocations [16]byte
-	// Peers is how many peers the member had, and Facts a digest of its key and endpoint
-	// statements, at the time of the announcement. Both may be minutes old.
+	// Peers is how many peers the member has. It may be minutes old.
 	Peers uint16
+	// Facts is a digest of the machines' signed keys and endpoints that the member holds. It may be
+	// minutes old.
 	Facts [8]byte
-	// Changes counts the changes to members' records that the member holds. It is zero for warren
-	// versions without such changes.
+	// Changes counts the changes (admins' signed edits of members' records) that the member holds.
+	// It is zero for releases that predate them.
 	Changes uint64
-	// SinceSites is how many of those changes a version without sites cannot read. They are counted
-	// in a separate field on the wire, or those versions would keep asking for them.
+	// SinceSites is how many of those changes are unreadable for releases that predate sites. They
+	// are counted in a separate field on the wire, or those releases would keep asking for them.
 	SinceSites uint64
-	// Power is zero for versions that do not announce sleep.
+	// Power has the flags for sleep and reboot. It is zero for releases that do not announce sleep.
 	Power Power
 }
 
-// meta is the wire form of Told. The member signs it, so that nobody can forge it. counter prevents
-// replays. ceiling is the highest memberlist incarnation number for which it is valid, so that
-// nobody can raise the member's incarnation until its own messages are ignored. The layout is:
+// meta is the metadata together with the fields that protect it. The member signs it, so that
+// nobody can forge it, and counter prevents replays. memberlist believes the claim about a member
+// that has the highest incarnation number. ceiling limits that number, so that nobody can raise it
+// until the member's own messages are ignored. The layout is:
 //
 //	format key counter ceiling roles entries head policy revoked
 //	revocations peers facts [changes [since-sites [power [later fields]]]] signature
@@ -81,7 +89,8 @@ type meta struct {
 
 // signMeta encodes and signs m.
 func signMeta(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
-	b := make([]byte, 0, metaFixedSize+17+ed25519.SignatureSize)
+	const optionalSize = 8 + 8 + 1 // changes, since-sites and power
+	b := make([]byte, 0, metaFixedSize+optionalSize+ed25519.SignatureSize)
 	b = append(b, metaFormat)
 	b = append(b, key.Public()...)
 	b = binary.BigEndian.AppendUint64(b, m.counter)
@@ -95,6 +104,7 @@ func signMeta(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
 	b = binary.BigEndian.AppendUint16(b, m.Peers)
 	b = append(b, m.Facts[:]...)
 
+	// Fields are identified by position, so SinceSites is also written if only Power is set.
 	b = binary.BigEndian.AppendUint64(b, m.Changes-m.SinceSites)
 	if m.SinceSites > 0 || m.Power != 0 {
 		b = binary.BigEndian.AppendUint64(b, m.SinceSites)
@@ -111,7 +121,7 @@ func metaSigningInput(mesh identity.MeshID, body []byte) []byte {
 }
 
 // openMeta decodes b, and verifies that the node that it describes has signed it for mesh. Fields
-// that a later version appends are ignored.
+// that a later release appends are ignored.
 func openMeta(mesh identity.MeshID, b []byte) (meta, error) {
 	m, key, err := decodeMeta(b)
 	if err != nil {
@@ -156,6 +166,7 @@ func decodeMeta(b []byte) (meta, ed25519.PublicKey, error) {
 	m.Peers = binary.BigEndian.Uint16(next(2))
 	copy(m.Facts[:], next(8))
 
+	// An optional field is present if there is room for it before the signature.
 	if len(rest) >= 8+ed25519.SignatureSize {
 		m.Changes = binary.BigEndian.Uint64(next(8))
 	}

@@ -21,20 +21,27 @@ const (
 	streamRate        = 10 // a second
 	streamBurst       = 30
 	maxStreamsPerPeer = 4 // at a time
-	// These count statements that have to be verified. A burst fills half of their queue.
-	factRate, factBurst             = 200, 1024
-	revocationRate, revocationBurst = 50, 128
+	// The rest count the signed statements that have to be verified: revocations, and all others
+	// ("facts"). A burst fills half of their queue.
+	factRate        = 200
+	factBurst       = 1024
+	revocationRate  = 50
+	revocationBurst = 128
 )
 
 // fewPeers is the number of peers up to which a member counts as a leaf; see leafPeers.
 const fewPeers = 16
 
-// heardJoinInterval is the least time between two attempts to join an offline peer that sends us
-// packets.
-const heardJoinInterval = 5 * time.Second
+// promptedJoinInterval is the least time between two attempts to join (exchange member lists with)
+// an offline peer that sends us packets.
+const promptedJoinInterval = 5 * time.Second
 
-// peerTable is the state of the gossip pool: the configured peers, the signed metadata (Told) that
-// each has announced, and which of them are online.
+// peerTable holds the peers with which this machine gossips: their rate limits, whether the
+// memberlist library finds them online, and the signed metadata that each announces about itself.
+//
+// memberlist orders the claims about a member by an incarnation number. Metadata has a ceiling for
+// that number, and a counter against replays. In a large mesh most peers are "quiet": the
+// controllers report their presence, so they are not probed, and get no gossip while they are idle.
 type peerTable struct {
 	self     identity.NodeID
 	mesh     identity.MeshID
@@ -44,14 +51,16 @@ type peerTable struct {
 
 	// requestRenewal asks for this machine's metadata to be signed again at once.
 	requestRenewal func()
-	onEvent        func(Event)
+	// onEvent reports an anomaly in a peer's trust log.
+	onEvent func(Event)
 	// expel removes a member, with the given incarnation, from memberlist.
 	expel func(identity.NodeID, uint32)
-	// onOfflineHeard is called when a peer that is listed as offline sends a packet.
-	onOfflineHeard func(identity.NodeID)
-	// onStranded receives the new metadata of a peer that reaches no controller. sendNewestMeta
-	// sends such a peer its own newest metadata when its counter has fallen behind.
-	onStranded, sendNewestMeta func(identity.NodeID, []byte)
+	// onOfflineSender is called when a peer that is listed as offline sends a packet.
+	onOfflineSender func(identity.NodeID)
+	// onStranded receives the new metadata of a peer that reaches no controller.
+	onStranded func(identity.NodeID, []byte)
+	// sendNewestMeta sends such a peer its own newest metadata when its counter has fallen behind.
+	sendNewestMeta func(identity.NodeID, []byte)
 
 	mu           sync.Mutex // guards the following; never held while calling out
 	peers        map[identity.NodeID]*peer
@@ -59,13 +68,13 @@ type peerTable struct {
 	removed      map[identity.NodeID]uint32 // the last incarnation of each removed peer
 	local        localMeta
 	changed      chan struct{}
-	graceEnabled bool // set while this machine reaches no controller; see gracePeriod
+	graceEnabled bool // show dead peers as online a little longer; set without a controller
 }
 
 // localMeta is the metadata that this machine has announced.
 type localMeta struct {
-	raw         []byte
-	content     Told
+	raw         []byte // encoded and signed
+	content     Told   // decoded
 	counter     uint64 // the highest used, including by earlier runs as far as known
 	rawCounter  uint64 // the counter in raw
 	ceiling     uint32 // the highest incarnation for which raw is valid
@@ -73,32 +82,36 @@ type localMeta struct {
 	superseded  bool   // peers ignore raw, because an earlier run had a higher counter
 }
 
+// peer is the state of one configured peer.
 type peer struct {
-	Member
-	raw              []byte // the signed metadata that Member.Told came from; nil before the first
-	counter          uint64
-	ceiling          uint32
-	incarnation      uint32 // the highest accepted
-	packets          *rate.Limiter
-	streams          *rate.Limiter
-	facts            *rate.Limiter
-	revocations      *rate.Limiter
-	openStreams      int
+	Member             // its online status and its decoded metadata
+	raw         []byte // its metadata as signed; nil before the first
+	counter     uint64 // the counter in raw
+	ceiling     uint32 // the highest incarnation for which raw is valid
+	incarnation uint32 // the highest accepted
+
+	packets     *rate.Limiter
+	streams     *rate.Limiter
+	facts       *rate.Limiter
+	revocations *rate.Limiter
+	openStreams int
+
 	joinPromptedAt   time.Time       // when a packet from it last prompted a join
 	rebootFlagAt     time.Time       // when its Rebooting flag last changed
 	suspendFlagAt    time.Time       // when its Suspending flag last changed, if it was online then
 	deathClaimedBy   identity.NodeID // the first peer to claim that it is dead
 	deathIncarnation uint32          // the incarnation in that claim
-	newest           statedHead      // its metadata with the highest counter
+	newest           announcedHead   // its metadata with the highest counter
 	quiet            bool            // the controllers report its presence, so it is not probed
 	lastPacketAt     time.Time       // when a packet last came from it
-	upSince          time.Time       // Since from before memberlist declared the peer dead
+	upSince          time.Time       // when it had come online, before memberlist declared it dead
 	graceEnds        time.Time       // until then the peer is still shown as online
 	allowedDials     int             // streams that may be opened to it although it is quiet
 }
 
-// statedHead is signed metadata, with its counter and the head of the trust log that it announces.
-type statedHead struct {
+// announcedHead is signed metadata, with its counter and the head of the trust log that it
+// announces.
+type announcedHead struct {
 	counter uint64
 	head    Head
 	raw     []byte
@@ -111,9 +124,10 @@ func newPeerTable(self identity.NodeID, mesh identity.MeshID, isMember func(iden
 	}
 }
 
-// setPeers replaces the peers with ids, and expels the removed peers from memberlist. It reports
-// whether there is a peer to join, because it is new or no longer quiet.
-func (t *peerTable) setPeers(ids []identity.NodeID, quiet ...identity.NodeID) (added bool) {
+// setPeers replaces the peers with ids, of which the sorted subset quiet are quiet. It expels the
+// removed peers from memberlist, and reports whether there is a peer to join, because it is new or
+// no longer quiet.
+func (t *peerTable) setPeers(ids []identity.NodeID, quiet ...identity.NodeID) (hasPeerToJoin bool) {
 	type expelled struct {
 		id          identity.NodeID
 		incarnation uint32
@@ -137,19 +151,20 @@ func (t *peerTable) setPeers(ids []identity.NodeID, quiet ...identity.NodeID) (a
 				facts:       rate.NewLimiter(factRate, factBurst),
 				revocations: rate.NewLimiter(revocationRate, revocationBurst),
 			}
-			added = true
+			hasPeerToJoin = true
 			delete(t.removed, id)
 		}
 
 		isQuiet := mesh.Among(quiet, id)
 		if p.quiet && !isQuiet {
-			added = true
+			hasPeerToJoin = true
 		}
 		p.quiet = isQuiet
 		next[id] = p
 		byAddr[t.mesh.Address(id)] = id
 	}
 
+	// memberlist can know only those removed peers whose metadata has arrived.
 	for id, p := range t.peers {
 		if next[id] == nil && p.raw != nil {
 			t.removed[id] = p.incarnation
@@ -157,7 +172,7 @@ func (t *peerTable) setPeers(ids []identity.NodeID, quiet ...identity.NodeID) (a
 		}
 	}
 
-	if added || len(next) != len(t.peers) {
+	if hasPeerToJoin || len(next) != len(t.peers) {
 		t.notifyWatchers()
 	}
 	t.peers = next
@@ -167,7 +182,7 @@ func (t *peerTable) setPeers(ids []identity.NodeID, quiet ...identity.NodeID) (a
 	for _, e := range toExpel {
 		t.expel(e.id, e.incarnation)
 	}
-	return added
+	return hasPeerToJoin
 }
 
 func (t *peerTable) notifyWatchers() {
@@ -181,7 +196,8 @@ func (t *peerTable) watchChanges() <-chan struct{} {
 	return t.changed
 }
 
-// admitPacket reports whether id is a peer, and whether its rate limit allows another packet.
+// admitPacket reports whether id is a peer, and whether its rate limit allows another packet. A
+// packet from a peer that is listed as offline also prompts a join.
 func (t *peerTable) admitPacket(id identity.NodeID, now time.Time) (isPeer, ok bool) {
 	t.mu.Lock()
 	p := t.peers[id]
@@ -191,14 +207,14 @@ func (t *peerTable) admitPacket(id identity.NodeID, now time.Time) (isPeer, ok b
 		p.lastPacketAt = now
 	}
 
-	shouldJoin := ok && !p.Online && now.Sub(p.joinPromptedAt) > heardJoinInterval
+	shouldJoin := ok && !p.Online && now.Sub(p.joinPromptedAt) > promptedJoinInterval
 	if shouldJoin {
 		p.joinPromptedAt = now
 	}
 	t.mu.Unlock()
 
 	if shouldJoin {
-		t.onOfflineHeard(id)
+		t.onOfflineSender(id)
 	}
 	return isPeer, ok
 }
@@ -301,14 +317,14 @@ func (t *peerTable) lessConnectedPeers() []identity.NodeID {
 	return t.filterOnline(func(peers, ours int) bool { return peers < ours*3/4 })
 }
 
-// filterOnline returns the online peers whose number of peers satisfies want. It skips silent
-// peers, which are quiet and have sent nothing recently.
+// filterOnline returns the online peers for which want accepts their number of peers and ours. It
+// skips quiet peers that have sent nothing recently.
 func (t *peerTable) filterOnline(want func(peers, ours int) bool) []identity.NodeID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []identity.NodeID
 	for id, p := range t.peers {
-		if p.Online && !p.isSilent() && want(int(p.Peers), len(t.peers)) {
+		if p.Online && !p.isQuietAndIdle() && want(int(p.Peers), len(t.peers)) {
 			out = append(out, id)
 		}
 	}
@@ -322,13 +338,20 @@ func (t *peerTable) isOnline(id identity.NodeID) bool {
 	return p != nil && p.Online
 }
 
-// pickRandom returns up to n random peers with the given online state, skipping silent peers. A
-// negative n returns all of them.
+// These name the arguments of pickRandom.
+const (
+	noLimit      = -1
+	amongOnline  = true
+	amongOffline = false
+)
+
+// pickRandom returns up to n random peers with the given online state, or all of them if n is
+// negative. It skips quiet peers that are idle.
 func (t *peerTable) pickRandom(n int, online bool) []identity.NodeID {
 	t.mu.Lock()
 	var out []identity.NodeID
 	for id, p := range t.peers {
-		if p.Online == online && !p.isSilent() {
+		if p.Online == online && !p.isQuietAndIdle() {
 			out = append(out, id)
 		}
 	}
@@ -341,12 +364,12 @@ func (t *peerTable) pickRandom(n int, online bool) []identity.NodeID {
 	return out
 }
 
-// countPeers returns the number of online peers and of all peers, not counting silent peers.
+// countPeers returns the number of online peers and of all peers, without the idle quiet peers.
 func (t *peerTable) countPeers() (online, all int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
-		if p.isSilent() {
+		if p.isQuietAndIdle() {
 			continue
 		}
 		all++

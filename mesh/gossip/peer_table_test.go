@@ -24,7 +24,7 @@ func newTable(t *testing.T) *table {
 	r.requestRenewal = func() { r.urgents++ }
 	r.onEvent = func(e Event) { r.notices = append(r.notices, e) }
 	r.expel = func(id identity.NodeID, _ uint32) { r.expelled = append(r.expelled, id) }
-	r.onOfflineHeard = func(id identity.NodeID) { r.heards = append(r.heards, id) }
+	r.onOfflineSender = func(id identity.NodeID) { r.heards = append(r.heards, id) }
 	r.setPeers(f.ids)
 	return r
 }
@@ -202,7 +202,7 @@ func TestALateMessageDoesNotUndoTheAnnouncementOfAReboot(t *testing.T) {
 	}
 
 	// It may return with its clock set back.
-	r.peers[id].rebootFlagAt = r.peers[id].rebootFlagAt.Add(-announcementHold)
+	r.peers[id].rebootFlagAt = r.peers[id].rebootFlagAt.Add(-rebootAnnouncementHold)
 	if err := r.acceptAlive(id, id, older, 3); err != nil {
 		t.Errorf("after the reboot, older metadata gave %v", err)
 	}

@@ -21,13 +21,17 @@ import (
 // leaveTimeout is how long Run waits for the announcement of its departure to go out.
 const leaveTimeout = 2 * time.Second
 
-// Pool is this machine's membership in a gossip pool. It tracks which peers are online, announces
-// this machine's signed metadata (Told), and spreads signed statements. Its methods may be called
-// from any goroutine, even before Run.
+// Pool is this machine's membership in a group of gossiping peers. It has three jobs:
+//   - It tracks which peers are online, with the memberlist library.
+//   - It announces this machine's signed metadata, which says how much of the trust log, the policy
+//     and the revocations it has, and fetches from peers that announce more.
+//   - It spreads signed statements: revocations, and "facts" such as machines' keys and endpoints.
+//
+// Its methods may be called from any goroutine, even before Run.
 type Pool struct {
 	cfg   Config
 	peers *peerTable
-	guard *guard
+	guard *guard // validates all input before memberlist sees it
 	stats counters
 
 	applyMu sync.Mutex // one Apply at a time
@@ -35,39 +39,41 @@ type Pool struct {
 	list    atomic.Pointer[memberlist.Memberlist] // nil until Run
 	// transport is set before list.
 	transport atomic.Pointer[transport]
-	power     atomic.Uint32
-	publishMu sync.Mutex // serialises new metadata, so that counters and incarnations rise together
+	power     atomic.Uint32 // the announced flags for sleep and reboot, of type Power
+	publishMu sync.Mutex    // keeps our metadata's counter in step with memberlist's own
 
-	queue             memberlist.TransmitLimitedQueue
-	leaves            leafQueue
-	wakeGossip        chan struct{}
-	revocationQueue   chan receivedStatement // received, not yet verified
-	factQueue         chan receivedStatement // likewise, for keys and endpoints
-	batches           chan outgoingBatch
-	expulsions        chan expulsion
-	events            chan Event
+	queue  memberlist.TransmitLimitedQueue // statements for random peers
+	leaves leafQueue                       // statements for peers that have few peers
+
+	wakeGossip        chan struct{}            // there is a new statement to send
+	revocationQueue   chan receivedStatement   // received revocations, not yet verified
+	factQueue         chan receivedStatement   // received facts, not yet verified
+	batches           chan outgoingBatch       // statements to send over TCP
+	expulsions        chan expulsion           // former peers to remove from memberlist
+	events            chan Event               // anomalies to report to the operator
 	metaChanged       chan struct{}            // our metadata has changed
 	announceNow       chan struct{}            // our metadata must be announced at once
 	peersAdded        chan struct{}            // there are new peers to join
 	applied           chan struct{}            // Apply has stored a new state
-	heard             chan identity.NodeID     // offline peers that have sent a packet
+	offlineSenders    chan identity.NodeID     // offline peers that have sent a packet
 	revocationsToPush chan *warrenv1.Statement // revocations for peers that gossip packets miss
 	factCache         statementCache
-	mu                sync.Mutex // guards seen
-	seen              *recentlySeen
+
+	mu   sync.Mutex    // guards seen
+	seen *recentlySeen // hashes of statements that need no second verification
 }
 
 // appliedState is a State with a digest of its revocations and an index of the most recent ones.
 type appliedState struct {
 	State
-	digest [16]byte
-	recent map[subject]*warrenv1.Statement
+	revocationDigest  [16]byte
+	recentRevocations map[subject]*warrenv1.Statement
 }
 
 // expulsion is a request to remove a former peer from memberlist.
 type expulsion struct {
 	id          identity.NodeID
-	incarnation uint32
+	incarnation uint32 // memberlist ignores claims about the peer with a lower number
 	isRepeat    bool
 }
 
@@ -84,7 +90,7 @@ func newPool(cfg Config) *Pool {
 		announceNow:       make(chan struct{}, 1),
 		peersAdded:        make(chan struct{}, 1),
 		applied:           make(chan struct{}, 1),
-		heard:             make(chan identity.NodeID, 256),
+		offlineSenders:    make(chan identity.NodeID, 256),
 		revocationsToPush: make(chan *warrenv1.Statement, 256),
 		seen:              newRecentlySeen(4096),
 	}
@@ -95,10 +101,12 @@ func newPool(cfg Config) *Pool {
 	p.peers.onEvent = p.queueEvent
 	p.peers.onStranded = cfg.Stranded
 	p.peers.sendNewestMeta = p.sendNewestMeta
-	p.peers.expel = func(id identity.NodeID, incarnation uint32) { p.queueExpulsion(expulsion{id, incarnation, false}) }
-	p.peers.onOfflineHeard = func(id identity.NodeID) {
+	p.peers.expel = func(id identity.NodeID, incarnation uint32) {
+		p.queueExpulsion(expulsion{id: id, incarnation: incarnation})
+	}
+	p.peers.onOfflineSender = func(id identity.NodeID) {
 		select {
-		case p.heard <- id:
+		case p.offlineSenders <- id:
 		default:
 		}
 	}
@@ -123,34 +131,37 @@ func trySignal(c chan struct{}) {
 	}
 }
 
-// Apply updates the pool's state. Removed peers vanish from Picture before it returns, and none of
-// their messages is read after that. Call it before Run, and whenever the plan, the log, the policy
-// or the revocations change. Unchanged parts cost little.
+// Apply updates the pool's state. Removed peers are no longer listed when it returns, and none of
+// their messages is read after that. Call it before Run, and whenever the peers, the trust log, the
+// policy or the revocations change. Unchanged parts cost little.
 func (p *Pool) Apply(s State) {
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()
 
 	prev := p.state.Load()
-	state := &appliedState{State: s, digest: prev.digest, recent: prev.recent}
+	state := &appliedState{State: s, revocationDigest: prev.revocationDigest, recentRevocations: prev.recentRevocations}
 	if !slices.Equal(prev.Revocations, s.Revocations) {
-		state.digest = DigestRevocations(s.Revocations)
-		state.recent = map[subject]*warrenv1.Statement{}
+		state.revocationDigest = DigestRevocations(s.Revocations)
+		state.recentRevocations = map[subject]*warrenv1.Statement{}
 		for _, r := range s.Revocations[max(0, len(s.Revocations)-maxRecent):] {
 			if key, _, err := peekSubject(r); err == nil {
-				state.recent[key] = r
+				state.recentRevocations[key] = r
 			}
 		}
 	}
 	p.state.Store(state)
 
+	// Wake the goroutines that the differences concern.
 	if p.peers.setPeers(s.Peers, s.Quiet...) {
 		trySignal(p.peersAdded)
 	}
 	versionsChanged := prev.Head != s.Head || prev.Policy != s.Policy || prev.Changes != s.Changes
-	if versionsChanged || prev.Roles != s.Roles || prev.digest != state.digest {
+	if versionsChanged || prev.Roles != s.Roles || prev.revocationDigest != state.revocationDigest {
 		trySignal(p.metaChanged)
 	}
 	if prev.Stranded != s.Stranded {
+		// This machine has lost or regained the controllers. Without them, it gives seemingly dead
+		// peers a grace period before it shows them as offline.
 		p.peers.setGraceEnabled(s.Stranded)
 		trySignal(p.announceNow)
 	}
@@ -162,18 +173,25 @@ func (p *Pool) currentMeta() Told {
 	state := p.state.Load()
 	power := Power(p.power.Load())
 	if state.Stranded {
-		power |= Stranded
+		power |= Stranded // the flag "reaches no controller" shares a byte with the power state
 	}
 
 	return Told{
-		Roles: state.Roles, Head: state.Head, Policy: state.Policy, Changes: state.Changes, SinceSites: state.SinceSites, Power: power,
-		Revoked: uint32(len(state.Revocations)), Revocations: state.digest,
-		Facts: p.localSummary().factsDigest(), Peers: uint16(min(len(state.Peers), math.MaxUint16)),
+		Roles:       state.Roles,
+		Head:        state.Head,
+		Policy:      state.Policy,
+		Changes:     state.Changes,    // the number of signed edits of members' records
+		SinceSites:  state.SinceSites, // how many of those old releases cannot read
+		Power:       power,
+		Revoked:     uint32(len(state.Revocations)),
+		Revocations: state.revocationDigest,
+		Facts:       p.localSummary().factsDigest(),
+		Peers:       uint16(min(len(state.Peers), math.MaxUint16)),
 	}
 }
 
 // RevocationsDigest returns the digest of the revocations that were applied last.
-func (p *Pool) RevocationsDigest() [16]byte { return p.state.Load().digest }
+func (p *Pool) RevocationsDigest() [16]byte { return p.state.Load().revocationDigest }
 
 // Picture returns the status of every peer, sorted by ID.
 func (p *Pool) Picture() []Member { return p.peers.displayedMembers() }
@@ -232,9 +250,11 @@ func (p *Pool) Run(ctx context.Context) error {
 	select {
 	case <-work.Done():
 	case socketErr = <-transportDone:
-		transportDone <- nil
+		transportDone <- nil // for the receive in the return statement
 	}
 
+	// Close the streams first, which unblocks the workers. Packets keep flowing until the departure
+	// has been announced.
 	stop()
 	t.stopStreams()
 	err = g.Wait()

@@ -13,14 +13,17 @@ import (
 	"warren/mesh/identity"
 )
 
-// In a large mesh, peers are "quiet": the controllers report their presence, so they are not probed
-// and their tunnels can stay idle. A member that reaches no controller is "stranded".
+// Gossip normally pings all peers in its pool, which keeps their tunnels open. That is too costly
+// in a large mesh, so peers there are "quiet": the controllers report their presence and deliver
+// their updates. A member that reaches no controller is "stranded", and falls back on gossip. This
+// file has the few cases in which a quiet peer is still contacted.
+
 const (
-	// StrandedEvery is how often a stranded member signs a sign of life, which the other members of
-	// its pool pass on to their controllers.
+	// StrandedEvery is how often a stranded member signs its gossip metadata again, as a sign of
+	// life that its peers pass on to their controllers.
 	StrandedEvery = 8 * time.Second
-	// silentAfter is how long a quiet peer still gets responses after its last packet.
-	silentAfter = 30 * time.Second
+	// idleAfter is how long a quiet peer still gets responses after its last packet.
+	idleAfter = 30 * time.Second
 	// revocationPushDelay gives the controllers time to deliver a revocation first. The recipients
 	// then know it already, and do not pass it on.
 	revocationPushDelay = 2 * time.Second
@@ -29,19 +32,20 @@ const (
 	quietSyncInterval = 15 * time.Minute
 )
 
-// isSilent reports whether the peer is quiet and has sent nothing recently. Such a peer is sent no
-// routine gossip. The caller holds the table's lock.
-func (p *peer) isSilent() bool { return p.quiet && time.Since(p.lastPacketAt) > silentAfter }
+// isQuietAndIdle reports whether the peer is quiet and has sent nothing recently. Such a peer is
+// sent no routine gossip. The caller holds the table's lock.
+func (p *peer) isQuietAndIdle() bool { return p.quiet && time.Since(p.lastPacketAt) > idleAfter }
 
-func (t *peerTable) isQuiet(id identity.NodeID) (quiet, silent bool) {
+// isQuiet reports whether a peer is quiet and, if so, whether it is also idle.
+func (t *peerTable) isQuiet(id identity.NodeID) (quiet, idle bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[id]
-	return p != nil && p.quiet, p != nil && p.isSilent()
+	return p != nil && p.quiet, p != nil && p.isQuietAndIdle()
 }
 
-// allowDials permits streams to a quiet peer until done is called. memberlist's own push/pull,
-// every half minute, has no such permission, and so opens no tunnel.
+// allowDials permits TCP streams to a quiet peer until done is called. The state exchange that the
+// memberlist library starts every half minute has no such permission, and so opens no tunnel.
 func (t *peerTable) allowDials(id identity.NodeID) (done func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,9 +70,9 @@ func (t *peerTable) mayDial(id identity.NodeID) bool {
 	return p != nil && (!p.quiet || p.allowedDials > 0)
 }
 
-// sendNewestMeta sends a stranded peer its own metadata with the highest counter, so that it
-// continues from that counter. If it started with its clock set back, its signs of life would
-// otherwise look like replays.
+// sendNewestMeta sends a stranded peer the newest metadata that it has ever signed, so that it
+// continues from the counter in there. Counters follow the clock, so after a restart with the clock
+// set back, the peer's signs of life would otherwise look like replays.
 func (p *Pool) sendNewestMeta(id identity.NodeID, metadata []byte) {
 	if t := p.transport.Load(); t != nil {
 		t.sendPacket(id, p.metaPacket(id, metadata))
@@ -80,7 +84,7 @@ func (t *peerTable) missedByGossip() (out []identity.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, p := range t.peers {
-		if !p.Online || p.isSilent() {
+		if !p.Online || p.isQuietAndIdle() {
 			out = append(out, id)
 		}
 	}
@@ -100,6 +104,7 @@ func (p *Pool) pushRevocations(ctx context.Context, list *memberlist.Memberlist)
 			due = append(due, s)
 		}
 
+		// Let the controllers go first, if any is reachable, and collect further revocations.
 		if !p.state.Load().Stranded && !retry.Pause(ctx, revocationPushDelay) {
 			return nil
 		}
@@ -121,14 +126,15 @@ func (p *Pool) pushRevocations(ctx context.Context, list *memberlist.Memberlist)
 	}
 }
 
-// syncQuietPeers occasionally exchanges state with a random quiet peer. This keeps the members of a
-// quiet pool listed with each other, and reveals whether the controllers have told them different
-// things.
+// syncQuietPeers occasionally exchanges state with a random quiet peer that the controllers report
+// as online. This keeps quiet peers in each other's member lists, and reveals whether the
+// controllers have told them different things.
 func (p *Pool) syncQuietPeers(ctx context.Context, list *memberlist.Memberlist) error {
 	for retry.Pause(ctx, quietSyncInterval/2+rand.N(quietSyncInterval)) {
 		if quiet := p.state.Load().Quiet; len(quiet) > 0 {
 			if id := quiet[rand.IntN(len(quiet))]; p.cfg.Online(id) {
-				p.joinPeers(ctx, list, []identity.NodeID{id}, 1)
+				const wantResponses = 1
+				p.joinPeers(ctx, list, []identity.NodeID{id}, wantResponses)
 			}
 		}
 	}

@@ -10,6 +10,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A machine that is about to sleep or reboot says so in its gossip metadata, the small signed
+// record that each member publishes about itself. Its peers can then tell a planned absence from a
+// failure. Since the metadata is signed, it can also be stored on disk or passed on by others.
+
 // Power is the set of flags with which a member announces its sleep or reboot. Zero means awake.
 type Power uint8
 
@@ -21,16 +25,16 @@ const (
 	Standby
 	// Server accompanies Suspending or Standby on a machine that is not a desktop PC or laptop.
 	Server
-	// Stranded is unrelated to sleep. It means that a member of a small pool reaches no controller.
+	// Stranded is unrelated to sleep. It means that a member of a large mesh reaches no controller.
 	Stranded
 	// Rebooting means that a job has ordered the member to reboot. It counts as online while it
 	// responds.
 	Rebooting
 )
 
-// announcementHold is how long older metadata cannot replace the announcement of a reboot, even if
-// the member itself sends it. memberlist keeps sending a queued refutation after an update.
-const announcementHold = 10 * time.Second
+// rebootAnnouncementHold is how long older metadata cannot replace the announcement of a reboot,
+// even if the member itself sends it. The memberlist library may still have older messages queued.
+const rebootAnnouncementHold = 10 * time.Second
 
 // Asleep reports whether the member is offline and has announced sleep.
 func (m Member) Asleep() bool { return !m.Online && m.Power&(Suspending|Standby) != 0 }
@@ -41,21 +45,24 @@ func (m Member) Rebooting() bool { return !m.Online && m.Power&Rebooting != 0 }
 // AnnouncedAbsence reports whether the member is offline and has said why.
 func (m Member) AnnouncedAbsence() bool { return m.Asleep() || m.Rebooting() }
 
-// displayedStatus returns the peer's status as users see it. The peer stays online during the grace
-// period after a reported death, and goes offline as soon as it announces Suspending.
+// displayedStatus returns the peer's status as users see it. Since is when that status began.
 func (p *peer) displayedStatus() Member {
 	m := p.Member
 	if time.Now().Before(p.graceEnds) {
+		// The peer was declared dead, but still has time to prove that wrong.
 		m.Online = true
 		m.Since = p.upSince
 	}
 
-	if m.Power&Suspending != 0 && !m.Since.IsZero() {
+	hasBeenOnline := !m.Since.IsZero()
+	if m.Power&Suspending != 0 && hasBeenOnline {
+		// The peer is offline from its announcement on, even while it still responds.
 		m.Online = false
 		if !p.suspendFlagAt.IsZero() {
 			m.Since = p.suspendFlagAt
 		}
 	} else if m.Online && p.suspendFlagAt.After(m.Since) {
+		// The peer woke before anybody declared it dead, so it is online since it cleared the flag.
 		m.Since = p.suspendFlagAt
 	}
 	return m
@@ -70,7 +77,7 @@ func (p *Pool) SetPower(power Power) {
 	}
 
 	list := p.list.Load()
-	if list == nil { // Run may have signed its first metadata already
+	if list == nil { // Run is not ready, but may have signed the old state already
 		trySignal(p.announceNow)
 		return
 	}
@@ -81,11 +88,13 @@ func (p *Pool) SetPower(power Power) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	for _, m := range p.peers.listMembers() {
+		// Tell only online controllers. Quiet peers, in a large mesh, are never pinged by gossip.
 		if quiet, _ := p.peers.isQuiet(m.ID); quiet || !m.Online || m.Roles&Controller == 0 {
 			continue
 		}
 
 		sending.Go(func() {
+			// The packet has no acknowledgement, so a ping after it stands in for one. Try twice.
 			for range 2 {
 				p.transport.Load().sendPacket(m.ID, packet)
 				if _, err := list.Ping(m.ID.String(), net.UDPAddrFromAddrPort(p.guard.addrPort(m.ID))); err == nil {
@@ -96,10 +105,14 @@ func (p *Pool) SetPower(power Power) {
 	}
 }
 
-// metaPacket returns an alive message with a member's metadata. The receiver's memberlist ignores
-// it because of its incarnation 0, but the guard in front of memberlist still stores the metadata.
+// metaPacket returns a memberlist "alive" message that only delivers a member's metadata. The
+// receiver stores the metadata while validating the message. Its memberlist then ignores the
+// message, whose incarnation (memberlist's sequence number for the member) is outdated.
 func (p *Pool) metaPacket(id identity.NodeID, metadata []byte) []byte {
-	return append(p.guard.labelPrefix(), p.guard.packAlive(id, 0, metadata, []byte{1, protocolVersion, protocolVersion, delegateVersion, delegateVersion, delegateVersion})...)
+	const outdatedIncarnation = 0
+	// These are the minimum, maximum and current version of the protocol, and then of our payloads.
+	versions := []byte{1, protocolVersion, protocolVersion, delegateVersion, delegateVersion, delegateVersion}
+	return append(p.guard.labelPrefix(), p.guard.packAlive(id, outdatedIncarnation, metadata, versions)...)
 }
 
 // publishMeta signs new metadata and hands it to memberlist.
@@ -114,16 +127,18 @@ func (p *Pool) publishMeta(list *memberlist.Memberlist) {
 // modified.
 func (p *Pool) Metadata() []byte { return p.peers.ownMeta() }
 
-// Sign returns signed metadata for a member that runs no Pool.
+// Sign returns signed metadata with only a power state, for a member that does not gossip.
 func Sign(key identity.NodeKey, mesh identity.MeshID, counter uint64, power Power) []byte {
-	return signMeta(key, mesh, meta{Told: Told{Power: power}, counter: counter})
+	content := Told{Power: power}
+	return signMeta(key, mesh, meta{Told: content, counter: counter})
 }
 
 // Glance decodes metadata, and reports whether it is well formed. It does not check the signature;
 // Verify does.
 func Glance(metadata []byte) (Absentee, bool) {
 	m, _, err := decodeMeta(metadata)
-	return Absentee{Member{ID: m.node, Told: m.Told}, metadata, m.counter}, err == nil
+	signer := Member{ID: m.node, Told: m.Told} // Told is the metadata's decoded content
+	return Absentee{Member: signer, Metadata: metadata, Counter: m.counter}, err == nil
 }
 
 // Verify reports whether the member that metadata describes has signed it for mesh.
@@ -166,6 +181,9 @@ func (p *Pool) Absent() (out []Absentee) {
 // stored metadata.
 func (p *Pool) Recall(metadata []byte) {
 	if m, _, err := decodeMeta(metadata); err == nil && m.node != p.peers.self && !p.peers.isOnline(m.node) {
-		_ = p.peers.acceptAlive(identity.NodeID{}, m.node, metadata, 0)
+		// acceptAlive verifies and stores the metadata. It does not mark the peer as online.
+		var noSender identity.NodeID
+		const incarnation = 0
+		_ = p.peers.acceptAlive(noSender, m.node, metadata, incarnation)
 	}
 }

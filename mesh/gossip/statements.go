@@ -14,7 +14,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// These are the size limits of the messages that carry or summarise signed statements.
+// Gossip spreads statements, which are signed messages. Most are "facts": a machine's tunnel keys
+// or its endpoints, with a counter that rises with each update. The others are revocations, and
+// checkpoints of the audit log. This file encodes the two messages that peers exchange about them:
+// a list of statements, and a summary of the statements that a peer already has.
+
+// These are the size limits of those messages.
 const (
 	// MaxBroadcast is the longest encoded statement that fits a packet. Longer
 	// ones go over streams.
@@ -22,16 +27,15 @@ const (
 	// MaxStatement is the longest encoded statement that is accepted. A key or
 	// endpoint statement has 2 KiB of payload at most, a revocation less.
 	MaxStatement = 4 << 10
-	// maxStatements limits one message. maxFacts limits the key and endpoint statements ("facts")
-	// in a summary, and maxRecent its revocations.
-	maxStatements = 512
-	maxFacts      = 4096
-	maxRecent     = 512
+
+	maxStatements = 512  // in one list
+	maxFacts      = 4096 // in one summary
+	maxRecent     = 512  // revocations that one summary names individually
 )
 
 const (
-	listFormat       = 1
-	summaryFormat    = 1
+	listFormat       = 1 // the first byte of a list
+	summaryFormat    = 1 // the first byte of a summary
 	lengthPrefixSize = 2 // bytes before each statement
 )
 
@@ -176,15 +180,14 @@ func (c *statementCache) entriesFor(list []*warrenv1.Statement) []cachedStatemen
 }
 
 // summary describes a member's statements in a push/pull (memberlist's periodic state exchange), so
-// that the peer can send the missing ones. It has the counter of every fact, the number and digest
-// of all revocations, and the subjects of the newest revocations:
+// that the peer can send the missing ones. Its layout, with a count before each repeated part, is:
 //
-//	format facts { subject counter } revoked revocations recent { subject }
+//	format count { subject counter } revocationCount revocationDigest count { subject }
 type summary struct {
-	facts       map[subject]uint64
-	revoked     uint32
-	revocations [16]byte
-	recent      map[subject]bool
+	facts             map[subject]uint64 // the counter of each fact
+	revocationCount   uint32             // the number of revocations
+	revocationDigest  [16]byte           // the digest of all revocations
+	recentRevocations map[subject]bool   // the newest revocations
 }
 
 func (s summary) encode() []byte {
@@ -195,10 +198,10 @@ func (s summary) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, s.facts[k])
 	}
 
-	b = binary.BigEndian.AppendUint32(b, s.revoked)
-	b = append(b, s.revocations[:]...)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(s.recent))) // at most maxRecent
-	for k := range s.recent {
+	b = binary.BigEndian.AppendUint32(b, s.revocationCount)
+	b = append(b, s.revocationDigest[:]...)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(s.recentRevocations))) // at most maxRecent
+	for k := range s.recentRevocations {
 		b = append(b, k[:]...)
 	}
 	return b
@@ -225,7 +228,7 @@ func (s summary) factsDigest() (out [8]byte) {
 }
 
 func decodeSummary(b []byte) (summary, error) {
-	s := summary{facts: map[subject]uint64{}, recent: map[subject]bool{}}
+	s := summary{facts: map[subject]uint64{}, recentRevocations: map[subject]bool{}}
 	bad := func() (summary, error) {
 		return summary{}, fmt.Errorf("%d bytes: %w", len(b), errSummary)
 	}
@@ -233,6 +236,8 @@ func decodeSummary(b []byte) (summary, error) {
 		return bad()
 	}
 
+	// Each fact takes 16 bytes. The 22 bytes after the facts are the number of revocations (4),
+	// their digest (16) and the number of recent revocations (2).
 	n := int(binary.BigEndian.Uint16(b[1:]))
 	rest := b[3:]
 	if n > maxFacts || len(rest) < 16*n+22 {
@@ -243,15 +248,15 @@ func decodeSummary(b []byte) (summary, error) {
 		rest = rest[16:]
 	}
 
-	s.revoked = binary.BigEndian.Uint32(rest)
-	copy(s.revocations[:], rest[4:])
+	s.revocationCount = binary.BigEndian.Uint32(rest)
+	copy(s.revocationDigest[:], rest[4:])
 	n = int(binary.BigEndian.Uint16(rest[20:]))
 	rest = rest[22:]
 	if n > maxRecent || len(rest) != 8*n {
 		return bad()
 	}
 	for range n {
-		s.recent[subject(rest[:8])] = true
+		s.recentRevocations[subject(rest[:8])] = true
 		rest = rest[8:]
 	}
 	return s, nil

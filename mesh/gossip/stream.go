@@ -9,6 +9,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// The memberlist gossip library trusts its input, so the guard reads each TCP stream first and
+// gives memberlist a validated, re-encoded copy. A stream carries a ping, a push/pull (both sides
+// list all members that they know), or a user message with a batch of warren's signed statements.
+// Throughout, source is the peer at the other end.
+
 // These are the limits of a gossip stream, which is a TCP connection with one memberlist exchange.
 const (
 	// MaxStream is how much one side may send, in bytes.
@@ -25,9 +30,11 @@ func limitStream(r io.Reader) *bufio.Reader {
 	return bufio.NewReader(io.LimitReader(r, MaxStream))
 }
 
-// checkRequest reads and validates the whole request on a stream that a peer has opened. It returns
-// a re-encoded copy for memberlist, which trusts its input and must not see the peer's own bytes.
+// checkRequest reads and validates the whole request on a stream that a peer has opened, and
+// returns the copy for memberlist.
 func (g *guard) checkRequest(source identity.NodeID, r *bufio.Reader) ([]byte, error) {
+	// A request starts with a type byte, a length byte and the label that identifies the mesh,
+	// followed by the type of the message.
 	head := make([]byte, 2+len(g.label)+1)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return nil, err
@@ -54,8 +61,8 @@ func (g *guard) checkRequest(source identity.NodeID, r *bufio.Reader) ([]byte, e
 	return append(g.labelPrefix(), body...), nil
 }
 
-// checkResponse does the same for a peer's response on a stream that we opened. Unlike a request, a
-// response does not start with the label that identifies the mesh.
+// checkResponse reads and validates a peer's response on a stream that we opened, and returns the
+// copy for memberlist. A response has no label.
 func (g *guard) checkResponse(source identity.NodeID, r *bufio.Reader) ([]byte, error) {
 	kind, err := r.ReadByte()
 	if err != nil {
@@ -95,7 +102,8 @@ func (g *guard) checkStreamPing(source identity.NodeID, r *bufio.Reader) ([]byte
 	return g.checkPing(source, m)
 }
 
-// checkUserMessage reads a batch of statements, and prefixes it with the sender's ID.
+// checkUserMessage reads a batch of statements. It prefixes the batch with the sender's ID, because
+// memberlist hands it to our callback without saying who sent it.
 func (g *guard) checkUserMessage(source identity.NodeID, r *bufio.Reader) ([]byte, error) {
 	m, err := readMessage(r)
 	if err != nil {
@@ -145,6 +153,8 @@ func (g *guard) checkPushPull(source identity.NodeID, r *bufio.Reader) ([]byte, 
 			g.stats.countRefusal(err)
 			continue
 		}
+		// One peer's word that another member has left counts only as a suspicion. memberlist
+		// itself treats stateDead in a list that way.
 		if m.state == stateLeft && !g.peers.confirmDeath(source, id, m.incarnation) {
 			m.state = stateSuspect
 		}
@@ -161,6 +171,7 @@ func (g *guard) checkPushPull(source identity.NodeID, r *bufio.Reader) ([]byte, 
 		return nil, err
 	}
 
+	// The summary gets the sender's ID as a prefix, as a batch does.
 	var p packer
 	p.beginMessage(kindPushPull, 3)
 	p.putNumber("Nodes", uint64(listed)) // at most MaxMembers

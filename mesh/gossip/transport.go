@@ -39,7 +39,7 @@ type transport struct {
 	stats   *counters
 	log     *slog.Logger
 	dial    func(ctx context.Context, peer identity.NodeID) (net.Conn, error)
-	online  func(identity.NodeID) bool
+	online  func(identity.NodeID) bool // whether the controllers report a peer as up
 	packets net.PacketConn
 	streams net.Listener
 
@@ -47,9 +47,10 @@ type transport struct {
 	accepted    chan net.Conn
 	out         chan outgoing
 	streamSlots chan struct{}
-	// done is closed by Shutdown. dialContext returns a context that stopStreams cancels.
-	done        <-chan struct{}
-	closeDone   context.CancelFunc
+	// done is closed by Shutdown, which calls closeDone.
+	done      <-chan struct{}
+	closeDone context.CancelFunc
+	// dialContext returns the context for one dial. stopStreams ends these by calling cancelDials.
 	dialContext func(time.Duration) (context.Context, context.CancelFunc)
 	cancelDials context.CancelFunc
 
@@ -179,7 +180,8 @@ func (t *transport) receivePacket(b []byte, from net.Addr, now time.Time) {
 	}
 
 	t.stats.packets.Add(1)
-	if checked != nil && t.checkActive(0, false) {
+	const noSeq, isOutgoingPing = 0, false
+	if checked != nil && t.checkActive(noSeq, isOutgoingPing) {
 		t.injectPacket(checked, source, now)
 	}
 }
@@ -379,27 +381,29 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 	kind, seq := t.guard.peekOutgoing(b)
 	isPing := kind == kindPing
 	if t.checkActive(seq, isPing) {
-		// A quiet peer's presence comes from the controllers, so pings to it are answered locally.
-		// If it is also silent (has sent nothing recently), it is sent only statements.
-		switch quiet, silent := t.peers.isQuiet(id); {
+		// In a large mesh peers are quiet: their tunnels should stay unused, so a ping is not sent.
+		// It is answered here if the peer has sent something recently, or the controllers report it
+		// as up. A quiet peer that is idle gets only user messages, which carry signed statements.
+		switch quiet, idle := t.peers.isQuiet(id); {
 		case quiet && isPing:
-			if !silent || t.online(id) {
+			if !idle || t.online(id) {
 				t.injectAck(seq)
 			}
-		case !silent || kind == kindUser:
+		case !idle || kind == kindUser:
 			t.sendPacket(id, bytes.Clone(b))
 		}
 		return now, nil
 	}
 
+	// The transport has stopped, so do not let memberlist wait for a response.
 	if isPing {
 		t.injectAck(seq)
 	}
 	return now, net.ErrClosed
 }
 
-// checkActive reports whether the transport still carries packets. If so, it records the number of
-// a ping.
+// checkActive reports whether the transport still carries packets. If so, it records the sequence
+// number of an outgoing ping, for stopPackets to acknowledge.
 func (t *transport) checkActive(seq uint32, isPing bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -482,14 +486,15 @@ func (t *transport) stopPackets() {
 		t.injectAck(last - i)
 	}
 
-	idle := 0
+	// Wait until memberlist's input queue has been empty at two polls in a row.
+	emptyPolls := 0
 	for range maxPolls {
 		<-time.After(time.Millisecond)
-		idle++
+		emptyPolls++
 		if len(t.in) > 0 {
-			idle = 0
+			emptyPolls = 0
 		}
-		if idle == 2 {
+		if emptyPolls == 2 {
 			return
 		}
 	}
