@@ -45,7 +45,7 @@ func TestFaultAControllersClockJumps(t *testing.T) {
 		r.Attend(stranded, gossip.Sign(key, meshID, 1, 0))()
 		r.Hear(attending, gossip.Sign(key, meshID, 2, gossip.Stranded))
 		for _, m := range r.waiting {
-			m.heardAt = beforeJump(t, m.heardAt, jump)
+			m.lastContactAt = beforeJump(t, m.lastContactAt, jump)
 			m.offlineAt = beforeJump(t, m.offlineAt, jump)
 		}
 		noted, follower := time.Now(), NewTable(meshID)

@@ -10,13 +10,18 @@ import (
 	"warren/mesh/identity"
 )
 
+// In a large mesh, controllers decide which machines are online. A machine "attends" a controller
+// by keeping a stream open to it, and is online while it attends any of them. It also sends its
+// gossip metadata: a small signed record, with a counter against replays, that can announce sleep
+// or a reboot. A machine that reaches no controller is "stranded". It signs new metadata regularly,
+// which its gossip peers forward as a sign of life.
+
 const (
 	// gracePeriod is how long a machine has to connect again. A connection that falls silent ends
 	// after 20 s, and an alert waits 10 s more: together that stays below 45 s.
 	gracePeriod = 10 * time.Second
-	// signOfLifeTimeout is how long a sign of life keeps a machine online. A machine that reaches
-	// no controller signs these regularly, and its gossip peers forward them. The timeout allows
-	// for one lost sign.
+	// signOfLifeTimeout is how long a sign of life keeps a machine online. It is three times their
+	// interval, which allows for one lost sign.
 	signOfLifeTimeout = 3 * gossip.StrandedEvery
 	// firstContactTimeout is how long a machine has to connect after this controller has started or
 	// has been overloaded.
@@ -24,11 +29,12 @@ const (
 	tick                = time.Second
 )
 
-// Register tracks which machines are connected to the controllers, and writes their presence to a
-// Table. A machine "attends" a controller by keeping a stream open to it.
+// Register runs on a controller. It tracks which machines are connected to the controllers, and
+// writes their presence to a Table, in which the zero State means unknown.
 type Register struct {
-	table, attending *Table
-	load             Load
+	table     *Table // the presence of all machines
+	attending *Table // only the machines that attend this controller
+	load      Load
 
 	mu       sync.Mutex
 	machines map[identity.NodeID]*machine
@@ -37,17 +43,15 @@ type Register struct {
 }
 
 type machine struct {
-	// streams counts its streams to this controller, and witnesses the other controllers that it
-	// attends.
-	streams, witnesses int
-	// heardAt is when the machine was last heard, and offlineAt is when it will be declared
-	// offline.
-	heardAt, offlineAt time.Time
+	streams          int       // its streams to this controller
+	otherControllers int       // the other controllers that it attends
+	lastContactAt    time.Time // when it was last known to be up
+	offlineAt        time.Time // when it will be declared offline, if it is in Register.waiting
 	// counter is the counter in the newest gossip metadata that the machine has signed.
 	counter uint64
 }
 
-func (m *machine) isConnected() bool { return m.streams+m.witnesses > 0 }
+func (m *machine) isConnected() bool { return m.streams+m.otherControllers > 0 }
 
 // NewRegister returns an empty Register that writes to t.
 func NewRegister(t *Table) *Register {
@@ -70,17 +74,18 @@ func (r *Register) ensureMachine(id identity.NodeID) *machine {
 
 // Attend counts a machine as online until leave is called. Its metadata may be nil.
 func (r *Register) Attend(id identity.NodeID, metadata []byte) (leave func()) {
-	sleep := r.table.verifiedSleep(id, metadata)
+	absence := r.table.verifiedAbsence(id, metadata)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	m := r.ensureMachine(id)
 	m.streams++
+	// Glance decodes without verifying, which suffices for metadata from the machine itself.
 	if meta, ok := gossip.Glance(metadata); ok && meta.ID == id {
 		m.counter = meta.Counter // even if lower, since its clock may have been set back
 	}
 	delete(r.waiting, id)
-	r.markHeard(id, sleep)
+	r.recordContact(id, absence)
 
 	return func() {
 		r.mu.Lock()
@@ -102,33 +107,34 @@ func (r *Register) onStreamEnded(id identity.NodeID, m *machine) {
 
 // scheduleOffline has a machine declared offline after timeout, unless it already has a later
 // deadline.
-func (r *Register) scheduleOffline(id identity.NodeID, m *machine, heardAt time.Time, timeout time.Duration) {
+func (r *Register) scheduleOffline(id identity.NodeID, m *machine, lastContactAt time.Time, timeout time.Duration) {
 	if until := time.Now().Add(timeout); until.After(m.offlineAt) || r.waiting[id] == nil {
 		m.offlineAt = until
 	}
-	m.heardAt = heardAt
+	m.lastContactAt = lastContactAt
 	r.waiting[id] = m
 }
 
-// markHeard records that a machine has just been heard, and so is online. If it announces that it
-// is suspending, it is offline at once. sleep is its announcement of sleep or a reboot, or nil.
-func (r *Register) markHeard(id identity.NodeID, sleep *gossip.Absentee) {
+// recordContact marks a machine as online, or as offline at once if it announces that it is
+// suspending. absence is its announcement of sleep or a reboot, or nil.
+func (r *Register) recordContact(id identity.NodeID, absence *gossip.Absentee) {
 	s := r.table.Get(id)
-	online := sleep == nil || sleep.Power&gossip.Suspending == 0
+	online := absence == nil || absence.Power&gossip.Suspending == 0
 	if s.Online != online || s.Since.IsZero() {
 		s.Online = online
 		s.Since = time.Now()
 	}
-	s.Sleep = sleep
+	s.Sleep = absence
 
 	r.table.set(id, s)
 	if r.machines[id].streams > 0 {
-		r.attending.set(id, State{Online: true, Since: s.Since, Sleep: sleep})
+		r.attending.set(id, State{Online: true, Since: s.Since, Sleep: absence})
 	}
 }
 
-// Hear accepts a machine's metadata if it is newer than the last: its own announcement of sleep or
-// waking, or a sign of life that its pool has forwarded.
+// Hear handles metadata that the member from has delivered. It must be newer than the last, and
+// validly signed. A machine may always deliver its own metadata, as when it sleeps or wakes.
+// Another member may deliver it only as the sign of life of a stranded machine without a stream.
 func (r *Register) Hear(from identity.NodeID, metadata []byte) {
 	meta, ok := gossip.Glance(metadata) // decoded, but not verified yet
 	isAcceptable := func() bool {
@@ -142,6 +148,7 @@ func (r *Register) Hear(from identity.NodeID, metadata []byte) {
 		return !m.isConnected() && meta.Power&gossip.Stranded != 0
 	}
 
+	// Check before the costly verification, which runs without the lock, and again after it.
 	r.mu.Lock()
 	ok = ok && isAcceptable()
 	r.mu.Unlock()
@@ -149,7 +156,7 @@ func (r *Register) Hear(from identity.NodeID, metadata []byte) {
 		return
 	}
 
-	sleep := r.table.verifiedSleep(meta.ID, metadata)
+	absence := r.table.verifiedAbsence(meta.ID, metadata)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !isAcceptable() {
@@ -158,19 +165,19 @@ func (r *Register) Hear(from identity.NodeID, metadata []byte) {
 
 	m := r.machines[meta.ID]
 	m.counter = meta.Counter
-	r.markHeard(meta.ID, sleep)
+	r.recordContact(meta.ID, absence)
 	if !m.isConnected() {
 		r.scheduleOffline(meta.ID, m, time.Now(), signOfLifeTimeout)
 	}
 }
 
 // Expect starts to wait, for firstContactTimeout, for a machine that has been up before. It does
-// nothing if the machine is already known here. seen returns when the machine was last up, or zero.
-func (r *Register) Expect(id identity.NodeID, seen func() time.Time) {
+// nothing if the machine is already known here. lastUp returns when it was last up, or zero.
+func (r *Register) Expect(id identity.NodeID, lastUp func() time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.machines[id] == nil {
-		r.scheduleOffline(id, r.ensureMachine(id), cmp.Or(seen(), time.Now()), firstContactTimeout)
+		r.scheduleOffline(id, r.ensureMachine(id), cmp.Or(lastUp(), time.Now()), firstContactTimeout)
 	}
 }
 
@@ -188,15 +195,15 @@ func (r *Register) Forget() {
 }
 
 // Recall stores the metadata of a machine that went to sleep before it could attend this
-// controller.
+// controller. It does nothing if anything is known about the machine's presence already.
 func (r *Register) Recall(metadata []byte) {
-	meta, _ := gossip.Glance(metadata)
-	sleep := r.table.verifiedSleep(meta.ID, metadata)
+	meta, _ := gossip.Glance(metadata) // only for the ID; the next call rejects invalid metadata
+	absence := r.table.verifiedAbsence(meta.ID, metadata)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s := r.table.Get(meta.ID); sleep != nil && s == (State{}) {
-		r.table.set(meta.ID, State{Sleep: sleep})
+	if s := r.table.Get(meta.ID); absence != nil && s == (State{}) {
+		r.table.set(meta.ID, State{Sleep: absence})
 	}
 }
 
@@ -208,28 +215,36 @@ func (r *Register) Run(ctx context.Context) error {
 	return nil
 }
 
+// expireWaiting declares the disconnected machines whose deadline has passed offline.
 func (r *Register) expireWaiting(now time.Time) {
-	overloaded := !r.load.Since().IsZero()
+	overloadedSince := r.load.Since()
+	overloaded := !overloadedSince.IsZero()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	for id, m := range r.waiting {
-		switch s := r.table.Get(id); {
-		case now.Before(m.offlineAt) && (!overloaded || s.Online):
-			// Keep waiting.
-		case !s.Online && !s.Since.IsZero(): // it has announced that it is suspending
+		state := r.table.Get(id)
+		// During an overload, a machine that is not online gets its deadline extended at every
+		// tick.
+		keepWaiting := now.Before(m.offlineAt) && (!overloaded || state.Online)
+		if keepWaiting {
+			continue
+		}
+
+		switch {
+		case !state.Online && !state.Since.IsZero(): // already offline, because it has announced sleep
 			delete(r.waiting, id)
 		case overloaded:
 			// The silence may be this controller's fault, so the machine becomes unknown.
 			m.offlineAt = now.Add(firstContactTimeout)
-			r.table.set(id, State{Sleep: s.Sleep})
+			r.table.set(id, State{Sleep: state.Sleep})
 		default:
 			delete(r.waiting, id)
-			since := m.heardAt
-			if s.Online {
+			since := m.lastContactAt
+			if state.Online {
 				since = now // gossip also dates a death from its detection, so alerts wait equally long
 			}
-			r.table.set(id, State{Since: since, Sleep: s.Sleep})
+			r.table.set(id, State{Since: since, Sleep: state.Sleep})
 		}
 	}
 }

@@ -15,8 +15,8 @@ type State struct {
 	Online bool
 	// Since is when the machine went online or offline. It is zero if its presence is unknown.
 	Since time.Time
-	// Sleep is the machine's verified gossip metadata if that announces sleep or a reboot, and
-	// otherwise nil.
+	// Sleep is the machine's announcement of sleep or a reboot, or nil. It comes from the machine's
+	// gossip metadata, a small record that the machine signs, and has been verified.
 	Sleep *gossip.Absentee
 }
 
@@ -41,20 +41,21 @@ func (s State) Wire(id identity.NodeID) *warrenv1.MemberPresence {
 	return out
 }
 
-// Table holds the presence of machines, and tracks which rows have changed. It is safe for
-// concurrent use.
+// Table holds which machines of a large mesh are online. A controller fills its table from the
+// machines' connections. Other machines keep a copy: the controller reads updates with Since, and
+// they apply these with Take or Replace. A Table is safe for concurrent use.
 type Table struct {
 	mesh    identity.MeshID
 	changed wake.Signal
 
 	mu      sync.Mutex
 	rows    map[identity.NodeID]row
-	version uint64
+	version uint64 // counts the changes to the table
 }
 
 type row struct {
 	State
-	version uint64
+	version uint64 // the table's version when this row last changed
 }
 
 // NewTable returns an empty Table.
@@ -114,22 +115,23 @@ func (t *Table) Take(updates []*warrenv1.MemberPresence) {
 		}
 
 		id := identity.NodeID(p.GetNode())
-		var s State
+		var s State // unknown, unless the update has a time
 		if p.GetSince() > 0 {
-			s = State{Online: p.GetOnline(), Since: time.UnixMilli(p.GetSince()), Sleep: t.verifiedSleep(id, p.GetMetadata())}
+			s = State{Online: p.GetOnline(), Since: time.UnixMilli(p.GetSince()), Sleep: t.verifiedAbsence(id, p.GetMetadata())}
 		}
 		t.set(id, s)
 	}
 }
 
-// verifiedSleep verifies and decodes metadata in which a machine announces sleep or a reboot.
+// verifiedAbsence verifies and decodes metadata in which a machine announces sleep or a reboot.
 // It returns nil for any other metadata.
-func (t *Table) verifiedSleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
+func (t *Table) verifiedAbsence(id identity.NodeID, metadata []byte) *gossip.Absentee {
 	meta, ok := gossip.Glance(metadata) // decodes without verifying
 	if !ok || meta.ID != id || !meta.AnnouncedAbsence() {
 		return nil
 	}
 
+	// The same counter means the same announcement, so skip the signature check.
 	if stored := t.Get(id).Sleep; stored != nil && stored.Counter == meta.Counter {
 		return stored
 	}
@@ -139,8 +141,8 @@ func (t *Table) verifiedSleep(id identity.NodeID, metadata []byte) *gossip.Absen
 	return &meta
 }
 
-// Replace is Take for a message that names every machine whose presence its sender knows. Online
-// machines that it omits become unknown. If only is not nil, that holds for those machines only.
+// Replace stores a complete snapshot from another machine. Machines that are online here but
+// missing from it become unknown. If only is not nil, the snapshot covers just those machines.
 func (t *Table) Replace(updates []*warrenv1.MemberPresence, only []identity.NodeID) {
 	t.Take(updates)
 
@@ -157,7 +159,8 @@ func (t *Table) Replace(updates []*warrenv1.MemberPresence, only []identity.Node
 	}
 }
 
-// Doubt resets all online machines to unknown. Call it when the source of the table is lost.
+// Doubt resets all online machines to unknown, by applying an empty snapshot. Call it when the
+// connection that delivers the updates is lost.
 func (t *Table) Doubt() { t.Replace(nil, nil) }
 
 // Asleep lists the machines that are offline and have announced sleep or a reboot.

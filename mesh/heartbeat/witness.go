@@ -31,16 +31,16 @@ func (w *Witness) Take(updates []*warrenv1.MemberPresence) {
 			continue
 		}
 
-		sleep := r.table.verifiedSleep(id, p.GetMetadata())
+		absence := r.table.verifiedAbsence(id, p.GetMetadata())
 		r.mu.Lock()
 		m := r.ensureMachine(id)
 		if !w.attending[id] {
 			w.attending[id] = true
-			m.witnesses++
+			m.otherControllers++
 		}
 		delete(r.waiting, id)
 		if m.streams == 0 { // otherwise its own stream to this controller has newer metadata
-			r.markHeard(id, sleep)
+			r.recordContact(id, absence)
 		}
 		r.mu.Unlock()
 	}
@@ -56,7 +56,7 @@ func (w *Witness) withdrawReport(id identity.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.machines[id]
-	m.witnesses--
+	m.otherControllers--
 	r.onStreamEnded(id, m)
 }
 
