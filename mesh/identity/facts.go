@@ -12,6 +12,10 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
+// Each node publishes two statements (signed messages) that peers need to open a tunnel to it: one
+// with its tunnel keys, and one with its endpoints, the addresses on the physical network at which
+// it can be reached. It signs both with its node key, the Ed25519 key that is its identity.
+
 // These limit the lists in an endpoint statement.
 const (
 	MaxEndpoints = 16
@@ -41,9 +45,10 @@ type Endpoints struct {
 	Public []string
 	// Relay describes the node's relay service; nil if it is not a relay.
 	Relay *RelayService
-	// Home is the relay at which the node waits for messages; zero means none.
+	// Home is the relay to which the node stays connected, so that peers without a direct path can
+	// reach it there. Zero means none.
 	Home    NodeID
-	Counter uint64
+	Counter uint64 // a statement with a higher counter replaces this one
 	Time    time.Time
 }
 
@@ -129,7 +134,7 @@ func SignEndpoints(node NodeKey, mesh MeshID, addresses []netip.AddrPort, counte
 func (e Endpoints) Sign(node NodeKey, mesh MeshID) (*warrenv1.Statement, error) {
 	m := &warrenv1.Endpoints{
 		Mesh: mesh[:], Node: node.Public(), Counter: e.Counter, Time: e.Time.UnixMilli(),
-		Public: e.Public[:min(len(e.Public), MaxPublic)], Rendezvous: e.Relay.toProto(),
+		Public: e.Public[:min(len(e.Public), MaxPublic)], Rendezvous: e.Relay.toProto(), // the schema's name for a relay
 	}
 	if !e.Home.IsZero() {
 		m.Home = e.Home[:]

@@ -25,22 +25,22 @@ const (
 // for another.
 type Type string
 
-// These are all the statement types.
+// These are all the statement types. The packages that use them define their payloads.
 const (
-	TypeEntry      Type = "warren/entry/v1"
-	TypeRevocation Type = "warren/revocation/v1"
-	TypeKeys       Type = "warren/keys/v1"
-	TypeEndpoints  Type = "warren/endpoints/v1"
-	TypeInvite     Type = "warren/invite/v1"
-	TypeClaim      Type = "warren/claim/v1"
-	TypeRejection  Type = "warren/rejection/v1"
-	TypeOffer      Type = "warren/offer/v1"
-	TypeAnswer     Type = "warren/answer/v1"
-	TypeStillHere  Type = "warren/still-here/v1"
-	TypeNote       Type = "warren/note/v1"
-	TypeCheckpoint Type = "warren/checkpoint/v1"
-	TypeChange     Type = "warren/change/v1"
-	TypeResumed    Type = "warren/resumed/v1"
+	TypeEntry      Type = "warren/entry/v1"      // a link of the trust log
+	TypeRevocation Type = "warren/revocation/v1" // withdraws a membership or a right
+	TypeKeys       Type = "warren/keys/v1"       // a machine's tunnel keys
+	TypeEndpoints  Type = "warren/endpoints/v1"  // where a machine can be reached
+	TypeInvite     Type = "warren/invite/v1"     // invites a machine to join
+	TypeClaim      Type = "warren/claim/v1"      // a machine's response to an invite
+	TypeRejection  Type = "warren/rejection/v1"  // turns a claim down
+	TypeOffer      Type = "warren/offer/v1"      // asks a device for a session
+	TypeAnswer     Type = "warren/answer/v1"     // accepts an offer
+	TypeStillHere  Type = "warren/still-here/v1" // a machine is alive and has its key
+	TypeNote       Type = "warren/note/v1"       // a device's audit record of a session
+	TypeCheckpoint Type = "warren/checkpoint/v1" // the size and root of an audit log
+	TypeChange     Type = "warren/change/v1"     // edits members' records
+	TypeResumed    Type = "warren/resumed/v1"    // an audit log continues from an older state
 
 	TypeDocument    Type = "warren/document/v1"
 	TypeDocumentKey Type = "warren/document-key/v1"
@@ -181,7 +181,7 @@ func Open(s *warrenv1.Statement, t Type, message proto.Message) (Signers, error)
 	return OpenWith(ed25519.Verify, s, t, message)
 }
 
-// OpenWith is like Open, but verifies the signatures with check.
+// OpenWith verifies the signatures of s with check, and decodes its payload into message.
 func OpenWith(check Check, s *warrenv1.Statement, t Type, message proto.Message) (Signers, error) {
 	signers, err := verifyWith(s, t, check)
 	if err != nil {
@@ -193,8 +193,8 @@ func OpenWith(check Check, s *warrenv1.Statement, t Type, message proto.Message)
 	return signers, nil
 }
 
-// Decode is like Open, but does not verify the signatures. It is for callers that must read a
-// statement to learn whose signatures it needs.
+// Decode decodes the payload of s into message without verifying the signatures. It is for callers
+// that must read a statement to learn whose signatures it needs.
 func Decode(s *warrenv1.Statement, t Type, message proto.Message) error {
 	if s.GetType() != string(t) {
 		return fmt.Errorf("type %.40q where %s is due: %w", s.GetType(), t, ErrStatement)
