@@ -17,6 +17,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// Members normally learn each other's addresses from a controller. Without one, members in the same
+// LAN find each other by multicast. Each sends announcements with its own statements, which are
+// signed messages with its tunnel keys and its addresses. An announcement can also be a query, to
+// which the other members respond with their own announcements.
+
 const (
 	// rescanInterval is how often the interfaces are listed again.
 	rescanInterval = 15 * time.Second
@@ -47,7 +52,7 @@ type Config struct {
 	// Take verifies and stores another machine's statement, and reports whether it was new. Several
 	// goroutines may call it at once.
 	Take func(*warrenv1.Statement) (bool, error)
-	// Missing reports whether this machine has to find others by itself.
+	// Missing reports whether this machine reaches no controller, and so has to send queries.
 	Missing func() bool
 	// Ours reports whether an address belongs to the overlay. No announcements are sent into the
 	// tunnel.
@@ -55,12 +60,10 @@ type Config struct {
 	Log  *slog.Logger
 }
 
-// Beacon finds members in this machine's LANs. It multicasts announcements (warrenv1.Call) that
-// carry this machine's statements. An announcement can also be a query, to which other members
-// respond with their own.
+// Beacon sends and receives the announcements, whose protobuf message is warrenv1.Call.
 type Beacon struct {
 	cfg       Config
-	sealer    sealer
+	sealer    sealer // encrypts announcements with a key derived from the mesh ID
 	senderID  []byte // random; identifies our own announcements when they loop back
 	transport transport
 	limiter   *sourceLimiter
@@ -106,28 +109,31 @@ func (b *Beacon) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// sendLoop does all the sending. It announces changed statements, repeats the query while
-// Config.Missing is true, and responds to other machines' queries.
+// sendLoop does all the sending. It announces changed statements, repeats the query while no
+// controller is reachable, and responds to other machines' queries.
 func (b *Beacon) sendLoop(ctx context.Context) error {
+	const asQuery, asResponse = true, false
 	var announced []*warrenv1.Statement // the statements that were last announced
 	responseLimit := rate.NewLimiter(rate.Every(responseInterval), responseBurst)
 	responsePending := false
 	queryInterval := minQueryInterval
 	queriedAt := time.Time{}
 
-	responseTimer := time.NewTimer(time.Hour)
+	responseTimer := time.NewTimer(time.Hour) // has no effect until a query resets it
 	checkTimer := time.NewTimer(0)
 	defer responseTimer.Stop()
 	defer checkTimer.Stop()
 
 	for {
+		// Announce this machine's statements if they differ from the last announcement.
 		changed := b.cfg.Changed()
-		if own := b.cfg.Own(); !slices.Equal(own, announced) {
+		if statements := b.cfg.Own(); !slices.Equal(statements, announced) {
 			b.transport.rescanInterfaces() // new endpoints come with new interfaces
-			announced = own
+			announced = statements
 			queryInterval = minQueryInterval
 			queriedAt = time.Now()
-			b.sendAnnouncement(announced, b.cfg.Missing())
+			needsQuery := b.cfg.Missing()
+			b.sendAnnouncement(announced, needsQuery)
 			checkTimer.Reset(withJitter(queryInterval))
 		}
 
@@ -145,17 +151,20 @@ func (b *Beacon) sendLoop(ctx context.Context) error {
 				announced = nil // announce again, for the new interface
 			}
 
-			switch since := time.Since(queriedAt); {
-			case !b.cfg.Missing():
+			// Repeat the query if it is due, and schedule the next check.
+			sinceQuery := time.Since(queriedAt)
+			needsQuery := b.cfg.Missing()
+			switch {
+			case !needsQuery:
 				queryInterval = minQueryInterval
 				checkTimer.Reset(rescanInterval)
-			case since >= queryInterval*3/4:
-				b.sendAnnouncement(announced, true)
+			case sinceQuery >= queryInterval*3/4: // jitter can fire the timer a quarter early
+				b.sendAnnouncement(announced, asQuery)
 				queryInterval = min(2*queryInterval, maxQueryInterval)
 				queriedAt = time.Now()
 				checkTimer.Reset(min(withJitter(queryInterval), rescanInterval))
 			default:
-				checkTimer.Reset(min(withJitter(queryInterval-since), rescanInterval))
+				checkTimer.Reset(min(withJitter(queryInterval-sinceQuery), rescanInterval))
 			}
 		case <-b.queried:
 			if responsePending {
@@ -165,7 +174,7 @@ func (b *Beacon) sendLoop(ctx context.Context) error {
 			responseTimer.Reset(max(responseLimit.Reserve().Delay(), randomDelay(responseJitter)))
 		case <-responseTimer.C:
 			if responsePending {
-				b.sendAnnouncement(announced, false)
+				b.sendAnnouncement(announced, asResponse)
 			}
 			responsePending = false
 		}
@@ -173,12 +182,13 @@ func (b *Beacon) sendLoop(ctx context.Context) error {
 }
 
 // sendAnnouncement sends statements in as few datagrams as possible.
-func (b *Beacon) sendAnnouncement(own []*warrenv1.Statement, isQuery bool) {
-	for len(own) > 0 {
-		n := min(len(own), maxStatements)
+func (b *Beacon) sendAnnouncement(statements []*warrenv1.Statement, isQuery bool) {
+	for len(statements) > 0 {
+		// Try fewer and fewer statements until they fit in a datagram.
+		n := min(len(statements), maxStatements)
 		for ; n > 0; n-- {
 			datagram, err := b.sealer.sealAnnouncement(&warrenv1.Call{
-				Caller: b.senderID, Time: time.Now().UnixMilli(), Question: isQuery, Statements: own[:n],
+				Caller: b.senderID, Time: time.Now().UnixMilli(), Question: isQuery, Statements: statements[:n],
 			})
 			if err == nil {
 				b.transport.send(datagram)
@@ -187,10 +197,10 @@ func (b *Beacon) sendAnnouncement(own []*warrenv1.Statement, isQuery bool) {
 		}
 
 		if n == 0 {
-			b.cfg.Log.Warn("own statement is too long to be called out", "type", own[0].GetType())
-			n = 1
+			b.cfg.Log.Warn("own statement is too long to be called out", "type", statements[0].GetType())
+			n = 1 // skip that statement
 		}
-		own = own[n:]
+		statements = statements[n:]
 	}
 }
 
@@ -199,14 +209,15 @@ func (b *Beacon) receiveDatagram(from netip.Addr, datagram []byte) {
 	if !b.limiter.allow(from, time.Now()) {
 		return
 	}
-	c, err := b.sealer.openDatagram(datagram)
-	if err != nil || bytes.Equal(c.GetCaller(), b.senderID) {
+	announcement, err := b.sealer.openDatagram(datagram)
+	if err != nil || bytes.Equal(announcement.GetCaller(), b.senderID) {
 		return
 	}
 
+	// Verify and store the statements. A valid one shows that they come from a member.
 	anyNew := false
 	fromMember := false
-	for _, s := range c.GetStatements() {
+	for _, s := range announcement.GetStatements() {
 		isNew, err := b.cfg.Take(s)
 		if err != nil {
 			b.cfg.Log.Debug("statement was not accepted", "from", from, "err", err)
@@ -219,9 +230,10 @@ func (b *Beacon) receiveDatagram(from netip.Addr, datagram []byte) {
 		b.cfg.Log.Info("a member called", "from", from)
 	}
 
-	skew := time.Since(time.UnixMilli(c.GetTime())).Abs()
+	skew := time.Since(time.UnixMilli(announcement.GetTime())).Abs()
 	isFresh := anyNew || skew < maxClockSkew
-	if c.GetQuestion() && fromMember && isFresh {
+	isQuery := announcement.GetQuestion()
+	if isQuery && fromMember && isFresh {
 		select {
 		case b.queried <- struct{}{}:
 		default: // the pending response covers this query too
