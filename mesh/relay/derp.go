@@ -40,8 +40,8 @@ const (
 type derpServer struct {
 	server   *derpserver.Server
 	key      key.NodePrivate
-	isMember func([32]byte) bool
-	pages    http.Handler
+	isMember func([32]byte) bool // takes a WireGuard public key
+	pages    http.Handler        // serves the paths that are not DERP's
 	log      *slog.Logger
 
 	mu      sync.Mutex // guards the following
@@ -54,7 +54,7 @@ type derpServer struct {
 type client struct {
 	conn  net.Conn
 	key   key.NodePublic
-	since time.Time
+	since time.Time // when it was admitted
 }
 
 func newDERP(isMember func([32]byte) bool, pages http.Handler, log *slog.Logger) *derpServer {
@@ -107,6 +107,9 @@ func (d *derpServer) upgradeToDERP(w http.ResponseWriter, r *http.Request) {
 	d.mu.Unlock()
 
 	fmt.Fprint(brw, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: DERP\r\nConnection: Upgrade\r\n\r\n")
+
+	// Put a gate before Tailscale's server, so that it reads nothing until the client's first frame
+	// (its greeting) has proved that it is a member.
 	const bufferSize = 64 // the reader underneath the gate is already buffered
 	brw.Reader = bufio.NewReaderSize(&greetingGate{from: brw.Reader, admit: func(box []byte) error { return d.admitClient(c, box) }}, bufferSize)
 	d.server.Accept(r.Context(), conn, brw, conn.RemoteAddr().String())
@@ -153,7 +156,7 @@ func (d *derpServer) admitClient(c *client, greeting []byte) error {
 	}
 	if len(sameKey) >= maxPerKey {
 		oldest := slices.MinFunc(sameKey, func(a, b *client) int { return a.since.Compare(b.since) })
-		oldest.key = key.NodePublic{}
+		oldest.key = key.NodePublic{} // so that it is no longer counted
 		closeAbruptly(oldest.conn)
 	}
 

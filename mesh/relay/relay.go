@@ -20,8 +20,8 @@ import (
 
 const (
 	// maxPairs limits the pairs of members that the relay serves at a time, and maxPairsPerMember
-	// the pairs that one member has requested. One member may reach a gossip pool of a hundred
-	// through this relay, and sixteen such members fill it.
+	// the pairs that one member has requested. One member may gossip with a hundred peers through
+	// this relay, and sixteen such members fill it.
 	maxPairs          = 2048
 	maxPairsPerMember = 128
 	// requestRate, per second, and requestBurst limit one member's requests for pairs. A technician
@@ -35,13 +35,14 @@ const (
 var (
 	// errBusy is returned when a request exceeds a limit.
 	errBusy = errors.New("the packet relay is busy")
-	// errNotRequested is returned unless the pair consists of the requesting member and another
+	// errInvalidPair is returned unless the pair consists of the requesting member and another
 	// member.
-	errNotRequested = errors.New("a way is for a member that asks, and another member")
+	errInvalidPair = errors.New("a way is for a member that asks, and another member")
 )
 
-// packetRelay forwards UDP packets between pairs of members. It adds limits to Tailscale's udprelay
-// library.
+// packetRelay forwards UDP packets between two members that cannot reach each other directly. One
+// of them first requests an endpoint for the pair; see Allocate. Tailscale's udprelay library does
+// the forwarding, and this type adds the limits.
 type packetRelay struct {
 	cfg    Config
 	server *udprelay.Server
@@ -49,8 +50,8 @@ type packetRelay struct {
 	// The library expires a pair whose members do not connect.
 	liveVNIs func() map[uint32]bool
 
-	mu         sync.Mutex // guards the following
-	requesters map[[32]byte]*rate.Limiter
+	mu         sync.Mutex                 // guards the following
+	requesters map[[32]byte]*rate.Limiter // by WireGuard key
 	pairs      map[key.SortedPairOfDiscoPublic]allocation
 }
 
@@ -62,12 +63,14 @@ type allocation struct {
 }
 
 func openPacketRelay(cfg Config) (*packetRelay, error) {
+	port := cfg.Relay()
+
 	// Check first that the port is free, because the library would share it with any other socket
 	// that allows that.
 	for _, network := range []string{"udp4", "udp6"} {
-		c, err := net.ListenUDP(network, &net.UDPAddr{Port: int(cfg.Relay())})
+		c, err := net.ListenUDP(network, &net.UDPAddr{Port: int(port)})
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return nil, fmt.Errorf("listen on udp port %d: %w", cfg.Relay(), ErrPortTaken)
+			return nil, fmt.Errorf("listen on udp port %d: %w", port, ErrPortTaken)
 		}
 		if err == nil {
 			_ = c.Close()
@@ -77,7 +80,7 @@ func openPacketRelay(cfg Config) (*packetRelay, error) {
 	// Our addresses are known. The library would otherwise discover them by querying all relays
 	// every half minute.
 	const onlyStaticAddresses = true
-	server, err := udprelay.NewServer(libraryLog(cfg.Log), cfg.Relay(), onlyStaticAddresses, new(usermetric.Registry), nil)
+	server, err := udprelay.NewServer(libraryLog(cfg.Log), port, onlyStaticAddresses, new(usermetric.Registry), nil)
 	if err != nil {
 		return nil, fmt.Errorf("open packet relay: %w", err)
 	}
@@ -85,7 +88,8 @@ func openPacketRelay(cfg Config) (*packetRelay, error) {
 	r := &packetRelay{cfg: cfg, server: server, requesters: map[[32]byte]*rate.Limiter{}, pairs: map[key.SortedPairOfDiscoPublic]allocation{}}
 	r.liveVNIs = r.sessionVNIs
 	if cfg.Loopback {
-		if err := loopback.Pin(cfg.Relay()); err != nil {
+		// The library listens on all addresses, so confine its sockets to this machine afterwards.
+		if err := loopback.Pin(port); err != nil {
 			r.close()
 			return nil, err
 		}
@@ -98,16 +102,16 @@ func (r *packetRelay) close() { _ = r.server.Close() }
 // Allocate reserves an endpoint on the packet relay for two members, identified by their disco
 // (path discovery) keys. from is the WireGuard key of the requester, which must be one of the two.
 func (s *Server) Allocate(from [32]byte, a, b key.DiscoPublic) (endpoint.ServerEndpoint, error) {
-	m := s.members.Load()
+	members := s.members.Load()
 	requester, other := a.Raw32(), b.Raw32() //nolint:staticcheck // the only accessor for raw bytes
-	if m.discoByWireGuard[from] != requester {
+	if members.discoByWireGuard[from] != requester {
 		requester, other = other, requester
 	}
 
-	own, ok := m.discoByWireGuard[from]
-	requesterInPair := ok && own == requester
-	if !requesterInPair || requester == other || !m.hasDiscoKey(other) {
-		return endpoint.ServerEndpoint{}, errNotRequested
+	requesterDisco, ok := members.discoByWireGuard[from]
+	requesterInPair := ok && requesterDisco == requester
+	if !requesterInPair || requester == other || !members.hasDiscoKey(other) {
+		return endpoint.ServerEndpoint{}, errInvalidPair
 	}
 	return s.relay.allocatePair(from, a, b)
 }

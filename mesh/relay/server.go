@@ -29,9 +29,10 @@ type Config struct {
 	Host netip.Addr
 	// Loopback keeps everything on this machine.
 	Loopback bool
-	// Self and Disco are this machine's public keys for WireGuard and path discovery. The machine
-	// is a client of its own relay.
-	Self, Disco [32]byte
+	// Self is this machine's public WireGuard key. The machine is a client of its own relay.
+	Self [32]byte
+	// Disco is this machine's public key for path discovery (NAT traversal).
+	Disco [32]byte
 	// Addresses returns the addresses at which the packet relay can be reached. It is called for
 	// each allocation.
 	Addresses func() []netip.Addr
@@ -41,8 +42,9 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Server is the relay that this machine runs for other members: STUN, DERP over TLS, and a UDP
-// packet relay.
+// Server is the relay that a publicly reachable machine runs for members behind NATs. STUN tells
+// them their public addresses. DERP, Tailscale's relay protocol over TLS, carries their messages.
+// The packet relay forwards their UDP packets if they find no direct path.
 type Server struct {
 	cfg     Config
 	members atomic.Pointer[memberKeys]
@@ -58,7 +60,7 @@ func New(cfg Config) (*Server, error) {
 	}
 
 	s := &Server{cfg: cfg}
-	s.Apply(mesh.Config{})
+	s.Apply(mesh.Config{}) // no peers yet, so only this machine is admitted
 	s.derp = newDERP(s.isMember, cfg.Pages, cfg.Log)
 
 	for _, port := range cfg.STUN() {
