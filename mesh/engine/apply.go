@@ -14,6 +14,10 @@ import (
 	"warren/mesh/filter"
 )
 
+// The engine drives two parts of Tailscale's library: e.wg runs the WireGuard tunnels, and e.sock
+// (magicsock) finds a path to each peer. A view is an immutable, indexed snapshot of a Config. This
+// file compares the previous view with the next, and passes the differences to those parts.
+
 // Apply converges the engine to cfg. It changes only the settings that differ from the running
 // configuration, so it may be called any number of times. A part that cannot be applied, such as a
 // peer with another peer's key, is skipped and reported; the rest still takes effect.
@@ -28,7 +32,8 @@ func (e *Engine) Apply(cfg Config) error {
 	errs := []error{configErr}
 	prev := e.view.Load()
 	next := newView(cfg, e.public, prev)
-	if len(cfg.Forwarded) > 0 && !e.guard.kernel {
+	if len(cfg.Forwarded) > 0 && !e.guard.isKernelMode {
+		// A gateway without a TUN device forwards to its LANs through a userspace IP stack.
 		errs = append(errs, e.guard.transit.ensureStack(e.guard.routeFromStack, e.opts.MTU))
 	}
 
@@ -37,7 +42,7 @@ func (e *Engine) Apply(cfg Config) error {
 	e.view.Store(next)
 	for id, p := range prev.byID {
 		if q, ok := next.byID[id]; !ok || q.key != p.key {
-			e.syncPeer(p.key)
+			e.syncPeer(p.key) // WireGuard finds that the key is gone, and drops the peer
 			e.tunnels.forgetPeer(p.key)
 		}
 	}
@@ -48,8 +53,8 @@ func (e *Engine) Apply(cfg Config) error {
 	e.applyRelays(prev, next)
 	e.applyPeers(prev, next)
 	if rulesChanged {
-		// This comes last, so that no packet that the old rules admitted is still on its way to the
-		// list of tracked flows.
+		// End the open connections that the new rules forbid. This comes last, so that no packet
+		// that the old rules admitted is still on its way to the list of tracked connections.
 		e.guard.flows.enforceRules(next.cfg.Filter)
 		e.guard.transit.enforceRules(next.cfg.Filter)
 	}
@@ -64,6 +69,8 @@ func (e *Engine) applySelf(prev, next *view) error {
 	if !prev.self.Equal(next.self) {
 		e.wg.SetSelfNode(next.self)
 	}
+
+	// The mesh's IPv4 range is left out here: routeNetworks routes the parts that are in use.
 	err := e.wg.Reconfig(
 		&wgcfg.Config{PrivateKey: e.key, Addresses: next.cfg.Addresses},
 		&router.Config{LocalAddrs: next.cfg.Addresses, Routes: slices.DeleteFunc(slices.Clone(next.cfg.Routes), isIPv4)},
@@ -80,9 +87,8 @@ func (e *Engine) applySelf(prev, next *view) error {
 	return errors.Join(errs...)
 }
 
-// applyPeers passes the peers to magicsock, the library's path finder. Old peers are removed first,
-// because keys may move between peers, and magicsock refuses a key that it still knows under
-// another node number.
+// applyPeers passes the peers to magicsock. Old peers are removed first, because keys may move
+// between peers, and magicsock refuses a key that it still knows for another peer.
 func (e *Engine) applyPeers(prev, next *view) {
 	for id, p := range prev.byID {
 		if q, ok := next.byID[id]; !ok || q.key != p.key {
@@ -90,6 +96,7 @@ func (e *Engine) applyPeers(prev, next *view) {
 		}
 	}
 
+	// A change to this machine's own node is sent with all peers; otherwise they go one by one.
 	selfChanged := !prev.self.Equal(next.self)
 	if selfChanged {
 		all := make([]tailcfg.NodeView, 0, len(next.byID))
@@ -101,7 +108,7 @@ func (e *Engine) applyPeers(prev, next *view) {
 
 	for id, p := range next.byID {
 		old, known := prev.byID[id]
-		if old == p {
+		if old == p { // views share their unchanged peers
 			continue
 		}
 
@@ -109,11 +116,12 @@ func (e *Engine) applyPeers(prev, next *view) {
 			e.sock.UpsertPeer(p.node)
 		}
 		if known && old.Home != p.Home && e.hasSessionKeys(p.key) {
-			e.peerMoved(old.Home)
+			// A connected peer has left its home relay, where it was reachable. That may be dead.
+			e.checkVacatedRelay(old.Home)
 		}
 		switch {
 		case known && old.key == p.key && old.Disco != p.Disco:
-			// A new disco key means that the peer has restarted and lost its WireGuard sessions.
+			// A new path discovery key means that the peer has restarted and lost its sessions.
 			e.resetTunnel(p.key)
 			e.tunnels.forgetPeer(p.key)
 		case known && !slices.Equal(old.allowed, p.allowed):
@@ -129,6 +137,7 @@ func (e *Engine) applyFilter(prev, next *view) (bool, error) {
 		return false, nil
 	}
 
+	// The new filter inherits the old filter's table of admitted flows, unless it may allow less.
 	oldFilter := e.wg.GetFilter()
 	if !next.cfg.Filter.Covers(prev.cfg.Filter) {
 		oldFilter = nil

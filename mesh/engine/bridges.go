@@ -23,10 +23,10 @@ const (
 	maxBridged = 16
 )
 
-// proxyBridges connect the tunnel library to relays through a web proxy. Each bridge listens on
-// loopback and forwards bytes to one relay address; TLS still runs from the library to the relay.
-// The library's own proxy support is one setting for the whole process, and never tries a direct
-// connection.
+// proxyBridges connect Tailscale's tunnel library to relays through a web proxy. Each bridge
+// listens on loopback and forwards bytes to one relay address; TLS still runs from the library to
+// the relay. The library's own proxy support is one setting for the whole process, and never tries
+// a direct connection.
 type proxyBridges struct {
 	proxy *webproxy.Proxy
 	log   *slog.Logger
@@ -41,9 +41,9 @@ type bridge struct {
 	stop context.CancelFunc
 }
 
-// addProxyNodes adds DERP nodes that lead through the proxy to each region of m except ownRegion.
-// They come after the direct nodes, which serve only STUN if the proxy is the only route. Bridges
-// that m no longer needs are stopped.
+// addProxyNodes adds the bridges to m, the library's list of relays. In m each relay is a region,
+// whose nodes are the addresses to try in turn; the bridges come last. ownRegion is this machine's
+// own relay, which needs no proxy. Bridges that m no longer needs are stopped.
 func (b *proxyBridges) addProxyNodes(m *tailcfg.DERPMap, ownRegion int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -53,16 +53,17 @@ func (b *proxyBridges) addProxyNodes(m *tailcfg.DERPMap, ownRegion int) {
 
 	used := map[string]bool{}
 	for number, region := range m.Regions {
-		if number&^twinRegionBit == ownRegion {
+		if number&^twinRegionBit == ownRegion { // a relay's second region differs only in this bit
 			continue
 		}
 
 		added := map[string]bool{}
 		for _, n := range region.Nodes {
 			address := net.JoinHostPort(strings.Trim(n.HostName, "[]"), strconv.Itoa(n.DERPPort))
-			proxied, direct := b.proxy.Ways(address)
-			n.STUNOnly = !direct
-			if !proxied || added[address] {
+			// If the proxy settings forbid a direct connection, the original node serves only STUN.
+			mayUseProxy, mayDialDirectly := b.proxy.Ways(address)
+			n.STUNOnly = !mayDialDirectly
+			if !mayUseProxy || added[address] {
 				continue
 			}
 

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// maxBurst limits the packets that are held back to form one batch. A session's message has 15.
+	// maxBurst limits the packets that are held back to form one batch. A large message of a
+	// WebRTC session has 15.
 	maxBurst = 16
 	// burstWait is how long full packets wait for the short one that ends a message.
 	burstWait = 200 * time.Microsecond
@@ -53,18 +54,20 @@ func (b *burstDevice) Write(packets [][]byte, offset int) (int, error) {
 	return b.GRODevice.Write(packets, offset)
 }
 
-// sendPacket takes ownership of a packet. Packets reach the tunnel in the order given.
+// sendPacket takes ownership of a packet. A full-sized packet is held back until a short packet
+// ends the burst, or maxBurst or burstWait is reached. Packets reach the tunnel in the order given.
 func (b *burstDevice) sendPacket(packet []byte) error {
 	b.mu.Lock()
 	short := len(packet) < b.fullSize
 	if short && len(b.pending) == 0 && !b.readingOwn.Load() {
+		// There is nothing to batch it with, and no earlier packet that it could overtake.
 		b.mu.Unlock()
 		return b.inject(packet)
 	}
 
 	defer b.mu.Unlock()
 	if len(b.pending) == maxPending {
-		return nil
+		return nil // dropped, as on a congested link
 	}
 
 	b.pending = append(b.pending, packet)
@@ -99,6 +102,7 @@ func (b *burstDevice) Read(buffers [][]byte, sizes []int, offset int) (int, erro
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
+		// releasePending has interrupted the read.
 		_ = b.File().SetReadDeadline(time.Time{}) // fails only while closing
 	}
 }

@@ -28,19 +28,21 @@ const (
 	firstBypassPort = 61000
 )
 
-// bypass keeps the node's own TCP ports working in ModeKernel where the host's firewall blocks
-// them. It wraps the kernel's device, and has each of those sockets in both stacks:
+// bypass keeps the warren node's own TCP ports reachable if the host's firewall blocks them. The
+// node listens on each of them twice: in the kernel, and in gVisor, a userspace TCP/IP stack that
+// no firewall sees. bypass wraps the TUN device, and picks the stack for each incoming connection:
 //
 //	tunnel -> rules -> guard -> bypass -+-> device -> firewall -> kernel -+-> Listen, Dial
 //	                                    +-> gVisor -----------------------+
 //
-// The kernel is faster, so it gets each connection that a probe shows it would accept. Packets
-// of all other ports always go to the device.
+// The kernel is faster, so it gets each connection that it would accept. A probe finds that out, by
+// writing a made-up SYN to the device and waiting for the response. Packets of all other ports
+// always go to the device.
 type bypass struct {
 	tun.GRODevice
-	guard *guard
-	host  *hostStack
-	user  *userStack
+	guard  *guard     // the engine's packet checks and routing
+	kernel *hostStack // the kernel's sockets
+	gvisor *userStack // gVisor's sockets
 
 	// dialsBlocked is set while the latest dial has succeeded only from gVisor.
 	dialsBlocked atomic.Bool
@@ -66,18 +68,19 @@ type admission struct {
 }
 
 func newBypass(dev tun.GRODevice, name string, g *guard, mtu int) (*bypass, error) {
-	user, err := newUserStack(g.routeFromStack, mtu, true)
+	const handleLocal = true // packets to the stack's own addresses stay inside it
+	gvisor, err := newUserStack(g.routeFromStack, mtu, handleLocal)
 	if err != nil {
 		return nil, err
 	}
-	_ = user.ip.SetPortRange(firstBypassPort, 1<<16-1) // fails only for an empty range
+	_ = gvisor.ip.SetPortRange(firstBypassPort, 1<<16-1) // fails only for an empty range
 
-	host := &hostStack{device: name, nodeDials: &g.nodeDials}
-	return &bypass{GRODevice: dev, guard: g, host: host, user: user, admissions: map[inboundKey]admission{}}, nil
+	kernel := &hostStack{device: name, nodeDials: &g.nodeDials}
+	return &bypass{GRODevice: dev, guard: g, kernel: kernel, gvisor: gvisor, admissions: map[inboundKey]admission{}}, nil
 }
 
 func (b *bypass) setAddresses(want []netip.Prefix) error {
-	return errors.Join(b.host.setAddresses(want), b.user.setAddresses(want))
+	return errors.Join(b.kernel.setAddresses(want), b.gvisor.setAddresses(want))
 }
 
 func (b *bypass) close() {
@@ -86,13 +89,13 @@ func (b *bypass) close() {
 	b.mu.Unlock()
 
 	b.probing.Wait()
-	b.user.close()
+	b.gvisor.close()
 }
 
 // Write implements tun.Device. It gives each packet to the stack that has its connection.
 func (b *bypass) Write(packets [][]byte, offset int) (int, error) {
 	forKernel := packets[:0]
-	var forUser [][]byte
+	var forGVisor [][]byte
 	var p packet.Parsed
 	var previous flow
 	var to receiver
@@ -112,13 +115,13 @@ func (b *bypass) Write(packets [][]byte, offset int) (int, error) {
 		switch to {
 		case kernelReceives:
 			forKernel = append(forKernel, raw)
-		case userReceives:
-			forUser = append(forUser, raw)
-		case heldForProbe:
+		case gvisorReceives:
+			forGVisor = append(forGVisor, raw)
+		case heldForProbe: // deliverAfterProbe has a copy
 		}
 	}
 
-	b.writeToUser(forUser, offset)
+	b.writeToGVisor(forGVisor, offset)
 	if len(forKernel) == 0 {
 		return len(packets), nil
 	}
@@ -136,19 +139,21 @@ type receiver int
 
 const (
 	kernelReceives receiver = iota
-	userReceives
+	gvisorReceives
 	heldForProbe
 )
 
+// chooseReceiver picks the stack for a segment of one of the node's ports.
 func (b *bypass) chooseReceiver(p *packet.Parsed) receiver {
-	socket := findTCPEndpoint(b.user.ip, p.Dst, p.Src)
+	socket := findTCPEndpoint(b.gvisor.ip, p.Dst, p.Src)
 	if socket == nil || b.guard.view.Load().byAddr[p.Src.Addr()] == nil {
-		return kernelReceives
+		return kernelReceives // gVisor has no such socket, or the sender is not a peer
 	}
 	if tcp.EndpointState(socket.State()) != tcp.StateListen {
-		return userReceives
+		return gvisorReceives // the connection already exists in gVisor
 	}
 
+	// gVisor has only a listener, so the connection is new, or the kernel's, or stale.
 	key := inboundKey{p.Src.Addr(), p.Dst.Port()}
 	if p.IsTCPSyn() {
 		return b.startProbe(key, p)
@@ -159,9 +164,9 @@ func (b *bypass) chooseReceiver(p *packet.Parsed) receiver {
 	if b.admissions[key].usedKernel {
 		return kernelReceives
 	}
-	// gVisor resets a connection from before the node's start, which a firewall would leave
+	// The connection predates this process. gVisor resets it, whereas a firewall would leave it
 	// hanging.
-	return userReceives
+	return gvisorReceives
 }
 
 // startProbe holds a SYN back while the firewall is probed, unless the port is known to be blocked.
@@ -170,7 +175,7 @@ func (b *bypass) startProbe(key inboundKey, p *packet.Parsed) receiver {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed || b.probeCount == maxProbes || time.Now().Before(b.admissions[key].blockedUntil) {
-		return userReceives
+		return gvisorReceives
 	}
 
 	b.probeCount++
@@ -184,20 +189,20 @@ func (b *bypass) startProbe(key inboundKey, p *packet.Parsed) receiver {
 // within maxSynDelay, or else to gVisor. The probe continues after that delay, so that a busy
 // machine is not mistaken for one with a firewall.
 func (b *bypass) deliverAfterProbe(key inboundKey, to netip.AddrPort, syn []byte) {
-	useBypass := func() { b.writeToUser([][]byte{syn}, 0) }
+	useBypass := func() { b.writeToGVisor([][]byte{syn}, 0) }
 	timeout := time.AfterFunc(maxSynDelay, useBypass)
 	accepted := b.probeTCP(context.Background(), key.from, to) == mesh.ProbeAccepted
 	stillHeld := timeout.Stop()
 
 	b.mu.Lock()
 	b.probeCount--
-	known := b.admissions[key]
+	history := b.admissions[key]
 	if accepted {
-		known.usedKernel = true
+		history.usedKernel = true
 	} else {
-		known.blockedUntil = time.Now().Add(blockedFor)
+		history.blockedUntil = time.Now().Add(blockedFor)
 	}
-	b.admissions[key] = known
+	b.admissions[key] = history
 	b.mu.Unlock()
 
 	switch {
@@ -208,10 +213,10 @@ func (b *bypass) deliverAfterProbe(key inboundKey, to netip.AddrPort, syn []byte
 	}
 }
 
-func (b *bypass) writeToUser(packets [][]byte, offset int) {
+func (b *bypass) writeToGVisor(packets [][]byte, offset int) {
 	for len(packets) > 0 {
 		r := gatherRun(packets, offset)
-		r.deliverTo(b.user.link.currentDispatcher())
+		r.deliverTo(b.gvisor.link.currentDispatcher())
 		packets = packets[r.count:]
 	}
 }

@@ -12,6 +12,10 @@ import (
 	"warren/mesh"
 )
 
+// The host's firewall may block the ports on which warren nodes talk to each other. The bypass
+// therefore has two TCP/IP stacks: the kernel's, which is faster, and gVisor, which runs inside
+// this process where no firewall sees it. This file dials and listens on both.
+
 const (
 	// kernelHeadStart is how long the kernel dials alone. It repeats a lost SYN after a second.
 	kernelHeadStart = 1500 * time.Millisecond
@@ -25,11 +29,11 @@ type connResult struct {
 	err  error
 }
 
-// dial connects through the kernel. For the mesh's own ports it also tries gVisor, the userspace
-// stack, in case the host's firewall drops outgoing connections or their responses.
+// dial connects through the kernel. For the ports between nodes it races gVisor against the kernel,
+// in case the firewall drops outgoing connections or their responses.
 func (b *bypass) dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	if !mesh.OwnPort(to.Port()) {
-		return b.host.dial(ctx, network, to)
+		return b.kernel.dial(ctx, network, to)
 	}
 
 	headStart := kernelHeadStart
@@ -37,39 +41,42 @@ func (b *bypass) dial(ctx context.Context, network string, to netip.AddrPort) (n
 		headStart = blockedHeadStart
 	}
 
+	// gVisor starts after the head start, or as soon as the kernel has failed. Its result, good or
+	// bad, cancels the kernel's dial.
 	dialing, stopDialing := context.WithCancel(ctx)
 	defer stopDialing()
 	waiting, stopWaiting := context.WithCancel(dialing)
-	var user connResult
+	var gvisor connResult
 	var fallback sync.WaitGroup
 	fallback.Go(func() {
 		defer stopDialing()
 		retry.Pause(waiting, headStart)
-		user.err = dialing.Err()
-		if user.err == nil {
-			user.conn, user.err = b.user.dial(dialing, "tcp", to)
+		gvisor.err = dialing.Err()
+		if gvisor.err == nil {
+			gvisor.conn, gvisor.err = b.gvisor.dial(dialing, "tcp", to)
 		}
 	})
 
-	conn, err := b.host.dial(dialing, network, to)
+	conn, err := b.kernel.dial(dialing, network, to)
 	if err == nil {
 		stopDialing()
 	}
 	stopWaiting()
 	fallback.Wait()
 
+	// Prefer the kernel's connection, and remember the winner for the next head start.
 	switch {
 	case err == nil:
 		b.dialsBlocked.Store(false)
-		if user.err == nil {
-			_ = user.conn.Close()
+		if gvisor.err == nil {
+			_ = gvisor.conn.Close()
 		}
 		return conn, nil
-	case user.err == nil:
+	case gvisor.err == nil:
 		b.dialsBlocked.Store(true)
-		return user.conn, nil
-	case errors.Is(err, context.Canceled):
-		return nil, user.err
+		return gvisor.conn, nil
+	case errors.Is(err, context.Canceled): // the kernel's dial was cut short, so its error says nothing
+		return nil, gvisor.err
 	}
 	return nil, err
 }
@@ -77,27 +84,27 @@ func (b *bypass) dial(ctx context.Context, network string, to netip.AddrPort) (n
 // listen listens in the kernel, and also in gVisor if the port must work despite the host's
 // firewall.
 func (b *bypass) listen(ctx context.Context, at netip.AddrPort) (net.Listener, error) {
-	host, err := b.host.listen(ctx, at)
+	kernel, err := b.kernel.listen(ctx, at)
 	if err != nil || !mesh.BypassesFirewall(at.Port()) {
-		return host, err
+		return kernel, err
 	}
 
-	user, err := b.user.listen(ctx, at)
+	gvisor, err := b.gvisor.listen(ctx, at)
 	if err != nil {
-		_ = host.Close()
+		_ = kernel.Close()
 		return nil, err
 	}
 
-	l := &dualListener{Listener: host, user: user, accepted: make(chan connResult), closed: make(chan struct{})}
-	l.accepting.Go(func() { l.acceptFrom(host) })
-	l.accepting.Go(func() { l.acceptFrom(user) })
+	l := &dualListener{Listener: kernel, gvisor: gvisor, accepted: make(chan connResult), closed: make(chan struct{})}
+	l.accepting.Go(func() { l.acceptFrom(kernel) })
+	l.accepting.Go(func() { l.acceptFrom(gvisor) })
 	return l, nil
 }
 
 // dualListener accepts the connections of one port from the kernel and from gVisor.
 type dualListener struct {
 	net.Listener
-	user      net.Listener
+	gvisor    net.Listener
 	accepted  chan connResult
 	accepting sync.WaitGroup
 	closed    chan struct{}
@@ -130,5 +137,5 @@ func (l *dualListener) Accept() (net.Conn, error) {
 func (l *dualListener) Close() error {
 	l.closeOnce.Do(func() { close(l.closed) })
 	defer l.accepting.Wait()
-	return errors.Join(l.Listener.Close(), l.user.Close())
+	return errors.Join(l.Listener.Close(), l.gvisor.Close())
 }

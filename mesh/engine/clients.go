@@ -13,9 +13,13 @@ import (
 	"warren/mesh"
 )
 
-// ToClients sets the function that receives the admitted packets for Config.Clients, the stock
-// WireGuard clients whose tunnels end at this machine. deliver runs in the packet path, so it must
-// not block, and must copy any bytes that it keeps.
+// A client is a phone or router that runs stock WireGuard instead of warren. Its tunnel ends at a
+// gateway, outside this engine, and its decrypted packets pass through FromClient and ToClients.
+// The guard, which is the engine's packet dispatcher, routes them by the view, a snapshot of the
+// configuration. "Inbound" leads to this machine's IP stack, and "outbound" into a peer's tunnel.
+
+// ToClients sets the function that receives the admitted packets for clients. deliver runs in the
+// packet path, so it must not block, and must copy any bytes that it keeps.
 func (e *Engine) ToClients(deliver func(packet []byte)) { e.guard.toClients.Store(&deliver) }
 
 // FromClient routes a packet from one of Config.Clients. The caller may reuse b afterwards. A
@@ -28,7 +32,9 @@ func (e *Engine) FromClient(b []byte) {
 	v := e.view.Load()
 	switch to := p.Dst.Addr(); {
 	case !v.clients[p.Src.Addr()], p.IPProto == ipproto.TSMP, mesh.OwnPort(p.Dst.Port()):
-		// The packet is dropped.
+		// Drop a packet with a foreign source address. A client may also use neither Tailscale's
+		// control protocol (TSMP) nor the ports that are reserved for warren nodes.
+		return
 	case v.clients[to] || v.isLocal(to):
 		e.guard.deliverLocally(v, &p)
 	default:
@@ -50,6 +56,7 @@ func (s *guard) deliverLocally(v *view, p *packet.Parsed) {
 	}
 
 	rules.UpdateOutboundFlowState(p) // admits the replies
+	// dispatchInbound delivers to clients itself. Accept leaves the packet to this machine's stack.
 	if s.dispatchInbound(v, p) == filter.Accept {
 		_ = s.dev.InjectInboundCopy(p.Buffer()) // fails only while closing
 	}
@@ -58,6 +65,7 @@ func (s *guard) deliverLocally(v *view, p *packet.Parsed) {
 // sendPacket routes a packet that the engine has built, bypassing this machine's rules.
 func (s *guard) sendPacket(b []byte) error { return s.routePacket(s.view.Load(), b) }
 
+// routePacket passes a packet to a client, to this machine's IP stack or into a tunnel.
 func (s *guard) routePacket(v *view, b []byte) error {
 	var p packet.Parsed
 	p.Decode(b)
@@ -69,7 +77,7 @@ func (s *guard) routePacket(v *view, b []byte) error {
 	case v.isLocal(p.Dst.Addr()):
 		return s.dev.InjectInboundCopy(b)
 	case s.bursts != nil && p.IPProto == ipproto.UDP && p.Src.Port() == mesh.SessionPort:
-		return s.bursts.sendPacket(b)
+		return s.bursts.sendPacket(b) // WebRTC traffic enters the tunnel in batches
 	}
 	return s.dev.InjectOutbound(b)
 }
@@ -80,7 +88,8 @@ func (s *guard) deliverToClient(b []byte) {
 	}
 }
 
-// routeFromStack routes a packet that gVisor, the userspace stack, sends.
+// routeFromStack routes a packet that gVisor, the userspace stack, sends. The tunnel splits an
+// oversized TCP packet by itself, but a packet for a client has to be split here.
 func (s *guard) routeFromStack(pkt *gstack.PacketBuffer) error {
 	v := s.view.Load()
 	if len(v.clients) == 0 || !v.clients[destinationAddr(pkt.NetworkHeader().Slice())] {

@@ -16,6 +16,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// This file sanitises a Config before the engine applies it. No peer may take another machine's key
+// or its address in the overlay (the network inside the tunnels). And no endpoint, which is an
+// address that encrypted packets are sent to, may itself lie in the overlay.
+
 // Peer and Config are package mesh's own types.
 type (
 	Peer   = mesh.Peer
@@ -57,6 +61,7 @@ func allowedIPs(p Peer) []netip.Prefix {
 
 // normaliseConfig returns c with its peers sorted, without invalid peers, and with only the
 // endpoints that may be tried. The error explains which peers and prefixes were left out, and why.
+// selfKey is this machine's WireGuard key. With loopback, all traffic must stay on this machine.
 func normaliseConfig(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 	c.Addresses = slices.Clone(c.Addresses)
 	c.Routes = slices.Clone(c.Routes)
@@ -68,40 +73,43 @@ func normaliseConfig(c Config, selfKey [32]byte, loopback bool) (Config, error) 
 	peers := slices.Clone(c.Peers)
 	slices.SortFunc(peers, func(a, b Peer) int { return slices.Compare(a.ID[:], b.ID[:]) })
 
+	// Record which machine owns each node number, key and address, starting with this machine.
 	var errs []error
 	kept := peers[:0]
-	numbers := make(map[tailcfg.NodeID]identity.NodeID, len(peers)+1)
-	numbers[nodeNumber(c.Self)] = c.Self
-	keys := make(map[[32]byte]identity.NodeID, 2*len(peers)+1)
-	keys[selfKey] = c.Self
-	addrs := make(map[netip.Addr]identity.NodeID, 2*len(peers)+len(c.Addresses))
+	numberOwners := make(map[tailcfg.NodeID]identity.NodeID, len(peers)+1)
+	numberOwners[nodeNumber(c.Self)] = c.Self
+	keyOwners := make(map[[32]byte]identity.NodeID, 2*len(peers)+1)
+	keyOwners[selfKey] = c.Self
+	addrOwners := make(map[netip.Addr]identity.NodeID, 2*len(peers)+len(c.Addresses))
 	meshPrefix := c.Mesh.Prefix()
 	for _, a := range c.Addresses {
-		addrs[a.Addr()] = c.Self
+		addrOwners[a.Addr()] = c.Self
 	}
 
+	// Keep the peers that clash with no earlier owner.
 	for _, p := range peers {
-		if err := checkPeer(p, c.Self, c.Mesh, numbers, keys, addrs); err != nil {
+		if err := checkPeer(p, c.Self, c.Mesh, numberOwners, keyOwners, addrOwners); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		numbers[nodeNumber(p.ID)] = p.ID
-		keys[p.WireGuard] = p.ID
-		keys[p.Disco] = p.ID
+		numberOwners[nodeNumber(p.ID)] = p.ID
+		keyOwners[p.WireGuard] = p.ID
+		keyOwners[p.Disco] = p.ID
 		for _, a := range p.Addresses {
-			addrs[a] = p.ID
+			addrOwners[a] = p.ID
 		}
 		p.Endpoints = slices.Clone(p.Endpoints)
 		kept = append(kept, p)
 	}
 
+	// Now that all overlay addresses are known, filter each peer's prefixes and endpoints.
 	prefixes := map[netip.Prefix]identity.NodeID{}
 	for i := range kept {
 		var prefixErr error
-		kept[i].AllowedIPs, prefixErr = validPrefixes(c, kept[i], prefixes, addrs)
+		kept[i].AllowedIPs, prefixErr = validPrefixes(c, kept[i], prefixes, addrOwners)
 		errs = append(errs, prefixErr)
 		kept[i].Endpoints = slices.DeleteFunc(kept[i].Endpoints, func(ep netip.AddrPort) bool {
-			_, overlay := addrs[ep.Addr()]
+			_, overlay := addrOwners[ep.Addr()]
 			if overlay || meshPrefix.Contains(ep.Addr()) || !isUsableEndpoint(ep) {
 				return true
 			}
@@ -113,7 +121,7 @@ func normaliseConfig(c Config, selfKey [32]byte, loopback bool) (Config, error) 
 	networks, prefixErr := validNetworks(c)
 	c.Networks = networks
 	errs = append(errs, prefixErr)
-	c.Relays = usableRelays(c, addrs, loopback)
+	c.Relays = usableRelays(c, addrOwners, loopback)
 	return c, errors.Join(errs...)
 }
 
@@ -148,31 +156,31 @@ func usableRelays(c Config, overlay map[netip.Addr]identity.NodeID, loopback boo
 
 // checkPeer returns an error if p is invalid, or has a node number, key or address that the given
 // maps already assign to another machine.
-func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[tailcfg.NodeID]identity.NodeID,
-	keys map[[32]byte]identity.NodeID, addrs map[netip.Addr]identity.NodeID,
+func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numberOwners map[tailcfg.NodeID]identity.NodeID,
+	keyOwners map[[32]byte]identity.NodeID, addrOwners map[netip.Addr]identity.NodeID,
 ) error {
 	if p.ID == self {
 		return fmt.Errorf("peer %s: is this machine", p.ID.Short())
 	}
-	if other, ok := numbers[nodeNumber(p.ID)]; ok {
+	if other, ok := numberOwners[nodeNumber(p.ID)]; ok {
 		return fmt.Errorf("peer %s: named like %s", p.ID, other)
 	}
 
-	for _, k := range [][32]byte{p.WireGuard, p.Disco} {
+	for _, k := range [][32]byte{p.WireGuard, p.Disco} { // the keys for the tunnel and for path discovery
 		if k == [32]byte{} {
 			return fmt.Errorf("peer %s: a key is missing", p.ID.Short())
 		}
-		if other, ok := keys[k]; ok {
+		if other, ok := keyOwners[k]; ok {
 			return fmt.Errorf("peer %s: has a key of %s", p.ID.Short(), other.Short())
 		}
 	}
 
-	own := mesh.Address(p.ID)
+	derivedAddr := mesh.Address(p.ID)
 	for _, a := range p.Addresses {
-		if a != own && a.Is6() && mesh.Prefix().Contains(a) {
+		if a != derivedAddr && a.Is6() && mesh.Prefix().Contains(a) {
 			return fmt.Errorf("peer %s: address %s does not follow from its id", p.ID.Short(), a)
 		}
-		if other, ok := addrs[a]; ok {
+		if other, ok := addrOwners[a]; ok {
 			return fmt.Errorf("peer %s: has address %s of %s", p.ID.Short(), a, other.Short())
 		}
 	}
@@ -183,35 +191,37 @@ func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[t
 // other machines, and records the rest in taken. WireGuard's own table does not prevent this,
 // because it holds only the peers with which packets have been exchanged.
 func validPrefixes(c Config, p Peer, taken map[netip.Prefix]identity.NodeID,
-	addrs map[netip.Addr]identity.NodeID,
+	addrOwners map[netip.Addr]identity.NodeID,
 ) ([]netip.Prefix, error) {
 	var kept []netip.Prefix
 	var errs []error
-	for _, r := range p.AllowedIPs {
-		if r.IsSingleIP() && slices.Contains(p.Addresses, r.Addr()) {
-			kept = append(kept, r)
+	for _, prefix := range p.AllowedIPs {
+		if prefix.IsSingleIP() && slices.Contains(p.Addresses, prefix.Addr()) {
+			kept = append(kept, prefix)
 			continue
 		}
 
-		_, overlay := addrs[r.Addr()]
-		if !r.IsSingleIP() { // a client has a single overlay address that no peer has
-			overlay = r.Overlaps(c.Mesh.Prefix())
-			for a := range addrs {
-				overlay = overlay || r.Contains(a)
+		// A single address passes unless a machine owns it, because a gateway lists the overlay
+		// addresses of its stock WireGuard clients here. A wider prefix must avoid the overlay.
+		_, claimsOverlay := addrOwners[prefix.Addr()]
+		if !prefix.IsSingleIP() {
+			claimsOverlay = prefix.Overlaps(c.Mesh.Prefix())
+			for a := range addrOwners {
+				claimsOverlay = claimsOverlay || prefix.Contains(a)
 			}
 		}
 
-		other, isTaken := taken[r]
+		other, isTaken := taken[prefix]
 		switch {
-		case !r.IsValid() || r != r.Masked():
-			errs = append(errs, fmt.Errorf("peer %s: %s is no prefix", p.ID.Short(), r))
-		case overlay:
-			errs = append(errs, fmt.Errorf("peer %s: prefix %s holds addresses of the overlay", p.ID.Short(), r))
+		case !prefix.IsValid() || prefix != prefix.Masked():
+			errs = append(errs, fmt.Errorf("peer %s: %s is no prefix", p.ID.Short(), prefix))
+		case claimsOverlay:
+			errs = append(errs, fmt.Errorf("peer %s: prefix %s holds addresses of the overlay", p.ID.Short(), prefix))
 		case isTaken:
-			errs = append(errs, fmt.Errorf("peer %s: has prefix %s of %s", p.ID.Short(), r, other.Short()))
+			errs = append(errs, fmt.Errorf("peer %s: has prefix %s of %s", p.ID.Short(), prefix, other.Short()))
 		default:
-			taken[r] = p.ID
-			kept = append(kept, r)
+			taken[prefix] = p.ID
+			kept = append(kept, prefix)
 		}
 	}
 	return kept, errors.Join(errs...)

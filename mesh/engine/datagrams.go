@@ -25,9 +25,9 @@ const backlog = 1024
 // machine can take their ports.
 type udpSockets struct {
 	mtu int
-	// inject hands a packet to the tunnel and takes ownership of it. isSelf reports whether an
-	// address belongs to this machine.
+	// inject hands a packet to the tunnel and takes ownership of it.
 	inject func(packet []byte) error
+	// isSelf reports whether an address belongs to this machine.
 	isSelf func(netip.Addr) bool
 
 	mu   sync.RWMutex // guards the following
@@ -70,6 +70,7 @@ func (s *udpSockets) deliverPacket(p *packet.Parsed) bool {
 		return false
 	}
 
+	// Bytes 4 and 5 of the UDP header are its length field. A malformed datagram is dropped.
 	if segment := p.Transport(); len(segment) >= header.UDPMinimumSize {
 		if n := int(binary.BigEndian.Uint16(segment[4:])); n >= header.UDPMinimumSize && n <= len(segment) {
 			c.enqueueDatagram(segment[header.UDPMinimumSize:n], p.Src)
@@ -129,7 +130,7 @@ func (c *datagramConn) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error
 		select {
 		case <-c.done:
 			return 0, netip.AddrPort{}, c.opError("read", net.ErrClosed)
-		case <-wake:
+		case <-wake: // check the deadline again
 		case dgram := <-c.queue:
 			n := copy(b, dgram.data[:dgram.n])
 			from := dgram.from
@@ -161,6 +162,7 @@ func (c *datagramConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, err
 		return 0, c.opError("write", syscall.EMSGSIZE)
 	}
 
+	// A datagram for this machine goes straight to its socket, or is lost if there is none.
 	if c.sockets.isSelf(to.Addr()) {
 		c.sockets.mu.RLock()
 		other := c.sockets.open[to]

@@ -32,7 +32,7 @@ func (e *Engine) attachDevice(userDev tun.Device, logf logger.Logf) (tun.Device,
 
 	dev, rt, err := openDevice(e.opts)
 	switch {
-	case err == nil:
+	case err == nil: // continue with the TUN device below
 	case e.opts.Mode == ModeAuto:
 		e.opts.Mode = ModeUserspace
 		e.deviceErr.Store(&err)

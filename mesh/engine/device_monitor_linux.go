@@ -17,14 +17,15 @@ const (
 	// repairs when another program keeps undoing them.
 	settleDelay = 250 * time.Millisecond
 	// repairRetryDelay is the time between repairs while an address or a route is missing.
+	repairRetryDelay = 2 * time.Second
 	// recheckInterval is how often the device is checked even without a notification.
-	repairRetryDelay, recheckInterval = 2 * time.Second, 5 * time.Minute
+	recheckInterval = 5 * time.Minute
 )
 
 // monitorDevice follows netlink notifications until ctx ends. It restores the addresses and routes
 // that other programs remove from the TUN device, and adapts the routes to the machine's current
-// networks. It also wakes the library's network monitor for addresses in 100.64.0.0/10, which that
-// ignores.
+// networks. It also wakes Tailscale's network monitor when an address in 100.64.0.0/10 changes,
+// because that monitor ignores this range.
 func (e *Engine) monitorDevice(ctx context.Context) error {
 	if e.opts.Loopback {
 		return nil
@@ -41,10 +42,11 @@ func (e *Engine) monitorDevice(ctx context.Context) error {
 	defer notifications.Close()
 	defer context.AfterFunc(ctx, func() { _ = notifications.SetReadDeadline(time.Unix(1, 0)) })()
 
+	// The read deadline doubles as the timer for the next check. Userspace mode has no device.
 	device, hasDevice := e.router.(*linkRouter)
 	for due := time.Now().Add(recheckInterval); ctx.Err() == nil; {
 		_ = notifications.SetReadDeadline(due)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // the line above may have overwritten the cancellation's deadline
 			return nil
 		}
 
@@ -60,6 +62,7 @@ func (e *Engine) monitorDevice(ctx context.Context) error {
 			}
 		}
 
+		// Repair if the check is due, or bring the check forward after a relevant change.
 		switch now := time.Now(); {
 		case !now.Before(due) && hasDevice:
 			due = now.Add(e.repairDevice(device))

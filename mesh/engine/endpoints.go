@@ -14,7 +14,9 @@ import (
 	"warren/mesh/cgnat"
 )
 
-// endpoints tracks the underlay addresses at which peers can reach this machine.
+// endpoints tracks the addresses on the physical network (the underlay) at which peers can reach
+// this machine's tunnel port. They come from the local interfaces and from STUN. Addresses of the
+// overlay are left out, because a tunnel cannot run through itself.
 type endpoints struct {
 	e *Engine
 
@@ -24,8 +26,9 @@ type endpoints struct {
 	changed  chan struct{}    // closed when current or the home relay changes
 }
 
-// Endpoints returns the underlay addresses to publish to peers, and a channel that is closed when
-// they or Home change. The caller owns the slice.
+// Endpoints returns the underlay addresses to publish to peers; the caller owns the slice. The
+// channel is closed when they change, or when the home relay does, through which peers without a
+// direct path reach this machine.
 func (e *Engine) Endpoints() ([]netip.AddrPort, <-chan struct{}) {
 	e.endpoints.mu.Lock()
 	defer e.endpoints.mu.Unlock()
@@ -51,7 +54,7 @@ func (s *endpoints) watchNetwork() {
 
 // maxSTUNEndpoints limits the addresses taken from STUN. The tunnel library lists the current
 // addresses first, and then older ones from the last few minutes, which must not crowd the current
-// addresses out of the published endpoint statement.
+// addresses out of the published list, whose length is limited.
 const maxSTUNEndpoints = 6
 
 // onStatus is called by the tunnel library whenever the result of STUN changes.
@@ -77,6 +80,7 @@ func (s *endpoints) onStatus(st *wgengine.Status, err error) {
 	}
 }
 
+// refresh rebuilds the list of endpoints, and wakes the watchers if it has changed.
 func (s *endpoints) refresh() {
 	local := s.localEndpoints()
 	// The library sends these to peers over a relay, together with the STUN results.
@@ -121,6 +125,7 @@ func (s *endpoints) localEndpoints() []netip.AddrPort {
 	if e.opts.ExtraEndpoints != nil {
 		out = slices.Clone(e.opts.ExtraEndpoints())
 	}
+	// netmon omits addresses in 100.64.0.0/10, which it takes for Tailscale's, so add those.
 	for _, a := range append(addrs, cgnat.OwnAddresses(e.device)...) {
 		out = append(out, netip.AddrPortFrom(a, port))
 	}

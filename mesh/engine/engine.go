@@ -37,13 +37,16 @@ type ipStack interface {
 }
 
 // Engine carries packets between this machine and its peers, over WireGuard tunnels. It is built on
-// Tailscale's wgengine and magicsock ("the library").
+// Tailscale's wgengine and magicsock ("the library"), without Tailscale's servers. Decrypted
+// packets go to a TUN device in ModeKernel, and to an IP stack in this process in ModeUserspace.
+// Peers without a direct path reach this machine through its home relay, to which it stays
+// connected.
 type Engine struct {
 	opts   Options
-	device string
+	device string // the name of the TUN device, if any
 	key    key.NodePrivate
-	public key.NodePublic // the public half of key
-	disco  key.DiscoPublic
+	public key.NodePublic  // the public half of key
+	disco  key.DiscoPublic // the public key for path discovery
 
 	bus       *eventbus.Bus
 	health    *health.Tracker
@@ -52,15 +55,15 @@ type Engine struct {
 	sock      *magicsock.Conn
 	tun       *tstun.Wrapper
 	stack     ipStack
-	bypass    *bypass // nil in ModeUserspace
+	bypass    *bypass // gets the node's ports past the host's firewall; nil in ModeUserspace
 	router    router.Router
 	deviceErr atomic.Pointer[error]
 
 	tunnels     *tunnelTracker
 	relayHealth *relayHealth
-	bridges     proxyBridges
-	guard       guard
-	firstUse    chan struct{}
+	bridges     proxyBridges  // connections to relays through a web proxy
+	guard       guard         // checks and dispatches decrypted packets
+	firstUse    chan struct{} // signals traffic to a network behind a gateway
 
 	view      atomic.Pointer[view] // the applied configuration, indexed for the packet path
 	endpoints endpoints
@@ -99,6 +102,8 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 		relayHealth: newRelayHealth(),
 		firstUse:    make(chan struct{}, 1),
 	}
+
+	// On failure, undo closes what has been opened so far. On success it becomes e.shutdown.
 	undo := cleanupStack{}
 	defer func() { undo.run() }()
 	undo.push(e.bus.Close)
@@ -112,16 +117,7 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 	e.health = health.NewTracker(e.bus)
 	logf := libraryLog(opts.Log)
 
-	// Without this setting the library sends all local addresses to peers, including the overlay's.
-	// We supply the usable addresses ourselves.
-	const omit = "TS_DEBUG_OMIT_LOCAL_ADDRS"
-	if !envknob.Bool(omit) {
-		envknob.Setenv(omit, "true")
-	}
-
-	// The library would mark its sockets or bind them to an interface, to keep tunnel packets out
-	// of the tunnel. That needs root, and our routing rules already do the job.
-	netns.SetEnabled(false)
+	setLibraryGlobals()
 
 	if e.monitor, err = newMonitor(e.bus, logf); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoAdapters, err)
@@ -134,6 +130,7 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 		undo.push(func() { e.monitor.Close() })
 	}
 
+	// Open the device, and start WireGuard on it.
 	e.guard.view = &e.view
 	userDev := newUserDevice(&e.guard)
 	dev, rt, err := e.attachDevice(userDev, logf)
@@ -161,7 +158,7 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 	}
 	undo.push(e.wg.Close)
 
-	if e.sock.LocalPort() != opts.Port {
+	if e.sock.LocalPort() != opts.Port { // the library silently takes another port if ours is busy
 		return nil, fmt.Errorf("listen on udp port %d: %w", opts.Port, ErrPortTaken)
 	}
 	if opts.Loopback {
@@ -174,32 +171,12 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 	e.endpoints.init(e)
 	e.subscribeToEvents(&undo)
 
-	e.wg.SetPeerByIPPacketFunc(e.peerByIP)
-	e.wg.SetPeerConfigFunc(e.peerConfig)
-	e.wg.SetPeerForIPFunc(e.peerNode)
-	e.wg.SetPeerSessionStateFunc(e.tunnels.onSessionState)
-	e.sock.InstallCaptureHook(e.onDisco)
-	e.sock.SetHomeless(true)
-	e.wg.SetStatusCallback(e.endpoints.onStatus)
-	// The library changes the home relay only while it believes that its control server is
-	// connected. We publish the home relay by other means.
-	e.health.GotStreamedMapResponse()
+	e.installCallbacks()
 
-	e.guard.port = e.sock.LocalPort
-	e.guard.kernel = e.opts.Mode == ModeKernel
-	e.guard.udpSockets.mtu = opts.MTU
-	e.guard.udpSockets.inject = e.guard.sendPacket
-	e.guard.udpSockets.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
-
-	if e.opts.Mode == ModeKernel {
-		e.stack = e.bypass
-	} else {
-		us, err := newUserStack(e.guard.routeFromStack, opts.MTU, true)
-		if err != nil {
-			return nil, err
-		}
-		userDev.ownStack.Store(us)
-		e.stack = us
+	// Connect the local receivers of packets, and let packets flow.
+	e.configureGuard()
+	if err := e.attachStack(userDev); err != nil {
+		return nil, err
 	}
 	undo.push(e.stack.close)
 	undo.push(e.guard.transit.close)
@@ -209,6 +186,61 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 	e.endpoints.watchNetwork()
 	e.shutdown = sync.OnceFunc(undo.handOver())
 	return e, nil
+}
+
+// setLibraryGlobals adjusts the library's process-wide settings.
+func setLibraryGlobals() {
+	// Without this setting the library sends all local addresses to peers, including the overlay's.
+	// We supply the usable addresses ourselves.
+	const omit = "TS_DEBUG_OMIT_LOCAL_ADDRS"
+	if !envknob.Bool(omit) {
+		envknob.Setenv(omit, "true")
+	}
+
+	// The library would mark its sockets or bind them to an interface, to keep tunnel packets out
+	// of the tunnel. That needs root, and our routing rules already do the job.
+	netns.SetEnabled(false)
+}
+
+// installCallbacks makes the library look up peers in the engine and report to it, in place of
+// Tailscale's control server.
+func (e *Engine) installCallbacks() {
+	e.wg.SetPeerByIPPacketFunc(e.peerByIP)
+	e.wg.SetPeerConfigFunc(e.peerConfig)
+	e.wg.SetPeerForIPFunc(e.peerNode)
+	e.wg.SetPeerSessionStateFunc(e.tunnels.onSessionState)
+	e.sock.InstallCaptureHook(e.onDisco)
+	e.sock.SetHomeless(true) // no home relay until Apply supplies relays
+	e.wg.SetStatusCallback(e.endpoints.onStatus)
+
+	// The library changes the home relay only while it believes that its control server is
+	// connected. We publish the home relay by other means.
+	e.health.GotStreamedMapResponse()
+}
+
+func (e *Engine) configureGuard() {
+	e.guard.port = e.sock.LocalPort
+	e.guard.isKernelMode = e.opts.Mode == ModeKernel
+	e.guard.udpSockets.mtu = e.opts.MTU
+	e.guard.udpSockets.inject = e.guard.sendPacket
+	e.guard.udpSockets.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
+}
+
+// attachStack sets the IP stack that Listen and Dial use in the engine's mode.
+func (e *Engine) attachStack(userDev *userDevice) error {
+	if e.opts.Mode == ModeKernel {
+		e.stack = e.bypass
+		return nil
+	}
+
+	const handleLocal = true // packets to the stack's own addresses stay inside it
+	stack, err := newUserStack(e.guard.routeFromStack, e.opts.MTU, handleLocal)
+	if err != nil {
+		return err
+	}
+	userDev.ownStack.Store(stack)
+	e.stack = stack
+	return nil
 }
 
 // captureSubsystem stores the parts that wgengine creates and exposes in no other way.

@@ -35,20 +35,22 @@ func gatherRun(batch [][]byte, offset int) packetRun {
 	head := parseSegment(first)
 	r := packetRun{packets: batch, offset: offset, count: 1, head: head}
 	r.head.size = len(first)
-	if head.dataStart == 0 {
+	if head.dataStart == 0 { // the first packet cannot be merged
 		return r
 	}
 
+	// A segment with PSH, or one that is shorter than the first, is the last of its run.
 	isLast := hasPushFlag(first, head)
 	for !isLast && r.count < len(batch) {
 		p := batch[r.count][offset:]
 		s := parseSegment(p)
 		dataLen := s.size - s.dataStart
-		switch {
-		case s.dataStart == 0, s.size > head.size, r.head.size+dataLen > maxGathered,
-			s.seq != head.seq+uint32(r.head.size-head.dataStart), !sameHeaders(first, p, head, s): // the size is below maxGathered, so it fits a uint32
+		fits := s.dataStart != 0 && s.size <= head.size && r.head.size+dataLen <= maxGathered
+		nextSeq := head.seq + uint32(r.head.size-head.dataStart) // an IP packet's size fits a uint32
+		if !fits || s.seq != nextSeq || !sameHeaders(first, p, head, s) {
 			return r
 		}
+
 		isLast = s.size < head.size || hasPushFlag(p, s)
 		r.head.size += dataLen
 		r.count++
@@ -106,6 +108,8 @@ func sameHeaders(a, b []byte, sa, sb segment) bool {
 	options := sa.tcpStart + header.TCPMinimumSize
 	same := func(from, to int) bool { return bytes.Equal(a[from:to], b[from:to]) }
 
+	// The gaps are IPv4's length and identification (bytes 2 to 5) and checksum (10 and 11), and
+	// IPv6's payload length (4 and 5).
 	if sa.tcpStart == header.IPv4MinimumSize {
 		if !same(0, 2) || !same(6, 10) || !same(12, 20) {
 			return false
@@ -141,6 +145,7 @@ func (r packetRun) mergedPacket() *buffer.View {
 		_, _ = v.Write(p[r.offset+r.head.dataStart:])
 	}
 
+	// Give the first segment's headers the last segment's PSH flag, and the new length.
 	whole := v.AsSlice()
 	if last := r.packets[r.count-1][r.offset:]; hasPushFlag(last, r.head) {
 		header.TCP(whole[r.head.tcpStart:]).SetFlags(uint8(header.TCPFlagAck | header.TCPFlagPsh))

@@ -22,23 +22,25 @@ import (
 //	tunnel -> rules -> filterInbound  -> UDP sockets, stock WireGuard clients, gVisor or TUN device
 //	tunnel <- rules <- filterOutbound <- TUN device
 //
-// It adds three checks that the tunnel library's rules lack. It resets connections whose rule is
-// gone, and keeps the tunnel's own datagrams out of the tunnel. And it lets only warren nodes send
-// to the mesh's own ports, not other programs, clients or LAN hosts.
+// It adds three checks that the rules in Tailscale's tunnel library lack. It resets connections
+// whose rule is gone, and keeps the tunnel's own datagrams out of the tunnel. And it protects the
+// mesh's own ports (mesh.OwnPort), whose services trust the source address: only warren nodes may
+// send to them, not other programs, stock WireGuard clients or LAN hosts.
 type guard struct {
-	dev        *tstun.Wrapper
-	view       *atomic.Pointer[view]
-	toClients  atomic.Pointer[func(packet []byte)]
-	transit    transit
-	echoes     pendingEchoes
-	flows      flowTable
-	nodeDials  nodeDials
-	probes     probes
-	udpSockets udpSockets
-	bursts     *burstDevice  // nil without a TUN device
+	dev       *tstun.Wrapper
+	view      *atomic.Pointer[view] // the current configuration
+	toClients atomic.Pointer[func(packet []byte)]
+
+	transit    transit       // forwards to a gateway's LANs in userspace
+	echoes     pendingEchoes // this node's pings that await a reply
+	flows      flowTable     // admitted TCP connections
+	nodeDials  nodeDials     // connections that the node itself is dialling
+	probes     probes        // running tests of the host's firewall
+	udpSockets udpSockets    // the node's UDP sockets inside the tunnel
+	bursts     *burstDevice  // batches the node's packets; nil without a TUN device
 	port       func() uint16 // returns the tunnel's UDP port
-	// kernel is set in ModeKernel, in which the operating system's stack sends and receives.
-	kernel bool
+	// isKernelMode is set in ModeKernel, in which the operating system's stack sends and receives.
+	isKernelMode bool
 }
 
 func (s *guard) installHooks(dev *tstun.Wrapper) {
@@ -47,7 +49,7 @@ func (s *guard) installHooks(dev *tstun.Wrapper) {
 		s.bursts.inject = dev.InjectOutbound
 	}
 	dev.PostFilterPacketInboundFromWireGuard = s.filterInbound
-	if s.kernel {
+	if s.isKernelMode {
 		dev.PreFilterPacketOutboundToWireGuardNetstackIntercept = s.filterOutbound
 	}
 }
@@ -61,6 +63,7 @@ func (s *guard) filterInbound(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (f
 // packet to this machine's IP stack, and DropSilently if it has refused the packet or delivered it
 // itself.
 func (s *guard) dispatchInbound(v *view, p *packet.Parsed) filter.Response {
+	// Only peers may use the mesh's own ports, and limited peers may use nothing else.
 	if mesh.OwnPort(p.Dst.Port()) && v.byAddr[p.Src.Addr()] == nil {
 		return filter.DropSilently
 	}
@@ -79,17 +82,18 @@ func (s *guard) dispatchInbound(v *view, p *packet.Parsed) filter.Response {
 		}
 	case ipproto.UDP:
 		// In kernel mode, the tunnel's own socket also listens on the overlay addresses.
-		if s.kernel && p.Dst.Port() == s.port() && !v.clients[p.Dst.Addr()] {
+		if s.isKernelMode && p.Dst.Port() == s.port() && !v.clients[p.Dst.Addr()] {
 			return filter.DropSilently
 		}
 		if s.udpSockets.deliverPacket(p) {
 			return filter.DropSilently // already delivered
 		}
 	default:
+		// ICMP: take the replies to our own pings, and proxy pings to a gateway's LAN.
 		if p.IsEchoResponse() && s.echoes.consumeReply(p) {
 			return filter.DropSilently
 		}
-		if !s.kernel && p.IsEchoRequest() && v.forwarded.Contains(p.Dst.Addr()) {
+		if !s.isKernelMode && p.IsEchoRequest() && v.forwarded.Contains(p.Dst.Addr()) {
 			s.transit.forwardPing(p, s.sendPacket)
 			return filter.DropSilently
 		}
@@ -102,8 +106,9 @@ func (s *guard) dispatchInbound(v *view, p *packet.Parsed) filter.Response {
 	return filter.Accept
 }
 
-// allowedFromLimited reports whether a Limited peer may send p. It may use the peer port, and also
-// the gossip port if it is in this machine's gossip pool.
+// allowedFromLimited reports whether a limited peer, which has a tunnel but no grant in the access
+// policy, may send p. It may use the API port between nodes, and also the gossip port if this
+// machine gossips with it (InPool).
 func allowedFromLimited(sender *peer, p *packet.Parsed) bool {
 	if usesTCPPort(p, mesh.PeerPort) {
 		return true
@@ -143,6 +148,7 @@ func (s *guard) filterOutbound(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (
 		return filter.DropSilently, g
 	}
 
+	// A stock client's tunnel ends outside this engine, so hand its packet over directly.
 	if v := s.view.Load(); v.clients[p.Dst.Addr()] {
 		s.deliverLocally(v, p)
 		return filter.DropSilently, g

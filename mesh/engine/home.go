@@ -13,6 +13,10 @@ import (
 	"warren/mesh/identity"
 )
 
+// A relay is a member that carries messages between machines without a direct path. Each machine
+// stays connected to one relay, its "home", where peers can reach it. Tailscale's tunnel library
+// picks the nearest. It calls a relay a DERP region, and knows it by a number.
+
 // homeWait is how long the tunnel library's first measurement of the relays' latency may take. It
 // needs one round trip with UDP, and seconds without.
 const homeWait = time.Second
@@ -54,10 +58,10 @@ func (e *Engine) applyRelays(prev, next *view) {
 	m := e.derpMap(next)
 	e.sock.SetDERPMap(m)
 	switch {
-	case m == nil && len(prev.regions.relays) > 0:
+	case m == nil && len(prev.regions.relays) > 0: // the last relay has gone
 		e.sock.SetHomeless(true)
 		e.setHome(identity.NodeID{})
-	case m != nil && len(prev.regions.relays) == 0:
+	case m != nil && len(prev.regions.relays) == 0: // the first relay has appeared
 		e.sock.SetHomeless(false)
 		e.homeFallback = time.AfterFunc(homeWait, e.pickFallbackHome)
 	}
@@ -67,7 +71,8 @@ func (e *Engine) applyRelays(prev, next *view) {
 func (e *Engine) derpMap(v *view) *tailcfg.DERPMap {
 	disconnects, abandoned := e.relayHealth.copyState()
 	m := v.derpMap(e.ownRelayAddress(), disconnects, abandoned)
-	e.bridges.addProxyNodes(m, v.regions.numberByID[v.cfg.Self])
+	ownRegion := v.regions.numberByID[v.cfg.Self]
+	e.bridges.addProxyNodes(m, ownRegion)
 	return m
 }
 
@@ -88,14 +93,15 @@ func (e *Engine) pickFallbackHome() {
 
 	chosen := v.cfg.Relays[0].ID
 	for _, r := range v.cfg.Relays {
-		if r.ID == v.cfg.Home {
+		if r.ID == v.cfg.Home { // the previous home is still a relay
 			chosen = r.ID
 		}
 	}
 	e.sock.ForceSetNearestDERP(v.regions.numberByID[chosen])
 }
 
-// ownRelayAddress returns the address at which this machine reaches its own relay, if it runs one.
+// ownRelayAddress returns the address at which this machine reaches its own relay, if it runs one:
+// its first IPv4 address outside the tunnel, or else loopback.
 func (e *Engine) ownRelayAddress() string {
 	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if !e.opts.Loopback {

@@ -13,6 +13,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// Each machine stays connected to one relay, its "home", where peers without a direct path reach
+// it. This file detects a dead home relay by sending echoes, which are packets from this machine to
+// itself through the relay, and then moves to a working relay. Tailscale's tunnel library ("the
+// library") calls a relay a DERP region, and knows it by a number; 0 means none.
+
 const (
 	// homeTick is how often the monitor checks, unless all is well.
 	homeTick = time.Second
@@ -25,15 +30,17 @@ const (
 	// exact.
 	echoTimeout = echoInterval - 200*time.Millisecond
 	// While the home relay is silent, candidatesPerTick other relays are tried each second, the
-	// nearest first. candidatesPause is the pause after all of them have been tried in vain.
+	// nearest first.
 	candidatesPerTick = 3
-	candidatesPause   = 10 * time.Second
+	// candidatesPause is the pause after all other relays have been tried in vain.
+	candidatesPause = 10 * time.Second
 	// homeHold is how long the tunnel library is kept from returning to the old home relay. The
 	// library trusts a home relay that it has heard from in the last eight seconds.
 	homeHold = 12 * time.Second
 	// An abandoned home relay is tried again after minRetryDelay, which doubles up to
 	// maxRetryDelay.
-	minRetryDelay, maxRetryDelay = 15 * time.Second, 5 * time.Minute
+	minRetryDelay = 15 * time.Second
+	maxRetryDelay = 5 * time.Minute
 )
 
 // echoPayload is the packet that this machine sends to itself through a relay. No WireGuard or
@@ -43,10 +50,10 @@ const echoPayload = "warren: do you carry packets?"
 // relayHealth records whether the relays carry packets. Relays are keyed by their DERP region
 // number.
 type relayHealth struct {
-	mu          sync.Mutex // guards the following
-	heardAt     map[int]time.Time
-	abandoned   map[int]abandonedRelay
-	disconnects map[int]int // how often the connection was dropped on purpose
+	mu           sync.Mutex // guards the following
+	lastPacketAt map[int]time.Time
+	abandoned    map[int]abandonedRelay
+	disconnects  map[int]int // raising a count makes the library drop that connection
 
 	echoes     chan int // regions from which an echo has returned
 	leftByPeer chan int // regions that a peer no longer uses as its home
@@ -60,7 +67,7 @@ type abandonedRelay struct {
 
 func newRelayHealth() *relayHealth {
 	return &relayHealth{
-		heardAt: map[int]time.Time{}, abandoned: map[int]abandonedRelay{}, disconnects: map[int]int{},
+		lastPacketAt: map[int]time.Time{}, abandoned: map[int]abandonedRelay{}, disconnects: map[int]int{},
 		echoes: make(chan int, 64), leftByPeer: make(chan int, 64),
 	}
 }
@@ -70,7 +77,7 @@ func newRelayHealth() *relayHealth {
 func (e *Engine) onRelayed(region int, from key.NodePublic, _ []byte) bool {
 	h := e.relayHealth
 	h.mu.Lock()
-	h.heardAt[region] = time.Now()
+	h.lastPacketAt[region] = time.Now()
 	h.mu.Unlock()
 
 	if from != e.public {
@@ -83,10 +90,10 @@ func (e *Engine) onRelayed(region int, from key.NodePublic, _ []byte) bool {
 	return true
 }
 
-func (h *relayHealth) lastHeard(region int) time.Time {
+func (h *relayHealth) lastPacketTime(region int) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.heardAt[region]
+	return h.lastPacketAt[region]
 }
 
 func (h *relayHealth) isAbandoned(region int) bool {
@@ -124,9 +131,9 @@ func (h *relayHealth) copyState() (disconnects map[int]int, abandoned map[int]ab
 	return maps.Clone(h.disconnects), maps.Clone(h.abandoned)
 }
 
-// peerMoved has the monitor test a peer's old home relay. Apply calls it, because the library may
-// keep sending to the peer over a long-dead connection to that relay.
-func (e *Engine) peerMoved(from identity.NodeID) {
+// checkVacatedRelay has the monitor test a relay that a peer has just left. Apply calls it, because
+// the library may keep sending to the peer over a long-dead connection to that relay.
+func (e *Engine) checkVacatedRelay(from identity.NodeID) {
 	region := e.view.Load().regions.numberByID[from]
 	if region == 0 {
 		return
@@ -201,18 +208,24 @@ func (e *Engine) monitorHome(ctx context.Context) {
 // nextCheckDelay returns the time until the next check. If only the home relay's echo is pending, a
 // check before it is overdue would wake the machine for nothing.
 func (m *homeMonitor) nextCheckDelay(now time.Time) time.Duration {
+	isRecovering := m.homeSilent || !m.movedAt.IsZero() || m.e.relayHealth.anyAbandoned()
+	if isRecovering {
+		return homeTick
+	}
+
 	_, isPending := m.pending[m.home]
 	switch {
-	case m.homeSilent || !m.movedAt.IsZero() || m.e.relayHealth.anyAbandoned():
-	case isPending && len(m.pending) == 1 && !m.lastEchoAt.Before(now):
+	case isPending && len(m.pending) == 1 && !m.lastEchoAt.Before(now): // the echo was just sent
 		return echoInterval
-	case len(m.pending) == 0 && m.home != 0 && m.e.view.Load().cfg.Large:
+	case len(m.pending) == 0 && m.home != 0 && m.e.view.Load().cfg.Large: // all is well in a large mesh
 		return max(homeTick, largeMeshEchoInterval-now.Sub(m.lastEchoAt))
 	}
 	return homeTick
 }
 
+// checkRelays is the periodic check. It evaluates the pending echoes, and sends those that are due.
 func (m *homeMonitor) checkRelays(now time.Time) {
+	// Some time after a forced move, let the library choose the home freely again.
 	if !m.movedAt.IsZero() && now.Sub(m.movedAt) > homeHold {
 		m.e.sock.DebugForcePreferDERP(0)
 		m.movedAt = time.Time{}
@@ -223,20 +236,26 @@ func (m *homeMonitor) checkRelays(now time.Time) {
 		m.sendEcho(region)
 	}
 
+	// Follow the library if it has chosen another home.
 	v := m.e.view.Load()
-	if at := v.regions.numberByID[m.e.Home()]; at != m.home {
-		m.home = at
+	if current := v.regions.numberByID[m.e.Home()]; current != m.home {
+		m.home = current
 		m.lastEchoAt = time.Time{}
-		delete(m.pending, at)
+		delete(m.pending, current)
 	}
 
 	m.checkPendingEchoes(now)
+	if m.home == 0 {
+		return
+	}
+
+	sinceEcho := now.Sub(m.lastEchoAt)
+	isEchoDue := sinceEcho >= largeMeshEchoInterval || (sinceEcho >= echoTimeout && !v.cfg.Large)
 	switch {
-	case m.home == 0:
 	case m.homeSilent:
 		m.tryCandidates(v, now)
 		m.sendEcho(m.home)
-	case now.Sub(m.lastEchoAt) >= largeMeshEchoInterval, now.Sub(m.lastEchoAt) >= echoTimeout && !v.cfg.Large:
+	case isEchoDue:
 		m.sendEcho(m.home)
 	}
 }
@@ -246,11 +265,12 @@ func (m *homeMonitor) checkRelays(now time.Time) {
 func (m *homeMonitor) checkPendingEchoes(now time.Time) {
 	wasSilent := m.homeSilent
 	m.homeSilent = false
-	for region, since := range m.pending {
+	for region, sentAt := range m.pending {
 		switch {
-		case m.e.relayHealth.lastHeard(region).After(since):
+		case m.e.relayHealth.lastPacketTime(region).After(sentAt): // any packet is as good as the echo
 			delete(m.pending, region)
-		case now.Sub(since) < echoTimeout:
+		case now.Sub(sentAt) < echoTimeout:
+			continue // not overdue yet
 		case region == m.home:
 			m.homeSilent = true
 		default:
@@ -260,6 +280,7 @@ func (m *homeMonitor) checkPendingEchoes(now time.Time) {
 		}
 	}
 
+	// A new outage starts the search for a replacement from the beginning.
 	if m.homeSilent && !wasSilent {
 		m.candidates = nil
 		m.pausedUntil = time.Time{}

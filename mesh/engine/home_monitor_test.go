@@ -90,7 +90,7 @@ func (d *silencingProxy) fallSilent(forGood bool) {
 func (m *machine) hears(h *member, after time.Time) {
 	m.t.Helper()
 	waittest.Until(m.t, "something comes through the relay", func() bool {
-		return m.relayHealth.lastHeard(m.view.Load().regions.numberByID[h.id]).After(after)
+		return m.relayHealth.lastPacketTime(m.view.Load().regions.numberByID[h.id]).After(after)
 	})
 }
 

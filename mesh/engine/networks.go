@@ -11,8 +11,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// network is a mesh.Network (a remote LAN, or the internet behind an exit) with its gateways
-// resolved to peers. Each Apply builds a new view of the configuration, with new networks.
+// network is a range of addresses that this machine reaches through gateways: another site's LAN,
+// or the internet behind an exit gateway. It belongs to a view, the immutable snapshot of the
+// configuration that each Engine.Apply builds.
 type network struct {
 	gateways []*peer // at least one
 	*networkUse
@@ -20,8 +21,8 @@ type network struct {
 
 // networkUse is the state of a network that is carried over from one view to the next.
 type networkUse struct {
-	preferred atomic.Pointer[identity.NodeID]
-	used      atomic.Bool
+	preferred atomic.Pointer[identity.NodeID] // the gateway that Prefer has chosen, if any
+	used      atomic.Bool                     // a packet was sent since the last call of Used
 }
 
 // activeGateway returns the peer to which the network's packets are sent.
@@ -36,9 +37,9 @@ func (n *network) activeGateway() *peer {
 	return n.gateways[0]
 }
 
-// validNetworks returns the networks without the prefixes that would let a gateway impersonate
-// members. It adds the remaining prefixes to each gateway's AllowedIPs, so it modifies c.Peers,
-// which must be sorted.
+// validNetworks returns the networks without the prefixes that overlap the overlay (the members'
+// own addresses), which would let a gateway impersonate members. It also adds the remaining
+// prefixes to each gateway's AllowedIPs, so it modifies c.Peers, which must be sorted.
 func validNetworks(c Config) ([]mesh.Network, error) {
 	var errs []error
 	kept := slices.Clone(c.Networks)
@@ -86,7 +87,7 @@ func (v *view) addNetworks(prev *view) {
 	}
 }
 
-// markUsed records that a packet was sent to n.
+// markUsed records that a packet was sent to n, and signals FirstUse unless n was marked already.
 func (e *Engine) markUsed(n *network) {
 	if n.used.Load() {
 		return
@@ -122,16 +123,16 @@ func (e *Engine) Used() []string {
 // traffic that happens right after each call of Used.
 func (e *Engine) FirstUse() <-chan struct{} { return e.firstUse }
 
-// Routed reports whether an address should be reached by Dial rather than by the system's sockets.
-// That is so in the overlay, in a Network, and in a LAN that this machine forwards to. An address
-// of the mesh's IPv4 range is left to the system unless it is this machine's or has a peer's route.
+// Routed reports whether an address should be reached by Engine.Dial rather than by the system's
+// sockets. That is so in the overlay, in a remote network, and in a LAN whose gateway this machine
+// is. Of the mesh's IPv4 range, only the parts that are in use count as the overlay.
 func (e *Engine) Routed(a netip.Addr) bool {
 	a = a.Unmap()
 	v := e.view.Load()
-	f := e.guard.transit.forwarder.Load()
+	forwarder := e.guard.transit.forwarder.Load()
 
 	hasPeerRoute := slices.ContainsFunc(v.peerRoutes, func(r netip.Prefix) bool { return r.Contains(a) })
-	inOwnLAN := v.forwarded.Contains(a) && f != nil && f.InLAN(a)
+	inOwnLAN := v.forwarded.Contains(a) && forwarder != nil && forwarder.InLAN(a)
 	inOverlay := v.isOverlay(a) || hasPeerRoute
 	return inOverlay || v.networkAt.Contains(a) || inOwnLAN
 }

@@ -45,9 +45,9 @@ func (m Mode) String() string {
 		return "userspace"
 	case ModeAuto:
 		return "auto"
-	case ModeKernel:
+	default:
+		return "kernel"
 	}
-	return "kernel"
 }
 
 const (
@@ -60,8 +60,8 @@ const (
 
 // Options are fixed for the life of an Engine.
 type Options struct {
-	// Port is the UDP port of WireGuard and disco on all addresses; 0 takes
-	// a free one. On a relay the TCP port of the same number serves TLS.
+	// Port is the UDP port of WireGuard and path discovery on all addresses; 0 takes a free one. On
+	// a relay the TCP port of the same number serves TLS.
 	Port uint16
 	// Mode is ModeKernel unless set; Loopback implies ModeUserspace.
 	Mode Mode

@@ -16,6 +16,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A peer is reached directly, or through a relay, which is another member that forwards by UDP or
+// over TLS (DERP). The pings here are not ICMP, but the path discovery messages of Tailscale's
+// tunnel library. A relay often responds first, while NAT traversal is still opening the direct
+// path.
+
 const (
 	// pingTimeout bounds a Ping whose context has no deadline.
 	pingTimeout = 5 * time.Second
@@ -34,7 +39,7 @@ const (
 // comparePongs orders responses from best to worst: direct, relayed by UDP, relayed by TLS, and
 // within each kind by round-trip time.
 func comparePongs(p, q mesh.Pong) int {
-	rank := map[mesh.PathKind]int{mesh.PathMemberUDP: 1, mesh.PathMemberTLS: 2, mesh.PathNone: 3}
+	rank := map[mesh.PathKind]int{mesh.PathMemberUDP: 1, mesh.PathMemberTLS: 2, mesh.PathNone: 3} // direct paths have rank 0
 	return cmp.Or(cmp.Compare(rank[p.Kind], rank[q.Kind]), cmp.Compare(p.RTT, q.RTT))
 }
 
@@ -43,9 +48,12 @@ func comparePongs(p, q mesh.Pong) int {
 // path for data. If the response was relayed, Ping waits briefly for a better path before it
 // returns.
 func (e *Engine) Ping(ctx context.Context, id identity.NodeID) (mesh.Pong, error) {
-	return e.pingPeer(ctx, id, true)
+	const awaitBetterPath = true
+	return e.pingPeer(ctx, id, awaitBetterPath)
 }
 
+// pingPeer pings until the peer responds. With awaitBetterPath, a relayed response starts a short
+// search, which ends with the first direct response or else returns the best relayed one.
 func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPath bool) (mesh.Pong, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -57,7 +65,7 @@ func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPa
 	resend := time.NewTicker(pingInterval)
 	defer resend.Stop()
 	best := mesh.Pong{Kind: mesh.PathNone}
-	var searchEnded <-chan time.Time
+	var searchEnded <-chan time.Time // nil until the first relayed response
 	for {
 		p, ok := e.view.Load().byID[id]
 		if !ok {
@@ -71,6 +79,7 @@ func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPa
 			}
 		})
 
+		// Handle responses until it is time to ping again.
 		for waiting := true; waiting; {
 			select {
 			case r := <-responses:
@@ -80,7 +89,8 @@ func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPa
 
 				e.tunnels.setSeen(p.key)
 				pong := e.toPong(r)
-				if pong.Via == "" || !awaitBetterPath {
+				isDirect := pong.Via == ""
+				if isDirect || !awaitBetterPath {
 					return pong, nil
 				}
 
@@ -114,7 +124,7 @@ func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPa
 // seekBetterPath returns how long to wait for a better path after a relayed response. The tunnel
 // library looks for one only when it has traffic to carry, so this sends a ping through the tunnel.
 func (e *Engine) seekBetterPath(p *peer, relayed mesh.Pong) time.Duration {
-	if !e.tunnels.maySeekBetterPath(p.key) {
+	if !e.tunnels.maySeekBetterPath(p.key) { // there was a search within betterPathInterval
 		return relayed.RTT/2 + 20*time.Millisecond // wait only for responses that are already under way
 	}
 

@@ -19,12 +19,18 @@ import (
 	"warren/mesh/filter"
 )
 
+// Packets from the tunnel enter the kernel through a TUN device, and then meet the host's firewall.
+// A probe tests that firewall locally: it writes a made-up packet to the device, and watches the
+// kernel's reaction. The bypass wraps the device, and serves blocked ports of the node from gVisor,
+// a userspace IP stack. It is nil if the engine runs without a device.
+
 const (
 	// probeTimeout is how long the kernel may take over a probe. It needs microseconds, but its
 	// answer waits in the device's queue behind other traffic.
 	probeTimeout = time.Second
 	// The source ports of probes lie below the ephemeral ports of operating systems and of gVisor.
-	firstProbePort, probePorts = 8192, 4096
+	firstProbePort = 8192
+	probePorts     = 4096
 )
 
 // Probe finds out what the host's firewall does with a TCP connection or a UDP datagram that
@@ -48,11 +54,12 @@ func (e *Engine) OpenTo(ctx context.Context, member netip.Addr) bool {
 		return true
 	}
 
-	own := netip.AddrPortFrom(b.host.sourceAddress(member), mesh.PeerPort)
-	return own.IsValid() && b.probeTCP(ctx, member, own) == mesh.ProbeAccepted && e.LetsOutTo(ctx, member)
+	localAPI := netip.AddrPortFrom(b.kernel.sourceAddress(member), mesh.PeerPort)
+	return localAPI.IsValid() && b.probeTCP(ctx, member, localAPI) == mesh.ProbeAccepted && e.LetsOutTo(ctx, member)
 }
 
-// LetsOutTo is OpenTo for outgoing connections alone.
+// LetsOutTo reports whether the host's firewall lets this node connect to the member at an overlay
+// address. It tries a real connection through the kernel.
 func (e *Engine) LetsOutTo(ctx context.Context, member netip.Addr) bool {
 	b := e.bypass
 	if b == nil {
@@ -62,7 +69,7 @@ func (e *Engine) LetsOutTo(ctx context.Context, member netip.Addr) bool {
 		return false
 	}
 
-	conn, err := b.host.dial(ctx, "tcp", netip.AddrPortFrom(member, mesh.PeerPort))
+	conn, err := b.kernel.dial(ctx, "tcp", netip.AddrPortFrom(member, mesh.PeerPort))
 	if err != nil {
 		return false
 	}
@@ -72,8 +79,8 @@ func (e *Engine) LetsOutTo(ctx context.Context, member netip.Addr) bool {
 
 // probes are the TCP probes that wait for the kernel's answer.
 type probes struct {
-	waiting sync.Map // of probeID to chan mesh.ProbeResult
-	count   atomic.Uint32
+	waiting sync.Map      // of probeID to chan mesh.ProbeResult
+	count   atomic.Uint32 // rotates the source ports
 }
 
 // probeID identifies the answer to a probe.
@@ -95,14 +102,16 @@ func (s *probes) consumeResponse(p *packet.Parsed) bool {
 
 	found, _ := s.waiting.LoadAndDelete(probeID{flow{p.Dst, p.Src}, header.TCP(p.Transport()).AckNumber()})
 	answer, ok := found.(chan mesh.ProbeResult)
-	switch {
-	case !ok:
-	case p.TCPFlags&packet.TCPRst != 0:
+	if !ok {
+		return false
+	}
+
+	if p.TCPFlags&packet.TCPRst != 0 {
 		answer <- mesh.ProbeRefused
-	default:
+	} else {
 		answer <- mesh.ProbeAccepted
 	}
-	return ok
+	return true
 }
 
 // probeTCP writes a SYN to the kernel and classifies the response. It never completes the
@@ -120,7 +129,7 @@ func (b *bypass) probeTCP(ctx context.Context, from netip.Addr, to netip.AddrPor
 	select {
 	case result := <-answer:
 		if result == mesh.ProbeAccepted {
-			b.writeToKernel(resetPacket(source, to, id.ack))
+			b.writeToKernel(resetPacket(source, to, id.ack)) // frees the half-open connection
 		}
 		return result
 	case <-time.After(probeTimeout):
@@ -144,7 +153,7 @@ func (b *bypass) probeUDP(ctx context.Context, from netip.Addr, to netip.AddrPor
 	for {
 		n, _, err := raw.ReadFrom(datagram)
 		if err != nil {
-			return mesh.ProbeDropped, ctx.Err()
+			return mesh.ProbeDropped, ctx.Err() // a timeout is the result, not an error
 		}
 		if n == header.UDPMinimumSize && binary.BigEndian.Uint16(datagram) == source.Port() {
 			return mesh.ProbeAccepted, nil

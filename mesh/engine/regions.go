@@ -17,6 +17,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A relay is a member that helps machines without a direct path. It offers DERP (Tailscale's relay
+// protocol over TLS) and STUN, and may also run a faster UDP "packet relay". Each machine stays
+// connected to one relay, its home. This file describes the relays of a view (a snapshot of the
+// configuration) to Tailscale's tunnel library, which expects numbered regions of server nodes.
+
 // regionTable maps relays to the tunnel library's DERP regions, one region for each relay. Region
 // numbers mean nothing to another machine. A table is never modified.
 type regionTable struct {
@@ -31,27 +36,28 @@ const twinRegionBit = 1 << 15
 
 // forConfig returns the table for cfg, keeping the numbers that r has assigned.
 func (r regionTable) forConfig(cfg Config) regionTable {
-	n := regionTable{numberByID: maps.Clone(r.numberByID), relays: map[int]mesh.Relay{}}
-	if n.numberByID == nil || len(n.numberByID) > twinRegionBit/2 {
-		n.numberByID = map[identity.NodeID]int{}
+	next := regionTable{numberByID: maps.Clone(r.numberByID), relays: map[int]mesh.Relay{}}
+	// Start again long before the numbers could run into twinRegionBit.
+	if next.numberByID == nil || len(next.numberByID) > twinRegionBit/2 {
+		next.numberByID = map[identity.NodeID]int{}
 	}
 
 	assignNumber := func(id identity.NodeID) int {
-		if _, ok := n.numberByID[id]; !ok {
-			n.numberByID[id] = len(n.numberByID) + 1
+		if _, ok := next.numberByID[id]; !ok {
+			next.numberByID[id] = len(next.numberByID) + 1
 		}
-		return n.numberByID[id]
+		return next.numberByID[id]
 	}
 
 	for _, m := range cfg.Relays {
-		n.relays[assignNumber(m.ID)] = m
+		next.relays[assignNumber(m.ID)] = m
 	}
 	for _, p := range cfg.Peers {
 		if !p.Home.IsZero() {
 			assignNumber(p.Home)
 		}
 	}
-	return n
+	return next
 }
 
 // relayOf returns the relay that has a region number.
@@ -84,17 +90,16 @@ func (r regionTable) relayAt(at netip.AddrPort) (only mesh.Relay) {
 // derpMap returns the regions for the library. It returns nil if there are none, because an empty
 // map makes the library forget its paths.
 //
-// The library detects a NAT that maps each destination to a different port by querying two regions.
-// So a sole relay gets a twin region on its second STUN port. The twin is scored so that it never
-// becomes the home relay, although it would work. Abandoned relays get the same score, however well
-// their hosts respond. This machine reaches its own relay at ownAddress, because not every NAT
-// supports hairpinning.
+// This machine reaches its own relay at ownAddress, because not every NAT supports hairpinning. The
+// maps are keyed by region. Raising a count in disconnects drops the connection to that relay.
+// abandoned has the relays that stopped carrying packets, and must not become the home.
 func (v *view) derpMap(ownAddress string, disconnects map[int]int, abandoned map[int]abandonedRelay) *tailcfg.DERPMap {
 	if len(v.regions.relays) == 0 {
 		return nil
 	}
 
-	const neverHome = 1e6
+	const neverHome = 1e6 // the library multiplies a region's latency by its score
+	const firstSTUNIndex, secondSTUNIndex = 0, 1
 	score := map[int]float64{}
 	m := &tailcfg.DERPMap{
 		OmitDefaultRegions: true, Regions: map[int]*tailcfg.DERPRegion{},
@@ -105,10 +110,13 @@ func (v *view) derpMap(ownAddress string, disconnects map[int]int, abandoned map
 		if r.ID == v.cfg.Self {
 			r.TLS = []string{ownAddress}
 		}
-		m.Regions[number] = newRegion(number, r, 0)
+		m.Regions[number] = newRegion(number, r, firstSTUNIndex)
 		addResolvedNodes(v.cfg, r, m.Regions[number])
+
+		// The library detects a NAT that maps each destination to a different port by querying two
+		// regions. So a sole relay gets a twin region on its second STUN port.
 		if len(v.regions.relays) == 1 && len(r.STUN) > 1 {
-			m.Regions[number|twinRegionBit] = newRegion(number|twinRegionBit, r, 1)
+			m.Regions[number|twinRegionBit] = newRegion(number|twinRegionBit, r, secondSTUNIndex)
 			score[number|twinRegionBit] = neverHome
 		}
 		if _, ok := abandoned[number]; ok {
@@ -159,7 +167,7 @@ func newRegion(number int, r mesh.Relay, stunIndex int) *tailcfg.DERPRegion {
 	return out
 }
 
-// packetRelay is a member that relays packets.
+// packetRelay is a member that runs a UDP packet relay.
 type packetRelay struct {
 	id        identity.NodeID
 	addresses []netip.Addr // overlay addresses; empty if the relay is this machine
@@ -168,8 +176,11 @@ type packetRelay struct {
 func (v *view) packetRelays() []packetRelay {
 	var out []packetRelay
 	for _, r := range v.cfg.Relays {
+		if len(r.PacketRelay) == 0 {
+			continue
+		}
+
 		switch p, ok := v.byID[r.ID]; {
-		case len(r.PacketRelay) == 0:
 		case r.ID == v.cfg.Self:
 			out = append(out, packetRelay{id: r.ID})
 		case ok:
@@ -200,7 +211,7 @@ func (v *view) relayCapabilities() []wgfilter.Match {
 
 	for _, r := range v.packetRelays() {
 		if r.id == v.cfg.Self {
-			grant(v.cfg.Routes, tailcfg.PeerCapabilityRelay)
+			grant(v.cfg.Routes, tailcfg.PeerCapabilityRelay) // Routes covers all members' addresses
 			continue
 		}
 		var from []netip.Prefix

@@ -11,30 +11,35 @@ import (
 	"warren/mesh"
 )
 
+// This file works out what the operating system must route into the tunnel: peers, other sites'
+// LANs, and the internet if this machine uses an exit gateway. A LAN has a virtual prefix, unique
+// in the mesh, and possibly its real prefix too. Such routes may also cover underlay addresses, to
+// which the encrypted packets themselves go, and that traffic must stay out of the tunnel.
+
 // remoteConfig describes the peers and the networks behind gateways that the operating system must
 // route into the tunnel.
 type remoteConfig struct {
-	// peers are the parts of the mesh's IPv4 range that are in use here, and rangeBits is the
-	// prefix length of that range.
-	peers     []netip.Prefix
-	rangeBits int
+	peers     []netip.Prefix // the parts of the mesh's IPv4 range that are in use here
+	rangeBits int            // the prefix length of that range
 
-	// lans are the prefixes of remote LANs, and exit the prefixes of the internet behind an exit.
-	lans, exit []netip.Prefix
-	// shared marks the lans that may also contain underlay addresses: every LAN's real prefix, and
-	// any virtual prefix in which a peer, a relay or a controller has an address.
-	shared map[netip.Prefix]bool
-	// port is the tunnel's UDP port. servers are the TCP addresses of controllers and relays.
-	port    uint16
-	servers []netip.AddrPort
+	lans []netip.Prefix // the prefixes of remote LANs
+	exit []netip.Prefix // the prefixes of the internet behind an exit
+	// mayHoldUnderlay marks the lans that may contain underlay addresses: every LAN's real prefix,
+	// and any virtual prefix in which a peer, a relay or a controller has an address.
+	mayHoldUnderlay map[netip.Prefix]bool
+
+	// Traffic from this port and to these servers is exempt from the routes.
+	port    uint16           // the tunnel's UDP port
+	servers []netip.AddrPort // the TCP addresses of controllers and relays
 }
 
-// networkRouter is the router of ModeKernel.
+// networkRouter sets the operating system's routes. Only an engine with a TUN device has one.
 type networkRouter interface {
 	setRemote(remoteConfig) error
 	unroutedNetworks() ([]netip.Prefix, error)
 }
 
+// routeNetworks installs the routes that the configuration snapshot v needs.
 func (e *Engine) routeNetworks(v *view) error {
 	r, ok := e.router.(networkRouter)
 	if !ok {
@@ -66,6 +71,8 @@ func (e *Engine) Unrouted() (hidden []netip.Prefix, refused error) {
 	return nil, nil
 }
 
+// newRemoteConfig describes the networks of cfg. servers has the controllers' addresses, to which
+// it adds the relays'.
 func newRemoteConfig(cfg Config, port uint16, servers []netip.AddrPort) remoteConfig {
 	for _, r := range cfg.Relays {
 		for _, address := range r.TLS {
@@ -78,7 +85,7 @@ func newRemoteConfig(cfg Config, port uint16, servers []netip.AddrPort) remoteCo
 	}
 
 	slices.SortFunc(servers, netip.AddrPort.Compare)
-	out := remoteConfig{port: port, servers: slices.Compact(servers), shared: map[netip.Prefix]bool{}}
+	out := remoteConfig{port: port, servers: slices.Compact(servers), mayHoldUnderlay: map[netip.Prefix]bool{}}
 
 	underlay := slices.Clone(out.servers)
 	for _, p := range cfg.Peers {
@@ -93,11 +100,12 @@ func newRemoteConfig(cfg Config, port uint16, servers []netip.AddrPort) remoteCo
 		}
 		for at, p := range n.Prefixes {
 			out.lans = append(out.lans, p)
+			// If any underlay address lies in p, the first one at or after the start of p does.
 			i, _ := slices.BinarySearchFunc(underlay, netip.AddrPortFrom(p.Addr(), 0), netip.AddrPort.Compare)
 			isRealPrefix := at > 0 // the virtual prefix comes first
 			containsUnderlay := i < len(underlay) && p.Contains(underlay[i].Addr())
 			if isRealPrefix || containsUnderlay {
-				out.shared[p] = true
+				out.mayHoldUnderlay[p] = true
 			}
 		}
 	}
@@ -122,9 +130,9 @@ func relayAddresses(cfg Config, r mesh.Relay, host string) []netip.Addr {
 	return out
 }
 
-// addResolvedNodes adds nodes with IP addresses to the region of a relay that is known by name, if
-// this machine uses an exit. Its name server may lie behind the exit, and the exit behind the
-// relay.
+// addResolvedNodes lets a machine that uses an exit reach a relay without DNS. Its name server may
+// lie behind the exit, and the exit behind the relay. region is the tunnel library's list of the
+// relay's addresses ("nodes"). For each host name in it, the public IP addresses are put in front.
 func addResolvedNodes(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 	if !slices.ContainsFunc(cfg.Networks, func(n mesh.Network) bool { return n.ID == mesh.ExitNetwork }) {
 		return
@@ -132,7 +140,7 @@ func addResolvedNodes(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 
 	var resolved []*tailcfg.DERPNode
 	for _, named := range region.Nodes {
-		if named.IPv4 != "" {
+		if named.IPv4 != "" { // an IP address already
 			continue
 		}
 		for _, a := range relayAddresses(cfg, r, named.HostName) {
@@ -143,7 +151,7 @@ func addResolvedNodes(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 			n := *named
 			n.Name = n.Name + "-" + a.String()
 			n.IPv4 = a.String()
-			n.IPv6 = "none"
+			n.IPv6 = "none" // turns this IP family off
 			if a.Is6() {
 				n.IPv4, n.IPv6 = n.IPv6, n.IPv4
 			}

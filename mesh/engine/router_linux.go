@@ -38,10 +38,10 @@ type linkRouter struct {
 	addrs  []netip.Prefix // the desired addresses of the device
 	routes []tableRoute
 	// remote lists the desired routes to peers and to networks behind gateways. The fields after it
-	// hold the outcome of applying it.
+	// hold the outcome of applying it, which routeRemote does.
 	remote    remoteConfig
-	routed    []tableRoute
-	rules     []rule
+	routed    []tableRoute   // the routes that were set for remote
+	rules     []rule         // the policy routing rules ("ip rule") for those routes
 	hidden    []netip.Prefix // not routed, because they overlap a local network
 	remoteErr error
 }
@@ -136,8 +136,8 @@ func (r *linkRouter) restoreDevice() (added int, err error) {
 		return added, err
 	}
 
-	// IPv6 was switched off for all devices. Enable it for this device, which carries only the
-	// mesh's packets, because otherwise no technician can reach the machine.
+	// EACCES means that IPv6 was switched off for all devices. Enable it for this device, which
+	// carries only the mesh's packets, because otherwise no technician can reach the machine.
 	if r.enableIPv6() != nil {
 		return added, r.explainIPv6Error(err)
 	}

@@ -11,11 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file routes three kinds of remote destination into the TUN device: peers, other sites' LANs,
+// and the internet behind an exit gateway. A route that may cover underlay addresses, to which the
+// encrypted packets themselves go, would cause a loop. Such routes go in separate tables, and
+// policy rules ("ip rule") keep the tunnel's own packets out of those.
+
 const (
-	// The routing table sharedTable has the remote LANs that may also contain underlay addresses,
-	// and exitTable has the internet behind an exit. Rules keep the tunnel's own packets out of
-	// both.
-	sharedTable, exitTable = 4180, 4181
+	// sharedTable has the remote LANs that may also contain underlay addresses.
+	sharedTable = 4180
+	// exitTable has the internet behind an exit.
+	exitTable = 4181
 	// defaultBits is the longest prefix that counts as a default route: VPNs set
 	// 0.0.0.0/1 or 2000::/3 in place of a default route.
 	defaultBits = 7
@@ -41,6 +46,7 @@ func (r *linkRouter) setRemote(want remoteConfig) error {
 	return r.routeRemote()
 }
 
+// unroutedNetworks returns the remote LANs that a local network hides, and the last routing error.
 func (r *linkRouter) unroutedNetworks() ([]netip.Prefix, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,6 +74,7 @@ func (r *linkRouter) routeRemote() (err error) {
 	_, ruleErr := addAll("rule", rules, r.addRule)
 	if ruleErr != nil {
 		// With only some of the rules, new routes could send the tunnel's packets into the tunnel.
+		// So add no new route to the separate tables.
 		routes = slices.DeleteFunc(routes, func(t tableRoute) bool {
 			return t.table != unix.RT_TABLE_MAIN && !slices.Contains(r.routed, t)
 		})
@@ -104,7 +111,7 @@ func (r *linkRouter) remoteRoutes() ([]tableRoute, error) {
 		switch {
 		case local.OverlapsPrefix(p):
 			r.hidden = append(r.hidden, p)
-		case r.remote.shared[p]:
+		case r.remote.mayHoldUnderlay[p]:
 			routes = append(routes, tableRoute{p, sharedTable})
 		default:
 			routes = append(routes, tableRoute{p, unix.RT_TABLE_MAIN})

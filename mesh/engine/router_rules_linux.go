@@ -11,17 +11,20 @@ import (
 )
 
 // These are the priorities of the policy routing rules ("ip rule") that send traffic for remote
-// LANs and an exit into the tunnel, but keep the tunnel's own packets out. They come after
-// Tailscale's rules and before the main table. A packet that is not for our tables jumps to
-// ruleEnd, and is routed as if they did not exist.
+// LANs, and for the internet behind an exit gateway, into the tunnel. They keep out the underlay
+// traffic: the encrypted packets, and connections to controllers and relays. They also keep out
+// packets from the machine's ordinary addresses, so that replies leave the way the request came.
+//
+// The rules come after Tailscale's and before the main table. A packet that is not for our tables
+// jumps to ruleEnd, and is routed as if they did not exist.
 const (
 	ruleUnderlay = 5300 + iota // the node's own underlay packets: jump to ruleEnd
-	ruleOverlay                // from an overlay address, or no source yet: jump to ruleShared
+	ruleOverlay                // from our address in the tunnel, or no source yet: jump to ruleShared
 	ruleReplies                // from another address of the machine: jump to ruleEnd
 	ruleShared                 // look up sharedTable, which has remote LANs
 	ruleMain                   // look up the main table, without its default routes
 	ruleExit                   // look up exitTable, which has the internet behind an exit
-	ruleEnd
+	ruleEnd                    // does nothing; only the target of jumps
 )
 
 // relayPorts is how many UDP ports a relay uses after the tunnel's: two for STUN and one for
@@ -36,7 +39,7 @@ type rule struct {
 	family   uint8
 	priority uint32
 	from     netip.Prefix
-	udpFrom  uint16
+	udpFrom  uint16 // the tunnel's source port; the relay's ports after it match too
 	tcpTo    netip.AddrPort
 }
 
@@ -48,10 +51,10 @@ func (u rule) String() string { return strconv.Itoa(int(u.priority)) }
 func rulesFor(routes []tableRoute, overlayAddrs []netip.Prefix, want remoteConfig) []rule {
 	var out []rule
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		ours := slices.DeleteFunc(slices.Clone(routes), func(t tableRoute) bool {
+		tableRoutes := slices.DeleteFunc(slices.Clone(routes), func(t tableRoute) bool {
 			return t.table == unix.RT_TABLE_MAIN || familyOf(t.to.Addr()) != family
 		})
-		if len(ours) == 0 {
+		if len(tableRoutes) == 0 {
 			continue
 		}
 
@@ -61,10 +64,11 @@ func rulesFor(routes []tableRoute, overlayAddrs []netip.Prefix, want remoteConfi
 			out = append(out, u)
 		}
 
+		// An empty rule{} selects all packets.
 		add(ruleEnd, rule{})
 		add(ruleUnderlay, rule{udpFrom: want.port})
 		for _, s := range want.servers {
-			routed := slices.ContainsFunc(ours, func(t tableRoute) bool { return t.to.Contains(s.Addr()) })
+			routed := slices.ContainsFunc(tableRoutes, func(t tableRoute) bool { return t.to.Contains(s.Addr()) })
 			if routed && s.Port() > 0 && s.Port() <= lastRulePort {
 				add(ruleUnderlay, rule{tcpTo: s})
 			}
@@ -76,7 +80,9 @@ func rulesFor(routes []tableRoute, overlayAddrs []netip.Prefix, want remoteConfi
 			}
 		}
 
-		// A source that is not chosen yet is 0.0.0.0 in IPv4, and matches no prefix in IPv6.
+		// ruleReplies must not catch a packet whose source is not chosen yet. In IPv4 that source
+		// is 0.0.0.0, which gets a rule of its own. In IPv6 it matches no prefix, so the two halves
+		// of the address space select all other packets.
 		if family == unix.AF_INET {
 			add(ruleOverlay, rule{from: netip.MustParsePrefix("0.0.0.0/32")})
 			add(ruleReplies, rule{})
@@ -143,6 +149,7 @@ func (r *linkRouter) removeStaleRules() {
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		for priority := uint32(ruleUnderlay); priority <= ruleEnd; priority++ {
 			ours := &rtnetlink.RuleAttributes{Priority: &priority, Protocol: new(uint8(routeProtocol))}
+			// Each call deletes one rule of this priority, and fails when none is left.
 			for err := error(nil); err == nil; {
 				err = r.nl.Rule.Delete(&rtnetlink.RuleMessage{Family: family, Attributes: ours})
 			}

@@ -23,12 +23,15 @@ import (
 
 const (
 	// maxTransits limits the forwarded connections, UDP flows and pings in progress.
+	maxTransits = 8192
 	// maxTransitsPerSource is the limit for one source address.
-	maxTransits, maxTransitsPerSource = 8192, 2048
+	maxTransitsPerSource = 2048
 	// transitTimeout is how long a destination host may take to respond.
 	transitTimeout = 10 * time.Second
-	// A UDP flow ends after it has been idle for this long. Each DNS query has a flow of its own.
-	udpIdle, dnsIdle = 2 * time.Minute, 10 * time.Second
+	// udpIdle is the idle time after which a UDP flow ends.
+	udpIdle = 2 * time.Minute
+	// dnsIdle replaces udpIdle for DNS, in which each query has a flow of its own.
+	dnsIdle = 10 * time.Second
 	// maxDatagram is the size in bytes of the longest datagram that is forwarded.
 	maxDatagram = 9000
 	// keepAlive is the idle time before TCP keep-alives, which detect members that have vanished.
@@ -39,9 +42,10 @@ const (
 // it, and in ModeUserspace so do the flows that peers and clients open.
 func (e *Engine) Forward(f mesh.Forwarder) { e.guard.transit.forwarder.Store(&f) }
 
-// transit forwards a gateway's traffic in ModeUserspace, as a proxy. It terminates each flow to
-// Config.Forwarded, and opens a matching flow through the Forwarder. It has a separate gVisor stack
-// that accepts every destination address, and that is created only on gateways.
+// transit lets a gateway without a TUN device (ModeUserspace) forward members' traffic to hosts in
+// its LAN or the internet. It works as a proxy. Each flow from the tunnel ends in gVisor, a
+// userspace IP stack that here accepts every destination address, and the Forwarder opens a
+// matching flow with the operating system's sockets. The stack is created only on gateways.
 type transit struct {
 	forwarder atomic.Pointer[mesh.Forwarder]
 	stack     atomic.Pointer[userStack]
@@ -65,10 +69,13 @@ func (t *transit) ensureStack(out func(*gstack.PacketBuffer) error, mtu int) err
 		return nil
 	}
 
-	s, err := newUserStack(out, mtu, false)
+	const handleLocal = false // every packet that the stack sends goes to out
+	s, err := newUserStack(out, mtu, handleLocal)
 	if err != nil {
 		return err
 	}
+
+	// Let the stack receive for any address, and respond from any address.
 	if err := errors.Join(toError(s.ip.SetPromiscuousMode(nic, true)), toError(s.ip.SetSpoofing(nic, true))); err != nil {
 		s.close()
 		return err
@@ -134,7 +141,7 @@ func (t *transit) close() {
 	t.closed = true
 	t.mu.Unlock()
 
-	t.enforceRules(nil)
+	t.enforceRules(nil) // cancels all flows
 	if s := t.stack.Load(); s != nil {
 		s.close()
 	}
@@ -144,13 +151,14 @@ func (t *transit) close() {
 // forwardTCP proxies a connection. It answers the SYN only after the destination host has, so that
 // a closed port looks closed.
 func (t *transit) forwardTCP(r *tcp.ForwarderRequest) {
+	const sendReset = true
 	f := flowOf(r.ID())
 	started := t.startFlow(f, filter.TCP, func(ctx context.Context, forwarder *mesh.Forwarder) {
 		bounded, cancel := context.WithTimeout(ctx, transitTimeout)
 		hostConn, err := forwarder.Dial(bounded, "tcp", f.to)
 		cancel()
 		if err != nil {
-			r.Complete(true)
+			r.Complete(sendReset)
 			return
 		}
 		defer hostConn.Close()
@@ -169,10 +177,10 @@ func (t *transit) forwardTCP(r *tcp.ForwarderRequest) {
 			ep.Abort()
 			hostConn.Close()
 		})()
-		_ = forwarder.Join(newUserConn(gonet.NewTCPConn(&events, ep), t.stack.Load().ip), hostConn) // on an error both ends get a reset
+		_ = forwarder.Join(newUserConn(gonet.NewTCPConn(&events, ep), t.stack.Load().ip), hostConn) // copies both ways; an error resets both ends
 	})
 	if !started {
-		r.Complete(true)
+		r.Complete(sendReset)
 	}
 }
 
@@ -214,7 +222,7 @@ func joinDatagrams(ctx context.Context, a, b net.Conn, idle time.Duration) {
 
 	copyDatagrams := func(to, from net.Conn) {
 		defer closeBoth()
-		buffer := make([]byte, maxDatagram+1)
+		buffer := make([]byte, maxDatagram+1) // the extra byte reveals an oversized datagram
 		for {
 			n, err := from.Read(buffer)
 			if err != nil {

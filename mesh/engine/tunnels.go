@@ -25,10 +25,10 @@ const (
 	// responseGrace is how long a handshake and a response may take beyond two round trips before
 	// the tunnel is reset. It doubles with each attempt.
 	responseGrace = 50 * time.Millisecond
-	// pingBackInterval limits how often one peer can make us ping it. establishedPingBackInterval
-	// applies instead if the tunnel has session keys, because the peer then pings routinely, every
-	// 3 s while it sends.
-	pingBackInterval            = time.Second
+	// pingBackInterval limits how often one peer can make us ping it.
+	pingBackInterval = time.Second
+	// establishedPingBackInterval applies instead if the tunnel has session keys, because the peer
+	// then pings routinely, every 3 s while it sends.
 	establishedPingBackInterval = 30 * time.Second
 	// assistTimeout limits how long the engine assists a handshake that traffic has started.
 	assistTimeout = 3 * time.Second
@@ -37,7 +37,9 @@ const (
 	reopenDelay = time.Second
 )
 
-// tunnelTracker records which tunnels work, and queues the ones that need help to come up.
+// tunnelTracker records which WireGuard tunnels work, and queues the ones that need help to come
+// up. A tunnel needs a path, which Tailscale's magicsock ("the library") finds by pings outside the
+// tunnel, and then a handshake. It is "verified" once a response has come through it.
 //
 // A disco (path discovery) ping finds a path only for its sender. So if no relay carries messages
 // between two machines, the response to the first handshake is lost:
@@ -62,8 +64,8 @@ type tunnelTracker struct {
 	pathSearchAt map[key.NodePublic]time.Time     // last search for a path without a relay
 	pingWaiters  map[key.NodePublic]chan struct{} // closed at the peer's next ping
 	opening      map[key.NodePublic]chan struct{} // closed when the attempt to open the tunnel ends
-	handshakes   chan key.NodePublic
-	pings        chan incomingPing
+	handshakes   chan key.NodePublic              // peers with which WireGuard has started a handshake
+	pings        chan incomingPing                // pings that may need a ping back
 }
 
 // incomingPing is a ping from a peer. recentlySeen is set if the peer was heard shortly before.
@@ -111,6 +113,7 @@ func (t *tunnelTracker) onPing(k key.NodePublic) {
 		delete(t.pingWaiters, k)
 	}
 
+	// Queue a ping back, unless the tunnel is known to work or we have just sent one.
 	if now.Sub(t.verifiedAt[k]) < verifiedFor || now.Sub(t.pingedBackAt[k]) < pingBackInterval {
 		return
 	}
@@ -121,7 +124,8 @@ func (t *tunnelTracker) onPing(k key.NodePublic) {
 	}
 }
 
-// pausePingBack stops pinging the peer back for establishedPingBackInterval.
+// pausePingBack stops pinging the peer back for establishedPingBackInterval, by dating the last
+// ping back into the future.
 func (t *tunnelTracker) pausePingBack(k key.NodePublic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -240,8 +244,10 @@ func (e *Engine) openTunnel(ctx context.Context, p *peer) error {
 	}
 
 	for first := true; !e.tunnels.isVerified(p.key); first = false {
+		// Find a path, and give the peer a moment to find its path back to us.
+		const awaitBetterPath = false // a relayed path will do
 		pingedBack := e.tunnels.nextPing(p.key)
-		pong, err := e.pingPeer(ctx, p.ID, false)
+		pong, err := e.pingPeer(ctx, p.ID, awaitBetterPath)
 		if err != nil {
 			return err
 		}
@@ -261,6 +267,7 @@ func (e *Engine) openTunnel(ctx context.Context, p *peer) error {
 			break
 		}
 
+		// Discard the session keys, so that the next attempt starts a new handshake at once.
 		e.resetTunnel(p.key)
 		grace *= 2
 	}

@@ -148,7 +148,8 @@ func (s *userStack) dial(ctx context.Context, network string, to netip.AddrPort)
 	case "tcp", "tcp4", "tcp6":
 		c, err := gonet.DialContextTCP(ctx, s.ip, remote, proto)
 		if err != nil {
-			return nil, fmt.Errorf("dial tcp %s: %w", to, translateError("dial", "tcp", new(atomic.Bool), err))
+			neverClosed := new(atomic.Bool) // there is no socket yet that could have been closed
+			return nil, fmt.Errorf("dial tcp %s: %w", to, translateError("dial", "tcp", neverClosed, err))
 		}
 		return newUserConn(c, s.ip), nil
 	case "udp", "udp4", "udp6":

@@ -14,24 +14,27 @@ import (
 )
 
 // view is an immutable snapshot of the configuration, indexed for look-ups in the packet path.
-// Apply replaces it.
+// Apply replaces it. The tailcfg types describe machines to Tailscale's tunnel library, and a
+// bart.Table finds the longest prefix that contains an address.
 type view struct {
 	cfg    Config
 	self   tailcfg.NodeView
 	byID   map[identity.NodeID]*peer
-	byKey  map[key.NodePublic]*peer
-	byAddr map[netip.Addr]*peer
-	routes *bart.Table[*peer]
+	byKey  map[key.NodePublic]*peer // by WireGuard key
+	byAddr map[netip.Addr]*peer     // by address inside the tunnel
+	routes *bart.Table[*peer]       // by WireGuard's AllowedIPs
 	// peerRoutes are the parts of the mesh's IPv4 range that lead into the tunnel.
 	peerRoutes []netip.Prefix
-	// limited has the addresses of Limited peers, and is mostly empty.
+	// limited has the addresses of the peers that may reach only the node's API and gossip ports.
+	// It is mostly empty.
 	limited map[netip.Addr]bool
 
-	networks  map[string]*network
-	networkAt bart.Table[*network]
-	forwarded bart.Table[struct{}]
-	clients   map[netip.Addr]bool
+	networks  map[string]*network  // remote LANs or the internet, behind gateways; by ID
+	networkAt bart.Table[*network] // the same networks, by prefix
+	forwarded bart.Table[struct{}] // the destinations for which this machine is the gateway
+	clients   map[netip.Addr]bool  // stock WireGuard clients that connect to this machine
 
+	// regions has the numbers by which the library knows the relays ("DERP regions").
 	regions regionTable
 }
 
@@ -40,7 +43,7 @@ type peer struct {
 	Peer
 	key     key.NodePublic
 	node    tailcfg.NodeView
-	allowed []netip.Prefix
+	allowed []netip.Prefix // the source addresses that the peer may use
 }
 
 // newView builds the view of cfg. It reuses the unchanged peers of the previous view.
@@ -94,6 +97,7 @@ func newView(cfg Config, self key.NodePublic, prev *view) *view {
 	return v
 }
 
+// newPeer converts p for the library. homeRegion is the relay at which p can be reached, or 0.
 func newPeer(p Peer, homeRegion int) *peer {
 	pr := &peer{
 		Peer:    p,
@@ -133,7 +137,8 @@ func (v *view) peerFor(a netip.Addr) (*peer, *network) {
 	return p, nil
 }
 
-// isLocal reports whether packets for a go to this machine's own stack.
+// isLocal reports whether this machine handles packets for a, as their destination or their
+// gateway.
 func (v *view) isLocal(a netip.Addr) bool { return v.isSelf(a) || v.forwarded.Contains(a) }
 
 // localDestinations returns all destinations for which the packet rules may admit packets.
@@ -160,8 +165,10 @@ func (v *view) isOverlay(a netip.Addr) bool {
 	return isPeer || v.isSelf(a) || v.cfg.Mesh.Prefix().Contains(a)
 }
 
-// The three look-ups below run in the packet path, on any goroutine.
+// The library calls the three look-ups below in the packet path, on any goroutine.
 
+// peerByIP returns the key of the peer that gets a packet for dst. If that is a gateway, it also
+// records that the network behind it is in use.
 func (e *Engine) peerByIP(dst netip.Addr) (key.NodePublic, bool) {
 	p, n := e.view.Load().peerFor(dst)
 	if p == nil {
@@ -173,6 +180,7 @@ func (e *Engine) peerByIP(dst netip.Addr) (key.NodePublic, bool) {
 	return p.key, true
 }
 
+// peerConfig returns the source addresses that the peer with key k may use.
 func (e *Engine) peerConfig(k key.NodePublic) ([]netip.Prefix, bool) {
 	p, ok := e.view.Load().byKey[k]
 	if !ok {
@@ -181,6 +189,7 @@ func (e *Engine) peerConfig(k key.NodePublic) ([]netip.Prefix, bool) {
 	return p.allowed, true
 }
 
+// peerNode returns the node, possibly this machine, that handles an address.
 func (e *Engine) peerNode(a netip.Addr) (wgengine.PeerForIP, bool) {
 	v := e.view.Load()
 	if v.isSelf(a) {
