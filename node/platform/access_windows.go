@@ -109,9 +109,11 @@ func privateDescriptor(includeSelf, folder bool) (*windows.SECURITY_DESCRIPTOR, 
 
 	inherit := ""
 	if folder {
-		inherit = "OICI"
+		inherit = "OICI" // files and subfolders inherit the entry
 	}
 
+	// In SDDL, O: is the owner, D:P a list that inherits nothing, and (A;;FA;;;SID) allows
+	// everything.
 	var text strings.Builder
 	fmt.Fprintf(&text, "O:%sD:P", trustees[0])
 	for _, sid := range trustees {
@@ -129,10 +131,10 @@ func shouldIncludeSelf(dir string) bool {
 	}
 
 	a, err := readAccess(dir)
-	if err != nil || Dir(dir).System() {
+	if err != nil || Dir(dir).System() { // the system-wide state folder belongs to no single account
 		return false
 	}
-	return isOwnAccount(a.owner) && CallerUID() != 0
+	return isOwnAccount(a.owner) && CallerUID() != 0 // user ID 0 is SYSTEM, which has access anyway
 }
 
 // OthersMayChange reports whether other users may be able to change a file. It does not follow a
@@ -143,7 +145,10 @@ func OthersMayChange(path string) bool {
 }
 
 // Restrict denies other users access to a file or an empty folder.
-func Restrict(path string, folder bool) error { return makePrivate(path, !isElevated(), folder) }
+func Restrict(path string, folder bool) error {
+	includeSelf := !isElevated()
+	return makePrivate(path, includeSelf, folder)
+}
 
 // makePrivate gives a file the owner and access list of privateDescriptor. It does not follow a
 // link.

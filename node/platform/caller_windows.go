@@ -12,6 +12,10 @@ import (
 	"golang.org/x/sys/windows"
 )
 
+// warren identifies local users by Unix-style numeric IDs, in which 0 may do everything. Windows
+// has SIDs and tokens instead, so this file derives such IDs from them. PeerUID uses the same IDs
+// for the clients of the daemon's control pipe.
+
 // These words and commands appear in hints to the user, and differ between operating systems.
 const (
 	// Admin is how messages refer to a user who may do everything on this machine.
@@ -49,7 +53,7 @@ func uidOf(sid *windows.SID) int {
 
 	text := sid.String()
 	sum := sha256.Sum256([]byte(text))
-	uid := int(binary.BigEndian.Uint64(sum[:])>>1 | 1<<62)
+	uid := int(binary.BigEndian.Uint64(sum[:])>>1 | 1<<62) // positive, and never 0
 	sidsByUID.Store(uid, text)
 	return uid
 }

@@ -23,6 +23,7 @@ const DefaultListen = ":41820"
 // DefaultConsole is where the console is served unless told otherwise.
 const DefaultConsole = "localhost:7780"
 
+// maxPublic limits the addresses in Config.Public.
 const maxPublic = 8
 
 // Config holds the options of "warren up", from warren.yaml and the flags. The zero value of a
@@ -32,9 +33,9 @@ type Config struct {
 	ListenTLS int      // port of a further TLS listener
 	Public    []string // "HOST:PORT" by which others reach this node
 	Loopback  bool     // stay on this machine; implies Tun "userspace"
-	Tun       string   // "auto", "kernel" or "userspace"
-	Names     string   // "auto", "resolved", "hosts" or "off"
-	Console   string   // "localhost:PORT"
+	Tun       string   // how the tunnel runs: "auto", "kernel" or "userspace"
+	Names     string   // how programs resolve mesh names: "auto", "resolved", "hosts" or "off"
+	Console   string   // "localhost:PORT" of the web console
 	// Ingress is the domain under which this machine forwards browsers' connections to technicians'
 	// nodes.
 	Ingress string
@@ -52,9 +53,10 @@ type Config struct {
 	SampleSeconds int
 	// JobsPerHour is how many new jobs this machine accepts in an hour.
 	JobsPerHour int
-	// WatchCertificates and WatchBackups are paths or patterns of files whose expiry
-	// and age are reported.
-	WatchCertificates, WatchBackups []string
+	// WatchCertificates are paths or patterns of certificate files whose expiry is reported.
+	WatchCertificates []string
+	// WatchBackups are paths or patterns of backup files whose age is reported.
+	WatchBackups []string
 }
 
 // option is one setting, which is both a key in warren.yaml and a flag of "warren up".
@@ -97,7 +99,9 @@ func (c Config) Check() error {
 			return fault.New(fault.Invalid, "--%s: %w", o.name, err)
 		}
 	}
-	return c.Settled().checkIngress()
+
+	canonical := c.Settled()
+	return canonical.checkIngress()
 }
 
 // Given returns the options that were set, keyed by their names in warren.yaml.
@@ -218,8 +222,10 @@ func checkPublic(all []string) error {
 	if len(all) > maxPublic {
 		return fmt.Errorf("%d addresses, want at most %d", len(all), maxPublic)
 	}
+
+	const anyListenPort = 1 // only the error matters here
 	for _, s := range all {
-		if _, err := publicAddress(s, 1); err != nil {
+		if _, err := publicAddress(s, anyListenPort); err != nil {
 			return err
 		}
 	}

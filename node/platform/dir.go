@@ -56,8 +56,8 @@ func (d Dir) Tickets() string { return d.Fleet("tickets") }
 // Catalog is a controller's folder with the inventories and events of all devices.
 func (d Dir) Catalog() string { return d.Fleet("catalog") }
 
-// Held is a folder that records the keys that technicians are holding down on this machine's
-// displays.
+// Held is a folder that records which keyboard keys are pressed in remote desktop sessions, so that
+// they can be released if the node crashes.
 func (d Dir) Held() string { return d.Path("held") }
 
 // View is the state file with this node's last verified view of the mesh.
@@ -127,26 +127,26 @@ func chooseStateDir(flag string, env environment) (Dir, error) {
 		return system, nil
 	}
 
-	own, err := userDir(env)
+	userFolder, err := userDir(env)
 	if err != nil {
 		return "", fault.New(fault.Invalid, "no state folder: %w", err).Try("--state DIR")
 	}
-	return own, nil
+	return userFolder, nil
 }
 
 // Missed reports whether the user has probably forgotten sudo: d is the user's own folder and has
 // no node, while the system-wide folder has one.
 func Missed(d Dir) bool {
 	return missedSystemNode(d, currentEnvironment(), func(d Dir) bool {
-		_, err := os.Stat(d.Path("member"))
-		return err == nil || mayHideFile(err)
+		_, err := os.Stat(d.Path("member"))   // exists once the node has joined a mesh
+		return err == nil || mayHideFile(err) // on Windows, an unreadable folder may have the file
 	})
 }
 
 func missedSystemNode(d Dir, env environment, hasNode func(Dir) bool) bool {
-	own, err := userDir(env)
-	isUserDir := err == nil && !env.isRoot && d == own
-	return isUserDir && !hasNode(own) && hasNode(systemDir(env.getenv))
+	userFolder, err := userDir(env)
+	isUserDir := err == nil && !env.isRoot && d == userFolder
+	return isUserDir && !hasNode(userFolder) && hasNode(systemDir(env.getenv))
 }
 
 // SystemDir returns the system-wide state folder, which the machine's service uses. It is the same

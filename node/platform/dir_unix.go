@@ -16,6 +16,8 @@ import (
 
 func isElevated() bool { return os.Geteuid() == 0 }
 
+// systemDir returns the state folder of the machine's service, which holds the node's keys and
+// data.
 func systemDir(func(string) string) Dir { return "/var/lib/warren" }
 
 func userDir(env environment) (Dir, error) { return xdgState(env, ".local", "state", "warren") }
@@ -58,9 +60,9 @@ func (d Dir) ensureDir() error {
 }
 
 // checkOwnership returns an error if the folder belongs to another user, or if others can write to
-// it.
+// it. As elsewhere in this file, Try adds a hint for the user to the error.
 func (d Dir) checkOwnership(info fs.FileInfo) error {
-	if uid, own := fileOwner(info); !own {
+	if uid, isOurs := fileOwner(info); !isOurs {
 		return fault.New(fault.Denied, "state folder %s belongs to uid %d, not to this user", d, uid).
 			Try("chown it, or run warren as its owner")
 	}
@@ -73,21 +75,21 @@ func (d Dir) checkOwnership(info fs.FileInfo) error {
 }
 
 // Private returns an error if other users could tamper with a folder, because it is a link, belongs
-// to another user, or is writable by others.
+// to another user, or is writable by others. That error has the reason code "foreign".
 func Private(dir string) error {
 	info, err := os.Lstat(dir)
 	if err != nil {
 		return explainOSError(err, "look at folder", dir)
 	}
 
-	if _, own := fileOwner(info); !info.IsDir() || !own || writableByOthers(info) {
+	if _, isOurs := fileOwner(info); !info.IsDir() || !isOurs || writableByOthers(info) {
 		return fault.New(fault.Denied, "folder %s does not belong to this user", dir).Try("another --dir DIR").Because("foreign")
 	}
 	return nil
 }
 
-// Tighten removes other users' access to the given state files and their previous generations. It
-// returns the names of the files that were exposed, whose contents may already have been copied.
+// Tighten removes other users' access to the given state files and their backup copies. It returns
+// the names of the files that were exposed, whose contents may already have been copied.
 func (d Dir) Tighten(files ...string) (exposed []string) {
 	for _, path := range files {
 		for _, p := range []string{path, path + PreviousSuffix} {
@@ -110,8 +112,8 @@ func Owns(path string) bool {
 		return false
 	}
 
-	_, own := fileOwner(info)
-	return own
+	_, isOurs := fileOwner(info)
+	return isOurs
 }
 
 // Access describes the file's permissions in a few words.
@@ -132,7 +134,7 @@ func Exposed(path string) error {
 }
 
 // fileOwner returns the uid that owns the file, and whether that is this user.
-func fileOwner(info fs.FileInfo) (uid int, own bool) {
+func fileOwner(info fs.FileInfo) (uid int, isOurs bool) {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
 		return -1, false

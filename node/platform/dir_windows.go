@@ -16,6 +16,11 @@ import (
 	"warren/node/fault"
 )
 
+// A Dir is a node's state folder, which holds its private keys. This file keeps that folder private
+// on Windows. The trusted accounts are SYSTEM, Administrators and this process's own account; all
+// the rest are "others". Errors carry a hint for the user (Try), and the reason code "foreign"
+// (Because) if another user may have tampered with the folder.
+
 // systemDir returns the system-wide state folder. It ignores %ProgramData%, which every user can
 // set.
 func systemDir(func(string) string) Dir {
@@ -60,10 +65,17 @@ func (d Dir) ensureDir() error {
 	if err != nil || !info.IsDir() {
 		return nil // Dir.Check reports the problem
 	}
-	switch err := d.checkOwnership(info); {
-	case err == nil && !d.hasPrivateAccess():
+
+	err = d.checkOwnership(info)
+	if err == nil {
+		if d.hasPrivateAccess() {
+			return nil
+		}
 		return d.makePrivate()
-	case err == nil || !d.System() || fault.Of(err).Reason != "foreign":
+	}
+
+	mustSetAside := d.System() && fault.Of(err).Reason == "foreign"
+	if !mustSetAside {
 		return err
 	}
 
@@ -74,8 +86,12 @@ func (d Dir) ensureDir() error {
 	return d.makeNew()
 }
 
+// makeNew creates the folder with a private access list. For the system-wide folder it also records
+// a proof that warren has created it.
 func (d Dir) makeNew() error {
-	sd, err := privateDescriptor(!isElevated(), true)
+	const isFolder = true
+	includeSelf := !isElevated() // an administrator has access through the group
+	sd, err := privateDescriptor(includeSelf, isFolder)
 	if err != nil {
 		return err
 	}
@@ -101,7 +117,8 @@ func (d Dir) makePrivate() error { return d.setPrivateAccess(shouldIncludeSelf(d
 // process's account keeps its rights.
 func (d Dir) setPrivateAccess(includeSelf bool) error {
 	dir := d.resolvedPath()
-	err := makePrivate(dir, includeSelf, true)
+	const isFolder = true
+	err := makePrivate(dir, includeSelf, isFolder)
 	if err == nil {
 		err = walkContents(dir, func(path string, e fs.DirEntry, _ fileAccess) error {
 			if err := makePrivate(path, includeSelf, e.IsDir()); !errors.Is(err, fs.ErrNotExist) {
@@ -117,7 +134,8 @@ func (d Dir) setPrivateAccess(includeSelf bool) error {
 }
 
 // hasPrivateAccess reports whether the folder has the owner and access list that makeNew would give
-// it.
+// it: the list inherits nothing and admits no others, and this process's account is the owner
+// exactly if it needs rights of its own.
 func (d Dir) hasPrivateAccess() bool {
 	a, err := readAccess(d.resolvedPath())
 	excludesOthers := err == nil && a.protected && len(a.others) == 0
@@ -138,7 +156,7 @@ func (d Dir) resolvedPath() string {
 // grants access to a user who clicks Continue, and that must not take the machine out of its mesh.
 func (d Dir) checkOwnership(fs.FileInfo) error {
 	dir := d.resolvedPath()
-	foreign := func(format string, args ...any) error {
+	foreignError := func(format string, args ...any) error {
 		hint := "run warren as its owner, or another --state DIR"
 		if d.System() {
 			hint = fmt.Sprintf(`icacls "%s" /setowner *S-1-5-32-544 /t if you trust its contents; else warren join LINK, which sets it aside`, d)
@@ -147,7 +165,7 @@ func (d Dir) checkOwnership(fs.FileInfo) error {
 	}
 
 	if info, err := os.Lstat(dir); err == nil && d.System() && info.Mode().Type() != fs.ModeDir {
-		return foreign("state folder %s is a link", d)
+		return foreignError("state folder %s is a link", d)
 	}
 
 	a, err := readAccess(dir)
@@ -155,14 +173,15 @@ func (d Dir) checkOwnership(fs.FileInfo) error {
 	case err != nil:
 		return explainOSError(err, "look at state folder", dir)
 	case !isTrusted(a.owner):
-		return foreign("state folder %s belongs to %s", d, accountName(a.owner))
+		return foreignError("state folder %s belongs to %s", d, accountName(a.owner))
 	case d.System():
-		err = d.checkOrigin()
+		err = d.checkOrigin() // verifies the proof that makeNew recorded
 	}
 	if err != nil || len(a.others) == 0 {
 		return err
 	}
 
+	// Others have access. Accept that only for a state folder in which they own nothing.
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return explainOSError(err, "read state folder", dir)
@@ -179,7 +198,7 @@ func (d Dir) checkOwnership(fs.FileInfo) error {
 		return nil
 	})
 	if err != nil {
-		return foreign("state folder %s is open to others, and cannot be trusted: %w", d, err)
+		return foreignError("state folder %s is open to others, and cannot be trusted: %w", d, err)
 	}
 	return nil
 }
@@ -207,9 +226,9 @@ func Private(dir string) error {
 	return nil
 }
 
-// Tighten removes other users' access to the folder, the given state files and their previous
-// generations. It returns the names of the files that were exposed, whose contents may already have
-// been copied.
+// Tighten removes other users' access to the folder, the given state files and their backup copies.
+// It returns the names of the files that were exposed, whose contents may already have been copied.
+// It returns nil if it could not remove the access.
 func (d Dir) Tighten(files ...string) (exposed []string) {
 	for _, path := range files {
 		for _, p := range []string{path, path + PreviousSuffix} {
@@ -251,11 +270,13 @@ func Exposed(path string) error {
 	return nil
 }
 
-// CreateForService is like Create, for a folder that SYSTEM will use. If the folder belongs to an
-// administrator's own account, ownership passes to the Administrators group.
+// CreateForService creates and checks a state folder that SYSTEM will use. If the folder belongs to
+// an administrator's own account, ownership passes to the Administrators group.
 func (d Dir) CreateForService() error {
 	if err := d.Create(); err != nil || !shouldIncludeSelf(d.resolvedPath()) {
 		return err
 	}
-	return d.setPrivateAccess(false)
+
+	const includeSelf = false
+	return d.setPrivateAccess(includeSelf)
 }

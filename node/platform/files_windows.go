@@ -47,7 +47,8 @@ func CreateSecret(path string) (*os.File, error) {
 // createPrivate creates a file that has a private access list from the start. If the list were set
 // later, a process that had opened the file meanwhile could keep reading.
 func createPrivate(path string, includeSelf bool) (*os.File, error) {
-	sd, err := privateDescriptor(includeSelf, false)
+	const isFolder = false
+	sd, err := privateDescriptor(includeSelf, isFolder)
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,8 @@ func (d Dir) Create() error {
 }
 
 // Check verifies that a node can use the folder: it exists, is a folder, belongs to this user,
-// cannot be changed by others, and is writable. Each error names the folder and says what to do.
+// cannot be changed by others, and is writable. Each error names the folder, and has a hint for the
+// user (Try). A missing folder also has a reason code for programs (Because).
 func (d Dir) Check() error {
 	info, err := os.Stat(string(d))
 	switch {
@@ -80,7 +81,7 @@ func (d Dir) Full() error {
 		return nil
 	}
 
-	if err := d.Writes(); disk.Unwritable(err) {
+	if err := d.Writes(); disk.Unwritable(err) { // other failures say nothing about the disk
 		return err
 	}
 	return nil

@@ -59,7 +59,7 @@ func DialSocket(ctx context.Context, d Dir) (net.Conn, error) {
 	}
 
 	out := fault.New(fault.Unavailable, "no warren node is running on state folder %s", d).Because("not-running")
-	if _, err := os.Stat(d.Path("member")); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(d.Path("member")); errors.Is(err, fs.ErrNotExist) { // the machine has joined no mesh yet
 		return nil, out.Try("warren up, after " + EnterMesh)
 	}
 	return nil, out.Try("%s", d.StartCommand())

@@ -51,6 +51,7 @@ func ListenSocket(_ context.Context, path string) (net.Listener, error) {
 		owner = own.String()
 	}
 
+	// The owner and SYSTEM get all rights, and authenticated users only the rights of a client.
 	sd, err := windows.SecurityDescriptorFromString(fmt.Sprintf("O:%sD:P(A;;FA;;;%[1]s)(A;;FA;;;SY)(A;;%#x;;;AU)", owner, namedpipe.ClientRights))
 	if err != nil {
 		return nil, fmt.Errorf("access list of pipe %s: %w", name, err)
@@ -66,6 +67,8 @@ func ListenSocket(_ context.Context, path string) (net.Listener, error) {
 	return nil, fault.New(fault.Conflict, "another program has the pipe %s", name).Try("end it, or another --state DIR")
 }
 
+// dialPath connects to the protected pipe, or else to the common pipe. Any user could have created
+// the latter, so it must belong to a trusted account or to the owner of the state folder.
 func dialPath(ctx context.Context, socket string) (net.Conn, error) {
 	protected, common := pipeNames(socket)
 	conn, err := dialPipe(ctx, protected, isTrusted)

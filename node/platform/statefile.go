@@ -65,8 +65,9 @@ func verifyTrailer(file []byte) ([]byte, error) {
 	return file[:n:n], nil
 }
 
-// Overwrite is like WriteFile, for data from which something was removed for good. It replaces the
-// previous generation too, so that recovering a damaged file cannot bring the removed part back.
+// Overwrite writes a state file twice, which replaces its previous generation too. It is for data
+// from which something was removed for good, so that recovering a damaged file cannot bring it
+// back.
 func Overwrite(path string, data []byte, perm fs.FileMode) error {
 	err := WriteFile(path, data, perm)
 	if err == nil {
@@ -200,6 +201,7 @@ func readVerified(path string) ([]byte, error) {
 
 func readBounded(path string) ([]byte, error) {
 	var f *os.File
+	// On Windows, this retries while another program has the file open exclusively.
 	err := disk.PatientlyRead(func() (err error) {
 		f, err = os.Open(path)
 		return err
