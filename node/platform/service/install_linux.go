@@ -17,6 +17,11 @@ import (
 	"warren/node/platform"
 )
 
+// The node's systemd unit comes from one of two places. "warren install" writes it to File, in
+// /etc, with installHeader as its first line. A distribution package ships it as PackageFile, in
+// /usr/lib. This file changes only the former. Its errors carry a hint for the user (Try), and some
+// a reason code for programs (Because).
+
 // systemdRunDir exists if the machine was booted with systemd (sd_booted(3)).
 const systemdRunDir = "/run/systemd/system"
 
@@ -33,8 +38,8 @@ func Ready(action string) error {
 	return nil
 }
 
-// Install writes and enables the node's systemd unit, and with startNow also starts it. It reports
-// whether the unit has changed.
+// Install writes and enables a unit that runs the binary program on the state folder dir. With
+// startNow it also starts the unit. It reports whether the unit has changed.
 func Install(ctx context.Context, program string, dir platform.Dir, startNow bool) (changed bool, err error) {
 	if err := Ready("install"); err != nil {
 		return false, err
@@ -46,8 +51,10 @@ func Install(ctx context.Context, program string, dir platform.Dir, startNow boo
 		return false, err
 	}
 
-	if Carried(program, dir) {
-		return false, enableUnit(ctx, startNow, false)
+	packageProvidesUnit := Carried(program, dir)
+	if packageProvidesUnit {
+		const unitChanged = false
+		return unitChanged, enableUnit(ctx, startNow, unitChanged)
 	}
 
 	text := Unit(program, dir)
@@ -65,7 +72,10 @@ func Install(ctx context.Context, program string, dir platform.Dir, startNow boo
 			return false, err
 		}
 	}
-	if _, err := os.Stat(filepath.Dir(RestartFile)); err == nil { // needrestart is installed
+
+	// If needrestart is installed, keep it from restarting the node after package upgrades, which
+	// would end the remote terminal that runs the upgrade.
+	if _, err := os.Stat(filepath.Dir(RestartFile)); err == nil {
 		if err := replaceFile(RestartFile, RestartText); err != nil {
 			return false, err
 		}
@@ -153,8 +163,8 @@ func Uninstall(ctx context.Context) error {
 		_ = os.Remove(RestartFile)
 	}
 
-	// Terminals outlive the node in a holder process, which ends when its socket is removed. This
-	// process may be hung up by the end of either, so both are triggered before it waits.
+	// Remote terminals live in a separate holder process, which ends when its socket is removed.
+	// Stopping the node or the holder may hang up this process, so trigger both before waiting.
 	signal.Ignore(syscall.SIGHUP)
 	_ = runSystemctl(ctx, "stop", "--no-block", Name) // the next call reports errors
 	_ = os.Remove(stateDirOfUnit(string(unit)).HolderSocket())
@@ -183,6 +193,8 @@ func checkOnlyRootCanChange(program string) error {
 		}
 
 		st, ok := info.Sys().(*syscall.Stat_t)
+		// A sticky folder such as /tmp is safe higher up the path: others cannot rename its
+		// entries.
 		sticky := info.IsDir() && info.Mode()&fs.ModeSticky != 0 && path != filepath.Dir(program)
 		othersCanWrite := info.Mode().Perm()&0o022 != 0 && !sticky
 		if !ok || st.Uid != 0 || othersCanWrite {

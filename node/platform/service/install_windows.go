@@ -108,7 +108,9 @@ func Install(ctx context.Context, program string, dir platform.Dir, startNow boo
 	_ = eventlog.InstallAsEventCreate(serviceName, eventlog.Error)
 
 	changed = changed || commandChanged
-	if _, err := os.Stat(dir.Path("member")); err != nil || !startNow {
+	_, err = os.Stat(dir.Path("member"))
+	hasJoinedMesh := err == nil
+	if !hasJoinedMesh || !startNow {
 		return changed, nil
 	}
 	if changed {
@@ -227,6 +229,7 @@ func pollService(ctx context.Context, s *mgr.Service, action string, step func(s
 	}
 }
 
+// serviceError describes a failed request to the service manager. Try adds a hint for the user.
 func serviceError(action string, err error) error {
 	f := fault.New(fault.Unavailable, "cannot %s the service: %w", action, err)
 	if errors.Is(err, windows.ERROR_SERVICE_MARKED_FOR_DELETE) {
@@ -267,8 +270,8 @@ func Installed() (bool, error) {
 	return true, s.Close()
 }
 
-// Uninstall removes the service, stops it and ends its terminals. The order matters, because it may
-// run in one of those terminals. The binary is not removed.
+// Uninstall removes the service, stops it and ends its remote terminals. The order matters, because
+// it may run in one of those terminals. The binary is not removed.
 func Uninstall(ctx context.Context) error {
 	s, err := openService(windows.SERVICE_ALL_ACCESS)
 	if err != nil {
@@ -288,7 +291,7 @@ func Uninstall(ctx context.Context) error {
 
 	// This process may end with the node or with the holder (the process that keeps terminals
 	// open), so both are told to stop before it waits. Until the node has stopped, it may start
-	// another holder.
+	// another holder, so the holder is ended a second time afterwards.
 	_, _ = s.Control(svc.Stop)
 	_ = holder.End(ctx, socket)
 	stopErr := stopService(ctx, s)
@@ -296,7 +299,7 @@ func Uninstall(ctx context.Context) error {
 		return fault.New(fault.Unavailable, "the service is removed, but its terminals still run: %w", err).Try("end warren.exe in Task Manager")
 	}
 
-	disk.RemoveAside(installedProgram())
+	disk.RemoveAside(installedProgram()) // deletes old binaries that upgrades have moved aside
 	return stopErr
 }
 

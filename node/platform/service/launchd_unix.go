@@ -147,7 +147,7 @@ func (l launchd) installDaemon(ctx context.Context, program string, dir platform
 	}
 
 	switch {
-	case !startNow && !wasRunning:
+	case !startNow && !wasRunning: // leave it stopped
 		return changed, nil
 	case !l.isLoaded(ctx):
 		if err := l.runLaunchctl(ctx, "bootstrap", "system", daemonFile); err != nil {
@@ -187,7 +187,7 @@ func (l launchd) unloadDaemon(ctx context.Context) error {
 	bootoutErr := l.runLaunchctl(ctx, "bootout", daemonTarget)
 	for range unloadPolls {
 		if !l.isLoaded(ctx) {
-			return ctx.Err()
+			return ctx.Err() // nil, unless isLoaded failed only because ctx has ended
 		}
 		retry.Pause(ctx, l.pollInterval)
 	}
@@ -224,9 +224,11 @@ func (l launchd) uninstallDaemon(ctx context.Context) error {
 		return err
 	}
 
+	// Remote terminals live in a separate holder process, which ends when its socket is removed.
+	// The socket is in the state folder that the property list named.
 	if _, rest, found := strings.Cut(text, stateArgument); found {
 		dir, _, _ := strings.Cut(rest, "<")
-		_ = os.Remove(platform.Dir(html.UnescapeString(dir)).HolderSocket()) // ends the terminals, if there are any
+		_ = os.Remove(platform.Dir(html.UnescapeString(dir)).HolderSocket()) // fails if there is no holder
 	}
 	return nil
 }
@@ -252,13 +254,14 @@ func runDaemon(ctx context.Context, dir platform.Dir, node Node) error {
 	}
 	defer file.Close()
 
-	err = node(ctx, file, nil)
+	var noSessionEvents <-chan struct{} // only Windows reports log-ins and locks
+	err = node(ctx, file, noSessionEvents)
 	if err == nil {
 		return nil
 	}
 
 	slog.New(slog.NewTextHandler(file, nil)).Error("the node ended", "part", "service", "err", fault.Format(err))
-	if isPermanent(err) {
+	if isPermanent(err) { // invalid options, a revoked machine, or no mesh
 		return nil
 	}
 	return err

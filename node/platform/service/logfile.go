@@ -84,7 +84,7 @@ func openLog(dir platform.Dir) (*logFile, error) {
 	if fault.KindOf(err) == fault.NotFound {
 		err = dir.Create()
 	}
-	if err != nil && !disk.Unwritable(err) {
+	if err != nil && !disk.Unwritable(err) { // a full or read-only disk must not stop the node
 		return nil, err
 	}
 	_ = os.Mkdir(dir.Logs(), 0o700) // a node runs without a log too

@@ -19,13 +19,13 @@ const stopTimeout = 20 * time.Second
 
 // Run is the main function of the Windows service. It runs node until node returns or the service
 // manager stops it. The process must exit when Run returns. The manager then restarts it, unless it
-// was asked to stop or has failed permanently (see isPermanent).
+// was asked to stop or has failed permanently, as with invalid options or a revoked machine.
 func Run(ctx context.Context, dir platform.Dir, node Node) error {
 	ended := make(chan error, 2)
 	go func() { // it ends with the process
 		ended <- svc.Run(serviceName, handler(func(requests <-chan svc.ChangeRequest, status chan<- svc.Status) uint32 {
 			err := superviseNode(ctx, dir, node, requests, status)
-			if err == nil || fault.Of(err).Reason == "no-mesh" {
+			if err == nil || fault.Of(err).Reason == "no-mesh" { // not having joined a mesh yet is no failure
 				return 0
 			}
 
@@ -50,7 +50,7 @@ func Run(ctx context.Context, dir platform.Dir, node Node) error {
 // handler is a svc.Handler that returns a service-specific exit code.
 type handler func(<-chan svc.ChangeRequest, chan<- svc.Status) uint32
 
-func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (own bool, code uint32) {
+func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (isServiceSpecific bool, code uint32) {
 	code = h(requests, status)
 	return code != 0, code
 }
@@ -71,10 +71,10 @@ func superviseNode(ctx context.Context, dir platform.Dir, node Node, requests <-
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	sessions := make(chan struct{}, 1)
-	go func() { done <- node(ctx, file, sessions) }() // waited for below, for stopTimeout at most
+	sessionChanged := make(chan struct{}, 1)
+	go func() { done <- node(ctx, file, sessionChanged) }() // waited for below, for stopTimeout at most
 
-	var stopDeadline <-chan time.Time
+	var stopDeadline <-chan time.Time // nil until the manager requests a stop
 	for {
 		select {
 		case err := <-done:
@@ -82,7 +82,7 @@ func superviseNode(ctx context.Context, dir platform.Dir, node Node, requests <-
 				log.Error("the node ended", "err", fault.Format(err))
 			}
 			if stopDeadline != nil {
-				return nil
+				return nil // an error during a requested stop must not cause a restart
 			}
 			return err
 		case <-stopDeadline:
@@ -97,7 +97,7 @@ func superviseNode(ctx context.Context, dir platform.Dir, node Node, requests <-
 					log.Info("a Windows session changed", "change", change)
 				}
 				select {
-				case sessions <- struct{}{}:
+				case sessionChanged <- struct{}{}:
 				default: // a notification is already pending
 				}
 			case svc.Stop, svc.Shutdown, svc.PreShutdown:
@@ -107,7 +107,7 @@ func superviseNode(ctx context.Context, dir platform.Dir, node Node, requests <-
 					stopDeadline = time.After(stopTimeout)
 					stop()
 				}
-			default:
+			default: // the service has not subscribed to other requests
 			}
 		}
 	}

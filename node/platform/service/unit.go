@@ -58,8 +58,8 @@ func renderUnit(header, program string, dir platform.Dir) string {
 		"MARK", header,
 		"PROGRAM", quotePath(program),
 		"DIR", quotePath(string(dir)),
-		"MEMBER", escapeSpecifiers(dir.Path("member")),
-		"HELD", quotePath(dir.Held()),
+		"MEMBER", escapeSpecifiers(dir.Path("member")), // exists once the machine has joined a mesh
+		"HELD", quotePath(dir.Held()), // records the keyboard keys pressed in remote desktops
 		"FOLDER", folder,
 		"MOUNTS", mounts,
 		"CAPABILITIES", strings.Join(capabilities, " "),
