@@ -19,6 +19,9 @@ import (
 	"warren/node/view"
 )
 
+// In this file, the caller is the user or machine that sent the request being served. The listener
+// records the caller in the request's context, and handlers check the caller's rights through Keys.
+
 // callerKey is the context key for the uid of the local user who made a request.
 type callerKey struct{}
 
@@ -59,7 +62,7 @@ func PasskeyOf(ctx context.Context) Passkey {
 	return passkey
 }
 
-// Peer returns the machine that made a request inside the overlay.
+// Peer returns the authenticated machine that made a request through the mesh's tunnels.
 func Peer(ctx context.Context) (peertls.Peer, error) {
 	p, ok := peertls.PeerFrom(ctx)
 	if !ok {
@@ -68,59 +71,71 @@ func Peer(ctx context.Context) (peertls.Peer, error) {
 	return p, nil
 }
 
-// Keys decides which local user may act as the technician of this machine.
+// Keys decides which local user may act as the technician who works from this machine: root, or
+// the user who joined the mesh. A handler picks a method by the role that it requires, and by
+// whether it has to sign something:
+//
+//	required role      technician only   with the signing key
+//	any technician     Who               Person
+//	manager or admin   WhoManager        Manager
+//	admin              WhoAdmin          Admin
+//
+// A manager is a technician with a mandate: an admin's signed permission to approve and change one
+// customer's devices. Refusals carry a hint for the user (Try), and may carry a reason for programs
+// (Because) and a code that the web console translates (Says).
 type Keys struct {
 	Self  identity.NodeID
 	Files statedir.Files
-	View  *view.Cache
+	View  *view.Cache // this machine's copy of the trust log and the policy
 	// Unlocked holds the technician's key while it is unlocked, if the key has a passphrase.
 	Unlocked *passphrase.Unlocked
 }
 
 // Kept returns the technician who works from this machine, and their key as it is stored on disk.
-// The local caller in ctx must be root or the user who joined the mesh.
-func (k Keys) Kept(ctx context.Context) (t trust.Technician, none statedir.Technician, _ error) {
+// The caller in ctx must be root or the user who joined the mesh, and the trust log must list the
+// technician with access that is neither revoked nor over.
+func (k Keys) Kept(ctx context.Context) (technician trust.Technician, noKey statedir.Technician, _ error) {
 	stored, err := k.Files.Technician()
 	if errors.Is(err, fs.ErrNotExist) {
 		hint := "again on the machine that you joined from as a technician"
-		if lost, _ := k.View.Now().Log.TechnicianOfNode(k.Self); lost.Admin {
+		if ownerOfLostKey, _ := k.View.Now().Log.TechnicianOfNode(k.Self); ownerOfLostKey.Admin {
 			hint += "; if no admin's key is left, " + problem.AppointAdmin
 		}
-		return t, none, fault.New(fault.Denied, "no technician works from this machine").
+		return technician, noKey, fault.New(fault.Denied, "no technician works from this machine").
 			Try("%s", hint).Because("no-technician").Says(fault.NoTechnician)
 	}
 	if err != nil {
-		return t, none, err
+		return technician, noKey, err
 	}
 
 	uid := UID(ctx)
 	isRootOrOwner := uid == 0 || uid == stored.UID
 	if uid < 0 || !isRootOrOwner {
-		return t, none, fault.New(fault.Denied, "the technician's key here belongs to another user").Try("again as that user, or as " + platform.Admin).Says(fault.OtherUsersKey)
+		return technician, noKey, fault.New(fault.Denied, "the technician's key here belongs to another user").Try("again as that user, or as " + platform.Admin).Says(fault.OtherUsersKey)
 	}
 
-	t, ok := k.View.Now().Log.Technician(stored.Public())
+	technician, ok := k.View.Now().Log.Technician(stored.Public())
 	switch {
 	case !ok:
-		return t, none, fault.New(fault.Denied, "the mesh does not know this machine's technician yet").Because("no-technician").Try("again in a moment, then warren status").Says(fault.UnknownTechnician)
-	case t.Revoked:
-		return t, none, fault.New(fault.Denied, "technician %q was revoked", t.Name).Because("revoked").Try("ask an admin for a new invite").Says(fault.TechnicianRevoked, t.Name)
-	case t.Ended(time.Now()):
-		end := t.NotAfter.UTC().Format(time.RFC3339)
-		return t, none, fault.New(fault.Denied, "the access of technician %q ended at %s", t.Name, end).Because("ended").
-			Try("ask an admin for a new invite; if that time has not come yet, set this machine's clock").Says(fault.AccessEnded, t.Name, end)
+		return technician, noKey, fault.New(fault.Denied, "the mesh does not know this machine's technician yet").Because("no-technician").Try("again in a moment, then warren status").Says(fault.UnknownTechnician)
+	case technician.Revoked:
+		return technician, noKey, fault.New(fault.Denied, "technician %q was revoked", technician.Name).Because("revoked").Try("ask an admin for a new invite").Says(fault.TechnicianRevoked, technician.Name)
+	case technician.Ended(time.Now()):
+		end := technician.NotAfter.UTC().Format(time.RFC3339)
+		return technician, noKey, fault.New(fault.Denied, "the access of technician %q ended at %s", technician.Name, end).Because("ended").
+			Try("ask an admin for a new invite; if that time has not come yet, set this machine's clock").Says(fault.AccessEnded, technician.Name, end)
 	}
-	return t, stored, nil
+	return technician, stored, nil
 }
 
-// Who is like Kept, but returns only the technician, for requests that need no signature. It works
-// while their key is locked.
+// Who returns the technician whom the caller may act as, for requests that need no signature. It
+// works while their key is locked.
 func (k Keys) Who(ctx context.Context) (trust.Technician, error) {
 	t, _, err := k.Kept(ctx)
 	return t, err
 }
 
-// WhoAdmin is like Who, but fails unless the technician is an admin.
+// WhoAdmin returns the caller's technician, and fails unless they are an admin.
 func (k Keys) WhoAdmin(ctx context.Context) (trust.Technician, error) {
 	t, err := k.Who(ctx)
 	if err == nil && !t.Admin {
@@ -129,8 +144,8 @@ func (k Keys) WhoAdmin(ctx context.Context) (trust.Technician, error) {
 	return t, err
 }
 
-// Person is like Who, but also returns the signing key. If the key is locked, the CLI and the
-// console ask for the passphrase and repeat their call, so a handler must call Person before it
+// Person returns the caller's technician with their signing key. If the key is locked, the CLI and
+// the console ask for the passphrase and repeat their call, so a handler must call Person before it
 // changes anything.
 func (k Keys) Person(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
 	t, stored, err := k.Kept(ctx)
@@ -138,7 +153,8 @@ func (k Keys) Person(ctx context.Context) (trust.Technician, ed25519.PrivateKey,
 		return t, nil, err
 	}
 
-	if stored.Sealed != nil {
+	hasPassphrase := stored.Sealed != nil
+	if hasPassphrase {
 		if stored.Seed, _ = k.Unlocked.Seed(time.Now()); stored.Seed == nil {
 			return t, nil, fault.New(fault.Denied, "the key of technician %q is locked", t.Name).Because("locked").Try("warren unlock").Says(fault.KeyLocked)
 		}
@@ -146,7 +162,7 @@ func (k Keys) Person(ctx context.Context) (trust.Technician, ed25519.PrivateKey,
 	return t, ed25519.NewKeyFromSeed(stored.Seed), nil
 }
 
-// Admin is like Person, but fails unless the technician is an admin.
+// Admin returns the caller's technician with their signing key, and fails unless they are an admin.
 func (k Keys) Admin(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
 	if t, err := k.WhoAdmin(ctx); err != nil {
 		return t, nil, err
@@ -154,8 +170,8 @@ func (k Keys) Admin(ctx context.Context) (trust.Technician, ed25519.PrivateKey, 
 	return k.Person(ctx)
 }
 
-// WhoManager is like Who, but fails unless the technician is an admin or manages some customer. The
-// caller still has to check that the request lies within the manager's mandates.
+// WhoManager returns the caller's technician, and fails unless they are an admin or manage some
+// customer. The handler still has to check that the request lies within the manager's mandates.
 func (k Keys) WhoManager(ctx context.Context) (trust.Technician, error) {
 	if t, err := k.Who(ctx); err == nil && len(t.Mandates) > 0 {
 		return t, nil
@@ -163,7 +179,8 @@ func (k Keys) WhoManager(ctx context.Context) (trust.Technician, error) {
 	return k.WhoAdmin(ctx)
 }
 
-// Manager is like WhoManager, but also returns the signing key.
+// Manager returns the caller's technician with their signing key, and fails unless they are an
+// admin or manage some customer.
 func (k Keys) Manager(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
 	if t, err := k.WhoManager(ctx); err != nil {
 		return t, nil, err
@@ -173,17 +190,17 @@ func (k Keys) Manager(ctx context.Context) (trust.Technician, ed25519.PrivateKey
 
 // MandateFor returns a manager's mandate for the customer with the label. If the label is empty and
 // the manager has only one mandate, it returns that mandate.
-func MandateFor(t trust.Technician, label string) (trust.Mandate, error) {
-	m, ok := t.Mandate(label)
+func MandateFor(manager trust.Technician, customerLabel string) (trust.Mandate, error) {
+	mandate, ok := manager.Mandate(customerLabel)
 	switch {
 	case ok:
-		return m, nil
-	case label == "" && len(t.Mandates) == 1:
-		return t.Mandates[0], nil
-	case label == "" && len(t.Mandates) > 1:
-		return m, fault.New(fault.Invalid, "%s manages several customers, and none is named", t.Name).Try("--customer %s", t.Mandates[0].Customer)
+		return mandate, nil
+	case customerLabel == "" && len(manager.Mandates) == 1:
+		return manager.Mandates[0], nil
+	case customerLabel == "" && len(manager.Mandates) > 1:
+		return mandate, fault.New(fault.Invalid, "%s manages several customers, and none is named", manager.Name).Try("--customer %s", manager.Mandates[0].Customer)
 	}
-	return m, Refusal(trust.OutsideMandate(t.Name + " does not manage that customer"))
+	return mandate, Refusal(trust.OutsideMandate(manager.Name + " does not manage that customer"))
 }
 
 // Refusal turns a trust.OutsideMandate error into a fault for users. It returns other errors
@@ -199,19 +216,27 @@ func Refusal(err error) error {
 // technician may, and so may the user who runs the node on a controller that has no technician.
 func (k Keys) Reader(ctx context.Context) error {
 	_, err := k.Who(ctx)
-	if err != nil && (fault.Of(err).Reason != "no-technician" || !k.View.Now().Log.IsController(k.Self)) {
-		return err
+	if err == nil {
+		return nil
 	}
-	return nil
+
+	hasNoTechnician := fault.Of(err).Reason == "no-technician"
+	if hasNoTechnician && k.View.Now().Log.IsController(k.Self) {
+		return nil
+	}
+	return err
 }
 
-// Visible returns the scope of the data that the local caller in ctx may see.
+// Visible returns which customers' data the caller in ctx may see. A caller who may not act as the
+// technician gets the rights of the machine itself.
 func (k Keys) Visible(ctx context.Context) policy.Visibility {
-	var name string
-	if k.View.Now().Policy.HasBoundaries() || k.View.Now().PolicyErr != nil {
+	// Who is asking matters only if the policy separates customers, or cannot be read.
+	var technicianName string
+	separatesCustomers := k.View.Now().Policy.HasBoundaries()
+	if separatesCustomers || k.View.Now().PolicyErr != nil {
 		if t, err := k.Who(ctx); err == nil {
-			name = t.Name
+			technicianName = t.Name
 		}
 	}
-	return k.View.Visible(k.Self, name)
+	return k.View.Visible(k.Self, technicianName)
 }
