@@ -13,21 +13,28 @@ import (
 	"warren/node/statedir"
 )
 
-// resolveTails compares the tails fetched in a round, and adopts them if they agree. A tail is the
-// end of the trust log that a member holds and this controller has lost.
+// A controller that was restored from a backup, or whose disk was rolled back, has lost the end of
+// the trust log (the signed history of the mesh's members). Members still hold that end, called a
+// tail. This file finishes a round of asking them: it compares their tails, adopts the result, and
+// releases the Raft commands that were held back meanwhile. The "rescue" is the stored record of an
+// admin's last restore or recovery; it is pending until the members have been asked.
+
+// resolveTails compares the tails fetched in a round, and adopts them if they agree.
 func (c *Collector) resolveTails(ctx context.Context) {
 	c.mu.Lock()
 	tails := c.tails
 	c.tails = nil
 	c.mu.Unlock()
 
-	own := c.ownLog()
-	tails = slices.DeleteFunc(tails, func(t tail) bool { return !t.log.Descends(own) }) // the log has grown since
+	// Drop the tails that lack something that this controller's log has gained since their fetch.
+	localLog := c.ownLog()
+	tails = slices.DeleteFunc(tails, func(t tail) bool { return !t.log.Descends(localLog) })
 	if len(tails) == 0 || ctx.Err() != nil {
 		return
 	}
-	isWanted := func(t tail) bool { return t.extends(own) && !c.isDiscarded(t, own) }
 
+	// A tail is wanted if it adds to the log, and no admin has chosen to discard it.
+	isWanted := func(t tail) bool { return t.extends(localLog) && !c.isDiscarded(t, localLog) }
 	merged, disagreement := mergeTails(tails)
 	switch {
 	case disagreement != nil && slices.ContainsFunc(tails, isWanted):
@@ -35,59 +42,62 @@ func (c *Collector) resolveTails(ctx context.Context) {
 		other := c.nameOf(disagreement.other)
 		c.giveUp(disagreement.longer, fault.New(fault.Conflict, "%s and %s disagree about the changes that this controller has lost: %w", longer, other, disagreement).
 			Try("on the controller: warren down, warren controllers recover --from MEMBER with the member that you trust, and warren up"))
-	case disagreement != nil: // each member keeps its own revocations, and reports them
+	case disagreement != nil:
+		// No tail is wanted, so do nothing. Each member keeps its own revocations, and reports
+		// them.
 	case isWanted(merged):
-		if err := c.adoptTail(ctx, merged, own); err != nil && ctx.Err() == nil {
+		if err := c.adoptTail(ctx, merged, localLog); err != nil && ctx.Err() == nil {
 			c.giveUp(merged.member, err)
 		}
 	default:
+		// There is nothing to adopt, but the members' revocations must stay in force.
 		if err := c.cfg.View.KeepRevocationsOf(merged.log); err != nil {
 			c.cfg.Log.Error("revocations of the members were not stored", "err", err)
 		}
 	}
 }
 
-// adoptTail replaces the replica's state with a state that includes the tail.
-func (c *Collector) adoptTail(ctx context.Context, t tail, own *trust.Log) *fault.Error {
-	// A loss is announced if an admin has restored or recovered this controller.
-	announced := c.currentRescue().Pending || t.beginsBefore(own, c.cfg.Rescue.Time)
-	others := c.controllersOutsideCluster(t.log)
-	added := slices.DeleteFunc(slices.Clone(others), own.IsController)
-	if !announced && len(added) > 0 { // they may be committing changes as a cluster of their own
-		other, _ := t.log.Device(added[0])
+// adoptTail replaces the state of this controller's Raft replica with one that includes the tail.
+func (c *Collector) adoptTail(ctx context.Context, adopted tail, localLog *trust.Log) *fault.Error {
+	// If no admin has restored or recovered this controller, it was rolled back unnoticed.
+	restoredByAdmin := c.currentRescue().Pending || adopted.beginsBefore(localLog, c.cfg.Rescue.Time)
+	outsideCluster := c.controllersOutsideCluster(adopted.log)
+	addedInTail := slices.DeleteFunc(slices.Clone(outsideCluster), localLog.IsController)
+	if !restoredByAdmin && len(addedInTail) > 0 { // they may be committing changes as a cluster of their own
+		other, _ := adopted.log.Device(addedInTail[0])
 		return fault.New(fault.Conflict, "this controller was rolled back to before %s became a controller", other.Name).
 			Try("if the other controllers run, warren controllers remove %s there; if they are lost, warren down, warren controllers recover and warren up here", c.nameOf(c.cfg.Self))
 	}
 
 	var err error
-	if announced {
-		err = c.fenceControllers(others)
+	if restoredByAdmin {
+		err = c.fenceControllers(outsideCluster)
 	}
 	if err == nil {
 		err = c.cfg.Store.Replace(ctx, func(current state.View, revision uint64) ([]byte, error) {
-			if err := t.checkContinues(current.Log()); err != nil {
+			if err := adopted.checkContinues(current.Log()); err != nil {
 				return nil, err
 			}
-			return current.CaughtUp(t.log, t.policy, revision, time.Now())
+			return current.CaughtUp(adopted.log, adopted.policy, revision, time.Now())
 		})
 	}
 	if err != nil {
-		return fault.New(fault.Conflict, "this controller could not take over the newer changes that %s holds: %w", c.nameOf(t.member), err).
+		return fault.New(fault.Conflict, "this controller could not take over the newer changes that %s holds: %w", c.nameOf(adopted.member), err).
 			Try("check its clock and disk, and restart it; to go on without them, warren down, warren controllers recover --from %s and warren up", c.nameOf(c.cfg.Self))
 	}
 
-	c.cfg.Log.Warn("controller took lost changes back from a member", "node", t.member.Short(), "was", own.Len(), "now", t.log.Len())
-	if !announced {
+	c.cfg.Log.Warn("controller took lost changes back from a member", "node", adopted.member.Short(), "was", localLog.Len(), "now", adopted.log.Len())
+	if !restoredByAdmin {
 		c.mu.Lock()
-		c.rolledBackBy = t.member
+		c.rollbackRevealedBy = adopted.member
 		c.mu.Unlock()
 	}
-	c.awaitView(ctx, t.log)
+	c.awaitView(ctx, adopted.log)
 	return nil
 }
 
-// awaitView waits until this machine's View includes log, so that the commands that were held back
-// are signed again on top of that log.
+// awaitView waits until this machine's cached copy of the trust log (its View) includes log, so
+// that the commands that were held back are signed again on top of that log.
 func (c *Collector) awaitView(ctx context.Context, log *trust.Log) {
 	ctx, cancel := context.WithTimeout(ctx, waitForFirst)
 	defer cancel()
@@ -139,21 +149,22 @@ func (c *Collector) saveRescue(rescue statedir.Rescue) error {
 // giveUp records that a verified tail cannot be adopted. At startup this blocks changes, since they
 // would fork the log. Later it does not, or anybody who can sign a change could stop a healthy
 // mesh.
-func (c *Collector) giveUp(member identity.NodeID, why *fault.Error) {
+func (c *Collector) giveUp(member identity.NodeID, cause *fault.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.starting {
-		c.recordRefusal(member, why)
+		c.recordRefusal(member, cause)
 		return
 	}
 
-	c.cfg.Log.Error("controller refuses changes until an admin has acted", "err", why)
-	c.blocked = why
+	c.cfg.Log.Error("controller refuses changes until an admin has acted", "err", cause)
+	c.blocked = cause
 }
 
 // finishRound ends a round, and releases the commands that were held back.
 func (c *Collector) finishRound(ctx context.Context) {
 	mayAdopt := c.mayAdopt()
+	// Commit the revocations learnt from members before any command that was held back.
 	if mayAdopt && c.Holding() {
 		_ = c.cfg.EnterRevocations(ctx) // the leader retries, and logs failures
 	}
@@ -169,8 +180,9 @@ func (c *Collector) finishRound(ctx context.Context) {
 	if !mayAdopt {
 		c.tails = nil
 	}
-	own := c.ownLog()
-	c.holding = slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(own) }) // a tail was offered meanwhile
+	localLog := c.ownLog()
+	// Keep holding commands back if a member has offered a longer tail meanwhile.
+	c.holding = slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(localLog) })
 	c.starting = false
 	c.released.Raise()
 }

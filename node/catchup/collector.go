@@ -20,13 +20,19 @@ import (
 	"warren/node/view"
 )
 
+// The trust log is the signed history of the mesh's members. A controller that was restored from a
+// backup, or whose disk was rolled back, has lost its end. Members still hold that end, called a
+// tail, and anything that the controller appended without it would fork the log. So at every start
+// the controller holds changes back for one round, in which it fetches tails from the members and
+// adopts them if they agree. A member's position is the length and the last hashes of its log.
+
 const (
 	// These are the times to wait for members at startup, unless all have connected sooner. After a
 	// restore the wait is longer than a member's pause between two attempts. At any other start it
 	// is shorter than the command timeout, proposer.Patience, so that it makes no command fail.
-	waitAfterRescue = 20 * time.Second
-	waitForFirst    = 8 * time.Second
-	waitForOthers   = 2 * time.Second
+	waitAfterRescue = 20 * time.Second // after an admin's restore or recovery
+	waitForFirst    = 8 * time.Second  // while no member has connected
+	waitForOthers   = 2 * time.Second  // once a member has connected
 	// roundTimeout bounds the time in which tails are fetched.
 	roundTimeout = time.Minute
 	// retryPause is the time between two attempts, and roundPause the time between two rounds.
@@ -44,13 +50,13 @@ const (
 // Config configures a Collector.
 type Config struct {
 	Self  identity.NodeID
-	View  *view.Cache
-	Store *store.Store
+	View  *view.Cache  // this machine's verified copy of the trust log
+	Store *store.Store // this controller's Raft replica
 	// Rescue is the record of the last restore or recovery, as it was when the node started.
 	// SaveRescue stores a changed record.
 	Rescue     statedir.Rescue
 	SaveRescue func(statedir.Rescue) error
-	// Ask calls NewsService.Newer on a member, which may be Self.
+	// Ask fetches the part of a member's log that follows the position in req. member may be Self.
 	Ask func(ctx context.Context, member identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error)
 	// EnterRevocations commits the revocations that only the View has. It is called before changes
 	// are released.
@@ -58,37 +64,36 @@ type Config struct {
 	Log              *slog.Logger
 }
 
-// Collector fetches and adopts tails for one controller. A tail is the end of the trust log that a
-// member holds and the controller has lost in a restore or rollback. A Collector is safe for
-// concurrent use.
+// Collector fetches and adopts tails for one controller. It is safe for concurrent use.
 type Collector struct {
 	cfg     Config
 	started time.Time
 	// loaded is closed once the replica has read its log.
 	loaded chan struct{}
-	// tailAvailable is raised when there may be a tail to fetch or adopt, and released is raised
-	// when a round has ended.
-	tailAvailable, released wake.Signal
-	// These bound the offers that are read at once. Unknown machines cannot take the members'
-	// slots.
+	// tailAvailable is raised when there may be a tail to fetch or adopt.
+	tailAvailable wake.Signal
+	// released is raised when a round has ended.
+	released wake.Signal
+	// A machine may also offer its tail unasked. These semaphores bound the offers that are read
+	// at once, so that unknown machines cannot take the members' slots.
 	memberSlots, strangerSlots chan struct{}
 
 	mu       sync.Mutex
-	rescue   statedir.Rescue
-	starting bool // the first round has not ended
-	holding  bool // changes are held back until the round ends
+	rescue   statedir.Rescue // Pending until the members have been asked after a restore
+	starting bool            // the first round has not ended
+	holding  bool            // changes are held back until the round ends
 	// blocked, if set, is the error with which changes are refused until an admin has acted.
 	blocked *fault.Error
-	members map[identity.NodeID]*claim
+	members map[identity.NodeID]*memberReport
 	tails   []tail
 	// refused has the reason for each member whose tail was not taken.
 	refused map[identity.NodeID]error
-	// rolledBackBy is the member whose tail has shown a rollback that no admin has announced.
-	rolledBackBy identity.NodeID
+	// rollbackRevealedBy is the member whose tail has shown a rollback that no admin has announced.
+	rollbackRevealedBy identity.NodeID
 }
 
-// claim is the log position that a member has reported.
-type claim struct {
+// memberReport is the log position that a member has reported.
+type memberReport struct {
 	position *warrenv1.NewerRequest
 	// attempts counts the requests for its tail. It is maxAttempts once the member has answered.
 	attempts int
@@ -101,7 +106,7 @@ func New(cfg Config) *Collector {
 		cfg: cfg, started: time.Now(), loaded: make(chan struct{}),
 		memberSlots: make(chan struct{}, witnesses), strangerSlots: make(chan struct{}, witnesses),
 		rescue: cfg.Rescue, starting: true, holding: true,
-		members: map[identity.NodeID]*claim{}, refused: map[identity.NodeID]error{},
+		members: map[identity.NodeID]*memberReport{}, refused: map[identity.NodeID]error{},
 	}
 }
 
@@ -112,7 +117,7 @@ func (c *Collector) Hear(member identity.NodeID, position *warrenv1.NewerRequest
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.members[member] = &claim{position: position}
+	c.members[member] = &memberReport{position: position}
 	if ahead {
 		c.tailAvailable.Raise()
 	} else {
@@ -153,6 +158,7 @@ func (c *Collector) checkHold(kind command.Kind) (wait bool, refusal error) {
 	defer c.mu.Unlock()
 	switch kind {
 	case command.EntriesAppended, command.PolicyReplaced, command.MembersChanged:
+		// These could fork the log, so they always wait.
 	case command.Revoked, command.DocumentChanged, command.RowsChanged:
 		// These fork nothing, but their signer may have been revoked since the backup.
 		if !c.rescue.Pending {
@@ -241,8 +247,9 @@ func (c *Collector) collectTails(ctx context.Context) {
 	defer cancel()
 
 	began := time.Now()
-	if own := c.cfg.View.Now().Request(); exceedsLog(own, c.ownLog()) { // the recovered replica had lagged behind the lost controllers
-		c.requestTail(ctx, c.cfg.Self, own)
+	// This machine's own copy is ahead if its recovered replica lagged behind the lost controllers.
+	if position := c.cfg.View.Now().Request(); exceedsLog(position, c.ownLog()) {
+		c.requestTail(ctx, c.cfg.Self, position)
 	}
 
 	for witnessesLeft := witnesses; ctx.Err() == nil; retry.Pause(ctx, retryPause) {
@@ -276,25 +283,26 @@ func (c *Collector) hasWaited(began time.Time) bool {
 	case anyConnected:
 		return waited >= waitForOthers || c.allConnected()
 	default: // a member that has never been up may have come up in the time that was lost
-		return waited >= waitForFirst || len(c.unheardMembers()) == 0
+		return waited >= waitForFirst || len(c.unconnectedMembers()) == 0
 	}
 }
 
 // allConnected reports whether every member that has ever been up has connected. c.mu must be held.
 func (c *Collector) allConnected() bool {
-	return !slices.ContainsFunc(c.unheardMembers(), func(id identity.NodeID) bool {
-		_, wasUp := c.cfg.View.Facts().Endpoints(id)
+	return !slices.ContainsFunc(c.unconnectedMembers(), func(id identity.NodeID) bool {
+		_, wasUp := c.cfg.View.Facts().Endpoints(id) // a node announces its endpoints when it starts
 		return wasUp
 	})
 }
 
-// unheardMembers lists the other nodes that have not connected since the start. c.mu is held.
-func (c *Collector) unheardMembers() (ids []identity.NodeID) {
+// unconnectedMembers lists the other nodes that have not connected since the start. c.mu is held.
+func (c *Collector) unconnectedMembers() (ids []identity.NodeID) {
 	log := c.cfg.View.Now().Log
 	for d := range log.DevicesByID() {
-		isLost := d.Gone() || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:])
-		isOtherNode := d.Client == nil && d.ID != c.cfg.Self
-		if !isLost && isOtherNode && c.members[d.ID] == nil {
+		isRemoved := d.Gone() || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:])
+		runsWarren := d.Client == nil // otherwise it is a stock WireGuard client
+		isOtherNode := runsWarren && d.ID != c.cfg.Self
+		if !isRemoved && isOtherNode && c.members[d.ID] == nil {
 			ids = append(ids, d.ID)
 		}
 	}
@@ -313,18 +321,19 @@ func (c *Collector) pickMembers(witnessesLeft *int) map[identity.NodeID]*warrenv
 	needsWitnesses := c.rescue.Pending || slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(log) })
 
 	picked := map[identity.NodeID]*warrenv1.NewerRequest{}
-	for member, claim := range c.members {
+	for member, report := range c.members {
 		switch {
-		case claim.attempts >= maxAttempts || len(picked) == witnesses || c.hasTailOf(member):
+		case report.attempts >= maxAttempts || len(picked) == witnesses || c.hasTailOf(member):
 			continue
-		case c.isNew(claim.position, log):
+		case c.isNew(report.position, log):
+			// Always picked, without using up a witness.
 		case needsWitnesses && *witnessesLeft > 0:
 			*witnessesLeft--
 		default:
 			continue
 		}
-		claim.attempts++
-		picked[member] = claim.position
+		report.attempts++
+		picked[member] = report.position
 	}
 	return picked
 }
@@ -339,6 +348,8 @@ func (c *Collector) hasTailOf(member identity.NodeID) bool {
 	return slices.ContainsFunc(c.tails, func(t tail) bool { return t.member == member })
 }
 
+// requestTail asks a member for its tail. The error is dropped, since a refusal is recorded for
+// Problems, and an unanswered request is repeated.
 func (c *Collector) requestTail(ctx context.Context, member identity.NodeID, position *warrenv1.NewerRequest) {
 	_ = c.fetchAndRecordTail(member, position, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) { return c.cfg.Ask(ctx, member, req) })
 }
@@ -346,73 +357,76 @@ func (c *Collector) requestTail(ctx context.Context, member identity.NodeID, pos
 // fetchAndRecordTail fetches a machine's tail, and records either the tail or why it was refused.
 func (c *Collector) fetchAndRecordTail(member identity.NodeID, position *warrenv1.NewerRequest, ask fetchPartFunc) error {
 	base := c.cfg.Store.State().Snapshot()
-	t, err := fetchTail(base, member, ask)
+	fetched, err := fetchTail(base, member, ask)
 	if errors.Is(err, errUnanswered) {
 		c.cfg.Log.Debug("member gave no log", "node", member.Short(), "err", err)
 		return err
 	}
 	if err == nil {
-		err = checkTail(t, position, base.Log())
+		err = checkTail(fetched, position, base.Log())
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if claim := c.members[member]; claim != nil && (err != nil || t.extends(base.Log())) {
-		claim.attempts = maxAttempts
+	if report := c.members[member]; report != nil && (err != nil || fetched.extends(base.Log())) {
+		report.attempts = maxAttempts // do not ask this member again
 	}
 	if err != nil {
 		c.recordRefusal(member, err)
 		return err
 	}
-	if !c.isChosen(t, base.Log()) {
+	if !c.isChosen(fetched, base.Log()) {
 		return errors.New("an admin has chosen another member's log")
 	}
 
 	delete(c.refused, member)
 	if !c.hasTailOf(member) {
-		c.tails = append(c.tails, t)
+		c.tails = append(c.tails, fetched)
 	}
-	if t.extends(base.Log()) {
-		c.holding = c.holding || !c.isDiscarded(t, base.Log())
+	if fetched.extends(base.Log()) {
+		c.holding = c.holding || !c.isDiscarded(fetched, base.Log())
 		c.tailAvailable.Raise()
 	}
 
-	if _, known := base.Log().Device(member); !known && c.isDiscarded(t, base.Log()) {
+	// A machine that joined within the discarded tail will never be a member here, so tell it.
+	if _, known := base.Log().Device(member); !known && c.isDiscarded(fetched, base.Log()) {
 		return errors.New("an admin has discarded what was newer than the backup")
 	}
 	return nil
 }
 
 // checkTail refuses a tail that verifies, but cannot be what this controller has lost.
-func checkTail(t tail, position *warrenv1.NewerRequest, own *trust.Log) error {
+func checkTail(t tail, position *warrenv1.NewerRequest, localLog *trust.Log) error {
+	// The sender must be in its own log, as a machine that runs warren.
 	if d, ok := t.log.Device(t.member); !ok || d.Client != nil {
 		return errForked
 	}
-	if t.log.Len() == own.Len() && position.GetEntries() > own.Len() {
+	// It has reported more entries, yet sent none that continue this controller's log.
+	if t.log.Len() == localLog.Len() && position.GetEntries() > localLog.Len() {
 		return errForked
 	}
-	return t.checkContinues(own)
+	return t.checkContinues(localLog)
 }
 
 // isChosen returns true unless an admin has chosen another member's tail. c.mu must be held.
-func (c *Collector) isChosen(t tail, own *trust.Log) bool {
-	choiceApplies := c.rescue.From != "" && (c.rescue.Pending || t.beginsBefore(own, c.rescue.Time))
+func (c *Collector) isChosen(t tail, localLog *trust.Log) bool {
+	choiceApplies := c.rescue.From != "" && (c.rescue.Pending || t.beginsBefore(localLog, c.rescue.Time))
 	return !choiceApplies || t.member == c.cfg.Self || t.member.String() == c.rescue.From
 }
 
 // isDiscarded reports whether an admin has given up the tail with --discard-newer.
-func (c *Collector) isDiscarded(t tail, own *trust.Log) bool {
-	return c.cfg.Rescue.DiscardNewer && t.beginsBefore(own, c.cfg.Rescue.Time)
+func (c *Collector) isDiscarded(t tail, localLog *trust.Log) bool {
+	return c.cfg.Rescue.DiscardNewer && t.beginsBefore(localLog, c.cfg.Rescue.Time)
 }
 
 // recordRefusal records why a tail was not adopted. Anybody can offer a tail, so only refusals of
 // members are recorded. c.mu must be held.
-func (c *Collector) recordRefusal(member identity.NodeID, why error) {
+func (c *Collector) recordRefusal(member identity.NodeID, cause error) {
 	if _, known := c.cfg.View.Now().Log.Device(member); !known {
 		return
 	}
 	if c.refused[member] == nil {
-		c.cfg.Log.Warn("log of a member was refused", "node", member.Short(), "err", why)
+		c.cfg.Log.Warn("log of a member was refused", "node", member.Short(), "err", cause)
 	}
-	c.refused[member] = why
+	c.refused[member] = cause
 }

@@ -20,6 +20,14 @@ import (
 	"warren/node/view"
 )
 
+// A controller that was restored or rolled back has lost the end of the trust log, called the tail.
+// A member that notices this makes an offer: it opens a stream to the controller and reports its
+// position (how much of the log it holds), and the controller then requests the tail part by part.
+// This file has the member's side first, and then the controller's.
+//
+// An offer also reports "kept" revocations. The member verified those in a history that was given
+// up since, so it still enforces them, but nobody else can verify them.
+
 // NotRecorded is the error reason for a machine that the controller does not know, and will not
 // learn of from that machine's log.
 const NotRecorded = "not-recorded"
@@ -28,32 +36,34 @@ const NotRecorded = "not-recorded"
 // changes and the policy.
 const maxOffer = 16 << 20
 
-// OfferFor prepares a member's offer of its trust log to a controller that may have lost the log's
-// end, which is called the tail. It compares the member's log with the last part of the
-// controller's first View, and returns the first message of the offer and whether the controller
-// needs it.
-func OfferFor(own view.Now, controller *warrenv1.View) (_ *warrenv1.OfferMessage, needed bool) {
-	takesOffers := slices.ContainsFunc(controller.GetFormats(), func(f *warrenv1.MemberFormat) bool {
-		return bytes.Equal(f.GetNode(), controller.GetController()) && f.GetFormat() >= command.RecoverySince
+// OfferFor compares a member's state with the first update that a controller has sent it (with the
+// last part, if the update had several). It returns the first message of an offer, and whether the
+// controller needs that offer.
+func OfferFor(snapshot view.Now, update *warrenv1.View) (_ *warrenv1.OfferMessage, needed bool) {
+	// Older controllers take no offers. Each reports the newest data format that it reads.
+	takesOffers := slices.ContainsFunc(update.GetFormats(), func(f *warrenv1.MemberFormat) bool {
+		return bytes.Equal(f.GetNode(), update.GetController()) && f.GetFormat() >= command.RecoverySince
 	})
 
-	known := map[[32]byte]bool{}
-	for _, s := range controller.GetRevocations() {
-		known[identity.HashOf(s)] = true
+	controllerHas := map[[32]byte]bool{}
+	for _, s := range update.GetRevocations() {
+		controllerHas[identity.HashOf(s)] = true
 	}
 
+	// Offer the revocations that the controller lacks, and the kept ones whose target other
+	// machines still treat as a member.
 	offer := &warrenv1.OfferMessage{
-		Held:        own.Request(),
-		Revocations: slices.DeleteFunc(own.Log.Revocations(), func(s *warrenv1.Statement) bool { return known[identity.HashOf(s)] }),
-		Kept:        slices.DeleteFunc(own.Log.Kept(), func(r *warrenv1.KeptRevocation) bool { return !own.Log.StillAdmits(r) }),
+		Held:        snapshot.Request(),
+		Revocations: slices.DeleteFunc(snapshot.Log.Revocations(), func(s *warrenv1.Statement) bool { return controllerHas[identity.HashOf(s)] }),
+		Kept:        slices.DeleteFunc(snapshot.Log.Kept(), func(r *warrenv1.KeptRevocation) bool { return !snapshot.Log.StillAdmits(r) }),
 	}
-	holdsMore := Exceeds(offer.GetHeld(), PositionOf(controller)) || len(offer.GetRevocations())+len(offer.GetKept()) > 0
+	holdsMore := Exceeds(offer.GetHeld(), PositionOf(update)) || len(offer.GetRevocations())+len(offer.GetKept()) > 0
 	return offer, holdsMore && takesOffers
 }
 
 // Offer sends a controller the first message of an offer, and then as much of the log as it asks
 // for.
-func Offer(ctx context.Context, controller warrenv1connect.CatchUpServiceClient, own *view.Cache, message *warrenv1.OfferMessage) error {
+func Offer(ctx context.Context, controller warrenv1connect.CatchUpServiceClient, cache *view.Cache, message *warrenv1.OfferMessage) error {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	stream, err := controller.Offer(ctx)
@@ -71,11 +81,11 @@ func Offer(ctx context.Context, controller warrenv1connect.CatchUpServiceClient,
 		if err != nil {
 			return err
 		}
-		message = &warrenv1.OfferMessage{Answer: own.Answer(req)}
+		message = &warrenv1.OfferMessage{Answer: cache.Answer(req)}
 	}
 }
 
-// Mount adds CatchUpService to a server of the node port, and returns that server.
+// Mount adds CatchUpService to a server of the node's TLS port, and returns that server.
 func (c *Collector) Mount(server *http.Server) *http.Server {
 	path, offers := rpc.Service(warrenv1connect.RegisterCatchUpServiceHandler).Handler(offerService{c}, host.PeerOptions(maxOffer)...)
 	mux := http.NewServeMux()
@@ -93,11 +103,14 @@ func (c *Collector) Mount(server *http.Server) *http.Server {
 
 type offerService struct{ *Collector }
 
-// Offer implements CatchUpService.
+// Offer receives one machine's offer. Unknown machines may offer too, since they may have joined
+// within the lost tail.
 func (s offerService) Offer(ctx context.Context, stream warrenv1connect.CatchUpServiceOfferServerStream) error {
 	peer, _ := peertls.PeerFrom(ctx)
 	d, isMember := s.cfg.View.Now().Log.Device(peer.ID)
-	if peer.ID.IsZero() || d.Gone() || d.Client != nil {
+	isRevokedOrRemoved := d.Gone()
+	isStockClient := d.Client != nil
+	if peer.ID.IsZero() || isRevokedOrRemoved || isStockClient {
 		return fault.New(fault.Denied, "node %s is not a member", peer.ID.Short())
 	}
 
@@ -116,21 +129,22 @@ func (s offerService) Offer(ctx context.Context, stream warrenv1connect.CatchUpS
 	if err != nil {
 		return err
 	}
-	if mesh := s.cfg.View.Now().Log.Mesh(); !bytes.Equal(first.GetHeld().GetMesh(), mesh[:]) {
+	position := first.GetHeld()
+	if mesh := s.cfg.View.Now().Log.Mesh(); !bytes.Equal(position.GetMesh(), mesh[:]) {
 		return fault.New(fault.Invalid, "this controller is in another mesh")
 	}
 	if isMember {
 		s.takeRevocations(peer.ID, first)
 	}
 
-	err = s.fetchOffered(ctx, peer.ID, first.GetHeld(), isMember, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) {
+	err = s.fetchOffered(ctx, peer.ID, position, isMember, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) {
 		if err := stream.Send(req); err != nil {
 			return nil, err
 		}
 		next, err := stream.Receive()
 		return next.GetAnswer(), err
 	})
-	if err == nil || errors.Is(err, errUnanswered) {
+	if err == nil || errors.Is(err, errUnanswered) { // an offer that broke off was not refused
 		return nil
 	}
 
@@ -144,11 +158,12 @@ func (s offerService) Offer(ctx context.Context, stream warrenv1connect.CatchUpS
 // takeRevocations merges a member's revocations if they depend on no missing tail, and records the
 // revocations that the member only keeps locally.
 func (c *Collector) takeRevocations(member identity.NodeID, offer *warrenv1.OfferMessage) {
-	// Members that lag behind would hear of a revocation first, and then refuse its target's
-	// earlier entries.
-	if !exceedsLog(offer.GetHeld(), c.cfg.View.Now().Log) {
+	// Merge only if the member is not ahead. Otherwise other members could get a revocation before
+	// the lost entries that its target has signed, and would then refuse those entries.
+	position := offer.GetHeld()
+	if !exceedsLog(position, c.cfg.View.Now().Log) {
 		_, _ = c.cfg.View.Merge(&warrenv1.View{Revocations: offer.GetRevocations()}) // Merge skips revocations that it cannot verify
-		c.Hear(member, offer.GetHeld())
+		c.Hear(member, position)                                                     // records the member's position
 	}
 
 	for _, r := range offer.GetKept() {
@@ -159,24 +174,25 @@ func (c *Collector) takeRevocations(member identity.NodeID, offer *warrenv1.Offe
 
 // fetchOffered fetches an offered tail, unless this controller has no use for it.
 func (c *Collector) fetchOffered(ctx context.Context, member identity.NodeID, position *warrenv1.NewerRequest, isMember bool, ask fetchPartFunc) error {
-	if c.isFollower() {
+	if c.isFollower() { // only the Raft leader adopts tails
 		return nil
 	}
 
 	select {
-	case <-c.loaded:
+	case <-c.loaded: // the replica has read its own log
 	case <-ctx.Done():
 		return errUnanswered
 	}
 
-	own := c.ownLog()
-	ahead := exceedsLog(position, own)
-	if !ahead && !isMember {
+	localLog := c.ownLog()
+	ahead := exceedsLog(position, localLog)
+	if !ahead && !isMember { // no lost tail can explain why the machine is unknown
 		return errForked
 	}
 
+	// The first few tails are fetched in any case, to compare them. Later ones must add something.
 	c.mu.Lock()
-	isUseful := !c.hasTailOf(member) && (len(c.tails) < witnesses || c.isNew(position, own))
+	isUseful := !c.hasTailOf(member) && (len(c.tails) < witnesses || c.isNew(position, localLog))
 	c.mu.Unlock()
 	if !ahead || !isUseful || !c.mayAdopt() {
 		return nil

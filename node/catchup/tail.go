@@ -15,12 +15,18 @@ import (
 	"warren/node/view"
 )
 
+// A controller that was restored or rolled back fetches the lost end of the trust log from its
+// members. This file verifies and compares what they send. The log has two signed hash chains:
+// entries, which admit machines and people (counted by Log.Len), and changes, which edit their
+// records later (counted by Log.Changed). Revocations stand beside both chains. A position says how
+// much of each chain a machine holds, and a.Descends(b) means that a has both chains of b.
+
 // tail is the controller's trust log, extended by the newer entries and changes that one member
 // holds. It has been verified.
 type tail struct {
 	member identity.NodeID
 	log    *trust.Log
-	policy []byte
+	policy []byte // the text whose hash is in log
 }
 
 var (
@@ -28,22 +34,23 @@ var (
 	errForked     = errors.New("it does not continue this controller's log")
 )
 
-// fetchPartFunc gets one part of a member's log.
+// fetchPartFunc gets the next part of a member's log, which follows the given position.
 type fetchPartFunc func(*warrenv1.NewerRequest) (*warrenv1.View, error)
 
 // fetchTail asks for a member's log part by part, and verifies each part before it asks for the
-// next.
+// next. base is the controller's own state.
 func fetchTail(base state.View, member identity.NodeID, ask fetchPartFunc) (tail, error) {
 	log := base.Log()
 	for {
-		v, err := ask(view.Now{Log: log, PolicyText: base.Policy()}.Request())
+		position := view.Now{Log: log, PolicyText: base.Policy()}.Request()
+		part, err := ask(position)
 		if err != nil {
 			return tail{}, fmt.Errorf("%w: %w", errUnanswered, err)
 		}
-		if !v.GetMore() || len(v.GetEntries()) == 0 {
-			return finishTail(base, tail{member: member, log: log}, v)
+		if !part.GetMore() || len(part.GetEntries()) == 0 {
+			return finishTail(base, tail{member: member, log: log}, part)
 		}
-		if log, err = log.ExtendPart(v.GetEntries(), v.GetRevocations()); err != nil {
+		if log, err = log.ExtendPart(part.GetEntries(), part.GetRevocations()); err != nil {
 			return tail{}, err
 		}
 	}
@@ -55,6 +62,7 @@ func finishTail(base state.View, t tail, last *warrenv1.View) (_ tail, err error
 		return tail{}, err
 	}
 
+	// Skip the changes that the log has already, after checking that they are the same ones.
 	changes := last.GetChanges()
 	for from := last.GetFromChange(); len(changes) > 0 && from < t.log.Changed(); from++ {
 		if !t.log.ContainsChange(identity.HashOf(changes[0]), from) {
@@ -62,15 +70,19 @@ func finishTail(base state.View, t tail, last *warrenv1.View) (_ tail, err error
 		}
 		changes = changes[1:]
 	}
-	// The last changes are left out if their signer was revoked and nobody has signed on top of
-	// them.
+
+	// Append the others. ErrRevoked is no failure: the last changes are merely left out if their
+	// signer was revoked and nobody has signed on top of them.
 	if t.log, err = t.log.Amend(base.Log(), changes...); err != nil && !errors.Is(err, trust.ErrRevoked) {
 		return tail{}, err
 	}
 
+	// The log has only the policy's hash. Take whichever text matches: the controller's or the
+	// member's. Revision 0 means that the log names no policy.
 	hash, revision := t.log.Policy()
-	for _, t.policy = range [][]byte{base.Policy(), last.GetPolicy()} {
-		if revision == 0 || sha256.Sum256(t.policy) == hash {
+	for _, text := range [][]byte{base.Policy(), last.GetPolicy()} {
+		if revision == 0 || sha256.Sum256(text) == hash {
+			t.policy = text
 			return t, nil
 		}
 	}
@@ -98,7 +110,8 @@ func (t tail) checkContinues(earlier *trust.Log) error {
 		return errors.New("the logs have forked")
 	}
 
-	// An admin's change vouches for the changes before it, so only the last one counts.
+	// Nothing new may be signed by a technician whom the earlier log has revoked. An admin's change
+	// vouches for the changes before it, so of the changes only the last one is checked.
 	changes := t.log.Changes(earlier.Changed())
 	for _, s := range slices.Concat(t.log.Entries(earlier.Len()), changes[max(0, len(changes)-1):]) {
 		for _, signature := range s.GetSignatures() {
@@ -140,7 +153,8 @@ func mergeTails(tails []tail) (tail, *disagreementError) {
 // addRevocations returns log with the revocations of other. It fails if two admins have revoked
 // each other.
 func addRevocations(log, other *trust.Log) (*trust.Log, error) {
-	log, _, err := log.Extend(nil, view.Beyond(other, log))
+	missingRevocations := view.Beyond(other, log)
+	log, _, err := log.Extend(nil, missingRevocations)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +167,7 @@ func addRevocations(log, other *trust.Log) (*trust.Log, error) {
 	return log, nil
 }
 
-// PositionOf returns how many entries and changes the sender of a View holds.
+// PositionOf returns how many entries and changes the sender of the update v holds.
 func PositionOf(v *warrenv1.View) *warrenv1.NewerRequest {
 	return &warrenv1.NewerRequest{
 		Entries: v.GetFromSequence() + uint64(len(v.GetEntries())),
