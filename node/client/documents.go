@@ -14,7 +14,8 @@ import (
 	"warren/node/fault"
 )
 
-// The kinds of configuration documents that users write as files.
+// The kinds of configuration documents that users write as files: alert rules, the receivers of
+// alert notifications, and the storage settings for metrics.
 const (
 	Rules     = fleet.RulesDocument
 	Receivers = fleet.ReceiversDocument
@@ -35,7 +36,8 @@ func Setting(a *fleetv1.Adjustment, unit string) string {
 // NoDocument is the error reason for a document that is not in force.
 const NoDocument = "no-document"
 
-// Checker validates configuration files by sending them to a telemetry program.
+// Checker validates configuration files by sending them to the telemetry program, the helper
+// process that stores metrics and evaluates alerts on a controller.
 type Checker struct {
 	Alerts fleetv1connect.AlertServiceClient
 	Notify fleetv1connect.NotifyServiceClient
@@ -58,8 +60,10 @@ const CustomerReceivers = fleet.CustomerReceiversDocument
 type Checked struct {
 	// Shown is the text without its secrets.
 	Shown string
-	// Summary describes the file's contents, and Warnings lists its probable mistakes.
-	Summary, Warnings []string
+	// Summary describes the file's contents.
+	Summary []string
+	// Warnings lists its probable mistakes.
+	Warnings []string
 }
 
 // Check validates a document, and returns a fault.Invalid error if it could not be applied.
@@ -72,7 +76,7 @@ func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, 
 	case Rules:
 		r, err := c.Alerts.CheckRules(ctx, &fleetv1.CheckRulesRequest{Content: text})
 		summary := fmt.Sprintf("Alerting rules: %d. Recording rules: %d.", r.GetAlertingRules(), r.GetRecordingRules())
-		return Checked{string(text), []string{summary}, r.GetWarnings()}, err
+		return Checked{Shown: string(text), Summary: []string{summary}, Warnings: r.GetWarnings()}, err
 	case Receivers:
 		return c.CheckReceivers(ctx, &fleetv1.CheckReceiversRequest{Text: text, Placeholders: true})
 	case Storage:
@@ -82,7 +86,7 @@ func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, 
 	return Checked{}, fault.New(fault.Invalid, "documents of kind %.40q are not written as files", kind).Try("rules, receivers or storage")
 }
 
-// CheckReceivers is like Check, for the mesh's receivers file or a customer's own.
+// CheckReceivers validates the mesh's receivers file or a customer's own.
 func (c Checker) CheckReceivers(ctx context.Context, req *fleetv1.CheckReceiversRequest) (Checked, error) {
 	r, err := c.Notify.Check(ctx, req)
 	if len(r.GetErrors()) > 0 {
@@ -90,7 +94,7 @@ func (c Checker) CheckReceivers(ctx context.Context, req *fleetv1.CheckReceivers
 	}
 
 	summary := fmt.Sprintf("Receivers: %d. Routes: %d.", len(r.GetReceivers()), r.GetRoutes())
-	return Checked{r.GetRedacted(), []string{summary}, r.GetWarnings()}, err
+	return Checked{Shown: r.GetRedacted(), Summary: []string{summary}, Warnings: r.GetWarnings()}, err
 }
 
 func joinReceiverErrors(list []*fleetv1.ReceiversError) error {

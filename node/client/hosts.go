@@ -34,7 +34,7 @@ func NoHost(name string) error {
 	return fault.New(fault.NotFound, "no adopted host %.80q in this mesh", name).Try("warren gateway hosts")
 }
 
-// Attach opens a side connection of a session that another CLI command holds open.
+// Attach opens an extra byte stream within a session that another CLI command holds open.
 func (l *Local) Attach(ctx context.Context, sessionID string) (session.Conn, error) {
 	id, err := session.ParseID(sessionID)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"warren/node/fault"
 )
 
-// ReadInstallers checks and hashes the packages that one-line install commands download, as
-// ReadRelease does for updates. It skips a full package if the small package for the same target is
-// among the files. The Release has no Action.
+// ReadInstallers checks and hashes the packages that one-line install commands download, and
+// returns them with the list to publish. A small package is warren without its helper programs, and
+// is preferred to the full package for the same target. The Release has no Action.
 func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 	const hint = "the deb, rpm and MSI files of one version, from make dist"
 	isSmall := func(name string) bool { return strings.HasPrefix(filepath.Base(name), update.SmallName) }
@@ -33,6 +33,7 @@ func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 		case err != nil:
 			return r, nil, fault.New(fault.Invalid, "%s: %w", name, err).Try(hint)
 		case !p.Publishable(), slices.Contains(r.packages, p), !isSmall(name) && smallVersions[p.Target()] == p.Version:
+			// It is of no use to new machines, a duplicate, or replaced by a small package.
 			r.Skipped = append(r.Skipped, name)
 		default:
 			if isSmall(name) {

@@ -15,6 +15,10 @@ import (
 	"warren/node/peertls"
 )
 
+// A job is a signed request to do some work, such as a script or a built-in action, on a set of
+// devices. A run is one execution of it on one device. The CLI reaches the node's subsystems only
+// through this package, so this file passes on what it needs of package job.
+
 // Limits and other constants of jobs, re-exported for the node's clients.
 const (
 	MaxWork    = job.MaxWork
@@ -23,7 +27,8 @@ const (
 	AtLayout = job.AtLayout
 	// UndoAfter is how long, by default, a machine may be unreachable before a job is undone.
 	UndoAfter = probation.Limit
-	// HeldBack is the prefix of the reason of a job that waits for the end of a crisis.
+	// HeldBack begins the reason given for a job that is paused while an admin has declared a
+	// crisis.
 	HeldBack = job.HeldBack
 	// TimedOut is the reason of a run whose work has taken longer than its timeout.
 	TimedOut = job.TimedOut
@@ -38,7 +43,8 @@ func RunOver(s jobv1.State) bool { return job.Over(s) }
 // WorkSummary describes a job's work in one printable line.
 func WorkSummary(w *jobv1.Work) string { return job.Summary(w) }
 
-// PolledEffect describes what a job's work does to a device without an agent.
+// PolledEffect describes what a power action does to a device that is polled instead of running
+// warren. It returns "" for other work.
 func PolledEffect(w *jobv1.Work) string {
 	return map[string]string{
 		"on":       "the power is switched on",
@@ -93,12 +99,13 @@ func (e *Excerpt) Add(offset uint64, piece []byte) {
 
 	half := e.Limit / 2
 	rest := piece
-	if e.size == uint64(len(e.head)) {
+	if e.size == uint64(len(e.head)) { // the head still has all the output, and may grow
 		n := min(half-len(e.head), len(piece))
 		e.head = append(e.head, piece[:n]...)
 		rest = piece[n:]
 	}
 
+	// The tail may grow to twice its size before it is trimmed, which saves copying.
 	e.tail = append(e.tail, rest[max(0, len(rest)-half):]...)
 	if len(e.tail) > 2*half {
 		e.tail = e.tail[:copy(e.tail, e.tail[len(e.tail)-half:])]

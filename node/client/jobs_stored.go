@@ -13,8 +13,9 @@ const MinCheckEvery = job.MinCheckEvery
 // JobEnded reports whether a job in that state will start no more runs.
 func JobEnded(s jobv1.JobState) bool { return dispatch.Ended(s) }
 
-// OfFiring reports whether a run of a remediation job was caused by one particular firing of its
-// alert. since is when that firing began, in Unix milliseconds.
+// OfFiring reports whether a run of a job that an alert triggers was caused by the firing that
+// began at since, in Unix milliseconds. Such a run is numbered by the start of its firing, about
+// which controllers may disagree by up to SameFiring.
 func OfFiring(r *jobv1.Result, since int64) bool {
 	return int64(r.GetRun()) >= since-dispatch.SameFiring.Milliseconds()
 }

@@ -29,28 +29,29 @@ import (
 // SocketHost is the only Host header that the local API accepts.
 const SocketHost = "warren.sock"
 
-// Local is a client of the local node that owns one state directory. It has a field for each
-// service.
+// Local is the client with which CLI commands call this machine's running node, over the local
+// socket of its state directory. It has a field for each service.
 type Local struct {
 	Audit       warrenv1connect.AuditServiceClient
-	Care        warrenv1connect.CareServiceClient
+	Care        warrenv1connect.CareServiceClient // diagnostics and command completion
 	Console     warrenv1connect.ConsoleServiceClient
 	Controllers warrenv1connect.ControllersServiceClient
 	Forwards    warrenv1connect.ForwardServiceClient
 	Invites     warrenv1connect.InviteServiceClient
 	Keys        warrenv1connect.KeyServiceClient
-	Meaning     warrenv1connect.MeaningServiceClient
+	Meaning     warrenv1connect.MeaningServiceClient // explains policies
 	Node        warrenv1connect.NodeServiceClient
-	Oversight   warrenv1connect.OversightServiceClient
+	Oversight   warrenv1connect.OversightServiceClient // who is on which machine now
 	Policy      warrenv1connect.PolicyServiceClient
-	Records     warrenv1connect.RecordServiceClient
+	Records     warrenv1connect.RecordServiceClient // edits machines' records
 	Sessions    warrenv1connect.SessionServiceClient
 	Terminals   warrenv1connect.TerminalServiceClient
 	Users       warrenv1connect.UserServiceClient
 
+	// Monitoring and inventory.
 	Documents  fleetv1connect.DocumentServiceClient
-	Live       fleetv1connect.LiveServiceClient
-	Posture    fleetv1connect.PostureServiceClient
+	Live       fleetv1connect.LiveServiceClient    // what a machine is doing now
+	Posture    fleetv1connect.PostureServiceClient // how well machines are secured
 	Receivers  fleetv1connect.ReceiverServiceClient
 	Reports    fleetv1connect.ReportServiceClient
 	Search     fleetv1connect.SearchServiceClient
@@ -58,12 +59,14 @@ type Local struct {
 	Silences   fleetv1connect.SilenceServiceClient
 	Thresholds fleetv1connect.ThresholdServiceClient
 
+	// Gateways, with their LANs and stock WireGuard clients.
 	Clients gatewayv1connect.ClientServiceClient
 	Hosts   gatewayv1connect.HostServiceClient
 	Names   gatewayv1connect.NameServiceClient
 	Routing gatewayv1connect.RoutingServiceClient
 	Sites   gatewayv1connect.SiteServiceClient
 
+	// Jobs and updates.
 	Jobs     jobv1connect.JobServiceClient
 	Packages jobv1connect.PackageServiceClient
 	Releases jobv1connect.ReleaseServiceClient
@@ -72,9 +75,11 @@ type Local struct {
 	Scripts  jobv1connect.ScriptServiceClient
 	Wake     jobv1connect.WakeServiceClient
 
+	// Devices that are polled, because they do not run warren.
 	Discovery agentlessv1connect.DiscoveryServiceClient
 	Sources   agentlessv1connect.SourceServiceClient
 
+	// The register, which is the inventory of a firm's hardware, software and services.
 	AccessReports registerv1connect.AccessReportServiceClient
 	Assess        registerv1connect.AssessServiceClient
 	Due           registerv1connect.DueServiceClient
@@ -88,20 +93,21 @@ type Local struct {
 	Continuity  continuityv1connect.ContinuityServiceClient
 	Crises      crisisv1connect.CrisisServiceClient
 	Customers   customerv1connect.CustomerServiceClient
-	Desk        deskv1connect.DeskServiceClient
+	Desk        deskv1connect.DeskServiceClient // the help desk
 	Offboarding customerv1connect.OffboardingServiceClient
-	Publish     browserv1connect.PublishServiceClient
-	Assist      browserv1connect.AssistServiceClient
+	Publish     browserv1connect.PublishServiceClient // this node's public DNS name
+	Assist      browserv1connect.AssistServiceClient  // support for a guest with only a browser
 	Passkeys    browserv1connect.PasskeyServiceClient
 	Recordings  recordingv1connect.RecordingServiceClient
-	Requests    deskv1connect.RequestServiceClient
+	Requests    deskv1connect.RequestServiceClient // a local user's own tickets
 	Secrets     continuityv1connect.SecretServiceClient
-	Snapshots   snapshotv1connect.SnapshotServiceClient
+	Snapshots   snapshotv1connect.SnapshotServiceClient // backups of machines
 
+	// Checker has the services for alerts, notifications and metric queries.
 	Checker
 
-	// Unlock, if set, is called when a call fails because the key is locked. The call is then
-	// retried.
+	// Unlock, if set, is called when a call fails because the technician's signing key is locked by
+	// a passphrase. The call is then retried.
 	Unlock func(context.Context) error
 
 	transport *http.Transport

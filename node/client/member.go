@@ -14,6 +14,10 @@ import (
 	"warren/node/peertls"
 )
 
+// These clients call a controller's TLS port directly, outside the tunnels. In every constructor,
+// key authenticates this machine, id is the controller that must answer at one of the addresses,
+// and via is a web proxy or nil.
+
 // Unreached is the error reason for a connection that could not be established, which means that
 // the request had no effect.
 const Unreached = "unreached"
@@ -21,7 +25,7 @@ const Unreached = "unreached"
 // Controller is a member's client of one controller.
 type Controller struct {
 	warrenv1connect.ControllerServiceClient
-	// Council is the service that other controllers and admins' nodes call.
+	// Council is the service for Raft's cluster, which other controllers and admins' nodes call.
 	Council   warrenv1connect.CouncilServiceClient
 	transport *http.Transport
 }
@@ -57,8 +61,9 @@ func NewWitness(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, a
 // Close drops the connection.
 func (w *Witness) Close() { w.transport.CloseIdleConnections() }
 
-// NewCatchUp returns a client of the controller id, and a function that closes its
-// connection. A machine that the controller does not know has to use the protocol peertls.Enrol.
+// NewCatchUp returns a client for sending a restored controller the records that it has lost, and a
+// function that closes its connection. A machine that the controller does not know has to use the
+// protocol peertls.Enrol.
 func NewCatchUp(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (warrenv1connect.CatchUpServiceClient, func()) {
 	hc, t := newHTTPClient(via, key, id, protocol, addresses)
 	return warrenv1connect.NewCatchUpServiceClient(rpc.Client(hc, "http://controller", Options()...)), t.CloseIdleConnections
@@ -119,8 +124,7 @@ func Unanswered(last error) error {
 	return fault.New(fault.Unavailable, "no controller answers: %w", last).Try("warren status").Because("no-controller")
 }
 
-// maxMessage bounds one message of a controller or a peer: a whole View of a
-// large mesh.
+// maxMessage bounds one message of a controller or a peer. It fits the whole state of a large mesh.
 const maxMessage = 64 << 20
 
 // Options returns the options for every client of another machine.

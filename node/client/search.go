@@ -44,7 +44,8 @@ func newSearchClient(c *connect.Client) searchClient {
 
 func (c searchClient) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
 	out, searchErr := c.SearchServiceClient.Search(ctx, req)
-	if connect.CodeOf(searchErr) != connect.CodeUnimplemented || len(req.GetSelector()) > 0 {
+	isOlderNode := connect.CodeOf(searchErr) == connect.CodeUnimplemented
+	if !isOlderNode || len(req.GetSelector()) > 0 { // the fallback supports no selectors
 		return out, searchErr
 	}
 
@@ -64,7 +65,7 @@ func (c searchClient) Search(ctx context.Context, req *fleetv1.SearchRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if counter.Needs() > search.Record {
+	if counter.Needs() > search.Record { // the field is in the inventory, which the fallback lacks
 		return nil, searchErr
 	}
 

@@ -17,10 +17,14 @@ import (
 	"warren/session/framed"
 )
 
-// The paths of the local API at which a node serves raw connections for sessions.
+// A CLI command does not connect to a device itself. It asks this machine's node, which opens the
+// session (a shell, for example) and relays it over the local socket. A session has one stream of
+// messages, and may have side connections, which are additional plain byte streams.
+
+// The paths of the local API at which an HTTP request is upgraded to a raw connection.
 const (
-	StreamPath = "/warren.v1/stream"
-	AttachPath = "/warren.v1/attach"
+	StreamPath = "/warren.v1/stream" // opens a session
+	AttachPath = "/warren.v1/attach" // opens a side connection
 )
 
 // OlderNode is the error reason used when this machine's node has not been restarted since an
@@ -30,10 +34,12 @@ const OlderNode = "older-node"
 // nodeSilenceTimeout returns how long a CLI command waits for a sign of life from its own node.
 func nodeSilenceTimeout() time.Duration { return 30 * time.Second }
 
-// SessionRequest describes a session to open on a device. Verb is the kind of session, such as
-// "shell".
+// SessionRequest describes a session to open on a device.
 type SessionRequest struct {
-	Device, Verb, User, Reason string
+	Device string
+	Verb   string // the kind of session, such as "shell"
+	User   string // the OS user on the device
+	Reason string // why the technician opens it
 	// Payload holds the parameters that are specific to the kind of session.
 	Payload []byte
 	// Detail is the description that lists of sessions show.
@@ -88,13 +94,17 @@ func (l *Local) OpenSession(ctx context.Context, r SessionRequest) (Session, err
 		return nil, err
 	}
 
-	s := &localSession{node: l}
-	s.Stream = framed.New(conn, framed.Config{Silence: nodeSilenceTimeout, Ended: fault.Unmarshal, Noted: func(note []byte) {
+	// Beside the messages, the node sends a note when the network path changes, and an encoded
+	// error if the session fails.
+	reportNewPath := func(note []byte) {
 		if path := new(warrenv1.Path); r.Moved != nil && proto.Unmarshal(note, path) == nil {
 			r.Moved(path)
 		}
-	}})
+	}
+	s := &localSession{node: l}
+	s.Stream = framed.New(conn, framed.Config{Silence: nodeSilenceTimeout, Ended: fault.Unmarshal, Noted: reportNewPath})
 
+	// The first message describes the opened session.
 	first, err := s.Receive(ctx)
 	if err == nil {
 		err = proto.Unmarshal(first, &s.opened)
@@ -106,7 +116,7 @@ func (l *Local) OpenSession(ctx context.Context, r SessionRequest) (Session, err
 
 	s.close = sync.OnceFunc(func() {
 		if errors.Is(context.Cause(ctx), session.ErrLost) {
-			s.Drop()
+			s.Drop() // no clean end, so that the device sees a lost session
 		}
 		s.sideConns.Reset()
 		_ = s.Stream.Close()
@@ -149,7 +159,7 @@ type localSession struct {
 	opened    warrenv1.StreamOpened
 	sideConns session.Conns
 	close     func()
-	unwatch   func() bool
+	unwatch   func() bool // stops the end of the context from calling close
 }
 
 func (s *localSession) ID() (id session.ID) {

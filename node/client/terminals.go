@@ -11,7 +11,8 @@ import (
 const detached = "detached"
 
 // WithDetached adds an entry to sessions for each detached terminal that is not listed yet, and
-// sorts the list by start time.
+// sorts the list by start time. A detached terminal is a shell that keeps running with nobody
+// connected. Terminals that another technician has merely offered to hand over are left out.
 func WithDetached(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTerminal, direction string) []*warrenv1.Session {
 	listed := map[string]bool{}
 	for _, s := range sessions {

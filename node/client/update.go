@@ -25,8 +25,8 @@ type Release struct {
 	// Size is the total size of the packages, in bytes.
 	Size int64
 
-	// files and packages are parallel lists. They include the binaries that small packages leave
-	// out.
+	// files and packages are parallel lists. They include the helper programs, which are separate
+	// files because warren's small packages leave them out.
 	files    []string
 	packages []update.Package
 }
@@ -55,6 +55,7 @@ func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 		}
 	}
 
+	// Helper programs have no package format. They are uploaded, but the action does not list them.
 	installable := slices.DeleteFunc(slices.Clone(r.packages), func(p update.Package) bool { return p.Format == "" })
 	if len(installable) == 0 {
 		return r, fault.New(fault.Invalid, "none of the files is a package that updates use").Try("%s; Windows takes the zip, not the MSI, warren.exe or a zip of your own", hint)
