@@ -10,6 +10,11 @@ import (
 	"warren/mesh/identity"
 )
 
+// A clone is a second machine with the same keys, such as a copied virtual machine. Every node
+// announces its addresses in signed endpoint statements, which a counter orders. The counter's high
+// bits are Unix milliseconds, and its low bits identify the node's process (its Run). A restart
+// shows as runs A, B; only two live processes can produce A, B, A.
+
 const (
 	// runBits is how many low bits of an endpoint statement's counter hold the Run.
 	runBits = 20
@@ -57,8 +62,8 @@ type Watcher struct {
 
 // runHistory holds the recent runs of one machine.
 type runHistory struct {
-	runs         []sighting // the newest first
-	since, until time.Time  // the period in which the machine counts as cloned
+	runs                     []sighting // the newest first
+	clonedSince, clonedUntil time.Time  // the period in which the machine counts as cloned
 }
 
 type sighting struct {
@@ -87,22 +92,23 @@ func (w *Watcher) See(e identity.Endpoints, now time.Time) bool {
 
 	seen := sighting{run, e.Addresses}
 	index := slices.IndexFunc(history.runs, func(old sighting) bool { return old.run == run })
-	if index == 0 {
+	if index == 0 { // the same run as last time
 		history.runs[0] = seen
 		return false
 	}
 
-	if index > 0 {
+	hasReappeared := index > 0
+	if hasReappeared {
 		history.runs = slices.Delete(history.runs, index, index+1)
-		if !now.Before(history.until) {
-			history.since = now
+		if !now.Before(history.clonedUntil) {
+			history.clonedSince = now
 		}
-		history.until = now.Add(evidenceLifetime)
+		history.clonedUntil = now.Add(evidenceLifetime)
 	}
 
 	history.runs = slices.Insert(history.runs, 0, seen)
 	history.runs = history.runs[:min(len(history.runs), maxRuns)]
-	return index > 0
+	return hasReappeared
 }
 
 // Pairs returns the clones that are running now, sorted by NodeID.
@@ -112,8 +118,8 @@ func (w *Watcher) Pairs(now time.Time) []Pair {
 
 	var out []Pair
 	for id, history := range w.nodes {
-		if now.Before(history.until) && len(history.runs) > 1 {
-			out = append(out, Pair{Node: id, Since: history.since, Here: history.runs[0].addresses, There: history.runs[1].addresses})
+		if now.Before(history.clonedUntil) && len(history.runs) > 1 {
+			out = append(out, Pair{Node: id, Since: history.clonedSince, Here: history.runs[0].addresses, There: history.runs[1].addresses})
 		}
 	}
 
