@@ -16,11 +16,12 @@ func Client[C any](transport rpc.HTTPClient, newClient func(*connect.Client) C) 
 	return newClient(rpc.Client(transport, URL, client.Options()...))
 }
 
-// ClientFor is like Client, but fails unless the local caller in ctx may query the fleet.
+// ClientFor returns a client of one of the controllers' services, after checking that the local
+// user in ctx may query the controllers.
 func ClientFor[C any](ctx context.Context, keys caller.Keys, transport rpc.HTTPClient, newClient func(*connect.Client) C) (C, error) {
 	if err := keys.Reader(ctx); err != nil {
-		var none C
-		return none, err
+		var zero C
+		return zero, err
 	}
 	return Client(transport, newClient), nil
 }

@@ -23,9 +23,11 @@ const refreshInterval = time.Second
 // Config configures a Controller.
 type Config struct {
 	Self identity.NodeID
-	// Mesh returns the current inputs of the roster.
+	// Mesh returns the current inputs of the roster: trust log, policy and who is online.
 	Mesh func() Mesh
-	// Agentless returns the devices without an agent that belong in a roster. It may be nil.
+	// Agentless returns the devices that are polled because they cannot run warren, such as
+	// switches, for adding to a roster. It returns the same pointer until they change. It may be
+	// nil.
 	Agentless func(*fleet.Roster) *fleet.Agentless
 	// Routes returns the features' HTTP routes. It is called before the first request.
 	Routes func() []Route
@@ -37,18 +39,20 @@ type Config struct {
 	Allow func(context.Context, identity.NodeID) error
 }
 
-// Controller serves the features' routes to members, and receives their reports.
+// Controller is the HTTP front of a controller node. It serves the routes of the features (such as
+// monitoring and jobs) to members, receives their reports, and authorises both by the roster.
 type Controller struct {
 	cfg    Config
 	routes func() http.Handler
-	// This machine reaches itself through these pipes. guarded applies access checks, and unguarded
-	// skips them.
-	guarded, unguarded *peertls.Pipe
-	roster             atomic.Pointer[fleet.Roster]
+	// guarded is the in-memory listener through which this machine calls its own routes.
+	guarded *peertls.Pipe
+	// unguarded serves the same routes without access checks.
+	unguarded *peertls.Pipe
+	roster    atomic.Pointer[fleet.Roster]
 	// newAddresses maps a NodeID to the address that the machine has reported from, if the roster
 	// lacks it.
 	newAddresses sync.Map
-	// hasCustomers is true if the roster's policy has customers.
+	// hasCustomers is true if the policy declares customers, and so keeps their data apart.
 	hasCustomers atomic.Bool
 
 	mu      sync.Mutex
@@ -72,8 +76,8 @@ func (c *Controller) Run(ctx context.Context) error {
 		}), c.guarded)
 	})
 	g.Go(func() error {
-		open := c.buildMux(func(_ Access, next http.Handler) http.Handler { return next })
-		return peertls.Serve(ctx, peertls.Server(open, nil), c.unguarded)
+		unguardedMux := c.buildMux(func(_ Access, next http.Handler) http.Handler { return next })
+		return peertls.Serve(ctx, peertls.Server(unguardedMux, nil), c.unguarded)
 	})
 
 	for {
@@ -87,8 +91,8 @@ func (c *Controller) Run(ctx context.Context) error {
 // Dial connects this machine to itself.
 func (c *Controller) Dial(ctx context.Context) (net.Conn, error) { return c.guarded.Dial(ctx) }
 
-// Unguarded returns a client that skips the access checks. It is for parts of this node that name
-// the caller themselves, in the headers that package fleet defines.
+// Unguarded returns a client that skips the access checks. It is for code in this node that acts
+// for somebody else, and names them itself in the request headers that package fleet defines.
 func (c *Controller) Unguarded() *http.Client {
 	return &http.Client{Transport: peertls.Transport(c.unguarded.Dial)}
 }
@@ -102,23 +106,26 @@ func (c *Controller) Refresh() *fleet.Roster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	// Drain the reported addresses. One that changes meanwhile stays for the next refresh.
 	newAddresses := map[identity.NodeID]string{}
 	for id, address := range c.newAddresses.Range {
 		newAddresses[id.(identity.NodeID)], _ = address.(string)
 		c.newAddresses.CompareAndDelete(id, address)
 	}
 
-	next := c.builder.buildRoster(c.cfg.Mesh(), newAddresses, time.Now())
+	built := c.builder.buildRoster(c.cfg.Mesh(), newAddresses, time.Now())
 	c.hasCustomers.Store(c.builder.policy.HasBoundaries())
 
+	// Rosters are immutable, so an unchanged pointer means unchanged contents. A fleet.Roster wraps
+	// the builder's message, and adds the devices without an agent.
 	previous := c.Roster()
 	roster := previous
-	if next != previous.Roster {
-		roster = previous.Next(next)
+	if built != previous.Roster {
+		roster = previous.Next(built)
 	}
 	if c.cfg.Agentless != nil {
-		if polled := c.cfg.Agentless(roster); polled != roster.Agentless {
-			roster = roster.With(polled)
+		if agentless := c.cfg.Agentless(roster); agentless != roster.Agentless {
+			roster = roster.With(agentless)
 		}
 	}
 

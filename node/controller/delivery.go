@@ -45,6 +45,7 @@ func (d deliveryService) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fl
 	case lane.Receive == nil:
 		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", batch.GetLane())
 	case !private && peer.Address.IsValid():
+		// Note a managed machine's new source address for the next roster (list of machines).
 		if address := peer.Address.Addr().Unmap().String(); address != machine.GetAddress() {
 			c.newAddresses.Store(peer.ID, address)
 		}

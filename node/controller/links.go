@@ -59,7 +59,7 @@ func (l *Links) To(id identity.NodeID) Link {
 	if l.transports[id] == nil {
 		l.transports[id] = l.Connect(id)
 		l.trackConns(l.transports[id])
-		dialOnce(l.transports[id])
+		shareDials(l.transports[id])
 	}
 	return Link{l.transports[id]}
 }
@@ -112,16 +112,16 @@ func (l *Links) trackConns(t *http.Transport) {
 	}
 }
 
-// dialOnce makes requests that begin together share one dial, and its failure. A starting machine
+// shareDials makes requests that begin together share one dial, and its failure. A starting machine
 // sends half a dozen requests, and each dial would cost the controller a handshake.
-func dialOnce(t *http.Transport) {
+func shareDials(t *http.Transport) {
 	const shareWindow = 50 * time.Millisecond
 	dial := t.DialContext
 	if dial == nil {
 		return
 	}
 
-	type failure struct {
+	type failure struct { // of the last slow dial
 		err error
 		at  time.Time
 	}
@@ -178,6 +178,7 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
+	// A controller's own refusal is more informative than a connection error, so it is preferred.
 	var transportErr, refusal error
 	for _, id := range l.preferredOrder() {
 		attempt := r.Clone(r.Context())
@@ -264,9 +265,9 @@ func checkServed(res *http.Response) error {
 	case res.Header.Get(notReadyHeader) != "":
 		message, _, _ := strings.Cut(fault.Of(decodeRefusal(res)).Message, "; try: ")
 		return fault.New(fault.Unavailable, "%s", message).Try("again in a moment, then warren status on a controller")
-	case res.Header.Get(ServedHeader) != "":
+	case res.Header.Get(ServedHeader) != "": // a route has handled it, even if with an error
 		return nil
-	case res.StatusCode == http.StatusNotFound:
+	case res.StatusCode == http.StatusNotFound: // an older controller lacks the route
 		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring, or too old for this").Try("again once one of them is upgraded")
 	default:
 		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")

@@ -27,7 +27,8 @@ type RoundTripper func(*http.Request) (*http.Response, error)
 // RoundTrip implements http.RoundTripper.
 func (f RoundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Proxy returns a handler that forwards requests through send, and turns refusals into faults.
+// Proxy returns a handler that forwards requests to a controller through send. A refusal, which is
+// an error response with a hint for the user, is decoded and sent on in the requester's format.
 func Proxy(send func(*http.Request) (*http.Response, error)) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -63,7 +64,7 @@ func decodeRefusal(res *http.Response) error {
 	const maxBody = 1 << 20
 	body := struct {
 		Code           connect.Code
-		Message, Error string
+		Message, Error string // Connect sets Message, and the Prometheus API sets Error
 	}{Code: connect.CodeUnavailable}
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxBody)).Decode(&body); err != nil {
 		return errors.New(res.Status)
@@ -75,7 +76,7 @@ func decodeRefusal(res *http.Response) error {
 // API's.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	f := fault.Of(err)
-	if f.Reason == NotReady {
+	if f.Reason == NotReady { // the client should try another controller
 		w.Header().Set(notReadyHeader, "1")
 	}
 
@@ -95,7 +96,7 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	case fault.Invalid:
 		status = http.StatusBadRequest
 		kind = "bad_data"
-	default:
+	default: // all other kinds count as unavailable
 	}
 
 	text := f.Message

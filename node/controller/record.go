@@ -11,7 +11,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// machineOf converts a device's signed record into its entry in the roster.
+// machineOf converts a device's signed record into its entry in the roster, a controller's list of
+// the mesh's machines.
 func machineOf(d trust.Device) *fleetv1.Machine {
 	return &fleetv1.Machine{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Tags: d.Tags, Site: d.Site, Customer: d.Customer,
@@ -29,16 +30,17 @@ func MayBeOff(d trust.Device, peer gossip.Member, chassis string) bool {
 	return fleet.MayBeOff(m)
 }
 
-// moveCache caches the machines' moves between customers in the newest log, because finding them
-// takes a pass over all its changes.
+// moveCache caches when machines were reassigned from one customer to another, because finding
+// these moves takes a pass over all edits of records in the trust log.
 type moveCache struct {
-	lastChange [32]byte
+	lastChange [32]byte // hash of the newest edit that byNode covers
 	byNode     map[identity.NodeID][]trust.Move
 }
 
-// movesOf returns a machine's moves between customers. It skips moves from a label that never
-// became a customer: adding the first customer replaces such labels by codes, and that hides no
-// history.
+// movesOf returns a machine's moves between customers. What it reported before a move stays with
+// the earlier customer. Until a mesh declares its first customer, a machine's customer is a
+// free-text label. Replacing such a label by a customer's code must hide nothing, so those moves
+// are skipped.
 func (c *moveCache) movesOf(id identity.NodeID, m Mesh) (out []*fleetv1.CustomerMove) {
 	if last := m.View.Log.LastChange(); last != c.lastChange {
 		c.lastChange = last

@@ -18,6 +18,11 @@ import (
 	"warren/node/view"
 )
 
+// The roster is what a controller's features (monitoring, jobs and so on) know of the mesh: the
+// machines with their presence (online, offline or unknown), and the readers, which are the
+// technicians with the machines whose data each may read. It is refreshed every second, so this
+// file reuses every unchanged value, and consumers find the differences by comparing pointers.
+
 // firstContactTimeout is how long a controller waits for a first sign of a machine that has been up
 // before. After that the machine counts as offline.
 const firstContactTimeout = 40 * time.Second
@@ -32,11 +37,10 @@ const (
 	pausePerStep    = 20 * time.Millisecond
 )
 
-// Mesh is a snapshot of the inputs of a roster, which lists the machines, their presence, and the
-// technicians who may read them.
+// Mesh is a snapshot of the inputs of a roster.
 type Mesh struct {
 	Name string
-	View view.Now
+	View view.Now // the trust log, the policy and the Raft leader
 	// Heard returns the gossip state of the peers, sorted by ID. It may be nil.
 	Heard func() []gossip.Member
 	// WasUp reports whether a machine has ever announced its endpoints.
@@ -45,7 +49,7 @@ type Mesh struct {
 	LastSeen func(node string) time.Time
 	// Chassis returns the chassis type that a machine has reported. It may be nil.
 	Chassis   func(node string) string
-	Documents []*fleetv1.Document
+	Documents []*fleetv1.Document // signed settings, such as alert rules
 	// Overloaded is true if this controller is too busy to hear its machines, so that their silence
 	// means nothing.
 	Overloaded bool
@@ -56,12 +60,12 @@ type Mesh struct {
 type rosterBuilder struct {
 	self  identity.NodeID
 	last  *fleetv1.Roster
-	moves moveCache
+	moves moveCache // machines' moves between customers
 
-	// These fields are derived from log and policy, and are valid up to until.
+	// These fields are derived from log and policy. They expire at validUntil, unless that is zero.
 	log         *trust.Log
 	policy      *policy.Policy
-	until       time.Time
+	validUntil  time.Time
 	rows        []row // sorted by ID, as Mesh.Heard is
 	readers     []*fleetv1.Reader
 	controllers []string
@@ -70,7 +74,7 @@ type rosterBuilder struct {
 	presenceAt time.Time
 }
 
-// row is one machine of the roster.
+// row is the builder's private state for one machine of the roster.
 type row struct {
 	id identity.NodeID
 	// index is the machine's position in the roster.
@@ -83,39 +87,40 @@ type row struct {
 
 // reportsWhileExpired reports whether a machine with an expired record still sends reports. It is
 // running, but has lost the tunnels through which gossip would hear it.
-func (row *row) reportsWhileExpired(m *Mesh, now time.Time) bool {
+func (row *row) reportsWhileExpired(inputs *Mesh, now time.Time) bool {
 	expired := !row.recordEnds.IsZero() && now.Sub(row.recordEnds) >= trust.RenewalGrace
-	return expired && now.Sub(m.LastSeen(row.id.String())) < expiredSilence
+	return expired && now.Sub(inputs.LastSeen(row.id.String())) < expiredSilence
 }
 
 // buildRoster returns the current roster, which is the previous pointer if nothing has changed.
 // newAddresses has the addresses that machines have newly reported from.
-func (r *rosterBuilder) buildRoster(m Mesh, newAddresses map[identity.NodeID]string, now time.Time) *fleetv1.Roster {
+func (r *rosterBuilder) buildRoster(inputs Mesh, newAddresses map[identity.NodeID]string, now time.Time) *fleetv1.Roster {
 	previous := r.last
 	machines := previous.GetMachines()
-	clockWentBack := now.Round(0).Before(r.presenceAt)
-	viewChanged := m.View.Log != r.log || m.View.Policy != r.policy
-	rowsExpired := !r.until.IsZero() && !now.Before(r.until)
+
+	clockWentBack := now.Round(0).Before(r.presenceAt) // Round(0) selects the wall clock
+	viewChanged := inputs.View.Log != r.log || inputs.View.Policy != r.policy
+	rowsExpired := !r.validUntil.IsZero() && !now.Before(r.validUntil)
 	needsRebuild := clockWentBack || viewChanged || rowsExpired
 	if needsRebuild {
-		machines = r.rebuildRows(m, now)
+		machines = r.rebuildRows(inputs, now)
 	}
 
 	minPause := min(time.Duration(len(machines)/machinesPerStep)*pausePerStep, refreshInterval)
-	inputsChanged := needsRebuild || len(newAddresses) > 0 || m.Overloaded != previous.GetOverloaded()
+	inputsChanged := needsRebuild || len(newAddresses) > 0 || inputs.Overloaded != previous.GetOverloaded()
 	if inputsChanged || now.Sub(r.presenceAt).Abs() >= minPause {
-		machines = r.updatePresence(machines, m, newAddresses, now)
+		machines = r.updatePresence(machines, inputs, newAddresses, now)
 	}
 
 	var leader string
-	if m.View.Leader != (identity.NodeID{}) {
-		leader = m.View.Leader.String()
+	if inputs.View.Leader != (identity.NodeID{}) {
+		leader = inputs.View.Leader.String()
 	}
-	sameHeader := previous.GetMesh() == m.Name && previous.GetLeader() == leader && previous.GetOverloaded() == m.Overloaded
-	if previous == nil || !sameHeader || !r.hasSameLists(previous, machines, m.Documents) {
+	sameHeader := previous.GetMesh() == inputs.Name && previous.GetLeader() == leader && previous.GetOverloaded() == inputs.Overloaded
+	if previous == nil || !sameHeader || !r.hasSameLists(previous, machines, inputs.Documents) {
 		r.last = &fleetv1.Roster{
-			Mesh: m.Name, Self: r.self.String(), Leader: leader, Controllers: r.controllers, Overloaded: m.Overloaded,
-			Machines: machines, Readers: r.readers, Documents: m.Documents,
+			Mesh: inputs.Name, Self: r.self.String(), Leader: leader, Controllers: r.controllers, Overloaded: inputs.Overloaded,
+			Machines: machines, Readers: r.readers, Documents: inputs.Documents,
 		}
 	}
 	return r.last
@@ -139,26 +144,27 @@ func equalSlices[T comparable](a, b []T) bool {
 
 // rebuildRows rebuilds the rows and readers from a new log or policy. The machines keep their last
 // presence.
-func (r *rosterBuilder) rebuildRows(m Mesh, now time.Time) []*fleetv1.Machine {
-	v := m.View
-	log := v.Log
-	members, until := v.Policy.Members(log, now)
+func (r *rosterBuilder) rebuildRows(inputs Mesh, now time.Time) []*fleetv1.Machine {
+	snapshot := inputs.View
+	log := snapshot.Log
+	members, until := snapshot.Policy.Members(log, now)
 	r.log = log
-	r.policy = v.Policy
-	r.until = until
+	r.policy = snapshot.Policy
+	r.validUntil = until
 	r.controllers = nil
 
-	all := buildReaders(v.Policy, members)
-	for _, reader := range all {
+	// Rebuild the readers, with their rights to the register (the inventory of a firm's assets).
+	readers := buildReaders(snapshot.Policy, members)
+	for _, reader := range readers {
 		node, _ := identity.ParseNodeID(reader.GetNode())
 		if t, ok := log.TechnicianOfNode(node); ok {
-			read := v.Policy.RegisterRights(log, t, now).Read
+			read := snapshot.Policy.RegisterRights(log, t, now).Read
 			reader.AllRegisters = read.All
 			reader.Registers = read.Codes
 		}
 	}
-	if !slices.EqualFunc(all, r.readers, func(a, b *fleetv1.Reader) bool { return proto.Equal(a, b) }) {
-		r.readers = all
+	if !slices.EqualFunc(readers, r.readers, func(a, b *fleetv1.Reader) bool { return proto.Equal(a, b) }) {
+		r.readers = readers
 	}
 
 	for _, id := range log.Controllers() {
@@ -166,19 +172,22 @@ func (r *rosterBuilder) rebuildRows(m Mesh, now time.Time) []*fleetv1.Machine {
 	}
 	slices.Sort(r.controllers)
 
+	// Rebuild the machines, leaving out those whose membership is over.
 	machines := make([]*fleetv1.Machine, 0, len(r.rows)+1)
 	rows := make([]row, 0, len(r.rows)+1)
 	for d := range log.Devices() {
-		if d.Revoked || d.Ended(now) || d.Client != nil { // a stock WireGuard client reports nothing
+		isStockClient := d.Client != nil // a stock WireGuard client reports nothing
+		if d.Revoked || d.Ended(now) || isStockClient {
 			continue
 		}
-		if d.Final && (r.until.IsZero() || d.NotAfter.Before(r.until)) {
-			r.until = d.NotAfter
+		// A final record cannot be renewed, so the rows have to be rebuilt when it runs out.
+		if d.Final && (r.validUntil.IsZero() || d.NotAfter.Before(r.validUntil)) {
+			r.validUntil = d.NotAfter
 		}
 
 		next := row{id: d.ID, index: len(machines), recordEnds: d.NotAfter}
 		machine := machineOf(d)
-		machine.Moves = r.moves.movesOf(d.ID, m)
+		machine.Moves = r.moves.movesOf(d.ID, inputs)
 		if i, known := slices.BinarySearchFunc(r.rows, next, byID); known {
 			previous := r.last.GetMachines()[r.rows[i].index]
 			machine.Presence = previous.GetPresence()
@@ -202,17 +211,19 @@ func byID(a, b row) int { return bytes.Compare(a.id[:], b.id[:]) }
 
 // updatePresence returns the machines with their current presence and addresses. It copies the list
 // only if a machine has changed.
-func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, m Mesh, newAddresses map[identity.NodeID]string, now time.Time) []*fleetv1.Machine {
+func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, inputs Mesh, newAddresses map[identity.NodeID]string, now time.Time) []*fleetv1.Machine {
 	var peers []gossip.Member
 	r.presenceAt = now
-	if m.Heard != nil {
-		peers = m.Heard()
+	if inputs.Heard != nil {
+		peers = inputs.Heard()
 	}
 
 	copied := false
 	unknownPeer := &gossip.Member{}
 	for i := range r.rows {
 		row := &r.rows[i]
+
+		// Both lists are sorted by ID, so advance through peers to find this machine.
 		peer := unknownPeer
 		for ; len(peers) > 0 && bytes.Compare(peers[0].ID[:], row.id[:]) <= 0; peers = peers[1:] {
 			if peers[0].ID == row.id {
@@ -221,21 +232,21 @@ func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, m Mesh, newA
 		}
 
 		previous := machines[row.index]
-		presence, since := r.presenceOf(row, previous, peer, &m, now)
+		presence, since := r.presenceOf(row, previous, peer, &inputs, now)
 		address := cmp.Or(newAddresses[row.id], previous.GetAddress())
 		asleep := peer.Asleep()
-		server := false
+		sleepIsFault := false // the roster's Server flag marks a machine that sleeps but should not
 		var chassis string
-		if m.Chassis != nil {
-			chassis = m.Chassis(previous.GetId())
+		if inputs.Chassis != nil {
+			chassis = inputs.Chassis(previous.GetId())
 		}
 		if asleep {
 			d, _ := r.log.Device(row.id)
-			server = !MayBeOff(d, *peer, chassis)
+			sleepIsFault = !MayBeOff(d, *peer, chassis)
 		}
 
 		samePresence := presence == previous.GetPresence() && since == previous.GetSince() && address == previous.GetAddress()
-		samePower := asleep == previous.GetAsleep() && server == previous.GetServer() && peer.Rebooting() == previous.GetRebooting()
+		samePower := asleep == previous.GetAsleep() && sleepIsFault == previous.GetServer() && peer.Rebooting() == previous.GetRebooting()
 		if samePresence && samePower && chassis == previous.GetChassis() {
 			continue
 		}
@@ -249,7 +260,7 @@ func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, m Mesh, newA
 		updated.Since = since
 		updated.Address = address
 		updated.Asleep = asleep
-		updated.Server = server
+		updated.Server = sleepIsFault
 		updated.Chassis = chassis
 		updated.Rebooting = peer.Rebooting()
 		machines[row.index] = updated
@@ -257,9 +268,10 @@ func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, m Mesh, newA
 	return machines
 }
 
-// presenceOf returns a machine's presence, and when it began in Unix milliseconds. It also updates
-// row.awaitedSince.
-func (r *rosterBuilder) presenceOf(row *row, previous *fleetv1.Machine, peer *gossip.Member, m *Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
+// presenceOf returns a machine's presence, and when it began in Unix milliseconds. UNSPECIFIED
+// means unknown. It also updates row.awaitedSince. peer.Since is zero if gossip has no news of the
+// machine.
+func (r *rosterBuilder) presenceOf(row *row, previous *fleetv1.Machine, peer *gossip.Member, inputs *Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
 	wasOffline := previous.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
 	awaited := row.awaitedSince
 	row.awaitedSince = time.Time{}
@@ -267,33 +279,36 @@ func (r *rosterBuilder) presenceOf(row *row, previous *fleetv1.Machine, peer *go
 	switch {
 	case peer.Online:
 		return fleetv1.Presence_PRESENCE_ONLINE, peer.Since.UnixMilli()
-	case row.id == r.self && peer.Since.IsZero():
+	case row.id == r.self && peer.Since.IsZero(): // this controller itself is up
 		row.awaitedSince = cmp.Or(awaited, now)
 		return fleetv1.Presence_PRESENCE_ONLINE, row.awaitedSince.UnixMilli()
-	case m.Overloaded && !wasOffline && !peer.Asleep(), row.reportsWhileExpired(m, now):
+	case inputs.Overloaded && !wasOffline && !peer.Asleep(), row.reportsWhileExpired(inputs, now):
+		// The silence proves nothing.
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
-	case !peer.Since.IsZero():
+	case !peer.Since.IsZero(): // gossip has seen it go offline
 		return fleetv1.Presence_PRESENCE_OFFLINE, peer.Since.UnixMilli()
 	case wasOffline && awaited.IsZero(): // an overloaded controller has forgotten what it heard
 		return fleetv1.Presence_PRESENCE_OFFLINE, previous.GetSince()
-	case !wasOffline && !m.WasUp(row.id):
+	case !wasOffline && !inputs.WasUp(row.id): // it has never been up
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
 
+	// The machine has been up before, but this controller has not heard of it yet. Give it time.
 	row.awaitedSince = cmp.Or(awaited, now)
 	if now.Sub(row.awaitedSince) < firstContactTimeout {
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
-	return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(m.LastSeen(previous.GetId()), row.awaitedSince).UnixMilli()
+	return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(inputs.LastSeen(previous.GetId()), row.awaitedSince).UnixMilli()
 }
 
 // buildReaders returns the technicians whose own machine is a current member, each with the
-// machines that they may read. These are the machines on which the policy grants them any verb
-// except ping, and the managed machines of the customers that they manage.
+// machines that they may read. These are the machines on which the policy grants them any action
+// except ping, and the company-owned machines of the customers that they manage.
 func buildReaders(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
-	members.Devices = slices.DeleteFunc(slices.Clone(members.Devices), func(d policy.Device) bool { return d.Client != nil })
+	isStockClient := func(d policy.Device) bool { return d.Client != nil }
+	members.Devices = slices.DeleteFunc(slices.Clone(members.Devices), isStockClient)
 	compiled := policy.Compile(p, members)
-	managed := sync.OnceValue(func() map[string][]string {
+	machinesByCustomer := sync.OnceValue(func() map[string][]string {
 		byCustomer := map[string][]string{}
 		for _, d := range members.Devices {
 			if !d.BYOD() {
@@ -305,25 +320,25 @@ func buildReaders(p *policy.Policy, members policy.Directory) []*fleetv1.Reader 
 	})
 
 	var out []*fleetv1.Reader
-	for _, t := range members.Technicians {
-		if !compiled.Has(t.Node) {
+	for _, technician := range members.Technicians {
+		if !compiled.Has(technician.Node) {
 			continue
 		}
 
-		reader := &fleetv1.Reader{Node: t.Node.String(), Name: t.Name, Admin: t.Admin, Manages: t.Manages}
-		for _, d := range compiled.Readable(t.Name) {
+		reader := &fleetv1.Reader{Node: technician.Node.String(), Name: technician.Name, Admin: technician.Admin, Manages: technician.Manages}
+		for _, d := range compiled.Readable(technician.Name) {
 			reader.Machines = append(reader.Machines, d.ID.String())
 		}
-		if len(t.Manages) > 0 {
-			for _, code := range t.Manages {
-				reader.Machines = append(reader.Machines, managed()[code]...)
+		if len(technician.Manages) > 0 {
+			for _, code := range technician.Manages {
+				reader.Machines = append(reader.Machines, machinesByCustomer()[code]...)
 			}
 			slices.Sort(reader.GetMachines())
 			reader.Machines = slices.Compact(reader.GetMachines())
 		}
 
-		visible := compiled.VisibleTo(t.Name)
-		reader.Confined = !visible.All
+		visible := compiled.VisibleTo(technician.Name)
+		reader.Confined = !visible.All // some customers are hidden from this technician
 		reader.Customers = visible.Customers
 		if len(reader.GetMachines()) == len(members.Devices) {
 			reader.All = true

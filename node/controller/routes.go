@@ -15,7 +15,7 @@ const (
 	// ServedHeader marks responses from a route, to tell them from an older controller's response
 	// to an unknown path.
 	ServedHeader = "Warren-Monitor"
-	// maxBatch bounds one delivery, in bytes.
+	// maxBatch bounds one delivery, which is a batch of a machine's reports, in bytes.
 	maxBatch = 4 << 20
 )
 
@@ -28,16 +28,16 @@ type Route struct {
 	Handler http.Handler
 }
 
-// Caller holds the roles of the machine that made a request.
+// Caller holds the roles of the machine that made a request. They come from the roster, the
+// controller's list of the machines and of the technicians who work from them.
 type Caller struct {
 	member, technician, admin, controller bool
-	// ofCustomer is true for a customer's machine, in a mesh in which customers are access
-	// boundaries.
+	// ofCustomer is true for a customer's machine, if the policy keeps customers apart.
 	ofCustomer bool
 }
 
-// Access is an access rule. It decides whether a caller is admitted, and whether the caller sees
-// all machines unfiltered.
+// Access is an access rule. It decides whether a caller is admitted, and whether the response may
+// cover all machines (unfiltered) instead of only those that the caller's technician may read.
 type Access func(Caller) (admitted, unfiltered bool)
 
 // Members admits all machines of the mesh.
@@ -49,11 +49,13 @@ func Admins(c Caller) (admitted, unfiltered bool) { return c.admin, false }
 // Controllers admits all controllers, including this one.
 func Controllers(c Caller) (admitted, unfiltered bool) { return c.controller, true }
 
-// People admits technicians, and root on a controller, who can read the files anyway.
+// People admits technicians, who see what the policy grants them. It also admits a controller
+// without a technician, unfiltered, since root there can read the files anyway.
 func People(c Caller) (admitted, unfiltered bool) { return c.technician || c.controller, !c.technician }
 
-// Granted admits the members that the packet filter has let through, except for a program on a
-// customer's machine, which could then read all other customers' data.
+// Granted is for a port that the packet filter opens only to members with a grant in the policy.
+// Technicians see their own machines there, and other members see all. A customer's machine is
+// therefore refused, unless it is a technician's or a controller: it would see other customers.
 func Granted(c Caller) (admitted, unfiltered bool) {
 	isCustomerProgram := c.ofCustomer && !c.technician && !c.controller
 	return c.member && !isCustomerProgram, !c.technician
@@ -93,6 +95,7 @@ func (c *Controller) Guard(access Access, next http.Handler) http.Handler {
 			return
 		}
 
+		// Handlers trust these two headers, so replace whatever the caller has sent.
 		r = r.Clone(r.Context())
 		r.Header.Set(fleet.CallerHeader, peer.ID.String())
 		r.Header.Del(fleet.UnfilteredHeader)
@@ -110,7 +113,8 @@ func (c *Controller) Guard(access Access, next http.Handler) http.Handler {
 }
 
 // callerOf returns the roles of a request's caller. It first refreshes the roster if the caller is
-// missing from it or is a person. Deliveries from a person's machine are too frequent for that.
+// missing from it and may just have joined, or is a person and may just have lost a right.
+// Deliveries from a person's machine are too frequent for that.
 func (c *Controller) callerOf(r *http.Request) Caller {
 	roles := callerIn(c.Roster(), r.Header)
 	person, _ := People(roles)
@@ -125,8 +129,9 @@ func (c *Controller) callerOf(r *http.Request) Caller {
 
 func callerIn(roster *fleet.Roster, h http.Header) Caller {
 	id := h.Get(fleet.CallerHeader)
+	isAgentless := fleet.SourceOf(id) != "" // the roster also lists polled devices
 	return Caller{
-		member:     roster.Machine(id) != nil && fleet.SourceOf(id) == "",
+		member:     roster.Machine(id) != nil && !isAgentless,
 		technician: roster.Scope(h).Name != "",
 		admin:      roster.Scope(h).Admin,
 		controller: slices.Contains(roster.GetControllers(), id),
