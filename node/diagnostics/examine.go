@@ -43,7 +43,7 @@ func errorFinding(check string, err error) Finding {
 // currently uses the directory and its ports, and is nil if no node is running.
 func Examine(ctx context.Context, dir platform.Dir, running *platform.Config) []Finding {
 	out := []Finding{describeSystem(), checkStateDir(dir)}
-	if _, err := os.Stat(string(dir)); err != nil {
+	if _, err := os.Stat(string(dir)); err != nil { // skip the checks that need the directory
 		return append(out, checkTunnel(platform.Config{}), checkTerminals(), checkScreens(ctx), checkMTU())
 	}
 
@@ -59,9 +59,10 @@ func Examine(ctx context.Context, dir platform.Dir, running *platform.Config) []
 	if running != nil {
 		cfg = *running
 	}
-	cfg = cfg.Settled()
+	cfg = cfg.Settled() // puts the addresses into canonical form
 	out = append(out, checkTunnel(cfg), checkTerminals(), checkScreens(ctx), checkMTU())
 
+	// The ports can be tested only while no node holds them.
 	if running == nil && err == nil {
 		out = append(out, checkPorts(cfg))
 		via, _ := statedir.At(dir).Proxy(cfg.Proxy) // checkStateFiles reports damaged files
@@ -70,7 +71,8 @@ func Examine(ctx context.Context, dir platform.Dir, running *platform.Config) []
 	}
 
 	out = append(out, checkDNS(ctx, dir, cfg))
-	return append(out, Programs(dir, false)...)
+	const checkHostMounts = false
+	return append(out, Programs(dir, checkHostMounts)...)
 }
 
 func describeSystem() Finding {
@@ -118,28 +120,29 @@ func spaceFinding(dir platform.Dir, free, inodes uint64) Finding {
 	return okFinding("space", "%.1f GB are free", float64(free)/1e9)
 }
 
-// checkStateFiles reads every state file, so that damage is found before it matters.
+// checkStateFiles reads every state file, so that damage is found before it matters. Each file has
+// a previous generation beside it, which ReadFile falls back on.
 func checkStateFiles(dir platform.Dir) Finding {
 	if !platform.Owns(string(dir)) {
 		return okFinding("files", "not checked: only their owner can read them")
 	}
 
 	readable := 0
-	recovered := []string(nil)
+	var recovered []string
 	for _, path := range statedir.At(dir).Files() {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			if _, err := os.Stat(path + platform.PreviousSuffix); err != nil {
-				continue
+				continue // neither generation exists
 			}
-		} else if err := platform.Exposed(path); err != nil {
+		} else if err := platform.Exposed(path); err != nil { // other users can read it
 			return errorFinding("files", err)
 		}
 
-		_, older, err := platform.ReadFile(path)
+		_, usedPrevious, err := platform.ReadFile(path)
 		switch {
 		case err != nil:
 			return errorFinding("files", err)
-		case older:
+		case usedPrevious:
 			recovered = append(recovered, path)
 		}
 		readable++
@@ -192,8 +195,8 @@ func checkTunnel(cfg platform.Config) Finding {
 
 // Userspace returns the finding for a tunnel that runs in userspace for a reason that the user may
 // want to fix.
-func Userspace(why error) Finding {
-	f := okFinding("tunnel", "the tunnel runs in userspace: %v; sessions work, but other programs on this machine cannot use the mesh's addresses", why)
+func Userspace(cause error) Finding {
+	f := okFinding("tunnel", "the tunnel runs in userspace: %v; sessions work, but other programs on this machine cannot use the mesh's addresses", cause)
 	f.Hint = "mend that and restart the node if they should; else set tun: userspace, and this is not said again"
 	return f
 }

@@ -68,9 +68,11 @@ func unquoteLayer(l layer) (out layer, quoted bool) {
 // decodeEscape decodes the escape sequence at the beginning of s. used is its length, or 0 if s
 // does not begin with one.
 func decodeEscape(s []byte) (b []byte, used int) {
+	const asByte, asRune = false, true
+
 	switch s[0] {
 	case '%':
-		return decodeNumericEscape(s, 1, 2, 16, false)
+		return decodeNumericEscape(s, 1, 2, 16, asByte)
 	case '&':
 		return decodeEntity(s)
 	case '\\':
@@ -81,15 +83,16 @@ func decodeEscape(s []byte) (b []byte, used int) {
 		return nil, 0
 	}
 
+	// s begins with a backslash.
 	switch c := s[1]; c {
 	case 'x':
-		return decodeNumericEscape(s, 2, 2, 16, false)
+		return decodeNumericEscape(s, 2, 2, 16, asByte)
 	case 'u':
-		return decodeNumericEscape(s, 2, 4, 16, true)
+		return decodeNumericEscape(s, 2, 4, 16, asRune)
 	case 'U':
-		return decodeNumericEscape(s, 2, 8, 16, true)
+		return decodeNumericEscape(s, 2, 8, 16, asRune)
 	case '0', '1', '2', '3':
-		return decodeNumericEscape(s, 1, 3, 8, false)
+		return decodeNumericEscape(s, 1, 3, 8, asByte)
 	case '"', '\'', '\\', '/', '`':
 		return s[1:2], 2
 	case 'a', 'b', 'f', 'n', 'r', 't', 'v':

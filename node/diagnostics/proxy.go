@@ -30,6 +30,8 @@ func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 
 	ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
 	defer cancel()
+
+	// A proxy from the environment is optional, so try direct connections at the same time.
 	direct := make(chan bool, 1)
 	go func() { // ends with ctx
 		direct <- via.Optional && slices.Contains(tryHandshakes(ctx, nil, controllers), nil)
@@ -40,6 +42,7 @@ func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 		return []Finding{okFinding("proxy", "%s leads to the controller at %s", via, controllers[i].Address)}
 	}
 
+	// Prefer an error from the proxy itself, and above all an explicit refusal.
 	f := problemFinding("proxy", "check that the controllers are up", "%v", errs[0])
 	for _, err := range errs {
 		if proxy := (*webproxy.Error)(nil); errors.As(err, &proxy) {

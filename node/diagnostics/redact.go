@@ -32,21 +32,21 @@ func NewRedactor(secrets ...[]byte) *Redactor {
 
 // Of returns a Redactor for the private keys in a state directory. It skips keys that this user
 // cannot read, since the user cannot leak those either.
-func Of(h statedir.Files) *Redactor {
+func Of(files statedir.Files) *Redactor {
 	var secrets [][]byte
-	if k, err := h.NodeKey(); err == nil {
+	if k, err := files.NodeKey(); err == nil {
 		secrets = append(secrets, k.Seed())
 	}
-	if t, err := h.Technician(); err == nil {
+	if t, err := files.Technician(); err == nil {
 		secrets = append(secrets, t.Seed)
 	}
-	if t, err := h.Tunnel(); err == nil {
+	if t, err := files.Tunnel(); err == nil {
 		secrets = append(secrets, t.WireGuard, t.Disco)
 	}
-	if k, err := h.ConsoleKey(); err == nil {
+	if k, err := files.ConsoleKey(); err == nil {
 		secrets = append(secrets, k)
 	}
-	if text, err := os.ReadFile(h.Dir().Recovery()); err == nil {
+	if text, err := os.ReadFile(files.Dir().Recovery()); err == nil {
 		if k, err := statedir.ReadRecoveryKey(text); err == nil {
 			secrets = append(secrets, k.Seed())
 		}
@@ -76,7 +76,8 @@ func secretPatterns() []*regexp.Regexp {
 // a log line, inside JSON.
 const maxLayers = 3
 
-// Text returns s with its secrets replaced by "[removed]".
+// Text returns s with its secrets replaced by "[removed]". It searches s, and then each layer that
+// results from undoing one more level of quoting. Matches are mapped back to their ranges in s.
 func (r *Redactor) Text(s string) string {
 	var hidden spans
 	layer := originalLayer(s)

@@ -15,12 +15,12 @@ func checkScreens(ctx context.Context) Finding {
 	ctx, cancel := context.WithTimeout(ctx, displayTimeout)
 	defer cancel()
 
-	viewable, why := findDisplays(ctx)
+	viewable, err := findDisplays(ctx)
 	switch {
 	case len(viewable) == 0:
-		return okFinding("screens", "none that this user can view: %v", why)
-	case why != nil:
-		return okFinding("screens", "%s can be viewed, others cannot: %v", strings.Join(viewable, ", "), why)
+		return okFinding("screens", "none that this user can view: %v", err)
+	case err != nil:
+		return okFinding("screens", "%s can be viewed, others cannot: %v", strings.Join(viewable, ", "), err)
 	}
 	return okFinding("screens", "%s can be viewed", strings.Join(viewable, ", "))
 }
