@@ -16,19 +16,26 @@ import (
 	"warren/node/fault"
 )
 
-// Agentless returns the devices without an agent that the caller may read, sorted by name and with
-// their summaries. It omits device sets, which are the sensors or virtual machines behind one
-// broker or account. The result can be passed to Selected together with members. If no controller
-// responds, it returns the error and also the last known devices, with the state unknown.
+// Agentless devices, such as switches, do not run warren. They are polled from a source (an
+// address, a broker or a cloud account), and unlike the mesh's members they are known only to the
+// controllers. This node mirrors their summaries (record and short inventory), and falls back on
+// the mirror if no controller responds. The exception is device sets, the many sensors or virtual
+// machines behind one source, which are always looked up on a controller.
+
+// Agentless returns the agentless devices that the user may read, sorted by name and with their
+// summaries. It omits device sets. The result can be passed to Selected together with members. If
+// no controller responds, it returns the error and also the last known devices, with the state
+// unknown.
 func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
-	known, err := f.agentlessSummaries(ctx)
-	if known == nil {
+	summaries, err := f.agentlessSummaries(ctx)
+	if summaries == nil {
 		return nil, err
 	}
 
-	for _, s := range known.ByNode {
+	for _, s := range summaries.ByNode {
 		switch record := s.GetRecord(); {
 		case record.GetAgentless() == nil:
+			continue // a member
 		case err == nil:
 			out = append(out, search.Device{Record: record, Summary: s})
 		default:
@@ -40,14 +47,14 @@ func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
 	return out, err
 }
 
-// Summaries returns the summaries of all devices that the caller may read, except for device sets.
-// It returns nil if the caller may not query the controllers. An error means that no controller
+// Summaries returns the summaries of all devices that the user may read, except for device sets.
+// It returns nil if the user may not query the controllers. An error means that no controller
 // responds.
 func (f *Finder) Summaries(ctx context.Context) (*search.Summaries, error) {
 	return f.fetchSummaries(ctx, &f.summaries, &f.mirrors.all)
 }
 
-// agentlessSummaries is like Summaries, for a caller who needs only the devices without an agent.
+// agentlessSummaries returns summaries that cover at least the agentless devices.
 func (f *Finder) agentlessSummaries(ctx context.Context) (*search.Summaries, error) {
 	return f.fetchSummaries(ctx, &f.agentless, &f.mirrors.agentless)
 }
@@ -60,7 +67,7 @@ type mirror interface {
 
 // fetchSummaries returns a controller's summaries, and stores them in *cached for the rest of the
 // request. If that fails, it returns the last known summaries with an error. It returns nil, nil if
-// the caller may not query the controllers.
+// the user may not query the controllers.
 func (f *Finder) fetchSummaries(ctx context.Context, cached **search.Summaries, m mirror) (*search.Summaries, error) {
 	if deadline, ok := ctx.Deadline(); ok { // leave time to respond with the members alone
 		var cancel context.CancelFunc
@@ -70,11 +77,13 @@ func (f *Finder) fetchSummaries(ctx context.Context, cached **search.Summaries, 
 
 	wasNeeded := f.neededController
 	if *cached == nil {
-		f.callController(ctx, false, func(ctx context.Context) (err error) {
+		f.callController(ctx, responseOptional, func(ctx context.Context) (err error) {
 			*cached, err = m.Fetch(ctx, f.catalog)
 			return err
 		})
-		f.neededController = wasNeeded // the flag tracks only requests for inventories
+		// Undo callController's mark, so that a failure here is not reported as missing
+		// inventories.
+		f.neededController = wasNeeded
 	}
 
 	if *cached != nil || fault.KindOf(f.controllerErr) == fault.Denied {
@@ -100,54 +109,54 @@ func byName(a, b search.Device) int { return cmp.Compare(a.Record.GetName(), b.R
 // WithAgentless adds the devices without an agent to members. If they are missing or out of date,
 // note is a sentence that tells the user so.
 func (f *Finder) WithAgentless(ctx context.Context, members []search.Device) (all []search.Device, note string) {
-	polled, err := f.Agentless(ctx)
+	agentless, err := f.Agentless(ctx)
 	switch {
-	case err == nil:
-	case len(polled) > 0:
+	case err == nil: // the list is current, and needs no note
+	case len(agentless) > 0:
 		f.neededController = true
 		note = fmt.Sprintf("Devices without an agent are listed as they were last known: %s.", fault.Of(f.controllerErr).Message)
-	case f.mirrors.agentless.Last() == nil:
+	case f.mirrors.agentless.Last() == nil: // never fetched, so there may be some
 		note = fmt.Sprintf("Devices without an agent are not listed: %s.", fault.Of(f.controllerErr).Message)
 	}
 
-	if len(polled) == 0 {
+	if len(agentless) == 0 {
 		return members, note
 	}
-	all = slices.Concat(members, polled)
+	all = slices.Concat(members, agentless)
 	slices.SortStableFunc(all, byName)
 	return all, note
 }
 
-// agentlessByName finds among devices the device without an agent whose name or ID is word. It
-// finds nothing if a member has that name, since members take precedence.
-func (f *Finder) agentlessByName(word string, devices []search.Device) (*fleetv1.DeviceRecord, bool) {
-	if _, member := f.devices.visibleLog().DeviceByName(word); member {
+// agentlessByName finds among devices the agentless device with that name or ID. It finds nothing
+// if a member has that name, since members take precedence.
+func (f *Finder) agentlessByName(name string, devices []search.Device) (*fleetv1.DeviceRecord, bool) {
+	if _, member := f.devices.visibleLog().DeviceByName(name); member {
 		return nil, false
 	}
 
 	for _, d := range devices {
-		if d.Agentless() && (strings.EqualFold(d.Record.GetName(), word) || d.Record.GetId() == word) {
+		if d.Agentless() && (strings.EqualFold(d.Record.GetName(), name) || d.Record.GetId() == name) {
 			return d.Record, true
 		}
 	}
 	return nil, false
 }
 
-// findRecord finds the member, the device without an agent or the source of a device set that word
-// names.
-func (f *Finder) findRecord(ctx context.Context, word string) (*fleetv1.DeviceRecord, error) {
-	x := f.devices
-	member, err := Find(x.visibleLog(), word)
-	if fault.KindOf(err) == fault.NotFound || member.Revoked { // a source may have taken over the name
-		polled, fetchErr := f.Agentless(ctx)
-		if record, ok := f.agentlessByName(strings.TrimSpace(word), polled); ok {
+// findRecord resolves a name or ID that the user has typed. It tries members, then mirrored
+// agentless devices, then sources with a device set, and then the devices in those sets.
+func (f *Finder) findRecord(ctx context.Context, name string) (*fleetv1.DeviceRecord, error) {
+	dir := f.devices
+	member, err := Find(dir.visibleLog(), name)
+	if fault.KindOf(err) == fault.NotFound || member.Revoked { // a revoked member's name may have been reused
+		agentless, fetchErr := f.Agentless(ctx)
+		if record, ok := f.agentlessByName(strings.TrimSpace(name), agentless); ok {
 			return record, nil
 		}
 
-		if source, itself := f.setSourceOf(strings.TrimSpace(word), f.Sources(ctx)); itself {
+		if source, isSource := f.findSource(strings.TrimSpace(name), f.Sources(ctx)); isSource {
 			return source, nil
 		} else if source != nil {
-			found, err := f.findNamed(ctx, &fleetv1.FindRequest{Names: []string{strings.TrimSpace(word)}, RecordsOnly: true})
+			found, err := f.findNamed(ctx, &fleetv1.FindRequest{Names: []string{strings.TrimSpace(name)}, RecordsOnly: true})
 			if err != nil {
 				return nil, err
 			}
@@ -164,6 +173,7 @@ func (f *Finder) findRecord(ctx context.Context, word string) (*fleetv1.DeviceRe
 		return nil, err
 	}
 
-	x.Peers.LookFirst(ctx)
-	return searchRecord(x.visibleLog(), member, x.Peers.Sight()), nil
+	dir.Peers.LookFirst(ctx) // finds out who is online
+	onlineStates := dir.Peers.Sight()
+	return searchRecord(dir.visibleLog(), member, onlineStates), nil
 }

@@ -6,10 +6,10 @@ import (
 	"warren/mesh/identity"
 )
 
-// Chassis returns the chassis type that a machine had reported when summaries were last fetched, or
-// "" if it is unknown. It sends no request.
-func (x *Devices) Chassis(id identity.NodeID) string {
-	last := x.mirrors.all.Last()
+// Chassis returns a machine's chassis type, such as a laptop's, or "" if it is unknown. It reads
+// the inventory summaries that were last fetched from a controller, and sends no request.
+func (dir *Devices) Chassis(id identity.NodeID) string {
+	last := dir.mirrors.all.Last()
 	if last == nil {
 		return ""
 	}
@@ -18,6 +18,6 @@ func (x *Devices) Chassis(id identity.NodeID) string {
 
 // FetchChassis refreshes the summaries that Chassis reads, on behalf of the local caller in ctx. It
 // does nothing unless a controller responds in time.
-func (x *Devices) FetchChassis(ctx context.Context) {
-	_ = x.Finder(ctx).attachSummaries(ctx, nil, false) // an optional fetch returns no error
+func (dir *Devices) FetchChassis(ctx context.Context) {
+	_ = dir.Finder(ctx).attachSummaries(ctx, nil, responseOptional) // an optional fetch returns no error
 }

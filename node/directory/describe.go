@@ -11,12 +11,12 @@ import (
 )
 
 // Describe returns a machine as device lists show it. It combines the machine's signed record with
-// seen, a snapshot of which machines are online.
-func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.Device {
+// a snapshot of which machines are online.
+func Describe(log trust.Shown, d trust.Device, onlineStates presence.Sight) *warrenv1.Device {
 	out := &warrenv1.Device{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: Addresses(log, d), Tags: d.Tags,
 		Site: d.Site, Customer: d.Customer, Ownership: "managed", Owner: d.Owner, Routes: RouteTexts(d),
-		Online: seen.Online(d), State: seen.State(d), Asleep: seen.Asleep(d), Revoked: d.Revoked, Joined: d.NotBefore.Unix(),
+		Online: onlineStates.Online(d), State: onlineStates.State(d), Asleep: onlineStates.Asleep(d), Revoked: d.Revoked, Joined: d.NotBefore.Unix(),
 	}
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership = "byod"
@@ -24,11 +24,11 @@ func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.De
 	}
 
 	out.Expires = UnixOrZero(d.NotAfter)
-	out.Final = d.Final
+	out.Final = d.Final // the record cannot be renewed
 	out.Unconfirmed = d.Unconfirmed
 	out.Removed = d.Removed
 
-	if d.Client != nil {
+	if isStockClient := d.Client != nil; isStockClient {
 		out.Role = client.RoleClient
 		out.Expires = UnixOrZero(d.Client.Expires)
 	}

@@ -16,22 +16,29 @@ import (
 	"warren/node/fault"
 )
 
-// MaxFromDeviceSets is the most devices that SelectedWithDeviceSets returns from device sets. A
-// device set is all the sensors or virtual machines behind one source, such as a broker or an
-// account.
+// A source is something that warren polls, such as an MQTT broker or a cloud account, and its
+// device set is all the sensors or virtual machines behind it, each named DEVICE.SOURCE. This node
+// knows the sources, but only controllers know the devices in the sets. So this file splits a
+// user's selector into a part that is evaluated here and a query for a controller. A selector is a
+// list of words, each a name, a group (tag:T, site:S, customer:C), a saved search or an expression.
+
+// matchNothing is the filter expression that no device matches.
+const matchNothing = "false"
+
+// MaxFromDeviceSets is the most devices that SelectedWithDeviceSets returns from device sets.
 const MaxFromDeviceSets = 20_000
 
 // Sources returns the records of the sources with a device set that the caller may read. If no
 // controller answers, it returns the last known records, with the state unknown.
 func (f *Finder) Sources(ctx context.Context) (out []*fleetv1.DeviceRecord) {
-	known, err := f.agentlessSummaries(ctx)
-	if known == nil {
+	summaries, err := f.agentlessSummaries(ctx)
+	if summaries == nil {
 		return nil
 	} else if err == nil {
-		return known.Sources
+		return summaries.Sources
 	}
 
-	for _, record := range known.Sources {
+	for _, record := range summaries.Sources {
 		out = append(out, f.asUnknown(record))
 	}
 	return out
@@ -40,16 +47,16 @@ func (f *Finder) Sources(ctx context.Context) (out []*fleetv1.DeviceRecord) {
 // DeviceSetRevision returns a number that changes when a device in the caller's device sets does,
 // other than in its readings. It is 0 if there are no device sets, or no controller answers.
 func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
-	if known, err := f.agentlessSummaries(ctx); known != nil && err == nil {
-		return known.DeviceSetRevision
+	if summaries, err := f.agentlessSummaries(ctx); summaries != nil && err == nil {
+		return summaries.DeviceSetRevision
 	}
 	return 0
 }
 
-// setSourceOf returns the source that a word names, in which case itself is true, or the source to
+// findSource returns the source that a word names, in which case isSource is true, or the source to
 // whose device set the named device would belong. It returns nil for the name of a member, which
 // takes precedence, and for a group or an expression.
-func (f *Finder) setSourceOf(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, itself bool) {
+func (f *Finder) findSource(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, isSource bool) {
 	if _, member := f.devices.visibleLog().DeviceByName(word); member || search.Group(word) != nil || search.IsExpression(word) {
 		return nil, false
 	}
@@ -76,35 +83,38 @@ func (f *Finder) splitSelector(ctx context.Context, selector []string, devices [
 	case len(selector) == 0 && len(sources) == 0:
 		return devices, nil, nil
 	case len(selector) == 0:
-		return devices, &fleetv1.FindRequest{}, nil
+		return devices, &fleetv1.FindRequest{}, nil // an empty query selects all
 	case len(sources) == 0 || len(selector) > MaxSelector: // Selected refuses so long a selector
 		chosen, err = f.Selected(ctx, selector, devices)
 		return chosen, nil, err
 	}
 
+	// Words that name a source or one of its devices go only to the controller.
 	setQuery = &fleetv1.FindRequest{}
 	var otherWords []string
 	for _, word := range selector {
 		word = strings.TrimSpace(word)
-		switch source, itself := f.setSourceOf(word, sources); {
+		switch source, isSource := f.findSource(word, sources); {
 		case source == nil:
 			otherWords = append(otherWords, word)
-		case !itself:
+		case !isSource:
 			setQuery.Names = append(setQuery.Names, word)
-		default:
-			if saved, err := f.savedQuery(ctx, word, false); err != nil || saved != "" {
+		default: // a source's name selects its whole set, unless a saved search has that name too
+			if saved, err := f.savedQuery(ctx, word, responseOptional); err != nil || saved != "" {
 				return nil, nil, cmp.Or(err, ambiguousNameError(word, source.GetId()))
 			}
 			setQuery.Terms = append(setQuery.Terms, fmt.Sprintf("device.source.name == %q", source.GetName()))
 		}
 	}
 
+	// The other words are evaluated here.
 	if len(otherWords) > 0 {
 		if chosen, err = f.Selected(ctx, otherWords, devices); err != nil {
 			return nil, nil, err
 		}
 	}
 
+	// Groups, expressions and saved searches among them may match in device sets as well.
 	for _, word := range otherWords {
 		switch inGroup := search.Group(word); {
 		case inGroup != nil && slices.ContainsFunc(sources, inGroup): // a device set is in the groups of its source
@@ -130,7 +140,7 @@ func (f *Finder) findOnController(ctx context.Context, req *fleetv1.FindRequest)
 	req = proto.CloneOf(req)
 	for {
 		var page *fleetv1.FindResponse
-		f.callController(ctx, true, func(ctx context.Context) (err error) {
+		f.callController(ctx, responseRequired, func(ctx context.Context) (err error) {
 			page, err = f.catalog.Find(ctx, req)
 			return err
 		})
@@ -151,6 +161,7 @@ func (f *Finder) findOnController(ctx context.Context, req *fleetv1.FindRequest)
 			return result, nil
 		}
 
+		// The next page begins after the last name, which must advance for the loop to end.
 		last := page.GetDevices()[n-1].GetRecord().GetName()
 		if last <= req.GetAfter() {
 			return nil, fault.New(fault.Unavailable, "a controller has listed devices out of order").Try("again")
@@ -165,11 +176,11 @@ func (f *Finder) findOnController(ctx context.Context, req *fleetv1.FindRequest)
 
 const needsController = "only controllers know the devices of brokers, clouds and hypervisors"
 
-// findNamed is like findOnController, but returns an error if req has a name that no device has.
+// findNamed runs a query on a controller, and fails if req has a name that no device has.
 func (f *Finder) findNamed(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.FindResponse, error) {
 	found, err := f.findOnController(ctx, req)
 	for _, word := range found.GetUnknown() {
-		if source, _ := f.setSourceOf(word, f.Sources(ctx)); source != nil {
+		if source, _ := f.findSource(word, f.Sources(ctx)); source != nil {
 			return nil, fault.New(fault.NotFound, "source %s has no device %.100q", source.GetName(), word).
 				Try("warren devices 'device.source == %q'", source.GetName()).Says(fault.NoDevice, word)
 		}
@@ -177,8 +188,9 @@ func (f *Finder) findNamed(ctx context.Context, req *fleetv1.FindRequest) (*flee
 	return found, err
 }
 
-// findOrNote is like findNamed. If no controller answers, it notes in response that the device sets
-// are missing, and returns nil without an error, unless req asks for devices by name.
+// findOrNote runs a query on a controller, for a search that can do without device sets. If no
+// controller answers, it adds a note for the user to response, and returns nil, nil. An invalid
+// query, or one that asks for devices by name, still fails.
 func (f *Finder) findOrNote(ctx context.Context, req *fleetv1.FindRequest, response *fleetv1.SearchResponse) (*fleetv1.FindResponse, error) {
 	found, err := f.findNamed(ctx, req)
 	if err == nil || fault.KindOf(err) == fault.Invalid {
@@ -210,15 +222,15 @@ func devicesOf(found *fleetv1.FindResponse) []search.Device {
 	return out
 }
 
-// SelectedWithDeviceSets is like Selected, and also returns the selected devices of device sets,
-// sorted by name and with their summaries. The name of a source selects its whole device set. A
-// device that is not itself named also has to match filter, an expression that may be empty. The
-// result is never cut: more than MaxFromDeviceSets devices are an error.
+// SelectedWithDeviceSets applies a selector to devices, giving chosen, and to the device sets,
+// giving inSets, which is sorted by name and has summaries. The name of a source selects its whole
+// set. A device in a set that is not itself named also has to match filter, an expression that may
+// be empty. The result is never cut: more than MaxFromDeviceSets devices are an error.
 func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, devices []search.Device, filter string) (chosen, inSets []search.Device, err error) {
 	if len(selector) == 0 {
-		selector = []string{"true"}
+		selector = []string{"true"} // the expression that matches everything
 	}
-	if _, err := f.agentlessSummaries(ctx); err != nil && filter != "false" {
+	if _, err := f.agentlessSummaries(ctx); err != nil && filter != matchNothing {
 		return nil, nil, err
 	}
 
@@ -227,11 +239,12 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 		return chosen, nil, err
 	}
 
+	// Named devices need a request of their own, since filter does not apply to them.
 	var requests []*fleetv1.FindRequest
 	if len(req.GetNames()) > 0 {
 		requests = append(requests, &fleetv1.FindRequest{Names: req.GetNames()})
 	}
-	if len(req.GetGroups())+len(req.GetTerms()) > 0 && filter != "false" {
+	if len(req.GetGroups())+len(req.GetTerms()) > 0 && filter != matchNothing {
 		requests = append(requests, &fleetv1.FindRequest{Groups: req.GetGroups(), Terms: req.GetTerms(), Query: filter, Limit: MaxFromDeviceSets + 1})
 	}
 
@@ -243,9 +256,10 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 		}
 		inSets = append(inSets, devicesOf(found)...)
 		total = max(total, int(found.GetTotal()))
-		f.Undecided += found.GetUndecided()
+		f.Undecided += found.GetUndecided() // left out because a field is unknown
 	}
 
+	// Both requests may have returned the same device.
 	slices.SortStableFunc(inSets, byName)
 	inSets = slices.CompactFunc(inSets, func(a, b search.Device) bool { return a.Record.GetId() == b.Record.GetId() })
 	total = max(total, len(inSets))
@@ -261,8 +275,8 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 func (f *Finder) Records(ctx context.Context, ids []string) (out []*fleetv1.DeviceRecord, _ error) {
 	sources := f.Sources(ctx)
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		source, itself := f.setSourceOf(id, sources)
-		return source == nil || itself
+		source, isSource := f.findSource(id, sources)
+		return source == nil || isSource
 	})
 	if len(ids) == 0 {
 		return nil, nil
@@ -272,8 +286,8 @@ func (f *Finder) Records(ctx context.Context, ids []string) (out []*fleetv1.Devi
 
 // DeviceSetRecords returns the records of the devices in device sets that match an expression and
 // that the client c may read, sorted by name.
-func (x *Devices) DeviceSetRecords(ctx context.Context, c fleetv1connect.CatalogServiceClient, filter string) ([]*fleetv1.DeviceRecord, error) {
-	return (&Finder{devices: x, catalog: c}).fetchRecords(ctx, &fleetv1.FindRequest{Query: filter})
+func (dir *Devices) DeviceSetRecords(ctx context.Context, c fleetv1connect.CatalogServiceClient, filter string) ([]*fleetv1.DeviceRecord, error) {
+	return (&Finder{devices: dir, catalog: c}).fetchRecords(ctx, &fleetv1.FindRequest{Query: filter})
 }
 
 func (f *Finder) fetchRecords(ctx context.Context, req *fleetv1.FindRequest) (out []*fleetv1.DeviceRecord, _ error) {

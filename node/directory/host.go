@@ -11,12 +11,12 @@ import (
 	"warren/session"
 )
 
-// Host is an adopted host: an address in a site's LAN that technicians reach by name through a
-// gateway.
+// Host is an adopted host: an address in a site's LAN, such as a printer, that does not run warren.
+// Technicians reach it by name through one of the site's gateways.
 type Host struct {
 	session.Host
-	// Virtual is the host's address in the overlay. It is the zero Addr if no route covers the
-	// host.
+	// Virtual is the address that stands for the host inside the mesh, since several sites may use
+	// the same LAN addresses. It is the zero Addr if no route of the site covers the host.
 	Virtual  netip.Addr
 	Gateways []trust.Device
 }
@@ -29,13 +29,14 @@ func (h *Host) ID() string {
 	return h.String() + "@" + h.Gateways[0].ID.String()
 }
 
-// FindHost returns the host that word identifies: as "printer" or "printer.paris", by its DNS name,
-// either of its addresses, or its ID. It returns nil if there is none, and an error if there are
-// several or the word names a site without that host.
-func FindHost(log trust.Shown, word string) (*Host, error) {
-	word, _ = names.Short(log, strings.TrimSpace(word))
-	address, err := netip.ParseAddr(word)
-	if name, label, qualified := strings.Cut(word, "."); qualified && err != nil {
+// FindHost returns the host that text identifies: as "printer" or "printer.paris", by its DNS name,
+// its LAN or virtual address, or its ID. It returns nil if there is none, and an error if there are
+// several or text names a site without that host. log has the records that the user may see.
+func FindHost(log trust.Shown, text string) (*Host, error) {
+	text, _ = names.Short(log, strings.TrimSpace(text)) // lower case, without the mesh's domain
+	address, err := netip.ParseAddr(text)
+	isAddress := err == nil
+	if name, label, qualified := strings.Cut(text, "."); qualified && !isAddress {
 		return findHostInSite(log, name, label)
 	}
 
@@ -43,11 +44,11 @@ func FindHost(log trust.Shown, word string) (*Host, error) {
 		return address.IsValid() && (address == h.Address || address == names.Virtual(site, h))
 	}
 	var found *Host
-	var all []string
+	var matchNames []string
 	for _, site := range log.Sites() {
 		for _, h := range site.Hosts {
-			if h.Name == word || hasAddress(site, h) {
-				all = append(all, h.Name+"."+site.Label)
+			if h.Name == text || hasAddress(site, h) {
+				matchNames = append(matchNames, h.Name+"."+site.Label)
 				if found == nil {
 					found = hostOf(log, site, h)
 				}
@@ -55,8 +56,8 @@ func FindHost(log trust.Shown, word string) (*Host, error) {
 		}
 	}
 
-	if len(all) > 1 {
-		return nil, fault.New(fault.Conflict, "%q matches %d hosts", word, len(all)).Try("one with its site, such as %s or %s", all[0], all[1])
+	if len(matchNames) > 1 {
+		return nil, fault.New(fault.Conflict, "%q matches %d hosts", text, len(matchNames)).Try("one with its site, such as %s or %s", matchNames[0], matchNames[1])
 	}
 	return found, nil
 }
@@ -64,9 +65,9 @@ func FindHost(log trust.Shown, word string) (*Host, error) {
 // findHostInSite finds a host in the site with the label. The label may end in "@" and a gateway's
 // NodeID, which identifies the site if it has been renamed.
 func findHostInSite(log trust.Shown, name, label string) (*Host, error) {
-	label, member, _ := strings.Cut(label, "@")
+	label, gatewayID, _ := strings.Cut(label, "@")
 	site, ok := log.Site(label)
-	if id, err := identity.ParseNodeID(member); err == nil && !ok {
+	if id, err := identity.ParseNodeID(gatewayID); err == nil && !ok {
 		d, _ := log.Device(id)
 		label = trust.SiteLabel(d.Site)
 		site, ok = log.Site(label)
@@ -102,12 +103,14 @@ func (h *Host) Unreachable(errs []error) error {
 		return fault.New(fault.Unavailable, "%s cannot be reached: its site has no gateway", h).Try("warren invite --role gateway --site %s", h.Site)
 	}
 
+	// Any error says more than that a gateway is offline or does not respond.
 	for _, err := range errs {
 		if code := fault.Of(err).Said.Code; code != fault.DeviceOffline && code != fault.DeviceSilent {
 			return err
 		}
 	}
 
+	// Keep the first error's message code (Said), which the web console translates.
 	first := fault.Of(errs[0])
 	return fault.New(fault.Unavailable, "%s cannot be reached: no gateway of its site answers", h).
 		Try("warren ping %s", h.Gateways[0].Name).Says(first.Said.Code, first.Said.Args...)

@@ -11,8 +11,8 @@ import (
 	"warren/node/fault"
 )
 
-// CheckPrivate returns an error if d is privately owned and verb is anything but screen sharing,
-// which its user can be asked for. No policy can override this.
+// CheckPrivate returns an error if d is privately owned and verb, the kind of session, is anything
+// but screen sharing, which its user can be asked for. No policy can override this.
 func CheckPrivate(d trust.Device, verb string) error {
 	if d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD || policy.Verb(verb).Watches() {
 		return nil
@@ -32,26 +32,28 @@ func deduplicate(list []string) (out []string) {
 }
 
 // Places returns the machines on which the policy grants a technician any verb, such as "shell",
-// sorted by name.
-func (x *Devices) Places(t trust.Technician) (out []*warrenv1.Place) {
-	now := x.View.Now()
-	members, _ := policy.Members(now.Log, time.Now())
-	compiled := policy.Compile(now.Policy, members)
+// sorted by name. Each comes with the granted verbs, and the OS users that the technician may act
+// as.
+func (dir *Devices) Places(t trust.Technician) (out []*warrenv1.Place) {
+	snapshot := dir.View.Now()
+	members, _ := policy.Members(snapshot.Log, time.Now())
+	compiled := policy.Compile(snapshot.Policy, members)
 
 	for _, d := range members.Devices {
 		place := &warrenv1.Place{Device: d.ID.String(), Name: d.Name}
-		for _, g := range compiled.Sessions(d.ID) {
-			if !g.Technician.Key.Equal(t.Key) {
+		for _, grant := range compiled.Sessions(d.ID) {
+			if !grant.Technician.Key.Equal(t.Key) {
 				continue
 			}
-			for _, v := range g.Verbs {
-				word := string(v)
-				if g.Consent && v.Watches() {
-					word += " by consent"
+			for _, v := range grant.Verbs {
+				label := string(v)
+				showsScreen := v.Watches()
+				if grant.Consent && showsScreen {
+					label += " by consent"
 				}
-				place.Verbs = append(place.Verbs, word)
+				place.Verbs = append(place.Verbs, label)
 			}
-			place.Users = append(place.Users, g.Users...)
+			place.Users = append(place.Users, grant.Users...)
 		}
 
 		if len(place.GetVerbs()) > 0 {

@@ -18,6 +18,29 @@ import (
 	"warren/node/presence"
 )
 
+// A search covers three kinds of devices:
+//
+//   - Members of the mesh. Their records (name, tags, site) are in this machine's trust log.
+//   - Agentless devices, such as switches, which are polled. They are mirrored from a controller.
+//   - Device sets: the sensors or virtual machines behind one broker or account. A controller
+//     searches these, and its results are merged in.
+//
+// A query may need a device's record, its summary (a short inventory, mirrored here), or its whole
+// inventory, which only controllers have. search.Record and search.Summary are the first two of
+// these rising levels. A device is undecided if the query needs a field that is unknown for it.
+
+// Values of the parameter "required": whether a request fails without a controller's response.
+const (
+	responseRequired = true
+	responseOptional = false
+)
+
+// Values of runSearch's parameter includeAgentless.
+const (
+	allDevices  = true
+	membersOnly = false
+)
+
 // Timeouts of requests to a controller.
 const (
 	// OptionalWait applies if a search can do without the response.
@@ -32,7 +55,7 @@ type Finder struct {
 	devices *Devices
 	catalog fleetv1connect.CatalogServiceClient
 	mirrors *mirrors
-	// ExpectsDevices makes an unknown word count as a missing device even if no controller can say
+	// ExpectsDevices makes an unknown name count as a missing device even if no controller can say
 	// whether it is a saved search.
 	ExpectsDevices bool
 	// OptionalWait, unless 0, overrides the constant OptionalWait.
@@ -50,44 +73,47 @@ type Finder struct {
 	optionalTimedOut bool
 	// neededController is true once the request has needed a response from a controller.
 	neededController bool
-	// summaries covers all devices, and agentless covers at least the devices without an agent.
-	summaries, agentless *search.Summaries
+	// summaries covers members and agentless devices. It is nil until it is fetched.
+	summaries *search.Summaries
+	// agentless covers at least the agentless devices. It is nil until it is fetched.
+	agentless *search.Summaries
 }
 
 // Finder returns a Finder for the local caller in ctx.
-func (x *Devices) Finder(ctx context.Context) *Finder {
-	f := &Finder{devices: x, mirrors: &x.mirrors}
-	f.catalog, f.controllerErr = controller.ClientFor(ctx, x.Caller, x.Controllers, fleetv1connect.NewCatalogServiceClient)
+func (dir *Devices) Finder(ctx context.Context) *Finder {
+	f := &Finder{devices: dir, mirrors: &dir.mirrors}
+	f.catalog, f.controllerErr = controller.ClientFor(ctx, dir.Caller, dir.Controllers, fleetv1connect.NewCatalogServiceClient)
 	return f
 }
 
 // Search searches the members, using the data that the local caller in ctx may read.
-func (x *Devices) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return x.Finder(ctx).runSearch(ctx, req, false)
+func (dir *Devices) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	return dir.Finder(ctx).runSearch(ctx, req, membersOnly)
 }
 
-// SearchAll is like Search, but includes the devices without an agent unless the request excludes
-// them.
-func (x *Devices) SearchAll(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return x.Finder(ctx).runSearch(ctx, req, !req.GetMembersOnly())
+// SearchAll searches all kinds of devices for the local caller in ctx, unless the request asks for
+// members only.
+func (dir *Devices) SearchAll(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	return dir.Finder(ctx).runSearch(ctx, req, !req.GetMembersOnly())
 }
 
-// SearchThrough is like Search, but uses the data that the client c may read. It is for requests
+// SearchThrough searches the members, using the data that the client c may read. It is for requests
 // that have no local caller.
-func (x *Devices) SearchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}}).runSearch(ctx, req, false)
+func (dir *Devices) SearchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	return (&Finder{devices: dir, catalog: c, mirrors: &mirrors{}}).runSearch(ctx, req, membersOnly)
 }
 
-// SearchAllThrough is like SearchThrough, but includes the devices without an agent.
-func (x *Devices) SearchAllThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}, OptionalWait: RequiredWait}).runSearch(ctx, req, true)
+// SearchAllThrough searches all kinds of devices, using the data that the client c may read.
+func (dir *Devices) SearchAllThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	return (&Finder{devices: dir, catalog: c, mirrors: &mirrors{}, OptionalWait: RequiredWait}).runSearch(ctx, req, allDevices)
 }
 
 // callController runs call with a timeout, and stores its error in f.controllerErr. After a failure
 // it does nothing, unless an optional call has timed out and this call is required.
 func (f *Finder) callController(ctx context.Context, required bool, call func(context.Context) error) {
 	f.neededController = true
-	if f.controllerErr != nil && (!required || !f.optionalTimedOut) {
+	longerWaitMayHelp := required && f.optionalTimedOut
+	if f.controllerErr != nil && !longerWaitMayHelp {
 		return
 	}
 
@@ -131,29 +157,29 @@ func (f *Finder) attachSummaries(ctx context.Context, devices []search.Device, r
 // explainControllerErr returns f.controllerErr prefixed with need, which says why a controller is
 // needed.
 func (f *Finder) explainControllerErr(need string) error {
-	why := fault.Of(f.controllerErr)
-	return fault.New(why.Kind, "%s, but %s", need, why.Message).Try("%s", why.Hint).Because(why.Reason)
+	cause := fault.Of(f.controllerErr)
+	return fault.New(cause.Kind, "%s, but %s", need, cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
 }
 
 // All returns the machines of the mesh sorted by name, including revoked machines.
 func (f *Finder) All(ctx context.Context) []search.Device {
-	f.devices.Peers.LookFirst(ctx)
+	f.devices.Peers.LookFirst(ctx) // finds out who is online
 	return f.Known()
 }
 
-// Known is like All, but does not first ask other machines who is online.
+// Known returns the machines of the mesh with their last known online states. It sends no request.
 func (f *Finder) Known() []search.Device {
 	log := f.devices.visibleLog()
-	seen := f.devices.Peers.Sight()
+	onlineStates := f.devices.Peers.Sight()
 	var out []search.Device
 	for d := range log.Devices() {
-		out = append(out, search.Device{Record: searchRecord(log, d, seen)})
+		out = append(out, search.Device{Record: searchRecord(log, d, onlineStates)})
 	}
 	return out
 }
 
-func searchRecord(log trust.Shown, d trust.Device, seen presence.Sight) *fleetv1.DeviceRecord {
-	return client.DeviceRecord(Describe(log, d, seen))
+func searchRecord(log trust.Shown, d trust.Device, onlineStates presence.Sight) *fleetv1.DeviceRecord {
+	return client.DeviceRecord(Describe(log, d, onlineStates))
 }
 
 // matchQuery evaluates an expression or free text, and returns a verdict for each device.
@@ -163,6 +189,7 @@ func (f *Finder) matchQuery(ctx context.Context, text string, devices []search.D
 		return nil, err
 	}
 
+	// A query may read more than it needs: free text uses summaries, but finds names without them.
 	if q.Reads >= search.Summary {
 		if err := f.attachSummaries(ctx, devices, q.Needs >= search.Summary); err != nil {
 			return nil, err
@@ -185,7 +212,7 @@ func (f *Finder) matchOnController(ctx context.Context, text string, devices []s
 		}
 
 		var res *fleetv1.MatchResponse
-		f.callController(ctx, true, func(ctx context.Context) (err error) {
+		f.callController(ctx, responseRequired, func(ctx context.Context) (err error) {
 			res, err = f.catalog.Match(ctx, req)
 			return err
 		})
@@ -214,7 +241,8 @@ func (f *Finder) keepMatching(devices []search.Device, verdicts []search.Verdict
 		switch {
 		case verdicts[i] == search.Yes:
 			out = append(out, d)
-		case d.Agentless() && d.Summary.GetInventory() != nil: // its inventory is complete, so the field does not apply
+		case d.Agentless() && d.Summary.GetInventory() != nil:
+			continue // not undecided: its inventory is complete, so the field does not apply
 		case verdicts[i] == search.Undecided && !d.Record.GetRevoked() && d.Record.GetRole() != client.RoleClient:
 			f.Undecided++
 		}
@@ -224,7 +252,7 @@ func (f *Finder) keepMatching(devices []search.Device, verdicts []search.Verdict
 
 // Filter keeps the devices that match an expression, a saved search or free text.
 func (f *Finder) Filter(ctx context.Context, query string, devices []search.Device) ([]search.Device, error) {
-	saved, err := f.savedQuery(ctx, query, false)
+	saved, err := f.savedQuery(ctx, query, responseOptional)
 	if err != nil {
 		return nil, err
 	}
@@ -243,10 +271,9 @@ func (f *Finder) Filter(ctx context.Context, query string, devices []search.Devi
 	return devices, nil
 }
 
-// runSearch applies the request's selector and query, and returns counts or a page of hits. With
-// agentless it includes the devices without an agent, and merges in a controller's results for
-// device sets (the sensors or virtual machines behind one broker or account).
-func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, agentless bool) (_ *fleetv1.SearchResponse, err error) {
+// runSearch applies the request's selector (names, tags and the like) and then its query, and
+// returns counts or a page of hits. includeAgentless adds agentless devices and device sets.
+func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, includeAgentless bool) (_ *fleetv1.SearchResponse, err error) {
 	var counter *search.Counter
 	if req.GetCountBy() != "" {
 		if counter, err = search.NewCounter(req.GetCountBy()); err != nil {
@@ -254,14 +281,15 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, agen
 		}
 	}
 
+	// Apply the selector here. setQuery becomes the part of it that concerns device sets, if any.
 	out := &fleetv1.SearchResponse{}
 	devices := f.All(ctx)
-	setQuery := (*fleetv1.FindRequest)(nil)
-	if agentless {
+	var setQuery *fleetv1.FindRequest
+	if includeAgentless {
 		devices, out.NoAgentless = f.WithAgentless(ctx, devices)
 	}
 	switch selector := req.GetSelector(); {
-	case agentless:
+	case includeAgentless:
 		devices, setQuery, err = f.splitSelector(ctx, selector, devices)
 	case len(selector) > 0:
 		devices, err = f.Selected(ctx, selector, devices)
@@ -270,7 +298,8 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, agen
 		return nil, err
 	}
 
-	if req.GetOnlyMany() {
+	// Apply the query.
+	if onlyDeviceSets := req.GetOnlyMany(); onlyDeviceSets {
 		devices = nil
 		f.Undecided = 0
 	}
@@ -280,38 +309,44 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, agen
 
 	out.Total = uint32(len(devices))
 	out.Undecided = f.Undecided
+
+	// Have a controller search the device sets.
 	skip := int(req.GetOffset())
-	found := &fleetv1.FindResponse{}
-	if setQuery != nil && !req.GetWithoutMany() {
+	fromSets := &fleetv1.FindResponse{}
+	omitDeviceSets := req.GetWithoutMany()
+	if setQuery != nil && !omitDeviceSets {
 		setQuery.Query = cmp.Or(f.Saved[req.GetQuery()], req.GetQuery())
 		setQuery.CountBy = req.GetCountBy()
 		setQuery.RecordsOnly = req.GetRecordsOnly()
-		// Of the hits that are skipped, all but len(devices) are certain to be the controller's.
+		// At most len(devices) of the hits before the page are local, so the controller can skip
+		// the rest. The remainder is skipped after the merge.
 		setQuery.Offset = uint32(max(0, skip-len(devices)))
 		skip -= int(setQuery.GetOffset())
 		if req.GetLimit() > 0 {
 			setQuery.Limit = uint32(min(int64(skip)+int64(req.GetLimit()), math.MaxUint32))
 		}
 
-		if found, err = f.findOrNote(ctx, setQuery, out); err != nil {
+		if fromSets, err = f.findOrNote(ctx, setQuery, out); err != nil {
 			return nil, err
 		}
-		out.Total = out.GetTotal() + found.GetTotal()
-		out.Undecided = out.GetUndecided() + found.GetUndecided()
+		out.Total = out.GetTotal() + fromSets.GetTotal()
+		out.Undecided = out.GetUndecided() + fromSets.GetUndecided()
 	}
 
+	// Merge both results into counts, or into one page sorted by name.
 	if counter != nil {
 		out.Counts, err = f.countDevices(ctx, counter, devices)
-		out.Counts = search.MergeCounts(out.GetCounts(), found.GetCounts())
+		out.Counts = search.MergeCounts(out.GetCounts(), fromSets.GetCounts())
 	} else {
-		if len(found.GetDevices()) > 0 {
-			devices = append(devices, devicesOf(found)...)
+		if len(fromSets.GetDevices()) > 0 {
+			devices = append(devices, devicesOf(fromSets)...)
 			slices.SortStableFunc(devices, byName)
 		}
 		devices = devices[min(skip, len(devices)):]
 		out.Hits, err = f.buildHits(ctx, req, devices[:min(uint32(len(devices)), cmp.Or(req.GetLimit(), math.MaxUint32))])
 	}
 
+	// Tell the user why inventories are missing.
 	if f.summaries == nil && (f.agentless == nil || !req.GetRecordsOnly()) {
 		out.NoInventory = f.noInventoryReason()
 	}
@@ -320,7 +355,7 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, agen
 
 func (f *Finder) countDevices(ctx context.Context, counter *search.Counter, devices []search.Device) ([]*fleetv1.SearchCount, error) {
 	if counter.Needs() > search.Record {
-		if err := f.attachSummaries(ctx, devices, true); err != nil {
+		if err := f.attachSummaries(ctx, devices, responseRequired); err != nil {
 			return nil, err
 		}
 	}
@@ -339,13 +374,14 @@ func (f *Finder) buildHits(ctx context.Context, req *fleetv1.SearchRequest, devi
 		return out, nil
 	}
 
-	if err := f.attachSummaries(ctx, devices, false); err != nil {
+	if err := f.attachSummaries(ctx, devices, responseOptional); err != nil {
 		return nil, err
 	}
 
 	encoder := search.NewEncoder(search.Summary)
 	for _, d := range devices {
-		hit := f.buildHit(d, f.summaries != nil && f.summaries.All)
+		mayReadAll := f.summaries != nil && f.summaries.All
+		hit := f.buildHit(d, mayReadAll)
 		if req.GetJson() && hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 			if hit.InventoryJson, err = encoder.Encode(&d); err != nil {
 				return nil, err
@@ -361,7 +397,7 @@ func (f *Finder) buildHits(ctx context.Context, req *fleetv1.SearchRequest, devi
 func (f *Finder) buildHit(d search.Device, readable bool) *fleetv1.SearchHit {
 	out := &fleetv1.SearchHit{Record: d.Record, Summary: d.Summary}
 	switch inv := d.Summary.GetInventory(); {
-	case d.Record.GetRole() == client.RoleClient:
+	case d.Record.GetRole() == client.RoleClient: // a stock WireGuard client
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT
 	case f.summaries == nil && f.controllerErr != nil && fault.KindOf(f.controllerErr) != fault.Denied:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER
@@ -385,7 +421,7 @@ func (f *Finder) Hit(d search.Device) *fleetv1.SearchHit { return f.buildHit(d, 
 
 // Inventory asks a controller for one machine's inventory.
 func (f *Finder) Inventory(ctx context.Context, req *fleetv1.InventoryRequest) (res *fleetv1.InventoryResponse, _ error) {
-	f.callController(ctx, true, func(ctx context.Context) (err error) {
+	f.callController(ctx, responseRequired, func(ctx context.Context) (err error) {
 		res, err = f.catalog.Inventory(ctx, req)
 		return err
 	})

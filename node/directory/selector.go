@@ -15,14 +15,19 @@ import (
 	"warren/node/fault"
 )
 
+// A selector is the list of words with which a user picks devices for a command, such as
+// "web-1 tag:db low-disk". Names and groups are resolved on this machine. Saved searches (named
+// queries) and summaries (short inventories) come from a controller. Each word gives each device a
+// verdict: No, Yes, or Undecided if it depends on a field that is unknown.
+
 // MaxSelector is the maximum number of words in a selector.
 const MaxSelector = 1000
 
 // Select returns the machines that match any word of a selector, sorted by name. A word is a
 // device, tag:T, site:S, customer:C, a saved search or an expression. An empty selector matches all
 // machines. Revoked machines are left out.
-func (x *Devices) Select(ctx context.Context, selector []string) ([]trust.Device, error) {
-	f := x.Finder(ctx)
+func (dir *Devices) Select(ctx context.Context, selector []string) ([]trust.Device, error) {
+	f := dir.Finder(ctx)
 	devices, err := f.Selected(ctx, selector, f.All(ctx))
 	if err != nil {
 		return nil, err
@@ -58,7 +63,7 @@ func (f *Finder) Selected(ctx context.Context, selector []string, devices []sear
 			return nil, err
 		}
 		for i, v := range verdicts {
-			union[i] = max(union[i], v)
+			union[i] = max(union[i], v) // No < Undecided < Yes, so max is "or"
 		}
 	}
 	return f.keepMatching(devices, union), nil
@@ -77,11 +82,12 @@ func (f *Finder) matchWord(ctx context.Context, word string, devices []search.De
 		return f.matchQuery(ctx, word, devices)
 	}
 
-	named, lookupErr := f.devices.Live(word)
-	id := named.ID.String()
-	polled, isPolled := f.agentlessByName(word, devices)
-	if isPolled {
-		id = polled.GetId()
+	// The word is a name. Look for a current member, or a polled device that does not run warren.
+	member, lookupErr := f.devices.Live(word)
+	id := member.ID.String()
+	agentless, isAgentless := f.agentlessByName(word, devices)
+	if isAgentless {
+		id = agentless.GetId()
 		lookupErr = nil
 	}
 	if fault.KindOf(lookupErr) == fault.NotFound {
@@ -90,20 +96,24 @@ func (f *Finder) matchWord(ctx context.Context, word string, devices []search.De
 		}
 	}
 
-	switch saved, err := f.savedQuery(ctx, word, lookupErr != nil); {
+	// It may also name a saved search. The controller's response is essential only if no device
+	// has the name.
+	isResponseRequired := lookupErr != nil
+	switch saved, err := f.savedQuery(ctx, word, isResponseRequired); {
 	case err != nil:
 		return nil, err
-	case saved != "" && isPolled:
+	case saved != "" && isAgentless:
 		return nil, ambiguousNameError(word, id)
 	case saved != "":
-		if err := f.attachSummaries(ctx, devices, true); err != nil { // free text would match fewer devices without summaries
+		if err := f.attachSummaries(ctx, devices, responseRequired); err != nil { // free text would match fewer devices without summaries
 			return nil, err
 		}
 		return f.matchQuery(ctx, saved, devices)
 	case fault.KindOf(lookupErr) == fault.NotFound && isSearchName(word) && fault.KindOf(f.controllerErr) == fault.Unavailable:
+		// No device has the name, and no controller can say whether a saved search has.
 		if f.ExpectsDevices {
-			why := fault.Of(lookupErr)
-			return nil, fault.New(fault.NotFound, "%s, and no controller could be asked for saved searches", why.Message).Try("%s", why.Hint).Because(why.Reason)
+			cause := fault.Of(lookupErr)
+			return nil, fault.New(fault.NotFound, "%s, and no controller could be asked for saved searches", cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
 		}
 		return nil, f.explainControllerErr(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
 	case lookupErr != nil:
@@ -149,12 +159,14 @@ func matchRecords(devices []search.Device, matches func(*fleetv1.DeviceRecord) b
 // IDs by which the console names machines are never ambiguous.
 func isSearchName(word string) bool {
 	_, err := identity.ParseNodeID(word)
-	isDeviceID := err == nil || fleet.SourceOf(word) != ""
+	isAgentlessID := fleet.SourceOf(word) != ""
+	isDeviceID := err == nil || isAgentlessID
 	return !isDeviceID && identity.ValidName(word) && !search.IsExpression(word)
 }
 
 // savedQuery returns the query saved under the name word. It returns "" if there is none, or if no
-// controller responds.
+// controller responds, and fails if a member has the same name. required selects the longer
+// timeout.
 func (f *Finder) savedQuery(ctx context.Context, word string, required bool) (string, error) {
 	if !isSearchName(word) {
 		return "", nil
@@ -195,7 +207,7 @@ func (f *Finder) NoMatch(selector []string) error {
 // respond.
 func (f *Finder) Summarised(ctx context.Context, selector []string, need string) (all, chosen []search.Device, err error) {
 	all = slices.DeleteFunc(f.All(ctx), func(d search.Device) bool { return d.Record.GetRevoked() || d.Record.GetRole() == client.RoleClient })
-	if f.attachSummaries(ctx, all, true) != nil {
+	if f.attachSummaries(ctx, all, responseRequired) != nil {
 		return nil, nil, f.explainControllerErr(need)
 	}
 	chosen, err = f.Selected(ctx, selector, all)

@@ -13,7 +13,11 @@ import (
 	"warren/node/fault"
 )
 
-// Service implements SearchService, which finds and describes devices and manages saved searches.
+// Service implements SearchService for this node's CLI and web console. It finds and describes
+// devices, and manages saved searches: named queries that controllers store as signed documents.
+//
+// A device is a member of the mesh, or is agentless: polled from a source such as a cloud account.
+// Each request uses one Finder, which records a failed call to a controller in controllerErr.
 type Service struct {
 	// Devices is called with the context of each request, except for Fields.
 	Devices func(context.Context) *Devices
@@ -29,59 +33,63 @@ func (Service) Fields(context.Context, *fleetv1.SearchFieldsRequest) (*fleetv1.S
 	return &fleetv1.SearchFieldsResponse{Fields: search.Fields()}, nil
 }
 
-// Describe implements SearchService.
+// Describe returns one device with its inventory. If no controller responds, it still returns the
+// device's record, and says why the inventory is missing.
 func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error) {
-	x := s.Devices(ctx)
-	f := x.Finder(ctx)
-	record, err := f.findRecord(ctx, req.GetDevice())
+	dir := s.Devices(ctx)
+	finder := dir.Finder(ctx)
+	record, err := finder.findRecord(ctx, req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
 
-	d := search.Device{Record: record}
+	device := search.Device{Record: record}
 	out := &fleetv1.DescribeResponse{}
 	if record.GetAgentless() != nil {
-		_, out.IsSource = f.setSourceOf(record.GetId(), f.Sources(ctx))
+		_, out.IsSource = finder.findSource(record.GetId(), finder.Sources(ctx))
 	}
 
+	// Revoked machines and stock WireGuard clients have no inventory to fetch.
 	if !record.GetRevoked() && record.GetRole() != client.RoleClient {
-		f.callController(ctx, false, func(ctx context.Context) error {
-			res, err := f.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId()})
-			d.Summary = res.GetSummary()
-			d.Inventory = res.GetInventory()
-			out.Linked = res.GetHost()
+		finder.callController(ctx, responseOptional, func(ctx context.Context) error {
+			res, err := finder.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: device.Record.GetId()})
+			device.Summary = res.GetSummary()
+			device.Inventory = res.GetInventory()
+			out.Linked = res.GetHost() // the polled virtual machine that this member runs on
 			return err
 		})
 	}
 
+	// Conversely, link a polled virtual machine to the member that runs on it.
 	if id, err := identity.ParseNodeID(record.GetAgentless().GetMember()); err == nil {
-		if member, ok := x.visibleLog().Device(id); ok {
-			x.Peers.LookFirst(ctx)
-			out.Linked = searchRecord(x.visibleLog(), member, x.Peers.Sight())
+		if member, ok := dir.visibleLog().Device(id); ok {
+			dir.Peers.LookFirst(ctx) // finds out who is online
+			out.Linked = searchRecord(dir.visibleLog(), member, dir.Peers.Sight())
 		}
 	}
 
-	out.Hit = f.buildHit(d, f.controllerErr == nil)
-	out.NoInventory = f.noInventoryReason()
+	isReadable := finder.controllerErr == nil
+	out.Hit = finder.buildHit(device, isReadable)
+	out.NoInventory = finder.noInventoryReason()
 	if out.GetHit().GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 		return out, nil
 	}
 
-	out.Inventory = d.Inventory
+	out.Inventory = device.Inventory
 	if req.GetJson() {
-		out.Hit.InventoryJson, err = search.NewEncoder(search.Packages).Encode(&d)
+		out.Hit.InventoryJson, err = search.NewEncoder(search.Packages).Encode(&device)
 	}
 	return out, err
 }
 
 // Events implements SearchService.
 func (s Service) Events(ctx context.Context, req *fleetv1.EventsRequest) (out *fleetv1.EventsResponse, _ error) {
-	f := s.Devices(ctx).Finder(ctx)
-	f.callController(ctx, true, func(ctx context.Context) (err error) {
-		out, err = f.catalog.Events(ctx, req)
+	finder := s.Devices(ctx).Finder(ctx)
+	finder.callController(ctx, responseRequired, func(ctx context.Context) (err error) {
+		out, err = finder.catalog.Events(ctx, req)
 		return err
 	})
-	return out, f.controllerErr
+	return out, finder.controllerErr
 }
 
 // SavedSearches implements SearchService.
@@ -97,12 +105,13 @@ func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequ
 // SaveSearch implements SearchService. It runs the query first, since a mistyped
 // field shows only then.
 func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest) (*fleetv1.SavedSearch, error) {
-	x := s.Devices(ctx)
-	f := x.Finder(ctx)
+	dir := s.Devices(ctx)
+	finder := dir.Finder(ctx)
 	name := req.GetName()
 	query := strings.TrimSpace(req.GetQuery())
 
-	switch _, lookupErr := f.devices.Live(name); {
+	// Users type searches' names in place of devices, so no device or source may have the name.
+	switch _, lookupErr := finder.devices.Live(name); {
 	case !isSearchName(name):
 		return nil, fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)
 	case lookupErr == nil:
@@ -111,45 +120,47 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 		return nil, fault.New(fault.Invalid, "the search is empty").Try("true, to match every machine")
 	}
 
-	all, _ := f.WithAgentless(ctx, f.All(ctx))
-	if _, ok := f.agentlessByName(name, all); ok {
+	all, _ := finder.WithAgentless(ctx, finder.All(ctx))
+	if _, ok := finder.agentlessByName(name, all); ok {
 		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
 	}
-	if source, _ := f.setSourceOf(name, f.Sources(ctx)); source != nil {
+	if source, _ := finder.findSource(name, finder.Sources(ctx)); source != nil {
 		return nil, fault.New(fault.Invalid, "%q is a source", name).Try("another name for the search")
 	}
 
-	if _, err := f.matchQuery(ctx, query, all); err != nil {
+	// Try the query here, and on a controller for the devices that only controllers know.
+	if _, err := finder.matchQuery(ctx, query, all); err != nil {
 		return nil, err
 	}
-	if len(f.Sources(ctx)) > 0 {
-		if _, err := f.findOnController(ctx, &fleetv1.FindRequest{Query: query, RecordsOnly: true, Limit: 1}); err != nil {
+	if len(finder.Sources(ctx)) > 0 {
+		if _, err := finder.findOnController(ctx, &fleetv1.FindRequest{Query: query, RecordsOnly: true, Limit: 1}); err != nil {
 			return nil, err
 		}
 	}
 
-	stored, err := x.Documents.Read(ctx, fleet.SearchDocument, &name)
+	// Store it. Unless the request names a customer, an existing search keeps its own.
+	stored, err := dir.Documents.Read(ctx, fleet.SearchDocument, &name)
 	if err != nil {
-		return nil, x.Documents.Refused(err)
+		return nil, dir.Documents.Refused(err)
 	}
 	draft := document.Draft{Kind: fleet.SearchDocument, Name: name, Body: []byte(query)}
-	if draft.Customer, err = x.Documents.CustomerFor(ctx, req.Customer, stored.InForce()); err != nil {
+	if draft.Customer, err = dir.Documents.CustomerFor(ctx, req.Customer, stored.InForce()); err != nil {
 		return nil, err
 	}
 
-	v, err := x.Documents.Write(ctx, draft)
+	v, err := dir.Documents.Write(ctx, draft)
 	return savedSearch(v), err
 }
 
 // RemoveSearch implements SearchService.
 func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequest) (*fleetv1.SavedSearch, error) {
-	x := s.Devices(ctx)
-	v, err := x.Documents.Get(ctx, fleet.SearchDocument, req.GetName())
+	dir := s.Devices(ctx)
+	v, err := dir.Documents.Get(ctx, fleet.SearchDocument, req.GetName())
 	switch {
 	case fault.KindOf(err) == fault.NotFound:
 		err = fault.Of(err).Try("warren searches")
 	case err == nil && !req.GetDryRun():
-		_, err = x.Documents.Delete(ctx, fleet.SearchDocument, req.GetName())
+		_, err = dir.Documents.Delete(ctx, fleet.SearchDocument, req.GetName())
 	}
 	return savedSearch(v), err
 }
