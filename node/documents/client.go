@@ -22,21 +22,25 @@ import (
 )
 
 // Client lets any member read and write signed documents, such as alert rules, silences and saved
-// searches, through the controllers. It verifies everything that it reads.
+// searches, through the controllers. A document has a kind, a name (unless the kind has only one
+// document) and a history of versions, each signed by a technician. Client does not trust the
+// controllers: it verifies every version that it reads against this machine's trust log.
 type Client struct {
-	Caller      caller.Keys
-	View        *view.Cache
-	Controllers rpc.HTTPClient
-	Proposer    proposer.Proposer
+	Caller      caller.Keys       // checks the local user, and provides their signing key
+	View        *view.Cache       // holds the trust log
+	Controllers rpc.HTTPClient    // for reading
+	Proposer    proposer.Proposer // for writing, through Raft
 	Log         *slog.Logger
 }
 
 // Stored is a controller's response to a read, with its versions verified.
 type Stored struct {
+	// Versions is one document's history, newest first, or the current versions of a whole kind.
 	Versions []*fleetv1.DocumentVersion
-	// TakenNames lists the names of sources that are hidden from a manager. They are not verified.
+	// TakenNames lists names that a customer's manager cannot give to a new polling source, because
+	// sources hidden from them have those names. They are not verified.
 	TakenNames []string
-	sequence   uint64
+	sequence   uint64    // how many changes of documents the controller had applied
 	Now        time.Time // the controller's clock
 }
 
@@ -70,7 +74,7 @@ func (c *Client) Read(ctx context.Context, kind string, name *string) (Stored, e
 	return c.ReadAsMachine(ctx, kind, name)
 }
 
-// ReadAsMachine is like Read, but does not check the local caller.
+// ReadAsMachine does the work of Read with this machine's own rights, whoever the local user is.
 func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (Stored, error) {
 	r, err := c.Store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
 	if err != nil {
@@ -80,6 +84,7 @@ func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (
 	out := Stored{TakenNames: r.GetTakenNames(), sequence: r.GetSequence(), Now: time.UnixMilli(r.GetNow())}
 	for _, raw := range r.GetVersions() {
 		v, err := openVersion(raw, c.View.Now().Log)
+		// A validly signed version must also be of the document that was requested.
 		hasOtherName := name != nil && v.GetName() != *name
 		if err == nil && (v.GetKind() != kind || hasOtherName) {
 			err = document.ErrInvalid

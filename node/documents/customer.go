@@ -12,13 +12,17 @@ import (
 	"warren/node/fault"
 )
 
+// A service provider's mesh keeps its customers apart. A signed document, such as a saved search,
+// belongs to one customer, is shared with every customer, or has no customer. A technician who may
+// see only some customers is "confined", and one who administers a customer is its manager.
+
 // CustomerFor returns the customer that a document's next version belongs to. old is the current
 // version, or nil. requested is a customer's code, document.EveryCustomer, or empty for none. If it
 // is nil, an existing document keeps its customer, and a new document belongs to its author's
 // customer if the author sees only one.
 func (c *Client) CustomerFor(ctx context.Context, requested *string, old *fleetv1.DocumentVersion) (string, error) {
 	visible := c.Caller.Visible(ctx)
-	rules := c.View.Now().Policy
+	meshPolicy := c.View.Now().Policy
 	switch {
 	case requested == nil && old == nil && len(visible.Customers) == 1:
 		return visible.Customers[0], nil
@@ -26,39 +30,43 @@ func (c *Client) CustomerFor(ctx context.Context, requested *string, old *fleetv
 		return old.GetCustomer(), nil
 	case *requested == "":
 		return "", nil
-	case !rules.HasBoundaries():
+	case !meshPolicy.HasBoundaries(): // the policy declares no customers
 		return "", fault.New(fault.Invalid, "this mesh has no customers yet, so all technicians see everything").Try("again without --customer and --shared, or warren customers add")
 	case *requested == document.EveryCustomer:
 		return *requested, nil
 	}
 
 	code := identity.CustomerCode(*requested)
-	if !rules.Declares(code) || !visible.Customer(code) {
+	if !meshPolicy.Declares(code) || !visible.Customer(code) {
 		return "", fault.New(fault.NotFound, "there is no customer %.70q", *requested).Try("warren customers")
 	}
 	return code, nil
 }
 
-// isHiddenFrom reports whether a version is hidden from a reader who sees only some customers. A
-// document without a customer may mention any customer, so only its author sees it. The exceptions
-// are silences, whose visibility depends on what they cover, and the provider's name and logo,
-// which everybody sees.
+// isHiddenFrom reports whether a version of a document is hidden from a reader.
 func isHiddenFrom(v *document.Version, reader fleet.Scope) bool {
 	switch kind, _ := document.KindOf(v.Kind); {
-	case kind.Of != "": // it is visible if the job that it belongs to is
+	case kind.Of != "": // an attachment is visible if the job that it belongs to is
 		return false
 	case kind.Delegable && reader.Name != "" && !reader.Admin:
+		// Of the kinds that admins delegate, a manager sees only the managed customers' documents.
 		return !slices.Contains(reader.Manages, v.Customer)
-	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer, forEveryTechnician(v.Kind), v.Kind == fleet.SilenceDocument:
+	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer:
 		return false
-	case v.Kind == document.Customer:
+	case forEveryTechnician(v.Kind): // such as the provider's name and logo
+		return false
+	case v.Kind == fleet.SilenceDocument: // filtered separately, by the machines that it covers
+		return false
+	case v.Kind == document.Customer: // a customer's profile is named by the customer's code
 		return !reader.HasCustomer(v.Name)
 	}
+
+	// A document without a customer may mention any customer, so it is hidden too.
 	return v.Customer == "" || !reader.HasCustomer(v.Customer)
 }
 
-// takesManagedName reports whether a version is a source whose name ends in the code of a customer
-// that the reader manages.
+// takesManagedName reports whether a version is a polling source whose name ends in the code of a
+// customer that the reader manages. The reader is told of that name even if the source is hidden.
 func takesManagedName(v *document.Version, reader fleet.Scope) bool {
 	return v.Kind == document.Source && slices.ContainsFunc(reader.Manages, func(code string) bool { return strings.HasSuffix(v.Name, "-"+code) })
 }

@@ -21,6 +21,10 @@ import (
 	"warren/node/platform"
 )
 
+// Documents are signed settings, such as alert rules, that controllers replicate through Raft. A
+// document with secrets is sealed: its text is encrypted, and the key is stored once for each
+// controller. A new controller therefore needs another controller to seal those keys to it.
+
 // retryAfter is how long Run waits after a failure.
 const retryAfter = 5 * time.Second
 
@@ -28,11 +32,13 @@ const retryAfter = 5 * time.Second
 type Config struct {
 	// State returns the state of this controller's Raft replica.
 	State func() *state.State
-	// Trust returns the trust log of this machine's View, or nil if there is none yet.
+	// Trust returns this machine's own copy of the trust log, or nil if there is none yet. Unlike
+	// the replica's copy, it does not have to be replayed after a restart.
 	Trust func() *trust.Log
 	Key   identity.NodeKey
 	// File is the path of the copy on disk.
-	File    string
+	File string
+	// Propose commits a command through Raft.
 	Propose func(context.Context, proto.Message) (uint64, error)
 	Log     *slog.Logger
 }
@@ -49,9 +55,9 @@ type Keeper struct {
 // unsealedSet is a set of documents together with their decrypted bodies. It is immutable.
 type unsealedSet struct {
 	document.Set
-	// opened maps the hash of each newest version to its document, if this controller can decrypt
-	// it.
-	opened map[[32]byte]*fleetv1.Document
+	// decrypted maps the hash of each newest version to its document, if this controller can
+	// decrypt it.
+	decrypted map[[32]byte]*fleetv1.Document
 	// sealed lists the newest versions that have secrets.
 	sealed []*document.Version
 }
@@ -94,22 +100,23 @@ func (k *Keeper) Set() document.Set { return k.currentSet().Set }
 func (k *Keeper) adoptIfNewer(set document.Set) unsealedSet {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if set.Sequence() <= k.newest.Sequence() {
+	if set.Sequence() <= k.newest.Sequence() { // the sequence counts the changes that led to a set
 		return k.newest
 	}
 
-	next := unsealedSet{Set: set, opened: map[[32]byte]*fleetv1.Document{}}
+	next := unsealedSet{Set: set, decrypted: map[[32]byte]*fleetv1.Document{}}
 	for v := range set.Newest() {
+		// Only the kinds that the controller's own features use (InRoster) need decrypting.
 		if kind, _ := document.KindOf(v.Kind); !kind.InRoster {
 			continue
 		}
 		if v.Sealed() {
 			next.sealed = append(next.sealed, v)
 		}
-		if d := k.newest.opened[v.Hash]; d != nil {
-			next.opened[v.Hash] = d
+		if d := k.newest.decrypted[v.Hash]; d != nil {
+			next.decrypted[v.Hash] = d
 		} else if body, err := v.Unseal(k.cfg.Key); err == nil { // Problems reports a failure
-			next.opened[v.Hash] = &fleetv1.Document{
+			next.decrypted[v.Hash] = &fleetv1.Document{
 				Kind: v.Kind, Name: v.Name, Revision: v.Revision, Author: v.Author, Time: v.Time.UnixMilli(), Body: body,
 				Customer: v.Customer,
 			}
@@ -121,13 +128,13 @@ func (k *Keeper) adoptIfNewer(set document.Set) unsealedSet {
 }
 
 // InForce returns the decrypted documents that are in force at now, sorted by kind and name. It
-// includes only the kinds that rosters carry. The documents are shared: an unchanged document is
-// the same pointer in every call.
+// includes only the kinds that the controller's own features use. The documents are shared: an
+// unchanged document is the same pointer in every call.
 func (k *Keeper) InForce(now time.Time) []*fleetv1.Document {
 	var out []*fleetv1.Document
 	current := k.currentSet()
 	for v := range current.Newest() {
-		if d := current.opened[v.Hash]; d != nil && v.InForce(now) {
+		if d := current.decrypted[v.Hash]; d != nil && v.InForce(now) {
 			out = append(out, d)
 		}
 	}
@@ -136,15 +143,15 @@ func (k *Keeper) InForce(now time.Time) []*fleetv1.Document {
 
 // Run keeps the copy on disk current and seals secrets to new controllers, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	var saved uint64
+	var savedSequence uint64
 	save := func(context.Context) error {
 		set := k.currentSet().Set
-		if set.Sequence() == saved {
+		if set.Sequence() == savedSequence {
 			return nil
 		}
 		err := k.saveCopy(set)
 		if err == nil {
-			saved = set.Sequence()
+			savedSequence = set.Sequence()
 		}
 		return err
 	}
@@ -169,7 +176,7 @@ func (k *Keeper) runOnChange(ctx context.Context, step func(context.Context) err
 		var retry <-chan time.Time
 		failing = err != nil
 		if failing {
-			changed = nil
+			changed = nil // wait out the pause, even if the state changes
 			retry = time.After(retryAfter)
 		}
 
@@ -197,18 +204,19 @@ func (k *Keeper) saveCopy(set document.Set) error {
 func (k *Keeper) sealToNewControllers(ctx context.Context) error {
 	current := k.currentSet()
 	log := k.cfg.State().Log()
-	newest := k.cfg.Trust()
-	if log == nil || newest == nil {
+	cachedLog := k.cfg.Trust()
+	if log == nil || cachedLog == nil {
 		return nil
 	}
 
 	// A replica that is replaying its log still lists controllers that were removed.
-	if newest.Len() >= log.Len() {
-		log = newest
+	if cachedLog.Len() >= log.Len() {
+		log = cachedLog
 	}
 
 	for _, v := range current.sealed {
-		if current.opened[v.Hash] == nil || !log.IsController(k.cfg.Key.ID()) {
+		// Only a current controller that can read the document may pass its key on.
+		if current.decrypted[v.Hash] == nil || !log.IsController(k.cfg.Key.ID()) {
 			continue
 		}
 		keys, err := v.Reseal(k.cfg.Key, log)

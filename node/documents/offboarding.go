@@ -9,11 +9,15 @@ import (
 	"warren/node/fault"
 )
 
-// ListIfSupported is like List, but returns nothing while any controller is too old for the kind,
-// since no such document can have been stored then.
+// These helpers serve offboarding, which deletes or takes over the signed documents (settings) of a
+// departing customer or technician.
+
+// ListIfSupported returns the current documents of a kind. It returns nothing while any controller
+// is too old for the kind, since no such document can have been stored then.
 func (c *Client) ListIfSupported(ctx context.Context, kind string) ([]*fleetv1.DocumentVersion, error) {
 	rules, _ := document.KindOf(kind)
-	if len(c.View.ControllersBefore(rules.Since)) > 0 {
+	tooOld := c.View.ControllersBefore(rules.Since)
+	if len(tooOld) > 0 {
 		return nil, nil
 	}
 	return c.List(ctx, kind)

@@ -10,7 +10,8 @@ import (
 	"warren/node/problem"
 )
 
-// ExposedTo returns the names of the former controllers that could read a version's secrets.
+// ExposedTo returns the names of the former controllers that could read the secrets in a version of
+// a document. Secrets are sealed (encrypted) to each controller, which is then among their Holders.
 func ExposedTo(v *document.Version, log *trust.Log) []string {
 	var names []string
 	for _, id := range v.Holders() {
@@ -45,7 +46,7 @@ func (k *Keeper) Problems() []problem.Problem {
 			apply = "warren storage apply FILE"
 		}
 
-		if current.opened[v.Hash] == nil {
+		if current.decrypted[v.Hash] == nil {
 			add(problem.Problem{
 				Code: problem.SecretsUnreadable, Severity: problem.Warning, Args: []string{apply},
 				Summary: "this controller cannot read the " + what + " until another controller passes it their key",

@@ -17,32 +17,43 @@ import (
 // maxAwait bounds how long a caller may wait for this controller to catch up.
 const maxAwait = 10 * time.Second
 
-// Service serves a controller's signed documents to technicians' machines. Its errors need
-// fault.Conversion.
+// Service serves a controller's signed documents (settings such as alert rules, silences and jobs)
+// to technicians' machines. Its errors need fault.Conversion.
+//
+// Access is checked for the kind of document, and then for each version. Both go by the reader's
+// fleet.Scope: Name is the technician, or empty for a controller without one; All means access to
+// every member; Manages lists the customers that they manage; and Confined means that some
+// customers are hidden from them.
 type Service struct {
 	Keeper *Keeper
+	// Roster returns the controller's list of the machines and of who may read them.
 	Roster func() *fleet.Roster
 }
 
-// Read implements DocumentStoreService.
+// Read returns the history of the named document, newest first, or without a name all current
+// documents of the kind. It leaves out the versions that the reader may not see.
 func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
 	roster := s.Roster()
-	scope := roster.Scope(rpc.RequestHeader(ctx))
-	// Technicians may read their own key protection document, in order to write its next version.
-	isOwn := req.GetKind() == document.KeyProtection && scope.Name != "" && req.GetName() == scope.Name
-	if err := checkMayRead(scope, req.GetKind()); err != nil && !isOwn {
+	reader := roster.Scope(rpc.RequestHeader(ctx))
+
+	// Technicians may read the document about their own key's protection, to write its next
+	// version.
+	isOwn := req.GetKind() == document.KeyProtection && reader.Name != "" && req.GetName() == reader.Name
+	if err := checkMayRead(reader, req.GetKind()); err != nil && !isOwn {
 		return nil, err
 	}
 
 	set := s.Keeper.currentSet().Set
 	now := time.Now()
+
+	// Jobs are stored in a separate set. A hidden job looks like one that does not exist.
 	if kind, _ := document.KindOf(req.GetKind()); kind.Job {
 		set = s.Keeper.cfg.State().Snapshot().Jobs()
 		job := set.History(document.Job, req.GetName())
-		if len(job) > 0 && isHiddenFrom(job[0], scope) {
+		if len(job) > 0 && isHiddenFrom(job[0], reader) {
 			return &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}, nil
 		}
-		if err := checkMayChangeJob(scope, job, req.Name != nil); err != nil {
+		if err := checkMayChangeJob(reader, job, req.Name != nil); err != nil {
 			return nil, err
 		}
 	}
@@ -56,21 +67,23 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 
 	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
 	for i, v := range versions {
-		isHidden := isHiddenFrom(v, scope)
+		isHidden := isHiddenFrom(v, reader)
 		isNewest := i == 0 || req.Name == nil
 		isCurrent := isNewest && v.InForce(now)
-		if isHidden && isCurrent && takesManagedName(v, scope) {
-			out.TakenNames = append(out.TakenNames, v.Name)
+		if isHidden && isCurrent && takesManagedName(v, reader) {
+			out.TakenNames = append(out.TakenNames, v.Name) // so that a manager knows that the name is in use
 		}
-		if isHidden || (v.Kind == fleet.SilenceDocument && !silenceConcernsReader(v, scope, roster)) {
+		if isHidden || (v.Kind == fleet.SilenceDocument && !silenceConcernsReader(v, reader, roster)) {
 			if i == 0 && req.Name != nil { // an earlier version would be mistaken for the current version
 				break
 			}
 			continue
 		}
 
+		// The encrypted secrets are left out, unless an admin asks for those of the alert
+		// receivers.
 		stored := v.Public()
-		if req.GetSealed() && scope.Admin && v.Kind == fleet.ReceiversDocument {
+		if req.GetSealed() && reader.Admin && v.Kind == fleet.ReceiversDocument {
 			stored = v.Whole()
 		}
 		raw, err := proto.Marshal(stored)
@@ -87,70 +100,77 @@ func forEveryTechnician(kind string) bool {
 	return kind == document.Provider || kind == document.Packages
 }
 
-// checkMayRead returns an error unless the caller is among the Readers of the kind.
-func checkMayRead(scope fleet.Scope, kind string) error {
+// checkMayRead returns an error unless the reader may read documents of that kind at all.
+func checkMayRead(reader fleet.Scope, kind string) error {
 	rules, known := document.KindOf(kind)
-	isNonAdmin := scope.Name != "" && !scope.Admin
-	readsAsManager := rules.Delegable && len(scope.Manages) > 0
+	isNonAdmin := reader.Name != "" && !reader.Admin
+	readsAsManager := rules.Delegable && len(reader.Manages) > 0 // admins delegate the kind to managers
 	switch {
 	case !known:
 		return fault.New(fault.Invalid, "there are no documents of kind %.40q", kind).Try("rules, receivers, storage, silence, search or report")
-	case scope.Name == "" && !scope.All:
+	case reader.Name == "" && !reader.All:
 		return fault.New(fault.Denied, "no technician works from this machine").Try("again on a technician's machine").Says(fault.NoTechnician)
 	case rules.Readers == document.Admins && isNonAdmin && !readsAsManager:
-		return fault.New(fault.Denied, "technician %q is not an admin", scope.Name).
+		return fault.New(fault.Denied, "technician %q is not an admin", reader.Name).
 			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
-	case scope.Confined() && !rules.Named && !forEveryTechnician(kind):
-		return fault.New(fault.Denied, "the %s file is for all customers, and technician %q sees only some", kind, scope.Name).Try("ask an admin")
+	case reader.Confined() && !rules.Named && !forEveryTechnician(kind):
+		// A kind without names has a single document, which covers all customers.
+		return fault.New(fault.Denied, "the %s file is for all customers, and technician %q sees only some", kind, reader.Name).Try("ask an admin")
 	}
 	return nil
 }
 
 // checkMayChangeJob restricts a job's documents to its author and admins, who read them in order to
 // write the next version. Everybody else uses JobStoreService.
-func checkMayChangeJob(scope fleet.Scope, job []*document.Version, named bool) error {
+func checkMayChangeJob(reader fleet.Scope, job []*document.Version, named bool) error {
 	switch {
 	case !named:
 		return fault.New(fault.Invalid, "jobs are not listed among the documents").Try("warren job list")
-	case len(job) > 0 && !scope.Admin && scope.Name != job[0].Author:
+	case len(job) > 0 && !reader.Admin && reader.Name != job[0].Author:
 		return fault.New(fault.Denied, "job %.8s belongs to %s", job[0].Name, job[0].Author).Try("ask %s or an admin", job[0].Author)
 	}
 	return nil
 }
 
-// silenceConcernsReader reports whether a silence is the reader's own, or covers a machine that
-// both its author and the reader may read.
+// silenceConcernsReader reports whether a silence, which mutes alerts, is the reader's own, or
+// covers a machine that both its author and the reader may read.
 func silenceConcernsReader(v *document.Version, reader fleet.Scope, roster *fleet.Roster) bool {
 	readsEverything := reader.Admin || (reader.All && reader.Name == "")
 	if readsEverything || reader.Name == v.Author || v.Deleted {
 		return true
 	}
 
-	var s fleetv1.Silence
-	if proto.Unmarshal(v.Body, &s) != nil {
+	var silence fleetv1.Silence
+	if proto.Unmarshal(v.Body, &silence) != nil { // its targets are unknown, so it could concern anybody
 		return reader.All && !reader.Confined()
 	}
-	if hidden := roster.HiddenSilence(reader, &s, v.Author, v.Time.UnixMilli()); hidden || s.Register != nil {
+
+	// Hide a silence that would reveal a hidden customer. For a silence about the asset register
+	// rather than about machines, that check alone decides.
+	if hidden := roster.HiddenSilence(reader, &silence, v.Author, v.Time.UnixMilli()); hidden || silence.Register != nil {
 		return !hidden
 	}
 
 	// Access to every member does not include the devices without an agent.
-	ofMember := func(id string) bool { return fleet.SourceOf(id) == "" }
-	if reader.All && (len(s.GetMachines()) == 0 || slices.ContainsFunc(s.GetMachines(), ofMember)) {
+	isMember := func(id string) bool { return fleet.SourceOf(id) == "" }
+	if reader.All && (len(silence.GetMachines()) == 0 || slices.ContainsFunc(silence.GetMachines(), isMember)) {
 		return true
 	}
 
 	author := roster.ScopeOf(v.Author)
-	shared := func(id string) bool { return reader.Has(id) && author.Has(id) }
-	if slices.ContainsFunc(s.GetMachines(), shared) {
+	bothMayRead := func(id string) bool { return reader.Has(id) && author.Has(id) }
+	if slices.ContainsFunc(silence.GetMachines(), bothMayRead) {
 		return true
 	}
-	return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE && slices.ContainsFunc(slices.Collect(roster.Devices()), func(m *fleetv1.Machine) bool {
-		return shared(m.GetId()) && fleet.GroupsOf(&s).Match(m.GetTags(), m.GetSite(), m.GetCustomer())
+
+	// A maintenance window may also select machines by tag, site or customer.
+	return silence.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE && slices.ContainsFunc(slices.Collect(roster.Devices()), func(m *fleetv1.Machine) bool {
+		return bothMayRead(m.GetId()) && fleet.GroupsOf(&silence).Match(m.GetTags(), m.GetSite(), m.GetCustomer())
 	})
 }
 
-// Await implements DocumentStoreService.
+// Await returns once this controller has applied a revision of the replicated state, so that a
+// writer can read its own write.
 func (s Service) Await(ctx context.Context, req *fleetv1.AwaitDocumentsRequest) (*fleetv1.AwaitDocumentsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxAwait)
 	defer cancel()

@@ -21,12 +21,17 @@ import (
 	"warren/node/proposer"
 )
 
-// Writer signs and stores one draft of a document as this machine's technician.
+// Writer signs and stores one draft of a document as this machine's technician. A document is a
+// setting, such as the alert rules or a saved search, with numbered revisions.
+//
+// Writing is optimistic: the Writer reads the history from any controller, signs the draft as the
+// next revision, and proposes it to the Raft leader. The leader refuses with state.ErrStale if that
+// history was outdated, and the Writer then starts again.
 type Writer struct {
 	client *Client
 	Author trust.Technician
 	key    ed25519.PrivateKey
-	Kind   document.Kind
+	Kind   document.Kind // the rules for the draft's kind of document
 	Draft  document.Draft
 	// IfRevision, if set, is the only revision that may be replaced.
 	IfRevision *uint64
@@ -61,9 +66,11 @@ func (c *Client) Write(ctx context.Context, d document.Draft) (*fleetv1.Document
 // NewWriter returns a Writer for a draft, after making the checks that need no controller.
 func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, error) {
 	kind, known := document.KindOf(d.Kind)
-	signer := c.Caller.Person
+
+	// Get the key of a technician with the role that the kind requires.
+	signer := c.Caller.Person // any technician
 	if kind.Delegable {
-		signer = c.Caller.Manager
+		signer = c.Caller.Manager // an admin, or the manager of a customer
 	} else if kind.Admin {
 		signer = c.Caller.Admin
 	}
@@ -74,7 +81,7 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 		return nil, err
 	case !known:
 		return nil, fault.New(fault.Invalid, "there are no documents of kind %.40q", d.Kind).Try("rules, receivers, storage, silence, search or report")
-	case kind.Since != 0 && len(c.View.ControllersBefore(kind.Since)) > 0:
+	case kind.Since != 0 && len(c.View.ControllersBefore(kind.Since)) > 0: // a controller is too old
 		return nil, c.HeldBack(d.Kind, kind.Since)
 	case kind.Named && !identity.ValidName(d.Name):
 		return nil, fault.New(fault.Invalid, "a %s cannot be named %.70q", d.Kind, d.Name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
@@ -84,8 +91,8 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 	return &Writer{client: c, Author: author, key: key, Kind: kind, Draft: d}, nil
 }
 
-// hiddenNamePause is the retry pause from which a lagging controller no longer explains why a draft
-// with an empty history is refused as stale.
+// hiddenNamePause is the length of the retry pause at which Write stops blaming a lagging
+// controller for refusals of a seemingly new document, and concludes that its name is taken.
 const hiddenNamePause = time.Second / 2
 
 // Write commits the draft as the next revision. It signs again and retries if somebody else wrote
@@ -116,14 +123,14 @@ func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
 
 // tryWrite reads the document's history, and signs and proposes the next revision once.
 func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	d := w.Draft
+	draft := w.Draft
 	c := w.client
-	stored, err := w.readHistory(ctx)
+	history, err := w.readHistory(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	old := stored.InForce()
+	old := history.InForce()
 	if err := w.checkMayReplace(old); err != nil {
 		return nil, err
 	}
@@ -131,14 +138,14 @@ func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error)
 		return old, nil
 	}
 
-	if d.Deleted {
-		d.Customer = old.GetCustomer()
+	if draft.Deleted {
+		draft.Customer = old.GetCustomer()
 	}
-	d.Revision = 1
-	d.Seen = stored.sequence
-	w.sawNoVersion = len(stored.Versions) == 0
-	if len(stored.Versions) > 0 {
-		d.Revision = stored.Versions[0].GetRevision() + 1
+	draft.Revision = 1
+	draft.Seen = history.sequence
+	w.sawNoVersion = len(history.Versions) == 0
+	if len(history.Versions) > 0 {
+		draft.Revision = history.Versions[0].GetRevision() + 1
 	}
 
 	if w.isUnchanged(old) {
@@ -150,21 +157,22 @@ func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error)
 		return old, nil
 	}
 
-	signed, err := d.Sign(c.View.Now().Log, w.key)
+	signed, err := draft.Sign(c.View.Now().Log, w.key)
 	if err != nil {
 		return nil, err
 	}
-	revision, err := c.Proposer.Propose(ctx, &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{Document: signed}})
+	stateRevision, err := c.Proposer.Propose(ctx, &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{Document: signed}})
 	if err != nil {
 		return nil, err
 	}
 
-	if _, err := c.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: revision}); err != nil {
-		c.Log.Warn("change was ordered but has not come back yet", "revision", revision)
+	// Wait until reads return the new revision. It is committed, so a failure here is only logged.
+	if _, err := c.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: stateRevision}); err != nil {
+		c.Log.Warn("change was ordered but has not come back yet", "revision", stateRevision)
 	}
 	return &fleetv1.DocumentVersion{
-		Kind: d.Kind, Name: d.Name, Revision: d.Revision, Author: w.Author.Name, Time: stored.Now.UnixMilli(),
-		Body: d.Body, Expires: max(0, d.Expires.UnixMilli()), Deleted: d.Deleted, Customer: d.Customer,
+		Kind: draft.Kind, Name: draft.Name, Revision: draft.Revision, Author: w.Author.Name, Time: history.Now.UnixMilli(),
+		Body: draft.Body, Expires: max(0, draft.Expires.UnixMilli()), Deleted: draft.Deleted, Customer: draft.Customer,
 	}, nil
 }
 
@@ -178,6 +186,8 @@ func (w *Writer) readHistory(ctx context.Context) (Stored, error) {
 
 // checkMayReplace returns an error if the draft may not replace old, the version in force or nil.
 func (w *Writer) checkMayReplace(old *fleetv1.DocumentVersion) error {
+	// A technician may replace only their own documents. That rule does not apply to admins, to
+	// attachments (Of), which go by their parent's author, or to kinds delegated to managers.
 	mustBeAuthor := w.Kind.Of == "" && !w.Author.Admin && !w.Kind.Delegable
 	switch d := w.Draft; {
 	case w.IfRevision != nil && *w.IfRevision != old.GetRevision():
@@ -195,9 +205,10 @@ func OtherRevision(inForce, expected uint64) error {
 	return fault.New(fault.Conflict, "revision %d is in force, not %d", inForce, expected).Try("again after looking at what has changed")
 }
 
-// isUnchanged reports whether the draft would only repeat old in the history. This cannot be known
-// for documents with secrets. The hashes of restic and of packages count only while their author is
-// an admin, so signing the same hashes again is a change.
+// isUnchanged reports whether the draft would only repeat old in the history. It compares only
+// kinds that have a single document and no secrets. The documents with the hashes of the backup
+// program and of packages count only while their author is an admin, so signing the same hashes
+// again is a change.
 func (w *Writer) isUnchanged(old *fleetv1.DocumentVersion) bool {
 	if old == nil || w.Draft.Deleted {
 		return false
@@ -210,6 +221,7 @@ func (w *Writer) isUnchanged(old *fleetv1.DocumentVersion) bool {
 
 // confirmWithLeader returns state.ErrStale unless old is also in force on the leader.
 func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVersion) error {
+	// Only the leader's revision is needed from this response, not the join requests that it lists.
 	ledger, err := w.client.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return err
@@ -228,11 +240,11 @@ func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVer
 // explainRefusal turns the reason why the draft was not written into an error for the user.
 func (w *Writer) explainRefusal(err error) error {
 	switch {
-	case w.Kind.Since == 0:
+	case w.Kind.Since == 0: // one of the original kinds, which share their messages
 		return w.client.Refused(err)
-	case errors.Is(err, state.ErrEarly):
+	case errors.Is(err, state.ErrEarly): // some controller is too old
 		return w.client.HeldBack(w.Draft.Kind, w.Kind.Since)
-	case errors.Is(err, state.ErrDenied) && w.Kind.Delegable && !w.Author.Admin:
+	case errors.Is(err, state.ErrDenied) && w.Kind.Delegable && !w.Author.Admin: // not this manager's customer
 		return caller.Refusal(trust.OutsideMandate(fmt.Sprintf("no mandate of %s covers the %s %s", w.Author.Name, w.Draft.Kind, w.Draft.Name)))
 	case errors.Is(err, state.ErrFull) && w.Kind.Job:
 		return fault.New(fault.Conflict, "the controllers have no room for more jobs").Because("full").
@@ -267,18 +279,19 @@ func (c *Client) HeldBack(kind string, since uint32) error {
 // NeedsDocuments begins the message that names the controllers that are too old to store documents.
 const NeedsDocuments = "alert rules, receivers, silences and other monitoring settings can be changed once every controller has this version of warren"
 
-// Refused turns the reason why a document was not written into an error for the user.
+// Refused turns the reason why a document was not written into an error for the user. Its wording
+// suits the original kinds of documents, which are the monitoring settings.
 func (c *Client) Refused(err error) error {
 	if err == nil {
 		return nil
 	}
 
 	older := c.View.ControllersBefore(command.DocumentChanged.Format())
-	early := errors.Is(err, state.ErrEarly) || strings.Contains(err.Error(), command.ErrUnknownKind.Error()) // older controllers send the latter
+	isUnsupported := errors.Is(err, state.ErrEarly) || strings.Contains(err.Error(), command.ErrUnknownKind.Error()) // older controllers send the latter
 	switch {
-	case len(older) > 0 && (early || fault.KindOf(err) == fault.Unavailable):
+	case len(older) > 0 && (isUnsupported || fault.KindOf(err) == fault.Unavailable):
 		return fault.New(fault.Unavailable, "%s, but %s", NeedsDocuments, fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
-	case early:
+	case isUnsupported:
 		return fault.New(fault.Unavailable, "%s", NeedsDocuments).Because("early").Try("again in a moment; warren controllers lists them")
 	case errors.Is(err, state.ErrFull):
 		return fault.New(fault.Conflict, "there is no room for more silences, saved searches and report schedules").Because("full").
