@@ -34,8 +34,8 @@ func LearnAddresses(ctx context.Context, files statedir.Files, via *webproxy.Pro
 	return added, unproven, files.AddControllers(found)
 }
 
-// LearnAddress is like LearnAddresses for a single address. It needs no link, which only an admin
-// could create.
+// LearnAddress stores an address if a verified controller responds at it. It needs no invite link,
+// which only an admin could create.
 func LearnAddress(ctx context.Context, files statedir.Files, via *webproxy.Proxy, address string) error {
 	_, key, cache, ok := openStored(files)
 	if !ok {

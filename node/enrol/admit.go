@@ -17,7 +17,8 @@ func Admit(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed255
 	return AdmitFor(log, inv, claim, approver, now, 0)
 }
 
-// AdmitFor is like Admit, but the records end permanently after lifetime, unless lifetime is 0.
+// AdmitFor approves a claim for a limited time: the records end after lifetime, and cannot be
+// renewed. A lifetime of 0 sets no such limit.
 func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time, lifetime time.Duration) ([]*warrenv1.Statement, error) {
 	var end int64
 	if lifetime > 0 {
@@ -35,16 +36,19 @@ func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed
 			record.Ipv4 = ipv4.AsSlice()
 			if end != 0 {
 				record.NotAfter = end
-				record.Final = true
+				record.Final = true // not renewable
 			}
 		case *warrenv1.TechnicianRecord: // one person may work from several machines
 			record.Name = log.FreeTechnicianName(claim.Person())
 			record.NotAfter = end
 		}
 
+		// A draft entry also confirms the log's pending revocations. A customer's manager, who
+		// holds mandates instead of being an admin, may not do that.
 		draft := log.Draft(now, body)
-		if signer, _ := approver.Public().(ed25519.PublicKey); len(log.Mandates(signer)) > 0 {
-			draft.Revocations = nil // a manager's entries carry no revocations
+		signer, _ := approver.Public().(ed25519.PublicKey)
+		if isManager := len(log.Mandates(signer)) > 0; isManager {
+			draft.Revocations = nil
 		}
 		entry, err := trust.SignEntry(draft, approver)
 		if err != nil {
@@ -69,7 +73,7 @@ func recordsFor(inv invite.Invite, claim invite.Claim, now time.Time) []any {
 		device.NotAfter = now.Add(validity).Unix()
 	}
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
-		device.Owner = claim.Facts["user"]
+		device.Owner = claim.Facts["user"] // as the privately owned machine has reported it
 	}
 
 	bodies := []any{device}

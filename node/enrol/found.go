@@ -34,38 +34,40 @@ type Founding struct {
 	Now   time.Time
 }
 
-// Found creates a mesh of one machine in a state directory: keys, genesis entry, records, default
-// policy and recovery key. It returns a conflict if the directory already belongs to a mesh.
-func Found(files statedir.Files, f Founding) (statedir.Member, error) {
+// Found founds a new mesh, with this machine as its only member and controller. It fills the state
+// directory with keys, a default policy and the beginning of the trust log, which is the signed
+// chain of the mesh's records. It returns a conflict if the directory already belongs to a mesh.
+func Found(files statedir.Files, params Founding) (statedir.Member, error) {
 	if err := files.Dir().Create(); err != nil {
 		return statedir.Member{}, err
 	}
 	if err := Unclaimed(files); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := checkName("mesh name", f.Mesh, "--name NAME"); err != nil {
+	if err := checkName("mesh name", params.Mesh, "--name NAME"); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := checkName("node name", f.Node, "--node NAME"); err != nil {
+	if err := checkName("node name", params.Node, "--node NAME"); err != nil {
 		return statedir.Member{}, err
 	}
 
-	if !f.Range.IsValid() {
+	if !params.Range.IsValid() {
 		picked, err := freeRange()
 		if err != nil {
 			return statedir.Member{}, err
 		}
-		f.Range = picked
+		params.Range = picked
 	}
 
 	key, err := files.EnsureNodeKey()
 	if err != nil {
 		return statedir.Member{}, err
 	}
-	if _, err := files.EnsureTunnel(); err != nil {
+	if _, err := files.EnsureTunnel(); err != nil { // the WireGuard keys
 		return statedir.Member{}, err
 	}
 
+	// The owner's key signs as the first admin. The recovery key can appoint another admin.
 	_, owner, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("make technician key: %w", err)
@@ -75,27 +77,29 @@ func Found(files statedir.Files, f Founding) (statedir.Member, error) {
 		return statedir.Member{}, fmt.Errorf("make recovery key: %w", err)
 	}
 
-	log, text, err := signFirstEntries(f, key, owner, recovery)
+	log, policyText, err := signFirstEntries(params, key, owner, recovery)
 	if err != nil {
 		return statedir.Member{}, err
 	}
 
-	if err := files.SaveTechnician(statedir.Technician{Seed: owner.Seed(), UID: f.UID}); err != nil {
+	if err := files.SaveTechnician(statedir.Technician{Seed: owner.Seed(), UID: params.UID}); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := platform.WriteSecret(files.Dir().Recovery(), statedir.RecoveryText(f.Mesh, log.Mesh().String(), recoveryKey)); err != nil {
+	if err := platform.WriteSecret(files.Dir().Recovery(), statedir.RecoveryText(params.Mesh, log.Mesh().String(), recoveryKey)); err != nil {
 		return statedir.Member{}, err
 	}
 
+	// Store the log and the policy in the view file, this machine's copy of the mesh's state.
 	cache, err := view.Open(log.Mesh(), emptyViewFile{files.View()})
 	if err != nil {
 		return statedir.Member{}, err
 	}
-	if _, err := cache.Merge(&warrenv1.View{Entries: log.Entries(0), Policy: text}); err != nil {
+	if _, err := cache.Merge(&warrenv1.View{Entries: log.Entries(0), Policy: policyText}); err != nil {
 		return statedir.Member{}, err
 	}
 
-	m := statedir.Member{Mesh: log.Mesh().String(), MeshName: f.Mesh, Name: f.Node, Role: "controller", Founder: true}
+	// The membership is saved last, so that an interrupted attempt can be repeated.
+	m := statedir.Member{Mesh: log.Mesh().String(), MeshName: params.Mesh, Name: params.Node, Role: "controller", Founder: true}
 	return m, files.SaveMember(m)
 }
 
@@ -111,7 +115,7 @@ func checkName(what, name, hint string) error {
 func Unclaimed(files statedir.Files) error {
 	m, err := files.Member()
 	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && m.KeepsLink():
+	case errors.Is(err, fs.ErrNotExist), err == nil && m.KeepsLink(): // an invite link that is stored but unused binds nothing
 		return nil
 	case err != nil:
 		return err
@@ -123,7 +127,7 @@ func Unclaimed(files statedir.Files) error {
 }
 
 // signFirstEntries returns a new mesh's trust log and the text of its policy. It writes no files.
-func signFirstEntries(f Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery ed25519.PublicKey) (*trust.Log, []byte, error) {
+func signFirstEntries(params Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery ed25519.PublicKey) (*trust.Log, []byte, error) {
 	nonce := make([]byte, 16)
 	if _, err := rand.Read(nonce); err != nil {
 		return nil, nil, fmt.Errorf("make nonce: %w", err)
@@ -131,14 +135,14 @@ func signFirstEntries(f Founding, node identity.NodeKey, owner ed25519.PrivateKe
 
 	id := node.ID()
 	ownerKey, _ := owner.Public().(ed25519.PublicKey)
-	genesis, err := trust.SignEntry(trust.Genesis(f.Now, &warrenv1.Genesis{
-		Name: f.Mesh,
+	genesis, err := trust.SignEntry(trust.Genesis(params.Now, &warrenv1.Genesis{
+		Name: params.Mesh,
 		Founder: &warrenv1.TechnicianRecord{
-			Name: Owner, Key: ownerKey, Admin: true, Node: id[:], NotBefore: f.Now.Unix(),
+			Name: Owner, Key: ownerKey, Admin: true, Node: id[:], NotBefore: params.Now.Unix(),
 		},
 		RecoveryKey: recovery,
-		Thresholds:  &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1},
-		Ipv4Range:   f.Range.String(),
+		Thresholds:  &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1}, // admins' signatures needed
+		Ipv4Range:   params.Range.String(),
 		Nonce:       nonce,
 	}), owner)
 	if err != nil {
@@ -154,17 +158,17 @@ func signFirstEntries(f Founding, node identity.NodeKey, owner ed25519.PrivateKe
 		return nil, nil, err
 	}
 
-	text := policy.Default(Owner)
-	hash := sha256.Sum256(text)
+	policyText := policy.Default(Owner)
+	hash := sha256.Sum256(policyText)
 	for _, body := range []any{
 		&warrenv1.DeviceRecord{
-			Key: node.Public(), Name: f.Node, Roles: []string{"controller", "technician"},
-			Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Ipv4: ipv4.AsSlice(), NotBefore: f.Now.Unix(),
+			Key: node.Public(), Name: params.Node, Roles: []string{"controller", "technician"},
+			Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Ipv4: ipv4.AsSlice(), NotBefore: params.Now.Unix(),
 		},
 		&warrenv1.ControllerRecord{Key: node.Public()},
 		&warrenv1.PolicyRecord{Hash: hash[:], Revision: 1},
 	} {
-		entry, err := trust.SignEntry(log.Draft(f.Now, body), owner)
+		entry, err := trust.SignEntry(log.Draft(params.Now, body), owner)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -172,7 +176,7 @@ func signFirstEntries(f Founding, node identity.NodeKey, owner ed25519.PrivateKe
 			return nil, nil, err
 		}
 	}
-	return log, text, nil
+	return log, policyText, nil
 }
 
 // emptyViewFile is a view file that loads as empty, ignoring what an unfinished attempt left

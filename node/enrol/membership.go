@@ -14,12 +14,16 @@ import (
 	"warren/node/view"
 )
 
-// Last lists the roles that only one machine holds in its mesh. The mesh loses them permanently if
-// that machine's keys are deleted.
+// These functions tell commands such as warren join and warren leave about this machine's
+// membership. They read the state directory, and so work while no node is running.
+
+// Last lists the roles of which a machine is the last holder in its mesh. The mesh loses them
+// permanently if that machine's keys are deleted.
 type Last struct {
-	// Controller is true if no other controller votes. Spare names another controller that could.
+	// Controller is true if the machine is a controller, and no other controller votes in Raft.
 	Controller bool
-	Spare      string
+	// Spare names another controller that could vote, if there is one.
+	Spare string
 	// Admin names the mesh's only admin if they work from the machine, and is empty otherwise.
 	Admin string
 }
@@ -27,23 +31,23 @@ type Last struct {
 // LastOf returns the roles that only this machine holds, according to its state directory. It
 // returns the zero Last if the directory cannot be read.
 func LastOf(files statedir.Files) Last {
-	now, self, ok := readStoredView(files)
+	snapshot, self, ok := readStoredView(files)
 	if !ok || self.Revoked {
 		return Last{}
 	}
 
 	var out Last
-	if now.Log.IsController(self.ID) {
-		others := slices.DeleteFunc(now.Log.Controllers(), func(id identity.NodeID) bool { return id == self.ID })
-		votes := func(id identity.NodeID) bool { return slices.Contains(now.Voters, id) }
+	if snapshot.Log.IsController(self.ID) {
+		others := slices.DeleteFunc(snapshot.Log.Controllers(), func(id identity.NodeID) bool { return id == self.ID })
+		votes := func(id identity.NodeID) bool { return slices.Contains(snapshot.Voters, id) }
 		out.Controller = !slices.ContainsFunc(others, votes)
 		if len(others) > 0 {
-			spare, _ := now.Log.Device(others[0])
+			spare, _ := snapshot.Log.Device(others[0])
 			out.Spare = spare.Name
 		}
 	}
 
-	admins := slices.DeleteFunc(now.Log.Technicians(), func(t trust.Technician) bool {
+	admins := slices.DeleteFunc(snapshot.Log.Technicians(), func(t trust.Technician) bool {
 		hasEnded := !t.NotAfter.IsZero() && time.Now().After(t.NotAfter)
 		return !t.Admin || t.Revoked || hasEnded
 	})
@@ -85,7 +89,7 @@ func Free(files statedir.Files, link invite.Link) error {
 	name := m.Name
 	hint := "warren join there"
 	if _, self, ok := readStoredView(files); ok {
-		if self.Gone() {
+		if self.Gone() { // revoked or removed
 			return fault.New(fault.Conflict, "this machine was revoked, and still has its old keys of mesh %q", m.MeshName).
 				Try("warren leave, then join again with the same link")
 		}
@@ -102,17 +106,16 @@ func Free(files statedir.Files, link invite.Link) error {
 	return out.Because(Joined).Try("%s", hint)
 }
 
-// readStoredView returns the view of the mesh in a state directory, and this machine's record in
-// it.
-func readStoredView(files statedir.Files) (now view.Now, self trust.Device, ok bool) {
+// readStoredView returns the stored snapshot of the mesh's state, and this machine's record in it.
+func readStoredView(files statedir.Files) (snapshot view.Now, self trust.Device, ok bool) {
 	_, key, cache, ok := openStored(files)
 	if !ok {
-		return now, self, false
+		return snapshot, self, false
 	}
 
-	now = cache.Now()
-	self, ok = now.Log.Device(key.ID())
-	return now, self, ok
+	snapshot = cache.Now()
+	self, ok = snapshot.Log.Device(key.ID())
+	return snapshot, self, ok
 }
 
 // openStored reads a member's state directory. ok is false unless the directory has a trust log.

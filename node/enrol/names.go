@@ -11,15 +11,22 @@ import (
 	"warren/node/fault"
 )
 
+// Machines' names are unique in a mesh, but a service provider's customers must not learn of each
+// other's machines. So a joining machine whose name another customer uses is not told so; it gets
+// its own customer's code as a suffix instead.
+//
+// log.FreeName returns a name unchanged if it is free, and otherwise numbers it. It is told whether
+// the invite needs approval, since an admin's approval also frees the names of revoked machines.
+
 // Renamed is the error reason with which a controller offers a joining machine another name,
 // because a different customer has the requested name.
 const Renamed = "renamed"
 
-// FreeName returns the name under which a machine that asks for name can join. If customers are
-// access boundaries and the name is taken outside the invite's customer, it becomes NAME-CODE. A
+// FreeName returns the name under which a machine that asks for name can join. If the policy
+// separates customers and the name is taken outside the invite's customer, it becomes NAME-CODE. A
 // name that is still taken gets a number.
-func FreeName(log *trust.Log, inv invite.Invite, name string, boundaries bool) string {
-	if boundaries && isTakenOutsideCustomer(log, inv, name) {
+func FreeName(log *trust.Log, inv invite.Invite, name string, separatesCustomers bool) string {
+	if separatesCustomers && isTakenOutsideCustomer(log, inv, name) {
 		name = withCustomerCode(inv, name)
 	}
 	return log.FreeName(name, inv.Approval)
@@ -39,7 +46,8 @@ func isTakenOutsideCustomer(log *trust.Log, inv invite.Invite, name string) bool
 	if !ok {
 		holder, ok = log.FormerlyNamed(name)
 	}
-	return log.FreeName(name, inv.Approval) != name && (!ok || !identity.SameCustomer(holder.Customer, inv.Customer))
+	isTaken := log.FreeName(name, inv.Approval) != name
+	return isTaken && (!ok || !identity.SameCustomer(holder.Customer, inv.Customer))
 }
 
 // isDerivedName reports whether FreeName may have returned name for the requested name.
@@ -55,7 +63,7 @@ func (s *Server) checkName(row state.InviteRow, claim invite.Claim) error {
 	log := view.Log()
 	inv := row.Invite
 
-	if _, isMember := log.Device(claim.Node); !isMember && isTakenOutsideCustomer(log, inv, claim.Name) && hasBoundaries(view) {
+	if _, isMember := log.Device(claim.Node); !isMember && isTakenOutsideCustomer(log, inv, claim.Name) && policySeparatesCustomers(view) {
 		suffixed := withCustomerCode(inv, claim.Name)
 		switch {
 		case log.FreeName(suffixed, inv.Approval) != suffixed && !isTakenOutsideCustomer(log, inv, suffixed):
@@ -63,7 +71,7 @@ func (s *Server) checkName(row state.InviteRow, claim invite.Claim) error {
 		case inv.Approval:
 			return nil
 		default:
-			free := log.FreeName(suffixed, false)
+			free := log.FreeName(suffixed, inv.Approval)
 			return fault.New(fault.Conflict, "this machine can join as %s", free).Because(Renamed).Try("--name %s", free).Says(fault.NameHeld, claim.Name, free)
 		}
 	}
@@ -74,7 +82,7 @@ func (s *Server) checkName(row state.InviteRow, claim invite.Claim) error {
 	return s.checkNameNotReserved(row, claim)
 }
 
-func hasBoundaries(view state.View) bool {
+func policySeparatesCustomers(view state.View) bool {
 	p, err := policy.Parse(view.Policy())
 	return err == nil && p.HasBoundaries()
 }

@@ -30,13 +30,18 @@ import (
 	"warren/node/view"
 )
 
-// Application is a machine's attempt to join a mesh with one invite. Greet fetches the invite,
-// Claim sends the signed join request, and Await waits for the decision.
+// Application is a machine's attempt to join a mesh with one invite. It has three steps:
+//
+//  1. Greet fetches the invite from a controller, so that the user can review its terms.
+//  2. Claim sends the claim, which is this machine's signed request to join.
+//  3. Await waits for the decision, and downloads the trust log (the mesh's signed records).
+//
+// Controllers are not trusted: what they send is verified against the mesh ID in the invite link.
 type Application struct {
-	// Invite is the invite as its technician signed it. Mesh is the verified part of the trust log
-	// that a non-member may see.
+	// Invite is the invite as its technician signed it.
 	Invite invite.Invite
-	Mesh   *trust.Vouched
+	// Mesh is the verified part of the trust log that a non-member may see.
+	Mesh *trust.Vouched
 	// AnyName lets Claim take the next free name if another machine has the requested name.
 	AnyName bool
 	// Renamed is set by Claim if the name was changed for a reason that this machine is not told.
@@ -128,7 +133,7 @@ func Greet(ctx context.Context, files statedir.Files, via *webproxy.Proxy, link 
 // greetAny fetches the invite from the first controller that responds, and keeps that connection.
 func (a *Application) greetAny(ctx context.Context) error {
 	began := time.Now()
-	timeout := time.Duration(0)
+	timeout := time.Duration(0) // one round only, unless an error shows a busy controller
 	for backoff := (retry.Backoff{First: 300 * time.Millisecond, Max: 5 * time.Second}); ; {
 		err := fault.New(fault.Denied, "the link names no controller").Because("altered").Try("ask for a new link")
 		for node, addresses := range addressesByNode(a.link.Controllers) {
@@ -157,7 +162,7 @@ func retryTimeoutAfter(err error) time.Duration {
 	switch {
 	case peertls.Busy(err):
 		return 2 * time.Minute
-	case fault.Of(err).Reason == "broken":
+	case fault.Of(err).Reason == "broken": // the connection broke off during a call
 		return 4 * time.Minute
 	}
 	return 0
@@ -181,6 +186,7 @@ func addressesByNode(list []invite.Endpoint) map[identity.NodeID][]string {
 
 // verifyGreeting verifies a controller's response against the link, and stores its contents in a.
 func (a *Application) verifyGreeting(r *warrenv1.GreetResponse) error {
+	// The vouchers are the log's entries that lead from the mesh's founder to the inviter's key.
 	mesh, err := trust.OpenVouchers(a.link.Mesh, r.GetVouchers())
 	if err != nil {
 		return fault.New(fault.Denied, "the controller's answer does not match the link: %w", err).Try("ask for a new link")
@@ -192,7 +198,7 @@ func (a *Application) verifyGreeting(r *warrenv1.GreetResponse) error {
 	if inv.ID != a.link.ID || !inv.Key.Equal(invite.Key(a.link.Secret).Public()) {
 		return fault.New(fault.Denied, "the controller answered with a different invite").Because("altered").Try("ask for a new link")
 	}
-	if len(r.GetIpv4()) != 4 || !mesh.Holds([4]byte(r.GetIpv4())) {
+	if len(r.GetIpv4()) != 4 || !mesh.Holds([4]byte(r.GetIpv4())) { // it must be in the mesh's range
 		return fault.New(fault.Denied, "the controller did not assign an address").Try("ask for a new link")
 	}
 
@@ -221,8 +227,9 @@ func AsPerson(facts map[string]string, name string) error {
 }
 
 // Claim uses the invite to ask for admission under name. If name is reserved for a machine that
-// left, it takes the next free name. The result has the six words that people compare. The claim is
-// stored on disk, and Await finishes it.
+// left, it takes the next free name. facts describe the machine to the approver, and uid is the
+// local user who is joining. The result has six words, which that user and the approver compare.
+// The claim is stored on disk, and Await finishes it.
 func (a *Application) Claim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
 	if err := checkName("name", name, "--name NAME"); err != nil {
 		return statedir.Member{}, err
@@ -256,7 +263,7 @@ func (a *Application) Claim(ctx context.Context, name string, facts map[string]s
 
 // offeredName returns the free name that a controller's refusal offers, if Claim may take it.
 func (a *Application) offeredName(refusal error) (name string, ok bool) {
-	message := fault.Of(refusal).Said
+	message := fault.Of(refusal).Said // a code, with the arguments: requested name, free name
 	mayRename := message.Code == fault.NameHeld || (message.Code == fault.NameTaken && a.AnyName)
 	if !mayRename || len(message.Args) != 2 || !identity.ValidName(message.Args[1]) {
 		return "", false
@@ -275,6 +282,7 @@ func isRetryable(err error) bool {
 
 // submitClaim signs and sends one claim, and stores it as the pending membership.
 func (a *Application) submitClaim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
+	// Sign the tunnel's public keys, which travel in the claim.
 	tunnel, err := a.files.EnsureTunnel()
 	if err != nil {
 		return statedir.Member{}, err
@@ -300,7 +308,7 @@ func (a *Application) submitClaim(ctx context.Context, name string, facts map[st
 			return statedir.Member{}, err
 		}
 	}
-	if !a.Invite.Approval {
+	if !a.Invite.Approval { // otherwise the approver assigns the address
 		claim.Ipv4 = a.ipv4
 	}
 	statement, err := invite.SignClaim(claim, a.link.Secret, a.key, technicianKey)
@@ -317,11 +325,12 @@ func (a *Application) submitClaim(ctx context.Context, name string, facts map[st
 		return statedir.Member{}, err
 	}
 
-	stored, err := proto.Marshal(statement)
+	// Keep the claim and the invite, to check later that the admission matches them.
+	encodedClaim, err := proto.Marshal(statement)
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("encode claim: %w", err)
 	}
-	offer, err := proto.Marshal(a.signedInvite)
+	encodedInvite, err := proto.Marshal(a.signedInvite)
 	if err != nil {
 		return statedir.Member{}, fmt.Errorf("encode invite: %w", err)
 	}
@@ -329,7 +338,7 @@ func (a *Application) submitClaim(ctx context.Context, name string, facts map[st
 	m := statedir.Member{
 		Mesh: a.link.Mesh.String(), MeshName: a.Mesh.Name(), Name: name, Role: a.Invite.Role,
 		Pending: &statedir.Pending{
-			Invite: a.link.ID[:], Offer: offer, Claim: stored, Approval: a.Invite.Approval,
+			Invite: a.link.ID[:], Offer: encodedInvite, Claim: encodedClaim, Approval: a.Invite.Approval,
 			Phrase: invite.Phrase(a.key.Public(), a.link.ID, a.link.Mesh),
 		},
 	}
@@ -367,93 +376,100 @@ func (a *Application) ensureTechnicianKey(uid int) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(t.Seed), nil
 }
 
+// Values of awaitDecision's parameter noWait.
+const (
+	untilDecided  = false
+	evenIfPending = true
+)
+
 // Await waits until the stored claim is decided. When it returns, the state directory belongs to
 // the mesh if the machine was admitted, and to no mesh if it was rejected. While no controller
 // responds, it retries until ctx ends.
 func Await(ctx context.Context, files statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
-	return awaitDecision(ctx, files, via, false, func(error) {})
+	return awaitDecision(ctx, files, via, untilDecided, func(error) {})
 }
 
-// Ask is like Await, but does not wait for a decision. If there is none yet, the returned member is
-// still pending.
+// Ask fetches the decision on the stored claim and applies it. If there is none yet, it does not
+// wait, and the returned member is still pending.
 func Ask(ctx context.Context, files statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
-	return awaitDecision(ctx, files, via, true, func(error) {})
+	return awaitDecision(ctx, files, via, evenIfPending, func(error) {})
 }
 
 // awaitDecision polls the controllers for the decision on the stored claim. After each round it
-// calls stalled with the reason why no controller responded, or with nil if one did.
-func awaitDecision(ctx context.Context, files statedir.Files, via *webproxy.Proxy, noWait bool, stalled func(error)) (statedir.Member, error) {
-	m, err := files.Member()
-	if err != nil || m.Pending == nil {
-		return m, err
+// calls reportOutage with the reason why no controller responded, or with nil if one did.
+func awaitDecision(ctx context.Context, files statedir.Files, via *webproxy.Proxy, noWait bool, reportOutage func(error)) (statedir.Member, error) {
+	member, err := files.Member()
+	if err != nil || member.Pending == nil {
+		return member, err
 	}
 
 	key, err := files.NodeKey()
 	if err != nil {
-		return m, err
+		return member, err
 	}
 	id := key.ID()
-	controllers, err := parseControllers(m.Controllers)
+	controllers, err := parseControllers(member.Controllers)
 	if err != nil {
-		return m, err
+		return member, err
 	}
-	meshID, err := m.MeshID()
+	meshID, err := member.MeshID()
 	if err != nil {
-		return m, err
+		return member, err
 	}
 	cache, err := view.Open(meshID, emptyViewFile{files.View()})
 	if err != nil {
-		return m, err
+		return member, err
 	}
 
-	wait := 200 * time.Millisecond
+	pause := 200 * time.Millisecond
 	var outageErr error // why no controller responded in the last round
 	for {
 		var failed error
 		for node, addresses := range controllers {
 			// After an outage, ask for an immediate response, so that its end is reported at once.
-			state, err := awaitAt(ctx, client.NewEnrol(via, key, node, addresses), cache, &warrenv1.AwaitRequest{Invite: m.Pending.Invite, Node: id[:], Now: noWait || outageErr != nil})
+			state, err := awaitAt(ctx, client.NewEnrol(via, key, node, addresses), cache, &warrenv1.AwaitRequest{Invite: member.Pending.Invite, Node: id[:], Now: noWait || outageErr != nil})
 			switch {
 			case ctx.Err() != nil:
-				return m, ctx.Err()
+				return member, ctx.Err()
 			case fault.KindOf(err) == fault.Unavailable:
 				failed = err
 				continue
 			case err != nil:
-				return m, err
+				return member, err
 			}
 
 			switch state {
 			case warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
-				return completeAdmission(files, m, id, cache.Now().Log)
+				return completeAdmission(files, member, id, cache.Now().Log)
 			case warrenv1.ClaimState_CLAIM_STATE_PENDING, warrenv1.ClaimState_CLAIM_STATE_UNSPECIFIED:
+				// Not decided yet.
 			case warrenv1.ClaimState_CLAIM_STATE_REJECTED:
 				if err := files.Leave(); err != nil {
-					return m, err
+					return member, err
 				}
-				return m, rejectedError(m.MeshName)
+				return member, rejectedError(member.MeshName)
 			}
 			if noWait {
-				return m, nil
+				return member, nil
 			}
-			wait = 0
+			pause = 0 // a controller responds, and holds each request open, so no pause is needed
 		}
 
 		outageErr = failed
-		if wait == 0 {
+		if anyResponded := pause == 0; anyResponded {
 			outageErr = nil
 		}
-		stalled(outageErr)
+		reportOutage(outageErr)
 
-		if !retry.Pause(ctx, retry.Jitter(wait)) {
-			return m, ctx.Err()
+		if !retry.Pause(ctx, retry.Jitter(pause)) {
+			return member, ctx.Err()
 		}
-		wait = min(max(2*wait, 200*time.Millisecond), 10*time.Second)
+		pause = min(max(2*pause, 200*time.Millisecond), 10*time.Second)
 	}
 }
 
 // awaitAt asks one controller for the decision, and closes the connection. If the machine is
-// admitted, it merges all parts of the View into cache.
+// admitted, it downloads the trust log and the policy into cache, part by part.
 func awaitAt(ctx context.Context, server *client.Enrol, cache *view.Cache, req *warrenv1.AwaitRequest) (warrenv1.ClaimState, error) {
 	defer server.Close()
 	for {
@@ -472,7 +488,7 @@ func awaitAt(ctx context.Context, server *client.Enrol, cache *view.Cache, req *
 		if !r.GetView().GetMore() {
 			return r.GetState(), nil
 		}
-		if now, _ := cache.Verified(); now <= verified {
+		if verifiedAfter, _ := cache.Verified(); verifiedAfter <= verified {
 			return 0, fault.New(fault.Unavailable, "the controller announces more of the trust log, and sends none")
 		}
 	}
@@ -514,15 +530,15 @@ func completeAdmission(files statedir.Files, m statedir.Member, id identity.Node
 // checks that log includes the log that the inviter knew. Neither a controller nor an approver can
 // thus admit a machine on other terms than its owner agreed to.
 func checkMatchesInvite(log *trust.Log, p *statedir.Pending, d trust.Device) error {
-	var offer, claim warrenv1.Statement
-	if err := errors.Join(proto.Unmarshal(p.Offer, &offer), proto.Unmarshal(p.Claim, &claim)); err != nil {
+	var signedInvite, claim warrenv1.Statement
+	if err := errors.Join(proto.Unmarshal(p.Offer, &signedInvite), proto.Unmarshal(p.Claim, &claim)); err != nil {
 		return fault.New(fault.Invalid, "stored claim: %w", err)
 	}
-	inv, err := invite.Read(&offer, log.Mesh())
+	inv, err := invite.Read(&signedInvite, log.Mesh())
 	if err != nil {
 		return fault.New(fault.Invalid, "stored invite: %w", err)
 	}
-	asked, err := invite.OpenClaim(&claim, inv)
+	request, err := invite.OpenClaim(&claim, inv)
 	if err != nil {
 		return fault.New(fault.Invalid, "stored claim: %w", err)
 	}
@@ -540,7 +556,7 @@ func checkMatchesInvite(log *trust.Log, p *statedir.Pending, d trust.Device) err
 	sameRoles := slices.Contains(d.Roles, inv.Role) && !slices.ContainsFunc(d.Roles, isExtraRole)
 	sameTerms := d.Ownership == inv.Ownership && d.Support == inv.Support && sameRoles
 	sameGroups := sameElements(d.Tags, inv.Tags) && d.Site == inv.Site && d.Customer == inv.Customer
-	if !isDerivedName(d.Name, asked.Name) || !sameTerms || !sameGroups {
+	if !isDerivedName(d.Name, request.Name) || !sameTerms || !sameGroups {
 		return fault.New(fault.Denied, "the record signed for this machine differs from the invite").
 			Because("record").Try("warren leave, then talk to whoever approved it")
 	}

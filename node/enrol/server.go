@@ -58,22 +58,28 @@ type Ledger interface {
 	// Enter appends an entry to the trust log, unless done reports that it is already there. The
 	// controller's signature vouches only for the entry's position and time.
 	Enter(ctx context.Context, body any, done func(*trust.Log) bool) error
-	// Learn stores a statement that a member has signed about itself.
+	// Learn stores a statement that a member has signed about itself, such as its tunnel keys.
 	Learn(*warrenv1.Statement)
-	// Heard records the newest format version that a newcomer can read.
+	// Heard records the newest format that a newcomer can read. A format is a version number of the
+	// replicated data, which rises with releases of warren.
 	Heard(node identity.NodeID, format uint32)
 	// Needs returns the oldest format version with which a machine can be a member.
 	Needs() uint32
 	// AllRead reports whether every member can read a statement of that format, so that none is
 	// locked out.
 	AllRead(format uint32) bool
-	// First returns the View that a newly admitted machine starts with: all of it if from is nil,
-	// and otherwise the part that begins with that entry.
+	// First returns the mesh's state for a newly admitted machine, as a View message: all of it if
+	// from is nil, and otherwise the part that begins with that entry of the trust log.
 	First(from *uint64) *warrenv1.View
 }
 
 // Server runs on a controller, and serves newcomers: machines that want to join with an invite. A
-// claim is a newcomer's signed join request.
+// newcomer calls Greet for the invite, sends its signed join request with Claim, and calls Await
+// for the decision. It is a member once the trust log, the mesh's signed chain of records, has an
+// entry for it. Depending on the invite, that happens at once or needs a person's approval.
+//
+// Refusals may carry a hint for the user (Try), a reason for programs (Because), and a message code
+// with arguments (Says), from which the newcomer takes a suggested name.
 type Server struct {
 	mesh   identity.MeshID
 	ledger Ledger
@@ -100,7 +106,8 @@ func NewServer(mesh identity.MeshID, ledger Ledger, log *slog.Logger) *Server {
 	}
 }
 
-// Greet implements EnrolService.
+// Greet returns the signed invite, the log's entries that prove the inviter's authority (vouchers),
+// a nonce for the claim, and a free IPv4 address.
 func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warrenv1.GreetResponse, error) {
 	peer, err := s.acceptCaller(ctx)
 	if err != nil {
@@ -117,7 +124,8 @@ func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warren
 	if err := s.checkInviteUsable(row, peer.ID); err != nil {
 		return nil, err
 	}
-	if req.GetFormat() < max(s.ledger.Needs(), state.FormatOf(row.Invite)) {
+	requiredFormat := max(s.ledger.Needs(), state.FormatOf(row.Invite))
+	if req.GetFormat() < requiredFormat {
 		return nil, TooOld("this machine")
 	}
 
@@ -139,7 +147,7 @@ func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warren
 	return &warrenv1.GreetResponse{Invite: row.Statement, Vouchers: vouchers, Nonce: nonce[:], Ipv4: ipv4.AsSlice()}, nil
 }
 
-// Claim implements EnrolService.
+// Claim verifies and commits a join request, and admits the machine if no approval is needed.
 func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warrenv1.ClaimResponse, error) {
 	select {
 	case s.claims <- struct{}{}:
@@ -164,7 +172,8 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 		return nil, err
 	}
 
-	// An older machine may have joined since the link was made, and could not read this admission.
+	// Only newer versions can read an admission by a long-lived link, and an older machine may have
+	// joined since the link was made.
 	if row.Invite.Long() && !s.ledger.AllRead(command.ProvidersSince) {
 		return nil, fault.New(fault.Unavailable, "a link of over seven days works only while every member of the mesh runs a version of warren that knows such links").
 			Because("early").Try("ask an admin to upgrade the older members, or for a shorter link")
@@ -258,7 +267,8 @@ func (s *Server) checkNameNotTaken(row state.InviteRow, claim invite.Claim) erro
 	t, known := log.TechnicianByName(claim.Name)
 	isTechnicianName := known && !t.Revoked
 	if isTechnicianName && row.Invite.Long() { // revoking the newcomer by name would revoke the technician too
-		free := log.FreeName(identity.Suffixed(claim.Name, "-2"), false)
+		const withApproval = false
+		free := log.FreeName(identity.Suffixed(claim.Name, "-2"), withApproval)
 		return fault.New(fault.Conflict, "this machine can join as %s", free).Because(Renamed).Try("--name %s", free).Says(fault.NameHeld, claim.Name, free)
 	}
 	if isTechnicianName && claim.Technician != nil && claim.Person() == claim.Name {
@@ -304,7 +314,8 @@ func (s *Server) admitWithoutApproval(ctx context.Context, row state.InviteRow, 
 	return explainRefusal(err)
 }
 
-// Await implements EnrolService.
+// Await returns the state of the newcomer's claim, waiting up to AwaitTime for a decision unless
+// the request asks for it now. An admitted machine also gets the trust log and the policy.
 func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warrenv1.AwaitResponse, error) {
 	peer, err := s.acceptCaller(ctx)
 	if err != nil {
@@ -319,29 +330,29 @@ func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warren
 	defer timeout.Stop()
 	for {
 		watch := s.ledger.State().Watch()
-		c, ok := s.stateSnapshot().Claim(id, peer.ID)
+		claim, ok := s.stateSnapshot().Claim(id, peer.ID)
 		switch {
 		case !ok:
 			return nil, s.countFailure(peer, fault.New(fault.Denied, "there is no such join request").Because("unknown"))
-		case c.State == warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
+		case claim.State == warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
 			if dev, ok := s.stateSnapshot().Log().Device(peer.ID); !ok || dev.Gone() {
 				return nil, fault.New(fault.Denied, "this machine's key was revoked").Because("revoked").Try("warren leave, then join with a new link")
 			}
 			if err := s.acquireSendSlot(ctx); err != nil {
 				return nil, err
 			}
-			s.ledger.Learn(c.Claim.KeysStatement)
-			return &warrenv1.AwaitResponse{State: c.State, View: s.ledger.First(req.Entries)}, nil
-		case c.State == warrenv1.ClaimState_CLAIM_STATE_PENDING && s.isWithdrawn(id):
+			s.ledger.Learn(claim.Claim.KeysStatement)
+			return &warrenv1.AwaitResponse{State: claim.State, View: s.ledger.First(req.Entries)}, nil
+		case claim.State == warrenv1.ClaimState_CLAIM_STATE_PENDING && s.isWithdrawn(id):
 			return nil, fault.Of(explainRefusal(state.ErrRevoked)).Try("warren leave, then join with a new link")
-		case c.State != warrenv1.ClaimState_CLAIM_STATE_PENDING, req.GetNow():
-			return &warrenv1.AwaitResponse{State: c.State}, nil
+		case claim.State != warrenv1.ClaimState_CLAIM_STATE_PENDING, req.GetNow():
+			return &warrenv1.AwaitResponse{State: claim.State}, nil
 		}
 
 		select {
 		case <-watch:
 		case <-timeout.C:
-			return &warrenv1.AwaitResponse{State: c.State}, nil
+			return &warrenv1.AwaitResponse{State: claim.State}, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -409,6 +420,8 @@ func (s *Server) checkInviteUsable(row state.InviteRow, node identity.NodeID) er
 // checkClock refuses a claim that the trust log would not admit because of its time. An approval
 // goes by the approver's clock instead.
 func (s *Server) checkClock(inv invite.Invite, claim invite.Claim) error {
+	// inv.At returns nil if the invite is valid at a time. Refuse only if it is valid by the
+	// controller's clock but not by the newcomer's.
 	if inv.Approval || inv.At(claim.Time) == nil || inv.At(s.now()) != nil {
 		return nil
 	}
