@@ -48,7 +48,9 @@ func kindNamed(word string) (Kind, bool) {
 	return 0, false
 }
 
-// Error is a fault: an error that a user can act on. It is created by New, and is immutable.
+// Error is a fault: an error that a user can act on. It is immutable, and is built in a chain:
+//
+//	fault.New(fault.Denied, "the key is locked").Try("warren unlock").Because("locked")
 type Error struct {
 	Kind    Kind
 	Message string // what happened: lower case, no full stop, causes included
@@ -99,16 +101,18 @@ func Of(err error) *Error {
 		return nil
 	}
 
+	// Begin with what an error of the Connect RPC library, or of the network, tells.
 	out := &Error{Err: err, Message: err.Error(), Kind: Internal}
-	var c *connect.Error
+	var connectErr *connect.Error
 	switch {
-	case errors.As(err, &c):
-		out.readWire(c)
+	case errors.As(err, &connectErr):
+		out.readWire(connectErr)
 	case isConnectionError(err):
 		out.Kind = Unavailable
 	}
 	out.Message = plainText(out.Message)
 
+	// Faults in the chain override that. For each field, the outermost fault that sets it wins.
 	var f *Error
 	if !errors.As(err, &f) {
 		return out
@@ -116,21 +120,21 @@ func Of(err error) *Error {
 	out.Kind = f.Kind
 
 	var hint, reason, id string
-	var said Said
+	var translatable Said
 	for found := true; found; found = errors.As(f.Err, &f) {
 		hint = firstNonEmpty(hint, f.Hint)
 		reason = firstNonEmpty(reason, f.Reason)
 		id = firstNonEmpty(id, f.ID)
-		if said.Code == "" {
-			said = f.Said
+		if translatable.Code == "" {
+			translatable = f.Said
 		}
 	}
 
 	out.Hint = firstNonEmpty(hint, out.Hint)
 	out.Reason = firstNonEmpty(reason, out.Reason)
 	out.ID = firstNonEmpty(id, out.ID)
-	if said.Code != "" {
-		out.Said = said
+	if translatable.Code != "" {
+		out.Said = translatable
 	}
 	if out.Kind < Internal || out.Kind > Unavailable {
 		out.Kind = Internal

@@ -41,7 +41,7 @@ func oneLine(s string) string {
 			return b.String()
 		case r == '\n':
 			b.WriteString("; ")
-		case r == '\r':
+		case r == '\r': // dropped
 		case r == '\t':
 			b.WriteByte(' ')
 		case unicode.IsPrint(r):

@@ -7,7 +7,9 @@ import warrenv1 "warren/api/warren/v1"
 // by commas; a test of the console parses these comments.
 type Code string
 
-// Reasons why a session cannot be opened, or has ended.
+// Reasons why a session cannot be opened, or has ended. "Not met" means that the policy does not
+// let two machines connect. A verb is a kind of session, such as "shell", and a grant is a rule of
+// the policy. Offer and answer are the two messages that open a session.
 const (
 	NoMesh            Code = "no-mesh"
 	Waiting           Code = "waiting" // the six words to compare
@@ -97,7 +99,9 @@ const (
 // NameHeld tells a joining machine that the name it asked for is still reserved.
 const NameHeld Code = "name-held" // name, a free name
 
-// Reasons why there is no network path to a machine.
+// Reasons why there is no network path to a machine. NoPong means that it answered no ping. Its
+// variants add why no relay helped: there is none (NorMember), the machine did not answer at its
+// relay (NorThere), or it is connected to none (NorHome).
 const (
 	NotUp           Code = "not-up"
 	Asleep          Code = "asleep"

@@ -16,6 +16,10 @@ import (
 	"warren/internal/rpc"
 )
 
+// A fault (*Error) is an error with a kind, a message, a hint for the user and a translatable code
+// (Said). This file carries faults through Connect, the RPC library, so that the client gets the
+// same fault that the handler returned.
+
 // Wire converts err into the form in which it crosses the API: a *connect.Error with the kind's
 // code, the message, and a detail that carries the kind, hint, reason and ID. It returns nil for
 // nil.
@@ -91,7 +95,7 @@ func FromWire(err error) error {
 // isBrokenConnection reports whether c means that the connection ended during a call.
 func isBrokenConnection(c *connect.Error) bool {
 	var f *Error
-	if c.IsRemote() || errors.As(c, &f) {
+	if c.IsRemote() || errors.As(c, &f) { // the server responded, or the failure is already explained
 		return false
 	}
 	if errors.Is(c, context.Canceled) || errors.Is(c, context.DeadlineExceeded) {
@@ -146,7 +150,7 @@ func connectCodeOf(k Kind) connect.Code {
 		return connect.CodeFailedPrecondition
 	case Unavailable:
 		return connect.CodeUnavailable
-	case Internal:
+	case Internal: // as for unknown kinds, below
 	}
 	return connect.CodeInternal
 }
@@ -165,7 +169,7 @@ func kindOfCode(c connect.Code) Kind {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled,
 		connect.CodeResourceExhausted, connect.CodeUnimplemented:
 		return Unavailable
-	case connect.CodeInternal, connect.CodeUnknown, connect.CodeDataLoss:
+	case connect.CodeInternal, connect.CodeUnknown, connect.CodeDataLoss: // as for unknown codes, below
 	}
 	return Internal
 }
