@@ -21,6 +21,15 @@ import (
 	"warren/node/view"
 )
 
+// A member follows a controller by holding a stream open, on which it receives updates of the trust
+// log (the mesh's signed records), the policy, and three kinds of data about machines: facts
+// (signed keys and endpoints), formats (the newest data version that each reads) and presence (who
+// is up).
+//
+// In a large mesh an ordinary member subscribes only to the machines that concern it. This file
+// calls such a follower a device, and decides which devices an update has to wake. The others get
+// it with a periodic flush. Followers without a subscription watch for updates themselves.
+
 const (
 	// batchDelay is how long changes are batched before they are sent.
 	batchDelay = 100 * time.Millisecond
@@ -28,8 +37,8 @@ const (
 	// laptop's technician is revoked next, and the wait lets Raft commit both before the fan-out
 	// begins.
 	revocationDelay = 500 * time.Millisecond
-	// Revocations go out on the heartbeat streams first, where they cost least. The streams of
-	// followers wait headStartPerDevice for each device.
+	// Revocations go out first on the members' heartbeat streams (see Hub.Revocations), where they
+	// cost least. The streams of followers wait headStartPerDevice for each device.
 	headStartPerDevice = 500 * time.Microsecond
 )
 
@@ -37,14 +46,16 @@ const (
 // gossips only in a small pool, and gets presence and checkpoints from its controller.
 type Config struct {
 	Self identity.NodeID
-	View *view.Cache
-	// Presence is the table of online machines that members are sent. The other controllers are
-	// sent Attending instead.
-	Presence, Attending *heartbeat.Table
-	// Checkpoints returns the newest checkpoints of all controllers.
+	View *view.Cache // this controller's copy of the mesh's state
+	// Presence is the table of online machines that members are sent.
+	Presence *heartbeat.Table
+	// Attending lists only the machines that are connected to this controller. The other
+	// controllers are sent this table, so that none passes on second-hand presence.
+	Attending *heartbeat.Table
+	// Checkpoints returns each controller's newest signed size and root hash of the audit log.
 	Checkpoints func() []*warrenv1.Statement
-	// Resumed returns the statements about controllers that resumed from an older state. It may be
-	// nil.
+	// Resumed returns the signed statements that controllers were restored to an older state. It
+	// may be nil.
 	Resumed func() []*warrenv1.Statement
 	// DiscardsNewer tells members to give up what was signed between this controller's backup and
 	// its restore.
@@ -62,7 +73,7 @@ type Hub struct {
 	// common lists the relays and controllers, which concern everybody. It is sorted, and is
 	// replaced rather than modified.
 	common []identity.NodeID
-	leader settledLeader
+	leader settledLeader // the Raft leader, debounced
 }
 
 // New returns a Hub without followers. It starts no goroutine.
@@ -84,12 +95,12 @@ func (h *Hub) Introduce(to []identity.NodeID) {
 }
 
 // Wake sends updates at once to the devices that are interested in any of these machines.
-func (h *Hub) Wake(about ...identity.NodeID) {
-	about = mesh.Sorted(about)
+func (h *Hub) Wake(machines ...identity.NodeID) {
+	machines = mesh.Sorted(machines)
 	h.mu.Lock()
-	everybody := haveCommonNode(about, h.common)
+	concernsAll := haveCommonNode(machines, h.common)
 	h.mu.Unlock()
-	h.wakeStreams(func(s *stream) bool { return everybody || haveCommonNode(about, s.wanted) })
+	h.wakeStreams(func(s *stream) bool { return concernsAll || haveCommonNode(machines, s.wanted) })
 }
 
 // haveCommonNode reports whether two sorted lists share a machine. It iterates over the shorter
@@ -108,7 +119,7 @@ func (h *Hub) wakeStreams(concerns func(*stream) bool) {
 		if concerns(s) {
 			select {
 			case s.woken <- struct{}{}:
-			default:
+			default: // a wake-up is pending already
 			}
 		}
 	}
@@ -116,42 +127,43 @@ func (h *Hub) wakeStreams(concerns func(*stream) bool) {
 
 // Run watches for changes and wakes the streams of the devices concerned, until ctx ends.
 func (h *Hub) Run(ctx context.Context) error {
-	var seen position
+	var cursors feedCursors
 	technicianNodes := map[identity.NodeID]bool{}
-	before := h.cfg.View.Now()
+	previous := h.cfg.View.Now()
 	for {
-		v := h.cfg.View
-		viewChanged := v.Watch()
-		facts := v.Facts().Watch()
-		formats := v.WatchFormats()
+		cache := h.cfg.View
+		viewChanged := cache.Watch()
+		facts := cache.Facts().Watch()
+		formats := cache.WatchFormats()
 		presence := h.cfg.Presence.Watch()
 
-		now := v.Now()
-		revoked := len(revocationsSince(now.Log, before.Log)) > 0
+		current := cache.Now()
+		revoked := len(revocationsSince(current.Log, previous.Log)) > 0
 		if revoked {
 			retry.Pause(ctx, revocationDelay)
-			now = v.Now()
+			current = cache.Now()
 			h.revoked.Raise()
 			retry.Pause(ctx, h.scaleByDevices(headStartPerDevice))
 		}
 
-		about, everybody := changedRecords(before, now)
-		about = append(about, h.updatedMachines(now.Log, &seen)...)
-		for _, t := range now.Log.Technicians() { // every device needs a new technician's endpoints
-			if _, up := v.Facts().Endpoints(t.Node); up && !technicianNodes[t.Node] {
+		// Work out which machines the updates are about, or whether they concern everybody.
+		machines, concernsAll := changedRecords(previous, current)
+		machines = append(machines, h.updatedMachines(current.Log, &cursors)...)
+		for _, t := range current.Log.Technicians() { // every device needs a new technician's endpoints
+			if _, up := cache.Facts().Endpoints(t.Node); up && !technicianNodes[t.Node] {
 				technicianNodes[t.Node] = true
-				everybody = true
+				concernsAll = true
 			}
 		}
-		before = now
+		previous = current
 
 		h.mu.Lock()
-		elected, settled := h.leader.observeLeader(now.Leader)
+		leaderChanged, recheckLeader := h.leader.observeLeader(current.Leader)
 		h.mu.Unlock()
-		if everybody || revoked || elected {
+		if concernsAll || revoked || leaderChanged {
 			h.wakeStreams(func(*stream) bool { return true })
-		} else if len(about) > 0 {
-			h.Wake(about...)
+		} else if len(machines) > 0 {
+			h.Wake(machines...)
 		}
 
 		retry.Pause(ctx, batchDelay)
@@ -162,23 +174,23 @@ func (h *Hub) Run(ctx context.Context) error {
 		case <-facts:
 		case <-formats:
 		case <-presence:
-		case <-settled:
+		case <-recheckLeader:
 		}
 	}
 }
 
-// updatedMachines returns the machines with new facts, formats or presence, and advances seen. It
-// also adds new relays to h.common.
-func (h *Hub) updatedMachines(log *trust.Log, seen *position) (about []identity.NodeID) {
+// updatedMachines returns the machines with new facts, formats or presence, and advances cursors.
+// It also adds the controllers and new relays to h.common.
+func (h *Hub) updatedMachines(log *trust.Log, cursors *feedCursors) (machines []identity.NodeID) {
 	var v warrenv1.View
-	v.Facts, seen.facts = h.cfg.View.Facts().Since(seen.facts)
-	v.Formats, seen.formats = h.cfg.View.Formats(seen.formats)
-	v.Presence, seen.presence = h.cfg.Presence.Since(seen.presence, nil)
+	v.Facts, cursors.facts = h.cfg.View.Facts().Since(cursors.facts)
+	v.Formats, cursors.formats = h.cfg.View.Formats(cursors.formats)
+	v.Presence, cursors.presence = h.cfg.Presence.Since(cursors.presence, nil)
 
 	common := log.Controllers()
 	for _, f := range v.GetFacts() {
-		id := mesh.Subject(f)
-		about = append(about, id)
+		id := mesh.Subject(f) // the machine that the fact is about
+		machines = append(machines, id)
 		if e, _ := h.cfg.View.Facts().Endpoints(id); e.Relay != nil {
 			if d, _ := log.Device(id); plan.MayRelay(d.Roles) {
 				common = append(common, id)
@@ -186,34 +198,36 @@ func (h *Hub) updatedMachines(log *trust.Log, seen *position) (about []identity.
 		}
 	}
 	for _, f := range v.GetFormats() {
-		about = append(about, identity.NodeID(f.GetNode()))
+		machines = append(machines, identity.NodeID(f.GetNode()))
 	}
 	for _, p := range v.GetPresence() {
-		about = append(about, identity.NodeID(p.GetNode()))
+		machines = append(machines, identity.NodeID(p.GetNode()))
 	}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.common = mesh.Sorted(append(common, h.common...))
-	return about
+	return machines
 }
 
 // changedRecords returns the machines whose records differ between two views, or reports that the
 // change concerns everybody. It ignores revocations, the leader, and new machines, which introduce
 // themselves to their peers.
-func changedRecords(before, now view.Now) (about []identity.NodeID, everybody bool) {
-	if !slices.Equal(now.Voters, before.Voters) || !bytes.Equal(now.PolicyText, before.PolicyText) {
+func changedRecords(previous, current view.Now) (machines []identity.NodeID, concernsAll bool) {
+	if !slices.Equal(current.Voters, previous.Voters) || !bytes.Equal(current.PolicyText, previous.PolicyText) {
 		return nil, true
 	}
 
-	oldLog := before.Log
-	log := now.Log
+	oldLog := previous.Log
+	log := current.Log
 	if log == oldLog {
 		return nil, false
 	}
 	if len(log.Technicians()) != len(oldLog.Technicians()) || !slices.Equal(log.Controllers(), oldLog.Controllers()) {
 		return nil, true
 	}
+	// Changed counts the signed edits of records, so it falls only if history was rewound. A
+	// mandate is a technician's right to manage a customer.
 	if log.Changed() < oldLog.Changed() || !log.SameMandates(oldLog) {
 		return nil, true
 	}
@@ -225,13 +239,14 @@ func changedRecords(before, now view.Now) (about []identity.NodeID, everybody bo
 		}
 		for _, m := range c.GetMembers() {
 			d, _ := log.Device(identity.NodeID(m.GetNode())) // the log has checked its length
-			if d.Client != nil || d.IsGateway() || m.Gateway != nil {
+			isStockClient := d.Client != nil
+			if isStockClient || d.IsGateway() || m.Gateway != nil {
 				return nil, true // hosts and clients behind a gateway are in no stream's wanted list
 			}
-			about = append(about, d.ID)
+			machines = append(machines, d.ID)
 		}
 	}
-	return about, false
+	return machines, false
 }
 
 // Revocations sends all revocations, or an empty list if knownDigest is their digest. It then sends
@@ -261,7 +276,7 @@ func (h *Hub) Revocations(ctx context.Context, knownDigest [16]byte, send func([
 }
 
 // revocationsSince returns the revocations of log that are not in sent, which may be nil. Every
-// stream calls it, so unlike view.Beyond it hashes nothing that the two logs share in memory.
+// stream calls it, so it first skips the prefix that both logs share, by comparing pointers.
 func revocationsSince(log, sent *trust.Log) []*warrenv1.Statement {
 	if log == sent {
 		return nil

@@ -11,12 +11,11 @@ import (
 // move to another controller, would keep the controllers busy.
 const LeaderSettles = 10 * time.Second
 
-// settledLeader debounces changes of the leader. announced is the leader as devices know it, and
-// latest has been the real leader since the time in since. The zero NodeID means that there is no
-// leader.
+// settledLeader debounces changes of the leader. The zero NodeID means that there is no leader.
 type settledLeader struct {
-	announced, latest identity.NodeID
-	since             time.Time
+	announced identity.NodeID // the leader as devices know it
+	latest    identity.NodeID // the real leader
+	since     time.Time       // when latest last changed
 }
 
 // observeLeader records the current leader, and reports whether the announced leader has changed.

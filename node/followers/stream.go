@@ -17,6 +17,17 @@ import (
 	"warren/node/view"
 )
 
+// A controller keeps each member up to date through a stream of View messages. Each message has
+// only what the member lacks of:
+//
+//   - the trust log (admissions of machines, later changes, revocations) and the policy;
+//   - facts, which are machines' signed keys and endpoints;
+//   - formats, the newest data version that each machine reads;
+//   - in a large mesh, presence (who is online) and the audit log's signed checkpoints.
+//
+// In a large mesh an ordinary device subscribes to a few machines, and the Hub wakes its stream
+// when an update concerns it. Every other stream watches all updates itself.
+
 const (
 	// Updates that are not urgent for a device reach it with the next periodic flush. The time
 	// between flushes is flushIntervalPerDevice times the number of devices, so that they cost a
@@ -29,9 +40,13 @@ const (
 	maxWanted = 4096
 )
 
-// position holds the versions of the facts, formats, presence and kept revocations that have been
-// sent.
-type position struct{ facts, formats, presence, kept uint64 }
+// feedCursors holds, for each feed of updates, the counter up to which it has been read.
+type feedCursors struct {
+	facts, formats, presence uint64
+	// keptRevocations is for reports of revocations that only some members can still verify, after
+	// a controller's restore.
+	keptRevocations uint64
+}
 
 // stream sends a controller's updates to one member, and tracks what the member already has.
 type stream struct {
@@ -45,15 +60,16 @@ type stream struct {
 	wanted []identity.NodeID
 	woken  chan struct{}
 
-	memberHas   view.Held
-	seen        position
-	common      int        // the length of Hub.common at the last message
-	sent        *trust.Log // the member has this log's revocations; nil before the first message
+	memberHas   view.Held // how much of the log and which policy the member has
+	cursors     feedCursors
+	commonCount int        // the length of Hub.common at the last message
+	sentLog     *trust.Log // the member has this log's revocations; nil before the first message
 	checkpoints []*warrenv1.Statement
-	cluster     view.Now // only its leader, voters and revision, as they were sent
+	sentCluster view.Now // only its leader, voters and revision, as they were sent
 }
 
-// Serve sends a member what it lacks, then what changes, until ctx ends or allowed or send fail.
+// Serve sends a member what it lacks, and then every update, until ctx ends or send fails. It also
+// ends when allowed, which rechecks the member's access after each update, returns an error.
 func (h *Hub) Serve(ctx context.Context, member identity.NodeID, req *warrenv1.FollowRequest, allowed func() error, send func(*warrenv1.View) error) error {
 	s, err := h.newStream(member, req)
 	if err != nil {
@@ -80,7 +96,7 @@ func (h *Hub) Serve(ctx context.Context, member identity.NodeID, req *warrenv1.F
 			}
 		}
 
-		if !v.GetMore() {
+		if !v.GetMore() { // wait only after the last part of a long log
 			flush = wait(ctx)
 		}
 		if err := allowed(); err != nil && ctx.Err() == nil {
@@ -98,14 +114,14 @@ func (h *Hub) newStream(member identity.NodeID, req *warrenv1.FollowRequest) (*s
 	}}
 	s.presence = h.cfg.Presence
 	if h.cfg.View.Now().Log.IsController(member) {
-		s.presence = h.cfg.Attending
+		s.presence = h.cfg.Attending // only what this controller knows at first hand
 	}
 
 	if n := s.memberHas.Entries; n > 0 && !h.cfg.View.Now().Log.Contains(view.Hash(req.GetHead()), n-1) {
 		s.memberHas.Entries = 0 // its log is ahead or has diverged, so it gets the whole log to compare
 	}
 	if digest, version := h.cfg.View.Facts().Digest(); bytes.Equal(req.GetFactsDigest(), digest[:]) {
-		s.seen.facts = version
+		s.cursors.facts = version // it has all current facts
 	}
 
 	if !s.pooled || len(req.GetWanted()) == 0 {
@@ -136,16 +152,17 @@ func (s *stream) watchUpdates() func(context.Context) (flush bool) {
 		}
 	}
 
-	every := min(max(h.scaleByDevices(flushIntervalPerDevice), minFlushInterval), maxFlushInterval)
+	flushInterval := min(max(h.scaleByDevices(flushIntervalPerDevice), minFlushInterval), maxFlushInterval)
 	return func(ctx context.Context) bool {
 		var flush <-chan time.Time
 		if s.pooled {
 			if s.wanted == nil {
-				every = minFlushInterval
+				flushInterval = minFlushInterval
 			}
-			flush = time.After(retry.Jitter(every))
+			flush = time.After(retry.Jitter(flushInterval))
 		}
 
+		// Presence and a large mesh's facts change often, so they are batched for a moment.
 		select {
 		case <-flush:
 			return true
@@ -165,57 +182,63 @@ func (s *stream) watchUpdates() func(context.Context) (flush bool) {
 }
 
 // nextMessage returns a View with what the member lacks, and whether there is anything to send.
-func (s *stream) nextMessage(flush bool) (v *warrenv1.View, hasUpdates bool) {
+func (s *stream) nextMessage(flush bool) (message *warrenv1.View, hasUpdates bool) {
 	cfg := s.hub.cfg
-	first := s.sent == nil
-	now := cfg.View.Now()
-	v = cfg.View.Newer(s.memberHas)
+	first := s.sentLog == nil
+	snapshot := cfg.View.Now()
+	message = cfg.View.Newer(s.memberHas)
 	if s.wanted != nil {
+		// Subscribing devices are told the debounced leader, and so miss brief changes.
 		s.hub.mu.Lock()
-		now.Leader = s.hub.leader.announced
+		snapshot.Leader = s.hub.leader.announced
 		s.hub.mu.Unlock()
-		v.Leader = slices.Clone(now.Leader[:])
+		message.Leader = slices.Clone(snapshot.Leader[:])
 	}
 
-	mayOmitSent := s.pooled || now.Log == s.sent
-	if !first && !v.GetMore() && mayOmitSent {
-		v.Revocations = revocationsSince(now.Log, s.sent)
+	// The message has all revocations so far. Where possible, send only the new ones.
+	mayOmitSent := s.pooled || snapshot.Log == s.sentLog
+	if !first && !message.GetMore() && mayOmitSent {
+		message.Revocations = revocationsSince(snapshot.Log, s.sentLog)
 	}
-	s.memberHas.Entries = v.GetFromSequence() + uint64(len(v.GetEntries()))
-	if first && cfg.Resumed != nil { // sent with every part of the first view, since any may show a fork
-		v.Resumed = cfg.Resumed()
-		v.DiscardsNewer = cfg.DiscardsNewer
+	s.memberHas.Entries = message.GetFromSequence() + uint64(len(message.GetEntries()))
+
+	// Tell of restores with every part of the first message, since any part may look like a fork.
+	if first && cfg.Resumed != nil {
+		message.Resumed = cfg.Resumed()
+		message.DiscardsNewer = cfg.DiscardsNewer
 	}
-	if v.GetMore() { // facts and presence have to wait for the rest of the log
-		return v, true
+	if message.GetMore() { // facts and presence have to wait for the rest of the log
+		return message, true
 	}
 
-	s.addMachineUpdates(v, now.Log)
+	s.addMachineUpdates(message, snapshot.Log)
 	includesNonUrgent := flush || s.wanted == nil
 	if s.pooled && (first || includesNonUrgent) {
 		if newest := cfg.Checkpoints(); !slices.Equal(newest, s.checkpoints) {
-			v.Checkpoints = newest
+			message.Checkpoints = newest
 			s.checkpoints = newest
 		}
 	}
 	if first {
 		// This controller's format is always included, since a first message without any format
 		// marks an older controller.
-		v.Formats = append(v.Formats, &warrenv1.MemberFormat{Node: cfg.Self[:], Format: view.Format, Time: time.Now().UnixMilli()})
+		message.Formats = append(message.Formats, &warrenv1.MemberFormat{Node: cfg.Self[:], Format: view.Format, Time: time.Now().UnixMilli()})
 	}
 
-	revisionIsDue := now.Revision != s.cluster.Revision && includesNonUrgent
-	clusterChanged := now.Leader != s.cluster.Leader || !slices.Equal(now.Voters, s.cluster.Voters) || revisionIsDue
-	hasUpdates = first || clusterChanged || hasContent(v)
+	// A new Raft revision alone is not urgent.
+	revisionIsDue := snapshot.Revision != s.sentCluster.Revision && includesNonUrgent
+	clusterChanged := snapshot.Leader != s.sentCluster.Leader || !slices.Equal(snapshot.Voters, s.sentCluster.Voters) || revisionIsDue
+	hasUpdates = first || clusterChanged || hasContent(message)
 	if hasUpdates {
-		s.cluster = view.Now{Leader: now.Leader, Voters: now.Voters, Revision: now.Revision}
+		s.sentCluster = view.Now{Leader: snapshot.Leader, Voters: snapshot.Voters, Revision: snapshot.Revision}
 	}
 
-	s.sent = now.Log
-	s.memberHas.Changes = now.Log.Changed()
-	s.memberHas.LastChange = now.Log.LastChange()
-	s.memberHas.Policy, _ = now.Log.Policy()
-	return v, hasUpdates
+	// Remember what the member has once this message arrives.
+	s.sentLog = snapshot.Log
+	s.memberHas.Changes = snapshot.Log.Changed() // the number of changes
+	s.memberHas.LastChange = snapshot.Log.LastChange()
+	s.memberHas.Policy, _ = snapshot.Log.Policy()
+	return message, hasUpdates
 }
 
 // hasContent reports whether v carries any records, policy or data about machines.
@@ -228,38 +251,40 @@ func hasContent(v *warrenv1.View) bool {
 // addMachineUpdates adds to v the facts, formats and presence that the member has not been sent.
 func (s *stream) addMachineUpdates(v *warrenv1.View, log *trust.Log) {
 	cfg := s.hub.cfg
-	only := s.wanted
-	if only == nil {
-		v.Facts, s.seen.facts = cfg.View.Facts().Since(s.seen.facts)
+	machineFilter := s.wanted
+	if machineFilter == nil {
+		v.Facts, s.cursors.facts = cfg.View.Facts().Since(s.cursors.facts)
 	} else {
 		s.hub.mu.Lock()
-		common := s.hub.common
+		common := s.hub.common // controllers and relays, which concern everybody
 		s.hub.mu.Unlock()
-		if len(common) != s.common { // a new relay's facts may be older than the last message
-			s.common = len(common)
-			s.seen = position{}
+		if len(common) != s.commonCount { // a new relay's facts may be older than the last message
+			s.commonCount = len(common)
+			s.cursors = feedCursors{}
 		}
-		only = mesh.Sorted(slices.Concat(only, common))
-		v.Facts, s.seen.facts = cfg.View.Facts().OfSince(only, s.seen.facts)
+		machineFilter = mesh.Sorted(slices.Concat(machineFilter, common))
+		v.Facts, s.cursors.facts = cfg.View.Facts().OfSince(machineFilter, s.cursors.facts)
 	}
 
 	if s.pooled {
-		v.Presence, s.seen.presence = s.presence.Since(s.seen.presence, only)
+		v.Presence, s.cursors.presence = s.presence.Since(s.cursors.presence, machineFilter)
 	}
 
 	t, hasTechnician := log.TechnicianOfNode(s.member)
 	isAdmin := t.Admin && !t.Revoked
 	isTechnician := hasTechnician && !t.Revoked
+
+	// Only admins and controllers are told of revocations that just some members can verify.
 	if isAdmin || log.IsController(s.member) {
-		v.KeptElsewhere, s.seen.kept = cfg.View.KeptElsewhere(s.seen.kept)
+		v.KeptElsewhere, s.cursors.keptRevocations = cfg.View.KeptElsewhere(s.cursors.keptRevocations)
 	}
 
 	switch {
-	case only != nil:
-		v.Formats, s.seen.formats = cfg.View.FormatsOf(only, s.seen.formats)
+	case machineFilter != nil:
+		v.Formats, s.cursors.formats = cfg.View.FormatsOf(machineFilter, s.cursors.formats)
 	case isTechnician || log.IsController(s.member) || s.pooled:
-		v.Formats, s.seen.formats = cfg.View.Formats(s.seen.formats)
+		v.Formats, s.cursors.formats = cfg.View.Formats(s.cursors.formats)
 	case s.memberHas.Format >= command.PoolsSince: // it has to learn when all controllers support pools
-		v.Formats, s.seen.formats = cfg.View.FormatsOf(log.Controllers(), s.seen.formats)
+		v.Formats, s.cursors.formats = cfg.View.FormatsOf(log.Controllers(), s.cursors.formats)
 	}
 }
