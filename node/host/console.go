@@ -7,7 +7,8 @@ import (
 	"warren/node/caller"
 )
 
-// Console serves web pages under the public name of a technician's node.
+// Console is the web console, as a technician's node serves it to the internet under a public DNS
+// name.
 type Console interface {
 	// Outside returns the handler for browsers outside the mesh. It serves the guest's page, and a
 	// small part of the console for users who have signed in. The caller must have terminated TLS

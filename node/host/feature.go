@@ -19,10 +19,12 @@ import (
 	"warren/session"
 )
 
-// Feature declares everything that one capability adds to a node. A Feature value serves a single
-// node, and every field is optional.
+// Feature declares everything that one capability, such as jobs or monitoring, adds to a node. The
+// node's core imports no feature, and knows each only by these hooks. It calls Local at startup,
+// Open once the machine is a member of a mesh, and then Parts, Peer and Controller. A Feature value
+// serves a single node, and every field is optional.
 type Feature struct {
-	// Open takes what the feature needs from the Host. It starts nothing.
+	// Open takes the core's services that the feature needs from the Host. It starts nothing.
 	Open func(Host)
 	// Parts returns the components that the node runs for the feature. An error stops the node.
 	Parts func() ([]Part, error)
@@ -39,12 +41,13 @@ type Feature struct {
 	// process, in which Open is not called.
 	Actions func() []job.Action
 	// Sessions returns the kinds of session that the feature serves on this machine, and the kinds
-	// that it serves as a gateway on adopted hosts.
+	// that it serves as a gateway on adopted hosts (devices in its LAN that do not run warren).
 	Sessions func() (own, onHosts []session.Kind)
 	// Helper acts as main if the feature has started this binary as a helper process. Otherwise it
 	// returns false for ours. actions returns the actions of all features.
 	Helper func(args []string, actions func() []job.Action) (code int, ours bool)
-	// Documents has the kinds of document that DocumentService leaves to this feature.
+	// Documents has the kinds of signed settings that this feature reads and writes itself, in
+	// place of the generic DocumentService.
 	Documents map[string]DocumentKind
 	// Offboarding is what the feature does when a customer or a technician leaves.
 	Offboarding Offboarding
@@ -63,16 +66,20 @@ type Feature struct {
 	LastSeen func(node string) time.Time
 	// Chassis returns the chassis type that a machine has reported to this controller, or "".
 	Chassis func(node string) string
-	// Agentless returns, on a controller, the devices without an agent that belong in a roster
-	// beside its members. It is called for every request, and returns the same pointer until the
-	// devices change.
+	// Agentless returns the polled devices, such as switches, that a controller adds to its roster
+	// (its list of machines). It is called for every request, and returns the same pointer until
+	// the devices change.
 	Agentless func(*fleet.Roster) *fleet.Agentless
-	// Download opens a published package on a controller, as landing.NewDownloads describes.
+	// Download opens a published installer package on a controller, by its SHA-256. sum is
+	// untrusted.
 	Download func(sum string) (fs.File, error)
+	// Gateways lets the core list and ping the devices behind gateways.
 	Gateways Gateways
-	Opener   Opener
+	// Opener opens shell and desktop sessions for the web console.
+	Opener Opener
 
-	// localAPI is set only in the Feature of a LocalAPI.
+	// localAPI is an in-process client that the core connects to the node's local services. Only
+	// LocalAPI.Feature sets it.
 	localAPI *LocalAPI
 }
 

@@ -29,31 +29,32 @@ import (
 	"warren/session/detach"
 )
 
-// Host holds the services of the node's core that a feature may use.
+// Host holds the services of the node's core that a feature, such as jobs or monitoring, may use.
+// Each feature is given the Host once, in Feature.Open.
 type Host struct {
 	Machine Machine
 
-	Caller      caller.Keys
-	Devices     *directory.Devices
-	Peers       *presence.Tracker
-	Documents   *documents.Client
-	Records     *records.Editor
-	Controllers *controller.Links
+	Caller      caller.Keys        // checks the local user, and provides their signing key
+	Devices     *directory.Devices // finds machines by name, tag or search
+	Peers       *presence.Tracker  // knows who is online, and connects to them
+	Documents   *documents.Client  // reads and writes signed settings
+	Records     *records.Editor    // changes the records of machines and sites
+	Controllers *controller.Links  // connections to the controllers
 	// Controller is nil unless this machine is a controller.
 	Controller Controller
 
-	Tunnel   Tunnel
-	Router   Router
-	Firewall Firewall
-	Outbox   fleet.Outbox
+	Tunnel   Tunnel       // sockets inside the WireGuard overlay
+	Router   Router       // the networks behind gateways
+	Firewall Firewall     // probes the operating system's firewall
+	Outbox   fleet.Outbox // queues reports for the controllers
 	Activity Activity
-	// Passed delivers browsers' connections if this machine is an ingress, which passes them on to
-	// a technician's public name.
+	// Passed delivers browsers' still encrypted connections if this machine is an ingress: a public
+	// entry point that forwards them to the technician's node whose DNS name they ask for.
 	Passed <-chan peertls.Passed
 	// Console is nil on a node that serves no pages.
 	Console Console
-	// Replan recomputes this machine's plan from the features' current needs, and returns once it
-	// is in force.
+	// Replan recomputes this machine's plan (its desired configuration) from the features' current
+	// needs, and returns once it is in force.
 	Replan func() error
 	// Features lists all features, for a feature that carries out what the others declare.
 	Features Features
@@ -72,12 +73,14 @@ type Machine struct {
 	// Options, Version, Helper and SessionChanges are copied from node.Config.
 	Options        platform.Config
 	Version        string
-	Helper         []string
-	SessionChanges <-chan struct{}
+	Helper         []string        // the command line that starts a helper process
+	SessionChanges <-chan struct{} // signals logins and logouts; may be nil
 	Started        time.Time
 	// Proxy is the web proxy for hosts outside the mesh, or nil.
 	Proxy *webproxy.Proxy
 
+	// View is this machine's verified copy of the policy and of the trust log, which holds the
+	// signed records of all machines and technicians.
 	View *view.Cache
 	// Plan returns the plan in force, which is this machine's desired configuration. It is empty
 	// during Open.
@@ -109,9 +112,9 @@ func (m *Machine) Private() bool {
 	return d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
-// WithHostFiles calls f in the host's view of the file system, if a service manager confines the
-// node. It is needed for every path that a user has named. The view extends to the programs that f
-// starts, but not to its goroutines. A file that f opens can be used anywhere.
+// WithHostFiles calls f with the machine's real file system, if a service manager confines the node
+// to private mounts. It is needed for every path that a user has named. It extends to the programs
+// that f starts, but not to its goroutines. A file that f opens can be used anywhere.
 func (m *Machine) WithHostFiles(f func() error) error {
 	if m.Options.HostFiles {
 		return detach.Files(f)
@@ -121,8 +124,9 @@ func (m *Machine) WithHostFiles(f func() error) error {
 
 // Controller holds the services that are available only on a controller.
 type Controller interface {
-	// Roster returns the newest list of the machines and their readers. Refresh updates it first.
+	// Roster returns the newest list of the machines and of the technicians who may read them.
 	Roster() *fleet.Roster
+	// Refresh brings that list up to date, and returns it.
 	Refresh() *fleet.Roster
 	// Guard applies an access rule to a handler that is served on another port.
 	Guard(controller.Access, http.Handler) http.Handler

@@ -14,7 +14,9 @@ import (
 )
 
 // Offboarding holds a feature's hooks for when a customer, a technician or a replaced machine
-// leaves. Every field is optional.
+// leaves. Each feature lists the affected things that it stores, such as scripts or tickets, as
+// Items. An admin previews them, and the offboarding then "ends" each by calling its End function,
+// which deletes or transfers it. Every field is optional.
 //
 // The functions run on an admin's machine, after Open, and that admin is the local caller of each
 // context. They change nothing, and are called again for every preview and step, since nothing
@@ -29,16 +31,20 @@ type Offboarding struct {
 	// so the files must hold no secrets and no data of other customers.
 	Export func(context.Context, Customer, Archive) error
 	// Signed lists the items that stop working without the named technician's signature. An item's
-	// End makes the admin take it over, and its Id names the version that was shown.
+	// End makes the admin take it over, and its Shown.Id names the version that the admin
+	// previewed.
 	Signed func(ctx context.Context, technician string) ([]Item, error)
 	// Replaced lists the items that still refer to an old machine instead of its successor, which
 	// belongs to the same customer. An item's End moves it to the successor, and is called once the
-	// successor is a member. Each Note is a sentence that follows the item's name.
+	// successor is a member. Each Shown.Note is a sentence that follows the item's name.
 	Replaced func(ctx context.Context, old trust.Device, successor identity.NodeID) ([]Item, error)
 }
 
-// Stage is a position in the order in which a customer's items are ended. All stages come after the
-// customer's jobs and before their machines. Within a stage, items follow the order of Features.
+// Stage is a position in the order in which a customer's items are ended:
+//
+//	jobs, WithLibrary, BeforePolicy, removal from the access policy, AfterPolicy, machines
+//
+// Within a stage, items follow the order of Features.
 type Stage int
 
 const (
@@ -60,10 +66,10 @@ type Customer struct {
 	// SelectsOwnSite reports whether a site's name selects one of the customer's sites, and no
 	// other site.
 	SelectsOwnSite func(name string) bool
-	// Erase serves as Item.End for data that controllers keep outside Raft. It signs the current
-	// time into the customer's profile as Erased, and the feature has to act on that on every
-	// controller. The last step of the offboarding does the same, for data that exists only on a
-	// controller that is down.
+	// Erase serves as Item.End for data that each controller stores by itself, outside Raft. It
+	// deletes nothing directly: it signs the current time into the customer's replicated profile,
+	// and the feature has to act on that time on every controller (see Erasures). The last step of
+	// the offboarding does the same, for data that exists only on a controller that is down.
 	Erase func(context.Context) error
 }
 

@@ -8,7 +8,8 @@ import (
 	"warren/node/fault"
 )
 
-// Route is an HTTP handler that a feature serves on the local socket or the peer port.
+// Route is an HTTP handler that a feature serves on the local socket, for this machine's users, or
+// on the peer port, for other members inside the overlay.
 type Route struct {
 	// Path is a pattern of http.ServeMux.
 	Path    string
@@ -19,8 +20,8 @@ type Route struct {
 	// Anybody marks a local route that serves every local user, not only the users that the node
 	// authorises.
 	Anybody bool
-	// Limited marks a route of the peer port that also serves limited peers, which may use no other
-	// routes. See plan.Self.
+	// Limited marks a route of the peer port that also serves limited peers. They have a tunnel to
+	// this machine but no grant in the policy, and may use no other routes.
 	Limited bool
 }
 
