@@ -11,9 +11,11 @@ import (
 	"warren/session/screen/tiles"
 )
 
-// Limits on the events that a device sends. A genuine device stays within them.
+// The technician's side of a remote desktop session does not trust the device whose screen it
+// shows. It checks each event, which is any message other than a frame of pixels, against these
+// limits. A genuine device stays within them.
 const (
-	maxListed        = 64
+	maxListed        = 64      // entries in a list
 	maxEventText     = 2 << 10 // bytes
 	maxPromptSeconds = 600
 	minClipboardPart = 4 << 10 // bytes in each part of a clipboard transfer, except the last
@@ -35,33 +37,34 @@ func checkEvent(b []byte) (isContinuation bool, err error) {
 }
 
 func isValidEvent(e *warrenv1.ScreenEvent) bool {
-	switch i := e.GetEvent().(type) {
+	switch event := e.GetEvent().(type) {
 	case *warrenv1.ScreenEvent_Ready:
-		return isValidReady(i.Ready)
+		return isValidReady(event.Ready)
 	case *warrenv1.ScreenEvent_Displays:
-		return displaysFit(i.Displays.GetDisplays())
+		return displaysFit(event.Displays.GetDisplays())
 	case *warrenv1.ScreenEvent_Viewers:
-		return listFits(i.Viewers.GetTechnicians())
+		return listFits(event.Viewers.GetTechnicians())
 	case *warrenv1.ScreenEvent_Cursor:
-		c := i.Cursor
-		size := uint64(len(c.GetRgba()))
-		pixels := uint64(c.GetWidth()) * uint64(c.GetHeight()) // in bytes this could overflow
+		size := uint64(len(event.Cursor.GetRgba()))                                  // 0 for a hidden or cached shape
+		pixels := uint64(event.Cursor.GetWidth()) * uint64(event.Cursor.GetHeight()) // in bytes this could overflow
 		return size == 0 || (size%pixelBytes == 0 && size/pixelBytes == pixels)
 	case *warrenv1.ScreenEvent_Clipboard:
-		c := i.Clipboard
+		c := event.Clipboard
 		end := uint64(c.GetOffset()) + uint64(len(c.GetPart()))
 		isLast := end == uint64(c.GetTotal())
 		isLongEnough := isLast || len(c.GetPart()) >= minClipboardPart
 		return textsFit(c.GetMime()) && end <= uint64(c.GetTotal()) && isLongEnough
 	case *warrenv1.ScreenEvent_Quality:
-		return textsFit(i.Quality.GetMode(), i.Quality.GetWhy(), i.Quality.GetCodec()) && sentencesFit(i.Quality.GetSaid()...)
-	case *warrenv1.ScreenEvent_Asking:
-		return i.Asking.GetSeconds() <= maxPromptSeconds
+		reasonInEnglish := event.Quality.GetWhy()
+		reasons := event.Quality.GetSaid()
+		return textsFit(event.Quality.GetMode(), reasonInEnglish, event.Quality.GetCodec()) && sentencesFit(reasons...)
+	case *warrenv1.ScreenEvent_Asking: // the device is asking its local user for consent
+		return event.Asking.GetSeconds() <= maxPromptSeconds
 	case *warrenv1.ScreenEvent_Note:
-		return textsFit(i.Note.GetText()) && sentencesFit(i.Note.GetSaid())
-	case *warrenv1.ScreenEvent_Ended:
-		return sentencesFit(i.Ended)
-	default:
+		return textsFit(event.Note.GetText()) && sentencesFit(event.Note.GetSaid())
+	case *warrenv1.ScreenEvent_Ended: // the reason why the session ends
+		return sentencesFit(event.Ended)
+	default: // an event of fixed size, or of an unknown kind
 		return true
 	}
 }
@@ -77,6 +80,7 @@ func isValidReady(r *warrenv1.ScreenReady) bool {
 		return false
 	}
 
+	// The session's limitations come twice: in English (Limits), and translatable (Said).
 	textsOK := textsFit(r.GetDisplay(), r.GetOwner()) && listFits(r.GetLimits()) && sentencesFit(r.GetSaid()...)
 	if !textsOK || !displaysFit(r.GetDisplays()) || len(r.GetMonitors()) > MaxMonitors {
 		return false
@@ -92,7 +96,8 @@ func textsFit(texts ...string) bool {
 // maxArgs limits the arguments of a sentence.
 const maxArgs = 8
 
-// sentencesFit checks messages for the technician. Each is a Said: a code and its arguments.
+// sentencesFit checks the size of sentences. A sentence (Said) is a translatable message for the
+// technician: a code and its arguments.
 func sentencesFit(all ...*warrenv1.Said) bool {
 	return len(all) <= maxListed && !slices.ContainsFunc(all, func(s *warrenv1.Said) bool {
 		return len(s.GetCode()) > maxWord || len(s.GetArgs()) > maxArgs || !textsFit(s.GetArgs()...)

@@ -12,6 +12,12 @@ import (
 	"warren/session/screen/words"
 )
 
+// Two people take part in a remote desktop session: the remote technician, and the person who sits
+// at the display. If the policy requires consent, that person must first accept a prompt. During
+// the session they see a notice, a banner whose Stop button ends it. A viewer is one such session,
+// and the viewerSet holds all sessions of this device. words.X.Say() builds the translatable
+// message that tells the technician why a session ends.
+
 // AskTime is how long the person at a display has to answer a consent prompt.
 const AskTime = 30 * time.Second
 
@@ -30,7 +36,11 @@ var (
 
 // Watching describes a requested or running session to the person at the display.
 type Watching struct {
-	Technician, Mesh, Reason string
+	Technician string
+	// Mesh is the name of the warren network that the technician belongs to.
+	Mesh string
+	// Reason is the technician's stated reason for the session, and may be empty.
+	Reason string
 	// Control means that the technician also uses the keyboard and pointer.
 	Control bool
 	// Recorded means that the picture is recorded.
@@ -59,7 +69,7 @@ func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, 
 	}
 
 	person, hasPerson := v.display.(Person)
-	w := Watching{
+	details := Watching{
 		Technician: v.request.Technician, Mesh: v.kind.viewers.cfg.Mesh, Reason: v.request.Reason,
 		Control: v.kind.verb == Control, Since: v.startedAt, Recorded: v.request.Recorder != nil,
 	}
@@ -69,23 +79,25 @@ func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, 
 			return nil, &endError{message: words.NobodyToAsk.Say()}
 		}
 
+		// Tell the technician's page how long the answer may take.
 		asking := &warrenv1.ScreenAsking{Seconds: uint32(AskTime / time.Second)}
 		if err := v.sendEvent(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Asking{Asking: asking}}); err != nil {
 			return nil, err
 		}
 
-		release, err := v.kind.viewers.beginPrompt(w.Technician)
+		// Suspend all remote input, so that only the person at the display can answer.
+		endPrompt, err := v.kind.viewers.beginPrompt(details.Technician)
 		if err != nil {
 			return nil, err
 		}
 		if err := v.kind.viewers.quiesceInput(ctx); err != nil {
-			release(nil)
+			endPrompt(nil) // no prompt was shown, so nothing counts against the technician
 			return nil, err
 		}
 
 		v.auditNote("the person at the device is asked, on " + displayLabel(v.display))
-		err = person.Ask(ctx, w)
-		release(err)
+		err = person.Ask(ctx, details)
+		endPrompt(err)
 		if err != nil {
 			return nil, consentError(ctx, err)
 		}
@@ -94,9 +106,10 @@ func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, 
 		}
 
 		v.auditNote("the person at the device agreed")
-		w.Since = time.Now()
+		details.Since = time.Now()
 	}
 
+	// Show the notice. Its failure ends the session only if the policy requires consent.
 	gone := make(chan struct{})
 	if !hasPerson {
 		close(gone)
@@ -105,10 +118,10 @@ func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, 
 
 	go func() { // ends with ctx; the caller waits for it
 		defer close(gone)
-		err := person.Tell(ctx, w)
+		err := person.Tell(ctx, details)
 		switch {
 		case errors.Is(err, ErrStopped):
-			v.kind.viewers.blockTechnician(w.Technician)
+			v.kind.viewers.blockTechnician(details.Technician)
 			v.cancel(&endError{message: words.Stopped.Say()})
 		case err != nil && ctx.Err() == nil && v.request.Rights.Consent:
 			v.cancel(fmt.Errorf("the notice cannot be shown: %w", err))
@@ -171,10 +184,13 @@ func (s *viewerSet) beginPrompt(technician string) (release func(answer error), 
 
 	s.prompting = true
 	return func(answer error) {
-		switch {
-		case answer == nil, errors.Is(answer, ErrNoAnswer), errors.Is(answer, ErrNobody), errors.Is(answer, ErrUnable): // a person who missed the prompt may be asked again
-		case errors.Is(answer, ErrNoConsent), s.recordWithdrawal(technician):
-			s.blockTechnician(technician)
+		// A refusal blocks the technician, and so do too many withdrawn prompts. A person who
+		// missed the prompt, or could not be shown it, may be asked again.
+		wasMissed := errors.Is(answer, ErrNoAnswer) || errors.Is(answer, ErrNobody) || errors.Is(answer, ErrUnable)
+		if answer != nil && !wasMissed {
+			if errors.Is(answer, ErrNoConsent) || s.recordWithdrawal(technician) {
+				s.blockTechnician(technician)
+			}
 		}
 
 		s.mu.Lock()
@@ -190,11 +206,11 @@ func (s *viewerSet) recordWithdrawal(technician string) bool {
 	defer s.mu.Unlock()
 
 	now := time.Now()
-	for name, all := range s.withdrawn {
-		if all = slices.DeleteFunc(all, func(at time.Time) bool { return now.Sub(at) > blockDuration }); len(all) == 0 {
+	for name, times := range s.withdrawn {
+		if times = slices.DeleteFunc(times, func(at time.Time) bool { return now.Sub(at) > blockDuration }); len(times) == 0 {
 			delete(s.withdrawn, name)
 		} else {
-			s.withdrawn[name] = all
+			s.withdrawn[name] = times
 		}
 	}
 

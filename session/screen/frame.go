@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// A viewer is one remote desktop session. It sends the repainted areas of the display (the damage)
+// as frames. A frame holds either tiles, which are rectangles of losslessly compressed pixels, or
+// video for a constantly changing region (v.motion). The pacer is the congestion control.
+
 // sendTiles grabs the damaged areas and sends one lossless frame, with as many of the changed
 // pixels as the pacer allows. The rest stays marked as damaged, and is grabbed again next time.
 func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
@@ -25,6 +29,8 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 			v.damage.add(unsent)
 		}
 
+		// Scrolling is detected only at the start of a frame, so a large rectangle is sent by
+		// itself.
 		needsOwnFrame := i == 0 && r.Dx()*r.Dy() >= ownFrameArea
 		if v.encoder.Full() || needsOwnFrame {
 			for _, unsent := range rects[i+1:] {
@@ -35,6 +41,7 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 	}
 
 	millis := uint32(now.Sub(v.startedAt).Milliseconds()) // wraps after 49 days
+	// The picture is complete, and exact, if nothing remains to be sent and no part is video.
 	complete := !v.damage.dirty && v.motion.region.Empty()
 	frame, unsent, err := v.encoder.Finish(millis, complete)
 	for _, r := range unsent {
@@ -44,18 +51,24 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 		return err
 	}
 
-	v.layoutChanges = 0
+	v.layoutChanges = 0 // the layout was stable for long enough to make a frame
 	if v.damage.dirty { // send the rest as soon as the pacer allows
 		v.nextFrame = now
 	}
-	if frame == nil {
+	if frame == nil { // no pixel has really changed
 		return nil
 	}
 
-	v.motion.chooser.Sent(now.Sub(v.startedAt), len(frame), false)
-	if err := v.sendFrame(ctx, now, frame, false); err != nil {
+	// The chooser switches to video if tiles use too much bandwidth. updateVideo reports any lag.
+	const isLagging = false
+	v.motion.chooser.Sent(now.Sub(v.startedAt), len(frame), isLagging)
+
+	const isVideo = false
+	if err := v.sendFrame(ctx, now, frame, isVideo); err != nil {
 		return err
 	}
+
+	// A recording periodically needs the whole picture, from which a replay can begin.
 	if v.motion.region.Empty() && v.recorder.seekPointDue(now) {
 		v.recordSeekPoint(now)
 	}
@@ -96,5 +109,5 @@ func (v *viewer) canEncodeVideo(now time.Time) bool {
 func (v *viewer) videoSendTime(now time.Time) time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.budget.earliestSend(len(v.motion.pending.packet.Bytes), now)
+	return v.pacer.bandwidth.earliestSend(len(v.motion.pending.packet.Bytes), now)
 }

@@ -15,6 +15,11 @@ import (
 	"warren/session/screen/words"
 )
 
+// A viewer is one remote desktop session. Its picture is the part of the display that it shows:
+// one monitor, or all of them. Whenever the display's size or monitors (its layout) or the chosen
+// monitor change, the picture restarts: the technician's page gets a Ready event, clears its canvas
+// and receives all pixels again. A note is a short message that the page shows to the technician.
+
 // changeView applies the viewer's request for another size or monitor. A change of monitor is
 // postponed if the picture has restarted too often.
 func (v *viewer) changeView(ctx context.Context, view *warrenv1.ScreenView) error {
@@ -82,6 +87,7 @@ func (v *viewer) restartPicture(ctx context.Context) error {
 	}
 	v.layout = layout
 
+	// Choose the region to show. Monitors count from 1, and 0 is the whole display.
 	if int(v.monitor) > len(layout.Monitors) {
 		v.queueNote(words.NoMonitor.Say(strconv.FormatUint(uint64(v.monitor), 10)))
 		v.monitor = 0
@@ -91,8 +97,9 @@ func (v *viewer) restartPicture(ctx context.Context) error {
 		v.region = layout.Monitors[v.monitor-1].Bounds
 	}
 
-	// A player shows a first snapshot whatever its time, so the replay is black until the picture
-	// begins.
+	// Replace the encoder. In a recording, the first picture begins as a snapshot event, which a
+	// player shows whatever its time, so that the replay is black until the first frame. Later
+	// restarts are ordinary events.
 	recordAs := session.EventSnapshot
 	if v.encoder != nil {
 		recordAs = session.EventScreen
@@ -102,6 +109,7 @@ func (v *viewer) restartPicture(ctx context.Context) error {
 		return err
 	}
 
+	// End any video, and mark all pixels and the pointer's position as not yet sent.
 	v.recorder.beginPicture(recordAs, v.region.Size())
 	v.motion.close()
 	v.motion = newMotion(v.region.Size(), time.Now())
@@ -109,6 +117,7 @@ func (v *viewer) restartPicture(ctx context.Context) error {
 	v.damage.add(image.Rectangle{Max: v.region.Size()})
 	v.pointer = image.Pt(-1, -1)
 
+	// Tell the seat (keyboard and pointer) which region pointer positions now refer to.
 	v.seatMu.Lock()
 	if v.seat != nil {
 		v.seat.Look(v.region)
@@ -138,9 +147,10 @@ func (v *viewer) readyEvent() *warrenv1.ScreenReady {
 		Monitor: v.monitor, Owner: v.display.Owner(), Recorded: v.request.Recorder != nil,
 	}
 
-	for _, l := range slices.Concat(v.layout.Limits, v.limits) {
-		out.Limits = append(out.Limits, l.String())
-		out.Said = append(out.Said, sentenceToProto(l))
+	// Each limitation is listed twice: in English (Limits), and in translatable form (Said).
+	for _, limitation := range slices.Concat(v.layout.Limits, v.limits) {
+		out.Limits = append(out.Limits, limitation.String())
+		out.Said = append(out.Said, sentenceToProto(limitation))
 	}
 	for i, m := range v.layout.Monitors[:min(len(v.layout.Monitors), MaxMonitors)] {
 		out.Monitors = append(out.Monitors, &warrenv1.ScreenMonitor{

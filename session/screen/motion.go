@@ -14,6 +14,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// A viewer is one remote desktop session. It normally sends the repainted areas of its picture (the
+// damage) as tiles, which are rectangles of losslessly compressed pixels. If a region changes
+// constantly, as when a film plays, tiles cost too much, and the code here sends it as video.
+
 const (
 	// staleAfter is how long damage may stay unsent before the link counts as too slow.
 	staleAfter = 250 * time.Millisecond
@@ -45,18 +49,19 @@ func startCodec(ctx context.Context, o codec.Options) (Coder, error) {
 // Starting the codec and encoding run as background tasks, one at a time. Everything else runs in
 // the viewer's goroutine.
 type motion struct {
-	chooser    *video.Chooser
-	choice     video.Choice
+	chooser    *video.Chooser  // decides whether to use video, and where
+	choice     video.Choice    // the chooser's decision that is being followed
 	region     image.Rectangle // empty while there is no video
 	damage     *damageMap      // relative to the region's corner
 	coder      Coder
-	clock      frameClock
-	quarters   int       // the encoded size, in quarters of the region's sides; 0 is full size
-	caughtUpAt time.Time // when no tiles were last waiting to be sent
+	clock      frameClock // limits the frame rate
+	quarters   int        // the encoded size, in quarters of the region's sides; 0 is full size
+	caughtUpAt time.Time  // when no tiles were last waiting to be sent
 
-	cancelTask context.CancelFunc // cancels the background task; nil if there is none
+	// cancelTask cancels the background task. It is set until the task's result has been handled.
+	cancelTask context.CancelFunc
 	results    chan codecResult
-	pending    *codecResult // a frame that the viewer's bandwidth limit holds back
+	pending    *codecResult // a result not yet handled; the bandwidth limit may hold a frame back
 }
 
 // codecResult is the result of a background task: a started coder, or an encoded frame.
@@ -79,7 +84,7 @@ func (m *motion) close() {
 
 	if m.cancelTask != nil {
 		m.cancelTask()
-		if m.pending == nil {
+		if m.pending == nil { // wait for the task, which may have started a coder that must be closed
 			if r := <-m.results; r.coder != nil {
 				m.coder = r.coder
 			}
@@ -116,6 +121,8 @@ func (v *viewer) addDamage(now time.Time, r image.Rectangle) {
 	}
 
 	m.damage.add(inside.Sub(m.region.Min))
+
+	// The strips above, below, left and right of the video are sent as tiles.
 	v.damage.add(image.Rect(r.Min.X, r.Min.Y, r.Max.X, inside.Min.Y))
 	v.damage.add(image.Rect(r.Min.X, inside.Max.Y, r.Max.X, r.Max.Y))
 	v.damage.add(image.Rect(r.Min.X, inside.Min.Y, inside.Min.X, inside.Max.Y))
@@ -131,6 +138,8 @@ func (m *motion) videoWaiting() bool {
 // encoding the next frame if one is due.
 func (v *viewer) updateVideo(ctx context.Context, now time.Time) error {
 	m := v.motion
+
+	// Collect the task's result, and handle it as soon as the bandwidth limit allows.
 	select {
 	case r := <-m.results:
 		m.pending = &r
@@ -145,8 +154,10 @@ func (v *viewer) updateVideo(ctx context.Context, now time.Time) error {
 		}
 	}
 
+	// Give the chooser the link's state, the technician's requested mode, and whether tiles lag.
 	v.mu.Lock()
-	link := video.Link{Rate: v.pacer.peakRate(), Most: v.pacer.budget.limit}
+	bandwidthLimit := v.pacer.bandwidth.limit
+	link := video.Link{Rate: v.pacer.peakRate(), Most: bandwidthLimit}
 	mode := v.desiredMode
 	isWatching := v.pacer.hasRecentAck(now)
 	v.mu.Unlock()
@@ -154,16 +165,20 @@ func (v *viewer) updateVideo(ctx context.Context, now time.Time) error {
 	if !v.damage.dirty || !isWatching { // a hidden page does not count as lagging
 		m.caughtUpAt = now
 	}
-	if v.noVideo != nil {
+	if v.noVideoReason != nil {
 		mode = video.Lossless
 	}
 
+	const tileBytes = 0 // sendTiles reports the bytes
+	tilesLag := now.Sub(m.caughtUpAt) > staleAfter
 	m.chooser.Wish(mode)
-	m.chooser.Sent(now.Sub(v.startedAt), 0, now.Sub(m.caughtUpAt) > staleAfter)
+	m.chooser.Sent(now.Sub(v.startedAt), tileBytes, tilesLag)
+
+	// Start, replace or end the video to match the choice.
 	choice := m.chooser.Choose(now.Sub(v.startedAt), link)
 	needsCoder := m.coder == nil && m.cancelTask == nil && !choice.Region.Empty()
 	if choice.Region != m.choice.Region || choice.Codec != m.choice.Codec || needsCoder {
-		if m.cancelTask != nil { // the running task is obsolete
+		if m.cancelTask != nil { // the task is obsolete; switch on a later call, once it has ended
 			m.cancelTask()
 			return nil
 		}
@@ -195,42 +210,44 @@ func (v *viewer) switchVideo(ctx context.Context, choice video.Choice) {
 }
 
 // handleCodecResult adopts a started coder, or sends an encoded frame.
-func (v *viewer) handleCodecResult(ctx context.Context, now time.Time, r codecResult) error {
+func (v *viewer) handleCodecResult(ctx context.Context, now time.Time, result codecResult) error {
 	m := v.motion
 	switch {
-	case r.coder != nil:
-		m.coder = r.coder
+	case result.coder != nil: // the video takes the region over from the tiles
+		m.coder = result.coder
 		m.region = m.choice.Region
-		v.encoder.Forget(m.region)
+		v.encoder.Forget(m.region) // the tile encoder no longer knows the page's pixels there
 		v.damage.clearCells(m.region)
 		m.damage = newDamageMap(m.region.Size())
 		m.damage.add(image.Rectangle{Max: m.region.Size()})
 		return nil
-	case errors.Is(r.err, context.Canceled):
+	case errors.Is(result.err, context.Canceled): // updateVideo has cancelled an obsolete task
 		return nil
-	case r.err != nil: // after any failure the session continues without video
-		why := words.VideoFailed.Say(r.err.Error())
-		if errors.Is(r.err, codec.ErrMissing) {
-			why = words.NoCodecs.Say()
+	case result.err != nil: // after any failure the session continues without video
+		reason := words.VideoFailed.Say(result.err.Error())
+		if errors.Is(result.err, codec.ErrMissing) {
+			reason = words.NoCodecs.Say()
 		}
-		v.noVideo = &why
-		v.kind.viewers.cfg.Log.Warn("video ended", "session", v.request.ID.String(), "error", r.err)
-		v.queueNote(why)
+		v.noVideoReason = &reason
+		v.kind.viewers.cfg.Log.Warn("video ended", "session", v.request.ID.String(), "error", result.err)
+		v.queueNote(reason)
 		return nil
-	case len(r.packet.Bytes) == 0:
+	case len(result.packet.Bytes) == 0: // the codec has skipped this frame
 		return nil
 	}
 
-	m.quarters = r.packet.Quarters
-	if r.packet.Key && v.recorder.seekPointDue(now) {
+	m.quarters = result.packet.Quarters
+	// A replay of a recording begins at a seek point, which must be followed by a key frame.
+	if result.packet.Key && v.recorder.seekPointDue(now) {
 		v.recordSeekPoint(now)
 	}
 
-	frame, err := v.encoder.Video(uint32(r.at.Milliseconds()), byte(m.choice.Codec), m.region, r.packet.Key, r.packet.Bytes) // wraps after 49 days
+	frame, err := v.encoder.Video(uint32(result.at.Milliseconds()), byte(m.choice.Codec), m.region, result.packet.Key, result.packet.Bytes) // wraps after 49 days
 	if err != nil {
 		return err
 	}
-	return v.sendFrame(ctx, now, frame, true)
+	const isVideo = true
+	return v.sendFrame(ctx, now, frame, isVideo)
 }
 
 // encodeVideoFrame grabs the damage in the video region, and starts encoding it in the background.
@@ -238,7 +255,7 @@ func (v *viewer) encodeVideoFrame(ctx context.Context, now time.Time) error {
 	m := v.motion
 	m.clock.recordGrab(now)
 	v.mu.Lock()
-	v.pacer.budget.dropSavings()
+	v.pacer.bandwidth.dropSavings()
 	v.mu.Unlock()
 
 	for _, r := range m.damage.takeRects() {
@@ -254,9 +271,9 @@ func (v *viewer) encodeVideoFrame(ctx context.Context, now time.Time) error {
 	m.coder.SetBitrate(m.choice.Kbit)
 	at := now.Sub(v.startedAt)
 	coder := m.coder
-	key := v.recorder.seekPointDue(now)
+	needsKeyFrame := v.recorder.seekPointDue(now)
 	v.startCodecTask(ctx, func(ctx context.Context) codecResult {
-		packet, err := coder.Encode(ctx, at, key)
+		packet, err := coder.Encode(ctx, at, needsKeyFrame)
 		return codecResult{packet: packet, at: at, err: err}
 	})
 	return nil
@@ -267,23 +284,24 @@ func (v *viewer) describeEncoding(q *warrenv1.ScreenQuality) {
 	m := v.motion
 	q.Mode = "lossless"
 	q.Codec = "zstd"
-	why := []words.Sentence{m.choice.Why}
+	reasons := []words.Sentence{m.choice.Why}
 	switch {
 	case !m.region.Empty():
 		q.Mode = "video"
 		q.Codec = m.choice.Codec.String()
 		if m.quarters > 0 && m.quarters < 4 {
-			why = append(why, words.FewerPixels.Say(strconv.Itoa(25*m.quarters)))
+			reasons = append(reasons, words.FewerPixels.Say(strconv.Itoa(25*m.quarters)))
 		}
-	case v.noVideo != nil:
-		why[0] = *v.noVideo
+	case v.noVideoReason != nil:
+		reasons[0] = *v.noVideoReason
 	}
 
-	for i, s := range why {
+	// The reasons are sent twice: in English (Why), and in translatable form (Said).
+	for i, reason := range reasons {
 		if i > 0 {
 			q.Why += "; "
 		}
-		q.Why += s.String()
-		q.Said = append(q.Said, sentenceToProto(s))
+		q.Why += reason.String()
+		q.Said = append(q.Said, sentenceToProto(reason))
 	}
 }

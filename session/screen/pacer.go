@@ -28,10 +28,14 @@ const (
 	maxFramesInFlight = 64
 )
 
-// pacer is the congestion control for frames. It allows as many bytes in flight as the link
-// delivers in the base round trip plus queueTarget. Like BBR, it measures from acknowledgements:
-// the rate from the bytes delivered between sending a frame and its acknowledgement, and the base
-// round trip from frames sent on an idle link.
+// pacer is the congestion control for the frames of a remote desktop. The viewer (the technician's
+// page) acknowledges each frame. A frame holds either lossless tiles, which are cut to the size
+// that the pacer allows, or video, whose size the codec decides.
+//
+// The pacer allows as many bytes in flight as the link delivers in the base round trip plus
+// queueTarget. Like BBR, it measures from acknowledgements: the rate from the bytes delivered
+// between sending a frame and its acknowledgement, and the base round trip from frames sent on an
+// idle link.
 //
 //	slow start: the window grows by the bytes acknowledged, until a queue builds up
 //	steady:     the window grows slowly while the queue is short, and shrinks to rate
@@ -41,25 +45,25 @@ const (
 //
 // The pacer reads no clock: callers pass the time.
 type pacer struct {
-	window    float64
+	window    float64 // bytes
 	slowStart bool
-	budget    bandwidthBudget // the limit that the viewer has set
+	bandwidth bandwidthBudget // the limit that the viewer has set
 
-	flight    []frameInFlight
-	inFlight  int           // bytes
-	video     videoInFlight // the part of flight that is video
-	delivered int           // bytes acknowledged in total
-	ackedAt   time.Time
-	lastAcked uint32 // the highest number acknowledged
+	unacked       []frameInFlight // oldest first
+	bytesInFlight int
+	video         videoInFlight // the part of unacked that is video
+	delivered     int           // bytes acknowledged in total
+	ackedAt       time.Time
+	lastAcked     uint32 // the highest number acknowledged
 
 	baseRTT    time.Duration // the round trip of an idle link; 0 if unknown
-	measuredAt time.Time
+	measuredAt time.Time     // when baseRTT was last measured
 	probing    bool
-	shrunkAt   time.Time
+	shrunkAt   time.Time     // when a long queue last cut the window
 	rtt        time.Duration // of the last frame acknowledged
 
 	rate      [2]float64 // the highest bytes a second in this period and the previous one
-	rateSince time.Time
+	rateSince time.Time  // the start of this period, which lasts at least rateMemory
 }
 
 // videoInFlight counts the unacknowledged video frames and their bytes.
@@ -83,7 +87,7 @@ func newPacer() *pacer { return &pacer{window: initialWindow, slowStart: true} }
 // limit. 0 means that no frame may be sent yet.
 func (p *pacer) frameBudget(now time.Time) int {
 	n := p.linkBudget(now)
-	if available, limited := p.budget.availableBytes(now); limited {
+	if available, limited := p.bandwidth.availableBytes(now); limited {
 		if available < minWindow/2 {
 			return 0
 		}
@@ -97,18 +101,20 @@ func (p *pacer) linkBudget(now time.Time) int {
 	p.probing = now.Sub(p.measuredAt) > probeInterval
 	window := p.effectiveWindow()
 	switch {
-	case p.probing && p.inFlight > 0, len(p.flight) >= maxFramesInFlight:
+	case p.probing && p.bytesInFlight > 0, len(p.unacked) >= maxFramesInFlight:
 		return 0
 	case p.probing: // a short frame measures the base round trip
 		return smallFrame / 2
 	}
 
-	// Video keeps to the link's rate by itself, so tiles do not wait for it.
-	inFlight := p.inFlight - p.video.bytes
+	// Wait until a quarter of the window is free. Video keeps to the link's rate by itself, so it
+	// is not counted.
+	inFlight := p.bytesInFlight - p.video.bytes
 	if inFlight > 0 && float64(inFlight)+max(window/4, minWindow/2) > window {
 		return 0
 	}
 
+	// One frame may take half of the window and, after slow start, half of queueTarget to transmit.
 	frameLimit := max(window/2, minWindow)
 	if !p.slowStart {
 		frameLimit = min(frameLimit, max(p.peakRate()*(queueTarget/2).Seconds(), minWindow))
@@ -120,56 +126,57 @@ func (p *pacer) linkBudget(now time.Time) int {
 // link's rate, so only latency counts here: while one frame is encoded, the previous frame may be
 // in flight or being painted.
 func (p *pacer) canEncodeVideo(now time.Time) bool {
-	if available, limited := p.budget.availableBytes(now); limited && available <= 0 {
+	if available, limited := p.bandwidth.availableBytes(now); limited && available <= 0 {
 		return false
 	}
-	return (p.linkBudget(now) > 0 || !p.probing) && p.video.frames < 2
+	blockedByProbe := p.linkBudget(now) <= 0 && p.probing // linkBudget updates p.probing
+	return !blockedByProbe && p.video.frames < 2
 }
 
 // effectiveWindow returns the window, reduced to suit the viewer's bandwidth limit.
 func (p *pacer) effectiveWindow() float64 {
-	if p.budget.limit > 0 {
-		return min(p.window, max(p.budget.limit*(p.baseRTT+queueTarget).Seconds(), minWindow))
+	if p.bandwidth.limit > 0 {
+		return min(p.window, max(p.bandwidth.limit*(p.baseRTT+queueTarget).Seconds(), minWindow))
 	}
 	return p.window
 }
 
 // recordSent adds a frame to the frames in flight.
 func (p *pacer) recordSent(number uint32, bytes int, isVideo bool, now time.Time) {
-	f := frameInFlight{number: number, bytes: bytes, sentAt: now, delivered: p.delivered, deliveredAt: p.ackedAt, alone: p.inFlight == 0, isVideo: isVideo}
+	f := frameInFlight{number: number, bytes: bytes, sentAt: now, delivered: p.delivered, deliveredAt: p.ackedAt, alone: p.bytesInFlight == 0, isVideo: isVideo}
 	if f.alone {
 		f.deliveredAt = now
 	}
 
-	p.inFlight += bytes
-	p.budget.chargeFrame(bytes, now)
+	p.bytesInFlight += bytes
+	p.bandwidth.chargeFrame(bytes, now)
 	if isVideo {
 		p.video.frames++
 		p.video.bytes += bytes
 	}
 
-	f.windowLimited = float64(p.inFlight) >= p.window/2
-	p.flight = append(p.flight, f)
+	f.windowLimited = float64(p.bytesInFlight) >= p.window/2
+	p.unacked = append(p.unacked, f)
 }
 
 // recordAck records that the viewer has painted all frames up to number.
 func (p *pacer) recordAck(number uint32, now time.Time) error {
-	if len(p.flight) == 0 || number < p.flight[0].number {
+	if len(p.unacked) == 0 || number < p.unacked[0].number {
 		if number > p.lastAcked {
 			return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 		}
 		return nil // a duplicate, or from before a change of view
 	}
-	if number > p.flight[len(p.flight)-1].number {
+	if number > p.unacked[len(p.unacked)-1].number {
 		return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 	}
 
-	var f frameInFlight
+	var f frameInFlight // after the loop, the newest of the acknowledged frames
 	bytes := 0
 	windowLimited := false
-	for len(p.flight) > 0 && p.flight[0].number <= number {
-		f = p.flight[0]
-		p.flight = p.flight[1:]
+	for len(p.unacked) > 0 && p.unacked[0].number <= number {
+		f = p.unacked[0]
+		p.unacked = p.unacked[1:]
 		bytes += f.bytes
 		if f.isVideo {
 			p.video.frames--
@@ -179,7 +186,7 @@ func (p *pacer) recordAck(number uint32, now time.Time) error {
 	}
 
 	p.lastAcked = number
-	p.inFlight -= bytes
+	p.bytesInFlight -= bytes
 	p.delivered += bytes
 	p.ackedAt = now
 	p.rtt = now.Sub(f.sentAt)
@@ -195,7 +202,7 @@ func (p *pacer) updateEstimates(f frameInFlight, now time.Time) {
 	if f.alone { // the base round trip says nothing about the rate
 		took -= p.baseRTT
 		if f.bytes <= smallFrame || took < minRateSample {
-			took = 0
+			took = 0 // too short for a rate sample
 		}
 	}
 
@@ -251,7 +258,7 @@ func (p *pacer) adjustWindow(bytes int, windowLimited bool, now time.Time) {
 			p.window *= 0.7
 			p.shrunkAt = now
 		}
-	case !windowLimited:
+	case !windowLimited: // the window was not the bottleneck, so it stays as it is
 	case p.slowStart && queue < queueTarget/2:
 		p.window += float64(bytes)
 	case queue < queueTarget*3/4:

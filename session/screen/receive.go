@@ -13,6 +13,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file handles what the viewer (the technician's page) sends to the device in a remote desktop
+// session. Acknowledgements and settings are recorded at once, and wake the goroutine that sends
+// the picture. Keyboard, pointer and clipboard input is queued, and needs a control session.
+
 // maxQueuedInputs limits the input that waits for the seat, which is the display's keyboard and
 // pointer. Typing a text takes time, and acknowledgements must not wait behind it.
 const maxQueuedInputs = 256
@@ -27,25 +31,25 @@ func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 		return err
 	}
 
-	switch i := in.GetInput().(type) {
-	case nil: // an input from a later version
+	switch input := in.GetInput().(type) {
+	case nil: // a kind of input that only a newer release knows
 		return nil
 	case *warrenv1.ScreenInput_Ack:
 		v.mu.Lock()
-		err := v.pacer.recordAck(i.Ack.GetNumber(), time.Now())
+		err := v.pacer.recordAck(input.Ack.GetNumber(), time.Now())
 		v.mu.Unlock()
 		v.wake()
 		return err
-	case *warrenv1.ScreenInput_View:
+	case *warrenv1.ScreenInput_View: // a request for another monitor or size
 		v.mu.Lock()
-		v.pendingView = i.View
+		v.pendingView = input.View
 		v.mu.Unlock()
 		v.wake()
 		return nil
 	case *warrenv1.ScreenInput_Quality:
 		v.mu.Lock()
-		v.pacer.budget.setLimit(i.Quality.GetMaxKbitS(), time.Now())
-		switch i.Quality.GetMode() {
+		v.pacer.bandwidth.setLimit(input.Quality.GetMaxKbitS(), time.Now())
+		switch input.Quality.GetMode() {
 		case "lossless":
 			v.desiredMode = video.Lossless
 		case "video":
@@ -56,20 +60,21 @@ func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 		v.mu.Unlock()
 		v.wake()
 		return nil
-	case *warrenv1.ScreenInput_Password:
+	case *warrenv1.ScreenInput_Password: // the password for a VNC server
 		select {
-		case v.passwords <- i.Password:
-		default:
+		case v.passwords <- input.Password:
+		default: // an earlier password is still unread, so this one is dropped
 		}
 		return nil
-	case *warrenv1.ScreenInput_Release:
+	case *warrenv1.ScreenInput_Release: // "release all keys" is allowed in a view-only session too
 		return v.queueInput(ctx, in)
-	case *warrenv1.ScreenInput_Pointer:
+	case *warrenv1.ScreenInput_Pointer: // remembered, so that it is not echoed back; queued below
 		v.mu.Lock()
-		v.viewerPointer = image.Pt(int(i.Pointer.GetX()), int(i.Pointer.GetY()))
+		v.viewerPointer = image.Pt(int(input.Pointer.GetX()), int(input.Pointer.GetY()))
 		v.mu.Unlock()
 	}
 
+	// All remaining input acts on the device. Sending it in a view-only session ends the session.
 	if v.kind.verb != Control {
 		return &endError{message: words.OnlyView.Say()}
 	}
@@ -114,17 +119,17 @@ func (v *viewer) releaseInput(ctx context.Context) error {
 	}
 	defer v.seatMu.Unlock()
 
-	if v.seat != nil && v.pressed {
+	if v.seat != nil && v.mayHoldKeys {
 		// If this fails, the seat releases them when it closes.
 		release := &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Release{Release: &warrenv1.ScreenRelease{}}}
 		err := v.seat.Take(ctx, release)
-		v.pressed = err != nil
+		v.mayHoldKeys = err != nil
 	}
 	return context.Cause(ctx)
 }
 
-// applyInput passes input to the seat. Without a seat it drops the input; the viewer already knows
-// that from the session's limits.
+// applyInput passes input to the seat. If the display has no seat, it drops the input; the viewer
+// was told so when the picture began.
 func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error {
 	v.seatMu.Lock()
 	defer v.seatMu.Unlock()
@@ -134,13 +139,17 @@ func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error
 
 	// Only the person at the display may answer a consent prompt. Even a pointer move could answer:
 	// on-screen keyboards type by hovering, and the person's own click lands where the pointer is.
-	if v.kind.viewers.isPrompting() && in.GetHeld() == nil {
+	isHeartbeat := in.GetHeld() != nil // says only that the technician still holds a key or button
+	if v.kind.viewers.isPrompting() && !isHeartbeat {
 		return nil
 	}
 
-	stillPressed := v.pressed && in.GetRelease() == nil
-	v.pressed = stillPressed || in.GetKey().GetDown() || in.GetPointer().GetButtons() != 0
+	// Remember whether releaseInput will have anything to release.
+	stillPressed := v.mayHoldKeys && in.GetRelease() == nil
+	v.mayHoldKeys = stillPressed || in.GetKey().GetDown() || in.GetPointer().GetButtons() != 0
 
+	// Inject the input. If the display does not support it, the technician gets a note. Any other
+	// error ends the session.
 	err := v.seat.Take(ctx, in)
 	if errors.Is(err, ErrUnable) {
 		v.queueNote(SentenceOf(err))

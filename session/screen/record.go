@@ -9,6 +9,10 @@ import (
 	"warren/session/screen/tiles"
 )
 
+// The policy can require that a remote desktop session (a viewer) is recorded. The recording holds
+// the frames that were sent to the technician, as session.EventScreen. Frames carry only changes,
+// so the whole picture is added from time to time as session.EventSnapshot, which is never sent.
+
 // A replay of a recording begins at a seek point, which holds the whole picture. The next seek
 // point is due when replaying from the last one would cost a player too much work. The unit of work
 // is copying one pixel.
@@ -18,7 +22,7 @@ const (
 
 	frameWork = 500_000 // for each frame
 	byteWork  = 250     // for each byte of a frame
-	tileWork  = 60      // for each pixel of a tile
+	tileWork  = 60      // for each pixel of a tile, which is a rectangle sent without loss
 	videoWork = 10      // for each pixel of video
 
 	// Seek points lie at least minSeekGap apart, and add at most seekRate bytes a second.
@@ -26,7 +30,7 @@ const (
 	seekRate   = 250_000
 )
 
-// Subject implements session.Recordable.
+// Subject marks this kind's recordings as desktop recordings. It implements session.Recordable.
 func (*kind) Subject(session.Request) session.Subject {
 	return session.Subject{Kind: session.DesktopRecording}
 }
@@ -34,12 +38,12 @@ func (*kind) Subject(session.Request) session.Subject {
 // recorder records a viewer's picture and the pointer's position. It never receives input, the
 // clipboard or any other event. Its methods do nothing if the session is not recorded.
 type recorder struct {
-	sink    session.Recorder
+	sink    session.Recorder // nil if the session is not recorded
 	buffer  []byte
-	pointer image.Point
+	pointer image.Point // the last recorded position
 	// work is what a player has to do from the last seek point to here.
-	work     int64
-	earliest time.Time // of the next seek point
+	work          int64
+	nextSeekPoint time.Time // the earliest time for the next seek point
 }
 
 func (r *recorder) addEvent(kind session.EventKind, e *warrenv1.ScreenEvent) {
@@ -48,6 +52,7 @@ func (r *recorder) addEvent(kind session.EventKind, e *warrenv1.ScreenEvent) {
 	}
 }
 
+// addParts records a frame, split into messages as on the network.
 func (r *recorder) addParts(kind session.EventKind, frame []byte) {
 	_ = splitFrame(frame, r.buffer, func(message []byte) error { // this function does not fail
 		r.buffer = message
@@ -89,18 +94,18 @@ func (r *recorder) addFrame(frame []byte, encoder *tiles.Encoder, isVideo bool) 
 	if isVideo {
 		pixelWork = videoWork
 	}
-	moved, painted := encoder.Pixels()
+	moved, painted := encoder.Pixels() // pixels copied within the picture, and pixels sent
 	r.work += frameWork + byteWork*int64(len(frame)) + int64(moved) + pixelWork*int64(painted)
 	r.addParts(session.EventScreen, frame)
 }
 
 // seekPointDue reports whether the next seek point should be recorded.
 func (r *recorder) seekPointDue(now time.Time) bool {
-	return r.sink != nil && r.work >= seekWork && !now.Before(r.earliest)
+	return r.sink != nil && r.work >= seekWork && !now.Before(r.nextSeekPoint)
 }
 
-// recordSeekPoint records the whole picture as the viewer has it. While a video runs, its key frame
-// must follow at once.
+// recordSeekPoint records the whole picture as the technician sees it, except for a region that is
+// being sent as video. The caller must record a key frame for that region next.
 func (v *viewer) recordSeekPoint(now time.Time) {
 	r := &v.recorder
 	r.beginPicture(session.EventSnapshot, v.region.Size())
@@ -110,5 +115,5 @@ func (v *viewer) recordSeekPoint(now time.Time) {
 		size += len(frame)
 		r.addParts(session.EventSnapshot, frame)
 	}
-	r.earliest = now.Add(max(minSeekGap, time.Duration(size)*time.Second/seekRate))
+	r.nextSeekPoint = now.Add(max(minSeekGap, time.Duration(size)*time.Second/seekRate))
 }

@@ -8,6 +8,9 @@ import (
 	"warren/session/screen/words"
 )
 
+// Besides frames of pixels, a remote desktop session sends events to its viewer, the technician's
+// page: notes (short messages to display), the pointer's position and quality reports.
+
 // trafficMeter counts the frames and bytes sent to a viewer since the last quality report.
 type trafficMeter struct {
 	bytes, frames int
@@ -15,7 +18,7 @@ type trafficMeter struct {
 	idleReported  bool // the viewer already knows that no frames are being sent
 }
 
-// sentenceToProto converts a message for the technician to its wire form.
+// sentenceToProto converts a translatable message, a code with arguments, to its wire form.
 func sentenceToProto(s words.Sentence) *warrenv1.Said {
 	return &warrenv1.Said{Code: string(s.Code), Args: s.Args}
 }
@@ -79,11 +82,11 @@ func (v *viewer) sendQuality(ctx context.Context, now time.Time) error {
 		return nil
 	}
 
-	m := v.meter
-	v.meter = trafficMeter{since: now, idleReported: m.frames == 0}
+	traffic := v.meter
+	v.meter = trafficMeter{since: now, idleReported: traffic.frames == 0}
 	v.nextQuality = now.Add(qualityInterval)
-	stillIdle := m.frames == 0 && m.idleReported
-	if stillIdle || m.since.IsZero() {
+	stillIdle := traffic.frames == 0 && traffic.idleReported
+	if stillIdle || traffic.since.IsZero() {
 		return nil
 	}
 
@@ -92,8 +95,8 @@ func (v *viewer) sendQuality(ctx context.Context, now time.Time) error {
 	v.mu.Unlock()
 
 	q := &warrenv1.ScreenQuality{
-		KbitS:   uint32(float64(m.bytes) * 8 / 1000 / now.Sub(m.since).Seconds()),
-		FramesS: uint32(float64(m.frames)/now.Sub(m.since).Seconds() + 0.5), RttMs: uint32(rtt.Milliseconds()),
+		KbitS:   uint32(float64(traffic.bytes) * 8 / 1000 / now.Sub(traffic.since).Seconds()),
+		FramesS: uint32(float64(traffic.frames)/now.Sub(traffic.since).Seconds() + 0.5), RttMs: uint32(rtt.Milliseconds()),
 	}
 	v.describeEncoding(q)
 	return v.sendEvent(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Quality{Quality: q}})

@@ -10,6 +10,11 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file defines what a remote desktop session needs from a window system. A Backend opens a
+// Display, which is a Source of pixels and has a Seat: its keyboard, pointer and clipboard. The
+// viewer is the browser page of the remote technician, and a words.Sentence is a translatable
+// message for that page.
+
 // The errors of display backends that callers branch on.
 var (
 	// ErrGone means that the display has ended or does not answer any more.
@@ -62,7 +67,8 @@ type Want struct {
 	Virtual bool
 	// Size is the viewer's size, or zero if that is unknown.
 	Size image.Point
-	// Host is the adopted host that has the display, or nil for this machine.
+	// Host is nil for this machine's own displays. Otherwise it is another computer in this
+	// machine's LAN, whose VNC server is shown.
 	Host *session.Host
 	// Consent means that the person at the display has to agree first. A backend that
 	// cannot ask that person must refuse in Open.
@@ -139,8 +145,8 @@ type Layout struct {
 
 // Named identifies a display that a session can request.
 type Named struct {
-	// Name is a name such as ":0". Owner is the OS user who owns the display, or empty if unknown.
-	Name, Owner string
+	Name  string // such as ":0"
+	Owner string // the OS user who owns the display, or empty if unknown
 }
 
 // Monitor is a part of a display.
@@ -155,13 +161,14 @@ type Cursor struct {
 	// ID is the same for the same shape.
 	ID   uint32
 	Size image.Point
-	Hot  image.Point
+	Hot  image.Point // the hotspot
 	// RGBA is not premultiplied, row by row.
 	RGBA []byte
 }
 
 // SeatOptions connect a Seat to its session.
 type SeatOptions struct {
+	// Request holds the session's clipboard rights, and its access to the audit log.
 	Request session.Request
 	// Emit sends the viewer an event, such as the display's new clipboard content. It may block
 	// while the viewer does not read, and returns an error once the session has ended.

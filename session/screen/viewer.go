@@ -36,10 +36,13 @@ const (
 	restartBurst    = 20
 )
 
-// viewer is the device's state of one session, which shows one display to one technician. Fields
-// that no mutex guards belong to the goroutine of run.
+// viewer is the device's state of one remote desktop session, which shows one display on one
+// technician's browser page. Its loop, run, collects the repainted areas (the damage), and sends
+// them as frames of lossless tiles or of video. Everything else that the page is told is an event.
+//
+// Fields that no mutex guards belong to the goroutine of run.
 type viewer struct {
-	kind      *kind
+	kind      *kind // view or control, with the state that all sessions share
 	stream    session.Stream
 	request   session.Request
 	options   *warrenv1.ScreenRequest
@@ -54,37 +57,41 @@ type viewer struct {
 	damage            *damageMap // areas still to be sent as lossless tiles
 	motion            *motion    // the region that is sent as video
 	recorder          recorder
-	noVideo           *words.Sentence // why this session has no video
-	remainingDisplays []Named         // the displays that remain after this one has ended
-	buffer            []byte
-	cursors           map[uint32]bool // the IDs of the shapes that the viewer has cached
-	pointer           image.Point
+	noVideoReason     *words.Sentence  // a message that says why video has failed; otherwise nil
+	remainingDisplays []Named          // the displays that remain after this one has ended
+	buffer            []byte           // reused for outgoing messages
+	cursors           map[uint32]bool  // the IDs of the cursor shapes that the page has cached
+	pointer           image.Point      // the last position that the page knows
 	limits            []words.Sentence // what this session cannot do, and why
 
-	nextFrame, nextPointer, nextQuality time.Time
-	nextCursor                          time.Time
-	cursorDelayed                       bool
-	layoutChanges                       int           // since the last frame
-	restartLimiter                      *rate.Limiter // limits restarts of the picture
-	meter                               trafficMeter
+	// The earliest times at which each kind of update may be sent again.
+	nextFrame   time.Time
+	nextPointer time.Time
+	nextQuality time.Time
+	nextCursor  time.Time
 
-	viewersChanged atomic.Bool
-	woken          chan struct{}
-	passwords      chan string
+	cursorDelayed  bool          // the cursor's shape must be checked at nextCursor
+	layoutChanges  int           // since the last frame
+	restartLimiter *rate.Limiter // limits restarts of the picture
+	meter          trafficMeter
+
+	viewersChanged atomic.Bool   // a technician has joined or left this display
+	woken          chan struct{} // wakes the loop in run
+	passwords      chan string   // a VNC password that the technician has typed
 
 	sendMu sync.Mutex // one message at a time
 
-	inputs  chan *warrenv1.ScreenInput // queued for the seat
-	seatMu  contextMutex               // serialises the calls of seat
-	pressed bool                       // guarded by seatMu; a key or button may be down
-	seat    Seat                       // keyboard and pointer; nil if input is not accepted
+	inputs      chan *warrenv1.ScreenInput // queued for the seat
+	seatMu      contextMutex               // serialises the calls of seat
+	mayHoldKeys bool                       // guarded by seatMu; a key or button may be down
+	seat        Seat                       // keyboard and pointer; nil if input is not accepted
 
 	mu            sync.Mutex
-	pacer         *pacer
+	pacer         *pacer               // congestion control
 	pendingView   *warrenv1.ScreenView // a requested change of size or monitor
 	desiredMode   video.Wish           // automatic, lossless or video
-	notes         []words.Sentence     // queued for the viewer
-	viewerPointer image.Point          // where the viewer has put the pointer
+	notes         []words.Sentence     // messages that wait to be shown to the technician
+	viewerPointer image.Point          // where the technician has put the pointer
 }
 
 // contextMutex is a mutex whose wait can be cancelled.
@@ -105,10 +112,18 @@ func (m contextMutex) lockContext(ctx context.Context) error {
 
 func newViewer(k *kind, s session.Stream, r session.Request, options *warrenv1.ScreenRequest) *viewer {
 	return &viewer{
-		kind: k, stream: s, request: r, options: options, startedAt: time.Now(), pacer: newPacer(), passwords: make(chan string, 1),
-		cursors: map[uint32]bool{}, woken: make(chan struct{}, 1), seatMu: make(contextMutex, 1), inputs: make(chan *warrenv1.ScreenInput, maxQueuedInputs), monitor: options.GetMonitor(),
-		recorder: recorder{sink: r.Recorder},
-		pointer:  image.Pt(-1, -1), viewerPointer: image.Pt(-1, -1), restartLimiter: rate.NewLimiter(rate.Every(restartInterval), restartBurst),
+		kind: k, stream: s, request: r, options: options, startedAt: time.Now(),
+		pacer:          newPacer(),
+		passwords:      make(chan string, 1),
+		cursors:        map[uint32]bool{},
+		woken:          make(chan struct{}, 1),
+		seatMu:         make(contextMutex, 1),
+		inputs:         make(chan *warrenv1.ScreenInput, maxQueuedInputs),
+		monitor:        options.GetMonitor(),
+		recorder:       recorder{sink: r.Recorder},
+		pointer:        image.Pt(-1, -1),
+		viewerPointer:  image.Pt(-1, -1),
+		restartLimiter: rate.NewLimiter(rate.Every(restartInterval), restartBurst),
 	}
 }
 
@@ -141,7 +156,8 @@ func (v *viewer) run(ctx context.Context) (err error) {
 		}
 	}()
 
-	// Calls that block on the viewer are cancelled before the seat and the display close.
+	// Get the local user's consent if it is required, and show them a notice of the session.
+	// activeCtx cancels calls that block on the page before the seat and the display close.
 	activeCtx, cancelActive := context.WithCancel(ctx)
 	noticeGone, err := v.askAndNotify(activeCtx)
 	if err != nil {
@@ -153,6 +169,7 @@ func (v *viewer) run(ctx context.Context) (err error) {
 		<-noticeGone
 	}()
 
+	// Announce the session to the display's other viewers, and name the display in its details.
 	leave := v.kind.viewers.addViewer(v)
 	defer leave()
 	if v.request.Detail != nil {
@@ -168,11 +185,16 @@ func (v *viewer) run(ctx context.Context) (err error) {
 		return err
 	}
 
+	// Begin the first picture: the page learns its size, and all pixels count as damaged.
 	v.auditNote(displayLabel(v.display) + " is shown")
 	if err := v.restartPicture(ctx); err != nil {
 		return err
 	}
+	return v.runSendLoop(ctx)
+}
 
+// runSendLoop sends updates whenever the display has changed, wake is called, or an update is due.
+func (v *viewer) runSendLoop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -201,7 +223,7 @@ func (v *viewer) openSeat(ctx context.Context) error {
 	seat, err := v.display.Seat(ctx, SeatOptions{
 		Request: v.request, Say: v.queueNote, Emit: func(e *warrenv1.ScreenEvent) error { return v.sendEvent(ctx, e) },
 	})
-	if errors.Is(err, ErrUnable) {
+	if errors.Is(err, ErrUnable) { // the display takes no input; go on without, and tell the technician why
 		v.limits = append(v.limits, SentenceOf(err))
 		return nil
 	}
@@ -233,6 +255,8 @@ func (v *viewer) sendUpdates(ctx context.Context, now time.Time) (time.Duration,
 		return 0, err
 	}
 
+	// Each of the three steps may find that the display's size or monitors have changed
+	// (ErrChanged), which restarts the picture.
 	damage, err := v.display.Damage()
 	if errors.Is(err, ErrChanged) {
 		return v.handleDisplayChange(ctx, now)
@@ -260,12 +284,18 @@ func (v *viewer) sendUpdates(ctx context.Context, now time.Time) (time.Duration,
 			return 0, err
 		}
 	}
+	return v.timeUntilNextUpdate(now), nil
+}
 
+// timeUntilNextUpdate returns how long the loop may sleep until the pointer, the cursor's shape,
+// tiles or video are due. A frame that congestion holds back does not count, because the next
+// acknowledgement wakes the loop.
+func (v *viewer) timeUntilNextUpdate(now time.Time) time.Duration {
 	next := v.nextPointer
 	if v.cursorDelayed && v.nextCursor.Before(next) {
 		next = v.nextCursor
 	}
-	if v.damage.dirty && v.nextFrame.Before(next) && v.frameBudget(now) > 0 { // without a budget, an acknowledgement wakes the loop
+	if v.damage.dirty && v.nextFrame.Before(next) && v.frameBudget(now) > 0 {
 		next = v.nextFrame
 	}
 	if m := v.motion; m.videoWaiting() && m.clock.next.Before(next) && v.canEncodeVideo(now) {
@@ -273,7 +303,7 @@ func (v *viewer) sendUpdates(ctx context.Context, now time.Time) (time.Duration,
 	} else if m.pending != nil && v.videoSendTime(now).Before(next) {
 		next = v.videoSendTime(now)
 	}
-	return max(time.Until(next), 0), nil
+	return max(time.Until(next), 0)
 }
 
 // sendPendingEvents handles everything except frames: notes, a change of view, the lists of viewers

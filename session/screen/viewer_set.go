@@ -16,7 +16,8 @@ const (
 	reservedSlots = 2
 )
 
-// viewerSet is the state that all desktop sessions of this device share.
+// viewerSet is the state that all remote desktop sessions of this device share. A session first
+// takes a slot, and is added as a viewer once the local user has consented, if that is required.
 type viewerSet struct {
 	cfg          Config
 	mu           sync.Mutex
@@ -42,11 +43,11 @@ func (s *viewerSet) checkCapacityLocked(technician string) error {
 		taken += n
 	}
 
-	switch own := s.slots[technician]; {
+	switch takenByTechnician := s.slots[technician]; {
 	case taken >= maxViewers:
 		return fmt.Errorf("%d viewers: %w", taken, session.ErrBusy)
-	case own > 0 && taken >= maxViewers-reservedSlots:
-		return fmt.Errorf("%d viewers, %d of them of %s: %w", taken, own, technician, session.ErrBusy)
+	case takenByTechnician > 0 && taken >= maxViewers-reservedSlots:
+		return fmt.Errorf("%d viewers, %d of them of %s: %w", taken, takenByTechnician, technician, session.ErrBusy)
 	}
 	return nil
 }

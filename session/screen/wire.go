@@ -12,6 +12,9 @@ import (
 	"warren/session/screen/tiles"
 )
 
+// This is the wire format of a remote desktop session. The device sends frames (encoded pixels) and
+// events (everything else). The viewer, which is the technician's side, sends input.
+
 // errMessage is wrapped by every error that rejects a message.
 var errMessage = errors.New("message not acceptable")
 
@@ -30,8 +33,8 @@ const (
 	// maxBody is the most bytes that follow a message's first byte.
 	maxBody = session.MaxMessage - 1
 	// Limits on the strings that a viewer sends, in bytes.
-	maxText = 4 << 10
-	maxWord = 64
+	maxText = 4 << 10 // typed text, and the whole request
+	maxWord = 64      // names, such as those of keys and displays
 )
 
 // eventMessage encodes an event as a message.
@@ -84,7 +87,8 @@ func isValidInput(in *warrenv1.ScreenInput) bool {
 	}
 }
 
-// decodeRequest decodes and checks an offer's request. Its errors wrap session.ErrInvalid.
+// decodeRequest decodes and checks the parameters with which a technician opens a session. Its
+// errors wrap session.ErrInvalid.
 func decodeRequest(b []byte) (*warrenv1.ScreenRequest, error) {
 	m := &warrenv1.ScreenRequest{}
 	if len(b) > maxText {
@@ -107,7 +111,7 @@ func decodeRequest(b []byte) (*warrenv1.ScreenRequest, error) {
 	return m, nil
 }
 
-// Payload encodes the request for an offer with the verb "view" or "control". It rejects a request
+// Payload encodes the parameters for opening a "view" or "control" session. It rejects a request
 // that the device would reject.
 func Payload(r *warrenv1.ScreenRequest) ([]byte, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
@@ -155,9 +159,9 @@ func (j *Joiner) Later() bool { return j.isContinuation }
 // maxKeptBuffer is the size of the largest buffer that is reused for the next frame.
 const maxKeptBuffer = 1 << 20
 
-// Add takes the next message. If that completes an event or a frame, Add returns it: the byte 1 and
-// a ScreenEvent, or the byte 3 and a frame (package tiles). The result is valid until the next
-// call, and may share memory with message.
+// Add takes the next message. If that completes an event or a frame, Add returns it: the byte 1
+// (kindEvent) and a ScreenEvent, or the byte 3 (kindLast) and a frame (package tiles). Otherwise it
+// returns nil. The result is valid until the next call, and may share memory with message.
 func (j *Joiner) Add(message []byte) (whole []byte, err error) {
 	if len(message) == 0 || len(message) > session.MaxMessage {
 		return nil, fmt.Errorf("%d bytes from the device: %w", len(message), errMessage)
@@ -170,17 +174,22 @@ func (j *Joiner) Add(message []byte) (whole []byte, err error) {
 		}
 		return message, nil
 	case kindPart, kindLast:
+		return j.addFramePart(message)
 	default:
 		return nil, fmt.Errorf("kind %d from the device: %w", message[0], errMessage)
 	}
+}
 
+// addFramePart collects a part of a frame, and returns the whole frame after its last part.
+func (j *Joiner) addFramePart(message []byte) (whole []byte, err error) {
 	if len(j.frame) == 0 {
-		if message[0] == kindLast {
+		if message[0] == kindLast { // a frame in one part needs no copy
 			return message, nil
 		}
 		j.frame = append(j.frame, kindLast)
 	}
-	if len(j.frame)+len(message)-2 > tiles.MaxFrame {
+	const kindBytes = 2 // j.frame and message each begin with one
+	if len(j.frame)+len(message)-kindBytes > tiles.MaxFrame {
 		return nil, fmt.Errorf("a frame of more than %d bytes: %w", tiles.MaxFrame, errMessage)
 	}
 

@@ -168,8 +168,8 @@ func TestAcknowledgements(t *testing.T) {
 		t.Errorf("a frame that was not sent: %v", err)
 	}
 	for range 2 {
-		if err := p.recordAck(1, testTime); err != nil || p.inFlight != 0 {
-			t.Errorf("%v, %d in flight", err, p.inFlight)
+		if err := p.recordAck(1, testTime); err != nil || p.bytesInFlight != 0 {
+			t.Errorf("%v, %d in flight", err, p.bytesInFlight)
 		}
 	}
 	if err := p.recordAck(3, testTime); !errors.Is(err, errMessage) {
