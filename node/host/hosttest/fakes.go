@@ -24,6 +24,10 @@ import (
 	"warren/node/proposer"
 )
 
+// These fakes replace the network and the controllers of a World, the fixture with which features
+// are tested. Reads from a controller go to the handler World.Controller, and commands that Raft
+// would commit go to the function World.Order.
+
 // fakeEngine is the tunnel of a test's World. It answers pings to the peers in World.Answers, and
 // opens no sockets.
 type fakeEngine struct{ w *World }
@@ -97,7 +101,8 @@ func (w *World) Refuse(err error) {
 type FakeLeader struct {
 	// Refuse holds the errors to return for the next commands, one each.
 	Refuse []error
-	// Lacks is how many of this machine's changes the leader is missing.
+	// Lacks is how many of this machine's earlier changes the leader is missing. It refuses a
+	// command as stale unless the command resends those before the new change.
 	Lacks int
 }
 
@@ -116,9 +121,11 @@ func (w *World) WithLeader() *FakeLeader {
 			return 0, state.ErrStale
 		}
 
-		m.Changes = m.GetChanges()[l.Lacks:]
+		m.Changes = m.GetChanges()[l.Lacks:] // the World has the resent changes already
 		l.Lacks = 0
-		w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), FromChange: w.Log().Changed(), Changes: m.GetChanges()})
+		entryCount := w.Log().Len()
+		changeCount := w.Log().Changed()
+		w.Merge(&warrenv1.View{FromSequence: entryCount, FromChange: changeCount, Changes: m.GetChanges()})
 		return 0, nil
 	}
 	return l

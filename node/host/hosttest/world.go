@@ -39,27 +39,30 @@ import (
 // Technician is the uid of the local user who founds every World.
 const Technician = 4711
 
-// World is a test fixture: the mesh "firm" as its controller "hub" sees it.
+// World is a fixture for testing a feature without a network: the mesh "firm" as its controller
+// "hub" sees it. The trust log (the signed records of the members) is real, and the methods extend
+// it with the founder's key. The tunnels, gossip and Raft are fakes that the fields below control.
 type World struct {
-	// Host is for the feature under test. It has no engine and no outbox.
+	// Host has the core's services for the feature under test, without a real tunnel or an outbox.
 	Host   host.Host
-	Home   statedir.Files
+	Home   statedir.Files // the state directory
 	Member statedir.Member
-	Owner  ed25519.PrivateKey
-	View   *view.Cache
+	Owner  ed25519.PrivateKey // the key of the founding admin
+	View   *view.Cache        // holds the trust log and the policy
 	Self   identity.NodeID
-	Plan   plan.Plan
+	Plan   plan.Plan // this machine's configuration, such as its peers
 
-	// Order handles each command that is proposed to the controllers. By default it accepts and
-	// discards it.
+	// Order stands in for Raft: it handles each proposed command, and returns the new revision. By
+	// default it accepts and discards the command.
 	Order func(proto.Message) (uint64, error)
 	// Ledger holds the invites and join requests that the controllers return.
 	Ledger *warrenv1.LedgerResponse
 	// Controller serves this machine's requests to the controllers. While it is nil, no controller
 	// is up.
 	Controller http.Handler
-	// Picture returns the peers' gossip state, and Answers holds the peers that answer a ping.
+	// Picture returns the peers' gossip state.
 	Picture func() []gossip.Member
+	// Answers holds the peers that answer a ping.
 	Answers map[identity.NodeID]bool
 	// Clients holds the gateways' reports about their WireGuard clients.
 	Clients presence.ClientReports
@@ -155,7 +158,9 @@ func (w *World) Change(members []*warrenv1.MemberChange, sites ...*warrenv1.Site
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), FromChange: w.Log().Changed(), Changes: []*warrenv1.Statement{s}})
+	entryCount := w.Log().Len()
+	changeCount := w.Log().Changed()
+	w.Merge(&warrenv1.View{FromSequence: entryCount, FromChange: changeCount, Changes: []*warrenv1.Statement{s}})
 }
 
 // CalledBy returns the context of a request from the machine whose key is derived from keySeed.
@@ -239,7 +244,7 @@ func (w *World) RevokeNode(d trust.Device) {
 	w.Revoke(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:])
 }
 
-// Meets sets the peers in this machine's plan.
+// Meets sets the machines that this machine may connect to: the peers in its plan.
 func (w *World) Meets(list ...trust.Device) {
 	w.Plan.Mesh.Peers = nil
 	for _, d := range list {
