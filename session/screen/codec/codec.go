@@ -29,10 +29,10 @@ func (c Codec) String() string {
 }
 
 const (
-	maxSide    = 8192
+	maxSide    = 8192 // pixels
 	maxKbit    = 1_000_000
 	maxThreads = 16
-	maxRects   = 256
+	maxRects   = 256      // changed rectangles in one command to the helper
 	maxPacket  = 31 << 20 // a frame of the screen is 32 MiB at most
 )
 
@@ -74,8 +74,10 @@ type Packet struct {
 	// Quarters is the encoded size, in quarters of the width and height. It is below four if the
 	// full size would take too long. A codec that never scales reports 0, which means full size.
 	Quarters int
-	// Convert and Encode are how long the helper took to convert the colours and to encode.
-	Convert, Encode time.Duration
+	// Convert is how long the helper took to convert the colours.
+	Convert time.Duration
+	// Encode is how long the helper took to encode.
+	Encode time.Duration
 }
 
 func (o *Options) checkAndSetDefaults() error {

@@ -16,20 +16,21 @@ const (
 	deathWindow = time.Minute
 )
 
-// Encoder encodes pictures of one size with one codec, in a sandboxed helper process. Call Lay to
+// Encoder encodes a remote desktop's pictures as video, with one size and one codec. The codec runs
+// in the helper, a sandboxed child process that reads the picture from shared memory. Call Lay to
 // copy in the changed pixels, and then Encode, both from one goroutine. Any goroutine may call
 // SetBitrate and Close.
 type Encoder struct {
 	options Options
-	kbit    atomic.Int64
-	program *program
+	kbit    atomic.Int64 // the target bit rate, in kbit/s
+	program *program     // the helper's executable
 	shared  *sharedPicture
 	closed  atomic.Bool
 
 	mu       sync.Mutex        // held by Lay and Encode
 	changed  []image.Rectangle // areas of the shared picture that changed since the last Encode
-	deaths   []time.Time
-	fatalErr error // ErrGivenUp or ErrClosed, with the reason
+	deaths   []time.Time       // when helpers recently died
+	fatalErr error             // ErrGivenUp or ErrClosed, with the reason
 
 	helperMu   sync.Mutex // guards helper against Close
 	helper     *helper
@@ -99,7 +100,10 @@ func (e *Encoder) launchHelper(ctx context.Context) error {
 	options.Kbit = int(e.helperKbit)
 	e.started++
 
-	resp, err := h.roundTrip(ctx, startMessage(options), e.options.Patience, 0)
+	// The helper's ready response has no body. Its flags say which sandboxes are in force.
+	const maxBody = 0
+	timeout := e.options.Patience
+	resp, err := h.roundTrip(ctx, startMessage(options), timeout, maxBody)
 	if err == nil && resp.kind != kindReady {
 		err = errMalformed
 	}
@@ -146,7 +150,7 @@ func (e *Encoder) Lay(r image.Rectangle, pix []byte, stride int) error {
 	}
 
 	r = copyPadded(e.shared.bytes, e.options.codedSize(), size, r, pix, stride)
-	if len(e.changed) == maxRects {
+	if len(e.changed) == maxRects { // the list is full, so merge it into one rectangle
 		for _, l := range e.changed {
 			r = r.Union(l)
 		}
@@ -158,7 +162,7 @@ func (e *Encoder) Lay(r image.Rectangle, pix []byte, stride int) error {
 
 // Encode encodes the picture with the changes since the last call. The first packet is a key frame.
 // If nothing has changed, the picture is encoded again, which improves its quality. at is when the
-// picture was grabbed, by the device's clock.
+// picture was grabbed, by the device's clock. key forces a key frame.
 //
 // A helper that crashes, hangs or sends a malformed response is replaced, and the new helper
 // encodes the picture as a key frame. After the third death in a minute, this and all later calls
@@ -186,6 +190,7 @@ func (e *Encoder) Encode(ctx context.Context, at time.Duration, key bool) (Packe
 			return Packet{}, fmt.Errorf("encode: %w", ctx.Err())
 		}
 
+		// The helper has died. Try a new one, unless that has happened too often.
 		now := time.Now()
 		for len(e.deaths) > 0 && now.Sub(e.deaths[0]) > deathWindow {
 			e.deaths = e.deaths[1:]
@@ -206,6 +211,7 @@ func (e *Encoder) tryEncode(ctx context.Context, at time.Duration, key bool) (Pa
 		if err := e.launchHelper(ctx); err != nil {
 			return Packet{}, err
 		}
+		// A new helper must read the whole picture.
 		e.changed = append(e.changed[:0], image.Rectangle{Max: e.options.codedSize()})
 	}
 
@@ -216,7 +222,8 @@ func (e *Encoder) tryEncode(ctx context.Context, at time.Duration, key bool) (Pa
 	}
 	message = append(message, encodeMessage(at, key, e.changed)...)
 
-	resp, err := e.helper.roundTrip(ctx, message, e.options.Patience, maxPacket)
+	timeout := e.options.Patience
+	resp, err := e.helper.roundTrip(ctx, message, timeout, maxPacket)
 	if err == nil && resp.kind != kindPacket {
 		err = errMalformed
 	}
@@ -240,6 +247,7 @@ func (e *Encoder) Close() error {
 		return nil
 	}
 
+	// Kill the helper first, so that a running Encode returns and releases e.mu.
 	e.helperMu.Lock()
 	if e.helper != nil {
 		e.helper.kill()

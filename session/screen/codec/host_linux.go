@@ -15,7 +15,8 @@ import (
 	"warren/internal/executable"
 )
 
-// program is the executable of the codec helper, in an unnamed file.
+// program is the executable of the codec helper, in an unnamed file. The helper is the sandboxed
+// child process that encodes a remote desktop's video.
 type program struct{ file *os.File }
 
 func newProgram(binary []byte, dir string) (*program, error) {
@@ -49,7 +50,7 @@ type sharedPicture struct {
 
 func newSharedPicture(size int) (*sharedPicture, error) {
 	fd, err := unix.MemfdCreate("warren-picture", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|unix.MFD_NOEXEC_SEAL)
-	if errors.Is(err, unix.EINVAL) {
+	if errors.Is(err, unix.EINVAL) { // older kernels lack MFD_NOEXEC_SEAL
 		fd, err = unix.MemfdCreate("warren-picture", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	}
 	if err != nil {
@@ -86,7 +87,7 @@ func (s *sharedPicture) close() error {
 // startHelper starts a helper process, in its own namespaces if that is permitted.
 func (p *program) startHelper(s *sharedPicture) (*helper, error) {
 	const namespaces = syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS
-	flags := []uintptr{namespaces, 0}
+	flags := []uintptr{namespaces, 0} // try with namespaces, and then without
 	if os.Geteuid() != 0 {
 		flags[0] |= syscall.CLONE_NEWUSER
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// The messages on the pipes to and from the codec helper are little-endian, in the layouts of
-// sandbox/main.c.
+// The codec helper is a sandboxed child process that encodes video from a picture in shared memory.
+// The messages on its pipes are little-endian, in the layouts of sandbox/main.c.
 const (
 	magic              = 0x31764377
 	startSize          = 20
@@ -22,9 +22,9 @@ const (
 
 // The kinds of response.
 const (
-	kindReady  = 'R'
-	kindPacket = 'P'
-	kindFailed = 'F'
+	kindReady  = 'R' // the helper has started
+	kindPacket = 'P' // the body is an encoded picture
+	kindFailed = 'F' // the body is an error message
 )
 
 // confinement is the flags of a ready response, which say what confines the helper.
@@ -33,7 +33,7 @@ type confinement uint8
 const (
 	confinedBySeccomp confinement = 1 << iota
 	confinedByLandlock
-	confinedByUser
+	confinedByUser // it does not run as root
 )
 
 // errMalformed reports a response that a working helper never sends.
@@ -41,13 +41,15 @@ var errMalformed = errors.New("the codec helper answered what makes no sense")
 
 // response is one message from the helper.
 type response struct {
-	kind            byte
-	flags           byte // the confinement for kindReady; 1 marks a key frame for kindPacket
-	quarters        int  // the encoded size, in quarters of the width and height
-	convert, encode time.Duration
-	body            []byte
+	kind     byte
+	flags    byte          // the confinement for kindReady; 1 marks a key frame for kindPacket
+	quarters int           // the encoded size, in quarters of the width and height
+	convert  time.Duration // spent on converting the colours
+	encode   time.Duration // spent on encoding
+	body     []byte
 }
 
+// startMessage returns the first message, which configures the helper.
 func startMessage(o Options) []byte {
 	size := o.codedSize()
 	b := make([]byte, 0, startSize)
@@ -59,6 +61,8 @@ func startMessage(o Options) []byte {
 	return b
 }
 
+// encodeMessage returns the command to read the changed areas and encode the picture. at is the
+// picture's timestamp, and key forces a key frame.
 func encodeMessage(at time.Duration, key bool, changed []image.Rectangle) []byte {
 	b := make([]byte, 0, 8+8*len(changed))
 	b = append(b, 'E', 0)
@@ -76,6 +80,7 @@ func encodeMessage(at time.Duration, key bool, changed []image.Rectangle) []byte
 	return b
 }
 
+// rateMessage returns the command to change the bit rate, in kbit/s.
 func rateMessage(kbit int) []byte {
 	return binary.LittleEndian.AppendUint32([]byte{'B', 0, 0, 0}, uint32(kbit))
 }
@@ -95,11 +100,12 @@ func readResponse(from io.Reader, limit int) (response, error) {
 	}
 
 	size := int64(binary.LittleEndian.Uint32(head[4:]))
-	maxSize := int64(limit)
+	var maxSize int64
 	switch resp.kind {
 	case kindReady:
 		maxSize = 0
 	case kindPacket:
+		maxSize = int64(limit)
 	case kindFailed:
 		maxSize = maxReason
 	default:
