@@ -14,6 +14,9 @@ import (
 	"warren/session/screen/words"
 )
 
+// In a remote desktop session, clipboard content travels in both directions between the viewer (the
+// technician's page) and the device. One transfer, or copy, is split into parts that fit a message.
+
 const (
 	// PerMinute limits the clipboard transfers per minute in each direction, because each one adds
 	// a record to the audit log.
@@ -107,25 +110,26 @@ type Receiver struct {
 }
 
 // Add adds a part of content that may have at most limit bytes in all. It returns the zero Content
-// until the last part has arrived. As for screen.Seat.Take, an error wraps session.ErrInvalid if
-// the viewer broke the protocol, and screen.ErrUnable if a limit was exceeded.
-func (r *Receiver) Add(p *warrenv1.ScreenClipboard, limit uint32) (Content, error) {
-	if p.GetTotal() > limit {
+// until the last part has arrived. An error wraps session.ErrInvalid if the viewer broke the
+// protocol, which ends the session. If a limit was exceeded, it wraps screen.ErrUnable and carries
+// a message for the technician, and the session continues.
+func (r *Receiver) Add(part *warrenv1.ScreenClipboard, limit uint32) (Content, error) {
+	if part.GetTotal() > limit {
 		return Content{}, screen.Unable(words.CopyTooLarge.Say(strconv.Itoa(int(limit >> 20))))
 	}
 
-	if p.GetOffset() == 0 {
-		r.partial = Content{Mime: p.GetMime()}
-		r.total = int(p.GetTotal())
+	if part.GetOffset() == 0 { // a new transfer replaces an unfinished one
+		r.partial = Content{Mime: part.GetMime()}
+		r.total = int(part.GetTotal())
 	}
 	switch {
-	case p.GetMime() != r.partial.Mime || int(p.GetOffset()) != len(r.partial.Data) || int(p.GetTotal()) != r.total:
+	case part.GetMime() != r.partial.Mime || int(part.GetOffset()) != len(r.partial.Data) || int(part.GetTotal()) != r.total:
 		return Content{}, fmt.Errorf("a part of a copy out of turn: %w", session.ErrInvalid)
-	case len(r.partial.Data)+len(p.GetPart()) > r.total || r.total == 0:
+	case len(r.partial.Data)+len(part.GetPart()) > r.total || r.total == 0:
 		return Content{}, fmt.Errorf("a copy longer than it says: %w", session.ErrInvalid)
 	}
 
-	r.partial.Data = append(r.partial.Data, p.GetPart()...)
+	r.partial.Data = append(r.partial.Data, part.GetPart()...)
 	if len(r.partial.Data) < r.total {
 		return Content{}, nil
 	}
