@@ -14,6 +14,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// In a remote desktop session the viewer (the technician's browser page) sends key and pointer
+// events. While anything is held down it also sends a heartbeat, ScreenHeld, twice a second. If the
+// heartbeats stop, everything is released here, so that a broken connection leaves no key stuck.
+
 const (
 	// Lapse is how long a viewer that sends ScreenHeld heartbeats may be silent before its buttons
 	// and modifiers are released.
@@ -26,12 +30,12 @@ const (
 
 // Device is a display's keyboard and pointer. Hands makes one call at a time, which may block.
 type Device interface {
-	// Strike presses and releases keysyms, in order.
+	// Strike applies strokes in order. A stroke is the press or the release of one X keysym.
 	Strike(strokes []keys.Stroke) error
 	// Point moves the pointer to a pixel of the display, and then holds exactly these buttons,
 	// which are the bits of ScreenPointer.
 	Point(at image.Point, buttons uint32) error
-	// Scroll turns the wheel by the notches that screen.Wheel.Turn returns.
+	// Scroll turns the wheel. Each notch is the number of an X11 wheel button, 4 to 7.
 	Scroll(notches []byte) error
 }
 
@@ -40,18 +44,18 @@ type Hands struct {
 	device Device
 	notify func(words.Sentence)
 
-	mu              sync.Mutex // the idle timer calls in from its own goroutine
-	keyboard        keys.Symbolic
+	mu              sync.Mutex    // the idle timer calls in from its own goroutine
+	keyboard        keys.Symbolic // turns browser events into strokes, and tracks the modifiers
 	wheel           screen.Wheel
-	region          image.Rectangle
+	region          image.Rectangle // the part of the display that the viewer sees
 	pointer         image.Point
 	buttons         uint32
 	timedOutButtons uint32      // buttons that stay up until they are pressed again
 	idleTimer       *time.Timer // nil until the first ScreenHeld
 }
 
-// New returns Hands with nothing pressed. notify queues a message for the viewer, like
-// screen.SeatOptions.Say, and may be nil.
+// New returns Hands with nothing pressed. notify queues a message for the technician, and may be
+// nil.
 func New(device Device, notify func(words.Sentence)) *Hands {
 	return &Hands{device: device, notify: notify}
 }
@@ -63,7 +67,7 @@ func (h *Hands) Look(region image.Rectangle) {
 	h.region = region
 }
 
-// Take applies one input from the viewer, like screen.Seat.Take. It ignores clipboard input.
+// Take applies one input from the viewer. It ignores clipboard input.
 func (h *Hands) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,16 +76,16 @@ func (h *Hands) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 		h.idleTimer.Reset(Lapse)
 	}
 
-	switch i := in.GetInput().(type) {
+	switch input := in.GetInput().(type) {
 	case *warrenv1.ScreenInput_Key:
-		k := i.Key
+		k := input.Key
 		return h.device.Strike(h.keyboard.Key(keys.Event{Code: k.GetCode(), Key: k.GetKey(), Down: k.GetDown(), Flags: keys.Flags(k.GetModifiers())}))
 	case *warrenv1.ScreenInput_Text:
-		return h.typeText(ctx, i.Text)
-	case *warrenv1.ScreenInput_Special:
-		events, ok := keys.Special(i.Special)
+		return h.typeText(ctx, input.Text)
+	case *warrenv1.ScreenInput_Special: // a named key combination, such as "ctrl-alt-del"
+		events, ok := keys.Special(input.Special)
 		if !ok {
-			return screen.Unable(words.NoSpecial.Say(i.Special))
+			return screen.Unable(words.NoSpecial.Say(input.Special))
 		}
 
 		var strokes []keys.Stroke
@@ -90,15 +94,17 @@ func (h *Hands) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 		}
 		return h.device.Strike(strokes)
 	case *warrenv1.ScreenInput_Pointer:
-		p := i.Pointer
+		p := input.Pointer
 		offset := image.Pt(max(0, min(int(p.GetX()), h.region.Dx()-1)), max(0, min(int(p.GetY()), h.region.Dy()-1)))
 		h.pointer = h.region.Min.Add(offset)
+
+		// A button that was released by the timeout stays up until the viewer has released it too.
 		h.timedOutButtons &= p.GetButtons()
 		h.buttons = p.GetButtons() &^ h.timedOutButtons
 		return h.device.Point(h.pointer, h.buttons)
 	case *warrenv1.ScreenInput_Wheel:
-		return h.device.Scroll(h.wheel.Turn(i.Wheel))
-	case *warrenv1.ScreenInput_Held:
+		return h.device.Scroll(h.wheel.Turn(input.Wheel))
+	case *warrenv1.ScreenInput_Held: // the first heartbeat turns the timeout on
 		if h.idleTimer == nil {
 			h.idleTimer = time.AfterFunc(Lapse, h.releaseAfterSilence)
 		}
