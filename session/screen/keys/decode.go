@@ -37,14 +37,17 @@ func Decode(reply []byte) (Layout, error) {
 		return l, fmt.Errorf("parts %#x: %w", present, ErrMap)
 	}
 
-	types := make([]Type, head[15])
-	if head[14] != 0 {
-		return l, fmt.Errorf("types from %d: %w", head[14], ErrMap)
+	// The header says where each list begins and how long it is. The key types come first.
+	firstType, typeCount := head[14], head[15]
+	types := make([]Type, typeCount)
+	if firstType != 0 {
+		return l, fmt.Errorf("types from %d: %w", firstType, ErrMap)
 	}
 	for i := range types {
 		types[i] = r.readKeyType()
 	}
 
+	// The symbols of each key follow.
 	first := int(head[17])
 	count := int(head[20])
 	if first+count > len(l.Keys) {
@@ -63,7 +66,7 @@ func Decode(reply []byte) (Layout, error) {
 	if first+count > len(l.Keys) {
 		return Layout{}, fmt.Errorf("actions of keys %d to %d: %w", first, first+count-1, ErrMap)
 	}
-	counts := r.readBytes((count + 3) &^ 3)
+	counts := r.readBytes((count + 3) &^ 3) // the number of actions of each key, padded to 4 bytes
 	for i, n := range counts[:count] {
 		for j := range int(n) {
 			if action := r.readBytes(8); j == 0 && action[0] == setMods {
@@ -130,17 +133,17 @@ func (r *reader) readKey(k *Key, types []Type) error {
 	symbols := int(r.le.Uint16(h[6:]))
 	if groups > maxGroups || symbols != groups*width {
 		if r.truncated {
-			return nil
+			return nil // Decode reports the truncation
 		}
 		return fmt.Errorf("%d symbols in %d groups of %d: %w", symbols, groups, width, ErrMap)
 	}
 
 	// Bits 6 and 7 say which group replaces one that the key does not have.
-	k.Outside = -1
+	k.Outside = -1 // wrap around
 	switch info & 0xc0 {
-	case 0x40:
+	case 0x40: // clamp to the last group
 		k.Outside = max(groups-1, 0)
-	case 0x80:
+	case 0x80: // redirect to the group in bits 4 and 5
 		k.Outside = int(info>>4) & 3
 	}
 

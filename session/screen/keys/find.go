@@ -5,14 +5,27 @@ import (
 	"unicode"
 )
 
+// This file works out how to type a keysym (a character or function) from a technician's browser
+// on an X server's keyboard layout, and appends the key operations to t.strokes. wanted lists the
+// acceptable keysyms, the best first. If the layout has none of them, a spare (unused) keycode is
+// borrowed, and mapped to the keysym.
+
+// The costs by which combinations are compared; the lowest total wins.
+const (
+	costOtherKey = 1   // not the physical key that the technician pressed
+	costModifier = 4   // for each modifier to press or release
+	costLock     = 10  // for each change of Caps Lock or Num Lock
+	costKeypad   = 100 // the keypad instead of the main keys, or the reverse
+)
+
 // combination is one way to type a keysym: a key, and the modifier changes that it needs.
 type combination struct {
-	keycode Keycode
-	// releaseMods and pressMods are the modifiers to release and to press. The locking modifiers in
-	// locks must be set to their values in lockValues.
-	releaseMods, pressMods Mods
-	locks, lockValues      Mods
-	cost                   int
+	keycode     Keycode
+	releaseMods Mods // the modifiers to release
+	pressMods   Mods // the modifiers to press
+	locks       Mods // the locking modifiers to change
+	lockValues  Mods // the subset of locks to turn on
+	cost        int
 }
 
 // keepsModifiers reports whether no modifier has to be pressed or released for the key.
@@ -26,35 +39,38 @@ func (t *Translator) findCombination(wanted []Keysym, code string) (combination,
 	found := false
 	for c := range t.layout.Keys {
 		k := &t.layout.Keys[c]
-		g, ok := k.effectiveGroup(t.state.Group)
-		if !ok || c < 8 {
+		group, ok := k.effectiveGroup(t.state.Group)
+		if !ok || c < 8 { // X keycodes begin at 8
 			continue
 		}
 
-		for shiftLevel, s := range g.Symbols {
-			rank := slices.Index(wanted, s)
-			if rank < 0 || s == noSymbol {
+		for shiftLevel, keysym := range group.Symbols {
+			rank := slices.Index(wanted, keysym)
+			if rank < 0 || keysym == noSymbol {
 				continue
 			}
 
+			// A character needs the modifiers of its level. A key such as Tab or F1 keeps the
+			// current ones.
 			combo := combination{cost: shiftLevel}
 			ok := true
 			if isCharacter(wanted[0]) || isKeypad(wanted[0]) {
-				combo, ok = t.modifiersForLevel(g.Type, shiftLevel)
+				combo, ok = t.modifiersForLevel(group.Type, shiftLevel)
 			}
 			if !ok {
 				continue
 			}
 
-			if g.Type.Mask&Lock == 0 && t.state.Locked&Lock != 0 && hasUpperCase(s) {
+			// Turn Caps Lock off if programs would capitalise the letter.
+			if group.Type.Mask&Lock == 0 && t.state.Locked&Lock != 0 && hasUpperCase(keysym) {
 				combo.locks |= Lock
-				combo.cost += 10
+				combo.cost += costLock
 			}
 			combo.keycode = Keycode(c)
 			// A keypad digit is typed on the keypad, whatever the state of Num Lock.
-			combo.cost += 100 * keypadPenalty(wanted, s, rank)
+			combo.cost += costKeypad * keypadPenalty(wanted, keysym, rank)
 			if !hasPhysical || combo.keycode != physical {
-				combo.cost++
+				combo.cost += costOtherKey
 			}
 
 			if !found || combo.cost < best.cost {
@@ -92,33 +108,36 @@ func keypadPenalty(wanted []Keysym, s Keysym, rank int) int {
 	return 1
 }
 
-// modifiersForLevel returns the cheapest modifier changes that select a shift level of readKeyType.
+// modifiersForLevel returns the cheapest modifier changes that select a shift level of keyType.
 func (t *Translator) modifiersForLevel(keyType *Type, shiftLevel int) (combination, bool) {
 	var best combination
 	found := false
-	try := func(m Mods) {
-		if keyType.levelFor(m) != shiftLevel {
+
+	// try prices the change from the current modifiers to target, and keeps it if it is the
+	// cheapest.
+	try := func(target Mods) {
+		if keyType.levelFor(target) != shiftLevel {
 			return
 		}
 
 		var combo combination
 		for i := range 8 {
 			bit := Mods(1) << i
-			if keyType.Mask&bit == 0 || (m^t.state.Mods)&bit == 0 {
+			if keyType.Mask&bit == 0 || (target^t.state.Mods)&bit == 0 { // irrelevant to this key, or already right
 				continue
 			}
 			switch {
 			case t.locks&bit != 0:
 				combo.locks |= bit
-				combo.lockValues |= m & bit
-				combo.cost += 10
-			case m&bit == 0:
+				combo.lockValues |= target & bit
+				combo.cost += costLock
+			case target&bit == 0:
 				combo.releaseMods |= bit
-				combo.cost += 4
+				combo.cost += costModifier
 			case t.modifierKeys[bit] != 0:
 				combo.pressMods |= bit
-				combo.cost += 4
-			default:
+				combo.cost += costModifier
+			default: // no key sets this modifier
 				return
 			}
 		}
@@ -153,7 +172,7 @@ func (t *Translator) pressCombination(combo combination, e Event, wanted []Keysy
 }
 
 func (t *Translator) setLocks(m, on Mods) {
-	t.out = append(t.out, Stroke{Op: SetLocks, Mods: m, On: on})
+	t.strokes = append(t.strokes, Stroke{Op: SetLocks, Mods: m, On: on})
 	t.state.Locked = t.state.Locked&^m | on
 	t.state.Mods = t.state.Mods&^m | on
 }
@@ -164,29 +183,30 @@ func (t *Translator) tapCombination(combo combination) {
 	for i := range t.pressed {
 		c := t.pressed[i].keycode
 		if c != 0 && t.layout.Keys[c].Mods&combo.releaseMods != 0 && !slices.Contains(lifted, c) {
-			t.out = append(t.out, Stroke{Op: Release, Keycode: c})
+			t.strokes = append(t.strokes, Stroke{Op: Release, Keycode: c})
 			lifted = append(lifted, c)
 		}
 	}
 	for i := range 8 {
 		if bit := Mods(1) << i; combo.pressMods&bit != 0 {
 			c := t.modifierKeys[bit]
-			t.out = append(t.out, Stroke{Op: Press, Keycode: c})
+			t.strokes = append(t.strokes, Stroke{Op: Press, Keycode: c})
 			pressed = append(pressed, c)
 		}
 	}
 
+	// A key that is already down must be released before it can be pressed again.
 	if slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode == combo.keycode }) {
-		t.out = append(t.out, Stroke{Op: Release, Keycode: combo.keycode})
+		t.strokes = append(t.strokes, Stroke{Op: Release, Keycode: combo.keycode})
 		t.pressed = slices.DeleteFunc(t.pressed, func(p pressedKey) bool { return p.keycode == combo.keycode })
 	}
-	t.out = append(t.out, Stroke{Op: Press, Keycode: combo.keycode}, Stroke{Op: Release, Keycode: combo.keycode})
+	t.strokes = append(t.strokes, Stroke{Op: Press, Keycode: combo.keycode}, Stroke{Op: Release, Keycode: combo.keycode})
 
 	for _, c := range slices.Backward(pressed) {
-		t.out = append(t.out, Stroke{Op: Release, Keycode: c})
+		t.strokes = append(t.strokes, Stroke{Op: Release, Keycode: c})
 	}
 	for _, c := range lifted {
-		t.out = append(t.out, Stroke{Op: Press, Keycode: c})
+		t.strokes = append(t.strokes, Stroke{Op: Press, Keycode: c})
 	}
 }
 
@@ -207,6 +227,8 @@ func (t *Translator) borrowKeycode(s Keysym) (combination, bool) {
 	busy := func(c Keycode) bool {
 		return slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode == c })
 	}
+
+	// A borrowed keycode has a plain and a shifted keysym. If they are equal, the second is free.
 	i := slices.IndexFunc(t.spare, func(c Keycode) bool {
 		keysyms, isMapped := t.mappings[c]
 		return isMapped && keysyms[0] == keysyms[1] && !busy(c)
@@ -228,9 +250,12 @@ func (t *Translator) borrowKeycode(s Keysym) (combination, bool) {
 	}
 	t.mappings[c] = keysyms
 
+	// Apply the mapping to the local copy of the layout, and to the server.
+	const wrapGroups = -1 // the one group applies whichever layout is active
 	keyType := &Type{Mask: Shift, Entries: []Entry{{Mods: Shift, Level: 1}}}
-	t.layout.Keys[c] = Key{Groups: []Group{{Type: keyType, Symbols: keysyms[:]}}, Outside: -1}
-	t.out = append(t.out, Stroke{Op: Map, Keycode: c, Keysym: keysyms[0], Shifted: keysyms[1], Again: wasMapped && !shiftIsFree})
+	t.layout.Keys[c] = Key{Groups: []Group{{Type: keyType, Symbols: keysyms[:]}}, Outside: wrapGroups}
+	replacesMapping := wasMapped && !shiftIsFree
+	t.strokes = append(t.strokes, Stroke{Op: Map, Keycode: c, Keysym: keysyms[0], Shifted: keysyms[1], Again: replacesMapping})
 	t.markRecentlyUsed(c)
 	return t.findCombination([]Keysym{s}, "")
 }
@@ -247,6 +272,7 @@ func (t *Translator) Text(text string, s State) []Stroke {
 		t.setLocks(Lock, 0)
 	}
 
+	// Type in batches, because the text may need more keycodes than can be borrowed at once.
 	for runes := typableRunes(text); len(runes) > 0; {
 		n := t.borrowForPrefix(runes)
 		for _, r := range runes[:n] {
@@ -265,7 +291,7 @@ func (t *Translator) Text(text string, s State) []Stroke {
 	if caps != 0 {
 		t.setLocks(Lock, Lock)
 	}
-	return t.out
+	return t.strokes
 }
 
 // typableRunes returns the characters of text that have a keysym. CR LF counts as one character.

@@ -25,7 +25,7 @@ func (t *Translator) Keycodes(strokes []Stroke, group int) (out []Stroke, comple
 			t.tapCombination(combo)
 		}
 	}
-	return t.out, complete
+	return t.strokes, complete
 }
 
 // withoutNumLock replaces a keypad keysym with its equivalent on the main keys, since the state of

@@ -15,9 +15,11 @@ const (
 
 // State is the state of a keyboard at one moment.
 type State struct {
-	// Mods are the modifiers in effect. Locked is the subset that a key such as Caps Lock keeps on.
-	Mods, Locked Mods
-	// Group is the layout in effect, from 0.
+	// Mods are the modifiers in effect.
+	Mods Mods
+	// Locked is the subset of Mods that a key such as Caps Lock keeps on.
+	Locked Mods
+	// Group is the XKB group in effect, from 0. A keymap has a group for each language.
 	Group int
 }
 
@@ -28,7 +30,7 @@ type Layout struct {
 
 // Key is one key of a Layout.
 type Key struct {
-	// Groups holds the key's symbols in each layout. It is empty for a key that types nothing.
+	// Groups holds the key's symbols in each group. It is empty for a key that types nothing.
 	Groups []Group
 	// Outside is the group that is used when the group in effect is out of range. If it is -1, the
 	// group number wraps around.
@@ -37,7 +39,7 @@ type Key struct {
 	Mods Mods
 }
 
-// Group is a key's symbols in one layout, by level.
+// Group is a key's symbols in one XKB group, by shift level.
 type Group struct {
 	Type    *Type
 	Symbols []Keysym
@@ -66,13 +68,14 @@ func (t *Type) levelFor(m Mods) int {
 	return 0
 }
 
-// effectiveGroup returns the key's symbols while layout g is in effect.
+// effectiveGroup returns the key's symbols while group g is in effect.
 func (k *Key) effectiveGroup(g int) (Group, bool) {
 	n := len(k.Groups)
 	switch {
 	case n == 0:
 		return Group{}, false
 	case g >= 0 && g < n:
+		return k.Groups[g], true
 	case k.Outside >= 0:
 		g = min(k.Outside, n-1)
 	default:
@@ -115,7 +118,7 @@ func (k *Key) isUnused() bool {
 }
 
 // keycodeForModifier returns the best key that sets only the given modifier. It prefers left to
-// right, and AltGr itself to keys that also switch layouts.
+// right, and AltGr itself to keys that also switch groups.
 func (l *Layout) keycodeForModifier(bit Mods) (Keycode, bool) {
 	best := Keycode(0)
 	found := false
@@ -131,7 +134,7 @@ func (l *Layout) keycodeForModifier(bit Mods) (Keycode, bool) {
 			score = 3
 		case shiftR, controlR, altR, superR, isoLevel5:
 			score = 2
-		default:
+		default: // any other key keeps the lowest score
 		}
 
 		if score > bestScore {

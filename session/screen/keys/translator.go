@@ -5,6 +5,12 @@ import (
 	"slices"
 )
 
+// A technician's browser (the viewer) reports which character a key types, but an X server takes
+// keycodes, and its keyboard layout may be a different one. A key is normally held down on the
+// server for as long as in the browser. If it needs other modifiers than those held, it is tapped:
+// pressed and released at once. For a character (keysym) that the layout lacks, an unused keycode
+// is borrowed and mapped to it.
+
 // Flags are a browser's modifiers, as ScreenInput carries them.
 type Flags uint32
 
@@ -21,10 +27,10 @@ const (
 
 // Event is a browser's report that a key was pressed, is repeating, or was released.
 type Event struct {
-	// Code is KeyboardEvent.code, the physical key. Key is KeyboardEvent.key, what the key types.
-	Code, Key string
-	Down      bool
-	Flags     Flags
+	Code  string // KeyboardEvent.code: the physical key
+	Key   string // KeyboardEvent.key: what the key types
+	Down  bool
+	Flags Flags
 }
 
 // Op is what a Stroke does.
@@ -42,11 +48,12 @@ const (
 
 // Stroke is one operation on the server's keyboard. Strokes must be applied in order.
 type Stroke struct {
-	Op       Op
-	Keycode  Keycode
-	Keysym   Keysym
-	Shifted  Keysym
-	Mods, On Mods
+	Op      Op
+	Keycode Keycode
+	Keysym  Keysym
+	Shifted Keysym
+	Mods    Mods // for SetLocks: the locks to change
+	On      Mods // for SetLocks: the subset of Mods to turn on
 	// Again marks a Map that replaces an earlier mapping. Programs must first have read the key
 	// events that used the earlier one.
 	Again bool
@@ -69,8 +76,8 @@ type Translator struct {
 	mappings     map[Keycode][2]Keysym // the plain and shifted keysyms of borrowed keycodes
 	locks        Mods                  // the layout's locking modifiers
 	modifierKeys map[Mods]Keycode      // the key to press for each other modifier
-	out          []Stroke              // the result of the current call
-	state        State                 // the keyboard's state after out is applied
+	strokes      []Stroke              // the result of the current call
+	state        State                 // the keyboard's state after the strokes are applied
 }
 
 // pressedKey is a key that is down in the browser, identified by its KeyboardEvent.code.
@@ -96,11 +103,12 @@ func NewTranslator(l Layout) *Translator {
 func (t *Translator) SetLayout(l Layout) {
 	t.layout = l
 	for c, keysyms := range t.mappings {
-		if !l.Gives(c, keysyms[0], keysyms[1]) {
+		if stillMapped := l.Gives(c, keysyms[0], keysyms[1]); !stillMapped {
 			delete(t.mappings, c)
 		}
 	}
 
+	// Drop the spare keycodes that the new layout uses, and refill the list with unused ones.
 	t.spare = slices.DeleteFunc(t.spare, func(c Keycode) bool { return !t.isBorrowed(c) && !l.Keys[c].isUnused() })
 	for c := 255; c >= 8 && len(t.spare) < maxSpare; c-- {
 		if k := Keycode(c); l.Keys[c].isUnused() && !slices.Contains(t.spare, k) {
@@ -108,6 +116,7 @@ func (t *Translator) SetLayout(l Layout) {
 		}
 	}
 
+	// Sort X's eight modifiers into locks, and modifiers that a key holds.
 	t.locks = 0
 	t.modifierKeys = map[Mods]Keycode{}
 	for i := range 8 {
@@ -131,16 +140,16 @@ func (t *Translator) isBorrowed(c Keycode) bool {
 }
 
 func (t *Translator) beginStrokes(s State) {
-	t.out = nil
+	t.strokes = nil
 	t.state = s
 }
 
 // Release returns the strokes that release all keys.
 func (t *Translator) Release() []Stroke {
-	t.out = nil
+	t.strokes = nil
 	t.suspended = nil
 	t.releaseMatching(func(pressedKey) bool { return true })
-	return t.out
+	return t.strokes
 }
 
 // releaseMatching releases the pressed keys that match, the latest first.
@@ -160,7 +169,7 @@ func (t *Translator) releaseKeycode(c Keycode) {
 	if c == 0 || slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode == c }) {
 		return
 	}
-	t.out = append(t.out, Stroke{Op: Release, Keycode: c})
+	t.strokes = append(t.strokes, Stroke{Op: Release, Keycode: c})
 	t.state.Mods &^= t.layout.Keys[c].Mods &^ t.activeModifiers()
 }
 
@@ -182,6 +191,8 @@ func (t *Translator) Key(e Event, s State) []Stroke {
 		e.Code = " " + e.Key
 	}
 
+	// Forget the suspended modifiers that the event shows to be up. A key press restores the
+	// others.
 	t.suspended = slices.DeleteFunc(t.suspended, func(p pressedKey) bool {
 		if e.Down {
 			return modifierFlag(p.keysym)&e.Flags == 0
@@ -193,8 +204,9 @@ func (t *Translator) Key(e Event, s State) []Stroke {
 	}
 
 	i := slices.IndexFunc(t.pressed, func(p pressedKey) bool { return p.code == e.Code })
+	wasDown := i >= 0
 	switch {
-	case !e.Down && i >= 0:
+	case !e.Down && wasDown:
 		p := t.pressed[i]
 		t.releaseMatching(func(o pressedKey) bool { return o.code == e.Code })
 		if p.keysym == superL || p.keysym == superR {
@@ -208,13 +220,13 @@ func (t *Translator) Key(e Event, s State) []Stroke {
 				return modifierFlag(o.keysym) == modifierFlag(keysyms[0]) && o.code == impliedCode
 			})
 		}
-	case i >= 0 && t.pressed[i].keycode != 0: // the server repeats it
-	case i >= 0:
+	case wasDown && t.pressed[i].keycode != 0: // nothing to do: the server repeats a held key
+	case wasDown: // the browser repeats a tapped key
 		t.repeatTap(t.pressed[i].repeatKeysyms, e)
 	default:
 		t.handleKeyDown(e)
 	}
-	return t.out
+	return t.strokes
 }
 
 // handleKeyDown presses a key that was up.
@@ -225,16 +237,18 @@ func (t *Translator) handleKeyDown(e Event) {
 		return
 	}
 
-	ownFlag := Flags(0)
+	// If the key is itself a modifier, it is simply held.
+	keyFlag := Flags(0)
 	if len(wanted) > 0 {
-		ownFlag = modifierFlag(wanted[0])
+		keyFlag = modifierFlag(wanted[0])
 	}
-	t.syncModifiers(e.Flags | ownFlag)
-	if ownFlag != 0 {
+	t.syncModifiers(e.Flags | keyFlag)
+	if keyFlag != 0 {
 		t.holdKey(e.Code, wanted, t.findModifierKey(e.Code, wanted))
 		return
 	}
 
+	// Prefer a key of the server's layout that types the wanted keysym.
 	t.pressImpliedModifiers(e.Flags)
 	shortcut := t.state.Mods&^t.locks&t.shortcutModifiers() != 0
 	if len(wanted) > 0 {
@@ -244,6 +258,8 @@ func (t *Translator) handleKeyDown(e Event) {
 		}
 	}
 
+	// Otherwise use the same physical key for a shortcut or an unidentified key, and borrow a
+	// keycode for anything else.
 	c, hasPhysical := physicalKeycode(e.Code)
 	hasPhysical = hasPhysical && len(t.layout.Keys[c].Groups) > 0
 	switch {
@@ -354,7 +370,7 @@ func (t *Translator) findModifierKey(code string, wanted []Keysym) Keycode {
 }
 
 func (t *Translator) pressKeycode(c Keycode) {
-	t.out = append(t.out, Stroke{Op: Press, Keycode: c})
+	t.strokes = append(t.strokes, Stroke{Op: Press, Keycode: c})
 	t.state.Mods |= t.layout.Keys[c].Mods &^ t.locks
 }
 
@@ -401,9 +417,9 @@ func (t *Translator) Rest() []Stroke {
 // Wake presses the modifiers that Rest released. Call it before a button or wheel event; Key does
 // the same by itself.
 func (t *Translator) Wake() []Stroke {
-	t.out = nil
+	t.strokes = nil
 	t.restoreModifiers()
-	return t.out
+	return t.strokes
 }
 
 func (t *Translator) restoreModifiers() {
@@ -415,7 +431,7 @@ func (t *Translator) restoreModifiers() {
 
 // Calm releases the keys that the server auto-repeats, and leaves the modifiers down.
 func (t *Translator) Calm() []Stroke {
-	t.out = nil
+	t.strokes = nil
 	t.releaseMatching(func(p pressedKey) bool { return modifierFlag(p.keysym) == 0 })
-	return t.out
+	return t.strokes
 }
