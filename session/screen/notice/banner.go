@@ -17,29 +17,32 @@ type Banner struct {
 	Size image.Point
 	Stop image.Rectangle
 
-	name, activity string
-	nameWidth      int
+	name      string // the technician's name, drawn in bold
+	activity  string // the rest of the sentence
+	nameWidth int
 }
 
-func boldStyle() Style  { return Style{14, true, textColour()} }
-func plainStyle() Style { return Style{14, false, textColour()} }
+func boldStyle() Style  { return Style{Size: 14, Bold: true, Color: textColour()} }
+func plainStyle() Style { return Style{Size: 14, Color: textColour()} }
 
 // NewBanner lays out the banner for a session.
-func NewBanner(w screen.Watching) (*Banner, error) {
+func NewBanner(session screen.Watching) (*Banner, error) {
 	b := &Banner{activity: " looks at this screen"}
-	if w.Control {
+	if session.Control {
 		b.activity = " controls this computer"
 	}
-	b.activity += " since " + w.Since.Local().Format("15:04")
-	if w.Recorded {
+	b.activity += " since " + session.Since.Local().Format("15:04")
+	if session.Recorded {
 		b.activity += ", and it is recorded"
 	}
 
-	ruler, err := NewCanvas(1, 1, 1)
+	ruler, err := NewCanvas(1, 1, 1) // used only to measure text
 	if err != nil {
 		return nil, err
 	}
-	nameLines, err := ruler.wrapText(boldStyle(), w.Technician, 300, 1)
+	const maxNameWidth = 300
+	const maxNameLines = 1
+	nameLines, err := ruler.wrapText(boldStyle(), session.Technician, maxNameWidth, maxNameLines)
 	if err != nil {
 		return nil, err
 	}
@@ -55,27 +58,30 @@ func NewBanner(w screen.Watching) (*Banner, error) {
 		return nil, err
 	}
 
+	// From left to right: a red marker, the text, a gap, the Stop button and a margin.
 	width := 34 + b.nameWidth + activityWidth + 16 + 64 + 8
 	b.Size = image.Pt(width, bannerHeight)
 	b.Stop = image.Rect(width-72, 5, width-8, bannerHeight-5)
 	return b, nil
 }
 
-// Draw paints the banner.
+// Draw paints the banner, with scale pixels per unit.
 func (b *Banner) Draw(scale int) (*Canvas, error) {
 	c, err := NewCanvas(b.Size.X, b.Size.Y, scale)
 	if err != nil {
 		return nil, err
 	}
 
+	white, red := Paper(), Alarm()
 	all := image.Rectangle{Max: b.Size}
-	c.Fill(all, Paper())
-	c.drawBorder(all, 2, Alarm())
-	c.Fill(image.Rect(12, bannerHeight/2-5, 22, bannerHeight/2+5), Alarm())
+	c.Fill(all, white)
+	c.drawBorder(all, 2, red)
+	c.Fill(image.Rect(12, bannerHeight/2-5, 22, bannerHeight/2+5), red)
 
 	_, nameErr := c.Text(34, 23, boldStyle(), b.name)
 	_, activityErr := c.Text(34+b.nameWidth, 23, plainStyle(), b.activity)
-	return c, errors.Join(nameErr, activityErr, c.drawButton(b.Stop, "Stop", Alarm(), Paper(), false))
+	const hasFocus = false
+	return c, errors.Join(nameErr, activityErr, c.drawButton(b.Stop, "Stop", red, white, hasFocus))
 }
 
 // InRow returns the top left corner of a banner that is centred in a row, counted from the top of

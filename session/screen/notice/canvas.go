@@ -101,8 +101,8 @@ func (c *Canvas) Width(s Style, text string) (int, error) {
 // wrapText breaks a text into at most maxLines lines of the given width. Text that does not fit is
 // replaced by an ellipsis.
 func (c *Canvas) wrapText(s Style, text string, width, maxLines int) (lines []string, err error) {
-	fits := func(l string) bool {
-		w, widthErr := c.Width(s, l)
+	fits := func(line string) bool {
+		w, widthErr := c.Width(s, line)
 		if widthErr != nil {
 			err = widthErr
 		}
@@ -111,22 +111,22 @@ func (c *Canvas) wrapText(s Style, text string, width, maxLines int) (lines []st
 
 	rest := strings.Fields(text)
 	for len(rest) > 0 && len(lines) < maxLines && err == nil {
-		l := ""
+		line := ""
 		n := 0
-		for n < len(rest) && fits(strings.TrimSpace(l+" "+rest[n])) {
-			l = strings.TrimSpace(l + " " + rest[n])
+		for n < len(rest) && fits(strings.TrimSpace(line+" "+rest[n])) {
+			line = strings.TrimSpace(line + " " + rest[n])
 			n++
 		}
 		if n == 0 { // a word that is wider than the line
-			l = addEllipsis(rest[0], fits)
+			line = addEllipsis(rest[0], fits)
 			n = 1
 		}
 
 		rest = rest[n:]
 		if len(rest) > 0 && len(lines) == maxLines-1 {
-			l = addEllipsis(l+" ", fits)
+			line = addEllipsis(line+" ", fits)
 		}
-		lines = append(lines, l)
+		lines = append(lines, line)
 	}
 	return lines, err
 }
@@ -148,7 +148,7 @@ func (c *Canvas) drawButton(r image.Rectangle, text string, colour, labelColour 
 		c.drawBorder(r.Inset(-4), 2, Accent())
 	}
 
-	s := Style{14, true, labelColour}
+	s := Style{Size: 14, Bold: true, Color: labelColour}
 	w, err := c.Width(s, text)
 	if err != nil {
 		return err

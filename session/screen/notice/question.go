@@ -21,6 +21,7 @@ const (
 // Question is the dialog that asks the local user to allow or deny a technician's session. The
 // focus starts on Deny.
 type Question struct {
+	// Watching describes the requested session: who asks, why, and for what access.
 	Watching screen.Watching
 
 	allowFocused bool   // otherwise Deny has the focus
@@ -51,7 +52,7 @@ const (
 	Denied
 )
 
-// Err converts an answer to the result of screen.Person.Ask, which is nil only for Allowed.
+// Err returns nil for Allowed, and screen.ErrNoConsent for any other effect.
 func (e Effect) Err() error {
 	if e == Allowed {
 		return nil
@@ -113,25 +114,27 @@ func buttonAt(at image.Point) Effect {
 	return Nothing
 }
 
-// Draw paints the dialog with the number of seconds left to answer.
+// Draw paints the dialog with the number of seconds left to answer, at scale pixels per unit.
 func (q *Question) Draw(scale, seconds int) (*Canvas, error) {
 	c, err := NewCanvas(dialogWidth, dialogHeight, scale)
 	if err != nil {
 		return nil, err
 	}
 
-	w := q.Watching
+	session := q.Watching
+
+	// A white background, with a blue stripe along the top.
 	c.Fill(image.Rect(0, 0, dialogWidth, dialogHeight), Paper())
 	c.Fill(image.Rect(0, 0, dialogWidth, 6), Accent())
 	c.drawBorder(image.Rect(0, 0, dialogWidth, dialogHeight), 1, borderColour())
 
 	title := "May this screen be looked at?"
 	explanation := "They see all of the screen, and cannot touch anything."
-	if w.Control {
+	if session.Control {
 		title = "May this computer be controlled?"
 		explanation = "They see all of the screen and use keyboard and pointer."
 	}
-	if w.Recorded {
+	if session.Recorded {
 		title = strings.TrimSuffix(title, "?") + " and recorded?"
 	}
 
@@ -149,16 +152,17 @@ func (q *Question) Draw(scale, seconds int) (*Canvas, error) {
 		}
 	}
 
-	drawLine(42, Style{19, true, textColour()}, title)
-	drawWrapped(76, Style{15, true, textColour()}, fmt.Sprintf("%s, of the mesh %s, asks.", w.Technician, w.Mesh), 1)
-	drawWrapped(99, Style{14, false, textColour()}, explanation, 1)
+	bodyStyle := Style{Size: 14, Color: textColour()}
+	drawLine(42, Style{Size: 19, Bold: true, Color: textColour()}, title)
+	drawWrapped(76, Style{Size: 15, Bold: true, Color: textColour()}, fmt.Sprintf("%s, of the mesh %s, asks.", session.Technician, session.Mesh), 1)
+	drawWrapped(99, bodyStyle, explanation, 1)
 	reason := "They gave no reason."
-	if w.Reason != "" {
-		reason = "Reason: " + w.Reason
+	if session.Reason != "" {
+		reason = "Reason: " + session.Reason
 	}
-	drawWrapped(130, Style{14, false, textColour()}, reason, 3)
+	drawWrapped(130, bodyStyle, reason, 3)
 
-	drawLine(dialogHeight-34, Style{13, false, faintColour()}, fmt.Sprintf("No answer is a no, in %d s.", seconds))
+	drawLine(dialogHeight-34, Style{Size: 13, Color: faintColour()}, fmt.Sprintf("No answer is a no, in %d s.", seconds))
 	drawErr = errors.Join(drawErr,
 		c.drawButton(DenyButton(), "Deny", Pale(), textColour(), !q.allowFocused),
 		c.drawButton(AllowButton(), "Allow", Pale(), textColour(), q.allowFocused))
