@@ -100,6 +100,8 @@ func DIB(encoded []byte) ([]byte, error) {
 	draw.Draw(picture, picture.Rect, image.White, image.Point{}, draw.Src)
 	draw.Draw(picture, picture.Rect, decoded, image.Point{}, draw.Over)
 
+	// The header's fields: size, width, height, 32 bits in 1 plane, no compression, and the bytes
+	// of pixels. Rows follow from the bottom up.
 	out := make([]byte, headerSize, headerSize+4*w*h)
 	for i, field := range []int{headerSize, w, h, 32<<16 | 1, 0, 4 * w * h} {
 		binary.LittleEndian.PutUint32(out[4*i:], uint32(field))

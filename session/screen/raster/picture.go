@@ -30,10 +30,10 @@ func (p Picture) Update(from Picture, area image.Rectangle) (changed []image.Rec
 	for top := area.Min.Y; top < area.Max.Y; top += bandRows {
 		var r image.Rectangle
 		for y := top; y < min(top+bandRows, area.Max.Y); y++ {
-			old := p.Row(area, y)
-			now := from.Row(area, y)
-			if first, end := differingRange(old, now); first < end {
-				copy(old[first:end], now[first:end])
+			oldRow := p.Row(area, y)
+			newRow := from.Row(area, y)
+			if first, end := differingRange(oldRow, newRow); first < end {
+				copy(oldRow[first:end], newRow[first:end])
 				r = r.Union(image.Rect(area.Min.X+first/4, y, area.Min.X+end/4, y+1))
 			}
 		}
@@ -100,6 +100,7 @@ func (p Picture) Lay(frame Picture, part image.Rectangle, rotation Rotation, ori
 
 	size := rotation.Turned(frame.Size)
 	one := image.Pt(1, 1)
+	// One pixel to the right in the frame is step bytes further in p.
 	right := rotation.rotatePoint(image.Pt(1, 0), size).Sub(rotation.rotatePoint(image.Point{}, size))
 	step := right.Y*p.Stride + 4*right.X
 
@@ -107,7 +108,7 @@ func (p Picture) Lay(frame Picture, part image.Rectangle, rotation Rotation, ori
 		first := rotation.rotatePoint(image.Pt(part.Min.X, y), size).Add(origin)
 		at := first.Y*p.Stride + 4*first.X
 		row := frame.Row(part, y)
-		if right.X == 1 {
+		if right.X == 1 { // not rotated
 			copy(p.Pix[at:], row)
 			continue
 		}
@@ -116,6 +117,7 @@ func (p Picture) Lay(frame Picture, part image.Rectangle, rotation Rotation, ori
 		}
 	}
 
+	// Rotate the part's first and last pixels. Max is exclusive, hence the offsets of one.
 	to := image.Rectangle{Min: rotation.rotatePoint(part.Min, size), Max: rotation.rotatePoint(part.Max.Sub(one), size)}.Canon()
 	to.Max = to.Max.Add(one)
 	return to.Add(origin)
