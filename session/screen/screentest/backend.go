@@ -13,7 +13,9 @@ import (
 	"warren/session/screen/words"
 )
 
-// Backend is a fake display in memory, for tests. It implements screen.Backend.
+// Backend is a fake display in memory, named ":7", for tests of remote desktop sessions. A test
+// paints on it, and each open session is woken to fetch the repainted areas (the damage). The
+// display's seats, its keyboard and pointer, only record input. It implements screen.Backend.
 type Backend struct {
 	mu          sync.Mutex
 	size        image.Point
@@ -77,7 +79,7 @@ func (b *Backend) Paint(r image.Rectangle, colour func(x, y int) uint32) {
 // uncovered keep their old pixels.
 func (b *Backend) Scroll(r image.Rectangle, by int) {
 	b.mu.Lock()
-	was := append([]byte(nil), b.pixels...)
+	oldPixels := append([]byte(nil), b.pixels...)
 	width := b.size.X
 	b.mu.Unlock()
 
@@ -85,7 +87,7 @@ func (b *Backend) Scroll(r image.Rectangle, by int) {
 		if from := y - by; from >= r.Min.Y && from < r.Max.Y {
 			y = from
 		}
-		return binary.LittleEndian.Uint32(was[4*(y*width+x):])
+		return binary.LittleEndian.Uint32(oldPixels[4*(y*width+x):])
 	})
 }
 
@@ -265,9 +267,9 @@ func (d *display) Grab(r image.Rectangle) (out []byte, err error) {
 func (d *display) Cursor() (screen.Cursor, bool, error) {
 	d.backend.mu.Lock()
 	defer d.backend.mu.Unlock()
-	moved := d.cursorChanged
+	changed := d.cursorChanged
 	d.cursorChanged = false
-	return d.backend.cursor, moved, nil
+	return d.backend.cursor, changed, nil
 }
 
 func (d *display) Pointer() (image.Point, error) {
@@ -276,6 +278,7 @@ func (d *display) Pointer() (image.Point, error) {
 	return d.backend.pointer, nil
 }
 
+// Resize refuses a very wide size as a physical monitor would, so that tests can provoke a refusal.
 func (d *display) Resize(size image.Point) error {
 	if size.X > 4000 {
 		return screen.Unable(words.RealMonitor.Say("DP-1"))
@@ -301,6 +304,7 @@ type seat struct{ backend *Backend }
 func (seat) Clipboard() (in, out bool) { return true, false }
 func (seat) Look(image.Rectangle)      {}
 
+// Take records an input. It refuses the key combination named "impossible".
 func (s seat) Take(_ context.Context, in *warrenv1.ScreenInput) error {
 	s.backend.mu.Lock()
 	defer s.backend.mu.Unlock()

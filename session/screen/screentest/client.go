@@ -49,9 +49,9 @@ func NewClient(s session.Stream, out Output) *Client { return &Client{stream: s,
 // Call it once.
 func (c *Client) Run(ctx context.Context) error {
 	var (
-		joiner  screen.Joiner
-		decoder *tilestest.Decoder
-		last    uint32
+		joiner          screen.Joiner
+		decoder         *tilestest.Decoder
+		lastFrameNumber uint32
 	)
 	defer func() {
 		if decoder != nil {
@@ -70,48 +70,49 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 
 		switch {
-		case whole == nil:
+		case whole == nil: // more parts of the frame will follow
 		case whole[0] == kindEvent:
-			e := &warrenv1.ScreenEvent{}
-			if err := proto.Unmarshal(whole[1:], e); err != nil {
+			event := &warrenv1.ScreenEvent{}
+			if err := proto.Unmarshal(whole[1:], event); err != nil {
 				return fmt.Errorf("decode event: %w", err)
 			}
 
-			if r := e.GetReady(); r != nil {
-				isEmpty := r.GetWidth() < 1 || r.GetHeight() < 1
-				isTooLarge := r.GetWidth() > tiles.MaxSide || r.GetHeight() > tiles.MaxSide
+			// A Ready event begins a new picture, which needs a decoder of its size.
+			if ready := event.GetReady(); ready != nil {
+				isEmpty := ready.GetWidth() < 1 || ready.GetHeight() < 1
+				isTooLarge := ready.GetWidth() > tiles.MaxSide || ready.GetHeight() > tiles.MaxSide
 				if isEmpty || isTooLarge {
-					return fmt.Errorf("a picture of %d by %d pixels", r.GetWidth(), r.GetHeight())
+					return fmt.Errorf("a picture of %d by %d pixels", ready.GetWidth(), ready.GetHeight())
 				}
 
 				if decoder != nil {
 					decoder.Close()
 				}
-				if decoder, err = tilestest.NewDecoder(image.Pt(int(r.GetWidth()), int(r.GetHeight()))); err != nil {
+				if decoder, err = tilestest.NewDecoder(image.Pt(int(ready.GetWidth()), int(ready.GetHeight()))); err != nil {
 					return err
 				}
 			}
 
 			if c.out.Event != nil {
-				c.out.Event(e)
+				c.out.Event(event)
 			}
 		case decoder == nil:
 			return errors.New("a frame before the picture's size")
-		default:
-			f, err := decoder.Paint(whole[1:])
+		default: // a frame of pixels: paint and acknowledge it
+			frame, err := decoder.Paint(whole[1:])
 			if err != nil {
 				return err
 			}
-			if f.Number != last+1 {
-				return fmt.Errorf("frame %d after %d", f.Number, last)
+			if frame.Number != lastFrameNumber+1 {
+				return fmt.Errorf("frame %d after %d", frame.Number, lastFrameNumber)
 			}
 
-			last = f.Number
+			lastFrameNumber = frame.Number
 			if c.out.Painted != nil {
-				c.out.Painted(f, decoder.Picture)
+				c.out.Painted(frame, decoder.Picture)
 			}
 
-			ack := &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Ack{Ack: &warrenv1.ScreenAck{Number: last}}}
+			ack := &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Ack{Ack: &warrenv1.ScreenAck{Number: lastFrameNumber}}}
 			// If the session accepts no more input, the next Receive reports why.
 			if err := c.Input(ctx, ack); err != nil && ctx.Err() != nil {
 				return context.Cause(ctx)
