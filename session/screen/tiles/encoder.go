@@ -27,23 +27,31 @@ const (
 	zstdWindow = 512 << 10
 )
 
-// Encoder encodes the changes to one viewer's picture without loss, by comparing new pixels with
-// its copy of that picture. A frame is made by Begin, any number of Add calls, and Finish.
+// Encoder encodes the changes to a remote desktop's picture for one viewer, without loss, by
+// comparing new pixels with its copy of the viewer's picture. A frame is made by Begin, any number
+// of Add calls, and Finish. It holds moves (Copies), with which the viewer repeats a scroll or a
+// drag from pixels that it has, and then tiles, which are small rectangles of new pixels.
 type Encoder struct {
-	size   image.Point
-	stride int
-	seen   []byte // the picture as the viewer has it, B G R x
-	zstd   *zstd.Encoder
-	rows   rowIndex
-	drags  dragIndex
+	size     image.Point
+	stride   int
+	previous []byte // the picture as the viewer has it, B G R x
+	zstd     *zstd.Encoder
+	rows     rowIndex  // for detecting scrolling
+	drags    dragIndex // for detecting dragged windows
 
-	budget, rawLimit, tileHeight int
-	frame                        Frame
-	raw                          []byte // the tiles' pixels, B G R x
-	pixels, packed, out          []byte
-	ends                         []int   // where each tile's pixels end in raw
-	ratio                        float64 // the expected ratio of compressed to raw bytes
-	completeSent                 bool    // the viewer has been told that its picture is complete
+	// The frame being built.
+	budget     int // its target size, in compressed bytes
+	rawLimit   int // how many uncompressed bytes are expected to fit the budget
+	tileHeight int
+	frame      Frame
+	raw        []byte // the tiles' pixels, B G R x
+	rgba       []byte // raw, converted to R G B 255
+	compressed []byte // rgba, compressed
+	out        []byte // the encoded frame
+	tileEnds   []int  // where each tile's pixels end in raw
+
+	ratio        float64 // the expected ratio of compressed to raw bytes
+	completeSent bool    // the viewer has been told that its picture equals the display
 }
 
 // NewEncoder returns an encoder for a picture of the given size, which begins black. Its first
@@ -60,7 +68,7 @@ func NewEncoder(size image.Point, last uint32) (*Encoder, error) {
 	}
 
 	return &Encoder{
-		size: size, stride: 4 * size.X, seen: make([]byte, 4*size.X*size.Y), zstd: z, ratio: 1,
+		size: size, stride: 4 * size.X, previous: make([]byte, 4*size.X*size.Y), zstd: z, ratio: 1,
 		rows: newRowIndex(), drags: dragIndex{votes: map[image.Point]int{}}, frame: Frame{Number: last},
 	}, nil
 }
@@ -85,7 +93,7 @@ func (e *Encoder) Begin(budget int) {
 	e.frame.Copies = e.frame.Copies[:0]
 	e.frame.Tiles = e.frame.Tiles[:0]
 	e.raw = e.raw[:0]
-	e.ends = e.ends[:0]
+	e.tileEnds = e.tileEnds[:0]
 }
 
 // Number returns the number of the last frame.
@@ -97,7 +105,8 @@ func (e *Encoder) Full() bool { return len(e.raw) >= e.rawLimit || len(e.frame.T
 // Add compares the grabbed pixels of r, B G R x row by row, with the picture, and adds the
 // differences to the frame. It returns the areas that did not fit, which the caller must grab and
 // add again later.
-func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle) {
+func (e *Encoder) Add(r image.Rectangle, pixels []byte) (unsent []image.Rectangle) {
+	// The viewer applies moves before tiles, so look for moves only while there is no tile yet.
 	if len(e.frame.Tiles) == 0 && len(e.frame.Copies) < maxMoves {
 		before := len(e.frame.Copies)
 		e.findMoves(r, pixels)
@@ -106,6 +115,7 @@ func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle)
 		}
 	}
 
+	// Cut r into bands of one tile's height, and each band's changed rows into tiles.
 	stride := 4 * r.Dx()
 	for y := r.Min.Y; y < r.Max.Y; {
 		next := min((y/e.tileHeight+1)*e.tileHeight, r.Max.Y)
@@ -117,7 +127,7 @@ func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle)
 			continue
 		}
 		if e.Full() {
-			left = append(left, image.Rect(band.Min.X, top, band.Max.X, bottom))
+			unsent = append(unsent, image.Rect(band.Min.X, top, band.Max.X, bottom))
 			continue
 		}
 
@@ -126,15 +136,15 @@ func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle)
 			t := e.trimTile(image.Rect(x, top, next, bottom), r, pixels)
 			x = next
 			switch {
-			case t.Empty():
+			case t.Empty(): // nothing has changed here
 			case e.Full():
-				left = append(left, t)
+				unsent = append(unsent, t)
 			default:
 				e.addTile(t, r, pixels)
 			}
 		}
 	}
-	return left
+	return unsent
 }
 
 // changedRows returns the range [top, bottom) from a band's first changed row to its last.
@@ -142,7 +152,7 @@ func (e *Encoder) changedRows(band image.Rectangle, pixels []byte) (top, bottom 
 	n := 4 * band.Dx()
 	for y := band.Min.Y; y < band.Max.Y; y++ {
 		at := y*e.stride + 4*band.Min.X
-		if bytes.Equal(e.seen[at:at+n], pixels[:n]) {
+		if bytes.Equal(e.previous[at:at+n], pixels[:n]) {
 			pixels = pixels[n:]
 			continue
 		}
@@ -168,20 +178,21 @@ func (e *Encoder) trimTile(t, r image.Rectangle, pixels []byte) image.Rectangle 
 	for y := t.Min.Y; y < t.Max.Y; y++ {
 		oldAt := y*e.stride + 4*t.Min.X
 		newAt := 4 * ((y-r.Min.Y)*r.Dx() + t.Min.X - r.Min.X)
-		a, b := e.seen[oldAt:oldAt+4*t.Dx()], pixels[newAt:newAt+4*t.Dx()]
-		if bytes.Equal(a, b) {
+		oldRow, newRow := e.previous[oldAt:oldAt+4*t.Dx()], pixels[newAt:newAt+4*t.Dx()]
+		if bytes.Equal(oldRow, newRow) {
 			continue
 		}
 
+		// Find the row's first and last changed pixels, as far as they can widen the bounds.
 		first := 0
-		for first < t.Dx() && samePixel(a, b, first) {
+		for first < t.Dx() && samePixel(oldRow, newRow, first) {
 			first++
 		}
 		if first == t.Dx() {
 			continue
 		}
 		last := t.Dx() - 1
-		for last > max(first, right-t.Min.X-1) && samePixel(a, b, last) {
+		for last > max(first, right-t.Min.X-1) && samePixel(oldRow, newRow, last) {
 			last--
 		}
 
@@ -197,11 +208,11 @@ func (e *Encoder) trimTile(t, r image.Rectangle, pixels []byte) image.Rectangle 
 	return out
 }
 
-// samePixel reports whether pixel x has the same colour in the old row a and the new row b. A pixel
-// that Forget has marked never matches.
-func samePixel(a, b []byte, x int) bool {
+// samePixel reports whether pixel x has the same colour in both rows. An old pixel with unknownMark
+// has been painted over by video, and never matches.
+func samePixel(oldRow, newRow []byte, x int) bool {
 	le := binary.LittleEndian
-	return (le.Uint32(a[4*x:])^le.Uint32(b[4*x:]))&0xffffff == 0 && a[4*x+3] != unknownMark
+	return (le.Uint32(oldRow[4*x:])^le.Uint32(newRow[4*x:]))&0xffffff == 0 && oldRow[4*x+3] != unknownMark
 }
 
 // addTile puts a tile into the frame.
@@ -211,14 +222,14 @@ func (e *Encoder) addTile(t, r image.Rectangle, pixels []byte) {
 		e.raw = append(e.raw, pixels[newAt:newAt+4*t.Dx()]...)
 	}
 	e.frame.Tiles = append(e.frame.Tiles, t)
-	e.ends = append(e.ends, len(e.raw))
+	e.tileEnds = append(e.tileEnds, len(e.raw))
 }
 
-// convertPixels fills e.pixels with e.raw in the wire format, R G B 255.
+// convertPixels fills e.rgba with e.raw in the wire format, R G B 255.
 func (e *Encoder) convertPixels() {
 	le := binary.LittleEndian
-	e.pixels = append(e.pixels[:0], e.raw...)
-	for out := e.pixels; len(out) >= 4; out = out[4:] {
+	e.rgba = append(e.rgba[:0], e.raw...)
+	for out := e.rgba; len(out) >= 4; out = out[4:] {
 		le.PutUint32(out, toRGBA(le.Uint32(out)))
 	}
 }
@@ -227,10 +238,10 @@ func (e *Encoder) convertPixels() {
 func toRGBA(p uint32) uint32 { return p&0xff00 | p>>16&0xff | p&0xff<<16 | 0xff000000 }
 
 // Finish compresses the frame and returns it. The frame is valid until the next Finish, and is nil
-// if the viewer would learn nothing from it. left lists the tiles that were dropped because the
+// if the viewer would learn nothing from it. unsent lists the tiles that were dropped because the
 // pixels compressed worse than expected. complete says that all changes of the display were added.
 // time is in milliseconds.
-func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, left []image.Rectangle, err error) {
+func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, unsent []image.Rectangle, err error) {
 	f := &e.frame
 	isEmpty := len(f.Tiles) == 0 && len(f.Copies) == 0
 	newlyComplete := complete && !e.completeSent
@@ -238,45 +249,48 @@ func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, left []image
 		return nil, nil, nil
 	}
 
-	e.packed = e.packed[:0]
+	e.compressed = e.compressed[:0]
 	if len(e.raw) > 0 {
-		left = e.compressTiles()
+		unsent = e.compressTiles()
 	}
 
 	f.Number++
 	f.Time = time
 	f.Flags = 0
 	f.Raw = len(e.raw)
-	e.completeSent = complete && len(left) == 0
+	e.completeSent = complete && len(unsent) == 0
 	if e.completeSent {
 		f.Flags = Complete
 	}
 
 	e.out = f.appendHeader(e.out[:0])
-	e.out = append(e.out, e.packed...)
+	e.out = append(e.out, e.compressed...)
 	if len(e.out) > MaxFrame {
 		return nil, nil, fmt.Errorf("%d bytes: %w", len(e.out), ErrFrame)
 	}
 
+	// Paint the tiles into the copy of the viewer's picture.
 	rest := e.raw
 	for _, t := range f.Tiles {
 		for y := t.Min.Y; y < t.Max.Y; y++ {
 			at := y*e.stride + 4*t.Min.X
-			copy(e.seen[at:], rest[:4*t.Dx()])
+			copy(e.previous[at:], rest[:4*t.Dx()])
 			rest = rest[4*t.Dx():]
 		}
 	}
-	return e.out, left, nil
+	return e.out, unsent, nil
 }
 
 // compressTiles compresses the pixels. While the result is far above the budget it drops tiles from
 // the end, and it returns the dropped tiles.
-func (e *Encoder) compressTiles() (left []image.Rectangle) {
+func (e *Encoder) compressTiles() (dropped []image.Rectangle) {
 	f := &e.frame
 	e.convertPixels()
 	for {
-		e.packed = e.zstd.EncodeAll(e.pixels[:len(e.raw)], e.packed[:0])
-		ratio := float64(len(e.packed)) / float64(len(e.raw))
+		e.compressed = e.zstd.EncodeAll(e.rgba[:len(e.raw)], e.compressed[:0])
+
+		// The estimate follows worse compression at once, and better compression gradually.
+		ratio := float64(len(e.compressed)) / float64(len(e.raw))
 		if ratio > e.ratio {
 			e.ratio = ratio
 		} else {
@@ -284,18 +298,18 @@ func (e *Encoder) compressTiles() (left []image.Rectangle) {
 		}
 
 		n := len(f.Tiles)
-		if len(e.packed) <= e.budget+e.budget/4 || n == 1 {
-			return left
+		if len(e.compressed) <= e.budget+e.budget/4 || n == 1 {
+			return dropped
 		}
 
 		room := float64(e.budget) / ratio
-		for n > 1 && float64(e.ends[n-1]) > room {
+		for n > 1 && float64(e.tileEnds[n-1]) > room {
 			n--
 		}
-		left = append(left, f.Tiles[n:]...)
+		dropped = append(dropped, f.Tiles[n:]...)
 		f.Tiles = f.Tiles[:n]
-		e.ends = e.ends[:n]
-		e.raw = e.raw[:e.ends[n-1]]
+		e.tileEnds = e.tileEnds[:n]
+		e.raw = e.raw[:e.tileEnds[n-1]]
 	}
 }
 

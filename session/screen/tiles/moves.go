@@ -6,6 +6,11 @@ import (
 	"image"
 )
 
+// When a window scrolls on a remote desktop, the viewer already has most of its rows at another
+// height. Finding that distance lets a frame carry a Move ("copy this rectangle") instead of the
+// pixels. Throughout, pixels is the new content of the rectangle r, and e.previous is the whole old
+// picture; both have 4 bytes a pixel.
+
 const (
 	// Scrolling is detected in vertical strips of a changed rectangle, so that a static area beside
 	// the scrolled one does not hide it.
@@ -35,12 +40,12 @@ func (e *Encoder) findMoves(r image.Rectangle, pixels []byte) {
 		return
 	}
 
-	n := min(max(r.Dx()/(2*minStripWidth), 1), maxStrips)
+	strips := min(max(r.Dx()/(2*minStripWidth), 1), maxStrips)
 	var found []Move
 	guess := 0 // strips of one window move alike
-	for i := range n {
-		s := image.Rect(r.Min.X+r.Dx()*i/n, r.Min.Y, r.Min.X+r.Dx()*(i+1)/n, r.Max.Y)
-		m, ok := e.findScroll(s, r, pixels, guess)
+	for i := range strips {
+		strip := image.Rect(r.Min.X+r.Dx()*i/strips, r.Min.Y, r.Min.X+r.Dx()*(i+1)/strips, r.Max.Y)
+		m, ok := e.findScroll(strip, r, pixels, guess)
 		if !ok {
 			continue
 		}
@@ -59,46 +64,48 @@ func (e *Encoder) findMoves(r image.Rectangle, pixels []byte) {
 		// A union may reach over the edge at the other strip's offset.
 		if len(e.frame.Copies) < maxMoves && m.Target().In(image.Rectangle{Max: e.size}) {
 			e.frame.Copies = append(e.frame.Copies, m)
-			applyMove(e.seen, e.stride, m)
+			applyMove(e.previous, e.stride, m)
 		}
 	}
 }
 
-// findScroll returns the move that explains most of the changed rows in strip s, if there is one.
-// pixels holds r. The distance guess is tried first, unless it is 0.
-func (e *Encoder) findScroll(s, r image.Rectangle, pixels []byte, guess int) (m Move, ok bool) {
-	x := &e.rows
-	x.newHashes = x.newHashes[:0]
-	x.oldHashes = x.oldHashes[:0]
+// findScroll returns the move that explains most of the changed rows in a strip of r, if there is
+// one. The distance guess is tried first, unless it is 0.
+func (e *Encoder) findScroll(strip, r image.Rectangle, pixels []byte, guess int) (m Move, ok bool) {
+	index := &e.rows
+	index.newHashes = index.newHashes[:0]
+	index.oldHashes = index.oldHashes[:0]
 	changed := 0
-	for y := s.Min.Y; y < s.Max.Y; y++ {
-		newAt := 4 * ((y-r.Min.Y)*r.Dx() + s.Min.X - r.Min.X)
-		oldAt := y*e.stride + 4*s.Min.X
-		a, b := e.seen[oldAt:oldAt+4*s.Dx()], pixels[newAt:newAt+4*s.Dx()]
-		oldHash := maphash.Bytes(x.seed, a)
+	for y := strip.Min.Y; y < strip.Max.Y; y++ {
+		newAt := 4 * ((y-r.Min.Y)*r.Dx() + strip.Min.X - r.Min.X)
+		oldAt := y*e.stride + 4*strip.Min.X
+		oldRow, newRow := e.previous[oldAt:oldAt+4*strip.Dx()], pixels[newAt:newAt+4*strip.Dx()]
+		oldHash := maphash.Bytes(index.seed, oldRow)
 		newHash := oldHash
-		if !bytes.Equal(a, b) {
-			newHash = maphash.Bytes(x.seed, b)
+		if !bytes.Equal(oldRow, newRow) {
+			newHash = maphash.Bytes(index.seed, newRow)
 			changed++
 		}
-		x.oldHashes = append(x.oldHashes, oldHash)
-		x.newHashes = append(x.newHashes, newHash)
+		index.oldHashes = append(index.oldHashes, oldHash)
+		index.newHashes = append(index.newHashes, newHash)
 	}
 	if changed < minRows/2 {
 		return m, false
 	}
 
-	best := guess
-	if best == 0 || 2*x.countMovedBy(best) < changed {
-		if best = x.voteOnDistance(); best == 0 {
+	// Keep the guess if it explains at least half of the changed rows.
+	distance := guess
+	if distance == 0 || 2*index.countMovedBy(distance) < changed {
+		if distance = index.voteOnDistance(); distance == 0 {
 			return m, false
 		}
 	}
 
+	// Find the first and the last changed row that have moved by that distance.
 	first := -1
 	last := 0
-	for i, h := range x.newHashes {
-		if x.rowMovedBy(i, best) && h != x.oldHashes[i] {
+	for i, h := range index.newHashes {
+		if index.rowMovedBy(i, distance) && h != index.oldHashes[i] {
 			if first < 0 {
 				first = i
 			}
@@ -107,15 +114,15 @@ func (e *Encoder) findScroll(s, r image.Rectangle, pixels []byte, guess int) (m 
 	}
 
 	// Extend the move over neighbouring rows that match too, such as empty ones.
-	for first > 0 && x.rowMovedBy(first-1, best) {
+	for first > 0 && index.rowMovedBy(first-1, distance) {
 		first--
 	}
-	for last+1 < len(x.newHashes) && x.rowMovedBy(last+1, best) {
+	for last+1 < len(index.newHashes) && index.rowMovedBy(last+1, distance) {
 		last++
 	}
 
-	from := image.Rect(s.Min.X, s.Min.Y+first-best, s.Max.X, s.Min.Y+last+1-best)
-	return Move{From: from, To: image.Pt(s.Min.X, s.Min.Y+first)}, true
+	from := image.Rect(strip.Min.X, strip.Min.Y+first-distance, strip.Max.X, strip.Min.Y+last+1-distance)
+	return Move{From: from, To: image.Pt(strip.Min.X, strip.Min.Y+first)}, true
 }
 
 // rowMovedBy reports whether new row i equals the old row that was d rows above it.
@@ -149,9 +156,11 @@ func (x *rowIndex) voteOnDistance() int {
 		}
 	}
 	for _, h := range x.newHashes {
-		_, x.repeated[h] = x.repeated[h]
+		_, seenBefore := x.repeated[h]
+		x.repeated[h] = seenBefore
 	}
 
+	// Each changed row that is unique in both pictures votes for the distance that it has moved.
 	voters := 0
 	best := 0
 	for i, h := range x.newHashes {
@@ -170,6 +179,7 @@ func (x *rowIndex) voteOnDistance() int {
 		}
 	}
 
+	// The winner needs at least four votes, and a quarter of the voters.
 	if v := x.votes[best]; best == 0 || v < 4 || 4*v < voters {
 		return 0
 	}

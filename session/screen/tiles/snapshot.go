@@ -17,7 +17,7 @@ func (e *Encoder) Snapshot(videoRegion image.Rectangle) iter.Seq[[]byte] {
 
 		for top := 0; top < e.size.Y; top += rows {
 			band := image.Rect(0, top, e.size.X, min(top+rows, e.size.Y))
-			seen := e.seen[band.Min.Y*e.stride : band.Max.Y*e.stride]
+			seen := e.previous[band.Min.Y*e.stride : band.Max.Y*e.stride]
 			for i := 0; i < len(seen); i += 4 {
 				le.PutUint32(pixels[i:], toRGBA(le.Uint32(seen[i:])))
 			}

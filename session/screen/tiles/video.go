@@ -19,7 +19,7 @@ const (
 func (e *Encoder) Forget(r image.Rectangle) {
 	r = r.Intersect(image.Rectangle{Max: e.size})
 	for y := r.Min.Y; y < r.Max.Y; y++ {
-		row := e.seen[y*e.stride+4*r.Min.X : y*e.stride+4*r.Max.X]
+		row := e.previous[y*e.stride+4*r.Min.X : y*e.stride+4*r.Max.X]
 		for x := 0; x < len(row); x += 4 {
 			row[x] += colourOffset
 			row[x+1] += colourOffset
