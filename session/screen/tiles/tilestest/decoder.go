@@ -12,7 +12,9 @@ import (
 	"warren/session/screen/tiles"
 )
 
-// Decoder paints the frames of package tiles onto a picture, as the browser does.
+// Decoder paints a remote desktop's frames onto a picture, as the browser does. A frame lists
+// copies, which move rectangles within the picture, and then tiles, which are rectangles of new
+// pixels. Its Body holds the tiles' compressed pixels, and Raw is their size before compression.
 type Decoder struct {
 	// Picture is what the frames so far have painted: R G B 255.
 	Picture *image.NRGBA
@@ -75,9 +77,9 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 
 // applyMove copies inside the picture; source and destination may overlap.
 func (d *Decoder) applyMove(m tiles.Move) {
-	was := image.NewNRGBA(m.From)
-	draw.Draw(was, m.From, d.Picture, m.From.Min, draw.Src)
-	draw.Draw(d.Picture, m.Target(), was, m.From.Min, draw.Src)
+	source := image.NewNRGBA(m.From)
+	draw.Draw(source, m.From, d.Picture, m.From.Min, draw.Src)
+	draw.Draw(d.Picture, m.Target(), source, m.From.Min, draw.Src)
 }
 
 // Close releases the decoder's resources.
