@@ -9,6 +9,11 @@ import (
 	"warren/session/screen/words"
 )
 
+// A remote desktop normally sends repainted areas (damage) to the viewer, the technician's page, as
+// tiles: rectangles of losslessly compressed pixels. That costs too much for an area that changes
+// constantly, such as a film, so this file chooses such an area for lossy video. All times called
+// now are durations since the session's start.
+
 const (
 	// cellSize is the side of the square cells in which motion is counted, in pixels.
 	cellSize = 64
@@ -70,13 +75,13 @@ type Choice struct {
 type Chooser struct {
 	size     image.Point
 	columns  int
-	painted  []uint16 // per cell, a bit for each slot in which it was painted; bit 0 is newest
-	moving   []bool   // per cell, the result of markMoving
-	todo     []int    // scratch space for takeCluster
-	clusters []image.Rectangle
+	painted  []uint16          // per cell, a bit for each slot in which it was painted; bit 0 is newest
+	moving   []bool            // per cell, the result of markMoving
+	todo     []int             // scratch space for takeCluster
+	clusters []image.Rectangle // scratch space for mainRegion
 	mode     Wish
 
-	slot   int64
+	slot   int64       // the number of the current slot
 	bytes  [slots]int  // sent as tiles in each slot
 	behind [slots]bool // some damage could not be sent in that slot
 
@@ -92,8 +97,17 @@ func New(size image.Point) *Chooser {
 	rows := (size.Y + cellSize - 1) / cellSize
 	return &Chooser{
 		size: size, columns: columns, painted: make([]uint16, columns*rows), moving: make([]bool, columns*rows),
-		chosenAt: -minHold, current: Choice{Why: words.Exact.Say()},
+		chosenAt: -minHold, current: Choice{Why: losslessReason(Auto)},
 	}
+}
+
+// losslessReason returns the message that tells the technician that the picture is lossless, either
+// by default or at their request.
+func losslessReason(mode Wish) words.Sentence {
+	if mode == Lossless {
+		return words.ExactAsked.Say()
+	}
+	return words.Exact.Say()
 }
 
 // Wish sets the encoding mode that the viewer has asked for.
@@ -102,7 +116,7 @@ func (c *Chooser) Wish(w Wish) { c.mode = w }
 // advanceSlots slides the window forward to now.
 func (c *Chooser) advanceSlots(now time.Duration) {
 	for n := int64(now / slotDuration); c.slot < n; c.slot++ {
-		if n-c.slot > slots {
+		if n-c.slot > slots { // after a long pause, one pass over the window clears it
 			c.slot = n - slots - 1
 		}
 		at := (c.slot + 1) % slots
@@ -163,9 +177,8 @@ func (c *Chooser) Choose(now time.Duration, link Link) Choice {
 // maybeStartVideo chooses a video region if a large enough area moves, and either tiles cost too
 // much or the viewer has asked for video.
 func (c *Chooser) maybeStartVideo(now time.Duration, link Link) {
-	c.current.Why = words.Exact.Say()
+	c.current.Why = losslessReason(c.mode)
 	if c.mode == Lossless {
-		c.current.Why = words.ExactAsked.Say()
 		return
 	}
 
@@ -179,17 +192,20 @@ func (c *Chooser) maybeStartVideo(now time.Duration, link Link) {
 		return
 	}
 
-	why, late, costly := c.tilesTooCostly(link)
+	reason, behind, costly := c.tilesTooCostly(link)
 	switch {
 	case c.mode == Video:
-		why = words.VideoAsked.Say()
+		reason = words.VideoAsked.Say()
 	case now-c.chosenAt < minHold, !costly:
 		return
 	}
 
-	c.current = Choice{Region: region, Why: why, Codec: codec.VP9, Kbit: videoBitrate(link, 0)}
+	// Use VP9, unless the link is known to be slow. Its measured rate shows that only while tiles
+	// lag.
+	c.current = Choice{Region: region, Why: reason, Codec: codec.VP9, Kbit: videoBitrate(link, 0)}
 	limit := link.usableRate()
-	isLimited := late || link.Most > 0
+	hasViewerLimit := link.Most > 0
+	isLimited := behind || hasViewerLimit
 	if isLimited && limit > 0 && limit < slowLinkRate {
 		c.current.Codec = codec.AV1
 	}
@@ -211,8 +227,8 @@ func (c *Chooser) reviewVideo(now time.Duration, link Link) {
 
 	c.current.Kbit = videoBitrate(link, c.current.Kbit)
 	c.markMoving(movingSlots)
-	all := c.movingBounds()
-	if all.Empty() { // painted, but seldom or little
+	allMotion := c.movingBounds()
+	if allMotion.Empty() { // painted, but seldom or little
 		c.markMoving(movingSlotsEager)
 		if c.movingBounds().Empty() {
 			c.stopVideo(now)
@@ -220,14 +236,15 @@ func (c *Chooser) reviewVideo(now time.Duration, link Link) {
 		return
 	}
 
-	if _, _, costly := c.tilesTooCostly(link); costly { // the cost comes from motion outside the region
+	// Cover only the main cluster of motion, unless the tiles for the rest cost too much as well.
+	if _, _, costly := c.tilesTooCostly(link); costly {
 		c.coverAll = true
 	}
-	if area(all)*2 < area(c.current.Region) {
+	if area(allMotion)*2 < area(c.current.Region) {
 		c.coverAll = false
 	}
 
-	region := all
+	region := allMotion
 	if !c.coverAll {
 		region = c.mainRegion()
 	}
@@ -255,44 +272,47 @@ func (c *Chooser) resetCosts(now time.Duration) {
 // stopVideo returns to tiles. It forgets past motion, so continuing motion must be detected again.
 func (c *Chooser) stopVideo(now time.Duration) {
 	clear(c.painted)
-	c.current = Choice{Why: words.Exact.Say()}
-	if c.mode == Lossless {
-		c.current.Why = words.ExactAsked.Say()
-	}
+	c.current = Choice{Why: losslessReason(c.mode)}
 	c.chosenAt = now
 }
 
 // tilesTooCostly reports whether tiles cost too much, why, and whether the link has fallen behind.
-func (c *Chooser) tilesTooCostly(link Link) (why words.Sentence, behind, costly bool) {
-	cost, late := c.tileCost()
+func (c *Chooser) tilesTooCostly(link Link) (reason words.Sentence, behind, costly bool) {
+	cost, lateSlots := c.tileCost()
 	limit := link.usableRate()
-	limitedByViewer := link.Most > 0 && limit == link.Most
+	viewerLimit := link.Most
+	limitedByViewer := viewerLimit > 0 && limit == viewerLimit
+	mostlyLate := lateSlots > slots/2
+
 	switch {
-	case limitedByViewer && (late > slots/2 || cost > maxTileShare*link.Most):
-		return words.Allowed.Say(formatMbit(link.Most)), late > slots/2, true
-	case late > slots/2 && limit > 0:
-		return words.Carries.Say(formatMbit(limit)), true, true
-	case late > slots/2:
-		return words.FallsBehind.Say(), true, true
+	case limitedByViewer && (mostlyLate || cost > maxTileShare*viewerLimit):
+		reason = words.Allowed.Say(formatMbit(viewerLimit)) // "N Mbit/s are allowed"
+	case mostlyLate && limit > 0:
+		reason = words.Carries.Say(formatMbit(limit)) // "the link carries N Mbit/s"
+	case mostlyLate:
+		reason = words.FallsBehind.Say() // the link is too slow, and its rate is unknown
 	case cost > maxTileRate:
-		return words.Took.Say(formatMbit(cost)), false, true
+		reason = words.Took.Say(formatMbit(cost)) // the tiles "took N Mbit/s"
+	default:
+		return words.Sentence{}, false, false
 	}
-	return words.Sentence{}, false, false
+	return reason, mostlyLate, true
 }
 
 // tileCost returns the bytes a second that tiles used in the window, and the number of slots in
 // which they fell behind.
-func (c *Chooser) tileCost() (bytes float64, late int) {
+func (c *Chooser) tileCost() (bytes float64, lateSlots int) {
 	for i := range slots {
 		bytes += float64(c.bytes[i])
 		if c.behind[i] {
-			late++
+			lateSlots++
 		}
 	}
-	return bytes / window.Seconds(), late
+	return bytes / window.Seconds(), lateSlots
 }
 
-// usableRate returns the lower of Rate and Most, in bytes a second, or zero if neither is set.
+// usableRate returns the lower of the measured rate and the viewer's limit, in bytes a second, or
+// zero if neither is set.
 func (l Link) usableRate() float64 {
 	switch {
 	case l.Rate <= 0:
