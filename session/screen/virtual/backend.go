@@ -27,8 +27,9 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Backend wraps another backend, and starts a virtual display if the machine has none. Each session
-// holds a lease on the virtual display, which stops when the last lease is released:
+// Backend opens displays for remote desktop sessions. It wraps another backend, and starts a
+// virtual display (Xvfb) if the machine has none. Each session holds a lease on the virtual
+// display, which stops when the last lease is released:
 //
 //	none --first lease--> starting --> running --last lease released--> stopping --> none
 //
@@ -51,14 +52,15 @@ func New(cfg Config) *Backend {
 	return &Backend{cfg: cfg, lifecycle: make(chan struct{}, 1)}
 }
 
-// Open implements screen.Backend.
+// Open connects a session to the display that want names, or to the machine's default. It may start
+// the virtual display only if want.Virtual is set. Open implements screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	d, err := b.openDisplay(ctx, want)
-	if _, virtual := d.(*display); !virtual {
+	if _, isVirtual := d.(*leasedDisplay); !isVirtual {
 		return d, err
 	}
 
-	// The account may have been closed since another session started the display.
+	// The user may have lost the right to log in since another session started the display.
 	if err := b.cfg.checkAccount(); err != nil {
 		_ = d.Close()
 		return nil, err
@@ -74,6 +76,7 @@ func (cfg Config) checkAccount() error {
 	return nil
 }
 
+// openDisplay chooses between the machine's own displays and the virtual one.
 func (b *Backend) openDisplay(ctx context.Context, want screen.Want) (screen.Display, error) {
 	// The inner backend may find the virtual display, so keep that running during the search.
 	runningName, release, err := b.leaseIfRunning(ctx)
@@ -88,7 +91,7 @@ func (b *Backend) openDisplay(ctx context.Context, want screen.Want) (screen.Dis
 
 	d, err := b.cfg.Inner.Open(ctx, want)
 	if err == nil && runningName == d.Name() {
-		return &display{Display: d, release: release}, nil
+		return &leasedDisplay{Display: d, release: release}, nil
 	}
 	defer release()
 
@@ -97,11 +100,15 @@ func (b *Backend) openDisplay(ctx context.Context, want screen.Want) (screen.Dis
 	case err == nil:
 		return b.leaseIfVirtual(d), nil
 	case !want.Virtual || !errors.As(err, &unavailable):
+		// A virtual display is not allowed, or would not help with this error.
 		return nil, err
 	case unavailable.Exists && b.cfg.User != "" && runningName == "":
+		// A real desktop exists but cannot be shown. Add the virtual display to the alternatives
+		// that err lists, so that the technician can choose it.
 		unavailable.Displays = append(unavailable.Displays, screen.Named{Name: virtualName})
 		return nil, err
 	case unavailable.Exists || want.Display != "":
+		// Never silently replace a real desktop, or a display that was requested by name.
 		return nil, err
 	}
 	return b.openVirtual(ctx, want)
@@ -130,7 +137,7 @@ func (b *Backend) openVirtual(ctx context.Context, want screen.Want) (screen.Dis
 			b.cfg.Log.Warn("backdrop of the virtual display was not painted", "err", err)
 		}
 	}
-	return &display{Display: d, release: release}, nil
+	return &leasedDisplay{Display: d, release: release}, nil
 }
 
 // backdropPainter is a Display that can write an explanation on its empty desktop.
@@ -162,7 +169,7 @@ func (b *Backend) leaseIfVirtual(d screen.Display) screen.Display {
 	if b.running == nil || b.running.hasEnded() || b.running.name != d.Name() {
 		return d
 	}
-	return &display{Display: d, release: b.addLease(b.running)}
+	return &leasedDisplay{Display: d, release: b.addLease(b.running)}
 }
 
 // leaseOrStart takes a lease on the virtual display, and reports whether it had to start it. The
@@ -232,7 +239,7 @@ func (b *Backend) addLease(s *server) (release func()) {
 func (b *Backend) dropLease(s *server) (last bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.running != s {
+	if b.running != s { // s has exited and been replaced, so its leases no longer count
 		return false
 	}
 
@@ -240,15 +247,15 @@ func (b *Backend) dropLease(s *server) (last bool) {
 	return b.leases == 0
 }
 
-// display is a leased connection to the virtual display. It has no local user to ask or to notify,
-// so it does not implement screen.Person.
-type display struct {
+// leasedDisplay is a connection to the virtual display. It has no local user to ask for consent or
+// to notify, so it does not implement screen.Person.
+type leasedDisplay struct {
 	screen.Display
 	release func()
 }
 
 // Close implements screen.Display.
-func (d *display) Close() error {
+func (d *leasedDisplay) Close() error {
 	err := d.Display.Close()
 	d.release()
 	return err

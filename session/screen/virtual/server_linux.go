@@ -25,6 +25,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file runs a virtual X display, so that a machine without a desktop can serve remote desktop
+// sessions. The node is this process, warren's agent. A *screen.Unavailable is an error whose Said
+// field holds a translatable message for the technician.
+
 const (
 	// startTimeout is how long Xvfb may take to start. It needs about a second, and longer on a
 	// busy machine.
@@ -74,7 +78,7 @@ func findPrograms() (xvfb, manager string, err error) {
 			return xvfb, manager, nil
 		}
 	}
-	return "", "", &screen.Unavailable{Said: words.NoWindows.Say()}
+	return "", "", &screen.Unavailable{Said: words.NoWindows.Say()} // "no window manager is installed"
 }
 
 // Missing returns an error that says what to install if this machine lacks a program for a virtual
@@ -107,7 +111,7 @@ func resolveUser(name string, nodeUID int) (desktopUser, error) {
 		return desktopUser{User: me, uid: uint32(nodeUID), gid: uint32(os.Getgid())}, nil
 	}
 
-	if name == "" {
+	if name == "" { // a node that runs as root must be told which user to use
 		return desktopUser{}, &screen.Unavailable{Said: words.VirtualAsWhom.Say()}
 	}
 	u, err := user.Lookup(name)
@@ -166,7 +170,7 @@ func startServer(ctx context.Context, cfg Config, size image.Point) (*server, er
 		// Keeping that thread means that they die with the node, and not before.
 		runtime.LockOSThread()
 		var err error
-		if cfg.HostFiles {
+		if cfg.HostFiles { // escape the service manager's restricted view of the file system
 			err = detach.Files(run)
 		} else {
 			err = run()
@@ -275,12 +279,17 @@ func (s *server) run(cfg Config, owner desktopUser, dir, xvfb, manager string, s
 	managerExited := make(chan error, 1)
 	go func() { managerExited <- managerCmd.Wait() }() // ends with the manager
 
-	// Programs left running on the display live on, as if they had been started from a terminal.
-	detached := detach.Programs{Scope: filepath.Base(dir), Says: "Virtual display " + s.name + " of " + owner.Username, Mark: "XAUTHORITY=" + authority}
+	// Move the display's programs out of the node's service, so that those left running live on as
+	// if they had been started from a terminal. They are recognised by their XAUTHORITY variable.
+	description := "Virtual display " + s.name + " of " + owner.Username
+	detached := detach.Programs{Scope: filepath.Base(dir), Says: description, Mark: "XAUTHORITY=" + authority}
 	go func() { _ = detached.Leave() }() // it takes a moment, and ends by itself
 	defer func() { stopProcessGroup(managerCmd, managerExited) }()
 
 	started <- nil
+
+	// The display survives its window manager. An exit result is put back into its channel, because
+	// the deferred stopProcessGroup waits for it.
 	for {
 		select {
 		case <-s.quit:
@@ -312,13 +321,13 @@ func (s *server) newCommand(owner desktopUser, dir, name string, arguments ...st
 		home = dir
 	}
 
-	v := login.Variables{}
-	v.Set("LANG=C.UTF-8")
+	env := login.Variables{}
+	env.Set("LANG=C.UTF-8")
 	// Unlike terminals, it gets neither XDG_RUNTIME_DIR nor the user's bus. With them, programs
 	// would open on that user's Wayland desktop, if there is one.
-	v.Account(owner.Username, home, owner.uid)
-	v.Machine(login.Files())
-	c.Env = v.List()
+	env.Account(owner.Username, home, owner.uid) // the user's variables, such as HOME
+	env.Machine(login.Files())                   // the system-wide variables
+	c.Env = env.List()
 
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: owner.credential}
 	return c
