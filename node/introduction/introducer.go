@@ -19,6 +19,14 @@ import (
 	"warren/node/presence"
 )
 
+// A stateful firewall admits a peer's packets only after its own machine has sent one to that peer.
+// A relay normally tells a machine when to do so. In a mesh without a relay a controller does, and
+// that is called an introduction:
+//
+//  1. A gets no response from B, and calls Introduce on the controllers.
+//  2. A controller calls PingBack on B.
+//  3. B pings A, which opens B's firewall for A.
+
 const (
 	// askAfter is how long a peer may be silent before the controllers are asked.
 	askAfter = 300 * time.Millisecond
@@ -26,9 +34,8 @@ const (
 	attemptTime = 2 * time.Second
 )
 
-// Introducer wraps an engine so that Ping and Dial ask the controllers for introductions while they
-// wait. In an introduction a controller tells the peer to ping back, which opens the peer's
-// firewall. Introducer also implements IntroductionService. Any goroutine may call it.
+// Introducer plays all three roles. It wraps the tunnel engine so that Ping and Dial ask for
+// introductions while they wait, and it implements IntroductionService. Any goroutine may call it.
 type Introducer struct {
 	Engine presence.Engine
 	// Tunnel returns the tunnel's current configuration, with all peers.
@@ -51,7 +58,7 @@ func (in Introducer) Dial(ctx context.Context, network string, to netip.AddrPort
 }
 
 // askWhileWaiting asks for introductions to the wanted peer until stop is called.
-func (in Introducer) askWhileWaiting(ctx context.Context, wanted func(mesh.Peer) bool) (stop func()) {
+func (in Introducer) askWhileWaiting(ctx context.Context, isTarget func(mesh.Peer) bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	asking.Go(func() {
@@ -60,15 +67,15 @@ func (in Introducer) askWhileWaiting(ctx context.Context, wanted func(mesh.Peer)
 		}
 
 		tunnel := in.Tunnel()
-		if len(tunnel.Relays) > 0 {
+		if len(tunnel.Relays) > 0 { // a relay makes introductions unnecessary
 			return
 		}
-		at := slices.IndexFunc(tunnel.Peers, wanted)
-		if at < 0 {
+		index := slices.IndexFunc(tunnel.Peers, isTarget)
+		if index < 0 {
 			return
 		}
 
-		peer := tunnel.Peers[at].ID
+		peer := tunnel.Peers[index].ID
 		for _, controller := range in.Controllers() {
 			if controller != tunnel.Self && controller != peer {
 				asking.Go(func() { in.askController(ctx, controller, peer) })
@@ -109,8 +116,9 @@ func (in Introducer) newClient(ctx context.Context, member identity.NodeID) intr
 	return service
 }
 
-// Introduce implements IntroductionService. Neither its response nor its duration reveals whether
-// the other member is up, since that member may belong to another customer.
+// Introduce runs on a controller, and asks the member named in r to ping the calling member.
+// Neither its response nor its duration reveals whether the named member is up, since that member
+// may belong to another customer.
 func (in Introducer) Introduce(ctx context.Context, r *introductionv1.IntroduceRequest) (*introductionv1.IntroduceResponse, error) {
 	caller, known := peertls.PeerFrom(ctx)
 	if !known || !slices.Contains(in.Controllers(), in.Tunnel().Self) {
@@ -121,11 +129,11 @@ func (in Introducer) Introduce(ctx context.Context, r *introductionv1.IntroduceR
 	defer cancel()
 	service := in.newClient(ctx, nodeID(r.GetNode()))
 	_, _ = service.PingBack(ctx, &introductionv1.PingBackRequest{Node: caller.ID[:]})
-	<-ctx.Done()
+	<-ctx.Done() // always take the full time, whatever the result
 	return &introductionv1.IntroduceResponse{}, nil
 }
 
-// PingBack implements IntroductionService.
+// PingBack pings the member named in r, at the request of a controller.
 func (in Introducer) PingBack(ctx context.Context, r *introductionv1.PingBackRequest) (*introductionv1.PingBackResponse, error) {
 	caller, _ := peertls.PeerFrom(ctx) // no controller has the zero ID
 	if !slices.Contains(in.Controllers(), caller.ID) {
