@@ -14,11 +14,16 @@ import (
 	"warren/node/problem"
 )
 
+// The state that controllers replicate through Raft has a size limit as a whole, and quotas for its
+// contents. This file warns before they are reached. A problem.Limit holds the wording of a
+// warning: "N % of the limit on <Of> of <Whose> is used; at the limit, <Then>", with Word as the
+// key of its translation. Its Check(used, capacity) returns the warning only if the limit is near.
+
 // FillsUp is the usage of the whole replicated state, in percent, from which users are warned.
 // Writes by machines are refused from 75 %, and writes by people from 87 %.
 const FillsUp = 60
 
-const refused = "new ones are refused"
+const newOnesRefused = "new ones are refused"
 
 // OfStorage returns a warning if the whole state is filling up. filled is its usage in percent.
 // outdated names the members whose old version keeps the audit log from dropping old hashes.
@@ -41,60 +46,61 @@ func OfStorage(filled int, outdated []string) []problem.Problem {
 }
 
 // OfState returns a warning for each part of the state that is near its own limit. grants is the
-// number of grants in the policy.
+// number of access rules in the policy.
 func OfState(v state.View, grants int, now time.Time) []problem.Problem {
 	if v.Log() == nil {
 		return nil
 	}
 
-	retained := problem.Limit{
+	auditLimit := problem.Limit{
 		Word: "audit", Of: "older audit records", Then: "some go before they are a year old", Hint: "warren audit export, every month",
 	}
-	register := problem.Limit{
+	registerLimit := problem.Limit{
 		Word: "register", Of: "the register", Then: "changes are refused", Hint: "warren register erase, for rows that you no longer need",
 	}
-	rules := problem.Limit{
+	policyLimit := problem.Limit{
 		Word: "policy", Of: fmt.Sprintf("the policy (%d grants and %d KiB)", policy.MaxGrants, policy.MaxText>>10), Then: "new grants are refused",
 		Hint: "shorten its comments, or merge grants with groups and tags; each change also removes the grants that have ended",
 	}
 	policyPercent := max(grants*100/policy.MaxGrants, len(v.Policy())*100/policy.MaxText)
 
-	found := slices.Concat(
-		retained.Check(int64(v.Audit().RetainedOfPeople()), int64(v.Audit().RoomToRetain())),
-		register.Check(int64(v.Rows().Size()), rows.MaxBytes),
-		rules.Check(int64(policyPercent), 100),
+	warnings := slices.Concat(
+		auditLimit.Check(int64(v.Audit().RetainedOfPeople()), int64(v.Audit().RoomToRetain())),
+		registerLimit.Check(int64(v.Rows().Size()), rows.MaxBytes), // the register is the inventory of a firm's assets
+		policyLimit.Check(int64(policyPercent), 100),
 		ofTrustLog(v.Log()),
 	)
 	for _, used := range slices.Concat(v.Documents().Usage(now), v.Jobs().Usage(now)) {
 		limit := documentLimit(used.Kind)
-		limit.Then = refused
+		limit.Then = newOnesRefused
 		limit.Whose = used.Author
-		found = append(found, limit.Check(int64(used.Percent), 100)...)
+		warnings = append(warnings, limit.Check(int64(used.Percent), 100)...)
 	}
-	return found
+	return warnings
 }
 
-// ofTrustLog returns warnings about the limits on IPv4 addresses, sites and managers' mandates.
+// ofTrustLog returns warnings about the limits on IPv4 addresses and sites, and on how much a
+// customer's manager may approve and change under the mandate that an admin has signed for them.
 func ofTrustLog(log *trust.Log) []problem.Problem {
 	addresses := problem.Limit{
 		Word: "addresses", Of: "IPv4 addresses", Then: "no machine can join", Hint: "warren revoke, for machines that are gone; the range of a mesh cannot be changed",
 	}
 	sites := problem.Limit{
-		Word: "sites", Of: "sites", Then: refused, Hint: "warren gateway routes remove and warren gateway hosts remove, for sites that have closed",
+		Word: "sites", Of: "sites", Then: newOnesRefused, Hint: "warren gateway routes remove and warren gateway hosts remove, for sites that have closed",
 	}
-	found := slices.Concat(addresses.Check(log.IPv4Usage()), sites.Check(int64(len(log.Sites())), trust.MaxSites))
+	warnings := slices.Concat(addresses.Check(log.IPv4Usage()), sites.Check(int64(len(log.Sites())), trust.MaxSites))
 
 	for _, t := range log.Technicians() {
 		mandates := problem.Limit{
-			Word: "mandates", Of: "the approvals and changes", Whose: t.Name, Then: refused,
+			Word: "mandates", Of: "the approvals and changes", Whose: t.Name, Then: newOnesRefused,
 			Hint: "warren technicians grant " + t.Name + " --on customer:CODE --manage, with the tags and sites that the mandate has now",
 		}
-		found = append(found, mandates.Check(int64(log.MandatesUsed(t)), 100)...)
+		warnings = append(warnings, mandates.Check(int64(log.MandatesUsed(t)), 100)...)
 	}
-	return found
+	return warnings
 }
 
-// documentLimit describes the quota that a kind of document counts against.
+// documentLimit describes the quota that a kind of document (a signed setting) counts against.
 func documentLimit(kind string) problem.Limit {
 	switch kind {
 	case document.Job:
