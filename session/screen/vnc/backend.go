@@ -30,13 +30,14 @@ const (
 
 var errWrongPassword = errors.New("wrong password")
 
-// Backend connects to the VNC server of Want.Host. The broker has checked that the
-// gateway may dial it.
+// Backend shows a technician the desktop of a host: a computer without warren, in the LAN of this
+// machine, which is the host's gateway. It acts as a VNC client. The caller has already checked
+// that this machine may dial the host.
 type Backend struct{}
 
-// Open implements screen.Backend.
+// Open connects to the VNC server of want.Host. It implements screen.Backend.
 func (Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	address := want.Host.Endpoint(screen.View)
+	address := want.Host.Endpoint(screen.View) // the address and port that serve "view" sessions
 	host := server{
 		address: address, name: want.Host.String(),
 		unreachable: words.VNCUnreachable.Say(address), cannotAskConsent: words.VNCConsent.Say(), unsupportedLogin: noKnownSecurity,
@@ -48,13 +49,15 @@ func noKnownSecurity(offered []uint32) words.Sentence {
 	return words.VNCSecurity.Say(securityNames(offered))
 }
 
-// server is a VNC server, with the messages that say why a session cannot start.
+// server is a VNC server, with the translatable messages (words.Sentence) that tell the technician
+// why a session cannot start.
 type server struct {
 	address, name string
 	// altIsCommand is set if the server treats Alt as a Mac's Command key, and Meta as Option.
 	altIsCommand bool
 
-	unreachable, cannotAskConsent words.Sentence
+	unreachable      words.Sentence
+	cannotAskConsent words.Sentence
 	// unsupportedLogin returns the message for a server that offers no supported security type.
 	unsupportedLogin func(offered []uint32) words.Sentence
 }
@@ -69,7 +72,7 @@ func (s server) explainError(err error) error {
 	if offered, ok := errors.AsType[unsupportedSecurity](err); ok {
 		return screen.Denied(s.unsupportedLogin(offered))
 	}
-	if errors.Is(err, screen.ErrGone) {
+	if errors.Is(err, screen.ErrGone) { // the connection has failed or was closed
 		return &screen.Unavailable{Said: s.unreachable}
 	}
 	return err
@@ -78,7 +81,7 @@ func (s server) explainError(err error) error {
 // openDisplay connects and logs in. It asks the technician for a password only if the server
 // requires one, and asks again after a wrong one.
 func (s server) openDisplay(ctx context.Context, want screen.Want) (screen.Display, error) {
-	if want.Consent {
+	if want.Consent { // the local user's consent is required, and VNC has no way to ask
 		return nil, screen.Denied(s.cannotAskConsent)
 	}
 
@@ -87,7 +90,8 @@ func (s server) openDisplay(ctx context.Context, want screen.Want) (screen.Displ
 		var asked bool
 		askPasswordOnce := func() (_ string, err error) {
 			if !asked {
-				password, err = want.Password(ctx, try > 0)
+				lastWasWrong := try > 0
+				password, err = want.Password(ctx, lastWasWrong)
 			}
 			asked = true
 			return password, err
@@ -127,7 +131,8 @@ func connect(ctx context.Context, address string, password func() (string, error
 	return d, err
 }
 
-// performHandshake logs in and requests the first frame (RFC 6143 sections 7.1 to 7.3).
+// performHandshake logs in and requests the first frame (RFC 6143 sections 7.1 to 7.3). c keeps its
+// first error in c.err, so the single reads and writes need no checks.
 func performHandshake(c *conn, password func() (string, error)) (*display, error) {
 	if err := c.logIn(password); err != nil {
 		return nil, err
@@ -168,13 +173,14 @@ func (c *conn) logIn(password func() (string, error)) error {
 	}
 
 	// A result of 0 means success. Before version 3.8, securityNone has no result.
-	switch {
-	case security == securityNone && minor < 8, c.readUint32() == 0:
-	case security == securityPassword:
-		return errWrongPassword
-	default:
-		c.readRefusal()
+	hasNoResult := security == securityNone && minor < 8
+	if hasNoResult || c.readUint32() == 0 {
+		return c.err
 	}
+	if security == securityPassword {
+		return errWrongPassword
+	}
+	c.readRefusal()
 	return c.err
 }
 

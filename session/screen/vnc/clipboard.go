@@ -17,6 +17,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file relays clipboard text between the viewer (the technician's page) and a VNC server. "In"
+// is towards the server, and "out" is towards the viewer; the policy grants each separately. The
+// seat is a session's keyboard, pointer and clipboard, and a view-only session has none.
+
 // maxCopy limits a copied text, in bytes.
 const maxCopy = 1 << 20
 
@@ -32,12 +36,13 @@ const (
 
 // clipboard is the state of clipboard sharing between a viewer and a VNC server.
 type clipboard struct {
-	receiver copies.Receiver
+	receiver copies.Receiver        // reassembles the content that the viewer sends in parts
 	sendRate copies.Rate            // used only by the reader goroutine
 	extended atomic.Bool            // the server supports the Extended Clipboard
 	offered  atomic.Pointer[[]byte] // the viewer's last text, compressed
 }
 
+// Clipboard reports in which directions the session may copy.
 func (s *seat) Clipboard() (in, out bool) {
 	r := s.options.Request.Rights
 	return r.ClipboardIn, r.ClipboardOut
@@ -51,13 +56,13 @@ func (s *seat) recordAudit(what string) {
 
 // copyIn adds a part of the viewer's clipboard content, and passes the complete text to the server.
 func (s *seat) copyIn(part *warrenv1.ScreenClipboard) error {
-	if in, _ := s.Clipboard(); !in {
+	if inAllowed, _ := s.Clipboard(); !inAllowed {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
 
 	whole, err := s.clip.receiver.Add(part, maxCopy)
 	switch {
-	case whole.Data == nil:
+	case whole.Data == nil: // the part was refused or, if err is nil, more parts will follow
 		return err
 	case whole.Mime != copies.Text:
 		return screen.Unable(words.VNCTextOnly.Say())
@@ -85,6 +90,7 @@ func compressText(text []byte) []byte {
 	return out.Bytes()
 }
 
+// sendAction sends a message of the Extended Clipboard. Its negative length includes the flags.
 func (s *seat) sendAction(action uint32, body []byte) error {
 	return s.display.conn.send(clientCutText, [3]byte{}, int32(-4-len(body)), action|formatText, body)
 }
@@ -96,12 +102,13 @@ func (d *display) readCutText(ctx context.Context) {
 	size := max(length, -length)
 	s := d.seat.Load()
 
+	// Discard an oversized text, throttled by the limit on the work that a server may cause.
 	if size > maxCopy {
 		for ; size > 0 && d.conn.err == nil; size -= maxCopy {
 			d.conn.skip(int(min(size, maxCopy)))
 			d.spendBudget(ctx, costMessage)
 		}
-		if s != nil && s.mayCopyOut() {
+		if s != nil && s.reserveCopyOut() {
 			s.notifyTooLarge()
 		}
 		return
@@ -109,10 +116,10 @@ func (d *display) readCutText(ctx context.Context) {
 
 	body := d.conn.readBytes(int(size))
 	switch {
-	case s == nil || d.conn.err != nil:
-	case length <= -4:
+	case s == nil || d.conn.err != nil: // a view-only session or a failed read: drop the text
+	case length <= -4: // Extended Clipboard
 		d.conn.recordError(s.handleAction(binary.BigEndian.Uint32(body), body[4:]))
-	case length > 0 && s.mayCopyOut():
+	case length > 0 && s.reserveCopyOut(): // plain Latin-1
 		var text []byte
 		for _, b := range body {
 			text = utf8.AppendRune(text, rune(b))
@@ -123,18 +130,18 @@ func (d *display) readCutText(ctx context.Context) {
 
 // handleAction responds to a message of the Extended Clipboard.
 func (s *seat) handleAction(flags uint32, body []byte) error {
-	_, out := s.Clipboard()
+	_, outAllowed := s.Clipboard()
 	switch offered := s.clip.offered.Load(); {
-	case flags&formatText == 0:
+	case flags&formatText == 0: // other formats than text are ignored
 	case flags&actionCaps != 0:
 		s.clip.extended.Store(flags&actionNotify != 0)
 		const unasked = uint32(0) // how many bytes the server may provide without a request
 		return s.sendAction(actionCaps|actionRequest|actionNotify|actionProvide, encodeFields(unasked))
 	case flags&actionRequest != 0 && offered != nil:
 		return s.sendAction(actionProvide, *offered)
-	case flags&actionNotify != 0 && out:
+	case flags&actionNotify != 0 && outAllowed:
 		return s.sendAction(actionRequest, nil)
-	case flags&actionProvide != 0 && s.mayCopyOut():
+	case flags&actionProvide != 0 && s.reserveCopyOut():
 		s.copyOutCompressed(body)
 	}
 	return nil
@@ -158,17 +165,18 @@ func (s *seat) copyOutCompressed(body []byte) {
 	}
 }
 
-// mayCopyOut reports whether the session's rights and the rate limit allow another text to be sent
-// to the viewer, and counts that text against the limit.
-func (s *seat) mayCopyOut() bool {
-	_, out := s.Clipboard()
-	return out && s.clip.sendRate.Take(time.Now())
+// reserveCopyOut reports whether the session's rights and the rate limit allow another text to be
+// sent to the viewer, and counts that text against the limit.
+func (s *seat) reserveCopyOut() bool {
+	_, outAllowed := s.Clipboard()
+	return outAllowed && s.clip.sendRate.Take(time.Now())
 }
 
 func (s *seat) notifyTooLarge() {
 	s.notifyViewer(words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20)))
 }
 
+// copyOut audits a text from the server, and sends it to the viewer.
 func (s *seat) copyOut(text []byte) {
 	c := copies.Content{Mime: copies.Text, Data: unixLines(bytes.TrimRight(text, "\x00"))}
 	if len(c.Data) > 0 {

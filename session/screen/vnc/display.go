@@ -18,15 +18,16 @@ import (
 // lingerTime is how long Close waits for the server to read the last input.
 const lingerTime = time.Second
 
-// display is a connection to a VNC server, with a copy of its framebuffer. It implements
-// screen.Display.
+// display is a connection to a VNC server, with a copy of its framebuffer. A reader goroutine
+// applies the server's updates to the copy, and signals Woken. The remote desktop session then asks
+// for the changed areas (Damage), and their pixels (Grab). It implements screen.Display.
 type display struct {
 	conn  *conn
 	name  string
-	seat  atomic.Pointer[seat]
+	seat  atomic.Pointer[seat] // keyboard and pointer; nil in a view-only session
 	woken chan struct{}
 	stop  context.CancelFunc
-	done  chan struct{}
+	done  chan struct{} // closed when the reader goroutine has ended
 	// altIsCommand is set if the server treats Alt as a Mac's Command key.
 	altIsCommand bool
 
@@ -108,6 +109,7 @@ func (d *display) Woken() <-chan struct{}         { return d.woken }
 // draw the pointer into the picture when somebody else moves it.
 func (*display) Pointer() (image.Point, error) { return image.Pt(-1, -1), nil }
 
+// Layout returns the screen's size. It discards the damage, as the caller then grabs everything.
 func (d *display) Layout() (screen.Layout, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -163,6 +165,8 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 	return c, changed, d.err
 }
 
+// Resize asks the server for another screen size. Only the first update shows whether the server
+// can resize, so an earlier request is kept for the reader goroutine.
 func (d *display) Resize(size image.Point) error {
 	d.mu.Lock()
 	updated := d.updated

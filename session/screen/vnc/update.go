@@ -12,6 +12,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file is the reader goroutine of a VNC client. It applies the server's updates to d.picture,
+// and lists the changed areas in d.damage for the viewer, a remote technician. d.conn keeps its
+// first error, after which reads return zeros, so single reads are not checked.
+
 // Messages from the server (RFC 6143 section 7.6).
 const (
 	framebufferUpdate = iota
@@ -76,10 +80,10 @@ func (d *display) readMessages(ctx context.Context) error {
 		switch kind := c.readUint8(); kind {
 		case framebufferUpdate:
 			d.readUpdate(ctx)
-		case setColourMap:
+		case setColourMap: // unused with true colour
 			c.skip(3)
 			c.skip(6 * c.readUint16())
-		case bell:
+		case bell: // has no body, and is ignored
 		case serverCutText:
 			d.readCutText(ctx)
 		default:
@@ -106,7 +110,8 @@ func (d *display) readUpdate(ctx context.Context) {
 			d.readCursor(at, size)
 			d.spendBudget(ctx, costMessage)
 		case encodingExtendedSize:
-			if d.readScreens(at.X, at.Y) && d.setSize(size) {
+			reason, status := at.X, at.Y // this encoding reuses the position's fields
+			if d.readScreens(reason, status) && d.setSize(size) {
 				d.spendBudget(ctx, costResize)
 			}
 		case encodingSize:
@@ -121,6 +126,7 @@ func (d *display) readUpdate(ctx context.Context) {
 		return
 	}
 
+	// A resize that was requested before the first update can be sent now.
 	d.mu.Lock()
 	wanted := d.pendingSize
 	d.updated = true
@@ -222,6 +228,7 @@ func (d *display) readScreens(reason, status int) bool {
 	return true
 }
 
+// readCursor reads a cursor's pixels and its bit mask, and converts them to RGBA.
 func (d *display) readCursor(hot, size image.Point) {
 	if max(size.X, size.Y) > maxCursor {
 		d.conn.failProtocol("a cursor of %d by %d pixels", size.X, size.Y)
