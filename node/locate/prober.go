@@ -23,12 +23,15 @@ import (
 // fetchTimeout bounds the download of the entries that a machine has missed.
 const fetchTimeout = 2 * time.Minute
 
-// Prober finds out, for one member, whether a controller of its mesh answers at an address.
+// Prober finds out whether a controller of this machine's mesh answers at an address. A member
+// needs that if its controllers have moved or were replaced while it was away. A new controller
+// proves its role by sending the signed entries of the trust log that have appointed it.
 type Prober struct {
 	Key identity.NodeKey
 	// Proxy may be nil.
 	Proxy *webproxy.Proxy
-	Log   *trust.Log
+	// Log is this machine's trust log. It is immutable, so probing never changes it.
+	Log *trust.Log
 }
 
 // Stranger is a node that has answered at an address, but has not proved that it is a controller.
@@ -47,6 +50,7 @@ func (p Prober) Probe(ctx context.Context, addresses []string) (found []statedir
 	}
 	dialling.Wait()
 
+	// Verify each node once, even if it answers at several addresses.
 	verdicts := map[identity.NodeID]error{}
 	for i, node := range nodes {
 		if node.IsZero() {
@@ -55,8 +59,8 @@ func (p Prober) Probe(ctx context.Context, addresses []string) (found []statedir
 		if _, asked := verdicts[node]; !asked {
 			verdicts[node] = p.verifyController(ctx, node, addresses[i])
 		}
-		if why := verdicts[node]; why != nil {
-			strangers = append(strangers, Stranger{addresses[i], why})
+		if err := verdicts[node]; err != nil {
+			strangers = append(strangers, Stranger{addresses[i], err})
 		} else {
 			found = append(found, statedir.Controller{Node: node.String(), Address: addresses[i]})
 		}
@@ -64,9 +68,9 @@ func (p Prober) Probe(ctx context.Context, addresses []string) (found []statedir
 	return found, strangers
 }
 
-// identifyNode returns the other node that proves its key at an address, or zero. The first
-// handshake expects this machine's own key, and its failure tells which key to expect in the
-// second.
+// identifyNode returns the other node that proves its key at an address, or zero. A dial has to
+// name the node that it expects. So the first handshake deliberately expects this machine itself,
+// its error names the node that is really there, and the second handshake verifies that node.
 func (p Prober) identifyNode(ctx context.Context, address string) identity.NodeID {
 	handshake := func(expected identity.NodeID) error {
 		conn, err := peertls.DialVia(ctx, p.Proxy, p.Key, expected, peertls.Node, []string{address})
@@ -107,6 +111,7 @@ func (p Prober) fetchLog(ctx context.Context, node identity.NodeID, address stri
 	c := client.NewController(p.Proxy, p.Key, node, []string{address})
 	defer c.Close()
 
+	// Subscribe to the node's updates, beginning at the end of this machine's log.
 	log := p.Log
 	position := view.Now{Log: log}.Request()
 	stream, err := rpc.Open(c.Follow(ctx, &warrenv1.FollowRequest{
@@ -117,13 +122,14 @@ func (p Prober) fetchLog(ctx context.Context, node identity.NodeID, address stri
 	}
 	defer stream.Close()
 
+	// A long log arrives in several parts. Stop after the last one.
 	for stream.Receive() {
-		v := stream.Msg()
-		if !v.GetMore() || len(v.GetEntries()) == 0 {
-			log, _, err = log.Extend(v.GetEntries(), v.GetRevocations())
+		part := stream.Msg()
+		if !part.GetMore() || len(part.GetEntries()) == 0 {
+			log, _, err = log.Extend(part.GetEntries(), part.GetRevocations())
 			return log, err
 		}
-		if log, err = log.ExtendPart(v.GetEntries(), v.GetRevocations()); err != nil {
+		if log, err = log.ExtendPart(part.GetEntries(), part.GetRevocations()); err != nil {
 			return nil, err
 		}
 	}
@@ -140,11 +146,11 @@ func AddressesOf(id identity.NodeID, cache *view.Cache, stored []statedir.Contro
 		}
 	}
 
-	if e, ok := cache.Facts().Endpoints(id); ok {
-		for _, a := range e.Addresses {
+	if announced, ok := cache.Facts().Endpoints(id); ok {
+		for _, a := range announced.Addresses {
 			add(a.String())
 		}
-		for _, public := range e.Public {
+		for _, public := range announced.Public {
 			add(public)
 		}
 	}
