@@ -12,34 +12,38 @@ import (
 	"warren/session/screen/x11"
 )
 
-// Backend opens this machine's Wayland desktops and X displays.
+// Backend opens this machine's Wayland desktops and X displays for remote desktop sessions. An
+// endpoint is the socket of a running Wayland compositor. Endpoints are sorted by rank: this
+// process's own desktop, the active one on the screen, any others, and login screens (greeters).
 type Backend struct {
 	cfg        Config
-	machine    machine
+	machine    machine // finds the endpoints
 	x11        *x11.Backend
-	bannerRows notice.Rows
+	bannerRows notice.Rows // keeps the banners that announce concurrent sessions from overlapping
 }
 
 // New returns a backend.
 func New(cfg Config) *Backend {
 	b := &Backend{cfg: cfg, machine: thisMachine()}
-	b.x11 = x11.New(x11.Config{Folder: cfg.HeldFolder, Helper: cfg.Helper, Compositors: b.listCompositors})
+	recordFolder := cfg.HeldFolder // records the pressed keys, for their release after a crash
+	b.x11 = x11.New(x11.Config{Folder: recordFolder, Helper: cfg.Helper, Compositors: b.listCompositors})
 	return b
 }
 
 // listCompositors returns the desktops that can be offered to viewers, and the process IDs of all
 // compositors, including those of login screens.
 func (b *Backend) listCompositors(ctx context.Context) (desktops []screen.Named, pids []int32) {
-	for _, p := range b.machine.findEndpoints(ctx) {
-		if p.rank != rankGreeter {
-			desktops = append(desktops, p.Named)
+	for _, candidate := range b.machine.findEndpoints(ctx) {
+		if candidate.rank != rankGreeter {
+			desktops = append(desktops, candidate.Named) // its name and owner
 		}
-		pids = append(pids, p.pid)
+		pids = append(pids, candidate.pid)
 	}
 	return desktops, pids
 }
 
-// Open implements screen.Backend.
+// Open opens the display that want names or, without a name, the best one. It implements
+// screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	if want.Display != "" && !isWaylandName(want.Display) {
 		return b.x11.Open(ctx, want)
@@ -50,7 +54,7 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		return b.openBest(ctx, endpoints, want)
 	}
 
-	i := slices.IndexFunc(endpoints, func(p endpoint) bool { return p.Name == want.Display })
+	i := slices.IndexFunc(endpoints, func(candidate endpoint) bool { return candidate.Name == want.Display })
 	if i < 0 {
 		return b.x11.Open(ctx, want) // its error lists the available displays
 	}
@@ -67,7 +71,7 @@ func (b *Backend) openBest(ctx context.Context, endpoints []endpoint, want scree
 	if endpoints[0].rank <= rankOnScreen {
 		d, err := b.openDesktop(ctx, endpoints[0], want)
 		// The technician most likely wants the locked desktop, so show no other in its place.
-		if err == nil || hasCode(err, words.Locked) {
+		if err == nil || isUnavailableBecause(err, words.Locked) {
 			return d, err
 		}
 		firstErr = err
@@ -78,8 +82,8 @@ func (b *Backend) openBest(ctx context.Context, endpoints []endpoint, want scree
 		return d, nil
 	}
 
-	for _, p := range endpoints {
-		d, err := b.openDesktop(ctx, p, want)
+	for _, candidate := range endpoints {
+		d, err := b.openDesktop(ctx, candidate, want)
 		if err == nil {
 			return d, nil
 		}
@@ -90,34 +94,36 @@ func (b *Backend) openBest(ctx context.Context, endpoints []endpoint, want scree
 	return nil, firstErr
 }
 
-func hasCode(err error, code words.Code) bool {
+// isUnavailableBecause reports whether err says that a display is unavailable, with this message
+// code.
+func isUnavailableBecause(err error, code words.Code) bool {
 	var unavailable *screen.Unavailable
 	return errors.As(err, &unavailable) && unavailable.Said.Code == code
 }
 
-// Look tries the machine's desktops and displays. It returns the names and kinds of those that can
-// be opened, and the first error among the others.
-func (b *Backend) Look(ctx context.Context) (open []string, why error) {
+// Look is a diagnostic that tries to open each of the machine's desktops and displays. It returns
+// the names and kinds of those that can be opened, and the first error among the others.
+func (b *Backend) Look(ctx context.Context) (usable []string, firstErr error) {
 	endpoints := b.machine.findEndpoints(ctx)
-	for _, p := range endpoints {
-		d, err := b.openDesktop(ctx, p, screen.Want{})
+	for _, candidate := range endpoints {
+		d, err := b.openDesktop(ctx, candidate, screen.Want{})
 		if err == nil {
-			open = append(open, fmt.Sprintf("%s (%s on Wayland)", p.Name, d.(*display).desktop))
+			usable = append(usable, fmt.Sprintf("%s (%s on Wayland)", candidate.Name, d.(*display).desktop))
 			d.Close()
-		} else if why == nil {
-			why = err
+		} else if firstErr == nil {
+			firstErr = err
 		}
 	}
 
 	displays, err := b.x11.Look(ctx)
 	for _, name := range displays {
-		open = append(open, name+" (X11)")
+		usable = append(usable, name+" (X11)")
 	}
 
 	// The lack of an X server matters only if there is no Wayland desktop either.
-	x11Matters := len(endpoints) == 0 || !hasCode(err, words.NoServer)
-	if why == nil && x11Matters {
-		why = err
+	x11Matters := len(endpoints) == 0 || !isUnavailableBecause(err, words.NoServer)
+	if firstErr == nil && x11Matters {
+		firstErr = err
 	}
-	return open, why
+	return usable, firstErr
 }

@@ -14,8 +14,9 @@ import (
 	"warren/session/screen/words"
 )
 
-// canvas joins the monitors' frames into one picture, in memory that the helper process shares with
-// the node, and reports the changes to the node. It implements compositor.Sink.
+// canvas runs in the helper, the child process that captures a Wayland desktop for the node
+// (warren's agent). It joins the monitors' frames into one picture, in memory that both processes
+// share, and reports the changes to the node. It implements compositor.Sink.
 type canvas struct {
 	node    *channel
 	picture raster.Picture
@@ -47,15 +48,16 @@ func (c *canvas) setMonitors(memory []byte, monitors []compositor.Monitor) error
 // multiplied by the largest scale, so that monitors with a smaller one leave gaps instead of being
 // overlapped.
 func arrangeMonitors(monitors []compositor.Monitor) (size image.Point, placed []screen.Monitor) {
-	var around image.Rectangle
+	// A monitor's Place is in the compositor's logical coordinates, and its Size is in pixels.
+	var logicalBounds image.Rectangle
 	var scale float64
 	for _, m := range monitors {
-		around = around.Union(m.Place)
+		logicalBounds = logicalBounds.Union(m.Place)
 		scale = max(scale, float64(m.Size.X)/float64(max(1, m.Place.Dx())), float64(m.Size.Y)/float64(max(1, m.Place.Dy())))
 	}
 
 	for _, m := range monitors {
-		place := m.Place.Min.Sub(around.Min)
+		place := m.Place.Min.Sub(logicalBounds.Min)
 		corner := image.Pt(int(math.Round(float64(place.X)*scale)), int(math.Round(float64(place.Y)*scale)))
 		bounds := image.Rectangle{Max: m.Size}.Add(corner)
 		name := strings.ToValidUTF8(m.Name[:min(len(m.Name), maxName)], "")
@@ -99,7 +101,7 @@ func (c *canvas) locatePixel(at image.Point) (monitor int, pixel image.Point) {
 func (c *canvas) Paint(monitor int, picture raster.Picture, changed image.Rectangle) {
 	bounds := c.monitors[monitor].Bounds
 	target := raster.Picture{Pix: c.picture.Pix[bounds.Min.Y*c.picture.Stride+4*bounds.Min.X:], Stride: c.picture.Stride, Size: bounds.Size()}
-	damage := target.Update(picture, changed.Intersect(image.Rectangle{Max: target.Size}))
+	damage := target.Update(picture, changed.Intersect(image.Rectangle{Max: target.Size})) // what really differs
 	for i := range damage {
 		damage[i] = damage[i].Add(bounds.Min)
 	}
@@ -117,6 +119,7 @@ func (c *canvas) Paint(monitor int, picture raster.Picture, changed image.Rectan
 	}
 }
 
+// Pointer reports the pointer's position, given within a monitor, if it has moved.
 func (c *canvas) Pointer(monitor int, at image.Point) {
 	at = at.Add(c.monitors[monitor].Bounds.Min)
 	c.mu.Lock()
@@ -129,11 +132,15 @@ func (c *canvas) Pointer(monitor int, at image.Point) {
 	}
 }
 
+// Cursor reports a new cursor shape, unless it is too large for the node to accept.
 func (c *canvas) Cursor(shape screen.Cursor) {
 	if max(shape.Size.X, shape.Size.Y) <= maxCursorSide {
 		c.node.send(report{Cursor: &shape})
 	}
 }
 
+// Copied reports the desktop's new clipboard content.
 func (c *canvas) Copied(content copies.Content) { c.node.send(report{Copy: content}) }
-func (c *canvas) Note(s words.Sentence)         { c.node.send(report{Note: s}) }
+
+// Note passes on a message for the technician.
+func (c *canvas) Note(s words.Sentence) { c.node.send(report{Note: s}) }

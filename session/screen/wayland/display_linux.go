@@ -23,36 +23,37 @@ const (
 	maxDamageRects = 1024
 )
 
-// display is the node's side of one viewer's connection to a Wayland desktop. It holds the helper
-// process that captures the desktop, and the state that the helper has reported. It implements
-// screen.Display.
+// display connects one remote desktop session (a viewer) to a Wayland desktop. A helper process,
+// which runs as the desktop's user, captures the pixels into shared memory and sends reports, such
+// as the changed areas (the damage). display collects the reports and signals Woken, and the viewer
+// then fetches them with Damage, Grab and Cursor. It implements screen.Display.
 type display struct {
 	backend    *Backend
-	endpoint   endpoint
-	desktop    string // such as "GNOME"
+	endpoint   endpoint // the compositor's socket and owner
+	desktop    string   // such as "GNOME"
 	helper     *helperProcess
 	woken      chan struct{}
 	goroutines sync.WaitGroup
 
 	// Only the viewer's goroutine, which calls the methods of screen.Source, uses these.
 	options compositor.Options
-	picture raster.Picture
-	grabbed []byte
+	picture raster.Picture // the shared memory
+	grabbed []byte         // Grab's reusable buffer
 
 	mu              sync.Mutex
 	displays        []screen.Named // the machine's displays
 	displaysChanged bool           // since Displays last returned them
-	changed         bool           // the capture has ended since the last Layout
-	stopped         bool           // the person at the desktop has ended the capture
+	captureEnded    bool           // the capture has ended since the last Layout
+	stoppedByUser   bool           // the person at the desktop has ended the capture
 	damage          []image.Rectangle
 	pointer         image.Point
 	cursor          *screen.Cursor // nil once Cursor has returned it
-	seat            *seat
+	seat            *seat          // keyboard, pointer and clipboard; nil in a view-only session
 }
 
 // openDesktop starts a helper for a compositor, and has it check that the desktop can be shown.
 func (b *Backend) openDesktop(ctx context.Context, target endpoint, want screen.Want) (screen.Display, error) {
-	if target.rank == rankGreeter {
+	if target.rank == rankGreeter { // a login screen
 		return nil, b.unavailableError(ctx, target, &screen.Unavailable{Said: words.LoginScreen.Say()})
 	}
 
@@ -64,7 +65,7 @@ func (b *Backend) openDesktop(ctx context.Context, target endpoint, want screen.
 		return nil, b.unavailableError(ctx, target, err)
 	}
 
-	d.displays = b.x11.Displays(ctx)
+	d.displays = b.x11.Displays(ctx) // the list includes Wayland desktops
 	d.goroutines.Go(func() { d.watchHelper(ctx) })
 
 	response, err := d.helper.sendWithTimeout(request{Op: opGreet, Options: d.options})
@@ -76,7 +77,8 @@ func (b *Backend) openDesktop(ctx context.Context, target endpoint, want screen.
 	return d, nil
 }
 
-// unavailableError turns the reason why a desktop cannot be shown into a *screen.Unavailable.
+// unavailableError turns the reason why a desktop cannot be shown into a *screen.Unavailable, with
+// a message for the technician (Said) and the displays that they could open instead.
 func (b *Backend) unavailableError(ctx context.Context, target endpoint, err error) error {
 	var unavailable *screen.Unavailable
 	if !errors.As(err, &unavailable) {
@@ -91,8 +93,9 @@ func (b *Backend) unavailableError(ctx context.Context, target endpoint, err err
 func (d *display) watchHelper(ctx context.Context) {
 	defer d.wake()
 	hangUp := func() { d.helper.failWith(context.Cause(ctx)) }
-	// The seat gets a moment to release its keys.
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(exitTimeout, hangUp) })()
+	// Hang up a moment after ctx ends, so that the seat can first release its keys.
+	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(exitTimeout, hangUp) })
+	defer stopWatching()
 
 	tick := time.NewTicker(displayPollInterval)
 	defer tick.Stop()
@@ -128,16 +131,16 @@ func (d *display) wake() {
 func (d *display) handleReport(r report) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.changed = d.changed || r.Changed
-	d.stopped = d.stopped || r.Stopped
+	d.captureEnded = d.captureEnded || r.Changed
+	d.stoppedByUser = d.stoppedByUser || r.Stopped
 
 	d.damage = append(d.damage, r.Damage...)
 	if len(d.damage) > maxDamageRects {
-		var around image.Rectangle
+		var bounds image.Rectangle
 		for _, area := range d.damage {
-			around = around.Union(area)
+			bounds = bounds.Union(area)
 		}
-		d.damage = []image.Rectangle{around}
+		d.damage = []image.Rectangle{bounds}
 	}
 
 	if r.Pointer != nil {
@@ -156,8 +159,9 @@ func (d *display) Name() string           { return d.endpoint.Name }
 func (d *display) Owner() string          { return d.endpoint.Owner }
 func (d *display) Woken() <-chan struct{} { return d.woken }
 
+// Displays returns the machine's displays, and whether they have changed since the last call.
 func (d *display) Displays() ([]screen.Named, bool) {
-	if d.helper.connectionError() != nil {
+	if d.helper.connectionError() != nil { // watchHelper no longer refreshes the list
 		d.refreshDisplays(context.Background()) // bounded by its own short timeouts
 	}
 
@@ -168,9 +172,11 @@ func (d *display) Displays() ([]screen.Named, bool) {
 	return d.displays, changed
 }
 
+// Layout has the helper start capturing, unless it already does, and returns the picture's size and
+// monitors. It discards the damage, as the caller then grabs everything.
 func (d *display) Layout() (screen.Layout, error) {
 	d.mu.Lock()
-	d.changed = false
+	d.captureEnded = false
 	d.damage = nil
 	d.mu.Unlock()
 
@@ -198,15 +204,16 @@ func (d *display) Layout() (screen.Layout, error) {
 // d.mu.
 func (d *display) checkState() error {
 	switch err := d.helper.connectionError(); {
-	case d.stopped:
+	case d.stoppedByUser:
 		return screen.ErrStopped
-	case err == nil && d.changed:
-		return screen.ErrChanged
+	case err == nil && d.captureEnded:
+		return screen.ErrChanged // makes the viewer call Layout again
 	default:
 		return err
 	}
 }
 
+// Damage returns the areas that have changed since the last call.
 func (d *display) Damage() (damage []image.Rectangle, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -219,7 +226,8 @@ func (d *display) Damage() (damage []image.Rectangle, err error) {
 	return damage, d.checkState()
 }
 
-// Grab may copy pixels while the helper writes them. The helper then reports them as changed.
+// Grab returns the pixels of r. It may copy them while the helper writes them, which is harmless
+// because the helper then reports them as changed.
 func (d *display) Grab(r image.Rectangle) ([]byte, error) {
 	d.mu.Lock()
 	err := d.checkState()
@@ -275,7 +283,9 @@ func (d *display) Tell(ctx context.Context, w screen.Watching) error {
 	defer release()
 
 	_, err := d.helper.sendAndWait(ctx, request{Op: opShowBanner, Watching: w, Row: row})
-	if d.helper.connectionError() != nil { // the picture has ended too, so this is not a removed banner
+	if d.helper.connectionError() != nil {
+		// The session is about to end with its helper. Wait for that, or the caller would report
+		// that somebody has removed the banner.
 		<-ctx.Done()
 	}
 	return err

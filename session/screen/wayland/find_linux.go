@@ -37,11 +37,11 @@ const (
 
 // endpoint is the socket of a running Wayland compositor, with its owner and its process ID.
 type endpoint struct {
-	screen.Named
-	socket   string
-	uid, gid uint32
-	pid      int32
-	rank     rank
+	screen.Named // the display's Name and Owner, as shown to technicians
+	socket       string
+	uid, gid     uint32
+	pid          int32
+	rank         rank
 }
 
 // machine holds the places in which this machine's Wayland desktops are searched for.
@@ -49,7 +49,7 @@ type machine struct {
 	runtimeDir string   // holds a folder for each user
 	sessions   []string // logind's folders
 	env        func(string) string
-	window     string // for tests; see compositor.Options.Window
+	window     string // for tests: a window to capture; see compositor.Options.Window
 }
 
 func thisMachine() machine {
@@ -59,7 +59,8 @@ func thisMachine() machine {
 // isWaylandName reports whether name is a Wayland display's, such as "wayland-0@1000".
 func isWaylandName(name string) bool { return strings.Contains(name, "@") }
 
-// findEndpoints lists the compositors for which this process may start a helper, by rank.
+// findEndpoints lists, by rank, the compositors that this process can capture for a remote desktop
+// session. The capture runs as the desktop's user, so only root can capture other users' desktops.
 func (m machine) findEndpoints(ctx context.Context) (all []endpoint) {
 	sessions := logind.Sessions(m.sessions...)
 	ownSocket := m.env("WAYLAND_DISPLAY")
@@ -68,19 +69,19 @@ func (m machine) findEndpoints(ctx context.Context) (all []endpoint) {
 	}
 
 	for _, socket := range append([]string{ownSocket}, m.candidateSockets()...) {
-		p, ok := probeSocket(ctx, socket)
-		if !ok || slices.ContainsFunc(all, func(other endpoint) bool { return other.Name == p.Name }) {
+		found, ok := probeSocket(ctx, socket)
+		if !ok || slices.ContainsFunc(all, func(other endpoint) bool { return other.Name == found.Name }) {
 			continue
 		}
 
-		p.setOwnerAndRank(sessions)
+		found.setOwnerAndRank(sessions)
 		switch {
 		case socket == ownSocket:
-			p.rank = rankOwn
-		case p.rank == rankOnScreen && m.env("DISPLAY") != "" && ownSocket == "": // the node was started on an X display
-			p.rank = rankOther
+			found.rank = rankOwn
+		case found.rank == rankOnScreen && m.env("DISPLAY") != "" && ownSocket == "": // the node was started on an X display
+			found.rank = rankOther
 		}
-		all = append(all, p)
+		all = append(all, found)
 	}
 
 	slices.SortStableFunc(all, func(a, b endpoint) int { return cmp.Compare(a.rank, b.rank) })

@@ -139,7 +139,7 @@ func TestGNOMEShellLocksAndStops(t *testing.T) {
 	g.evaluate("Main.screenShield.lock(false)")
 	w.endsWith(words.Locked)
 	g.connect(control, session.Rights{}).endsWith(words.Locked)
-	if _, why := g.backend().Look(t.Context()); !hasCode(why, words.Locked) {
+	if _, why := g.backend().Look(t.Context()); !isUnavailableBecause(why, words.Locked) {
 		t.Errorf("Look says %v", why)
 	}
 	if locked := g.evaluate("Main.screenShield.locked"); locked != "true" {

@@ -18,8 +18,11 @@ import (
 	"warren/session/screen/words"
 )
 
-// The node and its helper process exchange requests and reports as lines of JSON. Both are the same
-// binary, but the helper runs as the desktop's user, so the node validates every report.
+// The node (warren's agent) shows a Wayland desktop to a remote technician through a helper
+// process, which captures the screen and injects input. The node sends requests and the helper
+// sends reports, as lines of JSON. Both are the same binary, but the helper runs as the desktop's
+// user, so the node validates every report. A words.Sentence is a translatable message for the
+// technician: a code and its arguments.
 
 const (
 	// maxLine is enough for the largest clipboard content in base64.
@@ -42,39 +45,40 @@ const (
 	opAskConsent op = "ask"    // show the consent dialog
 	opShowBanner op = "tell"   // show the session banner
 	opCancel     op = "cancel" // close the window of the request with this ID; no response of its own
-	opKeys       op = "strike"
-	opPoint      op = "point"
-	opScroll     op = "scroll"
-	opCopy       op = "copy"
+	opKeys       op = "strike" // press and release keys
+	opPoint      op = "point"  // move the pointer and set its buttons
+	opScroll     op = "scroll" // turn the wheel
+	opCopy       op = "copy"   // set the desktop's clipboard
 )
 
+// request is a command from the node. Op decides which of the other fields are set.
 type request struct {
 	ID       uint64
 	Op       op
-	Options  compositor.Options `json:",omitzero"`
-	Watching screen.Watching    `json:",omitzero"`
-	Row      int                `json:",omitzero"` // of the banner
-	Strokes  []keys.Stroke      `json:",omitzero"`
-	At       image.Point        `json:",omitzero"`
-	Buttons  uint32             `json:",omitzero"`
-	Notches  []byte             `json:",omitzero"`
-	Copy     copies.Content     `json:",omitzero"`
+	Options  compositor.Options `json:",omitzero"` // opGreet, opLayout
+	Watching screen.Watching    `json:",omitzero"` // opAskConsent, opShowBanner: the session to describe
+	Row      int                `json:",omitzero"` // opShowBanner: its place among the stacked banners
+	Strokes  []keys.Stroke      `json:",omitzero"` // opKeys
+	At       image.Point        `json:",omitzero"` // opPoint
+	Buttons  uint32             `json:",omitzero"` // opPoint
+	Notches  []byte             `json:",omitzero"` // opScroll
+	Copy     copies.Content     `json:",omitzero"` // opCopy
 }
 
 // report is the response to the request with the same ID, or an unsolicited update if ID is 0.
 type report struct {
 	ID      uint64         `json:",omitzero"`
 	Outcome outcome        `json:",omitzero"`
-	Desktop string         `json:",omitzero"` // answers opGreet
+	Desktop string         `json:",omitzero"` // answers opGreet with a name such as "GNOME"
 	Layout  *screen.Layout `json:",omitzero"` // answers opLayout
 
 	Changed bool              `json:",omitzero"` // the capture has ended, and opLayout begins another
-	Stopped bool              `json:",omitzero"` // by the person at the desktop
-	Damage  []image.Rectangle `json:",omitzero"`
+	Stopped bool              `json:",omitzero"` // the person at the desktop has ended the capture
+	Damage  []image.Rectangle `json:",omitzero"` // the repainted areas
 	Pointer *image.Point      `json:",omitzero"`
 	Cursor  *screen.Cursor    `json:",omitzero"`
-	Copy    copies.Content    `json:",omitzero"`
-	Note    words.Sentence    `json:",omitzero"`
+	Copy    copies.Content    `json:",omitzero"` // the desktop's new clipboard content
+	Note    words.Sentence    `json:",omitzero"` // a message to show to the technician
 }
 
 // validate refuses a report that the node could not safely act on.
@@ -125,7 +129,8 @@ func isSupportedSize(size image.Point) bool {
 	return min(size.X, size.Y) > 0 && max(size.X, size.Y) <= tiles.MaxSide && size.X*size.Y <= tiles.MaxPixels
 }
 
-// isAllowedMessage reports whether a message from a helper may be shown to the technician.
+// isAllowedMessage reports whether a message from a helper may be shown to the technician. It must
+// be empty or have a code that genuine helpers use, with the right number of arguments.
 func isAllowedMessage(s words.Sentence) bool {
 	const maxArgument = 200
 	for _, argument := range s.Args {
@@ -149,10 +154,13 @@ func isAllowedMessage(s words.Sentence) bool {
 
 // outcome is a serialised error from the helper. The zero value means success.
 type outcome struct {
+	// Text is the text of an error that has no message for the technician.
 	Text string
-	// Said is the message of a *screen.Unavailable or, if Unable is set, of a screen.ErrUnable.
-	Said   words.Sentence `json:",omitzero"`
-	Unable bool           `json:",omitzero"`
+	// Said is the error's message for the technician.
+	Said words.Sentence `json:",omitzero"`
+	// Unable means that Said is about one unsupported operation (screen.ErrUnable). Otherwise the
+	// whole desktop cannot be shown (*screen.Unavailable).
+	Unable bool `json:",omitzero"`
 }
 
 // sentinelErrors returns the errors that errors.Is still recognises after serialisation.

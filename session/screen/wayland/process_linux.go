@@ -24,7 +24,9 @@ const (
 	exitTimeout = time.Second
 )
 
-// helperProcess is the node's connection to a helper, which captures a Wayland desktop as its user.
+// helperProcess is the connection from the node (warren's agent) to a helper: a child process that
+// captures a Wayland desktop as its user. Pixels arrive in shared memory. A socket carries requests
+// to the helper, and reports back; a report is a response or, with the ID 0, an unsolicited update.
 type helperProcess struct {
 	child   *os.Process
 	channel *channel
@@ -96,10 +98,10 @@ func socketPair() (nodeEnd net.Conn, helperEnd *os.File, err error) {
 		return nil, nil, err
 	}
 
-	own := os.NewFile(uintptr(fds[0]), "helper")
-	defer own.Close()
+	nodeFile := os.NewFile(uintptr(fds[0]), "helper")
+	defer nodeFile.Close()
 	helperEnd = os.NewFile(uintptr(fds[1]), "node")
-	nodeEnd, err = net.FileConn(own)
+	nodeEnd, err = net.FileConn(nodeFile)
 	if err != nil {
 		helperEnd.Close()
 		return nil, nil, err
@@ -116,7 +118,8 @@ func spawnHelper(cfg Config, target endpoint, socket, memory *os.File) (child *o
 	}
 	defer null.Close()
 
-	user := account.Account{UID: target.uid, GID: target.gid, Home: "/", Change: os.Geteuid() == 0}
+	canSwitchUser := os.Geteuid() == 0
+	user := account.Account{UID: target.uid, GID: target.gid, Home: "/", Change: canSwitchUser}
 	start := func() (err error) {
 		child, err = user.Start(account.Command{
 			Path: cfg.Helper[0], Argv: append(slices.Clone(cfg.Helper[1:]), helperCommand), Files: []*os.File{socket, null, null, memory},
@@ -124,7 +127,7 @@ func spawnHelper(cfg Config, target endpoint, socket, memory *os.File) (child *o
 		return err
 	}
 
-	if cfg.HostFiles {
+	if cfg.HostFiles { // escape the service manager's restricted view of the file system
 		err = detach.Files(start)
 	} else {
 		err = start()
@@ -196,8 +199,8 @@ func (p *helperProcess) sendAndWait(ctx context.Context, r request) (report, err
 
 	p.channel.send(r)
 	select {
-	case a := <-response:
-		return a, a.Outcome.toError()
+	case reply := <-response:
+		return reply, reply.Outcome.toError()
 	case <-p.gone:
 		return report{}, p.connectionError()
 	case <-ctx.Done():

@@ -15,22 +15,23 @@ import (
 	"warren/session/screen/words"
 )
 
-// seat passes one technician's input to the helper process, and enforces the clipboard rights. The
-// embedded Hands tracks what is pressed, and calls Strike for keys, Point for the pointer and
-// Scroll for the wheel.
+// seat is the keyboard, pointer and clipboard of a remote desktop session on Wayland. It passes the
+// input from the viewer (the technician's page) to the helper process, which injects it as the
+// desktop's user, and it enforces the clipboard rights. The embedded Hands tracks what is pressed,
+// and calls Strike for keys, Point for the pointer and Scroll for the wheel.
 type seat struct {
 	*hands.Hands
 	display  *display
-	options  screen.SeatOptions
-	receiver copies.Receiver
+	options  screen.SeatOptions // its Say shows the viewer a message, and its Emit sends an event
+	receiver copies.Receiver    // reassembles the clipboard content that the viewer sends in parts
 
 	copied     chan copies.Content // content copied on the device; the newest wins
 	quit       chan struct{}
 	goroutines sync.WaitGroup
 }
 
-// Seat implements screen.Display. Input starts to work with the first call of Layout, which
-// follows.
+// Seat implements screen.Display. Input starts to work when the session next calls Layout, which
+// sends d.options to the helper.
 func (d *display) Seat(_ context.Context, o screen.SeatOptions) (screen.Seat, error) {
 	s := &seat{display: d, options: o, copied: make(chan copies.Content, 1), quit: make(chan struct{})}
 	s.Hands = hands.New(s, o.Say)
@@ -64,11 +65,13 @@ func (s *seat) Scroll(notches []byte) error {
 	return s.callHelper(request{Op: opScroll, Notches: notches})
 }
 
+// Clipboard reports whether the policy allows copying to the device (in), and from it (out).
 func (s *seat) Clipboard() (in, out bool) {
 	r := s.options.Request.Rights
 	return r.ClipboardIn, r.ClipboardOut
 }
 
+// Take applies one input from the viewer. Hands handles everything except the clipboard.
 func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 	if err := s.Hands.Take(ctx, in); err != nil || in.GetClipboard() == nil {
 		return err
@@ -78,7 +81,7 @@ func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
 	whole, err := s.receiver.Add(in.GetClipboard(), compositor.MaxCopy)
-	if whole.Data == nil {
+	if whole.Data == nil { // the part was refused or, if err is nil, more parts will follow
 		return err
 	}
 
@@ -101,7 +104,7 @@ func (s *seat) handleReport(r report) {
 
 	if _, allowed := s.Clipboard(); allowed && len(r.Copy.Data) > 0 {
 		select {
-		case <-s.copied:
+		case <-s.copied: // discard older content that has not been sent
 		default:
 		}
 		s.copied <- r.Copy
@@ -116,7 +119,7 @@ func (s *seat) sendCopies() {
 		case <-s.quit:
 			return
 		case c := <-s.copied:
-			if !rate.Take(time.Now()) {
+			if !rate.Take(time.Now()) { // too many transfers in this minute
 				continue
 			}
 			s.recordAudit(c.Describe("from the device"))

@@ -16,10 +16,14 @@ import (
 	"warren/session/screen/x11"
 )
 
+// The node (warren's agent) starts one helper process for each remote desktop session on Wayland.
+// The helper runs as the desktop's user. It reads requests from the socket on its standard input,
+// writes the captured pixels into shared memory, and sends reports: responses, and updates.
+
 const (
 	// helperCommand is the argument that makes this binary run as a helper.
 	helperCommand    = "wayland-helper"
-	memoryDescriptor = 3
+	memoryDescriptor = 3 // the inherited file descriptor of the shared memory
 
 	// compositorTimeout is how long the compositor may take for a request, and firstFrameTimeout
 	// for the first frame.
@@ -51,7 +55,7 @@ func RunHelper(args []string) (code int, handled bool) {
 type helper struct {
 	node          *channel
 	memory        []byte
-	compositorPID int32 // as of opGreet
+	compositorPID int32 // recorded at the first request, opGreet
 	capture       *capture
 	windows       map[uint64]context.CancelFunc // closes consent dialogs and banners, by request ID
 }
@@ -59,11 +63,11 @@ type helper struct {
 // capture is a desktop that is being shown.
 type capture struct {
 	desktop compositor.Desktop
-	canvas  *canvas
+	canvas  *canvas // joins the monitors' frames in the shared memory
 	stop    context.CancelFunc
 	ended   chan struct{}
-	err     error // why it has ended
-	buttons uint32
+	err     error  // why it has ended
+	buttons uint32 // the pointer buttons that are down
 }
 
 // serveRequests handles the node's requests until it hangs up. Other goroutines end with the
@@ -96,7 +100,7 @@ func (h *helper) serveRequests() {
 func (h *helper) startWindow(r request) {
 	ctx, cancel := context.WithCancel(context.Background())
 	h.windows[r.ID] = cancel
-	xwayland := x11.Xwayland{Compositor: h.compositorPID}
+	xwayland := x11.Xwayland{Compositor: h.compositorPID} // both windows are drawn through Xwayland
 	go func() {
 		var err error
 		if r.Op == opAskConsent {
@@ -113,7 +117,7 @@ func (h *helper) handleRequest(r request) (report, error) {
 	defer cancel()
 
 	switch {
-	case r.Op == opGreet:
+	case r.Op == opGreet: // only check that the desktop can be shown
 		desktop, pid, err := compositor.Connect(ctx, r.Options, &canvas{node: h.node})
 		if err != nil {
 			return report{}, err
@@ -126,7 +130,7 @@ func (h *helper) handleRequest(r request) (report, error) {
 		return report{Layout: layout}, err
 	case !h.capture.isRunning(): // the input was meant for a picture that is gone
 		return report{}, nil
-	case r.Op == opCopy:
+	case r.Op == opCopy: // put the technician's content on the desktop's clipboard
 		err := h.capture.desktop.Offer(ctx, r.Copy)
 		if err != nil && !errors.Is(err, screen.ErrUnable) {
 			err = screen.Unable(words.NotCopied.Say(err.Error()))
@@ -144,6 +148,7 @@ func (h *helper) handleRequest(r request) (report, error) {
 // currentLayout describes the picture, and begins a capture unless one is running.
 func (h *helper) currentLayout(ctx context.Context, o compositor.Options) (*screen.Layout, error) {
 	if !h.capture.isRunning() {
+		// Never restart a capture that the local user has stopped.
 		if h.capture != nil && errors.Is(h.capture.err, screen.ErrStopped) {
 			return nil, screen.ErrStopped
 		}
@@ -153,6 +158,7 @@ func (h *helper) currentLayout(ctx context.Context, o compositor.Options) (*scre
 		}
 	}
 
+	// Monitors without a picture are listed as limitations. If none has one, the session fails.
 	c := h.capture
 	layout := &screen.Layout{Size: c.canvas.picture.Size, Monitors: c.canvas.monitors, Limits: c.desktop.Limits()}
 	blank := c.canvas.unpaintedMonitors()
@@ -188,16 +194,18 @@ func (h *helper) beginCapture(ctx context.Context, o compositor.Options) error {
 	h.capture = c
 	go func() { // endCapture waits for it
 		c.err = desktop.Run(running)
+		// An end before any picture counts as a failure, and not as the local user's decision.
 		if errors.Is(c.err, screen.ErrStopped) && len(c.canvas.unpaintedMonitors()) == len(c.canvas.monitors) {
 			c.err = errors.New("the compositor has ended the capture before its first picture")
 		}
 		close(c.ended)
+		// Changed makes the node send opLayout again, unless the user has stopped the capture.
 		h.node.send(report{Changed: true, Stopped: errors.Is(c.err, screen.ErrStopped)})
 	}()
 
 	select {
-	case <-c.canvas.complete:
-	case <-time.After(firstFrameTimeout):
+	case <-c.canvas.complete: // every monitor has a picture
+	case <-time.After(firstFrameTimeout): // currentLayout reports the blank monitors
 	case <-c.ended:
 		return c.err
 	}
@@ -260,6 +268,7 @@ func (c *capture) applyInput(ctx context.Context, r request) error {
 
 // setButtons presses and releases buttons, so that exactly these bits of ScreenPointer are held.
 func (c *capture) setButtons(ctx context.Context, buttons uint32) error {
+	// Linux's evdev button codes.
 	const (
 		left    = 0x110
 		right   = 0x111
