@@ -11,6 +11,7 @@ import (
 	"warren/session/screen/words"
 )
 
+// Names and opcodes of wl_output and xdg-output. Those that begin with "on" are events.
 const (
 	outputInterface = "wl_output"
 
@@ -24,32 +25,32 @@ const (
 	onLogicalSize     = 1
 )
 
-// client is the part that the wlroots and KWin desktops share: a Wayland connection, its outputs
-// (monitors) and the clipboard.
+// client is a Wayland connection for a remote desktop session, with the compositor's outputs
+// (monitors) and the clipboard. The wlroots and KWin desktops both embed it.
 type client struct {
 	conn    *wire.Conn
 	pid     int32 // of the process that created the socket
 	name    string
-	sink    Sink
+	sink    Sink          // receives the captured frames and the clipboard content
 	changed chan struct{} // an output has come, gone or changed
 	outputs []*output
 	// outputsLoaded is set once the outputs are read. They never change afterwards.
 	outputsLoaded atomic.Bool
-	limits        []words.Sentence
+	limits        []words.Sentence // messages that tell the technician what this desktop cannot do
 	clipboard     dataControl
 }
 
 // output is a monitor as the compositor describes it.
 type output struct {
-	object    wire.Object
-	name      string
-	mode      image.Point
-	transform transform
-	position  image.Point
-	logical   image.Point
+	object      wire.Object
+	name        string
+	mode        image.Point // the size in pixels, before rotation
+	transform   transform
+	position    image.Point // in the compositor's logical coordinates
+	logicalSize image.Point
 }
 
-// dial returns screen.ErrGone if no compositor listens.
+// dial connects to the compositor's socket. It returns screen.ErrGone if no compositor listens.
 func dial(ctx context.Context, o Options, sink Sink) (*client, error) {
 	c := &client{sink: sink, changed: make(chan struct{}, 1)}
 	var err error
@@ -75,15 +76,15 @@ func (c *client) hasInterface(name string) bool { return len(c.conn.Globals(name
 
 // loadOutputs reads the outputs. For a session with control it also opens the clipboard.
 func (c *client) loadOutputs(ctx context.Context, o Options) error {
-	layout := c.conn.BindFirst("zxdg_output_manager_v1", 1)
-	if layout == 0 {
+	xdgOutputManager := c.conn.BindFirst("zxdg_output_manager_v1", 1)
+	if xdgOutputManager == 0 {
 		return unavailableError(words.UnknownCompositor.Say(c.name))
 	}
 
 	for _, g := range c.conn.Globals(outputInterface) {
 		out := &output{name: "monitor"}
 		out.object = c.conn.Bind(g, 4, c.outputHandler(out, (*output).onOutput))
-		c.conn.Create(layout, getXDGOutput, c.outputHandler(out, (*output).onLogical), wire.NewID{}, out.object)
+		c.conn.Create(xdgOutputManager, getXDGOutput, c.outputHandler(out, (*output).onLogical), wire.NewID{}, out.object)
 		c.outputs = append(c.outputs, out)
 	}
 
@@ -98,7 +99,7 @@ func (c *client) loadOutputs(ctx context.Context, o Options) error {
 		return err
 	}
 	c.outputsLoaded.Store(true)
-	c.clipboard.watching.Store(o.CopyOut)
+	c.clipboard.watching.Store(o.CopyOut) // from now on, report what is copied, if the session may read it
 	if len(c.outputs) == 0 {
 		return unavailableError(words.NoMonitors.Say())
 	}
@@ -145,12 +146,12 @@ func (o *output) onLogical(e *wire.Event) {
 	case onLogicalPosition:
 		o.position = image.Pt(e.Int(), e.Int())
 	case onLogicalSize:
-		o.logical = image.Pt(e.Int(), e.Int())
+		o.logicalSize = image.Pt(e.Int(), e.Int())
 	}
 }
 
 func (o *output) toMonitor() Monitor {
-	return Monitor{Name: o.name, Size: o.transform.uprightSize(o.mode), Place: image.Rectangle{Max: o.logical}.Add(o.position)}
+	return Monitor{Name: o.name, Size: o.transform.uprightSize(o.mode), Place: image.Rectangle{Max: o.logicalSize}.Add(o.position)}
 }
 
 func (c *client) Name() string             { return c.name }
@@ -166,7 +167,7 @@ func (c *client) Monitors() (all []Monitor) {
 // pixelCentre returns the centre of a monitor's pixel in the compositor's coordinates, as wl_fixed.
 // Rounding cannot move the centre into a neighbouring pixel.
 func (c *client) pixelCentre(monitor int, pixel image.Point) image.Point {
-	m := c.outputs[monitor].toMonitor()
+	m := c.outputs[monitor].toMonitor() // Size is in pixels, and Place in logical coordinates
 	x := (2*pixel.X + 1) * m.Place.Dx() * fixedOne / (2 * m.Size.X)
 	y := (2*pixel.Y + 1) * m.Place.Dy() * fixedOne / (2 * m.Size.Y)
 	return m.Place.Min.Mul(fixedOne).Add(image.Pt(x, y))

@@ -30,20 +30,21 @@ const (
 	onSourceCancelled = 1
 )
 
-// dataControl reads and writes the clipboard through Wayland's data-control protocol. Transfers run
-// in goroutines that end within transferTimeout.
+// dataControl shares the desktop's clipboard with a viewer (a remote technician), through Wayland's
+// data-control protocol. There, an offer is content that can be read, and a source is content that
+// this client provides. Transfers run in goroutines that end within transferTimeout.
 type dataControl struct {
 	conn            *wire.Conn
 	manager, device wire.Object
-	sink            Sink
+	sink            Sink // receives the content that is copied on the desktop
 	// mark is a MIME type that only this connection offers, so that the viewer's own content is not
 	// sent back to it.
 	mark     string
-	watching atomic.Bool
-	offered  []string // the types of the newest offer
+	watching atomic.Bool // the desktop's content may be sent to the viewer
+	offered  []string    // the types of the newest offer
 }
 
-// open reports whether the compositor gives clipboard access to programs without a window.
+// open binds the protocol, and reports whether the compositor supports it.
 func (d *dataControl) open(conn *wire.Conn, sink Sink) bool {
 	seat := conn.BindFirst("wl_seat", 1)
 	d.manager = conn.BindFirst("ext_data_control_manager_v1", 1)
@@ -66,9 +67,9 @@ func (d *dataControl) onDevice(e *wire.Event) {
 	case onDataOffer:
 		d.offered = nil
 		d.conn.Handle(wire.Object(e.Uint()), func(e *wire.Event) { d.offered = append(d.offered, e.Text()) })
-	case onSelection, onPrimary:
+	case onSelection, onPrimary: // the primary selection is not shared, but its offer must be destroyed too
 		offer := wire.Object(e.Uint())
-		if offer == 0 {
+		if offer == 0 { // the selection was cleared
 			return
 		}
 		if e.Opcode == onSelection && d.watching.Load() && !slices.Contains(d.offered, d.mark) {
@@ -100,7 +101,7 @@ func (c *client) Offer(ctx context.Context, content copies.Content) error {
 		return screen.Unable(words.NoClipboard.Say())
 	}
 
-	var source atomic.Uint32
+	var source atomic.Uint32 // the source's ID, for its own event handler
 	created := d.conn.Create(d.manager, createSource, func(e *wire.Event) {
 		switch e.Opcode {
 		case onSourceSend:

@@ -21,14 +21,16 @@ import (
 
 var errMonitorsChanged = errors.New("the monitors have changed")
 
-// Options say which desktop is wanted, and for what.
+// Options say which Wayland desktop a remote technician's session wants, and for what.
 type Options struct {
 	// Socket is the path of the compositor's socket, in its user's runtime folder.
 	Socket string
 	// Size is the size of the monitor that GNOME creates if it has none. Zero selects a default.
 	Size image.Point
-	// Control adds a keyboard and a pointer. CopyOut reports what is copied on the desktop.
-	Control, CopyOut bool
+	// Control adds a keyboard and a pointer.
+	Control bool
+	// CopyOut reports what is copied on the desktop to Sink.Copied.
+	CopyOut bool
 	// Window is the ID of a window that KWin shows in place of a monitor. It is for tests, since
 	// KWin streams a monitor only from a graphics card.
 	Window string
@@ -72,7 +74,7 @@ type Desktop interface {
 	// Run captures until ctx ends, the monitors change or something fails. It never returns nil.
 	// screen.ErrStopped means that the person at the desktop has ended the capture.
 	Run(ctx context.Context) error
-	// Strike presses and releases keysyms, as produced by keys.Symbolic.
+	// Strike applies strokes in order. A stroke is the press or the release of one keysym.
 	Strike(ctx context.Context, strokes []keys.Stroke) error
 	// Move puts the pointer on a pixel of a monitor.
 	Move(ctx context.Context, monitor int, at image.Point) error
@@ -103,6 +105,8 @@ func Connect(ctx context.Context, o Options, sink Sink) (Desktop, int32, error) 
 		return nil, 0, err
 	}
 
+	// KDE and wlroots are recognised by their Wayland interfaces. Anything else is tried as GNOME,
+	// which is driven over D-Bus.
 	var d Desktop
 	switch {
 	case c.hasInterface(plasmaInterface):
@@ -157,6 +161,7 @@ func capturePipeWire(ctx context.Context, o Options, node uint32, monitor int, s
 	})
 }
 
+// unavailableError says that the desktop cannot be shown, with a message for the technician.
 func unavailableError(s words.Sentence) error { return &screen.Unavailable{Said: s} }
 
 // trySend drops the value if the channel is full.

@@ -40,10 +40,11 @@ const (
 	shifted
 )
 
+// key says how to type one keysym.
 type key struct {
 	code    uint32
 	level   level
-	turnsOn keys.Mods
+	turnsOn keys.Mods // the modifier that the key sets while it is down
 }
 
 // neededModifiers returns held, with Shift adjusted so that the key types its keysym.
@@ -58,8 +59,9 @@ func (k key) neededModifiers(held keys.Mods) keys.Mods {
 	}
 }
 
-// keymap is the layout of the virtual keyboard. It is a US layout, so that programs that read key
-// codes work too. All other keysyms are assigned to spare keys in rotation.
+// keymap is the layout of the virtual keyboard with which a remote technician types on a wlroots
+// desktop. It is a US layout, so that programs that read key codes work too. All other keysyms are
+// assigned to spare keys in rotation.
 type keymap struct {
 	keys  map[keys.Keysym]key
 	spare [spareKeys]keys.Keysym
@@ -114,7 +116,7 @@ func newKeymap() *keymap {
 }
 
 // assignSpareKeys maps the keysyms that have no key to spare keys, and reports whether there were
-// any. There must be fewer strokes than spare keys.
+// any. A stroke is one keysym's press or release, and there must be fewer than spare keys.
 func (m *keymap) assignSpareKeys(strokes []keys.Stroke) (changed bool) {
 	for _, s := range strokes {
 		if _, known := m.keys[s.Keysym]; known {

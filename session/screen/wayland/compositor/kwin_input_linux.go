@@ -12,6 +12,10 @@ import (
 	"warren/session/screen/x11"
 )
 
+// This file injects a remote technician's input into KDE's compositor, KWin. Each words.X.Say() is
+// a message for the technician: k.limits lists them when the session starts, and k.sink.Note shows
+// one at once.
+
 // The requests of org_kde_kwin_fake_input, in the first version that has keys.
 const (
 	fakeInputVersion = 4
@@ -35,19 +39,21 @@ func (k *kwin) setUpInput() {
 	}
 
 	k.conn.Send(k.input, fakeAuthenticate, "warren", "remote control")
-	k.limits = append(k.limits, words.LayoutOnly.Say())
+	k.limits = append(k.limits, words.LayoutOnly.Say()) // only the layout's characters can be typed
 }
 
 func (k *kwin) sendFakeInput(ctx context.Context, opcode uint16, args ...any) error {
-	if k.input == 0 {
+	if k.input == 0 { // no input is possible, as setUpInput has reported
 		return nil
 	}
 	k.conn.Send(k.input, opcode, args...)
 	return k.conn.Sync(ctx)
 }
 
+// Move puts the pointer on a pixel of a monitor.
 func (k *kwin) Move(ctx context.Context, monitor int, at image.Point) error {
-	// KWin rounds the position, so the centre of a pixel would count as the next one.
+	// Drop the fraction of the wl_fixed position. KWin would round the centre of a pixel up to the
+	// next pixel.
 	place := k.pixelCentre(monitor, at)
 	return k.sendFakeInput(ctx, fakeMotionAbsolute, place.X&^(fixedOne-1), place.Y&^(fixedOne-1))
 }
@@ -71,7 +77,7 @@ func (k *kwin) Strike(ctx context.Context, strokes []keys.Stroke) error {
 	}
 
 	presses, complete := k.translator.Keycodes(strokes, k.activeGroup(ctx))
-	if !complete {
+	if !complete { // the layout lacks some of the keysyms
 		k.sink.Note(words.LayoutOnly.Say())
 	}
 	return k.sendKeycodes(ctx, presses)
@@ -98,7 +104,7 @@ func (k *kwin) refreshLayout(ctx context.Context) bool {
 	layout, err := x11.Xwayland{Compositor: k.pid}.Layout(ctx)
 	k.layoutReadAt = time.Now()
 	switch {
-	case err != nil:
+	case err != nil: // keep the last layout
 	case k.translator == nil:
 		k.translator = keys.NewTranslator(layout)
 	default:

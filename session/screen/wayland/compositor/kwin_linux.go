@@ -25,6 +25,7 @@ const (
 	screencastInterface = "zkde_screencast_unstable_v1"
 	fakeInputInterface  = "org_kde_kwin_fake_input"
 
+	// Opcodes and a cursor mode of the screencast interface. Names that begin with "on" are events.
 	streamOutput      = 0
 	pointerAsMetadata = 4
 	streamWindow      = 1
@@ -37,12 +38,13 @@ const (
 	permissionRetryDelay = 500 * time.Millisecond
 )
 
-// kwin implements Desktop for KDE's compositor.
+// kwin captures and controls a KDE desktop for a remote technician, through the private Wayland
+// interfaces of its compositor, KWin. Frames arrive over PipeWire. It implements Desktop.
 type kwin struct {
-	*client
+	*client // the Wayland connection and the monitors
 	options Options
 	bus     *dbus.Conn
-	input   wire.Object
+	input   wire.Object // the fake-input object; 0 if there is no input
 	// translator finds the keys of the desktop's layout, since KWin takes only key codes. It is
 	// nil until a layout has been read.
 	translator   *keys.Translator
@@ -143,6 +145,7 @@ func writeDesktopFile(compositorPID int32) error {
 	return os.Rename(path+".new", path)
 }
 
+// Run captures all monitors until they change, a stream fails or ctx ends.
 func (k *kwin) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	manager := k.conn.BindFirst(screencastInterface, 1)
@@ -171,7 +174,7 @@ func (k *kwin) captureMonitor(ctx context.Context, manager wire.Object, monitor 
 		}
 	}
 
-	if window := k.options.Window; window != "" {
+	if window := k.options.Window; window != "" { // only in tests
 		k.conn.Create(manager, streamWindow, onStream, wire.NewID{}, window, pointerAsMetadata)
 	} else {
 		k.conn.Create(manager, streamOutput, onStream, wire.NewID{}, out.object, pointerAsMetadata)

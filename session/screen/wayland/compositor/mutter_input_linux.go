@@ -12,6 +12,9 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file passes a remote technician's keyboard, pointer and clipboard to GNOME, through D-Bus
+// calls on a Mutter remote desktop session.
+
 // setUpInput enables the clipboard, and makes Mutter, GNOME's compositor, create the virtual
 // keyboard and pointer. Mutter creates each at its first event, which programs miss on a machine
 // without real devices, so a harmless event goes first.
@@ -25,10 +28,15 @@ func (m *mutter) setUpInput(ctx context.Context) error {
 	if err := m.callSession(ctx, "NotifyPointerMotionRelative", 0.0, 0.0).Err; err != nil {
 		return err
 	}
-	if err := m.sendKeysym(ctx, symShift, true); err != nil {
+	return m.tapShift(ctx)
+}
+
+func (m *mutter) tapShift(ctx context.Context) error {
+	const press, release = true, false
+	if err := m.sendKeysym(ctx, symShift, press); err != nil {
 		return err
 	}
-	return m.sendKeysym(ctx, symShift, false)
+	return m.sendKeysym(ctx, symShift, release)
 }
 
 func (m *mutter) sendKeysym(ctx context.Context, symbol keys.Keysym, down bool) error {
@@ -39,11 +47,12 @@ func (m *mutter) sendKeysym(ctx context.Context, symbol keys.Keysym, down bool) 
 // modifiers that a character needs in the desktop's layout, but does not remove the modifiers that
 // it needed in the technician's layout.
 func (m *mutter) Strike(ctx context.Context, strokes []keys.Stroke) error {
+	const press, release = true, false
 	for _, s := range strokes {
 		down := s.Op == keys.Press
 		releaseShift := m.shiftHeld && isCharacter(s.Keysym)
 		if releaseShift && down {
-			if err := m.sendKeysym(ctx, symShift, false); err != nil {
+			if err := m.sendKeysym(ctx, symShift, release); err != nil {
 				return err
 			}
 		}
@@ -51,7 +60,7 @@ func (m *mutter) Strike(ctx context.Context, strokes []keys.Stroke) error {
 			return err
 		}
 		if releaseShift && !down {
-			if err := m.sendKeysym(ctx, symShift, true); err != nil {
+			if err := m.sendKeysym(ctx, symShift, press); err != nil {
 				return err
 			}
 		}
@@ -59,6 +68,8 @@ func (m *mutter) Strike(ctx context.Context, strokes []keys.Stroke) error {
 		if s.Keysym == symShift {
 			m.shiftHeld = down
 		}
+
+		// At the first non-ASCII character, warn that only the layout's characters can be typed.
 		if isCharacter(s.Keysym) && s.Keysym > '~' && !m.warnedOfLayout {
 			m.warnedOfLayout = true
 			m.sink.Note(words.LayoutOnly.Say())
@@ -92,6 +103,7 @@ func (m *mutter) Scroll(ctx context.Context, axis Axis, step int) error {
 	return m.callSession(ctx, "NotifyPointerAxisDiscrete", uint32(axis), int32(step)).Err
 }
 
+// Offer puts the technician's content on the clipboard. onPaste delivers the data later.
 func (m *mutter) Offer(ctx context.Context, c copies.Content) error {
 	m.offered.Store(&c)
 	return m.callSession(ctx, "SetSelection", variants{"mime-types": dbus.MakeVariant(typesOf(c))}).Err
@@ -100,6 +112,7 @@ func (m *mutter) Offer(ctx context.Context, c copies.Content) error {
 // onCopy fetches the content that a program has copied. Mutter refuses while it is still reading
 // the previous content.
 func (m *mutter) onCopy(ctx context.Context, s *dbus.Signal) {
+	// Ignore the signal if the session may not read the clipboard, or the content predates it.
 	var selection variants
 	if !m.options.CopyOut || s.Sequence < m.clipboardSince || dbus.Store(s.Body, &selection) != nil {
 		return
@@ -108,7 +121,7 @@ func (m *mutter) onCopy(ctx context.Context, s *dbus.Signal) {
 		return
 	}
 
-	// Mutter wraps the list in a struct.
+	// Mutter wraps the list of types in a struct. A plain list is accepted too.
 	var offered struct{ Types []string }
 	types, ok := selection["mime-types"]
 	if !ok {
@@ -139,7 +152,7 @@ func (m *mutter) onPaste(ctx context.Context, s *dbus.Signal) {
 	}
 
 	go func() { // ends by transferTimeout
-		taken := writeCopy(fdconn.Adopt(int(pipe)), *c)
-		m.callSession(ctx, "SelectionWriteDone", serial, taken)
+		succeeded := writeCopy(fdconn.Adopt(int(pipe)), *c)
+		m.callSession(ctx, "SelectionWriteDone", serial, succeeded)
 	}()
 }

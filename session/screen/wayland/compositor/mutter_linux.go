@@ -30,45 +30,47 @@ const (
 
 type variants = map[string]dbus.Variant
 
-// mutter implements Desktop for GNOME's compositor, over D-Bus. Closing the bus connection ends the
-// remote desktop session and releases its keys.
+// mutter captures and controls a GNOME desktop for a remote technician, through the D-Bus services
+// of its compositor, Mutter. Frames arrive over PipeWire. Closing the bus connection ends the
+// remote desktop session and releases its keys. mutter implements Desktop.
 type mutter struct {
 	bus     *dbus.Conn
 	signals chan *dbus.Signal
 	options Options
-	sink    Sink
+	sink    Sink // receives the frames and the clipboard content
 
 	session  dbus.BusObject
 	monitors []Monitor
 	virtual  bool              // the only monitor is a virtual one that this session creates
 	streams  []dbus.ObjectPath // one for each monitor
 
-	shiftHeld, warnedOfLayout bool
-	offered                   atomic.Pointer[copies.Content]
+	shiftHeld      bool
+	warnedOfLayout bool                           // the technician was told that some characters cannot be typed
+	offered        atomic.Pointer[copies.Content] // the technician's clipboard content
 	// clipboardSince is the bus message that enabled the clipboard. Earlier copies are not
 	// reported.
 	clipboardSince dbus.Sequence
 }
 
 func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Desktop, error) {
-	unknown := unavailableError(words.UnknownCompositor.Say(programOf(pid)))
+	errUnknownCompositor := unavailableError(words.UnknownCompositor.Say(programOf(pid)))
 	bus, err := dbus.Connect(sessionBus(pid, o), dbus.WithSignalHandler(dbus.NewSequentialSignalHandler()))
 	if err != nil {
-		return nil, unknown
+		return nil, errUnknownCompositor
 	}
 	m := &mutter{bus: bus, signals: make(chan *dbus.Signal), options: o, sink: sink}
 
 	// The user may have another desktop on the same bus.
-	var owner uint32
-	err = bus.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.GetConnectionUnixProcessID", 0, remoteDesktop).Store(&owner)
-	if err != nil || owner != uint32(pid) {
+	var servicePID uint32
+	err = bus.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.GetConnectionUnixProcessID", 0, remoteDesktop).Store(&servicePID)
+	if err != nil || servicePID != uint32(pid) {
 		m.Close()
-		return nil, unknown
+		return nil, errUnknownCompositor
 	}
 
 	if err := m.createSession(ctx); err != nil {
 		m.Close()
-		if strings.Contains(err.Error(), "Session creation inhibited") {
+		if strings.Contains(err.Error(), "Session creation inhibited") { // the screen is locked
 			return nil, unavailableError(words.Locked.Say())
 		}
 		return nil, err
@@ -147,6 +149,7 @@ func (*mutter) Name() string          { return "GNOME" }
 func (m *mutter) Monitors() []Monitor { return m.monitors }
 func (m *mutter) Close()              { m.bus.Close() }
 
+// Limits returns the warning that only the characters of the desktop's layout can be typed.
 func (m *mutter) Limits() []words.Sentence {
 	if !m.options.Control {
 		return nil
@@ -154,6 +157,8 @@ func (m *mutter) Limits() []words.Sentence {
 	return []words.Sentence{words.LayoutOnly.Say()}
 }
 
+// Run starts the session, and captures until it ends. It returns screen.ErrStopped if the local
+// user has ended it.
 func (m *mutter) Run(ctx context.Context) error {
 	// This connection stays idle. If it is closed when the capture ends, PipeWire has ended.
 	idleConn, err := (&net.Dialer{}).DialContext(ctx, "unix", m.options.pipewireSocket())
@@ -184,18 +189,20 @@ func (m *mutter) Run(ctx context.Context) error {
 func (m *mutter) stoppedByPerson(ctx context.Context, pipewire net.Conn) bool {
 	const pipewireEndsWithin = 200 * time.Millisecond
 	if _, err := m.sessionID(ctx); err == nil {
-		return false
+		return false // the session still exists
 	}
 	if m.serviceObject(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Err != nil {
-		return false
+		return false // the screen is locked, or GNOME has ended
 	}
 
 	current, err := m.readMonitors(ctx)
-	if err != nil || m.monitorsDiffer(current, 0) {
+	const virtualCount = 0 // a virtual monitor has gone with the session
+	if err != nil || m.monitorsDiffer(current, virtualCount) {
 		return false
 	}
 
-	_ = pipewire.SetReadDeadline(time.Now().Add(pipewireEndsWithin)) // the read fails as well
+	// A read that times out shows that PipeWire still runs.
+	_ = pipewire.SetReadDeadline(time.Now().Add(pipewireEndsWithin)) // if this fails, so does the read
 	_, err = pipewire.Read(make([]byte, 1))
 	return errors.Is(err, os.ErrDeadlineExceeded)
 }
@@ -242,7 +249,8 @@ func (m *mutter) onSignal(ctx context.Context, g *errgroup.Group, s *dbus.Signal
 		if err != nil {
 			return err
 		}
-		if m.monitorsDiffer(current, 1) {
+		const virtualCount = 1 // the session's own virtual monitor is no change
+		if m.monitorsDiffer(current, virtualCount) {
 			return errMonitorsChanged
 		}
 	case "org.freedesktop.DBus.NameOwnerChanged":

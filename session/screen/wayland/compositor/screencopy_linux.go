@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	// Opcodes of wlr-screencopy and wl_shm. Names that begin with "on" are events.
 	captureOutput       = 0
 	frameDestroy        = 1
 	frameCopyWithDamage = 2
@@ -42,8 +43,8 @@ type screencopy struct {
 	conn         *wire.Conn
 	manager, shm wire.Object
 	output       *output
-	index        int
-	sink         Sink
+	index        int  // the monitor's number for the sink
+	sink         Sink // receives the frames, and messages for the remote technician
 
 	layout           bufferLayout
 	buffer           wire.Object
@@ -66,6 +67,7 @@ type copyResult struct {
 	damage         image.Rectangle // in the buffer
 }
 
+// run delivers frames until ctx ends or an error occurs. It retries failed copies.
 func (c *screencopy) run(ctx context.Context) error {
 	defer func() { _ = unix.Munmap(c.pixels) }() // fails only if nothing was mapped
 	for {
@@ -76,10 +78,10 @@ func (c *screencopy) run(ctx context.Context) error {
 		case result.ok:
 			c.deliverFrame(result)
 			c.failuresLeft = failuresWhenOff
-		case !retry.Pause(ctx, retryDelay):
+		case !retry.Pause(ctx, retryDelay): // ctx has ended during the wait after a failed copy
 			return context.Cause(ctx)
 		default:
-			c.failuresLeft--
+			c.failuresLeft-- // starts at 0, so a monitor that never worked is not reported here
 			if c.failuresLeft == 0 {
 				c.sink.Note(words.MonitorOff.Say(c.output.name))
 			}
@@ -137,6 +139,8 @@ func (c *screencopy) copyFrame(ctx context.Context) (copyResult, error) {
 	}, wire.NewID{}, withPointer, c.output.object)
 	defer c.conn.Send(frame, frameDestroy)
 
+	// The compositor first describes the buffer that it needs, and reports the result after the
+	// copy has been requested.
 	for {
 		select {
 		case <-ctx.Done():

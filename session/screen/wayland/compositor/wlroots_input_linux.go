@@ -11,6 +11,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file injects a remote technician's input into a wlroots compositor such as sway, through the
+// virtual keyboard and pointer protocols. If w.pointer is 0, neither device is usable: all input is
+// dropped, and a message in w.limits tells the technician so.
+
 const (
 	keyboardInterface = "zwp_virtual_keyboard_manager_v1"
 	pointerInterface  = "zwlr_virtual_pointer_manager_v1"
@@ -84,13 +88,13 @@ func (w *wlroots) sendPointerEvent(ctx context.Context, opcode uint16, args ...a
 
 // Move sends the position as a fraction of the rectangle around all monitors.
 func (w *wlroots) Move(ctx context.Context, monitor int, at image.Point) error {
-	var all image.Rectangle
+	var desktopBounds image.Rectangle
 	for _, m := range w.Monitors() {
-		all = all.Union(m.Place)
+		desktopBounds = desktopBounds.Union(m.Place)
 	}
 
-	place := w.pixelCentre(monitor, at).Sub(all.Min.Mul(fixedOne))
-	return w.sendPointerEvent(ctx, pointerMotionAbsolute, eventTime(), place.X, place.Y, all.Dx()*fixedOne, all.Dy()*fixedOne)
+	place := w.pixelCentre(monitor, at).Sub(desktopBounds.Min.Mul(fixedOne))
+	return w.sendPointerEvent(ctx, pointerMotionAbsolute, eventTime(), place.X, place.Y, desktopBounds.Dx()*fixedOne, desktopBounds.Dy()*fixedOne)
 }
 
 func (w *wlroots) Click(ctx context.Context, button uint32, down bool) error {
@@ -101,6 +105,7 @@ func (w *wlroots) Scroll(ctx context.Context, axis Axis, step int) error {
 	return w.sendPointerEvent(ctx, pointerAxisDiscrete, eventTime(), uint32(axis), step*notchDistance*fixedOne, step)
 }
 
+// Strike applies strokes in order. A stroke is the press or the release of one keysym.
 func (w *wlroots) Strike(ctx context.Context, strokes []keys.Stroke) error {
 	if w.pointer == 0 {
 		return nil
@@ -132,6 +137,8 @@ func (k *virtualKeyboard) uploadKeymap() error {
 	return nil
 }
 
+// sendStrokes first adds any missing keysyms to the keymap. If a key needs another state of Shift,
+// that is set for its press, and restored after its release.
 func (k *virtualKeyboard) sendStrokes(strokes []keys.Stroke) error {
 	if k.keymap.assignSpareKeys(strokes) {
 		if err := k.uploadKeymap(); err != nil {
