@@ -16,6 +16,11 @@ import (
 	"warren/session/screen/raster"
 )
 
+// A Wayland compositor (GNOME's Mutter or KDE's KWin) streams its screen through PipeWire, in which
+// both it and this client are nodes of a graph. The graph runs in cycles: each node is woken by an
+// eventfd, does its work, and wakes the nodes that follow it. The frames are in a fixed set of
+// shared buffers, which the compositor reuses.
+
 // Sizes of structures in shared memory, and offsets of their fields.
 const (
 	// struct pw_node_activation, as far as it is used
@@ -70,11 +75,11 @@ const (
 // graph is the shared memory through which a PipeWire node takes part in the processing cycles that
 // deliver video frames.
 type graph struct {
-	activation []byte
-	io         []byte
-	followers  map[uint32]follower
-	buffers    []buffer
-	began      bool // a buffer has arrived
+	activation     []byte              // this node's scheduling state
+	io             []byte              // names the buffer of the current cycle
+	followers      map[uint32]follower // by node ID
+	buffers        []buffer
+	receivedBuffer bool // a buffer has arrived
 }
 
 // follower is a node that runs once all nodes before it have finished.
@@ -83,9 +88,13 @@ type follower struct {
 	wakeUp     *os.File
 }
 
+// buffer is the shared memory of one frame.
 type buffer struct {
-	header, cursor, chunk, pixels []byte
-	stamp                         stamp // in its header, when it was last taken
+	header []byte // metadata with the stamp
+	cursor []byte // metadata with the pointer's position and shape
+	chunk  []byte // says where in pixels the frame is
+	pixels []byte
+	stamp  stamp // the header's stamp when the buffer was last read
 }
 
 // stamp tells the contents of a buffer apart. Mutter gives each a new time. KWin numbers them, and
@@ -125,6 +134,7 @@ func (s *stream) runCycles(ctx context.Context, pictures chan raster.Picture, si
 	}
 }
 
+// deliverContent replaces any waiting picture with the buffer's, and passes its cursor to sink.
 func (b buffer) deliverContent(size image.Point, pictures chan raster.Picture, sink Sink) {
 	if p, ok := b.toPicture(size); ok {
 		select {
@@ -134,7 +144,7 @@ func (b buffer) deliverContent(size image.Point, pictures chan raster.Picture, s
 		pictures <- p
 	}
 
-	if uint32At(b.cursor, cursorID) == 0 {
+	if uint32At(b.cursor, cursorID) == 0 { // no cursor data
 		return
 	}
 	sink.Pointer(pointAt(b.cursor, cursorPosition))
@@ -173,8 +183,9 @@ func (g *graph) processCycle() []buffer {
 		currentID = uint32At(g.io, ioBuffer)
 	}
 	arrived := g.takeNewBuffers(currentID)
-	g.began = g.began || len(arrived) > 0
+	g.receivedBuffer = g.receivedBuffer || len(arrived) > 0
 
+	// Finish, and wake each follower that was waiting only for this node.
 	atomicField(g.activation, activationResult).Store(needData)
 	atomicField(g.activation, activationStatus).Store(nodeFinished)
 	for _, f := range g.followers {

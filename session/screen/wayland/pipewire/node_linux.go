@@ -6,8 +6,9 @@ import (
 	"strconv"
 )
 
-// This file has the requests that describe this client's PipeWire node, and the input port on which
-// it receives video.
+// A Wayland compositor streams its screen from a node of PipeWire's media graph. To receive it,
+// this client creates a node of its own with one input port, by the requests in this file. Their
+// values are PODs, PipeWire's self-describing binary encoding.
 
 // The objects of a connection, and their methods.
 const (
@@ -82,11 +83,13 @@ func (s *stream) createNode(target uint32) {
 		"media.class", "Stream/Input/Video", "media.type", "Video", "media.category", "Capture", "media.role", "Screen",
 	)
 
+	// Greet the server, and create the node.
 	s.send(coreObject, coreHello, encodeInt(coreVersion))
 	s.send(clientObject, clientUpdateProperties, encodePOD(podStruct, encodeDictionary("application.name", "warren")))
 	s.send(coreObject, coreCreateObject,
 		encodeString("client-node"), encodeString("PipeWire:Interface:ClientNode"), encodeInt(nodeVersion), encodePOD(podStruct, properties), encodeInt(nodeObject))
 
+	// Describe the node and its port, and activate it.
 	const (
 		inputPorts  = 1
 		outputPorts = 0
@@ -95,7 +98,7 @@ func (s *stream) createNode(target uint32) {
 	)
 	info := encodePOD(podStruct, encodeInt(inputPorts), encodeInt(outputPorts), encodeLong(changedPorts|changedProperties), encodeLong(noFlags), properties, encodeInt(noParams))
 	s.send(nodeObject, nodeUpdate, encodeInt(updateInfo), encodeInt(noParams), info)
-	s.describePort(nil)
+	s.describePort(nil) // no format has been chosen yet
 	s.send(nodeObject, nodeSetActive, encodePOD(podBool, packUint32s(1)))
 }
 
@@ -107,6 +110,9 @@ func (s *stream) describePort(format []byte) {
 		usualCursor    = 64 << 10
 		largestCursor  = 4 << 20
 	)
+
+	// Besides the pixel formats, ask for the area that names each cycle's buffer, and for metadata
+	// with a frame's timestamp and the cursor.
 	params := [][]byte{
 		acceptedFormats(s.size),
 		encodeObject(objectIO, paramIO, encodeProperty(keyType, encodeID(ioBuffers)), encodeProperty(keySize, encodeInt(ioSize))),
@@ -131,6 +137,7 @@ func (s *stream) describePort(format []byte) {
 		bufferFlags |= paramRead
 	}
 
+	// Say which parameters the server may read or write.
 	access := [][]byte{
 		append(encodeID(paramEnumFormat), encodeInt(paramRead)...),
 		append(encodeID(paramMeta), encodeInt(paramRead)...),
@@ -144,7 +151,7 @@ func (s *stream) describePort(format []byte) {
 		port    = 0
 		noFlags = 0
 	)
-	noRate := append(encodeInt(0), encodeInt(1)...)
+	noRate := append(encodeInt(0), encodeInt(1)...) // the fraction 0/1
 	info := encodePOD(podStruct, encodeLong(changedPortInfo), encodeLong(noFlags), noRate, encodeDictionary("port.name", "input"), encodeList(access))
 	s.send(nodeObject, nodePortUpdate, encodeInt(input), encodeInt(port), encodeInt(updateParams|updateInfo), encodeList(params), info)
 }

@@ -48,21 +48,25 @@ type Sink struct {
 	Cursor  func(screen.Cursor)
 }
 
-// stream is one connection to a PipeWire server. The goroutine that reads its messages owns the
-// fields above mu.
+// stream is one connection to a PipeWire server, in whose media graph this client is a node that
+// receives a compositor's screen. The socket only sets things up: the server sends blocks of shared
+// memory, and says which areas of them hold the frame buffers and the scheduling state. Frames then
+// arrive in that memory, in cycles that an eventfd announces.
+//
+// The goroutine that reads the server's messages owns the fields above mu.
 type stream struct {
 	socket   *fdconn.Conn
 	size     image.Point
-	sequence uint32
-	serial   uint32
-	self     uint32 // the node's global ID
-	memory   map[uint32]*os.File
+	sequence uint32              // of the last request
+	serial   uint32              // the flag that describePort flips for each update
+	nodeID   uint32              // the node's global ID
+	memory   map[uint32]*os.File // the blocks of shared memory, by ID
 	mapped   [][]byte
 	writeErr error         // the first failure to send a request
 	wakeUp   chan *os.File // the eventfd that begins each cycle
 
 	mu    sync.Mutex
-	graph graph
+	graph graph // the mapped areas that each cycle uses
 }
 
 // Capture connects to the PipeWire server at path, and passes the video of a PipeWire node to sink
@@ -199,7 +203,7 @@ func (s *stream) onCore(m *message) error {
 		}
 	case onCoreBoundID:
 		if m.readNumber() == nodeObject {
-			s.self = m.readNumber()
+			s.nodeID = m.readNumber()
 		}
 	case onCoreAddMemory:
 		block := m.readNumber()
@@ -231,6 +235,7 @@ func (s *stream) onNode(m *message) error {
 	return nil
 }
 
+// setFormat confirms the video format that the server has chosen or cleared.
 func (s *stream) setFormat(m *message) {
 	m.skip(2) // direction and port
 	if m.readNumber() != paramFormat {
@@ -247,6 +252,7 @@ func (s *stream) setFormat(m *message) {
 	s.describePort(format[objectHeaderSize:])
 }
 
+// setTransport maps the node's scheduling state, and hands its eventfd to runCycles.
 func (s *stream) setTransport(m *message) (err error) {
 	wakeUp := m.takeFile()
 	m.skip(1) // an eventfd that only drivers use
@@ -272,7 +278,7 @@ func (s *stream) setIO(m *message) (err error) {
 	}
 
 	s.graph.io, err = s.mapArea(m, ioSize)
-	if s.graph.io == nil && s.graph.began {
+	if s.graph.io == nil && s.graph.receivedBuffer {
 		return errUnlinked
 	}
 	return err
@@ -286,7 +292,7 @@ func (s *stream) setFollower(m *message) error {
 	delete(s.graph.followers, node)
 
 	activation, err := s.mapArea(m, activationSize)
-	if activation == nil || node == s.self {
+	if activation == nil || node == s.nodeID {
 		wakeUp.Close()
 		return err
 	}
@@ -294,8 +300,9 @@ func (s *stream) setFollower(m *message) error {
 	return nil
 }
 
+// useBuffers maps the frame buffers. Replacing them after the first frame ends the stream.
 func (s *stream) useBuffers(m *message) error {
-	if s.graph.began {
+	if s.graph.receivedBuffer {
 		return errUnlinked
 	}
 
