@@ -9,11 +9,17 @@ import (
 	"warren/gateway"
 )
 
-// Record is the DNS name and the addresses of a member, or of an adopted host in a site's LAN.
+// DNS names are read straight from the trust log's signed records. A member of the mesh is
+// DEVICE.MESH.internal. An adopted host, such as a printer that is reached through the gateway of a
+// site's LAN, is HOST.SITE.MESH.internal, where SITE is the site's label. Several sites may use the
+// same LAN addresses, so each route of a site maps its real prefix to a unique virtual prefix, and
+// a host's name resolves to its virtual address.
+
+// Record is the DNS name and the addresses of a member or of an adopted host.
 type Record struct {
 	// Name is in lower case, with the domain and without a final dot.
 	Name string
-	// Kind is "device", "client" or "host".
+	// Kind is "device" (runs warren), "client" (a stock WireGuard client) or "host".
 	Kind string
 	// Addresses has IPv6 first. A host has its virtual address, or none if no route covers it.
 	Addresses []netip.Addr
@@ -43,13 +49,13 @@ func Lookup(log trust.Records, name string) (Record, bool) {
 		return Record{}, false
 	}
 
-	first, label, isHost := strings.Cut(short, ".")
+	leaf, siteLabel, isHost := strings.Cut(short, ".")
 	if !isHost {
-		if d, ok := log.DeviceByName(first); ok && hasDNSName(d) {
+		if d, ok := log.DeviceByName(leaf); ok && hasDNSName(d) {
 			return deviceRecord(log, d), true
 		}
-	} else if site, ok := log.Site(label); ok && site.Label == label {
-		if h, ok := site.Host(first); ok {
+	} else if site, ok := log.Site(siteLabel); ok && site.Label == siteLabel {
+		if h, ok := site.Host(leaf); ok {
 			return hostRecord(log, site, h), true
 		}
 	}
@@ -57,17 +63,18 @@ func Lookup(log trust.Records, name string) (Record, bool) {
 }
 
 // Reverse finds the record that has an address.
-func Reverse(log trust.Records, a netip.Addr) (Record, bool) {
-	if d, ok := log.DeviceByAddress(a); ok && !d.Revoked {
+func Reverse(log trust.Records, address netip.Addr) (Record, bool) {
+	if d, ok := log.DeviceByAddress(address); ok && !d.Revoked {
 		return deviceRecord(log, d), true
 	}
 
+	// Translate a virtual address back into its site's LAN, and find the host there.
 	for _, site := range log.Sites() {
 		for _, route := range site.Routes {
-			if !route.Virtual.Contains(a) {
+			if !route.Virtual.Contains(address) {
 				continue
 			}
-			lanAddress := gateway.Translate(a, route.Prefix)
+			lanAddress := gateway.Translate(address, route.Prefix)
 			for _, h := range site.Hosts {
 				if h.Address == lanAddress {
 					return hostRecord(log, site, h), true
@@ -99,7 +106,7 @@ func All(log trust.Records) iter.Seq[Record] {
 
 func deviceRecord(log trust.Records, d trust.Device) Record {
 	r := Record{Name: d.Name + "." + Domain(log), Kind: "device", Addresses: []netip.Addr{log.Mesh().Address(d.ID), d.IPv4}}
-	if d.Client != nil {
+	if isStockClient := d.Client != nil; isStockClient {
 		r.Kind = "client"
 	}
 	return r
@@ -122,6 +129,6 @@ func Virtual(site trust.Site, h trust.Host) netip.Addr {
 	return netip.Addr{}
 }
 
-// hasDNSName reports whether a member has a name in DNS. An unconfirmed member has none, because it
-// chose its name itself.
+// hasDNSName reports whether a member has a name in DNS. A revoked or removed member has none. Nor
+// has one that joined by a long-lived link and awaits confirmation, as it chose its name itself.
 func hasDNSName(d trust.Device) bool { return !d.Gone() && !d.Unconfirmed }
