@@ -37,7 +37,7 @@ func (u *Unlocked) Hold(seed []byte, d time.Duration) {
 	timer = time.AfterFunc(d, func() {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		if u.timer == timer {
+		if u.timer == timer { // a later Hold has not replaced it
 			u.wipeSeed()
 		}
 	})
@@ -53,7 +53,9 @@ func (u *Unlocked) Seed(now time.Time) ([]byte, time.Time) {
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !now.Before(u.until) || now.Before(u.from.Add(-time.Minute)) {
+	hasExpired := !now.Before(u.until)
+	clockWentBack := now.Before(u.from.Add(-time.Minute))
+	if hasExpired || clockWentBack {
 		u.wipeSeed()
 	}
 	return bytes.Clone(u.seed), u.until
