@@ -60,7 +60,7 @@ func (r dialRoute) dialTLS(ctx context.Context, key identity.NodeKey, want ident
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		if r.proxy != nil && ctx.Err() == nil {
-			return nil, r.proxy.Inspected(address, err)
+			return nil, r.proxy.Inspected(address, err) // explains the failure in terms of the proxy
 		}
 		return nil, &dialError{address, err}
 	}
@@ -126,9 +126,10 @@ func DialAny(ctx context.Context, key identity.NodeKey, want identity.NodeID, pr
 	return DialVia(ctx, nil, key, want, protocol, addresses)
 }
 
-// DialVia is like DialAny with a web proxy, which may be nil. If an address can be reached both
-// through the proxy and directly, the proxy is tried first. If all dials fail, it returns the most
-// informative error, preferring the proxy's error to an ordinary failure.
+// DialVia races staggered dials to the addresses, and returns the first connection that succeeds.
+// via is a web proxy, or nil. If an address can be reached both through the proxy and directly, the
+// proxy is tried first. If all dials fail, it returns the most informative error, preferring the
+// proxy's error to an ordinary failure.
 func DialVia(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, want identity.NodeID, protocol string, addresses []string) (*Conn, error) {
 	const headStart = 250 * time.Millisecond
 	var routes []dialRoute
@@ -175,6 +176,7 @@ func DialVia(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, wan
 		case r := <-results:
 			pending--
 			if r.err == nil {
+				// Close the connections of any dials that succeed later.
 				go drainResults(results, pending, func(r result) {
 					if r.conn != nil {
 						_ = r.conn.Close()

@@ -20,9 +20,9 @@ import (
 
 // Protocols by ALPN name.
 const (
-	Enrol = "warren-enrol/1"
-	Node  = "warren-node/1"
-	Raft  = "warren-raft/1"
+	Enrol = "warren-enrol/1" // machines that want to join
+	Node  = "warren-node/1"  // members
+	Raft  = "warren-raft/1"  // controllers
 	// Anyone stands for unauthenticated TLS clients that name none of these protocols: other
 	// machines' DERP clients, and browsers.
 	Anyone = ""
@@ -59,7 +59,8 @@ type Config struct {
 	Log        *slog.Logger
 }
 
-// Listener accepts TLS connections and hands each to its protocol's queue.
+// Listener serves a node's single TLS port. A client proves its node key in the handshake and picks
+// a protocol by ALPN, and the Listener hands the connection to that protocol's queue.
 type Listener struct {
 	cfg    Config
 	tls    *tls.Config
@@ -200,7 +201,7 @@ func (l *Listener) handshakeAndQueue(ctx context.Context, raw net.Conn, from net
 
 	if l.cfg.PassDomain != "" {
 		raw = l.tryPassThrough(hctx, raw, from)
-		if raw == nil {
+		if raw == nil { // passed on or closed
 			return
 		}
 	}
@@ -341,8 +342,9 @@ func (c *Conn) Proven() {
 	}
 
 	c.member = true
-	c.sources.removeConn(c.from, false, c.id)
-	c.sources.addConn(c.from, true, c.id)
+	const asStranger, asMember = false, true
+	c.sources.removeConn(c.from, asStranger, c.id)
+	c.sources.addConn(c.from, asMember, c.id)
 }
 
 // Close closes once; later calls do nothing.
