@@ -22,12 +22,13 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Backend opens the screens of this machine's Windows sessions. A service cannot reach them
-// directly, so it starts a helper process in the session for each viewer.
+// Backend opens this machine's screens for remote desktop viewers. A display is one Windows logon
+// session. A service cannot reach a session's screen directly, so for each viewer the backend
+// starts a helper process in that session.
 type Backend struct {
 	cfg          Config
 	listSessions func(only uint32) ([]winSession, error)
-	bannerRows   notice.Rows
+	bannerRows   notice.Rows  // keeps the banners that announce concurrent viewers from overlapping
 	seatCount    atomic.Int32 // how many technicians can send input
 }
 
@@ -39,7 +40,8 @@ func New(cfg Config) *Backend {
 	return &Backend{cfg: cfg, listSessions: listSessions}
 }
 
-// Open implements screen.Backend.
+// Open starts a helper in the Windows session that want names, or in the default one. It implements
+// screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	all, err := b.listSessions(allSessions)
 	if err != nil {
@@ -55,9 +57,11 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		return nil, unavailableError(err)
 	}
 
+	// watchSession cancels d.ctx when ctx ends, so that the cause is always screen.ErrGone.
 	d.ctx, d.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	d.goroutines.Go(func() { d.watchSession(ctx) })
 
+	// Check that the helper runs.
 	if _, err := d.helper.sendWithTimeout(d.ctx, request{Op: opGreet}); err != nil {
 		_ = d.Close()
 		if ctx.Err() != nil {
@@ -82,7 +86,7 @@ func (b *Backend) startHelper(s winSession, onReport func(report)) (*helperProce
 
 // unavailableError wraps err in a message that tells the technician why there is no picture.
 func unavailableError(err error) error {
-	var r refusal
+	var r refusal // a helper's error that already has such a message
 	if errors.As(err, &r) {
 		return &screen.Unavailable{Said: r.message}
 	}
@@ -90,15 +94,16 @@ func unavailableError(err error) error {
 }
 
 // Look returns the names of the displays that this process can open, or an error if there is none.
-func (b *Backend) Look(context.Context) (open []string, why error) {
+func (b *Backend) Look(context.Context) (names []string, err error) {
 	all, err := b.listSessions(allSessions)
 	if err != nil {
 		return nil, unavailableError(err)
 	}
 
 	for _, s := range all {
-		open = append(open, s.displayName())
+		names = append(names, s.displayName())
 	}
-	_, why = chooseSession(all, "")
-	return open, why
+	const defaultDisplay = ""
+	_, err = chooseSession(all, defaultDisplay)
+	return names, err
 }

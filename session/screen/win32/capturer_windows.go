@@ -18,6 +18,11 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file runs in the helper, a process that the node (warren's service) starts inside a Windows
+// session to capture its screen for a remote technician. The pixels go into shared memory, and a
+// report tells the node which areas have changed (the damage). The input desktop is the one that
+// Windows is showing: the user's, or that of the lock screen or a UAC prompt.
+
 const (
 	// For activeDuration after a change or input, the screen is polled every duplicationInterval
 	// with Desktop Duplication, or every gdiInterval with GDI. Otherwise idleInterval applies.
@@ -78,7 +83,8 @@ func listMonitors() (out []monitor) {
 		info.size = uint32(unsafe.Sizeof(info))
 		if callProc(getMonitorInfo, h, uintptr(unsafe.Pointer(&info))) != 0 && !toRectangle(info.bounds).Empty() {
 			name := strings.TrimPrefix(windows.UTF16ToString(info.device[:]), `\\.\`)
-			out = append(out, monitor{h, name, toRectangle(info.bounds), toRectangle(info.work), info.flags&1 != 0})
+			isPrimary := info.flags&1 != 0
+			out = append(out, monitor{h, name, toRectangle(info.bounds), toRectangle(info.work), isPrimary})
 		}
 	}
 
@@ -111,39 +117,41 @@ type duplicator interface {
 //
 //	GDI --openDuplication succeeds--> Duplication --error, or another desktop--> GDI
 type capturer struct {
-	report          func(report)
+	sendReport      func(report) // sends a report to the node
 	openDuplication func(whole image.Rectangle, monitors []screen.Monitor) (duplicator, error)
 
-	desktop            desktop
+	desktop            desktop         // the desktop that this thread is on
 	awake              bool            // the monitors have been woken
 	desktopUnreachable bool            // the input desktop cannot be opened
 	screenBounds       image.Rectangle // the virtual screen; empty until the node requests a layout
 	monitors           []screen.Monitor
-	shared             section
+	shared             section // the picture in shared memory
 	cursor             cursor
 
-	gdiBuffer     bitmap // GDI copies into it, for comparison with shared
-	scanner       raster.Scanner
-	needsFullCopy bool // the next capture must read the whole screen with GDI
+	gdiBuffer     bitmap         // GDI copies into it, for comparison with shared
+	scanner       raster.Scanner // chooses the area that GDI reads next
+	needsFullCopy bool           // the next capture must read the whole screen with GDI
 
-	duplication duplicator
-	retryAt     time.Time // when to try Desktop Duplication again; zero means never
+	duplication duplicator // nil while GDI is in use
+	retryAt     time.Time  // when to try Desktop Duplication again; zero means never
 	backOff     time.Duration
 	method      string // the capture method that was logged last
 
-	layoutCheckedAt, activeUntil, awaitReadUntil time.Time
+	layoutCheckedAt time.Time // zero forces a check at the next poll
+	activeUntil     time.Time // until when the screen is polled at the fast rate
+	awaitReadUntil  time.Time // until when polling waits for the node to read the last frame
 }
 
 func newCapturer(to func(report)) *capturer {
-	return &capturer{report: to, openDuplication: openDuplication}
+	return &capturer{sendReport: to, openDuplication: openDuplication}
 }
 
-// run polls the screen, and handles opLayout, opFrameRead, and the opInput that the injector sends
-// after it has injected input.
+// run polls the screen, and handles three requests: opLayout starts a capture, opFrameRead says
+// that the node has read the last frame, and opInput says that input has just been injected.
 func (c *capturer) run(requests <-chan request) {
 	lockToThread()
 	timer := time.NewTimer(0)
-	var next time.Time
+	var nextPoll time.Time
 	for {
 		select {
 		case r := <-requests:
@@ -151,16 +159,16 @@ func (c *capturer) run(requests <-chan request) {
 			switch r.Op {
 			case opLayout:
 				p, err := c.startCapture(now)
-				c.report(report{ID: r.ID, Picture: p, Outcome: outcomeOf(err)})
+				c.sendReport(report{ID: r.ID, Picture: p, Outcome: outcomeOf(err)})
 			case opFrameRead:
 				c.awaitReadUntil = time.Time{}
-			default:
+			default: // opInput: the screen is likely to change, so poll faster
 				c.activeUntil = now.Add(activeDuration)
 				// The last frame may stay unread, if it changed a monitor that nobody is viewing.
 				c.awaitReadUntil = time.Time{}
 				c.scanner.Expect(now)
-				if soon := now.Add(duplicationInterval); soon.Before(next) {
-					next = soon
+				if soon := now.Add(duplicationInterval); soon.Before(nextPoll) {
+					nextPoll = soon
 				}
 			}
 		case <-timer.C:
@@ -169,10 +177,10 @@ func (c *capturer) run(requests <-chan request) {
 		if c.screenBounds.Empty() {
 			continue
 		}
-		if now := time.Now(); !now.Before(next) && !now.Before(c.awaitReadUntil) {
-			next = now.Add(c.pollScreen(now))
+		if now := time.Now(); !now.Before(nextPoll) && !now.Before(c.awaitReadUntil) {
+			nextPoll = now.Add(c.pollScreen(now))
 		}
-		timer.Reset(max(time.Until(next), time.Until(c.awaitReadUntil)))
+		timer.Reset(max(time.Until(nextPoll), time.Until(c.awaitReadUntil)))
 	}
 }
 
@@ -184,7 +192,7 @@ func (c *capturer) startCapture(now time.Time) (p *picture, err error) {
 		keepMonitorsOn()
 	}
 
-	c.fallBack(now, 0)
+	c.fallBackToGDI(now, 0)
 	c.gdiBuffer.close()
 	c.shared.close()
 	c.screenBounds = image.Rectangle{}
@@ -236,16 +244,17 @@ func (c *capturer) followDesktop(now time.Time) {
 	moved, err := c.desktop.followInput()
 	reachableAgain := c.desktopUnreachable && err == nil
 	if moved || reachableAgain {
-		c.fallBack(now, 0)
+		c.fallBackToGDI(now, 0)
 	}
 	if err != nil && !c.desktopUnreachable && !isSystem() {
-		c.report(report{Note: words.NotAService.Say()})
+		// Tell the technician that only a service can show the log-in screen and UAC prompts.
+		c.sendReport(report{Note: words.NotAService.Say()})
 	}
 	c.desktopUnreachable = err != nil
 }
 
-// fallBack switches to GDI, and schedules another attempt at Desktop Duplication.
-func (c *capturer) fallBack(now time.Time, after time.Duration) {
+// fallBackToGDI switches to GDI, and schedules another attempt at Desktop Duplication.
+func (c *capturer) fallBackToGDI(now time.Time, after time.Duration) {
 	if c.duplication != nil {
 		c.duplication.close()
 	}
@@ -259,7 +268,7 @@ func (c *capturer) fallBack(now time.Time, after time.Duration) {
 // access at each change of desktop or display mode, and Windows allows only four programs to use
 // it.
 func (c *capturer) handleDuplicationError(now time.Time, err error) {
-	c.fallBack(now, min(max(2*c.backOff, minBackOff), maxBackOff))
+	c.fallBackToGDI(now, min(max(2*c.backOff, minBackOff), maxBackOff))
 	if errors.Is(err, errors.ErrUnsupported) {
 		c.retryAt = time.Time{}
 	}
@@ -269,7 +278,7 @@ func (c *capturer) handleDuplicationError(now time.Time, err error) {
 func (c *capturer) logMethod(method string) {
 	if method != c.method {
 		c.method = method
-		c.report(report{Log: method})
+		c.sendReport(report{Log: method})
 	}
 }
 
@@ -281,8 +290,9 @@ func (c *capturer) pollScreen(now time.Time) time.Duration {
 		screenBounds, all := arrangeMonitors(listMonitors())
 		layoutDiffers := screenBounds != c.screenBounds || !slices.Equal(all, c.monitors)
 		if !screenBounds.Empty() && layoutDiffers {
+			// Stop polling, and have the node request the new layout.
 			c.screenBounds = image.Rectangle{}
-			c.report(report{Changed: true})
+			c.sendReport(report{Changed: true})
 			return 0
 		}
 	}
@@ -297,7 +307,7 @@ func (c *capturer) pollScreen(now time.Time) time.Duration {
 		c.awaitReadUntil = now.Add(unreadTimeout)
 	}
 	if len(update.Damage) > 0 || update.Pointer != nil || update.Cursor != nil {
-		c.report(update)
+		c.sendReport(update)
 	}
 
 	switch {
@@ -341,7 +351,7 @@ func (c *capturer) captureChanges(now time.Time) []image.Rectangle {
 func (c *capturer) captureWithGDI(now time.Time) []image.Rectangle {
 	area := c.scanner.Next(now)
 	if c.needsFullCopy {
-		area = c.scanner.Screen
+		area = c.scanner.Screen // the whole screen
 		c.needsFullCopy = false
 	}
 	if area.Empty() {
@@ -353,6 +363,6 @@ func (c *capturer) captureWithGDI(now time.Time) []image.Rectangle {
 		return nil
 	}
 	changed := c.shared.Update(c.gdiBuffer.Picture, area)
-	c.scanner.Saw(area, changed)
+	c.scanner.Saw(area, changed) // these areas will be scanned more often
 	return changed
 }

@@ -30,8 +30,9 @@ const (
 
 var errCopyTooLarge = errors.New("the copy is too large")
 
-// clipboard reads and writes the Windows session's clipboard, which all its desktops share. It runs
-// in the helper process on its own thread, since a read waits for the program that has copied.
+// clipboard shares a Windows session's clipboard with a remote technician (the viewer). It runs in
+// the helper, a process inside that session, which takes requests from the node (warren's service)
+// and sends it reports. It has its own thread, since a read waits for the program that has copied.
 type clipboard struct {
 	node         *reporter
 	lastSequence uintptr // the sequence number of the content that was last reported or written
@@ -52,9 +53,11 @@ func (c *clipboard) run(requests <-chan request) {
 			if r.Op == opWatchClipboard {
 				tick = time.Tick(clipboardPollInterval)
 			} else if err = c.setContent(r.Copy); err != nil {
-				err = refusal{words.NotCopied.Say(err.Error())}
+				err = refusal{words.NotCopied.Say(err.Error())} // an error that the technician is shown
 			}
-			c.lastSequence = callProc(getClipboardSequenceNumber) // so that no poll has the clipboard open during the next paste
+			// Count the current content as seen, so that no poll has the clipboard open during the
+			// next paste.
+			c.lastSequence = callProc(getClipboardSequenceNumber)
 			c.node.sendResponse(r, err)
 		case <-tick:
 			c.reportChange()
@@ -65,7 +68,7 @@ func (c *clipboard) run(requests <-chan request) {
 // withClipboard calls f while the clipboard is open. The owning window exists only for that time,
 // because other programs would otherwise wait for this thread, which handles no messages.
 func withClipboard(f func() error) error {
-	const messageOnly = ^uintptr(2)
+	const messageOnly = ^uintptr(2) // HWND_MESSAGE
 	owner, err := tryProc(createWindowEx, 0, uintptr(unsafe.Pointer(toUTF16("STATIC"))), 0, 0, 0, 0, 0, 0, messageOnly, 0, 0, 0)
 	if err != nil {
 		return err
@@ -160,19 +163,20 @@ func (c *clipboard) reportChange() {
 		return
 	}
 
-	var found uintptr
+	var format uintptr
 	var raw []byte
 	err := withClipboard(func() (err error) {
-		found, raw, err = readClipboard()
+		format, raw, err = readClipboard()
 		c.lastSequence = callProc(getClipboardSequenceNumber) // rendering on demand also raises the number
 		return err
 	})
 
 	var content copies.Content
 	if err == nil && raw != nil {
-		content, err = convertToContent(found, raw)
+		content, err = convertToContent(format, raw)
 	}
 
+	// The technician is told about content that is too large. Other failures are dropped.
 	switch {
 	case errors.Is(err, errCopyTooLarge), errors.Is(err, raster.ErrTooLarge), len(content.Data) > maxCopy:
 		c.node.sendReport(report{Note: words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20))})

@@ -26,8 +26,10 @@ const (
 	maxDamageRects = 1024
 )
 
-// display is the node's side of one viewer's connection to a Windows session. It holds the helper
-// process in that session, and the state that the helper has reported. It implements
+// display connects one remote desktop viewer to a Windows logon session. It runs in the node
+// (warren's service). A helper process in that session captures the pixels into shared memory and
+// sends reports, such as the changed areas (the damage). display collects the reports and signals
+// Woken, and the viewer then fetches them with Damage, Grab and Cursor. It implements
 // screen.Display.
 type display struct {
 	backend    *Backend
@@ -40,9 +42,9 @@ type display struct {
 
 	// Only the goroutine that calls the screen.Source methods uses these fields.
 	shared  section
-	grabbed []byte
-	unread  bool // the helper has not yet been told that its last frame was read
-	hadSeat bool // input was allowed, so keys may be down
+	grabbed []byte // Grab's reusable buffer
+	unread  bool   // the helper has not yet been told that its last frame was read
+	hadSeat bool   // input was allowed, so keys may be down
 
 	mu              sync.Mutex
 	displays        []screen.Named
@@ -51,7 +53,7 @@ type display struct {
 	damage          []image.Rectangle
 	pointer         image.Point
 	cursor          *screen.Cursor // a new shape that Cursor has not returned yet
-	seat            *seat
+	seat            *seat          // keyboard, pointer and clipboard; nil if the viewer may only look
 }
 
 func (d *display) wake() {
@@ -79,7 +81,7 @@ func (d *display) watchSession(ctx context.Context) {
 			d.refreshDisplays()
 			d.cancel(errHelperEnded)
 		case <-sessionTicker.C:
-			_, _ = d.checkSession()
+			_, _ = d.checkSession() // it ends the display itself on failure
 		case <-displayTicker.C:
 			d.refreshDisplays()
 		}
@@ -119,7 +121,7 @@ func (d *display) handleReport(r report) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if r.Picture != nil {
+	if r.Picture != nil { // the response to Layout makes earlier changes obsolete
 		d.layoutChanged = false
 		d.damage = nil
 	}
@@ -163,6 +165,8 @@ func (d *display) Displays() ([]screen.Named, bool) {
 	return d.displays, changed
 }
 
+// Layout has the helper start a new capture, maps its shared memory, and returns the picture's size
+// and monitors. Limits holds messages that tell the technician what is not possible here.
 func (d *display) Layout() (screen.Layout, error) {
 	response, err := d.helper.sendWithTimeout(d.ctx, request{Op: opLayout})
 	if err == nil {
@@ -193,6 +197,7 @@ func (d *display) checkState() error {
 	return context.Cause(d.ctx)
 }
 
+// Damage returns the areas that have changed since the last call.
 func (d *display) Damage() ([]image.Rectangle, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -202,7 +207,8 @@ func (d *display) Damage() ([]image.Rectangle, error) {
 	return damage, d.checkState()
 }
 
-// Grab may copy pixels while the helper writes them. The helper then reports them as changed.
+// Grab returns the pixels of r. It may copy them while the helper writes them, which is harmless
+// because the helper then reports them as changed.
 func (d *display) Grab(r image.Rectangle) ([]byte, error) {
 	d.mu.Lock()
 	err := d.checkState()
@@ -216,6 +222,7 @@ func (d *display) Grab(r image.Rectangle) ([]byte, error) {
 		d.grabbed = append(d.grabbed, d.shared.Row(r, y)...)
 	}
 
+	// The helper delays its next frame until this one is read, so a slow viewer slows the capture.
 	if d.unread {
 		d.unread = false
 		d.helper.sendOneWay(request{Op: opFrameRead})
@@ -268,7 +275,9 @@ func (d *display) Tell(ctx context.Context, w screen.Watching) error {
 	row, freeRow := d.backend.bannerRows.Take(d.Name())
 	defer freeRow()
 	err := d.showWindow(ctx, request{Op: opShowBanner, Watching: w, Row: row})
-	if errors.Is(err, screen.ErrGone) { // the picture has ended too, so this is not a removed banner
+	if errors.Is(err, screen.ErrGone) {
+		// The viewer is about to end with its display. Wait for that, or the caller would report
+		// that somebody has removed the banner.
 		<-ctx.Done()
 	}
 	return err
@@ -289,7 +298,8 @@ func (d *display) Close() error {
 	d.goroutines.Wait()
 	d.shared.close()
 
-	if d.helper.close() || !d.hadSeat {
+	exitedCleanly := d.helper.close()
+	if exitedCleanly || !d.hadSeat {
 		return nil
 	}
 	if found, _ := d.backend.listSessions(d.session.id); !slices.ContainsFunc(found, d.session.sameAs) {

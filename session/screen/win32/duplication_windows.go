@@ -108,7 +108,7 @@ func (o comObject) release() {
 func (o comObject) forEach(method int, f func(comObject) error) error {
 	for i := uintptr(0); ; i++ {
 		var item comObject
-		if o.callMethod(method, i, uintptr(unsafe.Pointer(&item))) != nil {
+		if o.callMethod(method, i, uintptr(unsafe.Pointer(&item))) != nil { // the end of the list
 			return nil
 		}
 		err := f(item)
@@ -119,7 +119,8 @@ func (o comObject) forEach(method int, f func(comObject) error) error {
 	}
 }
 
-// outputs holds the duplications of all monitors. It implements duplicator.
+// outputs holds the duplications of all monitors. It copies their frames into one picture of the
+// whole screen, and implements duplicator.
 type outputs []*output
 
 // output is one monitor's duplication, with a device of its own adapter.
@@ -257,6 +258,8 @@ func (o *output) copyChanges(into raster.Picture) (damage []image.Rectangle, err
 		return nil, nil
 	}
 
+	// The frame is not rotated like the monitor. Copy all of it if it is the first, or if its
+	// changes are unknown.
 	size := o.rotation.Turned(o.bounds.Size())
 	parts, err := o.changedRects(info.metadataSize)
 	if err != nil || len(parts) == 0 || o.staging == 0 {
@@ -277,6 +280,7 @@ func (o *output) copyChanges(into raster.Picture) (damage []image.Rectangle, err
 	}
 	defer o.context.callMethod(contextUnmap, uintptr(o.staging), 0) //nolint:errcheck // it returns nothing
 
+	// Rotate each changed part into the monitor's place in the picture.
 	frame := raster.Picture{Pix: bytesAt(mapped.address, int(mapped.pitch)*(size.Y-1)+4*size.X), Stride: int(mapped.pitch), Size: size}
 	for _, r := range parts {
 		damage = append(damage, into.Lay(frame, r, o.rotation, o.bounds.Min))

@@ -70,9 +70,9 @@ func (b *bitmap) close() {
 	*b = bitmap{}
 }
 
-// cursor is the pointer's position and shape as last reported to the node.
+// cursor is the pointer's position and shape as pollChanges last returned them.
 type cursor struct {
-	known  bool
+	known  bool // false before the first poll
 	at     image.Point
 	handle uintptr // 0 if the pointer is hidden
 }
@@ -96,7 +96,7 @@ func (c *cursor) pollChanges(origin image.Point) (at *image.Point, shape *screen
 	}
 
 	const showing, suppressed = 1, 2
-	current := cursor{true, image.Pt(int(info.x), int(info.y)).Sub(origin), info.handle}
+	current := cursor{known: true, at: image.Pt(int(info.x), int(info.y)).Sub(origin), handle: info.handle}
 	if info.flags&showing == 0 {
 		current.handle = 0
 	}
@@ -111,8 +111,8 @@ func (c *cursor) pollChanges(origin image.Point) (at *image.Point, shape *screen
 		at = &current.at
 	}
 	switch {
-	case c.known && current.handle == c.handle:
-	case current.handle == 0:
+	case c.known && current.handle == c.handle: // unchanged, so shape stays nil
+	case current.handle == 0: // an empty shape hides the cursor
 		shape = &screen.Cursor{}
 	default:
 		if shape = shapeOf(current.handle); shape == nil {
@@ -171,6 +171,7 @@ func shapeOf(handle uintptr) *screen.Cursor {
 	}
 	callProc(gdiFlush)
 
+	// The difference between the two drawings gives each pixel's transparency.
 	c := &screen.Cursor{Size: size, Hot: image.Pt(int(icon.hotX), int(icon.hotY)), RGBA: raster.Shape(drawings[0], drawings[1])}
 	c.ID = crc32.Update(uint32(icon.hotX<<16|icon.hotY), crc32.IEEETable, c.RGBA)
 	return c

@@ -14,6 +14,10 @@ import (
 	"warren/session/screen/words"
 )
 
+// This file injects the input from a viewer (a remote technician's page) with SendInput. It runs in
+// the helper, a process inside the Windows session, which takes requests from the node (warren's
+// service). A stroke is the press or the release of one key.
+
 // injectedMark is the extra information that marks all input that a helper injects.
 const injectedMark = 0x7772726e
 
@@ -31,7 +35,7 @@ const (
 
 // input is the INPUT structure of SendInput. Its union is declared as the largest member, mouse.
 type input struct {
-	keyboard uint32
+	keyboard uint32 // the type: 1 for a key, 0 for the mouse
 	mouse    mouseInput
 }
 
@@ -71,7 +75,7 @@ func mouseButtons() []button {
 type injector struct {
 	node            *reporter
 	desktop         desktop
-	keyboard        vkey.Keyboard
+	keyboard        vkey.Keyboard // turns browser events into strokes
 	layout          layout
 	buttons         uint32 // the buttons that are down
 	timedOutButtons uint32 // buttons that stay up until they are pressed again
@@ -138,7 +142,7 @@ func (inj *injector) queueInput(encoded []byte) error {
 	switch i := in.GetInput().(type) {
 	case *warrenv1.ScreenInput_Key:
 		inj.queueStrokes(inj.keyboard.Key(eventOf(i.Key), inj.layout))
-	case *warrenv1.ScreenInput_Special:
+	case *warrenv1.ScreenInput_Special: // a named key combination; the node has checked the name
 		events, _ := keys.Special(i.Special)
 		for _, e := range events {
 			inj.queueStrokes(inj.keyboard.Key(e, inj.layout))
@@ -148,7 +152,7 @@ func (inj *injector) queueInput(encoded []byte) error {
 	case *warrenv1.ScreenInput_Pointer:
 		inj.queuePointer(image.Pt(int(i.Pointer.GetX()), int(i.Pointer.GetY())), i.Pointer.GetButtons())
 	case *warrenv1.ScreenInput_Wheel:
-		inj.queueStrokes(inj.keyboard.Wake())
+		inj.restoreModifiers()
 		inj.queueWheel(mouseHWheel, int(i.Wheel.GetDx()))
 		inj.queueWheel(mouseWheel, -int(i.Wheel.GetDy()))
 	case *warrenv1.ScreenInput_Release:
@@ -159,6 +163,7 @@ func (inj *injector) queueInput(encoded []byte) error {
 
 func (inj *injector) queueStrokes(strokes []vkey.Stroke) {
 	for _, s := range strokes {
+		// A stroke without a key types one UTF-16 code unit.
 		k := keyInput{scan: s.Unit, flags: keyUnicode, extra: injectedMark}
 		if s.Key != 0 {
 			k.code = uint16(s.Key.Code())
@@ -190,10 +195,11 @@ func (inj *injector) queuePointer(at image.Point, pressed uint32) {
 	unit := func(pixel, of int) int32 { return int32(min((pixel<<16+1<<15)/max(of, 1), 0xffff)) }
 	inj.queueMouse(mouseInput{x: unit(at.X, size.X), y: unit(at.Y, size.Y), flags: mouseMoveTo})
 
+	// A button that suspendInput released stays up until the technician has released it too.
 	inj.timedOutButtons &= pressed
 	pressed &^= inj.timedOutButtons
-	if pressed&^inj.buttons != 0 {
-		inj.queueStrokes(inj.keyboard.Wake())
+	if pressed&^inj.buttons != 0 { // a new press
+		inj.restoreModifiers()
 	}
 	inj.setButtons(pressed)
 }
@@ -227,18 +233,23 @@ func (inj *injector) releaseAll() {
 // suspendInput releases everything for a silent viewer that may return still holding it. A button
 // stays up until it is pressed again, because something else may be under the pointer by then.
 func (inj *injector) suspendInput() {
-	strokes, pressed := inj.keyboard.Rest()
+	strokes, keyWasDown := inj.keyboard.Rest() // releases all keys, but remembers the modifiers
 	inj.queueStrokes(strokes)
+
+	// Tell the technician what was released.
 	switch {
 	case inj.buttons != 0:
 		inj.node.sendReport(report{Note: words.LetGoOfButton.Say()})
-	case pressed:
+	case keyWasDown:
 		inj.node.sendReport(report{Note: words.LetGoOfKey.Say()})
 	}
 
 	inj.timedOutButtons |= inj.buttons
 	inj.setButtons(0)
 }
+
+// restoreModifiers presses the modifiers that suspendInput released.
+func (inj *injector) restoreModifiers() { inj.queueStrokes(inj.keyboard.Wake()) }
 
 // releaseStuckInput releases every key that is down, since Windows does not say who pressed it.
 func (inj *injector) releaseStuckInput(buttonsToo bool) {
@@ -256,7 +267,8 @@ func (inj *injector) releaseStuckInput(buttonsToo bool) {
 		}
 	}
 
-	if len(strokes) > 0 { // Alt or the Windows key alone would open a menu
+	// Tap a meaningless key first, because releasing Alt or the Windows key alone opens a menu.
+	if len(strokes) > 0 {
 		inj.queueStrokes([]vkey.Stroke{{Key: vkey.Unassigned, Down: true}, {Key: vkey.Unassigned}})
 	}
 	inj.queueStrokes(strokes)
@@ -283,7 +295,8 @@ func (l layout) Labelled(r rune) (key vkey.Key, shift, ok bool) {
 		return 0, false, false
 	}
 	found := uint16(callProc(vkKeyScanEx, uintptr(r), uintptr(l)))
-	return vkey.Of(uint8(found)), found>>8 == 1, found != 0 && found>>8 <= 1
+	modifiers := found >> 8 // 0 is none, 1 is Shift
+	return vkey.Of(uint8(found)), modifiers == 1, found != 0 && modifiers <= 1
 }
 
 // Types reports whether key types r, by having Windows translate it.

@@ -10,7 +10,12 @@ import (
 	"warren/session/screen/notice"
 )
 
-// The window classes of the consent dialog and the banner. A helper shows each window once.
+// The local user of a remotely viewed screen sees two windows: a consent dialog before the session,
+// and a banner during it. Package notice draws both and interprets clicks, in units of one pixel at
+// 96 dpi. dialog and banner are the contents that a window calls back. A screen.Watching says which
+// technician wants what access.
+
+// The window classes of the consent dialog and the banner. A process shows each window once.
 const (
 	consentDialogClass = "warren question"
 	bannerClass        = "warren banner"
@@ -19,9 +24,10 @@ const (
 // dialog asks the local user to allow or deny a technician's session. It ignores input before
 // acceptFrom, which was meant for another window.
 type dialog struct {
-	question             notice.Question
-	acceptFrom, deadline time.Time
-	seconds              int // the countdown as last drawn
+	question   notice.Question // the dialog's text, buttons and focus
+	acceptFrom time.Time
+	deadline   time.Time
+	seconds    int // the countdown as last drawn
 }
 
 // askConsent shows the dialog for at most timeout. It returns nil if the user allows the session.
@@ -35,6 +41,8 @@ func (*dialog) initialPosition(workArea image.Rectangle, size image.Point) image
 	return workArea.Min.Add(workArea.Size().Sub(size).Div(2))
 }
 
+// refreshWindow redraws the countdown, and ends the dialog at its deadline. opened says that the
+// window has just appeared.
 func (d *dialog) refreshWindow(w *window, opened bool) {
 	left := time.Until(d.deadline)
 	if left <= 0 {
@@ -48,7 +56,8 @@ func (d *dialog) refreshWindow(w *window, opened bool) {
 	}
 
 	if opened {
-		d.acceptFrom = time.Now().Add(notice.Armed)
+		const inputDelay = notice.Armed
+		d.acceptFrom = time.Now().Add(inputDelay)
 		movePointerOffAllow(w)
 	}
 }
@@ -69,10 +78,11 @@ func (d *dialog) handleMessage(w *window, message, wParam, lParam uintptr) {
 	switch {
 	case message == wmClose:
 		effect = notice.Denied
-	case message != wmKeyDown && message != wmLButtonDown && message != wmLButtonUp:
-	case time.Now().Before(d.acceptFrom) || !isHardwareInput():
+	case message != wmKeyDown && message != wmLButtonDown && message != wmLButtonUp: // not input: ignored
+	case time.Now().Before(d.acceptFrom) || !isHardwareInput(): // too early, or not the user's own: ignored
 	case message == wmLButtonDown:
-		d.question.Press(w.unitOf(lParam), true)
+		const isPrimaryButton = true
+		d.question.Press(w.unitOf(lParam), isPrimaryButton)
 	case message == wmLButtonUp:
 		effect = d.question.Release(w.unitOf(lParam))
 	default:
@@ -84,7 +94,7 @@ func (d *dialog) handleMessage(w *window, message, wParam, lParam uintptr) {
 		w.finishWith(effect.Err())
 	case notice.Refocused:
 		w.showCanvas(d.question.Draw(w.drawingScale(), d.seconds))
-	case notice.Nothing:
+	case notice.Nothing: // keep waiting
 	}
 }
 
@@ -114,7 +124,7 @@ func isHardwareInput() bool {
 // the button, the pointer drags the banner out of the way.
 type banner struct {
 	*notice.Banner
-	row                   int
+	row                   int // its place among the stacked banners of concurrent sessions
 	stopPressed, dragging bool
 	dragOffset            image.Point
 }

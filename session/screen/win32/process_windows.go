@@ -24,13 +24,14 @@ const (
 	exitTimeout = 5 * time.Second
 )
 
-// helperProcess is the node's connection to a helper, which captures the screen and injects input
-// inside a Windows session. They exchange JSON requests and reports over two pipes.
+// helperProcess is the connection from the node (warren's service) to a helper: a child process
+// that captures the screen and injects input inside a Windows session. One pipe carries JSON
+// requests to the helper, and another carries reports back: responses, and unsolicited updates.
 type helperProcess struct {
 	handle     windows.Handle
 	requests   chan request
 	exited     chan struct{} // closed when the helper has exited and all its reports are read
-	hangUp     chan struct{}
+	hangUp     chan struct{} // closed to close the request pipe, which makes the helper exit
 	goroutines sync.WaitGroup
 
 	mu      sync.Mutex
@@ -194,11 +195,12 @@ func (p *helperProcess) sendAndWait(ctx context.Context, r request) (report, err
 	p.pending[p.lastID] = response
 	p.mu.Unlock()
 
+	// After the send, requests becomes nil, so that the second round only waits.
 	for requests := p.requests; ; requests = nil {
 		select {
 		case requests <- r:
-		case a := <-response:
-			return a, a.Outcome.toError()
+		case reply := <-response:
+			return reply, reply.Outcome.toError()
 		case <-p.exited:
 			return report{}, errHelperEnded
 		case <-ctx.Done():
@@ -210,7 +212,8 @@ func (p *helperProcess) sendAndWait(ctx context.Context, r request) (report, err
 
 var errHelperEnded = fmt.Errorf("the helper in the session has ended: %w", screen.ErrGone)
 
-// sendWithTimeout is sendAndWait for quick requests. It kills the helper after requestTimeout.
+// sendWithTimeout sends a request and waits for the response. It kills a helper that has not
+// responded after requestTimeout.
 func (p *helperProcess) sendWithTimeout(ctx context.Context, r request) (report, error) {
 	defer time.AfterFunc(requestTimeout, p.kill).Stop()
 	return p.sendAndWait(ctx, r)

@@ -35,14 +35,15 @@ const (
 	maxCopy = 8 << 20
 )
 
-// seat validates one technician's input, and passes it to the helper process in the Windows
-// session. It implements screen.Seat.
+// seat is the keyboard, pointer and clipboard of a remote desktop on Windows. It runs in the node
+// (warren's service), validates the input from the viewer (the technician's page), and passes it to
+// the helper process that injects it in the Windows session. It implements screen.Seat.
 type seat struct {
 	display   *display
-	options   screen.SeatOptions
+	options   screen.SeatOptions // its Say shows the viewer a message, and its Emit sends an event
 	region    image.Rectangle
-	receiver  copies.Receiver
-	idleTimer *time.Timer // nil until the first ScreenHeld
+	receiver  copies.Receiver // reassembles the clipboard content that the viewer sends in parts
+	idleTimer *time.Timer     // nil until the first ScreenHeld
 
 	copied     chan copies.Content // content copied on the device; the newest wins
 	quit       chan struct{}
@@ -72,6 +73,8 @@ func (d *display) Seat(ctx context.Context, o screen.SeatOptions) (screen.Seat, 
 	return s, nil
 }
 
+// callHelper sends a request and waits for its result. The helper's refusal becomes a
+// screen.Unable error, which is shown to the technician and does not end the session.
 func (s *seat) callHelper(ctx context.Context, r request) error {
 	if s.display.ctx.Err() != nil {
 		return context.Cause(s.display.ctx)
@@ -92,6 +95,7 @@ func (s *seat) sendToHelper(ctx context.Context, in *warrenv1.ScreenInput) error
 	return s.callHelper(ctx, request{Op: opInput, Input: encoded})
 }
 
+// Clipboard reports whether the policy allows copying to the device (in), and from it (out).
 func (s *seat) Clipboard() (in, out bool) {
 	r := s.options.Request.Rights
 	return r.ClipboardIn, r.ClipboardOut
@@ -100,7 +104,8 @@ func (s *seat) Clipboard() (in, out bool) {
 // Look sets the region of the display that the viewer sees. Pointer positions are relative to it.
 func (s *seat) Look(region image.Rectangle) { s.region = region }
 
-// Take applies one input from the viewer.
+// Take applies one input from the viewer. Ctrl-Alt-Del, the secure attention sequence (SAS), takes
+// its own route, because Windows does not accept it from injected keys.
 func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 	if s.idleTimer != nil {
 		s.idleTimer.Reset(heldTimeout)
@@ -114,7 +119,7 @@ func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 		if vkey.IsSAS(eventOf(i.Key)) {
 			return s.pressCtrlAltDel()
 		}
-	case *warrenv1.ScreenInput_Special:
+	case *warrenv1.ScreenInput_Special: // a named key combination
 		events, ok := keys.Special(i.Special)
 		if !ok {
 			return screen.Unable(words.NoSpecial.Say(i.Special))
@@ -124,13 +129,13 @@ func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 		}
 	case *warrenv1.ScreenInput_Text:
 		return s.typeText(ctx, i.Text)
-	case *warrenv1.ScreenInput_Pointer:
+	case *warrenv1.ScreenInput_Pointer: // convert the position to display coordinates
 		at := clampPoint(s.region.Min.Add(image.Pt(int(i.Pointer.GetX()), int(i.Pointer.GetY()))), s.region)
 		p := &warrenv1.ScreenPointer{X: int32(at.X), Y: int32(at.Y), Buttons: i.Pointer.GetButtons()}
 		in = &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Pointer{Pointer: p}}
 	case *warrenv1.ScreenInput_Clipboard:
 		return s.copyIn(ctx, i.Clipboard)
-	case *warrenv1.ScreenInput_Held:
+	case *warrenv1.ScreenInput_Held: // the first heartbeat turns the timeout on
 		if s.idleTimer == nil {
 			s.idleTimer = time.AfterFunc(heldTimeout, func() { s.display.helper.sendOneWay(request{Op: opSuspendInput}) })
 		}
@@ -174,13 +179,15 @@ func (s *seat) typeText(ctx context.Context, text string) error {
 	return nil
 }
 
+// copyIn adds a part of the viewer's clipboard content, and sets the device's clipboard once the
+// content is complete.
 func (s *seat) copyIn(ctx context.Context, part *warrenv1.ScreenClipboard) error {
 	if in, _ := s.Clipboard(); !in {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
 
 	whole, err := s.receiver.Add(part, maxCopy)
-	if whole.Data == nil {
+	if whole.Data == nil { // the part was refused or, if err is nil, more parts will follow
 		return err
 	}
 
@@ -204,7 +211,7 @@ func (s *seat) handleReport(r report) {
 
 	if r.Copy.Data != nil {
 		select {
-		case <-s.copied:
+		case <-s.copied: // discard older content that has not been sent
 		default:
 		}
 		s.copied <- r.Copy
@@ -219,7 +226,7 @@ func (s *seat) sendCopies() {
 		case <-s.quit:
 			return
 		case c := <-s.copied:
-			if !rate.Take(time.Now()) {
+			if !rate.Take(time.Now()) { // too many transfers in this minute
 				continue
 			}
 			s.recordAudit(c.Describe("from the device"))

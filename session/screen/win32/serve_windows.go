@@ -16,6 +16,10 @@ import (
 	"warren/session/screen"
 )
 
+// The node (warren's service) cannot reach a user's screen, so for each remote desktop viewer it
+// starts this binary again, as a helper inside that user's Windows session. The helper reads JSON
+// requests from one pipe, and writes reports (responses and updates) to another.
+
 // helperCommand is the first argument that makes this binary run as a screen helper. It is followed
 // by the node's process ID, its creation time, and its handles of the two pipes.
 const helperCommand = "screen-helper"
@@ -34,7 +38,7 @@ func RunHelper(args []string) (code int, handled bool) {
 		return 1, true
 	}
 
-	useRealPixels()
+	useRealPixels()                         // no DPI scaling
 	callProc(immDisableIME, math.MaxUint32) // on all threads: the user's input methods would run as SYSTEM
 	serveRequests(in, out)
 	return 0, true
@@ -50,19 +54,25 @@ func fetchPipes(args []string) (in, out *os.File, err error) {
 		}
 	}
 
-	node, err := windows.OpenProcess(windows.PROCESS_DUP_HANDLE|windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(n[0]))
+	nodePID := uint32(n[0])
+	nodeCreatedAt := n[1]
+	nodeHandles := n[2:]
+
+	node, err := windows.OpenProcess(windows.PROCESS_DUP_HANDLE|windows.PROCESS_QUERY_LIMITED_INFORMATION, false, nodePID)
 	if err != nil {
 		return nil, nil, fmt.Errorf("open the node: %w", err)
 	}
 	defer windows.CloseHandle(node) //nolint:errcheck // it was only read
-	if createdAt, err := creationTime(node); err != nil || createdAt != n[1] {
+
+	// Another creation time means that the process ID has been reused.
+	if createdAt, err := creationTime(node); err != nil || createdAt != nodeCreatedAt {
 		return nil, nil, errors.Join(errors.New("the node has ended"), err)
 	}
 
 	var pipes [2]*os.File
 	for i := range pipes {
 		var h windows.Handle
-		if err := windows.DuplicateHandle(node, windows.Handle(n[2+i]), windows.CurrentProcess(), &h, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
+		if err := windows.DuplicateHandle(node, windows.Handle(nodeHandles[i]), windows.CurrentProcess(), &h, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
 			return nil, nil, fmt.Errorf("fetch a pipe: %w", err)
 		}
 		pipes[i] = os.NewFile(uintptr(h), "pipe")
@@ -115,7 +125,7 @@ func serveRequests(in io.Reader, out io.Writer) {
 			break
 		}
 		switch r.Op {
-		case opGreet:
+		case opGreet: // the node checks that the helper runs
 			node.sendResponse(r, nil)
 		case opLayout, opFrameRead:
 			toCapturer <- r
@@ -129,7 +139,7 @@ func serveRequests(in io.Reader, out io.Writer) {
 			if cancel := cancelByID[r.ID]; cancel != nil {
 				cancel()
 			}
-		default:
+		default: // the binary has been replaced since the node started
 			node.sendResponse(r, fmt.Errorf("the program on disk does not know %q; restart the node", r.Op))
 		}
 	}

@@ -14,7 +14,8 @@ import (
 	"warren/session/screen/words"
 )
 
-// winSession is a Windows session that is on a screen.
+// winSession is a Windows logon session that is on a screen, at the console or over Remote Desktop.
+// Each is offered to remote technicians as a display, with a name such as "session-1".
 type winSession struct {
 	id      uint32
 	user    string // DOMAIN\name; empty at the log-in screen
@@ -47,6 +48,7 @@ func toDisplays(all []winSession) (out []screen.Named) {
 }
 
 // chooseSession returns the session with a display name, or the first by rank if name is empty.
+// Its error carries a translatable message for the technician.
 func chooseSession(all []winSession, name string) (winSession, error) {
 	if len(all) == 0 {
 		return winSession{}, &screen.Unavailable{Said: words.NoSession.Say()}
@@ -79,17 +81,18 @@ func isSystem() bool {
 // no screen and is never listed.
 const allSessions = 0
 
-// listSessions returns the sessions in which this process can start a helper. Disconnected sessions
-// have no screen and are left out. only is the ID of the one session wanted, or allSessions.
+// listSessions returns the sessions whose screens this process can capture: all of them for a
+// service or SYSTEM, and otherwise only its own. Disconnected sessions have no screen and are left
+// out. only is the ID of the one session wanted, or allSessions.
 func listSessions(only uint32) (out []winSession, err error) {
 	listed, err := wts.Sessions()
 	if err != nil {
 		return nil, fmt.Errorf("list the sessions of Windows: %w", err)
 	}
 
-	own := ownSession()
+	ownID := ownSession()
 	console := windows.WTSGetActiveConsoleSessionId()
-	reachesAll := own == 0 || isSystem()
+	reachesAll := ownID == 0 || isSystem()
 	if len(listed) == 0 { // the console is known without a list
 		listed = []wts.Session{{ID: console, State: windows.WTSConnected}}
 	}
@@ -98,7 +101,7 @@ func listSessions(only uint32) (out []winSession, err error) {
 		s := winSession{id: info.ID, console: info.ID == console}
 		atConsole := s.console && info.State == windows.WTSConnected
 		onScreen := s.id != 0 && (info.State == windows.WTSActive || atConsole)
-		reachable := s.id == own || reachesAll
+		reachable := s.id == ownID || reachesAll
 		wanted := only == allSessions || s.id == only
 		if !onScreen || !reachable || !wanted {
 			continue
@@ -121,13 +124,13 @@ func listSessions(only uint32) (out []winSession, err error) {
 // tokenIn returns a copy of this process's token for a session. Only SYSTEM may choose another
 // session than its own.
 func tokenIn(session uint32, kind uint32) (token windows.Token, err error) {
-	var own windows.Token
-	if err := windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_DUPLICATE|windows.TOKEN_QUERY, &own); err != nil {
+	var processToken windows.Token
+	if err := windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_DUPLICATE|windows.TOKEN_QUERY, &processToken); err != nil {
 		return 0, fmt.Errorf("open the node's token: %w", err)
 	}
-	defer own.Close()
+	defer processToken.Close()
 
-	if err := windows.DuplicateTokenEx(own, windows.TOKEN_ALL_ACCESS, nil, windows.SecurityImpersonation, kind, &token); err != nil {
+	if err := windows.DuplicateTokenEx(processToken, windows.TOKEN_ALL_ACCESS, nil, windows.SecurityImpersonation, kind, &token); err != nil {
 		return 0, fmt.Errorf("copy the node's token: %w", err)
 	}
 	if err := windows.SetTokenInformation(token, windows.TokenSessionId, (*byte)(unsafe.Pointer(&session)), 4); err != nil {

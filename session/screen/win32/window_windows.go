@@ -53,9 +53,12 @@ type content interface {
 	handleMessage(w *window, message, wParam, lParam uintptr)
 }
 
-// window shows the consent dialog or the session banner on the primary monitor, above all other
-// windows. It has no controls, so other programs cannot press a button by sending a message. A
-// window cannot move to another desktop, so it is opened again on each.
+// window shows the local user the consent dialog for a remote desktop session, or the banner that
+// says who is watching. It is on the primary monitor, above all other windows. It has no controls,
+// so other programs cannot press a button by sending a message.
+//
+// Windows shows one desktop at a time, the input desktop: the user's, or that of the lock screen
+// and UAC prompts. A window cannot move to another desktop, so it is opened again on each.
 type window struct {
 	class, title string
 	units        image.Point // its size in pixels at 96 dpi
@@ -69,7 +72,7 @@ type window struct {
 	dpi        int
 	bounds     image.Rectangle
 	canvasSize image.Point // of the image in pixels, before it is stretched to bounds
-	pixels     []byte
+	pixels     []byte      // nil if the content must be drawn again
 
 	done    bool
 	outcome error
@@ -99,6 +102,7 @@ func (w *window) run(ctx context.Context) error {
 	}
 	defer func() { callProc(unregisterClass, uintptr(unsafe.Pointer(class.name)), 0) }()
 
+	// Open the window on a new thread each time the desktop changes or opening fails.
 	var last desktop
 	defer last.close()
 	for failures := 0; !w.done; {
@@ -153,7 +157,7 @@ func (w *window) runOnDesktop(ctx context.Context, attached *desktop) error {
 
 		w.fitToMonitor()
 		w.content.refreshWindow(w, opened)
-		w.moveTo(w.bounds.Min)
+		w.moveTo(w.bounds.Min) // back on top
 		if opened && !w.onAllDesktops {
 			callProc(setForegroundWindow, w.handle) // if this is refused, the user can still click
 		}
@@ -266,7 +270,8 @@ func (w *window) paint() {
 // pixelOf returns the position of a mouse message within the window.
 func pixelOf(lParam uintptr) image.Point { return image.Pt(int(int16(lParam)), int(int16(lParam>>16))) }
 
-// unitOf is like pixelOf, but returns pixels at 96 dpi, in which package notice lays windows out.
+// unitOf returns the position of a mouse message in pixels at 96 dpi, in which the content is laid
+// out.
 func (w *window) unitOf(lParam uintptr) image.Point {
 	return pixelOf(lParam).Mul(96).Div(max(w.dpi, 96))
 }
@@ -280,7 +285,7 @@ func (w *window) windowProc(handle, message, wParam, lParam uintptr) uintptr {
 		callProc(validateRect, handle, 0)
 		w.paint()
 		return 0
-	case wmEraseBkgnd, wmClose:
+	case wmEraseBkgnd, wmClose: // suppress the default handling
 		return 1
 	case wmMouseActivate:
 		const noActivate = 3
