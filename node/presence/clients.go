@@ -12,8 +12,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// reportLifetime is how long device lists reuse the gateways' reports about their stock WireGuard
-// clients, such as phones and routers.
+// A client in this file is a phone or router with a stock WireGuard app; its record has Client set.
+// It does not run warren and takes no part in gossip, so only the gateway at which its tunnel ends
+// knows whether it is online. The Tracker asks the gateways on demand, and caches their reports.
+
+// reportLifetime is how long device lists reuse the gateways' reports.
 const reportLifetime = time.Second
 
 // ClientReports has an entry for each client whose gateway has responded. The entry is nil if the
@@ -26,7 +29,7 @@ type clientPresence struct {
 
 	refreshMu   sync.Mutex // serialises refreshes; guards the following
 	refreshedAt time.Time
-	log         *trust.Log
+	log         *trust.Log // the trust log at that time; a newer one may list other clients
 }
 
 func (p *clientPresence) lastReports() ClientReports {
@@ -39,28 +42,29 @@ func (p *clientPresence) lastReports() ClientReports {
 // refreshClients refreshes the cached reports if they are stale. It does not wait for gateways that
 // are known to be offline.
 func (t *Tracker) refreshClients(ctx context.Context) {
-	p := &t.clients
+	cache := &t.clients
 	log := t.cfg.View.Now().Log
-	p.refreshMu.Lock()
-	defer p.refreshMu.Unlock()
+	cache.refreshMu.Lock()
+	defer cache.refreshMu.Unlock()
 
-	isFresh := log == p.log && time.Since(p.refreshedAt) < reportLifetime
+	isFresh := log == cache.log && time.Since(cache.refreshedAt) < reportLifetime
 	if t.cfg.AskGateways == nil || isFresh {
 		return
 	}
 
-	heard := t.Heard()
-	reports := t.cfg.AskGateways(context.WithoutCancel(ctx), slices.DeleteFunc(ClientsIn(log), func(d trust.Device) bool {
-		gateway := heard[d.Client.Gateway]
-		return !gateway.Online && !gateway.Since.IsZero()
-	}))
+	gossipByID := t.Heard()
+	hasOfflineGateway := func(d trust.Device) bool {
+		gateway := gossipByID[d.Client.Gateway]
+		return !gateway.Online && !gateway.Since.IsZero() // a zero Since means no news either way
+	}
+	reports := t.cfg.AskGateways(context.WithoutCancel(ctx), slices.DeleteFunc(ClientsIn(log), hasOfflineGateway))
 
-	p.reports.Store(&reports)
-	p.refreshedAt = time.Now()
-	p.log = log
+	cache.reports.Store(&reports)
+	cache.refreshedAt = time.Now()
+	cache.log = log
 }
 
-// LookAtAll refreshes the reports about clients, and then pings the peers as Look does.
+// LookAtAll refreshes the reports about clients, pings the peers, and returns the paths to them.
 func (t *Tracker) LookAtAll(ctx context.Context) []Path {
 	t.refreshClients(ctx)
 	return t.Look(ctx)
@@ -73,15 +77,15 @@ func (t *Tracker) LookFirst(ctx context.Context) {
 	t.refreshClients(ctx)
 }
 
-// clientState returns the state of a client that is not online.
+// clientState returns the state of a client that is not online in the snapshot s.
 func (s Sight) clientState(d trust.Device) string {
-	_, answered := s.clients[d.ID]
+	_, gatewayResponded := s.clients[d.ID]
 	switch {
 	case ClientExpired(d):
 		return StateExpired
-	case answered:
+	case gatewayResponded:
 		return StateOffline
-	case !s.Meets(d.Client.Gateway):
+	case !s.Meets(d.Client.Gateway): // the policy does not let this machine ask the gateway
 		return StateNoAccess
 	}
 	return StateUnknown

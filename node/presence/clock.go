@@ -33,15 +33,18 @@ func (t *Tracker) WithClock(ctx context.Context, d trust.Device, refusal error) 
 
 	f := fault.Of(refusal)
 	explained := withReading(f, d.Name, time.Now().Add(remote.Offset))
-	if f.Said.Code != fault.OfferRefused { // the policy is the likelier cause
+	// Advise setting the clock only if the device could not verify the session request. After any
+	// other refusal the policy is the likelier cause, so keep its hint and message code (Said).
+	if f.Said.Code != fault.OfferRefused {
 		explained.Hint = f.Hint
 		explained.Said = f.Said
 	}
 	return explained
 }
 
-// WithStatedClock is like WithClock for a device that does not respond, as happens when all its
-// peers have expired by its clock. It uses the time at which the device signed its endpoints.
+// WithStatedClock adds a note to an offline error if the device's clock seems wrong. Such a device
+// stops responding when all its peers have expired by its clock. It cannot be asked, so this uses
+// the time in its last signed announcement of its addresses.
 func (t *Tracker) WithStatedClock(d trust.Device, offline *fault.Error) *fault.Error {
 	stated, ok := t.cfg.View.Facts().Endpoints(d.ID)
 	if !ok || !Misdated(d, stated.Time) {

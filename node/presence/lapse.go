@@ -11,8 +11,8 @@ import (
 	"warren/node/fault"
 )
 
-// recheckInterval is how often Lapse checks without a change of the View, since the plan is updated
-// later than the View.
+// recheckInterval is how often Lapse checks even without news of the trust log or the policy. The
+// plan, which lists this machine's permitted peers, is recomputed only some time after such news.
 const recheckInterval = time.Second
 
 // Lapse waits until the technician in ctx may no longer have a session on d, and returns the
@@ -45,7 +45,9 @@ func (t *Tracker) Stands(ctx context.Context, d trust.Device) error {
 	}
 
 	isDevice := func(p mesh.Peer) bool { return p.ID == d.ID }
-	if current := t.cfg.Plan(); d.ID != t.cfg.Self && !slices.ContainsFunc(current.Mesh.Peers, isDevice) && !slices.Contains(current.Silent, d.ID) {
+	current := t.cfg.Plan()
+	// Silent lists the permitted peers that have announced no tunnel keys yet.
+	if d.ID != t.cfg.Self && !slices.ContainsFunc(current.Mesh.Peers, isDevice) && !slices.Contains(current.Silent, d.ID) {
 		return fault.New(fault.Denied, "the policy no longer lets this machine connect to %q", d.Name).Try("%s", t.explainCommand(d, policy.Shell)).Says(fault.NotMetAnyMore, d.Name)
 	}
 	return nil

@@ -20,9 +20,10 @@ type Path struct {
 	Pong   mesh.Pong
 	// Since is when this node saw the path last change.
 	Since time.Time
-	// Reason says why there is no path. Said is the same as a code that the web console translates.
+	// Reason says in English why there is no path.
 	Reason string
-	Said   fault.Said
+	// Said is the same reason as a code that the web console translates.
+	Said fault.Said
 }
 
 // Asked reports whether the peer was pinged. It is false if the ping was skipped to avoid opening a

@@ -19,11 +19,16 @@ import (
 	"warren/node/problem"
 )
 
+// This file connects to one machine, and explains to the user why if that fails. It goes by the
+// plan, this machine's configuration as derived from the policy. Of the machines that the policy
+// allows, plan.Mesh.Peers have a tunnel, and plan.Silent have announced no tunnel keys yet. Errors
+// carry a hint (Try) and a message code that the web console translates (Says, Said).
+
 // PingLimit is the timeout of a ping to a machine that does not answer.
 const PingLimit = 4500 * time.Millisecond
 
 // Reach pings d until it answers or ctx ends. It retries, so that a machine that has just joined or
-// started has time to announce its endpoints.
+// started has time to announce its endpoints. No answer is not an error: the Path then says why.
 func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 	const retryPause = 50 * time.Millisecond
 	t.markNeeded(d.ID)
@@ -33,9 +38,9 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 		if err != nil {
 			return Path{}, err
 		}
-		p := t.Ask(ctx, peer)
-		if p.Online {
-			return p, nil
+		path := t.Ask(ctx, peer) // sends one ping
+		if path.Online {
+			return path, nil
 		}
 
 		retry.Pause(ctx, retryPause)
@@ -43,11 +48,12 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 			continue
 		}
 
-		if t.Heard()[d.ID].Asleep() {
-			p.Reason = "it is asleep"
-			p.Said = fault.Said{Code: fault.Asleep}
+		// Time is up. Gossip may know a better reason than the unanswered ping.
+		if gossipState := t.Heard()[d.ID]; gossipState.Asleep() {
+			path.Reason = "it is asleep"
+			path.Said = fault.Said{Code: fault.Asleep}
 		}
-		return p, nil
+		return path, nil
 	}
 }
 
@@ -60,7 +66,7 @@ func (t *Tracker) NotMet(d trust.Device) error {
 	}
 
 	refusal := fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name)
-	return t.withOwnClock(refusal.Try("%s", t.explainCommand(d, policy.Ping)).Says(fault.NotMet, d.Name))
+	return t.withOwnClock(refusal.Try("%s", t.explainCommand(d, policy.Ping)).Says(fault.NotMet, d.Name)) // notes a wrong local clock
 }
 
 func checkUnexpired(d trust.Device) error {
@@ -76,6 +82,7 @@ func (t *Tracker) explainCommand(d trust.Device, verb policy.Verb) string {
 		return fmt.Sprintf("warren policy explain %s %s %s", person.Name, d.Name, verb)
 	}
 
+	// Without a technician here, or for a stock WireGuard client, only the packet rules apply.
 	self, _ := t.cfg.View.Now().Log.Device(t.cfg.Self)
 	return fmt.Sprintf("warren policy explain %s %s icmp", self.Name, d.Name)
 }
@@ -86,7 +93,7 @@ const peerWait = 3 * time.Second
 // Peer returns the entry for d among this machine's planned peers. It waits briefly for a member
 // that has announced no keys yet.
 func (t *Tracker) Peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
-	if d.Client != nil {
+	if isStockClient := d.Client != nil; isStockClient {
 		return mesh.Peer{}, client.NoSessions(d.Name)
 	}
 
@@ -116,24 +123,24 @@ const reachWait = 5 * time.Second
 func (t *Tracker) ReachOnline(ctx context.Context, d trust.Device) (Path, error) {
 	reachCtx, cancel := context.WithTimeout(ctx, reachWait)
 	defer cancel()
-	p, err := t.Reach(reachCtx, d)
+	path, err := t.Reach(reachCtx, d)
 	if err != nil {
-		return p, err
+		return path, err
 	}
 
-	if !p.Online {
+	if !path.Online {
 		hint := "check that it is on and connected, then run warren doctor there"
-		if p.Said.Code == fault.Asleep {
+		if path.Said.Code == fault.Asleep {
 			hint = "warren wake " + d.Name
 		}
-		offline := fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("%s", hint).
-			Says(fault.DeviceOffline, append([]string{d.Name, string(p.Said.Code)}, p.Said.Args...)...)
-		return p, t.WithStatedClock(d, offline)
+		offline := fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, path.Reason).Try("%s", hint).
+			Says(fault.DeviceOffline, append([]string{d.Name, string(path.Said.Code)}, path.Said.Args...)...)
+		return path, t.WithStatedClock(d, offline) // adds a note if the device's clock seems wrong
 	}
-	return p, nil
+	return path, nil
 }
 
-// Dial connects to the peer port of d.
+// Dial connects through the tunnel to the port on which d serves other members.
 func (t *Tracker) Dial(ctx context.Context, d trust.Device) (net.Conn, error) {
 	return t.cfg.Engine.Dial(ctx, "tcp", netip.AddrPortFrom(t.cfg.View.Now().Log.Mesh().Address(d.ID), mesh.PeerPort))
 }
@@ -147,6 +154,7 @@ func (t *Tracker) Identify(ctx context.Context, c net.Conn) context.Context {
 	}
 
 	currentPlan := t.cfg.Plan()
+	// Limited peers have a tunnel, but no rights from the policy.
 	for _, peers := range [][]mesh.Peer{currentPlan.Mesh.Peers, currentPlan.Limited} {
 		for _, p := range peers {
 			if slices.Contains(p.Addresses, from.Addr().Unmap()) {

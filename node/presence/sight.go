@@ -20,7 +20,8 @@ const (
 	StateExpired  = "expired"   // its time is up, or its record was not renewed
 )
 
-// Sight is a snapshot of what this node knows about the presence of the other machines.
+// Sight is a snapshot of what this node knows about which other machines are online. It combines
+// gossip, the results of earlier pings, and gateways' reports about their stock WireGuard clients.
 type Sight struct {
 	tracker *Tracker
 	gossip  map[identity.NodeID]gossip.Member
@@ -29,25 +30,31 @@ type Sight struct {
 	allowedPeers map[identity.NodeID]bool
 	// alone is true if this node has several peers, and none of them appears online.
 	alone bool
-	// pooled is true in a large mesh, in which presence comes from the controllers and may be
+	// isLargeMesh is true in a large mesh, in which presence comes from the controllers and may be
 	// missing.
-	pooled  bool
-	clients ClientReports
+	isLargeMesh bool
+	clients     ClientReports
 }
 
 // Sight returns a snapshot of the current presence. It sends no requests.
 func (t *Tracker) Sight() Sight {
-	currentPlan := t.cfg.Plan()
-	s := Sight{tracker: t, gossip: t.Heard(), clients: t.clients.lastReports(), allowedPeers: make(map[identity.NodeID]bool, len(currentPlan.Mesh.Peers)+len(currentPlan.Silent))}
+	currentPlan := t.cfg.Plan() // lists the peers that the policy allows
+	neverUp := currentPlan.Silent
+	s := Sight{
+		tracker:      t,
+		gossip:       t.Heard(),
+		clients:      t.clients.lastReports(),
+		allowedPeers: make(map[identity.NodeID]bool, len(currentPlan.Mesh.Peers)+len(neverUp)),
+	}
 	s.alone = len(currentPlan.Mesh.Peers) > 1
-	s.pooled = currentPlan.Pool != nil
+	s.isLargeMesh = currentPlan.Pool != nil
 
 	for _, p := range currentPlan.Mesh.Peers {
 		s.allowedPeers[p.ID] = true
-		last, _ := t.Last(p.ID)
-		s.alone = s.alone && !s.gossip[p.ID].Online && !last.Online
+		lastPing, _ := t.Last(p.ID)
+		s.alone = s.alone && !s.gossip[p.ID].Online && !lastPing.Online
 	}
-	for _, id := range currentPlan.Silent {
+	for _, id := range neverUp {
 		s.allowedPeers[id] = false
 	}
 	return s
@@ -76,7 +83,13 @@ func (s Sight) Online(d trust.Device) bool {
 	if !isUp || d.Revoked {
 		return false
 	}
-	return !d.Ended(time.Now()) && !d.Expired(time.Now())
+	return !isMembershipOver(d)
+}
+
+// isMembershipOver reports whether d was removed or has reached a fixed end (Ended), or was not
+// renewed in time (Expired).
+func isMembershipOver(d trust.Device) bool {
+	return d.Ended(time.Now()) || d.Expired(time.Now())
 }
 
 // Asleep reports whether d has announced that it is going to sleep.
@@ -88,23 +101,25 @@ func (s Sight) Asleep(d trust.Device) bool {
 func (s Sight) State(d trust.Device) string {
 	pingable, allowed := s.allowedPeers[d.ID]
 	_, pinged := s.tracker.Last(d.ID)
+	hasNoGossip := s.gossip[d.ID].Since.IsZero()
+	isStockClient := d.Client != nil
 
 	switch {
 	case d.Revoked:
 		return StateRevoked
-	case d.Ended(time.Now()), d.Expired(time.Now()):
+	case isMembershipOver(d):
 		return StateExpired
 	case s.Online(d):
 		return StateOnline
-	case d.Client != nil:
+	case isStockClient:
 		return s.clientState(d)
 	case !allowed:
 		return StateNoAccess
 	case s.gossip[d.ID].Asleep():
 		return StateOffline
-	case s.alone, s.pooled && pingable && s.gossip[d.ID].Since.IsZero():
+	case s.alone, s.isLargeMesh && pingable && hasNoGossip:
 		return StateUnknown
-	case pingable && !pinged && s.gossip[d.ID].Since.IsZero():
+	case pingable && !pinged && hasNoGossip:
 		return StateNotAsked
 	}
 	return StateOffline

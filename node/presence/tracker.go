@@ -47,8 +47,8 @@ type Engine interface {
 // Config configures a Tracker.
 type Config struct {
 	Self   identity.NodeID
-	View   *view.Cache
-	Plan   func() plan.Plan
+	View   *view.Cache      // this machine's copy of the trust log and the policy
+	Plan   func() plan.Plan // this machine's current configuration, with its peers and relays
 	Engine Engine
 	Caller caller.Keys
 	// Picture returns the gossip state of every peer.
@@ -58,6 +58,9 @@ type Config struct {
 }
 
 // Tracker finds out on demand which peers are reachable, by pinging them, and caches the results.
+// Gossip tells only who is up; a ping also shows the Path, direct or through a relay. If there is
+// none, the Path says why, in English (Reason) and as a code that the web console translates
+// (Said).
 type Tracker struct {
 	cfg     Config
 	clients clientPresence
@@ -77,8 +80,8 @@ func New(cfg Config) *Tracker {
 	return &Tracker{cfg: cfg, last: map[identity.NodeID]Path{}, needed: map[identity.NodeID]time.Time{}}
 }
 
-// Look pings the peers that are not hidden from this machine, and returns their paths in the order
-// of the plan. The result is at most pingCacheTime old, and takes little more than LookWait.
+// Look runs a round of pings to the peers, and returns their paths in the order of the plan. The
+// result is at most pingCacheTime old, and takes little more than LookWait.
 func (t *Tracker) Look(ctx context.Context) []Path {
 	t.roundMu.Lock()
 	defer t.roundMu.Unlock()
@@ -92,49 +95,54 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 
 	currentPlan := t.cfg.Plan()
 	peers := currentPlan.Mesh.Peers
-	silent := currentPlan.Silent
-	if log := t.cfg.View.Shown(t.cfg.Self); log.Hides() { // a relay has the machines of all customers as peers
+	neverUp := currentPlan.Silent // permitted peers that have announced no tunnel keys yet
+
+	// Leave out the machines of customers that this machine's users may not see. A relay has the
+	// machines of all customers as peers.
+	if visibleLog := t.cfg.View.Shown(t.cfg.Self); visibleLog.Hides() {
 		hidden := func(id identity.NodeID) bool {
-			_, shown := log.Device(id)
+			_, shown := visibleLog.Device(id)
 			return !shown
 		}
 		peers = slices.DeleteFunc(slices.Clone(peers), func(p mesh.Peer) bool { return hidden(p.ID) })
-		silent = slices.DeleteFunc(slices.Clone(silent), hidden)
+		neverUp = slices.DeleteFunc(slices.Clone(neverUp), hidden)
 	}
 
-	list := make([]Path, len(peers)+len(silent))
+	paths := make([]Path, len(peers)+len(neverUp))
 	var g errgroup.Group
 	g.SetLimit(LookAtOnce)
 	shouldPing := t.pingFilter(currentPlan)
 	for i, peer := range peers {
 		if !shouldPing(peer.ID) {
-			list[i] = Path{ID: peer.ID, Reason: "no tunnel is open; one opens when it is needed", Said: fault.Said{Code: fault.TunnelClosed}}
+			paths[i] = Path{ID: peer.ID, Reason: "no tunnel is open; one opens when it is needed", Said: fault.Said{Code: fault.TunnelClosed}}
 			continue
 		}
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, LookWait)
 			defer cancel()
-			list[i] = t.Ask(ctx, peer)
+			paths[i] = t.Ask(ctx, peer)
 			return nil
 		})
 	}
 	_ = g.Wait()
-	for i, id := range silent {
-		list[len(peers)+i] = Path{ID: id, Reason: NotUp, Said: fault.Said{Code: fault.NotUp}}
+	for i, id := range neverUp {
+		paths[len(peers)+i] = Path{ID: id, Reason: NotUp, Said: fault.Said{Code: fault.NotUp}}
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.roundAt = time.Now()
-	t.roundPaths = list
-	return list
+	t.roundPaths = paths
+	return paths
 }
 
 // pingFilter returns a function that reports whether Look should ping a peer. A ping opens a
 // tunnel, so a machine with many peers in a large mesh pings only controllers and recently needed
 // machines.
 func (t *Tracker) pingFilter(p plan.Plan) func(identity.NodeID) bool {
-	if p.Pool == nil || len(p.Mesh.Peers) < plan.OnePool {
+	isSmallMesh := p.Pool == nil
+	hasFewPeers := len(p.Mesh.Peers) < plan.OnePool
+	if isSmallMesh || hasFewPeers {
 		return func(identity.NodeID) bool { return true }
 	}
 
@@ -142,8 +150,10 @@ func (t *Tracker) pingFilter(p plan.Plan) func(identity.NodeID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.needed, func(_ identity.NodeID, at time.Time) bool { return time.Since(at) > neededFor })
-	lately := slices.SortedFunc(maps.Keys(t.needed), func(a, b identity.NodeID) int { return t.needed[b].Compare(t.needed[a]) })
-	ids = mesh.Sorted(append(ids, lately[:min(len(lately), LookAtOnce)]...))
+	newestFirst := slices.SortedFunc(maps.Keys(t.needed), func(a, b identity.NodeID) int { return t.needed[b].Compare(t.needed[a]) })
+	ids = mesh.Sorted(append(ids, newestFirst[:min(len(newestFirst), LookAtOnce)]...))
+
+	// Forget the results that will no longer be refreshed.
 	maps.DeleteFunc(t.last, func(id identity.NodeID, _ Path) bool { return !mesh.Among(ids, id) })
 	return func(id identity.NodeID) bool { return mesh.Among(ids, id) }
 }
@@ -187,7 +197,8 @@ func (t *Tracker) Last(id identity.NodeID) (Path, bool) {
 }
 
 // explainNoRelay returns a message suffix and a code that say why a peer is not reachable through a
-// relay either. The suffix is empty if the peer is a relay itself.
+// relay either. peer.Home is the relay at which the peer waits for messages. The suffix is empty if
+// the peer is a relay itself.
 func explainNoRelay(c mesh.Config, peer mesh.Peer) (suffix string, code fault.Said) {
 	if peer.Home == peer.ID {
 		return "", fault.Said{Code: fault.NoPong}
@@ -206,8 +217,8 @@ func explainNoRelay(c mesh.Config, peer mesh.Peer) (suffix string, code fault.Sa
 
 // relayName returns the name to show for a relay. A hidden customer's relay stays anonymous.
 func (t *Tracker) relayName(name string) string {
-	if log := t.cfg.View.Shown(t.cfg.Self); name != "" && log.Hides() {
-		if _, shown := log.DeviceByName(name); !shown {
+	if visibleLog := t.cfg.View.Shown(t.cfg.Self); name != "" && visibleLog.Hides() {
+		if _, shown := visibleLog.DeviceByName(name); !shown {
 			return "a member"
 		}
 	}
@@ -240,6 +251,7 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 		out.Reason = fmt.Sprintf("no answer from its %d known addresses%s", len(peer.Endpoints), suffix)
 	}
 
+	// Record the result. Since is kept for as long as the path stays the same.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before, seen := t.last[peer.ID]
@@ -257,9 +269,9 @@ func (t *Tracker) Picture() []gossip.Member { return t.cfg.Picture() }
 
 // Heard returns the gossip state of the peers, keyed by ID.
 func (t *Tracker) Heard() map[identity.NodeID]gossip.Member {
-	picture := t.cfg.Picture()
-	out := make(map[identity.NodeID]gossip.Member, len(picture))
-	for _, peer := range picture {
+	peers := t.cfg.Picture()
+	out := make(map[identity.NodeID]gossip.Member, len(peers))
+	for _, peer := range peers {
 		out[peer.ID] = peer
 	}
 	return out
