@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// List holds the current problems of one node. It is safe for concurrent use. The zero value is
-// ready, and a nil List stores nothing.
+// List holds the current problems of one node, as warren status shows them. A component either
+// calls Report and Resolve, or is polled for its problems, which are then passed to Now. A List is
+// safe for concurrent use. The zero value is ready, and a nil List stores nothing.
 type List struct {
 	mu       sync.Mutex
 	reported map[key]Problem
@@ -55,10 +56,10 @@ func (l *List) Resolve(code Code, target string) {
 	delete(l.reported, key{code: code, target: target})
 }
 
-// Now returns all current problems, the worst first. It merges the reported problems with found,
-// which holds the problems that the caller has just collected from the node's parts. Of two
-// duplicates, the first counts. Unless selfName is empty, it replaces the target Here.
-func (l *List) Now(selfName string, found ...Problem) []Problem {
+// Now returns all current problems, the worst first. It merges the reported problems with the
+// polled ones, which keep their start time from call to call. Of two duplicates, the first counts.
+// Unless selfName is empty, it replaces Here, the placeholder for this machine as a target.
+func (l *List) Now(selfName string, polled ...Problem) []Problem {
 	if l == nil {
 		l = &List{}
 	}
@@ -66,11 +67,11 @@ func (l *List) Now(selfName string, found ...Problem) []Problem {
 	defer l.mu.Unlock()
 
 	now := time.Now()
-	all := make(map[key]Problem, len(l.reported)+len(found))
+	all := make(map[key]Problem, len(l.reported)+len(polled))
 	for k, p := range l.reported {
 		all[k] = p
 	}
-	for _, p := range found {
+	for _, p := range polled {
 		if _, known := all[p.key()]; known {
 			continue
 		}
