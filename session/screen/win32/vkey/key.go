@@ -33,14 +33,17 @@ func Of(code uint8) Key {
 	k := Key(code)
 	switch {
 	case k >= 0x21 && k <= 0x28, k >= 0x2c && k <= 0x2e: // Page Up to Down; Print Screen, Insert, Delete
+		return k | Extended
 	case k >= 0x5b && k <= 0x5d, k == 0x6f, k == 0x90: // both Windows keys, Menu; the keypad's slash, Num Lock
+		return k | Extended
 	case k == 0xa3, k >= 0xa5 && k <= 0xb7: // right Ctrl; right Alt, and the keys for browser and media
+		return k | Extended
 	default:
 		return k
 	}
-	return k | Extended
 }
 
+// modifierOf returns the flag for a browser's name of a modifier key, or 0.
 func modifierOf(key string) keys.Flags {
 	switch key {
 	case "Shift":
@@ -68,6 +71,7 @@ func namedKey(e keys.Event) (Key, bool) {
 		}
 	}
 
+	// The names in each run have consecutive codes.
 	for _, run := range []struct {
 		first uint8
 		names string
@@ -116,7 +120,7 @@ func keypadKey(r rune) (Key, bool) {
 // physicalKey returns the key for the KeyboardEvent.code of a letter or a digit. Their virtual-key
 // codes equal their ASCII codes.
 func physicalKey(code string) (Key, bool) {
-	code = strings.TrimPrefix(code, "special ") // see keys.Special
+	code = strings.TrimPrefix(code, "special ") // marks the keys of a named combination, such as "ctrl-c"
 	if c, ok := strings.CutPrefix(code, "Key"); ok && isOneByteIn(c, 'A', 'Z') {
 		return Key(c[0]), true
 	}

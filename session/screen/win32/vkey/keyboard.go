@@ -15,8 +15,10 @@ const maxHeld = 32
 
 const shortcutModifiers = keys.FlagControl | keys.FlagAlt | keys.FlagMeta
 
-// Keyboard turns one viewer's key events into strokes for Windows, and tracks which keys are down.
-// In the zero value, none is.
+// Keyboard turns the key events from a viewer (a remote technician's browser) into strokes for
+// Windows. The browser reports which character a key types, and the device's layout may have that
+// character elsewhere, or not at all. Keyboard tracks which keys are down; in the zero value, none
+// is.
 type Keyboard struct {
 	modifiers keys.Flags // the modifiers that are down
 	suspended keys.Flags // the modifiers that Rest released while the viewer is silent
@@ -47,13 +49,14 @@ type Layout interface {
 
 // Key returns the strokes for a browser's key event.
 func (k *Keyboard) Key(e keys.Event, l Layout) []Stroke {
-	ownFlag := modifierOf(e.Key)
+	keyFlag := modifierOf(e.Key) // 0 unless the key is itself a modifier
 	k.suspended = 0
 	if !e.Down {
-		return append(k.releaseKey(e.Code), k.setModifiers(k.modifiers&^ownFlag)...)
+		return append(k.releaseKey(e.Code), k.setModifiers(k.modifiers&^keyFlag)...)
 	}
 
-	flags := (e.Flags | ownFlag) & (keys.FlagShift | shortcutModifiers)
+	// Match the browser's modifiers. A key with a name, such as Enter, needs no layout.
+	flags := (e.Flags | keyFlag) & (keys.FlagShift | shortcutModifiers)
 	if e.Flags&keys.FlagAltGr != 0 || e.Key == "AltGraph" { // some systems report AltGr as Ctrl and Alt
 		flags &^= keys.FlagControl | keys.FlagAlt
 	}
@@ -69,24 +72,27 @@ func (k *Keyboard) Key(e keys.Event, l Layout) []Stroke {
 
 	key, shift, ok := k.findKey(e.Code, r, l)
 	switch {
-	case !ok && flags&shortcutModifiers != 0:
+	case !ok && flags&shortcutModifiers != 0: // a shortcut needs a real key, so it is dropped
 		return out
-	case !ok:
+	case !ok: // the layout lacks the character, so it is sent as Unicode
 		return slices.Concat(out, k.releaseKey(e.Code), unicodePackets(r))
-	case shift == (flags&keys.FlagShift != 0):
+	case shift == (flags&keys.FlagShift != 0): // Shift is already as the key needs it
 		return append(out, k.holdKey(e.Code, key)...)
 	}
+
+	// Toggle Shift for one tap of the key.
 	return slices.Concat(out, k.releaseKey(e.Code), k.setModifiers(flags^keys.FlagShift), tapKey(key), k.setModifiers(flags))
 }
 
 // findKey returns the key for a character, and whether Shift has to be down for it.
 func (k *Keyboard) findKey(code string, r rune, l Layout) (key Key, shift, ok bool) {
 	shifted := k.modifiers&keys.FlagShift != 0
-	typing := k.modifiers&shortcutModifiers == 0
+	typing := k.modifiers&shortcutModifiers == 0 // text, and not a shortcut
 
 	if key, ok := keypadKey(r); ok && strings.HasPrefix(code, "Numpad") {
-		if !typing || l.Types(key, false, r) {
-			return key, false, true
+		const withShift = false
+		if !typing || l.Types(key, withShift, r) {
+			return key, withShift, true
 		}
 	}
 
@@ -98,6 +104,7 @@ func (k *Keyboard) findKey(code string, r rune, l Layout) (key Key, shift, ok bo
 		return key, shift, ok
 	}
 
+	// A shortcut uses the key with that label or, failing that, the same physical key.
 	if key, shift, ok := l.Labelled(unicode.ToLower(r)); ok {
 		// A shortcut such as Ctrl-1 gets no Shift, even on a layout whose digits need it.
 		needsShift := shift && !unicode.IsDigit(r)
@@ -178,8 +185,9 @@ func (k *Keyboard) Release() (out []Stroke) {
 	return append(out, k.setModifiers(0)...)
 }
 
-// Rest is like Release, for a silent viewer that may return still holding its modifiers. It
-// remembers them for Wake. keyWasDown reports whether any other key was down.
+// Rest releases all keys because the viewer's connection is silent. It remembers the modifiers for
+// Wake, since the viewer may return still holding them. keyWasDown reports whether any other key
+// was down.
 func (k *Keyboard) Rest() (out []Stroke, keyWasDown bool) {
 	suspended := k.modifiers | k.suspended
 	keyWasDown = len(k.pressed) > 0
