@@ -51,7 +51,7 @@ func parseAuthority(b []byte) (entries []authorityEntry, err error) {
 		}
 		b = b[2:] // skip the address family: host names change, so addresses are not matched
 
-		var fields [4][]byte
+		var fields [4][]byte // address, display number, protocol name, secret
 		for i := range fields {
 			if len(b) < 2 {
 				return entries, fmt.Errorf("authority file ends early: %w", errServer)
@@ -88,7 +88,7 @@ func readCookies(path string, number int) (out []cookie) {
 		isCookie := e.name == cookieName && len(e.data) == cookieSize
 		matchesDisplay := e.display == "" || e.display == strconv.Itoa(number)
 		if isCookie && matchesDisplay {
-			out = append(out, cookie{e.data, stat.Uid, stat.Mode&0o004 != 0})
+			out = append(out, cookie{data: e.data, owner: stat.Uid, public: stat.Mode&0o004 != 0})
 		}
 	}
 	return out

@@ -16,11 +16,14 @@ import (
 	"warren/session/screen/words"
 )
 
-// Backend opens the displays of this machine's X servers.
+// Backend opens the displays of this machine's X servers for remote desktop sessions. An endpoint
+// is a display's socket, with its owner and the cookies that may admit a client. If no display can
+// be opened, the error is a *screen.Unavailable, with a translatable message for the technician
+// (Said) and the displays that they could choose instead.
 type Backend struct {
 	findDisplays func() probeResult
-	bannerRows   notice.Rows
-	seats        seatRegistry
+	bannerRows   notice.Rows  // keeps the banners that announce concurrent sessions from overlapping
+	seats        seatRegistry // tracks the sessions that send input to each display
 	compositors  compositors
 }
 
@@ -53,20 +56,20 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		if err != nil {
 			return nil, noSuchDisplayError(want.Display, b.compositors.listLiveDisplays(ctx, endpoints))
 		}
-		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(p endpoint) bool { return p.number != n })
+		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(candidate endpoint) bool { return candidate.number != n })
 	}
 
 	var failures []error
 	// Any user can start many servers that hang, and each costs a timeout. After one timeout, the
 	// other displays of that user are skipped, unless the user is root.
 	timedOutByUser := map[uint32]bool{}
-	for _, p := range endpoints {
-		if timedOutByUser[p.owner] {
+	for _, candidate := range endpoints {
+		if timedOutByUser[candidate.owner] {
 			continue
 		}
 
-		d, err := openDisplay(ctx, p)
-		timedOutByUser[p.owner] = p.owner != 0 && errors.Is(err, os.ErrDeadlineExceeded)
+		d, err := openDisplay(ctx, candidate)
+		timedOutByUser[candidate.owner] = candidate.owner != 0 && errors.Is(err, os.ErrDeadlineExceeded)
 		if err == nil {
 			d.bannerRows = &b.bannerRows
 			d.seats = &b.seats
@@ -84,6 +87,7 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		}
 	}
 
+	// Nothing has opened. If a display was requested by name, list the alternatives.
 	if want.Display == "" {
 		return nil, unavailableError(failures)
 	}
@@ -99,11 +103,11 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 
 // Look tries this machine's displays and returns the names of those that can be opened. If one
 // fails, or none opens, it also returns a *screen.Unavailable with the first failure.
-func (b *Backend) Look(ctx context.Context) (open []string, why error) {
+func (b *Backend) Look(ctx context.Context) (names []string, failure error) {
 	_, endpoints := b.compositors.splitOffWayland(ctx, b.findDisplays().endpoints)
 	var failures []error
-	for _, p := range endpoints[:min(len(endpoints), maxDisplaysTried)] {
-		d, err := openDisplay(ctx, p)
+	for _, candidate := range endpoints[:min(len(endpoints), maxDisplaysTried)] {
+		d, err := openDisplay(ctx, candidate)
 		if errors.Is(err, unix.ECONNREFUSED) { // ignore a socket that a dead server left behind
 			continue
 		}
@@ -111,14 +115,14 @@ func (b *Backend) Look(ctx context.Context) (open []string, why error) {
 			failures = append(failures, err)
 			continue
 		}
-		open = append(open, p.name)
+		names = append(names, candidate.name)
 		_ = d.Close()
 	}
 
-	if len(failures) > 0 || len(open) == 0 {
-		why = unavailableError(failures)
+	if len(failures) > 0 || len(names) == 0 {
+		failure = unavailableError(failures)
 	}
-	return open, why
+	return names, failure
 }
 
 // maxDisplaysTried limits the displays that Look tries.
@@ -151,6 +155,7 @@ func unavailableError(failures []error) *screen.Unavailable {
 	}
 }
 
+// errWayland says that an X display is only the Xwayland of a Wayland desktop.
 func errWayland() *screen.Unavailable {
 	return &screen.Unavailable{Said: words.Wayland.Say()}
 }

@@ -20,14 +20,14 @@ import (
 // maxCopy limits the size of one clipboard transfer, in bytes.
 const maxCopy = 8 << 20
 
-// clipboard shares the clipboard between a viewer and a display. It owns the display's CLIPBOARD
-// selection once the viewer has copied something, and reads the selection when a program on the
-// display has copied something.
+// clipboard shares the clipboard between a viewer (a remote technician's page) and an X display, in
+// the directions that the policy allows. It owns the display's CLIPBOARD selection once the viewer
+// has copied something, and reads the selection when a program on the display has copied something.
 //
 //	viewer --ScreenClipboard--> receivePart --> offered --> answerRequest (selection requests)
 //	owner changes --> startRead: TARGETS, then data, whole or by INCR --> sendLoop --> viewer
 type clipboard struct {
-	seat       *seat
+	seat       *seat // the session's X connection for input, with its rights
 	window     xproto.Window
 	atoms      map[string]xproto.Atom
 	events     chan event
@@ -35,12 +35,12 @@ type clipboard struct {
 	goroutines sync.WaitGroup
 
 	mu             sync.Mutex
-	offered        copies.Content // what programs get when they paste
-	receiver       copies.Receiver
+	offered        copies.Content  // what programs get when they paste
+	receiver       copies.Receiver // reassembles the content that the viewer sends in parts
 	pendingContent *copies.Content // waits to be sent to the viewer; the newest wins
 	pendingNote    *words.Sentence // a message that waits to be sent to the viewer
 	wake           chan struct{}
-	sendRate       copies.Rate
+	sendRate       copies.Rate // limits the transfers to the viewer in each minute
 
 	// Only the run goroutine uses the following fields.
 	reading      selectionRead
@@ -74,7 +74,8 @@ func openClipboard(s *seat) (*clipboard, error) {
 		return nil, err
 	}
 
-	if _, out := s.Clipboard(); out {
+	// Watch for new selection owners only if content may be copied from the display.
+	if _, mayCopyOut := s.Clipboard(); mayCopyOut {
 		if err := s.openExtension(extFixes); err != nil {
 			return nil, err
 		}
@@ -96,7 +97,7 @@ func openClipboard(s *seat) (*clipboard, error) {
 // because Display.Seat may still be assigning the seat's field.
 func (c *clipboard) queueEvent(l *link, e event) {
 	switch e.number {
-	case xproto.SelectionRequest, xproto.SelectionNotify, xproto.SelectionClear, xproto.PropertyNotify:
+	case xproto.SelectionRequest, xproto.SelectionNotify, xproto.SelectionClear, xproto.PropertyNotify: // queued below
 	default:
 		if !l.isExtensionEvent(e, extFixes, xfixes.SelectionNotify) {
 			return
@@ -112,14 +113,14 @@ func (c *clipboard) queueEvent(l *link, e event) {
 // receivePart adds a part of the viewer's clipboard content, and takes ownership of the selection
 // once the content is complete.
 func (c *clipboard) receivePart(_ context.Context, p *warrenv1.ScreenClipboard) error {
-	if in, _ := c.seat.Clipboard(); !in {
+	if mayCopyIn, _ := c.seat.Clipboard(); !mayCopyIn {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	whole, err := c.receiver.Add(p, maxCopy)
-	if whole.Data == nil {
+	if whole.Data == nil { // the part was refused or, if err is nil, more parts will follow
 		return err
 	}
 
@@ -227,7 +228,7 @@ func (c *clipboard) sendLoop() {
 		}
 
 		c.mu.Lock()
-		next := c.pendingContent
+		content := c.pendingContent
 		note := c.pendingNote
 		c.pendingContent = nil
 		c.pendingNote = nil
@@ -236,12 +237,12 @@ func (c *clipboard) sendLoop() {
 		if note != nil && c.seat.options.Emit(screen.NoteOf(*note)) != nil {
 			return
 		}
-		if next == nil {
+		if content == nil {
 			continue
 		}
 
-		c.recordAudit(next.Describe("from the device"))
-		if next.Send(c.seat.options.Emit) != nil {
+		c.recordAudit(content.Describe("from the device"))
+		if content.Send(c.seat.options.Emit) != nil {
 			return
 		}
 	}

@@ -12,6 +12,9 @@ import (
 	"warren/session/screen/copies"
 )
 
+// This file is the selection owner's side of the X clipboard. It serves the content that a remote
+// technician (the viewer) has copied to programs that paste it.
+
 const (
 	// incrChunkSize is the size of a chunk, in bytes. Larger content is sent incrementally.
 	incrChunkSize = 128 << 10
@@ -46,12 +49,12 @@ func (c *clipboard) answerRequest(e xproto.SelectionRequestEvent) {
 	c.mu.Unlock()
 
 	property := e.Property
-	if property == xproto.AtomNone {
+	if property == xproto.AtomNone { // an obsolete client (ICCCM 2.2)
 		property = e.Target
 	}
 	done := c.writeProperty(e.Requestor, property, e.Target, content)
 	if !done {
-		property = xproto.AtomNone
+		property = xproto.AtomNone // means a refusal
 	}
 
 	answer := xproto.SelectionNotifyEvent{Time: e.Time, Requestor: e.Requestor, Selection: e.Selection, Target: e.Target, Property: property}

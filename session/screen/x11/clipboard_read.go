@@ -16,6 +16,9 @@ import (
 	"warren/session/screen/words"
 )
 
+// When a program on the X display copies something, this file reads the CLIPBOARD selection, so
+// that it can be sent to the viewer, a remote technician's page.
+
 // readState is the progress of reading the clipboard from the program that owns the selection.
 //
 //	readIdle --new owner--> readTargets --> readData --> readIdle
@@ -44,9 +47,9 @@ type selectionRead struct {
 // the content from being sent to the viewer.
 func (c *clipboard) startRead() {
 	c.mu.Lock()
-	spent := c.sendRate.Spent(time.Now())
+	limitReached := c.sendRate.Spent(time.Now())
 	c.mu.Unlock()
-	if spent {
+	if limitReached {
 		return
 	}
 
@@ -65,7 +68,7 @@ func (c *clipboard) handleSelectionNotify(e xproto.SelectionNotifyEvent) {
 	if c.reading.state == readIdle || c.reading.state == readChunks || e.Target != c.reading.target {
 		return
 	}
-	if e.Property == xproto.AtomNone {
+	if e.Property == xproto.AtomNone { // the owner has refused
 		c.reading = selectionRead{}
 		return
 	}
@@ -156,10 +159,10 @@ func (c *clipboard) finishRead() {
 	switch c.reading.target {
 	case c.atoms[copies.PNG]:
 		content.Mime = copies.PNG
-	case c.atoms["STRING"]:
+	case c.atoms["STRING"]: // Latin-1
 		var b strings.Builder
-		for _, one := range content.Data {
-			b.WriteRune(rune(one))
+		for _, char := range content.Data {
+			b.WriteRune(rune(char))
 		}
 		content.Data = []byte(b.String())
 	default:

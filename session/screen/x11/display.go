@@ -38,25 +38,26 @@ const (
 // setupTimeout is how long a server may take to set up a session after accepting the connection.
 const setupTimeout = 5 * time.Second
 
-// Display is a connection to one display, for one session. It implements
-// screen.Display.
+// Display captures one X display for one remote desktop session. X events set flags and signal
+// Woken, and the session then calls Damage, Cursor or Layout to learn what has changed. It
+// implements screen.Display.
 type Display struct {
-	*link
+	*link            // the X connection
 	endpoint         endpoint
 	owner            string
 	stopSessionWatch func() bool // stops watching for the end of the session's context
 	root             xproto.Drawable
 	damage           damage.Damage
 	region           xfixes.Region
-	limits           []words.Sentence // what this display cannot do, for the viewer
+	limits           []words.Sentence // messages that tell the technician what this display cannot do
 	memory           *segment         // nil if pixels are read over the socket
 	hasRandR15       bool             // RandR 1.5 or later, which reports monitors' names and bounds
 	size             image.Point
 	layoutMonitors   []screen.Monitor
 	woken            chan struct{}
-	bannerRows       *notice.Rows // keeps the banners of several sessions apart
-	seats            *seatRegistry
-	// compositors is Config.Compositors.
+	bannerRows       *notice.Rows  // keeps the banners of several sessions apart
+	seats            *seatRegistry // tracks the sessions that send input to each display
+	// compositors lists the machine's Wayland desktops.
 	compositors compositors
 
 	mu sync.Mutex
@@ -95,7 +96,7 @@ func openDisplay(ctx context.Context, p endpoint) (_ *Display, err error) {
 // setUp checks that the display is supported, opens the extensions and subscribes to events.
 func (d *Display) setUp() error {
 	d.root = xproto.Drawable(d.screen.Root)
-	if d.openExtension(extXwayland) == nil {
+	if d.openExtension(extXwayland) == nil { // Xwayland's root window does not show the Wayland desktop
 		return errWayland()
 	}
 
@@ -218,13 +219,13 @@ func (d *Display) takeFlag(flag *bool) bool {
 	return was
 }
 
-// Name implements screen.Source.
+// Name returns the display's name, such as ":0".
 func (d *Display) Name() string { return d.endpoint.name }
 
-// Owner implements screen.Source.
+// Owner returns the OS user who owns the display, or "" if unknown.
 func (d *Display) Owner() string { return d.owner }
 
-// Woken implements screen.Source.
+// Woken returns a channel that receives a value when the display has changed or ended.
 func (d *Display) Woken() <-chan struct{} { return d.woken }
 
 // Close implements screen.Display.
@@ -235,7 +236,8 @@ func (d *Display) Close() error {
 	return err
 }
 
-// Layout implements screen.Source.
+// Layout returns the display's size and monitors. It discards the damage, as the caller then grabs
+// everything.
 func (d *Display) Layout() (screen.Layout, error) {
 	d.takeFlag(&d.layoutChanged)
 	d.takeFlag(&d.damaged)
@@ -290,7 +292,8 @@ func (d *Display) layoutDiffers() (differs bool, err error) {
 	return differs, err
 }
 
-// Damage implements screen.Source.
+// Damage returns the areas that were repainted since the last call. If the size or the monitors
+// have changed, it returns screen.ErrChanged until Layout is called.
 func (d *Display) Damage() (out []image.Rectangle, err error) {
 	select {
 	case <-d.done:
@@ -345,7 +348,7 @@ func toRectangle(x, y int16, w, h uint16) image.Rectangle {
 	return image.Rect(int(x), int(y), int(x)+int(w), int(y)+int(h))
 }
 
-// Pointer implements screen.Source.
+// Pointer returns the pointer's position.
 func (d *Display) Pointer() (at image.Point, err error) {
 	err = d.runRequests(func() error {
 		p, err := xproto.QueryPointer(d.Conn, d.screen.Root).Reply()
@@ -357,7 +360,7 @@ func (d *Display) Pointer() (at image.Point, err error) {
 	return at, err
 }
 
-// Cursor implements screen.Source.
+// Cursor returns the pointer's shape if it has changed since the last call.
 func (d *Display) Cursor() (c screen.Cursor, changed bool, err error) {
 	if !d.takeFlag(&d.cursorChanged) {
 		return c, false, nil

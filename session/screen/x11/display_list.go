@@ -13,6 +13,9 @@ import (
 	"warren/session/screen/internal/logind"
 )
 
+// This file lists the machine's displays, so that a technician can switch between them during a
+// remote desktop session. A probe searches for X servers' sockets, and an endpoint is one of them.
+
 const (
 	// livenessTimeout limits the time spent telling live displays from the sockets that dead
 	// servers have left behind. It is short because a session's first frame waits for it.
@@ -27,6 +30,7 @@ const (
 type compositors func(context.Context) (desktops []screen.Named, pids []int32)
 
 // splitOffWayland returns the Wayland desktops, and the endpoints without their Xwayland servers.
+// An Xwayland server is recognised by a compositor's process ID in the display's lock file.
 func (c compositors) splitOffWayland(ctx context.Context, endpoints []endpoint) ([]screen.Named, []endpoint) {
 	if c == nil {
 		return nil, endpoints
@@ -52,7 +56,7 @@ func (c compositors) listLiveDisplays(ctx context.Context, endpoints []endpoint)
 	return out
 }
 
-// Displays lists the machine's displays, with those of Config.Compositors.
+// Displays lists the machine's X displays and Wayland desktops.
 func (b *Backend) Displays(ctx context.Context) []screen.Named {
 	p := newProbe()
 	socketByNumber, _ := p.findSockets()
@@ -101,10 +105,10 @@ func (d *Display) watchDisplays() {
 	}
 }
 
-// Displays implements screen.Source.
+// Displays returns the machine's displays, and whether they have changed since the last call.
 func (d *Display) Displays() (all []screen.Named, changed bool) {
 	select {
-	case <-d.done:
+	case <-d.done: // watchDisplays has ended with the connection, so list them afresh
 		p := newProbe()
 		socketByNumber, _ := p.findSockets()
 		return d.compositors.listLiveDisplays(context.Background(), p.sortedEndpoints(socketByNumber)), true // returns quickly

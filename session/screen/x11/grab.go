@@ -22,7 +22,7 @@ type segment struct {
 }
 
 // createSegment creates a segment that only this process and the server can open. It is marked for
-// removal once both have detached, so a node that crashes leaves nothing behind.
+// removal once both have detached, so a crash leaves nothing behind.
 func (d *Display) createSegment(size int) (*segment, error) {
 	id, err := unix.SysvShmGet(unix.IPC_PRIVATE, size, unix.IPC_CREAT|0o600)
 	if err != nil {
@@ -71,7 +71,8 @@ func (s *segment) free() {
 	}
 }
 
-// Grab implements screen.Source.
+// Grab returns the pixels of r, with 4 bytes each, through shared memory if there is any. They are
+// valid until the next call.
 func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 	if r.Empty() || !r.In(image.Rectangle{Max: d.size}) || r.Dx()*r.Dy() > screen.MaxGrab {
 		return nil, fmt.Errorf("grab %v: %w", r, session.ErrInvalid)
@@ -98,7 +99,7 @@ func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 
 	switch {
 	case err == nil && len(pixels) < size:
-		return nil, errServer
+		return nil, errServer // a malformed reply
 	case err == nil:
 		return pixels[:size], nil
 	case errors.Is(err, screen.ErrGone) || errors.Is(err, errServer):

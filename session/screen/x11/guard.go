@@ -27,7 +27,7 @@ type guard struct {
 
 	// The state of checkMessages within the current message.
 	header                 [32]byte
-	headerFilled, bodyLeft int
+	headerFilled, bodyLeft int  // bytes
 	setupSeen              bool // the 8-byte header of the setup reply has been read
 }
 
@@ -83,8 +83,10 @@ func (g *guard) checkMessages(b []byte) error {
 			continue
 		}
 
-		if g.header[0] < 2 {
-			if err := g.checkSequence(binary.LittleEndian.Uint16(g.header[2:]), g.header[0] == 1); err != nil {
+		isError := g.header[0] == 0
+		isReply := g.header[0] == 1
+		if isError || isReply {
+			if err := g.checkSequence(binary.LittleEndian.Uint16(g.header[2:]), isReply); err != nil {
 				return err
 			}
 		}
@@ -93,9 +95,9 @@ func (g *guard) checkMessages(b []byte) error {
 			return fmt.Errorf("made-up input: %w", errServer)
 		case g.header[0]&0x7f == 35: // generic events are longer than xgb assumes, and none was requested
 			return fmt.Errorf("a generic event: %w", errServer)
-		case g.header[0] == 1 && length > maxReply:
+		case isReply && length > maxReply:
 			return fmt.Errorf("a reply of %d bytes: %w", length, errServer)
-		case g.header[0] == 1:
+		case isReply:
 			g.bodyLeft = int(length)
 		}
 	}
@@ -133,10 +135,13 @@ func (g *guard) recordRequest(request []byte) {
 func (g *guard) checkSequence(number uint16, isReply bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
+	// The number must be in (answered, sent], modulo 65536.
 	if ahead := number - g.answered; ahead == 0 || ahead > g.sent-g.answered {
 		return fmt.Errorf("an answer to request %d of %d: %w", number, g.sent, errServer)
 	}
 
+	// Advance to the number. None of the skipped requests may be waiting for a reply.
 	for g.answered++; ; g.answered++ {
 		expectsReply := g.expectsReply[g.answered>>3]&(1<<(g.answered&7)) != 0
 		switch {

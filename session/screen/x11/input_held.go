@@ -11,8 +11,12 @@ import (
 	"warren/session/screen/words"
 )
 
-// If a viewer falls silent, its seat releases keys and buttons after these timeouts, so that a lost
-// connection leaves nothing stuck.
+// A seat injects the input from a viewer (a remote technician's page) into an X display. This file
+// keeps its keys and buttons from staying down, in two cases. For a crash of this process, every
+// press is recorded in a file, from which a helper process releases it. For a lost connection, the
+// seat releases them after the viewer has been silent for a timeout. s.translator tracks which keys
+// are down, and returns the strokes (presses and releases) to send.
+
 const (
 	// repeatTimeout applies while a key is down that the server auto-repeats. The browser repeats
 	// the key too, so silence means a lost connection. The key is released long before the session
@@ -38,14 +42,15 @@ func (s *seat) setButton(b byte, down bool) {
 func (s *seat) sendRecorded(base int, n byte, down bool, send func()) {
 	if down {
 		s.heldInput.ensureHelper(s.link)
-		s.heldInput.record.setPressed(base, n, true)
+		s.heldInput.record.setPressed(base, n, down)
 	}
 	send()
 	if !down {
-		s.heldInput.record.setPressed(base, n, false)
+		s.heldInput.record.setPressed(base, n, down)
 	}
 }
 
+// mapKeycode makes an unused keycode type these keysyms or, if plain is 0, removes its mapping.
 func (s *seat) mapKeycode(c keys.Keycode, plain, shifted keys.Keysym) error {
 	if plain != 0 {
 		s.heldInput.ensureHelper(s.link)
@@ -80,7 +85,7 @@ func (s *seat) releaseKeysAndButtons(strokes []keys.Stroke) {
 // since a browser that has missed a key's release sends heartbeats too. The caller holds s.mu.
 func (s *seat) noteActivity(in *warrenv1.ScreenInput) {
 	s.lastMessage = time.Now()
-	if in.GetHeld() == nil {
+	if isHeartbeat := in.GetHeld() != nil; !isHeartbeat {
 		s.lastInput = s.lastMessage
 	}
 	s.resetIdleTimer()
@@ -94,7 +99,8 @@ func (s *seat) resetIdleTimer() {
 	}
 	repeatDeadline := s.lastInput.Add(repeatTimeout)
 	isEarliest := deadline.IsZero() || repeatDeadline.Before(deadline)
-	if s.translator.Repeats() && isEarliest {
+	hasRepeatingKey := s.translator.Repeats()
+	if hasRepeatingKey && isEarliest {
 		deadline = repeatDeadline
 	}
 
@@ -133,12 +139,13 @@ func (s *seat) releaseAfterSilence() {
 	s.resetIdleTimer()
 }
 
-// notifyReleased tells a viewer that has been silent what was released. A viewer that was not
-// silent is not told: it stopped repeating the key itself, since browsers repeat only the last key.
-// The caller holds s.mu.
-func (s *seat) notifyReleased(what words.Code) {
-	if s.options.Say != nil && time.Since(s.lastMessage) >= repeatTimeout {
-		s.options.Say(what.Say())
+// notifyReleased shows the technician a message about what was released, but only if the viewer was
+// silent. Otherwise the connection is fine, and the browser has merely stopped repeating the key,
+// as it repeats only the last one pressed. The caller holds s.mu.
+func (s *seat) notifyReleased(messageCode words.Code) {
+	showMessage := s.options.Say
+	if showMessage != nil && time.Since(s.lastMessage) >= repeatTimeout {
+		showMessage(messageCode.Say())
 	}
 }
 
@@ -147,14 +154,15 @@ func (s *seat) notifyReleased(what words.Code) {
 // technician presses it again, as something else may be under the pointer. The caller holds s.mu.
 func (s *seat) suspendInput() {
 	pressed := s.buttons
-	s.releaseKeysAndButtons(s.translator.Rest())
+	keyReleases := s.translator.Rest() // also remembers the modifiers, for restoreModifiers
+	s.releaseKeysAndButtons(keyReleases)
 	s.timedOutButtons = pressed
 }
 
 // restoreModifiers presses the modifiers that suspendInput released.
 func (s *seat) restoreModifiers() { s.sendKeyStrokes(s.translator.Wake()) }
 
-// sendKeyStrokes sends the presses and releases that the translator returns between two inputs.
+// sendKeyStrokes sends key presses and releases, and marks the cached keyboard state as stale.
 func (s *seat) sendKeyStrokes(all []keys.Stroke) {
 	for _, stroke := range all {
 		s.setKey(stroke.Keycode, stroke.Op == keys.Press)

@@ -81,7 +81,8 @@ func (k keyboard) callXKB(request []byte, minSize int) ([]byte, error) {
 
 // sendChecked sends a request that has no reply, and waits for a possible error.
 func (k keyboard) sendChecked(request []byte) error {
-	cookie := k.NewCookie(true, false)
+	const checked, expectsReply = true, false
+	cookie := k.NewCookie(checked, expectsReply)
 	k.NewRequest(request, cookie)
 	return cookie.Check()
 }
@@ -94,7 +95,7 @@ func (k keyboard) subscribeToChanges() error {
 	binary.LittleEndian.PutUint16(b[10:], xkbNewKeyboard|xkbStateNotify) // select all details of these events
 	binary.LittleEndian.PutUint16(b[12:], keys.MapParts)
 	binary.LittleEndian.PutUint16(b[14:], keys.MapParts)
-	binary.LittleEndian.PutUint16(b[2:], 4)
+	binary.LittleEndian.PutUint16(b[2:], 4) // shorten the request to 4 words
 	return k.sendChecked(b[:16])
 }
 

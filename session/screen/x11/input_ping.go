@@ -12,6 +12,10 @@ import (
 	"warren/internal/retry"
 )
 
+// A seat injects a remote technician's keys into an X display. To type a character that the layout
+// lacks, it maps a spare keycode to it, and a long text reuses those keycodes. This file finds out
+// when a keycode can safely be mapped again.
+
 const (
 	// remapDelay is how long a program that cannot be pinged gets to read its key events before a
 	// keycode is remapped.
@@ -70,7 +74,7 @@ func (s *seat) waitUntilKeysRead(ctx context.Context) error {
 		return nil
 	case <-s.done:
 		return nil // the next request reports the closed connection
-	case <-time.After(pingTimeout):
+	case <-time.After(pingTimeout): // type on regardless, and do not wait for this window again
 		s.unresponsive = w
 		return nil
 	case <-ctx.Done():
@@ -81,7 +85,8 @@ func (s *seat) waitUntilKeysRead(ctx context.Context) error {
 // handlePingReply signals the pending ping if a client message is its reply.
 func (s *seat) handlePingReply(e event) {
 	if pending := s.pendingPing.Load(); pending != nil {
-		if b := e.Bytes(); binary.LittleEndian.Uint32(b[16:]) == pending.number && binary.LittleEndian.Uint32(b[20:]) == uint32(pending.window) {
+		b := e.Bytes() // the second and third data words echo the ping's number and window
+		if binary.LittleEndian.Uint32(b[16:]) == pending.number && binary.LittleEndian.Uint32(b[20:]) == uint32(pending.window) {
 			select {
 			case pending.replied <- struct{}{}:
 			default:

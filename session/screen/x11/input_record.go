@@ -22,10 +22,10 @@ const (
 	inputRecordSize = mappingsOffset + 256*8
 )
 
-// inputRecord records which keys and buttons technicians hold down on one display, and which
-// keycodes were remapped for them. It is mirrored in a file, so that all this can be undone if the
-// node dies. The file is not memory-mapped, since a write could then kill the process on a full
-// disk.
+// inputRecord records which keys and buttons remote technicians hold down on one X display, and
+// which keycodes were remapped for them. It is mirrored in a file, so that another process can undo
+// all this if the node (warren's agent) dies. The file is not memory-mapped, since a write could
+// then kill the process on a full disk.
 type inputRecord struct {
 	mu   sync.Mutex
 	page [inputRecordSize]byte

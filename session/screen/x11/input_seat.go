@@ -30,8 +30,10 @@ const (
 	typingPause     = 2 * time.Millisecond
 )
 
-// seat injects one technician's keyboard and pointer input into a display, over its own connection.
-// It implements screen.Seat.
+// seat injects the keyboard and pointer input from a viewer (a remote technician's page) into an X
+// display, over its own connection. A translator turns the browser's key events into strokes for
+// the server's layout: key presses and releases, changes of locks, and mappings of spare keycodes
+// to characters that the layout lacks. seat implements screen.Seat.
 type seat struct {
 	*link
 	keyboard    keyboard
@@ -47,9 +49,9 @@ type seat struct {
 	translator      *keys.Translator
 	state           keys.State      // as last queried
 	region          image.Rectangle // the part of the display that the viewer sees
-	buttons         uint32
+	buttons         uint32          // a bit for each pointer button that is down
 	wheel           screen.Wheel
-	pings           uint32        // how many pings have been sent
+	pings           uint32        // how many pings waitUntilKeysRead has sent to windows
 	unresponsive    xproto.Window // missed a ping, and is not pinged until the next text
 	timedOutButtons uint32        // released on a timeout, although the viewer still holds them
 	idleTimer       *time.Timer   // runs releaseAfterSilence
@@ -59,7 +61,7 @@ type seat struct {
 	closed          bool
 }
 
-// Seat implements screen.Display.
+// Seat opens the display's keyboard, pointer and clipboard. It implements screen.Display.
 func (d *Display) Seat(ctx context.Context, o screen.SeatOptions) (screen.Seat, error) {
 	s := &seat{options: o, region: image.Rectangle{Max: d.size}}
 	var err error
@@ -76,6 +78,7 @@ func (d *Display) Seat(ctx context.Context, o screen.SeatOptions) (screen.Seat, 
 		return nil, err
 	}
 
+	// The timer stays stopped until a key or button is down.
 	s.idleTimer = time.AfterFunc(time.Hour, s.releaseAfterSilence)
 	s.idleTimer.Stop()
 	return s, nil
@@ -114,7 +117,7 @@ func (s *seat) setUp(first bool) error {
 	return nil
 }
 
-// releaseLeftovers releases the keys and buttons, and unmaps the keycodes, that a dead node's
+// releaseLeftovers releases the keys and buttons, and unmaps the keycodes, that a crashed
 // session left behind. Keys held on the physical keyboard stay down, since the server treats it as
 // a separate device.
 func (s *seat) releaseLeftovers() error {
@@ -164,7 +167,7 @@ func (s *seat) handleEvent(l *link, e event) {
 	}
 }
 
-// Clipboard implements screen.Seat.
+// Clipboard reports whether the policy allows copying to the display (in), and from it (out).
 func (s *seat) Clipboard() (in, out bool) {
 	r := s.options.Request.Rights
 	return r.ClipboardIn, r.ClipboardOut
@@ -208,12 +211,12 @@ func (s *seat) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error {
 			return fmt.Errorf("a text of %d bytes to type, more than %d: %w", len(i.Text), maxTyped, session.ErrInvalid)
 		}
 		return s.sendTranslated(ctx, func(st keys.State) []keys.Stroke { return s.translator.Text(i.Text, st) })
-	case *warrenv1.ScreenInput_Special:
-		strokes, ok := keys.Special(i.Special)
+	case *warrenv1.ScreenInput_Special: // a named key combination
+		events, ok := keys.Special(i.Special)
 		if !ok {
 			return screen.Unable(words.NoSpecial.Say(i.Special))
 		}
-		for _, e := range strokes {
+		for _, e := range events {
 			if err := s.sendTranslated(ctx, func(st keys.State) []keys.Stroke { return s.translator.Key(e, st) }); err != nil {
 				return err
 			}
@@ -256,7 +259,8 @@ func (s *seat) sendTranslated(ctx context.Context, translate func(keys.State) []
 		case keys.SetLocks:
 			err = s.keyboard.setLocks(stroke.Mods, stroke.On)
 		case keys.Map:
-			if stroke.Again && !keysRead {
+			replacesMapping := stroke.Again // programs must first read the keys typed with the old one
+			if replacesMapping && !keysRead {
 				keysRead = true
 				err = s.waitUntilKeysRead(ctx)
 			}
@@ -315,21 +319,22 @@ func (s *seat) applyPointer(p *warrenv1.ScreenPointer) {
 	at.Y = min(max(at.Y, s.region.Min.Y), last.Y)
 	xtest.FakeInput(s.Conn, xproto.MotionNotify, 0, 0, s.screen.Root, int16(at.X), int16(at.Y), 0)
 
+	// A button that was released on a timeout stays up until the technician has released it too.
 	s.timedOutButtons &= p.GetButtons()
-	held := p.GetButtons() & (1<<buttonCount - 1) &^ s.timedOutButtons
-	if held&^s.buttons != 0 {
+	pressed := p.GetButtons() & (1<<buttonCount - 1) &^ s.timedOutButtons
+	if pressed&^s.buttons != 0 { // a new press needs the modifiers that the timeout released
 		s.restoreModifiers()
 	}
 
 	for bit := range buttonCount {
 		was := s.buttons >> bit & 1
-		is := held >> bit & 1
+		is := pressed >> bit & 1
 		if was == is {
 			continue
 		}
 		s.setButton(buttonNumber(bit), is == 1)
 	}
-	s.buttons = held
+	s.buttons = pressed
 }
 
 // applyWheel clicks the buttons by which X represents the wheel.
@@ -342,7 +347,7 @@ func (s *seat) applyWheel(w *warrenv1.ScreenWheel) error {
 	return s.keyboard.sync()
 }
 
-// Close implements screen.Seat.
+// Close releases all keys and buttons, removes the keycode mappings, and closes the connection.
 func (s *seat) Close() error {
 	stop := time.AfterFunc(closeTimeout, func() { s.raw.Close() })
 	defer stop.Stop()

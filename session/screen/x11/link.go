@@ -41,9 +41,9 @@ var errServer = errors.New("the X server's answer is not acceptable")
 type link struct {
 	*xgb.Conn
 	raw          net.Conn
-	endpoint     endpoint
-	authCookie   *cookie // the cookie that the server accepted; nil if none was sent
-	guard        *guard
+	endpoint     endpoint // the display's socket, and the authorisation cookies to try
+	authCookie   *cookie  // the cookie that the server accepted; nil if none was sent
+	guard        *guard   // checks the untrusted server's messages before xgb reads them
 	screen       xproto.ScreenInfo
 	byteOrder    byte          // the byte order of images
 	bitsPerPixel map[byte]byte // by colour depth
@@ -101,12 +101,12 @@ var prepareXGB = sync.OnceFunc(func() { //nolint:gochecknoglobals // once a proc
 func connect(ctx context.Context, p endpoint, handle func(*link, event)) (*link, error) {
 	err := fmt.Errorf("display %s: %w", p.name, screen.ErrGone)
 	for i := -1; i < len(p.cookies); i++ {
-		var key *cookie
+		var authCookie *cookie
 		if i >= 0 {
-			key = &p.cookies[i]
+			authCookie = &p.cookies[i]
 		}
 
-		l, attemptErr := connectWith(ctx, p, key, handle)
+		l, attemptErr := connectWith(ctx, p, authCookie, handle)
 		if attemptErr == nil {
 			return l, nil
 		}
@@ -125,19 +125,19 @@ func connect(ctx context.Context, p endpoint, handle func(*link, event)) (*link,
 // errWrongUser means that a cookie was withheld because the server runs as another user.
 var errWrongUser = errors.New("the X server is another user's than the key")
 
-func connectWith(ctx context.Context, p endpoint, key *cookie, handle func(*link, event)) (l *link, err error) {
-	raw, err := dial(ctx, p, key)
+func connectWith(ctx context.Context, p endpoint, authCookie *cookie, handle func(*link, event)) (l *link, err error) {
+	raw, err := dial(ctx, p, authCookie)
 	if err != nil {
 		return nil, fmt.Errorf("display %s: %w", p.name, err)
 	}
 
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	var cookieData []byte
-	if key != nil {
-		cookieData = key.data
+	if authCookie != nil {
+		cookieData = authCookie.data
 	}
 	l, err = newLink(raw, cookieData, handle)
-	if !stop() {
+	if !stop() { // ctx has ended during the setup, and closed the socket
 		if err == nil {
 			_ = l.Close()
 		}
@@ -148,20 +148,20 @@ func connectWith(ctx context.Context, p endpoint, key *cookie, handle func(*link
 	}
 
 	l.endpoint = p
-	l.authCookie = key
+	l.authCookie = authCookie
 	l.unwatch = context.AfterFunc(ctx, func() { time.AfterFunc(closeTimeout, func() { raw.Close() }) })
 	return l, nil
 }
 
-// dial opens the socket at p, and checks that key, if any, may be sent to the server's user.
-func dial(ctx context.Context, p endpoint, key *cookie) (net.Conn, error) {
+// dial opens the socket at p, and checks that authCookie, if any, may be sent to the server's user.
+func dial(ctx context.Context, p endpoint, authCookie *cookie) (net.Conn, error) {
 	raw, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "unix", p.socket)
-	if err != nil || key == nil {
+	if err != nil || authCookie == nil {
 		return raw, err
 	}
 
 	uid, err := peerUID(raw)
-	if err == nil && !key.maySendTo(uid) {
+	if err == nil && !authCookie.maySendTo(uid) {
 		err = errWrongUser
 	}
 	if err != nil {
@@ -205,7 +205,7 @@ func newLink(raw net.Conn, cookieData []byte, handle func(*link, event)) (l *lin
 	}
 	if err != nil {
 		raw.Close()
-		if l.Conn != nil {
+		if l.Conn != nil { // drain the events until xgb has shut down
 			l.dispatchEvents(func(*link, event) {})
 		}
 		return nil, err

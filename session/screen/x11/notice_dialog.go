@@ -16,12 +16,12 @@ import (
 // dialog is an open window that asks the local user to allow or deny a technician's session.
 type dialog struct {
 	*window
-	question notice.Question
+	question notice.Question // draws the dialog, and interprets keys and clicks
 	deadline time.Time
 	keysyms  map[xproto.Keycode]xproto.Keysym
 }
 
-// Ask implements screen.Person.
+// Ask asks for consent to the remote desktop session that w describes. It implements screen.Person.
 func (d *Display) Ask(ctx context.Context, w screen.Watching) error {
 	return d.askConsent(ctx, w, screen.AskTime)
 }
@@ -44,7 +44,8 @@ func (d *Display) askConsent(ctx context.Context, w screen.Watching, timeout tim
 	}
 	defer func() { _ = q.runRequests(restoreFocus) }()
 
-	return q.run(ctx, time.Now().Add(min(notice.Armed, timeout/2)))
+	inputDelay := min(notice.Armed, timeout/2)
+	return q.run(ctx, time.Now().Add(inputDelay))
 }
 
 // takeFocus takes the keyboard focus and loads the keymap. restoreFocus gives the focus back.
@@ -87,25 +88,26 @@ func (d *dialog) takeFocus() (restoreFocus func() error, err error) {
 // is ignored, because it was meant for another window.
 func (d *dialog) run(ctx context.Context, acceptFrom time.Time) error {
 	for {
-		left := time.Until(d.deadline)
-		if left <= 0 {
+		remaining := time.Until(d.deadline)
+		if remaining <= 0 {
 			return screen.ErrNoAnswer
 		}
-		if err := d.draw(int((left + time.Second - 1) / time.Second)); err != nil {
+		if err := d.draw(int((remaining + time.Second - 1) / time.Second)); err != nil {
 			return err
 		}
 
-		next := time.NewTimer(left % time.Second)
-		if left%time.Second == 0 {
-			next.Reset(time.Second)
+		// Handle events until the countdown's next second, or until the focus moves.
+		tick := time.NewTimer(remaining % time.Second)
+		if remaining%time.Second == 0 {
+			tick.Reset(time.Second)
 		}
 		for redraw := false; !redraw; {
-			e, timeout, err := d.nextEvent(ctx, next.C)
+			e, ticked, err := d.nextEvent(ctx, tick.C)
 			if err != nil {
-				next.Stop()
+				tick.Stop()
 				return err
 			}
-			if timeout {
+			if ticked {
 				break
 			}
 
@@ -118,12 +120,12 @@ func (d *dialog) run(ctx context.Context, acceptFrom time.Time) error {
 
 			effect := d.applyEvent(e)
 			if effect == notice.Allowed || effect == notice.Denied {
-				next.Stop()
-				return effect.Err()
+				tick.Stop()
+				return effect.Err() // nil if allowed
 			}
 			redraw = effect == notice.Refocused
 		}
-		next.Stop()
+		tick.Stop()
 	}
 }
 
@@ -131,9 +133,9 @@ func (d *dialog) run(ctx context.Context, acceptFrom time.Time) error {
 func (d *dialog) applyEvent(e event) notice.Effect {
 	switch e := e.Event.(type) {
 	case xproto.ButtonPressEvent:
-		d.question.Press(d.unscalePoint(e.EventX, e.EventY), e.Detail == 1)
+		d.question.Press(d.unscalePoint(e.EventX, e.EventY), e.Detail == xproto.ButtonIndex1)
 	case xproto.ButtonReleaseEvent:
-		if e.Detail == 1 {
+		if e.Detail == xproto.ButtonIndex1 {
 			return d.question.Release(d.unscalePoint(e.EventX, e.EventY))
 		}
 	case xproto.KeyPressEvent:

@@ -15,8 +15,9 @@ import (
 	"warren/session/screen/notice"
 )
 
-// window shows the consent dialog or the session banner above all other windows, over its own
-// connection. It bypasses the window manager, since there may be none.
+// window shows the local user the consent dialog for a remote desktop session, or the banner that
+// says who is watching. It stays above all other windows, and has its own X connection (link). It
+// bypasses the window manager, since there may be none.
 type window struct {
 	*link
 	id     xproto.Window
@@ -93,8 +94,8 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, position fun
 	return w, nil
 }
 
-// markAsNotification keeps sway from taking the keyboard away from the person's program,
-// as it does for any other unmanaged window.
+// markAsNotification sets the window's type. Without that, the sway compositor would give this
+// unmanaged window the keyboard focus, and take it from the user's program.
 func (w *window) markAsNotification() error {
 	var atoms []xproto.Atom
 	for _, name := range []string{"_NET_WM_WINDOW_TYPE", "_NET_WM_WINDOW_TYPE_NOTIFICATION"} {
@@ -158,7 +159,7 @@ func (w *window) paint() error {
 		return nil
 	}
 	w.putImage(xproto.Drawable(w.id), w.gc, image.Point{}, w.size, w.pixels)
-	_, err := xproto.GetInputFocus(w.Conn).Reply()
+	_, err := xproto.GetInputFocus(w.Conn).Reply() // a round trip, to wait until the server has painted
 	return err
 }
 

@@ -45,7 +45,9 @@ type probeResult struct {
 	endpoints []endpoint
 }
 
-// probe finds the machine's X displays and their cookies, without connecting to any server.
+// probe finds the machine's X displays and their cookies (the secrets that admit a client), without
+// connecting to any server. Any user can create sockets and name authority files, so lists are cut
+// with truncateFairly, which shares a limit among users: none can crowd out another's display.
 type probe struct {
 	// proc is /proc. roots are the root directories to search: this process's, and the system's in
 	// case a service manager hides a part of it.
@@ -100,7 +102,8 @@ func (p probe) findSockets() (socketByNumber map[int]string, fingerprint string)
 		}
 	}
 
-	// Abstract sockets are visible even if the socket files are hidden.
+	// Add the abstract sockets, which are visible even if the socket files are hidden. In each
+	// line, field 3 is the flags, 6 the inode and 7 the path.
 	inodes := map[int]string{}
 	for line := range strings.Lines(string(p.readProcFile("net/unix", maxSockets))) {
 		fields := strings.Fields(line)
@@ -131,12 +134,12 @@ func (p probe) findSockets() (socketByNumber map[int]string, fingerprint string)
 	slices.SortStableFunc(all, func(a, b foundSocket) int { return cmp.Compare(rank(a), rank(b)) })
 
 	socketByNumber = map[int]string{}
-	var seen strings.Builder
+	var fingerprints strings.Builder
 	for _, f := range truncateFairly(all, func(f foundSocket) uint32 { return f.owner }, maxEndpoints) {
 		socketByNumber[f.number] = f.socket
-		seen.WriteString(f.fingerprint + inodes[f.number])
+		fingerprints.WriteString(f.fingerprint + inodes[f.number])
 	}
-	return socketByNumber, seen.String()
+	return socketByNumber, fingerprints.String()
 }
 
 // sortedEndpoints returns the displays by number, but with this process's own display first.
@@ -145,12 +148,12 @@ func (p probe) sortedEndpoints(socketByNumber map[int]string) (out []endpoint) {
 		out = append(out, endpoint{name: ":" + strconv.Itoa(n), number: n, socket: socket})
 	}
 
-	own, err := parseDisplayName(p.env("DISPLAY"))
+	ownNumber, err := parseDisplayName(p.env("DISPLAY"))
 	if err != nil { // DISPLAY is unset or names another machine
-		own = -1
+		ownNumber = -1
 	}
 	slices.SortFunc(out, func(a, b endpoint) int {
-		switch own {
+		switch ownNumber {
 		case a.number:
 			return -1
 		case b.number:
@@ -214,6 +217,7 @@ func (p probe) findAuthorityFiles(socketByNumber map[int]string) map[int][]strin
 			break
 		}
 
+		// An X server names its file with -auth. Paths are relative to the process's own root.
 		root := filepath.Join(p.proc, e.Name(), "root")
 		namedBy := parseRealUID(p.readProcFile(e.Name()+"/status", 4<<10))
 		if n, path := parseServerArgs(p.readProcFile(e.Name()+"/cmdline", 16<<10)); path != "" {
@@ -224,6 +228,7 @@ func (p probe) findAuthorityFiles(socketByNumber map[int]string) map[int][]strin
 			}
 		}
 
+		// A program on a display names its file in its environment.
 		n, path, home := parseEnvironment(p.readProcFile(e.Name()+"/environ", maxEnvironment))
 		if n < 0 {
 			continue

@@ -18,15 +18,15 @@ const (
 	nobodyID       = 65534
 )
 
-// heldInput makes sure that no key or button stays down on a display if the node dies. All seats
-// (technicians' input connections) on the display share it. It runs a helper process of the same
-// binary, which has only a connection to the display, the record of what is pressed, and a pipe
-// that closes when the node ends:
+// heldInput makes sure that no key or button that a remote technician has pressed stays down on an
+// X display if the node (this process) dies. All seats (technicians' input connections) on the
+// display share it. It runs a helper process of the same binary, which has only a connection to the
+// display, the record of what is pressed, and a pipe that closes when the node ends:
 //
 //	node --record file--> helper --releases--> X server
 //	    \--end of pipe---/
 type heldInput struct {
-	command   []string // Config.Helper; if empty, no helper is started
+	command   []string // the helper's path and arguments; if empty, no helper is started
 	record    *inputRecord
 	seatCount int
 
@@ -99,7 +99,7 @@ func (h *heldInput) ensureHelper(l *link) {
 	go func(done chan struct{}) { // close waits for this goroutine
 		defer close(done)
 		defer kill()
-		_ = h.runProcess(ctx, l.endpoint, l.authCookie, readEnd, pipe)
+		_ = h.runProcess(ctx, l.endpoint, l.authCookie, readEnd, pipe) // after a failure, a later key press tries again
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		pipe.Close()
@@ -109,9 +109,9 @@ func (h *heldInput) ensureHelper(l *link) {
 
 // runProcess starts a helper, sends it the cookie, and waits for it to exit. It kills the helper
 // when ctx ends.
-func (h *heldInput) runProcess(ctx context.Context, p endpoint, key *cookie, readEnd, pipe *os.File) error {
+func (h *heldInput) runProcess(ctx context.Context, p endpoint, authCookie *cookie, readEnd, pipe *os.File) error {
 	defer readEnd.Close()
-	raw, err := dial(ctx, p, key)
+	raw, err := dial(ctx, p, authCookie)
 	if err != nil {
 		return err
 	}
@@ -135,14 +135,16 @@ func (h *heldInput) runProcess(ctx context.Context, p endpoint, key *cookie, rea
 	}
 	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })()
 
-	greeting := []byte{0}
-	if key != nil {
-		greeting = append([]byte{byte(len(key.data))}, key.data...)
+	// Send the X authorisation cookie with a length byte; 0 means that none is needed.
+	cookieMessage := []byte{0}
+	if authCookie != nil {
+		cookieMessage = append([]byte{byte(len(authCookie.data))}, authCookie.data...)
 	}
-	if _, err := pipe.Write(greeting); err != nil {
+	if _, err := pipe.Write(cookieMessage); err != nil {
 		_ = cmd.Process.Kill()
 	}
 
+	// The helper has its own copies of these.
 	readEnd.Close()
 	socket.Close()
 	raw.Close()
@@ -161,6 +163,7 @@ func (h *heldInput) startProcess(pipe, socket, recordFile *os.File) (cmd *exec.C
 		isolated.Credential = &syscall.Credential{Uid: nobodyID, Gid: nobodyID}
 	}
 
+	// Try with isolation first, and without if the kernel refuses.
 	for _, attributes := range []*syscall.SysProcAttr{isolated, {Setsid: true}} {
 		cmd = &exec.Cmd{
 			Path: h.command[0], Args: append(h.command[1:len(h.command):len(h.command)], releaseCommand), Env: []string{"GOMAXPROCS=1"}, Dir: "/",

@@ -16,6 +16,10 @@ import (
 	"time"
 )
 
+// The node (warren's agent) injects remote technicians' keys into X displays, and records in one
+// file per display which keys and buttons are down. If it is killed they would stay down, so the
+// code here runs in a separate process and releases them.
+
 // releaseTimeout limits how long releasing the keys may take once the node is gone.
 const releaseTimeout = 5 * time.Second
 
@@ -96,6 +100,7 @@ func releaseOnDisplay(ctx context.Context, p endpoint, record *inputRecord) erro
 
 // releaseWhenNodeEnds waits for the pipe from the node to close, and then releases the recorded
 // input. It returns early if the display ends first.
+// The helper inherits all three files: the pipe, a socket to the X server, and the record.
 func releaseWhenNodeEnds(node, display, recordFile *os.File) error {
 	raw, err := net.FileConn(display)
 	if err != nil {
@@ -151,23 +156,29 @@ func readCookieFromNode(node io.Reader) ([]byte, error) {
 // releaseRecorded releases the recorded keys first, because they keep typing. It then releases the
 // buttons, and unmaps the temporarily mapped keycodes.
 func (k keyboard) releaseRecorded(record *inputRecord) error {
-	for _, c := range record.listPressed(keysOffset, 32) {
-		k.setKey(c, false)
+	const (
+		keyBitmapBytes    = 32
+		buttonBitmapBytes = 2
+		down              = false
+	)
+	for _, c := range record.listPressed(keysOffset, keyBitmapBytes) {
+		k.setKey(c, down)
 	}
-	for _, b := range record.listPressed(buttonsOffset, 2) {
-		k.setButton(b, false)
+	for _, b := range record.listPressed(buttonsOffset, buttonBitmapBytes) {
+		k.setButton(b, down)
 	}
 
 	mappings := record.listMappings()
 	if len(mappings) == 0 {
 		return k.sync()
 	}
-	l, err := k.queryLayout()
+	layout, err := k.queryLayout()
 	if err != nil {
 		return err
 	}
 	for c, keysyms := range mappings {
-		if l.Gives(c, keysyms[0], keysyms[1]) { // otherwise another client has remapped it since
+		stillOurs := layout.Gives(c, keysyms[0], keysyms[1]) // another client may have remapped it since
+		if stillOurs {
 			if err := k.mapKeycode(c, 0, 0); err != nil {
 				return err
 			}

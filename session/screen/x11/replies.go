@@ -26,7 +26,8 @@ const (
 
 // roundTrip sends a request and returns its reply, which has at least minSize bytes.
 func (l *link) roundTrip(request []byte, minSize int) ([]byte, error) {
-	cookie := l.NewCookie(true, true)
+	const checked, expectsReply = true, true
+	cookie := l.NewCookie(checked, expectsReply)
 	l.NewRequest(request, cookie)
 	reply, err := cookie.Reply()
 	if err == nil && len(reply) < minSize {
@@ -54,9 +55,9 @@ func (l *link) getMonitors() ([]monitor, error) {
 	request := make([]byte, 12)
 	request[0] = l.majorOpcode(extRandR)
 	request[1] = randrGetMonitors
-	binary.LittleEndian.PutUint16(request[2:], 3)
+	binary.LittleEndian.PutUint16(request[2:], 3) // the length, in 4-byte words
 	binary.LittleEndian.PutUint32(request[4:], uint32(l.screen.Root))
-	request[8] = 1
+	request[8] = 1 // only active monitors
 
 	reply, err := l.roundTrip(request, replyHeaderSize)
 	if err != nil {

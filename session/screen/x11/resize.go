@@ -27,7 +27,9 @@ func isVirtualOutput(output string) bool {
 	return false
 }
 
-// Resize implements screen.Source. It resizes only displays with a single, virtual output.
+// Resize fits the display to a remote technician's window, with RandR. It resizes only displays
+// with a single, virtual output. Otherwise it returns a screen.Unable error, whose message tells
+// the technician why.
 func (d *Display) Resize(size image.Point) error {
 	if !d.hasExtension(extRandR) {
 		return screen.Unable(words.NoResize.Say())
@@ -91,13 +93,14 @@ func (d *Display) singleVirtualOutput(res *randr.GetScreenResourcesCurrentReply)
 // findOrCreateMode returns a video mode of w by h pixels that the output can use.
 func (d *Display) findOrCreateMode(res *randr.GetScreenResourcesCurrentReply, output randr.Output, info *randr.GetOutputInfoReply, w, h uint16) (randr.Mode, error) {
 	name := fmt.Sprintf("warren-%dx%d", w, h)
-	names := res.Names
+	names := res.Names // all modes' names, concatenated
 	for _, m := range res.Modes {
 		modeName := string(names[:min(int(m.NameLen), len(names))])
 		names = names[len(modeName):]
 		if m.Width != w || m.Height != h {
 			continue
 		}
+		// A mode that the output does not have yet is added only if warren has created it.
 		if !slices.Contains(info.Modes, randr.Mode(m.Id)) {
 			if modeName != name {
 				continue
@@ -151,6 +154,7 @@ func (d *Display) applyMode(res *randr.GetScreenResourcesCurrentReply, output ra
 		return err
 	}
 
+	// Turn the output off first, because the screen cannot be made smaller than an active mode.
 	if err := setCRTC(0, nil); err != nil {
 		return err
 	}

@@ -21,19 +21,21 @@ import (
 // xwaylandStartTimeout is how long a compositor may take to start Xwayland for its first client.
 const xwaylandStartTimeout = 10 * time.Second
 
-// Xwayland shows the consent dialog and the session banner on a Wayland desktop. It has to run as
-// the desktop's user, since Xwayland may admit no other.
+// Xwayland uses a Wayland desktop's X server to show the local user two windows: the dialog that
+// asks for consent to a remote desktop session, and the banner that says who is watching. It has to
+// run as the desktop's user, since Xwayland may admit no other.
 type Xwayland struct {
 	// Compositor is the process ID of the compositor, which reserves Xwayland's display.
 	Compositor int32
 }
 
-// Ask shows the consent dialog, like screen.Person.Ask.
+// Ask shows the consent dialog for the session that w describes. It returns nil if the user agrees.
 func (x Xwayland) Ask(ctx context.Context, w screen.Watching) error {
 	return x.withConnection(ctx, func(l *link) error { return (&Display{endpoint: l.endpoint}).Ask(ctx, w) })
 }
 
-// Tell shows the session banner, like screen.Person.Tell, in a row taken from notice.Rows.
+// Tell shows the session banner until ctx ends or the user clicks Stop. row is its place among the
+// stacked banners of concurrent sessions.
 func (x Xwayland) Tell(ctx context.Context, w screen.Watching, row int) error {
 	return x.withConnection(ctx, func(l *link) error { return (&Display{endpoint: l.endpoint}).showBanner(ctx, w, row) })
 }
@@ -60,7 +62,8 @@ func (x Xwayland) withConnection(ctx context.Context, use func(*link) error) err
 	deadline := time.Now().Add(xwaylandStartTimeout)
 	for {
 		endpoints := newProbe().findDisplays().endpoints
-		// Mutter has a second display, with a higher number, for its own services.
+		// Take the first display that the compositor has reserved. Mutter has a second one, with a
+		// higher number, for its own services.
 		i := slices.IndexFunc(endpoints, func(p endpoint) bool { return int(p.owner) == os.Geteuid() && lockHolder(p) == x.Compositor })
 		if i < 0 {
 			return screen.Unable(words.NoXwayland.Say())
