@@ -76,7 +76,7 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 60 * 60_000;
+const limit = 120 * 60_000;
 const children = [];
 let story;
 

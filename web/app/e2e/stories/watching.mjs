@@ -21,10 +21,13 @@ async function colleaguesPage(s, options) {
 	return { page: await s.enter(options, laptop.state), state: laptop.state };
 }
 
+/** The machine's rows under "Who is where", which also lists the terminals that earlier tests have left. */
+const machineRows = (page) => page.getByRole("row").filter({ hasText: name });
+
 /** Clicks a button beside the machine's session under "Who is where". */
 async function fromTheList(s, page, label) {
 	await s.go(page, "#/sessions/all");
-	await button(page.getByRole("row").filter({ hasText: name }), label).click();
+	await button(machineRows(page), label).click();
 }
 
 export const watching = {
@@ -40,7 +43,7 @@ export const watching = {
 
 		// She sees what was and what follows, in the owner's size, and her keys do nothing.
 		await s.go(hers.page, "#/sessions/all");
-		await button(hers.page, "Watch").waitFor();
+		await button(machineRows(hers.page), "Watch").waitFor();
 		await fromTheList(s, hers.page, "Watch");
 		await shows(hers.page, /before-1/);
 		await visible(hers.page, "and cannot type");
@@ -72,9 +75,9 @@ export const watching = {
 
 		// An admin takes it back.
 		await s.go(owner, "#/sessions/all");
-		await button(owner, "Take over").waitFor();
+		await button(machineRows(owner), "Take over").waitFor();
 		await s.show(owner, "sessions-join");
-		await button(owner, "Take over").click();
+		await button(machineRows(owner), "Take over").click();
 		await button(owner.getByRole("dialog"), "Take over").click();
 		await visible(hers.page, "This terminal now belongs to");
 		await button(hers.page, "Watch").click();
