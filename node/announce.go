@@ -11,8 +11,10 @@ import (
 	"warren/mesh/identity"
 )
 
-// announceSelf publishes this machine's signed statements about itself: its tunnel keys once, and
-// its endpoints whenever they change. They go to its own view, to gossip and to the controllers.
+// announceSelf publishes this machine's facts, the signed statements that tell peers how to reach
+// it: its tunnel keys once, and its endpoints whenever they change. They go to its own view (its
+// copy of the mesh's state), to gossip and to the controllers. Each fact has a counter, and a
+// higher counter replaces a lower one.
 func (m *member) announceSelf(ctx context.Context) error {
 	tunnel, err := m.files.EnsureTunnel()
 	if err != nil {
@@ -26,6 +28,8 @@ func (m *member) announceSelf(ctx context.Context) error {
 	// A restored controller does not know the last counter that the members saw from it, so it
 	// continues from the time of the restore.
 	minCounter := uint64(max(0, m.membership().Rescue.Time.UnixMilli()))
+
+	// Publish the WireGuard and path discovery (disco) keys, unless the stored fact has them.
 	stored, ok := m.view.Facts().Keys(m.key.ID())
 	isCurrent := ok && stored.Counter >= minCounter
 	if !isCurrent || stored.WireGuard != [32]byte(wg.PublicKey().Bytes()) || stored.Disco != [32]byte(disco.PublicKey().Bytes()) {
@@ -39,6 +43,7 @@ func (m *member) announceSelf(ctx context.Context) error {
 		m.gossip.Say(keys)
 	}
 
+	// Publish the endpoints, now and after each change.
 	for forced := false; ; {
 		addresses, changed := m.engine.Endpoints()
 		if endpoints, differs := m.nextEndpoints(addresses); differs || forced {
@@ -50,7 +55,7 @@ func (m *member) announceSelf(ctx context.Context) error {
 				m.log.Warn("own endpoints were not accepted", "err", err)
 			}
 			m.gossip.Say(s)
-			m.follower.factsChanged.Raise()
+			m.follower.factsChanged.Raise() // makes the follower send them to the controllers
 		}
 
 		forced = false

@@ -44,21 +44,25 @@ const (
 	auditRequestTimeout = 10 * time.Second
 )
 
-// auditor is this machine's part in the audit log. It delivers notes, which are signed records of
-// its own sessions, to the controllers. As a witness, it also verifies that the checkpoints that
-// controllers sign all belong to one append-only history.
+// auditor does this machine's work for the audit log, a Merkle log that the controllers keep. It
+// has two jobs:
+//   - It delivers notes, which are signed records of this machine's sessions, and checks that the
+//     log includes them.
+//   - It is a witness. Controllers sign checkpoints (the log's size and root hash), and must prove
+//     that each extends the earlier ones. Two that cannot both be true are a contradiction.
+//
+// The log may go back only if an admin signs that a controller has resumed from a backup.
 type auditor struct {
 	member  *member
-	witness *audit.Witness
-	queue   *auditqueue.Queue
-	rates   *api.Rates
+	witness *audit.Witness    // stores and compares the checkpoints
+	queue   *auditqueue.Queue // notes that are not in the log yet
+	rates   *api.Rates        // limits members' requests, on a controller
 
 	mu              sync.Mutex
 	distrusted      map[identity.NodeID]string    // why each of these controllers is distrusted
 	unverifiedSince map[identity.NodeID]time.Time // controllers whose checkpoints lack a proof
-	// gapFrom is the time of the last checkpoint that was too old to verify, and gapFound when that
-	// was noticed.
-	gapFrom, gapFound time.Time
+	gapFrom         time.Time                     // of the last checkpoint that was too old to verify
+	gapFound        time.Time                     // when that was noticed
 
 	saveMu       sync.Mutex // guards the fields below, and is held during the disk write
 	savedSummary string     // summarises the witness state that is on disk
@@ -127,8 +131,8 @@ func (a *auditor) witnessService(caller func(context.Context) (identity.NodeID, 
 	}
 }
 
-// witnessClients returns a client for each controller's audit service, starting with this machine
-// if it is a controller.
+// witnessClients returns a client (api.Way) for each controller's audit service, starting with this
+// machine if it is a controller.
 func (a *auditor) witnessClients() []api.Way {
 	var out []api.Way
 	if a.member.isController() {
@@ -140,7 +144,8 @@ func (a *auditor) witnessClients() []api.Way {
 	}
 
 	for _, c := range a.member.knownControllers() {
-		if a.member.currentPlan().Pool != nil { // a large mesh reuses connections, or each checkpoint costs thousands of handshakes
+		// A large mesh reuses connections, or each checkpoint would cost thousands of handshakes.
+		if a.member.isLargeMesh() {
 			to := &http.Client{Transport: a.member.links.To(c.Node)}
 			out = append(out, api.Way{Node: c.Node, Close: func() {}, WitnessServiceClient: controller.Client(to, warrenv1connect.NewWitnessServiceClient)})
 			continue
@@ -194,13 +199,15 @@ func (a *auditor) sendNotes(ctx context.Context, notes []*warrenv1.Statement) bo
 			a.member.log.Warn("notes of sessions were refused", "part", "audit", "node", w.Node.Short(), "err", err)
 			continue
 		case res.GetChain() != nil:
+			// The log has notes of this machine that the queue does not know of, so the queued
+			// notes move to a new hash chain and are sent again.
 			a.queue.Anew(res.GetChain().GetChain())
 			return true
 		}
 
-		done, err := a.verifyInclusion(w.Node, notes, res)
-		if done != nil {
-			a.queue.Done(*done)
+		lastIncluded, err := a.verifyInclusion(w.Node, notes, res)
+		if lastIncluded != nil {
+			a.queue.Done(*lastIncluded)
 		}
 		if err != nil {
 			a.distrustController(w.Node, "it took notes of sessions and did not show them in its log: "+err.Error())
@@ -213,7 +220,7 @@ func (a *auditor) sendNotes(ctx context.Context, notes []*warrenv1.Statement) bo
 
 // verifyInclusion checks that a controller's signed log includes the notes. It returns the last
 // note that it could verify, even with an error.
-func (a *auditor) verifyInclusion(node identity.NodeID, notes []*warrenv1.Statement, res *warrenv1.NoteResponse) (done *audit.Note, err error) {
+func (a *auditor) verifyInclusion(node identity.NodeID, notes []*warrenv1.Statement, res *warrenv1.NoteResponse) (lastIncluded *audit.Note, err error) {
 	c, err := audit.OpenCheckpoint(res.GetCheckpoint(), a.member.mesh)
 	if err != nil || c.Node != node || len(res.GetNoted()) != len(notes) {
 		return nil, fmt.Errorf("%d records under no checkpoint of its own: %w", len(res.GetNoted()), errors.Join(err))
@@ -223,22 +230,22 @@ func (a *auditor) verifyInclusion(node identity.NodeID, notes []*warrenv1.Statem
 	for i, s := range notes {
 		n, err := audit.OpenNote(s, a.member.mesh)
 		if err != nil {
-			return done, err
+			return lastIncluded, err
 		}
 		r, err := audit.Decode(res.GetNoted()[i].GetRecord())
 		if err != nil {
-			return done, err
+			return lastIncluded, err
 		}
 
 		if !proto.Equal(r.GetNote(), s) || !bytes.Equal(r.GetStatement(), n.Hash[:]) {
-			return done, fmt.Errorf("record %d carries another note", r.GetSequence())
+			return lastIncluded, fmt.Errorf("record %d carries another note", r.GetSequence())
 		}
 		if err := audit.CheckInclusion(res.GetNoted()[i].GetRecord(), r.GetSequence(), res.GetNoted()[i].GetProof(), c.Size, c.Root); err != nil {
-			return done, err
+			return lastIncluded, err
 		}
-		done = &n
+		lastIncluded = &n
 	}
-	return done, nil
+	return lastIncluded, nil
 }
 
 // distrustController records why a controller is not to be trusted, and logs the first reason.
@@ -278,9 +285,9 @@ func (a *auditor) acceptRestore(s *warrenv1.Statement) error {
 		return isAdmin || key.Equal(log.RecoveryKey())
 	})
 	if isNew {
-		a.saveWitness(true)
+		a.saveWitness(saveAlways)
 		if !a.member.isController() {
-			a.member.view.ForgetRevision()
+			a.member.view.ForgetRevision() // the restored controller counts from a lower revision
 		}
 	}
 	return err
@@ -332,7 +339,7 @@ func (a *auditor) signCheckpoints(ctx context.Context, r *replica) {
 			case err != nil:
 				a.distrustController(a.member.key.ID(), err.Error())
 			case signed:
-				a.saveWitness(true) // or a clock set back would make it contradict itself
+				a.saveWitness(saveAlways) // or a clock set back would make it contradict itself
 				c, _ := a.witness.Of(a.member.key.ID())
 				a.member.gossip.Say(c.Statement)
 			}
@@ -362,7 +369,7 @@ func proofRequestSpread(members int) time.Duration {
 // In a large mesh it returns 0, because the controllers send the checkpoint to one machine after
 // another.
 func (a *auditor) countRequesters() (n int) {
-	if log := a.member.view.Now().Log; log != nil && a.member.currentPlan().Pool == nil {
+	if log := a.member.view.Now().Log; log != nil && !a.member.isLargeMesh() {
 		for range log.Devices() {
 			n++
 		}
@@ -375,9 +382,9 @@ func (a *auditor) countRequesters() (n int) {
 func (a *auditor) verifyCheckpoints(ctx context.Context) {
 	for {
 		watch := a.witness.Watch()
-		a.saveWitness(false)
+		a.saveWitness(saveIfDue)
 
-		wait := time.Duration(-1)
+		wait := time.Duration(-1) // negative: nothing to retry
 		if len(a.witness.Due()) > 0 {
 			if !retry.Pause(ctx, rand.N(proofRequestSpread(a.countRequesters()))) {
 				return
@@ -388,18 +395,21 @@ func (a *auditor) verifyCheckpoints(ctx context.Context) {
 			wait = proofRetryInterval
 		}
 
-		var again <-chan time.Time
+		var retryTimer <-chan time.Time
 		if wait >= 0 {
-			again = time.After(retry.Jitter(wait))
+			retryTimer = time.After(retry.Jitter(wait))
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-watch:
-		case <-again:
+		case <-retryTimer:
 		}
 	}
 }
+
+// Values for the argument of saveWitness.
+const saveAlways, saveIfDue = true, false
 
 // saveWitness writes the witness's state to disk. It does so at once if force is set or the
 // verified checkpoints or contradictions have changed, and otherwise at most every
@@ -409,7 +419,8 @@ func (a *auditor) saveWitness(force bool) {
 	defer a.saveMu.Unlock()
 
 	summary := fmt.Sprint(len(a.witness.Contradictions()))
-	for _, c := range a.witness.Line() {
+	verified := a.witness.Line()
+	for _, c := range verified {
 		summary += fmt.Sprint(" ", c.Size)
 	}
 	if !force && summary == a.savedSummary && time.Since(a.savedAt) < witnessSaveInterval {
@@ -432,7 +443,8 @@ func (a *auditor) fetchDueProofs(ctx context.Context) bool {
 	unverified := map[identity.NodeID]bool{}
 	for _, q := range a.witness.Due() {
 		if !a.fetchProof(ctx, q) {
-			unverified[q.Told.Node] = true
+			signer := q.Told.Node // of the checkpoint that lacks its proof
+			unverified[signer] = true
 		}
 	}
 
@@ -463,7 +475,8 @@ func (a *auditor) fetchProof(ctx context.Context, q audit.Question) bool {
 		}
 	}
 
-	var settled, dropped bool
+	// The loop continues after a conclusive response, in order to close every client.
+	var settled, hashesDropped bool
 	for _, w := range clients {
 		if !settled && ctx.Err() == nil {
 			callCtx, cancel := context.WithTimeout(ctx, auditRequestTimeout/2)
@@ -473,18 +486,19 @@ func (a *auditor) fetchProof(ctx context.Context, q audit.Question) bool {
 				err = a.witness.Settle(q, res.GetProof(), w.Node)
 				if errors.Is(err, audit.ErrContradiction) {
 					a.member.log.Error("controller vouches for two histories of the audit log", "part", "audit", "node", q.Told.Node.Short(), "err", err)
+					// Spread both checkpoints, so that other machines see the evidence.
 					a.member.gossip.Say(q.Held.Statement)
 					a.member.gossip.Say(q.Told.Statement)
 				}
 				settled = err == nil || errors.Is(err, audit.ErrContradiction)
 			} else if fault.Of(err).Reason == api.HashesDropped {
-				dropped = true
+				hashesDropped = true
 			}
 		}
 		w.Close()
 	}
 
-	return settled || (dropped && a.waiveProof(q))
+	return settled || (hashesDropped && a.waiveProof(q))
 }
 
 // waiveProof gives up on a proof that no controller can supply any more, and records the gap for
@@ -494,7 +508,7 @@ func (a *auditor) waiveProof(q audit.Question) bool {
 		return false
 	}
 
-	if line := a.witness.Line(); len(line) > 0 && line[len(line)-1].Size == q.Told.Size { // excludes a former controller's last checkpoint
+	if verified := a.witness.Line(); len(verified) > 0 && verified[len(verified)-1].Size == q.Told.Size { // excludes a former controller's last checkpoint
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.gapFrom = q.Held.Time

@@ -19,22 +19,24 @@ const inconsistentLogHint = problem.AfterRollback + "warren audit verify, and re
 // change of that log causes another.
 func contradictionProblems(list []audit.Contradiction, name func(identity.NodeID) string) (out []problem.Problem) {
 	reported := map[identity.NodeID]bool{}
-	for _, k := range list {
-		if reported[k.Told.Node] {
+	for _, contradiction := range list {
+		suspect := contradiction.Told.Node // signed the checkpoint that arrived second
+		if reported[suspect] {
 			continue
 		}
-		reported[k.Told.Node] = true
+		reported[suspect] = true
 
-		who := name(k.Told.Node)
+		controllerName := name(suspect)
 		out = append(out, problem.Problem{
-			Code: problem.AuditContradicted, Severity: problem.Critical, Target: who, Args: []string{who},
-			Summary: "audit: " + api.Contradicts(k, name), Hint: inconsistentLogHint,
+			Code: problem.AuditContradicted, Severity: problem.Critical, Target: controllerName, Args: []string{controllerName},
+			Summary: "audit: " + api.Contradicts(contradiction, name), Hint: inconsistentLogHint,
 		})
 	}
 	return out
 }
 
-// listProblems returns the audit log's problems for `warren status`.
+// listProblems returns the audit log's problems for `warren status`. Controllers keep that log and
+// sign checkpoints of it, and this machine verifies that each checkpoint extends the earlier ones.
 func (a *auditor) listProblems() []problem.Problem {
 	var out []problem.Problem
 	name := func(id identity.NodeID) string {
@@ -47,11 +49,11 @@ func (a *auditor) listProblems() []problem.Problem {
 	out = append(out, contradictionProblems(a.witness.Contradictions(), name)...)
 	for _, r := range a.witness.Resumed() {
 		if time.Since(r.Time) < auditNoticeDuration {
-			who := name(r.Node)
+			controllerName := name(r.Node)
 			day := r.Time.UTC().Format(time.DateOnly)
 			out = append(out, problem.Problem{
-				Code: problem.AuditResumed, Severity: problem.Info, Target: who, Since: r.Time, Args: []string{who, day},
-				Summary: "audit: " + who + " was restored on " + day + ": what was recorded after its backup is lost",
+				Code: problem.AuditResumed, Severity: problem.Info, Target: controllerName, Since: r.Time, Args: []string{controllerName, day},
+				Summary: "audit: " + controllerName + " was restored on " + day + ": what was recorded after its backup is lost",
 				Hint:    "warren audit, to see what is there",
 			})
 		}
@@ -59,20 +61,20 @@ func (a *auditor) listProblems() []problem.Problem {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for id, why := range a.distrusted {
-		who := name(id)
+	for id, reason := range a.distrusted {
+		controllerName := name(id)
 		out = append(out, problem.Problem{
-			Code: problem.AuditRefuted, Severity: problem.Critical, Target: who, Args: []string{who},
-			Summary: "audit: " + who + ": " + why, Hint: inconsistentLogHint,
+			Code: problem.AuditRefuted, Severity: problem.Critical, Target: controllerName, Args: []string{controllerName},
+			Summary: "audit: " + controllerName + ": " + reason, Hint: inconsistentLogHint,
 		})
 	}
 
 	for id, since := range a.unverifiedSince {
 		if time.Since(since) > unverifiedWarnAfter {
-			who := name(id)
+			controllerName := name(id)
 			out = append(out, problem.Problem{
-				Code: problem.AuditUnsettled, Severity: problem.Warning, Target: who, Since: since, Args: []string{who},
-				Summary: "audit: the checkpoints of " + who + " could not be checked since " + since.UTC().Format(time.RFC3339),
+				Code: problem.AuditUnsettled, Severity: problem.Warning, Target: controllerName, Since: since, Args: []string{controllerName},
+				Summary: "audit: the checkpoints of " + controllerName + " could not be checked since " + since.UTC().Format(time.RFC3339),
 				Hint:    "warren audit verify",
 			})
 		}
@@ -87,6 +89,7 @@ func (a *auditor) listProblems() []problem.Problem {
 		})
 	}
 
+	// Warn before the queue of session records (notes) overflows, and after it has.
 	unsent := problem.Limit{
 		Word: "notes", Of: "the unsent session records", Whose: name(a.member.key.ID()), Then: "the oldest are dropped",
 		Hint: "let that machine reach a controller; warren doctor there says why it does not",

@@ -17,6 +17,10 @@ import (
 	"warren/node/presence"
 )
 
+// Memberships and grants end at fixed times, so a wrong clock does harm. This file checks this
+// machine's clock against other machines' clocks, and against the timestamps in the trust log,
+// which is the mesh's signed history of who is a member.
+
 const (
 	// clockQueryTimeout limits one request for another machine's time.
 	clockQueryTimeout = 2 * time.Second
@@ -30,10 +34,10 @@ func (m *member) queryClocks(ctx context.Context) []api.Clock {
 	var results []api.Clock
 	var queries []func(context.Context) (client.Time, error)
 	log := m.view.Now().Log
-	addQuery := func(id identity.NodeID, f func(context.Context) (client.Time, error)) {
+	addQuery := func(id identity.NodeID, query func(context.Context) (client.Time, error)) {
 		d, _ := log.Device(id)
 		results = append(results, api.Clock{Name: d.Name, Controller: log.IsController(id)})
-		queries = append(queries, f)
+		queries = append(queries, query)
 	}
 
 	for _, controller := range m.knownControllers() {
@@ -43,7 +47,8 @@ func (m *member) queryClocks(ctx context.Context) []api.Clock {
 	}
 
 	peers := 0
-	for _, p := range m.host.Peers.Look(ctx) {
+	pingedPeers := m.host.Peers.Look(ctx)
+	for _, p := range pingedPeers {
 		if !p.Online || log.IsController(p.ID) || peers == clockPeers {
 			continue
 		}
@@ -55,19 +60,19 @@ func (m *member) queryClocks(ctx context.Context) []api.Clock {
 	}
 
 	var g errgroup.Group
-	for i, f := range queries {
+	for i, query := range queries {
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, clockQueryTimeout)
 			defer cancel()
-			t, err := f(ctx)
+			t, err := query(ctx)
 			results[i].Offset = t.Offset
-			results[i].Within = t.Within
+			results[i].Within = t.Within // the measurement's uncertainty
 			results[i].Err = err
 			return nil
 		})
 	}
 
-	_ = g.Wait()
+	_ = g.Wait() // each error is in its result
 	return results
 }
 
@@ -89,38 +94,42 @@ func (m *member) controllerOffset(ctx context.Context) time.Duration {
 	return 0
 }
 
-// announceIfClockSuspect signs this machine's endpoints again when its clock may be wrong or has
-// been corrected. The statement's timestamp lets peers identify the wrong clock. It also shows a
-// controller that an expiry is not caused by the controller's own clock; see view.Cache.Unready.
+// announceIfClockSuspect publishes a fresh timestamp, by signing this machine's endpoints again,
+// when its clock may be wrong or has been corrected. Peers can then identify the wrong clock. If
+// this machine's membership has expired, the timestamp is also the second opinion that a controller
+// needs to rule out an error of its own clock.
 func (m *member) announceIfClockSuspect() {
-	stated, ok := m.view.Facts().Endpoints(m.key.ID())
-	if !ok || time.Since(stated.Time).Abs() < time.Hour {
+	lastAnnounced, ok := m.view.Facts().Endpoints(m.key.ID())
+	if !ok || time.Since(lastAnnounced.Time).Abs() < time.Hour {
 		return
 	}
 
-	if self, _ := m.view.Now().Log.Device(m.key.ID()); self.Expired(time.Now()) || presence.Misdated(self, stated.Time) {
+	// Misdated means that the last timestamp is in the future, or older than the membership.
+	self, _ := m.view.Now().Log.Device(m.key.ID())
+	if self.Expired(time.Now()) || presence.Misdated(self, lastAnnounced.Time) {
 		m.announceAgain()
 	}
 }
 
-// documentTime returns the time with which a leader stamps a document. All controllers drop ended
-// jobs and silences by that time. Members renew their records every month, so a clock that is
-// further ahead of the trust log has jumped, and is not used until something has been signed with
-// its time.
+// documentTime returns the time with which the Raft leader stamps a signed document, such as a job
+// or an alert silence. Controllers delete the documents that have ended by that time, so it must
+// not jump ahead. Members' renewals add to the trust log every month. A wall clock that is further
+// ahead than that is therefore distrusted, and the last time that has certainly passed is used.
 func (m *member) documentTime() time.Time {
-	const longestSilence = 35 * 24 * time.Hour
-	known := m.retention.Earliest()
-	if signed := m.view.Now().Log.Signed(); signed.After(known) {
-		known = signed
+	const maxLogAge = 35 * 24 * time.Hour
+	certainlyPassed := m.retention.Earliest()
+	if lastEntryTime := m.view.Now().Log.Signed(); lastEntryTime.After(certainlyPassed) {
+		certainlyPassed = lastEntryTime
 	}
 
-	if time.Since(known) > longestSilence {
-		return known
+	if time.Since(certainlyPassed) > maxLogAge {
+		return certainlyPassed
 	}
 	return time.Now()
 }
 
-// newRetentionClock returns the clock by which old data is deleted.
+// newRetentionClock returns the clock by which old data is deleted. It regards a time well before
+// the trust log's newest entry as implausible.
 func (m *member) newRetentionClock() *steady.Clock {
 	fitsLog := func(t time.Time) bool { return !policy.ClockOf(m.view.Now().Log, t).Behind() }
 	return steady.New(steady.Config{File: m.cfg.Dir.Fleet("clock.json"), Now: time.Now, Plausible: fitsLog})

@@ -19,45 +19,54 @@ const (
 	maxReannounceDelay = 5 * time.Minute
 )
 
-// watchClones looks in the endpoint statements for two machines that run with the same key.
+// watchClones detects clones: two machines that run with the same key, as after copying a disk.
+// Every machine signs statements of its endpoints, each with a rising counter that is derived from
+// the time and also encodes the ID of the signing process, its run. Clones show as statements of
+// one key from competing runs.
+//
 // Technicians' machines and controllers check all keys; other machines check only their own.
 func (m *member) watchClones(ctx context.Context) error {
 	facts := m.view.Facts()
-	own := m.key.ID()
+	self := m.key.ID()
 	wait := minReannounceDelay
-	start, _ := facts.Endpoints(own) // made by an earlier run of this very node
-	technician, hasTechnician := m.view.Now().Log.TechnicianOfNode(own)
+	atStart, _ := facts.Endpoints(self) // made by an earlier run of this very node
+	technician, hasTechnician := m.view.Now().Log.TechnicianOfNode(self)
 	isTechnician := hasTechnician && !technician.Revoked
-	watchAll := isTechnician || m.cluster != nil
+	isController := m.cluster != nil
+	watchAll := isTechnician || isController
 
-	var seen uint64
+	var seenVersion uint64
 	ignoredOnce := false
-	var repeat <-chan time.Time
+	var reannounceTimer <-chan time.Time
 	for {
 		changed := facts.Watch()
-		statements, version := facts.Since(seen)
-		seen = version
+		statements, version := facts.Since(seenVersion)
+		seenVersion = version
 		for _, s := range statements {
 			if identity.Type(s.GetType()) != identity.TypeEndpoints {
 				continue
 			}
 			id := identity.NodeIDOf(s.GetSignatures()[0].GetKey()) // the statement has been verified
-			e, ok := facts.Endpoints(id)
-			isWatched := id == own || watchAll
+			endpoints, ok := facts.Endpoints(id)
+			isWatched := id == self || watchAll
 			if !ok || !isWatched {
 				continue
 			}
 
-			foreign := id == own && e.Counter > start.Counter && clone.RunOf(e.Counter) != m.runID
+			// Has another process signed with this machine's key since this one started?
+			isFromOtherRun := id == self && endpoints.Counter > atStart.Counter && clone.RunOf(endpoints.Counter) != m.runID
+
 			// After a restore, an own statement from a time when the clock was ahead comes back
 			// once, and is ignored. A real clone would send more.
-			if foreign && !ignoredOnce && e.Counter > m.runID.Counter(0, time.Now().Add(time.Minute)) {
+			if isFromOtherRun && !ignoredOnce && endpoints.Counter > m.runID.Counter(0, time.Now().Add(time.Minute)) {
 				ignoredOnce = true
 			} else {
-				m.clones.See(e, time.Now())
+				m.clones.See(endpoints, time.Now()) // collects the evidence for cloneProblems
 			}
-			if foreign && repeat == nil {
-				repeat = time.After(retry.Jitter(wait))
+
+			// Announce this machine's endpoints again, since the clone's have replaced them.
+			if isFromOtherRun && reannounceTimer == nil {
+				reannounceTimer = time.After(retry.Jitter(wait))
 				wait = min(2*wait, maxReannounceDelay)
 			}
 		}
@@ -66,8 +75,8 @@ func (m *member) watchClones(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-repeat:
-			repeat = nil
+		case <-reannounceTimer:
+			reannounceTimer = nil
 			m.announceAgain()
 		}
 	}
@@ -76,20 +85,20 @@ func (m *member) watchClones(ctx context.Context) error {
 // cloneProblems returns a problem for each pair of clones, with the addresses of both machines.
 func (m *member) cloneProblems() (out []problem.Problem) {
 	log := m.view.Now().Log
-	for _, p := range m.clones.Pairs(time.Now()) {
-		d, ok := log.Device(p.Node)
+	for _, pair := range m.clones.Pairs(time.Now()) {
+		d, ok := log.Device(pair.Node)
 		if !ok || d.Revoked {
 			continue
 		}
 
 		target := d.Name
-		if p.Node == m.key.ID() {
+		if pair.Node == m.key.ID() {
 			target = problem.Here
 		}
-		one := describeAddress(p.Here)
-		other := describeAddress(p.There)
+		one := describeAddress(pair.Here)
+		other := describeAddress(pair.There)
 		out = append(out, problem.Problem{
-			Code: problem.Copied, Severity: problem.Critical, Target: target, Since: p.Since,
+			Code: problem.Copied, Severity: problem.Critical, Target: target, Since: pair.Since,
 			Summary: fmt.Sprintf("two machines run as %s, at %s and at %s: one is a copy of the other, and sessions reach either of them", d.Name, one, other),
 			Hint:    "warren leave --local on the copy, then join it with a new link",
 			Args:    []string{d.Name, one, other},

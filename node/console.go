@@ -18,8 +18,8 @@ import (
 
 // Console serves the local API to a browser on this machine.
 type Console interface {
-	api.Console
-	host.Console
+	api.Console  // the methods that the API's handlers use
+	host.Console // the methods that features use
 	// Listen opens the console's port. It may be called again.
 	Listen(ctx context.Context) error
 	// Run serves from the first Listen until ctx ends.
@@ -42,9 +42,10 @@ func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
 	if err != nil {
 		return nil, err
 	}
+	// With Begin set, a machine that is in no mesh offers a page for creating (founding) one.
 	if d.cfg.Begin != nil {
 		local.Found = d.createMesh
-		local.Suggested = d.cfg.Name
+		local.Suggested = d.cfg.Name // the page's default for this machine's name
 	}
 	d.console, err = d.cfg.Console(d.cfg.Up.Console, key, local, d.log.With("part", "console"))
 	if err != nil {
@@ -53,10 +54,11 @@ func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
 	local.Console = d.console
 
 	_, err = os.Stat(d.cfg.Dir.TechnicianKey())
+	hasTechnician := err == nil
 	switch {
 	case d.cfg.Up.Console != "" || d.member.Mesh == "":
 		return local, d.console.Listen(ctx)
-	case err == nil:
+	case hasTechnician:
 		d.offerConsole(ctx)
 	}
 	return local, nil
@@ -81,7 +83,7 @@ func (d *daemon) awaitMesh(ctx context.Context) error {
 	default:
 	}
 
-	url, _, err := d.console.Enter(platform.CallerUID())
+	url, _, err := d.console.Enter(platform.CallerUID()) // a sign-in URL for the user who runs the node
 	if err != nil {
 		return err
 	}
@@ -96,8 +98,8 @@ func (d *daemon) awaitMesh(ctx context.Context) error {
 	}
 }
 
-// createMesh creates a mesh with this machine as its first member. It releases awaitMesh as its
-// last step, and at most once.
+// createMesh creates a mesh with this machine as its first member. Its last step, loadIdentity,
+// closes d.inMesh and so releases awaitMesh.
 func (d *daemon) createMesh(uid int, mesh, name string) (*warrenv1.FoundResponse, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -23,16 +23,19 @@ import (
 	"warren/node/problem"
 )
 
-// controllerHost provides a controller's services to the features. It keeps the roster of all
-// machines and the signed documents, and serves the features' routes and report lanes. It
-// implements host.Controller.
+// controllerHost implements host.Controller: the services that features, such as monitoring and
+// jobs, get on a machine that is a controller. It keeps the roster (all machines, their presence
+// and who may read their data) and the documents (signed settings, replicated by Raft). It also
+// serves the features' HTTP routes, and receives their lanes, the queues of members' reports.
 type controllerHost struct {
 	*controller.Controller
 	member    *member
 	documents *documents.Keeper
-	// heartbeats serves the Attend streams of members, and followers their Follow streams.
+	// heartbeats tracks who is online in a large mesh. A member counts as online while it attends,
+	// that is, keeps a heartbeat stream open.
 	heartbeats *heartbeat.Register
-	followers  *followers.Hub
+	// followers streams updates of the mesh's state to the members.
+	followers *followers.Hub
 }
 
 func (m *member) openControllerHost() *controllerHost {
@@ -51,6 +54,7 @@ func (m *member) openControllerHost() *controllerHost {
 	h.Controller = controller.New(controller.Config{
 		Self: m.key.ID(), Mesh: h.rosterInputs, Routes: h.listRoutes, Lanes: m.cfg.Features.Lanes(), Allow: api.NewRates().Allow,
 		Agentless: m.cfg.Features.Agentless(),
+		// Each new roster goes to the node's running components that ask for it.
 		Apply: func(r *fleet.Roster) {
 			for _, p := range m.activeParts {
 				if p.Roster != nil {
@@ -65,15 +69,15 @@ func (m *member) openControllerHost() *controllerHost {
 // Documents returns the newest documents that this controller has seen.
 func (h *controllerHost) Documents() document.Set { return h.documents.Set() }
 
-// Backup implements host.Controller.
+// Backup returns the replicated state, encoded for a backup.
 func (h *controllerHost) Backup(ctx context.Context) ([]byte, error) {
 	if h.member.replica.Load() == nil {
 		return nil, errors.New("the controller has not opened its log yet")
 	}
 
-	h.member.awaitCatchUp(ctx) // or a restored controller would save its old state as the newest
-	part, _, err := h.member.backupState(ctx)
-	return part, err
+	h.member.awaitCatchUp(ctx)                   // or a restored controller would save its old state as the newest
+	encoded, _, err := h.member.backupState(ctx) // also if it may be stale for lack of a leader
+	return encoded, err
 }
 
 // State returns the replica's state, or an empty state until the Raft log is open.
@@ -87,9 +91,10 @@ func (h *controllerHost) State() *state.State {
 // rosterInputs returns the data from which the next roster is built.
 func (h *controllerHost) rosterInputs() controller.Mesh {
 	m := h.member
+	listPresence := m.gossip.Picture
 	return controller.Mesh{
-		Name: m.membership().MeshName, View: m.view.Now(), Heard: m.gossip.Picture, Documents: h.documents.InForce(time.Now()),
-		WasUp: func(id identity.NodeID) bool {
+		Name: m.membership().MeshName, View: m.view.Now(), Heard: listPresence, Documents: h.documents.InForce(time.Now()),
+		WasUp: func(id identity.NodeID) bool { // a machine announces its endpoints when it first runs
 			_, ok := m.view.Facts().Endpoints(id)
 			return ok
 		},
@@ -123,16 +128,18 @@ func (h *controllerHost) expectHeartbeats(p plan.Plan, absent func() []gossip.Ab
 	if h == nil {
 		return
 	}
-	if p.Pool == nil {
+	if isSmallMesh := p.Pool == nil; isSmallMesh { // gossip alone tracks presence
 		h.heartbeats.Forget()
 		return
 	}
 
-	for _, a := range absent() { // they went to sleep while the mesh was small
+	// Carry over from gossip the machines that went to sleep while the mesh was small.
+	for _, a := range absent() {
 		h.heartbeats.Recall(a.Metadata)
 	}
 	for _, peer := range p.Mesh.Peers {
-		if len(peer.Endpoints) > 0 || !peer.Home.IsZero() {
+		hasBeenUp := len(peer.Endpoints) > 0 || !peer.Home.IsZero() // Home is its relay
+		if hasBeenUp {
 			h.heartbeats.Expect(peer.ID, func() time.Time { return h.lastSeen(peer.ID.String()) })
 		}
 	}
@@ -151,6 +158,7 @@ func (h *controllerHost) overloadProblems() []problem.Problem {
 	}}
 }
 
+// listRoutes returns the route of the document store, and the features' routes.
 func (h *controllerHost) listRoutes() []controller.Route {
 	path, store := rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(documents.Service{Keeper: h.documents, Roster: h.Roster}, controller.Options()...)
 	routes := []controller.Route{{Path: path, Access: controller.People, Handler: store}}
@@ -162,6 +170,7 @@ func (h *controllerHost) listRoutes() []controller.Route {
 	return routes
 }
 
+// listParts returns the long-running components that the node runs for h.
 func (h *controllerHost) listParts() []host.Part {
 	return []host.Part{
 		{Name: "roster", Run: h.Run},

@@ -14,6 +14,10 @@ import (
 	"warren/node/proposer"
 )
 
+// This file tells a member who the mesh's controllers are, and how to reach them. The trust log,
+// the signed history of membership, lists them. A member follows a controller by keeping a stream
+// of updates open to it, which also shows that the controller is reachable.
+
 // knownControllers returns the other controllers with their last known addresses: first the
 // addresses that they announced themselves, then the addresses from the invite.
 func (m *member) knownControllers() []proposer.Controller {
@@ -51,15 +55,15 @@ func (m *member) storedControllers() (ids []identity.NodeID) {
 
 // controllerStates returns each controller's Raft role, and whether this machine reaches it.
 func (m *member) controllerStates(context.Context) []api.Controller {
-	now := m.view.Now()
-	if now.Log == nil {
+	snapshot := m.view.Now()
+	if snapshot.Log == nil {
 		return nil
 	}
 
 	var out []api.Controller
-	for _, id := range now.Log.Controllers() {
+	for _, id := range snapshot.Log.Controllers() {
 		out = append(out, api.Controller{
-			ID: id, Voter: slices.Contains(now.Voters, id), Leader: id == now.Leader,
+			ID: id, Voter: slices.Contains(snapshot.Voters, id), Leader: id == snapshot.Leader,
 			Reachable: id == m.key.ID() || m.follower.isFollowing(id),
 		})
 	}
@@ -95,7 +99,7 @@ func (m *member) nearestControllers() []identity.NodeID {
 		}
 	}
 
-	if m.controller == nil {
+	if m.controller == nil { // listed as a controller, but this process does not run as one
 		self = nil
 	}
 	return slices.Concat(self, followed, others)

@@ -28,16 +28,21 @@ const (
 )
 
 // replanOnChange recomputes and applies the plan, this machine's desired configuration, whenever
-// its inputs change. It reacts at once to the agreed state, such as the trust log and the policy.
-// It reacts to facts (members' keys and endpoints) at most once every factsPause.
+// it expires or an input changes. The inputs come from the view, the local copy of the mesh's
+// state:
+//   - the agreed state, which is the trust log (who is a member) and the access policy;
+//   - facts, which are the keys and endpoints that members announce;
+//   - formats, which say how new each member's software is.
+//
+// It reacts to the agreed state at once, and to the other two at most once every factsPause.
 func (m *member) replanOnChange(ctx context.Context) error {
 	for {
-		agreed := m.view.Watch()
-		facts := m.view.Facts().Watch()
-		formats := m.view.WatchFormats()
+		agreedChanged := m.view.Watch()
+		factsChanged := m.view.Facts().Watch()
+		formatsChanged := m.view.WatchFormats()
 
 		began := time.Now()
-		planned := m.view.Now()
+		plannedFrom := m.view.Now()
 		if err := m.converge(); err != nil {
 			return err
 		}
@@ -45,45 +50,48 @@ func (m *member) replanOnChange(ctx context.Context) error {
 		plannedAt := time.Now()
 
 		pause := factsPause
-		if m.currentPlan().Pool != nil { // limit planning's share of time while thousands start or join
+		if m.isLargeMesh() { // limit planning's share of time while thousands start or join
 			pause = min(max(pause, planShare*plannedAt.Sub(began)), maxFactsPause)
 			retry.Pause(ctx, pause/planShare)
 		}
 
+		// Wait for a reason to plan again. A case that does not continue ends the wait.
 		for isExpired := m.newExpiryCheck(plannedAt); ; {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-agreed:
-				agreed = m.view.Watch()
-				if m.view.Now().OnlyRevised(planned) && !isExpired() {
+			case <-agreedChanged:
+				agreedChanged = m.view.Watch()
+				inputsUnchanged := m.view.Now().OnlyRevised(plannedFrom) // as after an audit record
+				if inputsUnchanged && !isExpired() {
 					continue
 				}
 			case <-time.After(m.nextClockCheck()):
 				if !isExpired() {
 					continue
 				}
-			case <-facts:
-				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreed)
-			case <-formats:
-				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreed)
+			case <-factsChanged:
+				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreedChanged)
+			case <-formatsChanged:
+				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreedChanged)
 			}
 			break
 		}
 
-		if mayHaveLostMembers(planned.Log, m.view.Now().Log) {
+		if mayHaveLostMembers(plannedFrom.Log, m.view.Now().Log) {
 			m.view.Facts().Prune()
 		}
 	}
 }
 
 // mayHaveLostMembers reports whether the trust log has changed in a way that can make facts
-// obsolete: it is shorter, or the number of its record changes or revocations differs.
-func mayHaveLostMembers(before, now *trust.Log) bool {
-	if now == before {
+// obsolete: it is shorter, or has another number of revocations or of edits to members' records
+// (which Changed counts).
+func mayHaveLostMembers(before, after *trust.Log) bool {
+	if after == before {
 		return false
 	}
-	return now.Len() < before.Len() || now.Changed() != before.Changed() || len(now.Revocations()) != len(before.Revocations())
+	return after.Len() < before.Len() || after.Changed() != before.Changed() || len(after.Revocations()) != len(before.Revocations())
 }
 
 // nextClockCheck returns how long to wait before checking whether the plan has expired.
@@ -99,13 +107,15 @@ func (m *member) nextClockCheck() time.Duration {
 func (m *member) newExpiryCheck(plannedAt time.Time) func() bool {
 	checkpointThen := m.latestCheckpointTime()
 	return func() bool {
-		return isPlanExpired(m.currentPlan().Until, plannedAt.Round(0), time.Now().Round(0), checkpointThen, m.latestCheckpointTime()) || time.Since(plannedAt) >= maxPlanAge
+		// Round(0) strips the monotonic reading, so that wall clock times are compared.
+		return isPlanExpired(m.currentPlan().Until, plannedAt.Round(0), time.Now().Round(0), checkpointThen, m.latestCheckpointTime()) ||
+			time.Since(plannedAt) >= maxPlanAge
 	}
 }
 
 // isPlanExpired reports whether the wall clock has gone back since plannedAt, or whether the plan's
-// deadline until has passed. The deadline passes either by the wall clock or by the time in the
-// controllers' checkpoints, if that has advanced since the plan was made.
+// deadline until has passed. So that a slow clock extends no rights, the deadline also passes by
+// the time that controllers sign in their audit checkpoints, if that has advanced since planning.
 func isPlanExpired(until, plannedAt, now, checkpointThen, checkpointNow time.Time) bool {
 	if now.Before(plannedAt) {
 		return true
@@ -130,17 +140,18 @@ func (m *member) latestCheckpointTime() (latest time.Time) {
 	return latest
 }
 
-// converge computes the plan and applies it to every part. A part that fails keeps its previous
-// configuration; the other parts still converge.
+// converge computes the plan and applies it to every part, that is, every running component of the
+// node. A part that fails keeps its previous configuration; the other parts still converge.
 func (m *member) converge() error {
 	m.convergeMu.Lock()
 	defer m.convergeMu.Unlock()
 
-	now := m.view.Now()
-	if now.Log == nil {
+	snapshot := m.view.Now()
+	if snapshot.Log == nil {
 		return nil
 	}
 
+	// Collect the local settings that affect the plan.
 	self := plan.Self{ID: m.key.ID(), RefuseRoutes: m.cfg.Up.RefuseRoutes}
 	for _, f := range m.cfg.Features {
 		if f.Wants != nil {
@@ -149,9 +160,10 @@ func (m *member) converge() error {
 	}
 
 	p, err := plan.For(plan.View{
-		Log: now.Log, Policy: now.Policy,
-		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(), Vouched: m.latestCheckpointTime(),
-		Older: m.view.BeforePools,
+		Log: snapshot.Log, Policy: snapshot.Policy,
+		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(),
+		Vouched: m.latestCheckpointTime(), // the time according to the controllers
+		Older:   m.view.BeforePools,       // members too old for a large mesh's gossip pools
 	}, self)
 	if errors.Is(err, trust.ErrDamaged) {
 		return fault.New(fault.Internal, "%s: %w", m.files.View().LogDir(), err).Because("corrupt").
@@ -166,14 +178,14 @@ func (m *member) converge() error {
 	}
 
 	m.plan.Store(&p)
-	m.view.Want(p.Pool.Concerns())
+	m.view.Want(p.Pool.Concerns()) // cache only the facts of the machines that this plan needs
 	defer m.replanned.Raise()
 
 	for _, part := range m.activeParts {
 		if part.Apply == nil {
 			continue
 		}
-		if err := part.Apply(now, p); err != nil {
+		if err := part.Apply(snapshot, p); err != nil {
 			m.log.Error("a part did not take the plan", "part", part.Name, "err", err)
 		}
 	}

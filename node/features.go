@@ -28,37 +28,42 @@ import (
 	"warren/node/records"
 )
 
-// openFeatures builds the host.Host through which features and the core's own handlers use this
-// member, and opens every feature with it.
+// openFeatures connects the features, such as jobs, sessions and monitoring, to the node's core. It
+// builds the host.Host, the set of services that features and the core's own handlers may use, and
+// opens every feature with it.
 func (m *member) openFeatures() {
 	features := m.cfg.Features
 	self := m.key.ID()
-	own := m.membership()
-	keys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
+	membership := m.membership()
+	// callerKeys decides which local user may sign with the key of this machine's technician.
+	callerKeys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
 	links := m.links
 
-	tracking := presence.Config{Self: self, View: m.view, Plan: m.currentPlan, Engine: m.newIntroducer(), Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
+	// Track which peers are online. Gossip is opened later, so m.gossip is read at each call.
+	listPresence := func() []gossip.Member { return m.gossip.Picture() }
+	tracking := presence.Config{Self: self, View: m.view, Plan: m.currentPlan, Engine: m.newIntroducer(), Caller: callerKeys, Picture: listPresence}
 	if gateways := features.Gateways(); gateways != nil {
 		tracking.AskGateways = gateways.AskAbout
 	}
 	peers := presence.New(tracking)
 
-	signed := &documents.Client{Caller: keys, View: m.view, Controllers: links, Proposer: m.proposer, Log: m.log.With("part", "api")}
+	// Documents are signed settings that the controllers store. The outbox queues reports to them.
+	documentClient := &documents.Client{Caller: callerKeys, View: m.view, Controllers: links, Proposer: m.proposer, Log: m.log.With("part", "api")}
 	m.outbox = m.openOutbox()
 	m.host = host.Host{
 		Machine: host.Machine{
-			ID: self, Key: m.key, Mesh: m.mesh, MeshName: own.MeshName, OwnerUID: own.OwnerUID, Files: m.files,
+			ID: self, Key: m.key, Mesh: m.mesh, MeshName: membership.MeshName, OwnerUID: membership.OwnerUID, Files: m.files,
 			Options: m.cfg.Up, Version: m.cfg.Version, Helper: m.cfg.Helper, SessionChanges: m.cfg.SessionChanges, Started: m.started,
 			Proxy: m.proxy, View: m.view, Plan: m.currentPlan, Restored: m.auditor.lastResumed, Retention: m.retention, Log: m.log,
 		},
-		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
-		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
-		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: signed, Log: m.log.With("part", "api")},
+		Caller: callerKeys, Peers: peers, Documents: documentClient, Controllers: links,
+		Devices: &directory.Devices{View: m.view, Caller: callerKeys, Peers: peers, Documents: documentClient, Controllers: links},
+		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: documentClient, Log: m.log.With("part", "api")},
 		Tunnel:  m.engine, Router: m.engine, Firewall: m.engine, Passed: m.port.Passed(), Console: m.console,
 		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue, m.announceReboot}, Replan: m.converge, Features: features,
 	}
 
-	if m.cluster != nil {
+	if isController := m.cluster != nil; isController {
 		m.controller = m.openControllerHost()
 		m.host.Controller = m.controller
 	}
@@ -70,6 +75,8 @@ func (m *member) openFeatures() {
 	}
 }
 
+// newIntroducer returns the tunnel engine, wrapped so that it requests an introduction while a ping
+// or dial waits: a controller tells the peer to ping back, which opens the peer's firewall.
 func (m *member) newIntroducer() introduction.Introducer {
 	return introduction.Introducer{
 		Engine:      m.engine,
@@ -78,7 +85,8 @@ func (m *member) newIntroducer() introduction.Introducer {
 	}
 }
 
-// featureParts returns the parts of all features that run on this machine.
+// featureParts returns the features' parts, the long-running components that the node runs for
+// them.
 func (m *member) featureParts() (out []host.Part, _ error) {
 	for _, f := range m.cfg.Features {
 		if f.Parts == nil {
@@ -94,26 +102,30 @@ func (m *member) featureParts() (out []host.Part, _ error) {
 }
 
 // peerPort returns the part that serves peers' requests inside the overlay: the news service, from
-// which peers fetch updates of the mesh's state, introductions, and the features' routes. A peer
-// that the plan marks as limited reaches only some of them.
+// which peers fetch updates of the mesh's state, introductions, and the features' routes.
+//
+// A peer that the policy connects to this machine reaches all of them. Any other peer is limited:
+// it has a tunnel but no rights. If it is in this machine's pool (its gossip group in a large
+// mesh), it reaches the news service. If a feature asked for the tunnel, it reaches the routes that
+// are marked Limited.
 func (m *member) peerPort() host.Part {
-	mux := http.NewServeMux()
-	limited := http.NewServeMux()
+	allRoutes := http.NewServeMux()
+	limitedRoutes := http.NewServeMux()
 	service := api.NewNewsService(m.view, m.gossip.absentMachines)
 	service.Facts = m.gossip.peersFacts
 	service.Visited = m.gossip.serveVisit
-	path, newsHandler := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisitBytes)...)
-	mux.Handle(path, newsHandler)
-	mux.Handle(rpc.Service(introductionv1connect.RegisterIntroductionServiceHandler).Handler(m.newIntroducer(), host.PeerOptions(1<<10)...))
+	newsPath, newsHandler := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisitBytes)...)
+	allRoutes.Handle(newsPath, newsHandler)
+	allRoutes.Handle(rpc.Service(introductionv1connect.RegisterIntroductionServiceHandler).Handler(m.newIntroducer(), host.PeerOptions(1<<10)...))
 
 	for _, f := range m.cfg.Features {
 		if f.Peer == nil {
 			continue
 		}
 		for _, r := range f.Peer() {
-			mux.Handle(r.Path, r.Handler)
+			allRoutes.Handle(r.Path, r.Handler)
 			if r.Limited {
-				limited.Handle(r.Path, r.Handler)
+				limitedRoutes.Handle(r.Path, r.Handler)
 			}
 		}
 	}
@@ -124,13 +136,14 @@ func (m *member) peerPort() host.Part {
 		from, _ := peertls.PeerFrom(r.Context())
 		switch current := m.currentPlan(); {
 		case !current.IsLimited(from.ID):
-			mux.ServeHTTP(w, r)
-		case current.Pool.Has(from.ID) && strings.HasPrefix(r.URL.Path, path):
+			allRoutes.ServeHTTP(w, r)
+		case current.Pool.Has(from.ID) && strings.HasPrefix(r.URL.Path, newsPath):
 			newsHandler.ServeHTTP(w, r)
 		case current.Pool != nil && slices.Contains(current.Pool.Only, from.ID):
+			// The pool is the only reason for this peer's tunnel.
 			http.NotFound(w, r)
 		default:
-			limited.ServeHTTP(w, r)
+			limitedRoutes.ServeHTTP(w, r)
 		}
 	})
 
@@ -146,7 +159,8 @@ func (m *member) peerPort() host.Part {
 	}}
 }
 
-// activity implements host.Activity.
+// activity implements host.Activity, through which features keep the machine awake, add events to
+// the audit log and announce reboots.
 type activity struct {
 	*power.Monitor
 	queue          *auditqueue.Queue

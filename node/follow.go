@@ -29,11 +29,16 @@ import (
 // follower keeps the view, this machine's copy of the mesh's state, up to date through Follow
 // streams. A device follows any one controller that responds. A controller follows all the others,
 // so that the facts (keys and endpoints) that a machine announces to one controller reach them all.
+//
+// The state consists of the trust log's entries (who is a member), the changes (signed edits of
+// members' records) and the policy. In a large mesh the plan has a Pool, which among other things
+// names the machines that concern this one, and a stream carries only their facts.
 type follower struct {
 	member *member
-	// factsChanged is raised when this machine has new facts to announce, contactChanged when a
-	// controller starts or stops responding, and located when one was found at a new address.
-	factsChanged, contactChanged, located wake.Signal
+
+	factsChanged   wake.Signal // this machine has new facts to announce
+	contactChanged wake.Signal // a controller has started or stopped responding
+	located        wake.Signal // a controller was found at a new address
 	// busy is set if the last controller tried had too many handshakes, so probes would only harm
 	// it.
 	busy atomic.Bool
@@ -135,7 +140,7 @@ func (f *follower) run(ctx context.Context) error {
 func (f *follower) orderedControllers() []proposer.Controller {
 	all := f.member.knownControllers()
 	self := f.member.key.ID()
-	if f.member.currentPlan().Pool != nil {
+	if f.member.isLargeMesh() {
 		rank := func(c proposer.Controller) []byte {
 			sum := sha256.Sum256(slices.Concat(self[:], c.Node[:]))
 			return sum[:]
@@ -149,11 +154,15 @@ func (f *follower) orderedControllers() []proposer.Controller {
 // long enough to reset the back-off.
 func (f *follower) tryController(ctx context.Context, controller proposer.Controller) bool {
 	began := time.Now()
-	err := f.followStream(ctx, controller, false)
-	for (errors.Is(err, errWantsMore) || errors.Is(err, errStartOver)) && ctx.Err() == nil {
+	const startOver = false
+	err := f.followStream(ctx, controller, startOver)
+	// These two errors only ask for a new stream with another request.
+	for (errors.Is(err, errSubscriptionOutdated) || errors.Is(err, errStartOver)) && ctx.Err() == nil {
 		err = f.followStream(ctx, controller, errors.Is(err, errStartOver))
 	}
 
+	// A controller that was restored from an old backup may not know this machine. Offer it the
+	// entries that it lacks.
 	if !f.isFollowing(controller.Node) && wasTurnedAway(err) {
 		f.offerAsStranger(ctx, controller)
 	}
@@ -274,28 +283,29 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 	cancel := func() { end(nil) }
 	defer cancel()
 
-	now := f.member.view.Now()
+	snapshot := f.member.view.Now()
 	pool := f.member.currentPlan().Pool
 	c := f.member.links.Member(controller.Node)
 	if pool == nil { // a connection of its own fails sooner, and a small mesh can afford it
-		own := client.NewController(f.member.proxy, f.member.key, controller.Node, controller.Addresses)
-		defer own.Close()
-		c = own
+		dedicated := client.NewController(f.member.proxy, f.member.key, controller.Node, controller.Addresses)
+		defer dedicated.Close()
+		c = dedicated
 	}
 
+	// Tell the controller which state this machine has, so that it sends only the rest.
 	factsChanged := f.factsChanged.Watch() // before the facts are read, so that no change is missed
 	digest, _ := f.member.view.Facts().Digest()
 	req := &warrenv1.FollowRequest{Mesh: f.member.mesh[:], Facts: f.member.ownFacts(), FactsDigest: digest[:], Format: view.Format, Pooled: pool != nil}
 	for _, id := range pool.Concerns() {
 		req.Wanted = append(req.Wanted, id[:])
 	}
-	if now.Log != nil && !startOver {
-		last := now.Log.LastChange()
-		req.Changes = now.Log.Changed()
+	if snapshot.Log != nil && !startOver {
+		last := snapshot.Log.LastChange()
+		req.Changes = snapshot.Log.Changed()
 		req.LastChange = last[:]
-		head := now.Log.Head()
-		hash := now.PolicyHash()
-		req.Entries = now.Log.Len()
+		head := snapshot.Log.Head()
+		hash := snapshot.PolicyHash()
+		req.Entries = snapshot.Log.Len()
 		req.Head = head[:]
 		req.Policy = hash[:]
 	}
@@ -306,6 +316,7 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 	}
 	defer stream.Close()
 
+	// Meanwhile, send this machine's own facts in the other direction.
 	done := make(chan struct{})
 	go func() { // ends with ctx
 		defer close(done)
@@ -316,35 +327,44 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 		<-done
 	}()
 
+	// Leave a controller that stays without a Raft leader, since it has no updates.
 	grace := f.newLeaderlessGrace(cancel)
 	defer grace.timer.Stop()
-	var witness *heartbeat.Witness
+
+	// A controller also tracks which machines send heartbeats to the controller that it follows.
+	var remoteHeartbeats *heartbeat.Witness
 	if c := f.member.controller; c != nil {
-		witness = c.heartbeats.Witness()
-		defer witness.Close()
+		remoteHeartbeats = c.heartbeats.Witness()
+		defer remoteHeartbeats.Close()
 	}
 
+	// A long update is split into messages, all but the last with More set. isInitial holds for
+	// every message of the stream's first update.
 	history := historyStream{member: f.member, controller: controller, startOver: startOver}
-	for first := true; stream.Receive(); first = first && stream.Msg().GetMore() {
+	for isInitial := true; stream.Receive(); isInitial = isInitial && stream.Msg().GetMore() {
 		v := stream.Msg()
+
+		// Track each member's format, the newest version of the state's encoding that it can read.
 		switch {
-		case v.GetMore(): // formats come with the last part
-		case first && len(v.GetFormats()) == 0:
-			f.member.view.Heard(controller.Node, 0, time.Now())
-		case first && !f.member.isController(): // the first View lists all formats
+		case v.GetMore(): // nothing to do yet: formats come with the last message
+		case isInitial && len(v.GetFormats()) == 0:
+			const predatesFormats = 0
+			f.member.view.Heard(controller.Node, predatesFormats, time.Now())
+		case isInitial && !f.member.isController(): // the first View lists all formats
 			f.member.view.ForgetFormats()
 		}
 
 		f.setReached(controller.Node, true)
 		grace.observeView(v)
-		if err := history.applyMessage(ctx, v, first); err != nil {
+		if err := history.applyMessage(ctx, v, isInitial); err != nil {
 			return err
 		}
 
+		// Record who is online, and the audit log's checkpoints.
 		switch {
-		case witness != nil:
-			witness.Take(v.GetPresence())
-		case first && !v.GetMore(): // this controller may not know what the last one did
+		case remoteHeartbeats != nil:
+			remoteHeartbeats.Take(v.GetPresence())
+		case isInitial && !v.GetMore(): // this controller may not know what the last one did
 			f.member.presence.Replace(v.GetPresence(), nil)
 		default:
 			f.member.presence.Take(v.GetPresence())
@@ -357,7 +377,7 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 	if grace.expired.Load() {
 		return errLeaderless
 	}
-	if cause := context.Cause(ctx); errors.Is(cause, errWantsMore) {
+	if cause := context.Cause(ctx); errors.Is(cause, errSubscriptionOutdated) {
 		return cause
 	}
 	return stream.Err()
@@ -371,20 +391,20 @@ const announceTimeout = 2 * time.Second
 // moved. Before that, it is more likely that thousands of machines are arriving at the controller.
 const settledAfter = time.Minute
 
-// errWantsMore ends a stream that no longer covers all the machines that this machine needs to
-// know.
-var errWantsMore = errors.New("other machines concern this one now")
+// errSubscriptionOutdated ends a stream that no longer covers all the machines that this machine
+// needs to know.
+var errSubscriptionOutdated = errors.New("other machines concern this one now")
 
 // sendFactChanges sends this machine's facts to the controller whenever they change. It returns nil
 // when ctx ends or the controller does not respond; the next Follow request then carries the facts
-// to another controller. It returns errWantsMore when the stream, which was opened for the pool
-// subscribed, no longer covers the current pool.
+// to another controller. subscribed is the Pool with which the stream was opened. If the current
+// plan needs machines beyond it, sendFactChanges returns errSubscriptionOutdated.
 func (f *follower) sendFactChanges(ctx context.Context, c warrenv1connect.ControllerServiceClient, factsChanged <-chan struct{}, subscribed *plan.Pool) error {
 	for began := time.Now(); ; {
 		replanned := f.member.replanned.Watch()
 		pool := f.member.currentPlan().Pool
 		if !subscribed.Covers(pool) {
-			return errWantsMore
+			return errSubscriptionOutdated
 		}
 		subscribed = pool // facts of dropped machines are gone, and would not be sent again
 
@@ -401,6 +421,7 @@ func (f *follower) sendFactChanges(ctx context.Context, c warrenv1connect.Contro
 		_, err := c.Announce(callCtx, &warrenv1.AnnounceRequest{Facts: f.member.ownFacts()})
 		cancel()
 		if fault.KindOf(err) == fault.Unavailable {
+			// A large mesh shares long-lived connections, which a move leaves dead.
 			if subscribed != nil && ctx.Err() == nil && time.Since(began) > settledAfter {
 				f.member.links.Reconnect()
 			}

@@ -30,8 +30,16 @@ import (
 // retried soon, and each attempt keeps path discovery busy.
 const gossipDialTimeout = 3 * time.Second
 
-// gossiper connects this node to its gossip pool, which spreads presence and signed statements
-// among peers. It is nil during the first plan, because its sockets need the overlay addresses that
+// gossiper connects this node to its pool, the peers with which it gossips. Gossip spreads presence
+// and three kinds of signed statements: facts (a machine's keys or endpoints), revocations and
+// audit checkpoints. Peers also compare the heads of their trust logs, the hash chain of
+// memberships, and a machine that is behind fetches the rest into its view, its copy of the mesh's
+// state.
+//
+// In a small mesh all peers gossip. In a large mesh plan.Plan.Pool selects a few, and the
+// controllers report presence.
+//
+// The gossiper is nil during the first plan, because its sockets need the overlay addresses that
 // this plan sets up; applyPlan and Say then do nothing.
 type gossiper struct {
 	node *member
@@ -41,19 +49,19 @@ type gossiper struct {
 
 	mu            sync.Mutex
 	headAnomalies map[identity.NodeID]gossip.Event // the last suspicious log head of each member
-	// signsOfLife holds the metadata of pool members that is yet to be forwarded to the
-	// controllers.
+	// signsOfLife holds the signed metadata of pool members that reach no controller, until this
+	// machine has forwarded it to the controllers.
 	signsOfLife map[identity.NodeID][]byte
 
-	// stranded is set while this machine reaches no controller of a large mesh, and
-	// strandedFactsVersion is the version of the facts (keys and endpoints) when that began.
-	stranded             atomic.Bool
+	// stranded is set while this machine reaches no controller of a large mesh.
+	stranded atomic.Bool
+	// strandedFactsVersion is the facts' change counter at the moment when stranded was set.
 	strandedFactsVersion atomic.Uint64
-	// signQueued is raised for each sign of life, and revoked for each revocation that did not come
-	// from a controller.
-	signQueued, revoked wake.Signal
 
-	pending pendingStatements
+	signOfLifeQueued wake.Signal // raised for each addition to signsOfLife
+	revoked          wake.Signal // raised for each revocation that did not come from a controller
+
+	pending pendingStatements // facts whose signers are not in the trust log yet
 }
 
 // openGossip opens the gossip sockets in the overlay and joins the pool.
@@ -80,7 +88,7 @@ func (m *member) joinPool(packets net.PacketConn, streams net.Listener, connect 
 		Key: m.key, Mesh: m.mesh, Packets: packets, Streams: streams, Dial: g.dialerFor(mesh.GossipPort),
 		Member: g.isMember, Facts: g.sharedStatements, Merge: g.mergeStatement, Behind: g.catchUpFromPeer, Known: g.isKnownHead, Notice: g.recordHeadAnomaly,
 		Online: func(id identity.NodeID) bool { return m.presence.Get(id).Online }, Stranded: g.queueSignOfLife,
-		Batch: rolesOf(self)&(gossip.Controller|gossip.Gateway) == 0,
+		Batch: rolesOf(self)&(gossip.Controller|gossip.Gateway) == 0, // other roles gossip less often
 		Log:   m.log,
 	})
 	if err != nil {
@@ -103,35 +111,38 @@ func (g *gossiper) run(ctx context.Context) error {
 
 // applyPlan gives the pool this machine's current peers, log head and policy. It then retries the
 // statements whose signers were unknown.
-func (g *gossiper) applyPlan(now view.Now, p plan.Plan) {
+func (g *gossiper) applyPlan(snapshot view.Now, p plan.Plan) {
 	if g == nil {
 		return
 	}
 
-	s := gossip.State{
-		Head: gossip.Head{Hash: now.Log.Head(), Entries: now.Log.Len()}, Revocations: now.Log.Revocations(),
-		Changes: now.Log.Changed(), SinceSites: now.Log.Changed() - now.Log.ChangedBeforeSites(),
+	state := gossip.State{
+		Head: gossip.Head{Hash: snapshot.Log.Head(), Entries: snapshot.Log.Len()}, Revocations: snapshot.Log.Revocations(),
+		// Changes are signed edits of members' records. Releases without sites cannot read the
+		// later ones, which are therefore also counted separately.
+		Changes: snapshot.Log.Changed(), SinceSites: snapshot.Log.Changed() - snapshot.Log.ChangedBeforeSites(),
 	}
-	if p.Pool == nil {
+
+	if isSmallMesh := p.Pool == nil; isSmallMesh {
 		for _, peer := range p.Mesh.Peers {
-			s.Peers = append(s.Peers, peer.ID)
+			state.Peers = append(state.Peers, peer.ID)
 		}
 	} else {
-		s.Peers = slices.Concat(p.Pool.Members, p.Pool.Older)
-		s.Stranded = g.stranded.Load()
-		if !s.Stranded {
-			s.Quiet = p.Pool.Members
+		state.Peers = slices.Concat(p.Pool.Members, p.Pool.Older) // Older run releases without pools
+		state.Stranded = g.stranded.Load()
+		if !state.Stranded {
+			state.Quiet = p.Pool.Members // not probed, since the controllers report their presence
 		}
 	}
 
 	g.node.controller.expectHeartbeats(p, g.pool.Absent)
-	if d, ok := now.Log.Device(g.node.key.ID()); ok {
-		s.Roles = rolesOf(d)
+	if d, ok := snapshot.Log.Device(g.node.key.ID()); ok {
+		state.Roles = rolesOf(d)
 	}
-	if now.PolicyText != nil {
-		_, s.Policy = now.Log.Policy()
+	if snapshot.PolicyText != nil {
+		_, state.Policy = snapshot.Log.Policy() // the policy's revision
 	}
-	g.pool.Apply(s)
+	g.pool.Apply(state)
 
 	for _, f := range g.pending.takeAll(time.Now()) {
 		switch isNew, err := g.node.view.Facts().Merge(f.statement); {
@@ -179,7 +190,8 @@ func (g *gossiper) Say(s *warrenv1.Statement) {
 // isMember reports whether id is a current member that runs warren, not a stock WireGuard client.
 func (g *gossiper) isMember(id identity.NodeID) bool {
 	d, ok := g.node.view.Now().Log.Device(id)
-	return ok && !d.Gone() && d.Client == nil
+	isStockClient := d.Client != nil
+	return ok && !d.Gone() && !isStockClient // Gone is revoked or removed
 }
 
 // mergeStatement verifies and stores a statement from a peer, according to its type.
@@ -194,7 +206,7 @@ func (g *gossiper) mergeStatement(s *warrenv1.Statement) (isNew bool, err error)
 		return isNew, err
 	case identity.TypeCheckpoint:
 		return g.node.auditor.addCheckpoint(s)
-	default:
+	default: // a fact
 		isNew, err := g.node.view.Facts().Merge(s)
 		if errors.Is(err, mesh.ErrStranger) {
 			g.pending.add(pendingStatement{s, time.Now()})
@@ -222,14 +234,15 @@ func (g *gossiper) peersFacts() []*warrenv1.Statement {
 // notifyRevoked sends s to the machine that it revokes, if s is a new and valid revocation. This
 // happens while the tunnel to that machine is still up, so that it ends its sessions by itself.
 func (g *gossiper) notifyRevoked(s *warrenv1.Statement, send func(identity.NodeID, *warrenv1.Statement)) {
-	var m warrenv1.Revocation
+	var revocation warrenv1.Revocation
 	log := g.node.view.Now().Log
+	// This is only a trial: Revoke returns a new log, or the same log if s is already known.
 	if next, err := log.Revoke(s); err != nil || next == log {
 		return
 	}
 
-	if err := proto.Unmarshal(s.GetPayload(), &m); err == nil && m.GetKind() == warrenv1.RevocationKind_REVOCATION_KIND_NODE {
-		send(identity.NodeID(m.GetTarget()), s) // Revoke has checked the target's length
+	if err := proto.Unmarshal(s.GetPayload(), &revocation); err == nil && revocation.GetKind() == warrenv1.RevocationKind_REVOCATION_KIND_NODE {
+		send(identity.NodeID(revocation.GetTarget()), s) // Revoke has checked the target's length
 	}
 }
 
@@ -270,13 +283,16 @@ func (g *gossiper) catchUpFromPeer(ctx context.Context, peer identity.NodeID) er
 		return errors.New("it sent entries nobody asked for")
 	}
 
+	// A controller that was restored from a backup needs to know which members are ahead of it.
 	if r := g.node.replica.Load(); r != nil && len(v.GetEntries())+len(v.GetChanges()) > 0 {
 		r.catchUp.Hear(peer, catchup.PositionOf(v))
 	}
 	return g.mergeFromPeer(v)
 }
 
-// mergeFromPeer merges the parts of v that this machine may accept from a peer.
+// mergeFromPeer merges the parts of v that this machine may accept from a peer. It leaves out the
+// log and the policy if this controller takes them from Raft, or if an admin discarded them in a
+// restore.
 func (g *gossiper) mergeFromPeer(v *warrenv1.View) error {
 	if g.node.replica.Load().feedsView() || g.node.isDiscarded(v) {
 		stripReplicatedState(v)
@@ -311,7 +327,8 @@ func (g *gossiper) listProblems() []problem.Problem {
 
 	log := g.node.view.Now().Log
 	var out []problem.Problem
-	for _, m := range g.pool.Picture() {
+	peers := g.pool.Picture()
+	for _, m := range peers {
 		if d, ok := log.Device(m.ID); ok {
 			if p, persists := headProblem(d.Name, m, g.headAnomalies[m.ID], g.isKnownHead); persists {
 				out = append(out, p)
@@ -321,7 +338,8 @@ func (g *gossiper) listProblems() []problem.Problem {
 	return out
 }
 
-// headProblem returns the problem for the anomaly e, if the member's log head still shows it.
+// headProblem returns the problem for the anomaly e, in which a member's log head went from e.Was
+// to e.Now, if the member's current head still shows it.
 func headProblem(name string, m gossip.Member, e gossip.Event, known func([32]byte, uint64) bool) (p problem.Problem, persists bool) {
 	p.Target = name
 	switch {

@@ -19,6 +19,12 @@ import (
 	"warren/node/host"
 )
 
+// This file tracks presence (who is online) in a large mesh. There a machine gossips only within a
+// small group, its pool, and keeps a heartbeat stream open to every controller. The controllers
+// tell everyone who is online. A machine that reaches no controller is stranded: it probes its pool
+// itself, and pool members that still reach a controller forward its signed gossip metadata as a
+// sign of life.
+
 const (
 	// strandedAfter is how long a machine goes without a controller before it counts as stranded
 	// and falls back on its gossip pool. After a start it waits longer, because the controllers are
@@ -31,9 +37,8 @@ const (
 	introduceAfter = 500 * time.Millisecond
 )
 
-// largeMeshParts returns the parts that track presence in a large mesh, where machines gossip only
-// within small pools and send heartbeats to the controllers. They do nothing in a small mesh, whose
-// plan has no Pool.
+// largeMeshParts returns the node's background tasks for a large mesh. They do nothing in a small
+// mesh, whose plan (this machine's desired configuration) has no Pool.
 func (m *member) largeMeshParts() []host.Part {
 	return []host.Part{
 		{Name: "heartbeat", Run: func(ctx context.Context) error {
@@ -50,7 +55,7 @@ func (m *member) largeMeshParts() []host.Part {
 
 // heartbeatTargets lists the controllers to which this machine keeps a heartbeat stream.
 func (m *member) heartbeatTargets() []identity.NodeID {
-	if m.currentPlan().Pool == nil {
+	if !m.isLargeMesh() {
 		return nil
 	}
 	return slices.DeleteFunc(m.view.Now().Log.Controllers(), func(id identity.NodeID) bool { return id == m.key.ID() })
@@ -72,8 +77,8 @@ func (m *member) keepHeartbeatStream(ctx context.Context, controller identity.No
 // runHeartbeatStream opens one heartbeat stream (the Attend RPC) and returns when it has ended.
 // Meanwhile it reports changes of the power state, and applies revocations from the controller.
 func (m *member) runHeartbeatStream(ctx context.Context, c warrenv1connect.ControllerServiceClient) {
-	var restating sync.WaitGroup
-	defer restating.Wait()
+	var powerReports sync.WaitGroup
+	defer powerReports.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -90,7 +95,9 @@ func (m *member) runHeartbeatStream(ctx context.Context, c warrenv1connect.Contr
 	}
 	for first := true; stream.Receive(); first = false {
 		if first {
-			restating.Go(func() { heartbeat.Restate(ctx, &m.powerChanged, powerChanged, sendMetadata) })
+			// Resend the metadata after each sleep and wake-up. This starts only now, because the
+			// metadata that opened the stream replaces any that arrived earlier.
+			powerReports.Go(func() { heartbeat.Restate(ctx, &m.powerChanged, powerChanged, sendMetadata) })
 		}
 		for _, s := range stream.Msg().GetRevocations() {
 			_, _ = m.view.Revoke(s) // if the signer is not known yet, the log brings it later
@@ -98,8 +105,9 @@ func (m *member) runHeartbeatStream(ctx context.Context, c warrenv1connect.Contr
 	}
 }
 
-// introduceToPeers asks the controllers to tell this machine's new peers about it, except for peers
-// that follow all machines anyway. At the start it does the same for the members of its pool.
+// introduceToPeers asks the controllers to tell this machine's new peers about it. That is needed
+// for the peers in Pool.Unaware, which get updates about only some machines. At the start it also
+// covers Pool.Only, the machines that are peers only because they share the pool.
 func (m *member) introduceToPeers(ctx context.Context) error {
 	var introduced []identity.NodeID
 	for started := false; ; {
@@ -157,21 +165,24 @@ func (g *gossiper) watchContact(ctx context.Context) error {
 		changed := m.follower.contactChanged.Watch()
 		replanned := m.replanned.Watch()
 
-		var later <-chan time.Time
-		stranded := m.currentPlan().Pool != nil && !m.isController() && !m.links.Reachable()
+		// A loss of contact counts only once it has lasted for a while.
+		var recheck <-chan time.Time
+		stranded := m.isLargeMesh() && !m.isController() && !m.links.Reachable()
 		wait := max(strandedAfter-time.Since(m.follower.lastContact()), strandedAtStart-time.Since(m.started))
 		if stranded && wait > 0 && !g.stranded.Load() {
 			stranded = false
-			later = time.After(wait)
+			recheck = time.After(wait)
 		}
 
 		if g.stranded.Swap(stranded) != stranded {
 			if stranded {
+				// Remember from which point on peers' keys and endpoints are news to others, and
+				// reset to unknown the machines that the controllers had called online.
 				_, version := m.view.Facts().Digest()
 				g.strandedFactsVersion.Store(version)
 				m.presence.Doubt()
 			}
-			if err := m.converge(); err != nil {
+			if err := m.converge(); err != nil { // starts or stops the probing
 				return err
 			}
 		}
@@ -181,7 +192,7 @@ func (g *gossiper) watchContact(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-replanned:
-		case <-later:
+		case <-recheck:
 		}
 	}
 }
@@ -191,13 +202,13 @@ func (g *gossiper) queueSignOfLife(id identity.NodeID, metadata []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.signsOfLife[id] = metadata
-	g.signQueued.Raise()
+	g.signOfLifeQueued.Raise()
 }
 
 // forwardSignsOfLife tells the controllers about pool members that are up but cannot reach them.
 func (g *gossiper) forwardSignsOfLife(ctx context.Context) error {
 	for {
-		queued := g.signQueued.Watch()
+		queued := g.signOfLifeQueued.Watch()
 		g.mu.Lock()
 		signs := slices.Collect(maps.Values(g.signsOfLife))
 		clear(g.signsOfLife)
@@ -206,9 +217,10 @@ func (g *gossiper) forwardSignsOfLife(ctx context.Context) error {
 		for batch := range slices.Chunk(signs, api.MostSigns) {
 			g.node.announceToControllers(ctx, gossip.StrandedEvery, &warrenv1.AnnounceRequest{Metadata: batch})
 		}
-		if c := g.node.controller; c != nil {
+		if c := g.node.controller; c != nil { // this machine is a controller too
+			var noSender identity.NodeID // the metadata was forwarded, not sent by its machine
 			for _, metadata := range signs {
-				c.heartbeats.Hear(identity.NodeID{}, metadata)
+				c.heartbeats.Hear(noSender, metadata)
 			}
 		}
 
@@ -224,8 +236,8 @@ func (g *gossiper) forwardSignsOfLife(ctx context.Context) error {
 }
 
 // Picture returns the presence of every peer, sorted by ID. In a large mesh it comes from the
-// controllers. Gossip supplies it for members whose version has no pools, and for this machine's
-// pool while no controller responds.
+// controllers. Gossip supplies it for members whose release has no pools (Pool.Older), and for this
+// machine's pool while no controller responds. A zero Since means that the presence is unknown.
 func (g *gossiper) Picture() []gossip.Member {
 	gossiped := g.pool.Picture()
 	p := g.node.currentPlan()
@@ -239,9 +251,9 @@ func (g *gossiper) Picture() []gossip.Member {
 	stranded := g.stranded.Load()
 	out := make([]gossip.Member, len(p.Mesh.Peers))
 	for i, peer := range p.Mesh.Peers {
-		n, gossips := slices.BinarySearchFunc(gossiped, peer.ID, func(m gossip.Member, id identity.NodeID) int { return mesh.ByID(m.ID, id) })
+		n, isGossipPeer := slices.BinarySearchFunc(gossiped, peer.ID, func(m gossip.Member, id identity.NodeID) int { return mesh.ByID(m.ID, id) })
 		useGossip := false
-		if gossips {
+		if isGossipPeer {
 			replacesControllers := stranded && !gossiped[n].Since.IsZero()
 			useGossip = replacesControllers || mesh.Among(p.Pool.Older, peer.ID)
 		}

@@ -17,11 +17,17 @@ import (
 	"warren/node/view"
 )
 
+// This file handles a controller that was restored from a backup. Its history, the trust log's
+// entries (memberships) and changes (edits of members' records), may then be shorter than this
+// machine's, or fork from it. Normally this machine offers the controller the missing statements.
+// If the histories have forked, or the admin restored with --discard-newer, this machine instead
+// gives up its own history and resumes from the controller's. That needs the admin's signature.
+
 // errStartOver ends a stream because this machine needs the controller's whole history.
 var errStartOver = errors.New("the restored controller's history replaces this machine's")
 
-// historyStream applies the trust log from one Follow stream. It handles a controller that was
-// restored from a backup, and so has an older or different history than this machine.
+// historyStream applies the history that arrives on one Follow stream, a controller's stream of
+// updates, to the view, this machine's copy of the mesh's state.
 type historyStream struct {
 	member     *member
 	controller proposer.Controller
@@ -29,54 +35,61 @@ type historyStream struct {
 	startOver bool
 }
 
-// applyMessage merges one message. first is set for each part of the stream's first View. If this
-// machine has entries that the controller lacks, it offers them.
-func (h historyStream) applyMessage(ctx context.Context, v *warrenv1.View, first bool) error {
+// applyMessage merges one message. A long update is split into messages, all but the last with More
+// set; isInitial holds for every message of the stream's first update.
+func (h historyStream) applyMessage(ctx context.Context, update *warrenv1.View, isInitial bool) error {
 	m := h.member
-	for _, s := range v.GetResumed() {
+
+	// Take the admins' statements of restores first, since they permit the steps below.
+	for _, s := range update.GetResumed() {
 		if err := m.auditor.acceptRestore(s); err != nil {
 			m.log.Warn("that a controller was restored is not believed", "part", "follow", "node", h.controller.Node.Short(), "err", err)
 		}
 	}
 
+	// A controller takes its history only from Raft.
 	if m.replica.Load().feedsView() {
-		stripReplicatedState(v)
-		_, err := m.view.Merge(v)
+		stripReplicatedState(update)
+		_, err := m.view.Merge(update)
 		return err
 	}
 
-	isReplacement := h.startOver && first
-	if err := h.mergeHistory(v, isReplacement && v.GetFromSequence() == 0); err != nil || v.GetMore() {
+	isReplacement := h.startOver && isInitial
+	if err := h.mergeHistory(update, isReplacement && update.GetFromSequence() == 0); err != nil || update.GetMore() {
 		return err
 	}
 	if m.view.Now().Log == nil {
 		return nil
 	}
-	if first {
-		if offer, needed := catchup.OfferFor(m.view.Now(), v); needed {
-			_ = m.offerHistory(ctx, h.controller, peertls.Node, offer) // the controller also asks through the tunnel
+
+	// The update is complete. Offer the controller any history that it lacks.
+	if isInitial {
+		if offer, needed := catchup.OfferFor(m.view.Now(), update); needed {
+			// A failure is harmless, because the controller also asks through the tunnel.
+			_ = m.offerHistory(ctx, h.controller, peertls.Node, offer)
 		}
 	}
 
-	restored, ok := m.auditor.resumedAt(h.controller.Node)
-	if ok && v.GetDiscardsNewer() {
-		m.discardedUntil.Store(restored.UnixMilli())
+	// Start over if this machine still has history that the restore has discarded.
+	restoredAt, wasRestored := m.auditor.resumedAt(h.controller.Node)
+	if wasRestored && update.GetDiscardsNewer() {
+		m.discardedUntil.Store(restoredAt.UnixMilli())
 	}
-	if ok && h.holdsDiscarded(v) && !isReplacement {
+	if wasRestored && h.holdsDiscarded(update) && !isReplacement {
 		return errStartOver
 	}
 	return nil
 }
 
-// mergeHistory merges v into the view. It accepts a forked history only if an admin has signed that
+// mergeHistory merges update into the view. It accepts a fork only if an admin has signed that
 // the controller was restored. With replace, it then also accepts a history that is merely shorter.
-func (h historyStream) mergeHistory(v *warrenv1.View, replace bool) error {
+func (h historyStream) mergeHistory(update *warrenv1.View, replace bool) error {
 	m := h.member
 	log := m.log.With("part", "follow", "node", h.controller.Node.Short())
-	restored, mayResume := m.auditor.resumedAt(h.controller.Node)
+	restoredAt, mayResume := m.auditor.resumedAt(h.controller.Node)
 
 	resume := func() error {
-		err := m.view.Resume(v, restored)
+		err := m.view.Resume(update, restoredAt)
 		if err == nil {
 			log.Warn("controller was restored, and this machine follows it from its backup on")
 		}
@@ -86,10 +99,10 @@ func (h historyStream) mergeHistory(v *warrenv1.View, replace bool) error {
 		return nil
 	}
 
-	_, err := m.view.Merge(v)
+	_, err := m.view.Merge(update)
 	if errors.Is(err, view.ErrFork) && mayResume {
-		if err = resume(); err != nil && v.GetFromSequence() > 0 && !h.startOver {
-			return errStartOver
+		if err = resume(); err != nil && update.GetFromSequence() > 0 && !h.startOver {
+			return errStartOver // update has only the log's tail; request all of it
 		}
 	}
 	if errors.Is(err, view.ErrFork) {
@@ -100,20 +113,22 @@ func (h historyStream) mergeHistory(v *warrenv1.View, replace bool) error {
 
 // holdsDiscarded reports whether this machine holds entries or changes that the restored controller
 // will never have, although no entry differs.
-func (h historyStream) holdsDiscarded(v *warrenv1.View) bool {
-	now := h.member.view.Now()
-	changesDiffer := len(v.GetChanges()) > 0 && errors.Is(now.Astray, view.ErrFork)
+func (h historyStream) holdsDiscarded(update *warrenv1.View) bool {
+	snapshot := h.member.view.Now()
+	changesErr := snapshot.Astray // why the last received changes were rejected
+	changesDiffer := len(update.GetChanges()) > 0 && errors.Is(changesErr, view.ErrFork)
 	if changesDiffer {
 		return true
 	}
-	return v.GetDiscardsNewer() && catchup.Exceeds(now.Request(), catchup.PositionOf(v))
+	ownPosition := snapshot.Request()
+	return update.GetDiscardsNewer() && catchup.Exceeds(ownPosition, catchup.PositionOf(update))
 }
 
-// isDiscarded reports whether v has entries or changes that an admin discarded with
+// isDiscarded reports whether update has entries or changes that an admin discarded with
 // --discard-newer.
-func (m *member) isDiscarded(v *warrenv1.View) bool {
+func (m *member) isDiscarded(update *warrenv1.View) bool {
 	until := m.discardedUntil.Load()
-	return until != 0 && slices.ContainsFunc(slices.Concat(v.GetEntries(), v.GetChanges()), func(s *warrenv1.Statement) bool {
+	return until != 0 && slices.ContainsFunc(slices.Concat(update.GetEntries(), update.GetChanges()), func(s *warrenv1.Statement) bool {
 		return trust.SignedAt(s).Before(time.UnixMilli(until))
 	})
 }
@@ -133,12 +148,13 @@ func wasTurnedAway(err error) bool {
 // offerAsStranger offers the log over the enrolment protocol, which accepts unknown keys. The
 // controller may have been restored from a backup that predates this machine.
 func (f *follower) offerAsStranger(ctx context.Context, controller proposer.Controller) {
-	now := f.member.view.Now()
-	if now.Log == nil {
+	snapshot := f.member.view.Now()
+	if snapshot.Log == nil {
 		return
 	}
 
-	err := f.member.offerHistory(ctx, controller, peertls.Enrol, &warrenv1.OfferMessage{Held: now.Request()})
+	ownPosition := snapshot.Request()
+	err := f.member.offerHistory(ctx, controller, peertls.Enrol, &warrenv1.OfferMessage{Held: ownPosition})
 	if err != nil && fault.Of(err).Reason == catchup.NotRecorded {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -146,6 +162,7 @@ func (f *follower) offerAsStranger(ctx context.Context, controller proposer.Cont
 	}
 }
 
+// listProblems reports a controller that has no record of this machine even after the offer.
 func (f *follower) listProblems() []problem.Problem {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -15,6 +15,7 @@ func (m *member) runLANDiscovery(ctx context.Context) error {
 		return nil
 	}
 
+	// Beacons carry facts: a machine's signed statements of its keys and endpoints.
 	beacon, err := lan.New(lan.Config{
 		Mesh: m.mesh, Own: m.ownFacts, Changed: m.view.Facts().Watch, Take: m.view.Facts().Merge,
 		Missing: m.lacksController, Ours: m.isOverlayAddress, Log: m.log,

@@ -31,9 +31,9 @@ func (m *member) newLandingPage() (http.Handler, *tls.Certificate, error) {
 	return landing.NewDownloads(m.cfg.Features.Download, page), cert, err
 }
 
-// openToAnyone sets up the services for callers who prove no node key, and returns the certificates
-// to present to them; nil refuses such callers. A relay serves them. A controller that is not a
-// relay only offers them the published packages.
+// openToAnyone sets up the services for clients that prove no node key. It returns the certificates
+// to present to such machines (anyone) and to browsers; nil refuses them. A relay serves these
+// clients. A controller that is not a relay only offers them the published installation packages.
 func (m *member) openToAnyone() (anyone, browsers *tls.Certificate, err error) {
 	anyone, browsers, err = m.openRelay()
 	log := m.view.Now().Log

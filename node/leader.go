@@ -50,12 +50,13 @@ func (r *replica) runLeaderDuties(ctx context.Context) error {
 	}
 }
 
+// reconcile does one round of the leader's housekeeping.
 func (r *replica) reconcile(ctx context.Context) error {
 	if _, err := r.store.Current(ctx); err != nil { // a new leader has not applied all entries yet
 		return err
 	}
 	if r.State().Log() == nil {
-		return nil
+		return nil // the mesh's first entries are not committed yet
 	}
 
 	// Wait while a restored controller collects missing entries from the members. A revocation that
@@ -68,10 +69,14 @@ func (r *replica) reconcile(ctx context.Context) error {
 	return errors.Join(r.cluster.Reconcile(ctx), r.compactAudit(ctx))
 }
 
-// compactAudit acts once the audit log is half full. It first raises the storage format, so that
-// the log retains records before any is displaced. Later it drops old hashes, once every member can
-// do without them. Both steps prevent a downgrade, so they wait a day after an upgrade, unless the
-// state is filling up.
+// compactAudit keeps the audit log from filling the replicated state. Once the log is half full, it
+// takes two steps, in separate calls:
+//  1. It raises the state's storage format to command.RecoverySince, so that the log retains
+//     records before any is displaced.
+//  2. It drops old hashes, once every member's release can read that format.
+//
+// Older releases cannot open the raised format. To leave time for a downgrade, the first step waits
+// a day after an upgrade, unless the state is filling up.
 func (r *replica) compactAudit(ctx context.Context) error {
 	snapshot := r.State().Snapshot()
 	mayDowngrade := snapshot.Format() < command.RecoverySince && r.cluster.JustUpgraded() && snapshot.Filled() < limits.FillsUp
@@ -92,7 +97,8 @@ func (r *replica) compactAudit(ctx context.Context) error {
 // commitRevocations proposes the revocations that spread by gossip while there was no leader.
 func (r *replica) commitRevocations(ctx context.Context) error {
 	var errs []error
-	for _, s := range view.Beyond(r.member.view.Now().Log, r.State().Log()) {
+	uncommitted := view.Beyond(r.member.view.Now().Log, r.State().Log())
+	for _, s := range uncommitted {
 		c, err := command.New(&warrenv1.Revoked{Revocation: s})
 		if err == nil {
 			_, err = r.store.Propose(ctx, c)

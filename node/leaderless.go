@@ -17,7 +17,8 @@ const shortestGrace, longestGrace = 3 * time.Second, 2 * time.Minute
 
 var errLeaderless = errors.New("it hears of no leader")
 
-// leaderlessGrace ends one Follow stream if its controller stays without a leader for too long.
+// leaderlessGrace ends one Follow stream, on which a controller sends updates (Views), if that
+// controller stays without a leader for too long.
 type leaderlessGrace struct {
 	follower *follower
 	timer    *time.Timer // ends the stream
@@ -43,17 +44,21 @@ func (g *leaderlessGrace) observeView(v *warrenv1.View) {
 	leader := v.GetLeader()
 	hasLeader := len(leader) == len(identity.NodeID{}) && !identity.NodeID(leader).IsZero()
 
+	if f.member.isController() || len(f.member.knownControllers()) < 2 {
+		return
+	}
+
 	switch {
-	case f.member.isController() || len(f.member.knownControllers()) < 2:
 	case hasLeader:
 		g.timer.Stop()
 		g.waiting = false
 		f.resetGrace()
 	case !g.waiting:
 		grace := f.nextGrace()
-		if pool := f.member.currentPlan().Pool; pool != nil && pool.Concerns() == nil {
-			// This member follows all machines, so it is told at once that the leader is gone.
-			// Devices are told this much later.
+		pool := f.member.currentPlan().Pool // nil in a small mesh
+		if watchesAllMachines := pool != nil && pool.Concerns() == nil; watchesAllMachines {
+			// Such a member is told at once that the leader is gone, and ordinary devices only
+			// after LeaderSettles. Adding that delay makes both wait equally long.
 			grace += followers.LeaderSettles
 		}
 		g.timer.Reset(grace)

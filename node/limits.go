@@ -27,13 +27,12 @@ const (
 // machine fetches the controllers' warnings, since nobody may ever read a controller's own status.
 type limitWatch struct {
 	member *member
-	// backup has the warnings about the backup's size, as of backupLeaderTimeout. Only run uses
-	// both fields.
+	// backup has the warnings about the backup's size, as of backupTime. Only run uses both fields.
 	backup     []problem.Problem
 	backupTime time.Time
 
-	mu    sync.Mutex
-	found []problem.Problem
+	mu       sync.Mutex
+	warnings []problem.Problem
 }
 
 func (m *member) limitsPart() host.Part {
@@ -44,32 +43,33 @@ func (m *member) limitsPart() host.Part {
 func (w *limitWatch) listProblems() []problem.Problem {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.found
+	return w.warnings
 }
 
 func (w *limitWatch) run(ctx context.Context) error {
 	for retry.Pause(ctx, limitsPause) {
 		changed := w.member.view.Watch()
 		wait := limitsInterval
-		var found []problem.Problem
+		var warnings []problem.Problem
 		switch t, _ := w.member.view.Now().Log.TechnicianOfNode(w.member.key.ID()); {
 		case w.member.isController():
-			found = w.measureUsage()
+			warnings = w.measureUsage()
 		case t.Admin && !t.Revoked:
-			found = w.fetchWarnings(ctx)
-			changed = nil // each request costs a handshake
-		default:
+			warnings = w.fetchWarnings(ctx)
+			changed = nil // do not fetch after every change, since each request costs a handshake
+		default: // this machine shows no warnings, unless its role changes
 			wait = time.Hour
 		}
 
 		w.mu.Lock()
-		w.found = found
+		w.warnings = warnings
 		w.mu.Unlock()
 		retry.PauseOrWake(ctx, wait, changed)
 	}
 	return nil
 }
 
+// measureUsage returns a controller's warnings about the replicated state and its backup.
 func (w *limitWatch) measureUsage() []problem.Problem {
 	m := w.member
 	snapshot := m.replica.Load().State().Snapshot()
@@ -78,10 +78,12 @@ func (w *limitWatch) measureUsage() []problem.Problem {
 		w.backupTime = time.Now()
 	}
 
+	// Shortening the audit log would free space, but needs every member to read the format
+	// command.RecoverySince. Name the members that report an older format, or none.
 	var outdated []string
 	if snapshot.Audit().CanShorten() {
-		older, silent := m.view.Unready(command.RecoverySince, m.key.ID())
-		outdated = slices.Concat(older, silent)
+		older, unreported := m.view.Unready(command.RecoverySince, m.key.ID())
+		outdated = slices.Concat(older, unreported)
 	}
 	grants := 0
 	if rules := m.view.Now().Policy; rules != nil {
@@ -92,9 +94,9 @@ func (w *limitWatch) measureUsage() []problem.Problem {
 
 // fetchWarnings returns the controllers' warnings without duplicates, or the previous warnings if
 // no controller responds.
-func (w *limitWatch) fetchWarnings(ctx context.Context) (found []problem.Problem) {
+func (w *limitWatch) fetchWarnings(ctx context.Context) (warnings []problem.Problem) {
 	answered := false
-	for _, client := range w.member.auditor.witnessClients() {
+	for _, client := range w.member.auditor.witnessClients() { // one for each controller
 		bounded, cancel := context.WithTimeout(ctx, auditRequestTimeout)
 		res, err := client.Limits(bounded, &warrenv1.LimitsRequest{})
 		cancel()
@@ -109,8 +111,8 @@ func (w *limitWatch) fetchWarnings(ctx context.Context) (found []problem.Problem
 			if args := p.GetArgs(); len(args) == 3 { // the limit's name, a percentage, and whom it concerns
 				warning.ID = args[0] + " " + args[2]
 			}
-			if warning.Code.IsLimit() && !slices.ContainsFunc(found, func(other problem.Problem) bool { return other.ID == warning.ID }) {
-				found = append(found, warning)
+			if warning.Code.IsLimit() && !slices.ContainsFunc(warnings, func(other problem.Problem) bool { return other.ID == warning.ID }) {
+				warnings = append(warnings, warning)
 			}
 		}
 	}
@@ -118,5 +120,5 @@ func (w *limitWatch) fetchWarnings(ctx context.Context) (found []problem.Problem
 	if !answered {
 		return w.listProblems()
 	}
-	return found
+	return warnings
 }

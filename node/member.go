@@ -44,22 +44,23 @@ import (
 const viewSaveInterval = 200 * time.Millisecond
 
 // member is the running node of a machine that belongs to a mesh. It holds the subsystems and
-// connects them to each other.
+// connects them in a loop: updates arrive in the view, converge computes from it the plan (this
+// machine's desired configuration), and every part (a long-running component) applies the plan.
 type member struct {
 	*daemon
-	view     *view.Cache
-	engine   *engine.Engine
+	view     *view.Cache    // local copy of the trust log (who is a member) and the policy
+	engine   *engine.Engine // the WireGuard tunnels
 	gossip   *gossiper
 	auditor  *auditor
 	power    *power.Monitor
-	port     *peertls.Listener
-	proposer proposer.Proposer
-	follower *follower
-	links    *controller.Links
+	port     *peertls.Listener // the node port, which other machines reach outside the tunnels
+	proposer proposer.Proposer // submits changes of the mesh's state to Raft
+	follower *follower         // streams updates from the controllers into the view
+	links    *controller.Links // shared connections to the controllers
 	// presence holds, in a large mesh, who is online according to the controllers. A controller
 	// fills it from its own observations.
 	presence *heartbeat.Table
-	outbox   *outbox.Outbox
+	outbox   *outbox.Outbox // reports that await delivery to the controllers
 	// retention is the clock by which old data is deleted.
 	retention *steady.Clock
 	// host is the interface through which features and handlers use this member.
@@ -71,15 +72,16 @@ type member struct {
 	cluster *proposer.Cluster
 	replica atomic.Pointer[replica]
 	plan    atomic.Pointer[plan.Plan]
-	// replanned is raised for each new plan, and powerChanged for each sleep and wake-up.
-	replanned, powerChanged wake.Signal
-	powerState              powerState
-	public                  *publicResolver
-	// runID identifies this process in its endpoint statements, and clones detects other processes
-	// with the same key. reannounce requests a new statement of this machine's endpoints.
-	runID      clone.Run
-	clones     clone.Watcher
-	reannounce chan struct{}
+
+	replanned    wake.Signal // raised for each new plan
+	powerChanged wake.Signal // raised for each sleep and wake-up
+	powerState   powerState
+	public       *publicResolver
+
+	runID      clone.Run     // identifies this process in its endpoint statements
+	clones     clone.Watcher // detects other processes with the same key
+	reannounce chan struct{} // requests a new statement of this machine's endpoints
+
 	// relay and relayService, which has its ports, are nil unless this machine is a relay.
 	relay        *relay.Server
 	relayService *identity.RelayService
@@ -104,6 +106,7 @@ func (d *daemon) runMember(ctx context.Context, listeners []net.Listener) error 
 		return err
 	}
 	if m.view.Now().Log == nil {
+		// The stored view is lost. Only the fetched one shows whether this is a controller.
 		if err := m.follower.fetchMissingView(ctx); err != nil {
 			return err
 		}
@@ -139,11 +142,12 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 		return err
 	}
 	if m.currentPlan().Revoked {
-		_ = m.files.EndTerminals() // otherwise they expire; nobody can reach them
+		_ = m.files.EndTerminals() // on failure, the unreachable terminals expire by themselves
 		return fault.New(fault.Denied, "this machine was revoked and is no longer in mesh %q", m.membership().MeshName).
 			Try("warren leave, then join with a new link").Because("revoked")
 	}
 
+	// Create the other parts, and give them the plan before they run.
 	if err := m.openGossip(ctx); err != nil {
 		return err
 	}
@@ -164,6 +168,7 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 		m.offerConsole(ctx)
 	}
 
+	// The local API serves this member until the parts have stopped.
 	m.running.Store(m.forAPI())
 	m.ready.Store(true)
 	if m.cfg.Ready != nil {
@@ -192,6 +197,7 @@ func (m *member) openSubsystems(ctx context.Context) error {
 		return err
 	}
 
+	// The node port also serves relay clients and browsers, which prove no node key.
 	anyone, browsers, err := m.openToAnyone()
 	if err != nil {
 		return err
@@ -280,6 +286,7 @@ func (m *member) openEngine(ctx context.Context) error {
 	mode := engine.ModeUserspace
 	switch {
 	case m.cfg.Up.Loopback || m.cfg.Up.Tun == "userspace":
+		// Stay in userspace.
 	case m.cfg.Up.Tun == "kernel":
 		mode = engine.ModeKernel
 	case platform.MayTun():
@@ -307,7 +314,9 @@ func (m *member) openEngine(ctx context.Context) error {
 
 // admitPeer decides which machine may use which protocol on the node port.
 func (m *member) admitPeer(id identity.NodeID, _ ed25519.PublicKey, protocol string) error {
-	awaitsLog := m.cluster != nil && m.replica.Load() == nil // see memberHandler
+	// A controller whose Raft log is not open yet still admits members, in order to send them on to
+	// the next controller.
+	awaitsLog := m.cluster != nil && m.replica.Load() == nil
 	servesWhileWaiting := awaitsLog && protocol == peertls.Node
 	if !m.isController() && !servesWhileWaiting {
 		return errors.New("this machine is no controller")
@@ -316,14 +325,17 @@ func (m *member) admitPeer(id identity.NodeID, _ ed25519.PublicKey, protocol str
 	log := m.view.Now().Log
 	switch protocol {
 	case peertls.Enrol:
-		return nil
+		return nil // a joining machine's key is not known yet
 	case peertls.Node:
 		// A former member may connect, so that it learns of its removal; see api.ControllerService.
-		if d, ok := log.Device(id); !ok || d.Client != nil {
+		d, ok := log.Device(id)
+		isStockClient := d.Client != nil // plain WireGuard, without warren
+		if !ok || isStockClient {
 			return fmt.Errorf("node %s is no member", id.Short())
 		}
 		return nil
 	case peertls.Raft:
+		// A fenced controller belongs to the old cluster that a restore has replaced.
 		if !log.IsController(id) || m.isFenced(id) {
 			return fmt.Errorf("node %s is no controller", id.Short())
 		}
@@ -339,6 +351,9 @@ func (m *member) currentPlan() plan.Plan {
 	}
 	return plan.Plan{}
 }
+
+// isLargeMesh reports whether the mesh is so large that it gossips in separate pools.
+func (m *member) isLargeMesh() bool { return m.currentPlan().Pool != nil }
 
 // forAPI returns this member as the core's API handlers see it.
 func (m *member) forAPI() *api.Member {

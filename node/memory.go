@@ -56,17 +56,21 @@ func softMemoryLimit(mode engine.Mode) int64 {
 // gcPercentWhenBusy returns the GOGC value for this node while it is busy. Packet buffers count as
 // live heap, so busyGCPercent allows several times as much garbage as the node really holds.
 func (m *member) gcPercentWhenBusy() int {
-	const manyClients, withManyClients = 100, 10
-	const minForController = 15
+	const (
+		manyClients            = 100 // WireGuard clients of a gateway
+		forwardingGCPercent    = 10
+		minControllerGCPercent = 15
+	)
 
 	r := m.replica.Load()
 	switch p := m.currentPlan(); {
 	case r != nil && r.State().Log() == nil: // collecting would slow down reading the snapshot
 		return busyGCPercent
 	case len(p.Gateway.Clients) >= manyClients || m.cfg.Features.Relaying(): // each packet leaves garbage
-		return withManyClients
-	case p.Pool != nil && m.controller != nil: // connections allocated among garbage pin its pages
-		return max(minForController, percentScanned(heapInUse(), scannableBytes()))
+		return forwardingGCPercent
+	case p.Pool != nil && m.controller != nil:
+		// A controller of a large mesh. Connections allocated among garbage pin its pages.
+		return max(minControllerGCPercent, percentScanned(heapInUse(), scannableBytes()))
 	}
 	return busyGCPercent
 }
@@ -106,21 +110,23 @@ func tuneMemory(ctx context.Context, gcPercentWhenBusy func() int) error {
 		return nil
 	}
 
+	// Collect eagerly until the start is over.
 	debug.SetGCPercent(startGCPercent)
 	defer debug.SetGCPercent(busyGCPercent)
 	collected := watchCollections(ctx)
-	started := time.After(startDuration)
+	startTimer := time.After(startDuration)
 	before := allocatedBytes()
-	for started != nil && allocatedBytes()-before < startBytes {
+	for startTimer != nil && allocatedBytes()-before < startBytes {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-started:
-			started = nil
+		case <-startTimer:
+			startTimer = nil
 		case <-collected:
 		}
 	}
 
+	// Release the start's garbage, and the executable's pages, which the OS reloads on demand.
 	pages := findBinaryPages()
 	enterIdle := func() {
 		debug.FreeOSMemory()
@@ -129,6 +135,7 @@ func tuneMemory(ctx context.Context, gcPercentWhenBusy func() int) error {
 	enterIdle()
 	pages.evict()
 
+	// While idle, measure the allocation rate at each collection.
 	ticker := time.NewTicker(quietWindow)
 	defer ticker.Stop()
 	detector := quietDetector{allocatedBytes(), allocatedBytes()}
@@ -153,6 +160,7 @@ func tuneMemory(ctx context.Context, gcPercentWhenBusy func() int) error {
 			continue
 		}
 
+		// Stay in busy mode until the rate drops.
 		for working := true; working; {
 			debug.SetGCPercent(gcPercentWhenBusy())
 			baseline = allocatedBytes()

@@ -43,16 +43,17 @@ type Config struct {
 	// creating a mesh, calls Begin with the page's URL, and continues as the new mesh's first node.
 	// If it is nil, Run fails on such a machine.
 	Begin func(url string)
-	// Name is this machine's default name in a mesh that it creates. Version is the binary's
-	// version.
-	Name, Version string
+	// Name is this machine's default name in a mesh that it creates.
+	Name string
+	// Version is the binary's version.
+	Version string
 	// Waiting is called if this machine has to wait for approval first. It may be nil, as may
 	// Ready.
 	Waiting func()
-	// Helper is the command that starts this binary so that it calls Features.RunHelper first: the
-	// path, the name and further arguments. Without it, keys that a technician is pressing on a
-	// display stay down if this process is killed, until another process calls RunHelper or
-	// somebody controls that display.
+	// Helper is the command (path, name and arguments) that starts this binary as a helper process,
+	// which calls Features.RunHelper. If the node is killed during a remote desktop session, the
+	// helper releases the keyboard keys that were held. Without it they stay down until another
+	// process calls RunHelper or somebody controls that display.
 	Helper []string
 	// SessionChanges receives a value when the service manager reports that somebody has logged in,
 	// logged out or switched users. It may be nil.
@@ -73,20 +74,21 @@ type daemon struct {
 	proxy  *webproxy.Proxy // nil if there is no proxy
 	log    *slog.Logger
 
-	journal *diagnostics.Journal
+	journal *diagnostics.Journal // recent log lines
 	started time.Time
-	// reported has the problems that parts report on their own. member.listProblems polls the rest.
+	// reported has the problems that the node's components (parts) report on their own, for
+	// `warren status`. member.listProblems polls for the rest.
 	reported *problem.List
 
 	console Console       // nil without Config.Console
 	inMesh  chan struct{} // closed when the machine is in a mesh
 
 	mu     sync.Mutex
-	member statedir.Member
+	member statedir.Member // the stored membership; its Mesh is "" outside a mesh
 
-	running atomic.Pointer[api.Member]
+	running atomic.Pointer[api.Member] // nil unless the node is running as a member
 	ready   atomic.Bool
-	leaving atomic.Bool
+	leaving atomic.Bool // the machine leaves the mesh once the node has stopped
 	stop    context.CancelFunc
 }
 
@@ -96,8 +98,10 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Up.Check(); err != nil {
 		return err
 	}
-	cfg.Up = cfg.Up.Settled()
+	cfg.Up = cfg.Up.Settled() // puts addresses into canonical form
 
+	// Load the state directory. An unwritable one is tolerated if it holds a membership, so that a
+	// technician can still get in to repair the machine.
 	prepare := cfg.Dir.Check
 	if cfg.Begin != nil {
 		prepare = cfg.Dir.Create
@@ -124,6 +128,7 @@ func Run(ctx context.Context, cfg Config) error {
 		d.log.Error("state folder takes no changes; this node goes on with what is there", "err", dirErr)
 	}
 
+	// Listen for other machines (the node port), local programs (the socket) and browsers.
 	listeners, err := d.listenNodePort(ctx)
 	if err != nil {
 		return err
@@ -151,9 +156,11 @@ func Run(ctx context.Context, cfg Config) error {
 		g.Go(func() error { return d.console.Run(ctx) })
 	}
 	if dirErr != nil && cfg.Up.HostFiles {
+		// A confined service has its own mounts, which do not become writable with the system's.
 		g.Go(func() error { return d.followMount(ctx) })
 	}
 
+	// Become a member, if necessary, and then run as one.
 	g.Go(func() error {
 		defer d.stop()
 		if err := d.awaitMesh(ctx); err != nil {
@@ -202,7 +209,8 @@ func loadDaemon(cfg Config) (*daemon, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := platform.MayBe(d.member.Role); err != nil { // the folder came from another machine
+	// The OS may not support the role, if the directory came from another machine.
+	if err := platform.MayBe(d.member.Role); err != nil {
 		return nil, err
 	}
 	return d, d.loadIdentity()
@@ -210,15 +218,16 @@ func loadDaemon(cfg Config) (*daemon, error) {
 
 // loadIdentity reads the member's mesh ID and node key, and signals that the machine is in a mesh.
 func (d *daemon) loadIdentity() error {
-	if open := d.cfg.Dir.Tighten(d.files.Files()...); len(open) > 0 {
-		d.log.Warn("files that other users could read were closed to them; whoever read a key can use it until this machine is revoked", "files", open)
+	if exposed := d.cfg.Dir.Tighten(d.files.Files()...); len(exposed) > 0 {
+		d.log.Warn("files that other users could read were closed to them; whoever read a key can use it until this machine is revoked", "files", exposed)
 	}
 
 	var err error
 	if d.mesh, err = d.member.MeshID(); err != nil {
 		return fault.New(fault.Invalid, "%s: %w", d.cfg.Dir.Path("member"), err)
 	}
-	if !d.member.KeepsLink() { // with an unused invite link, the key comes once a controller responds
+	// With an unused invite link, the key comes only once a controller responds.
+	if hasUnusedInvite := d.member.KeepsLink(); !hasUnusedInvite {
 		if err := d.readKey(); err != nil {
 			return err
 		}
@@ -271,7 +280,7 @@ func (d *daemon) awaitEnrolment(ctx context.Context) error {
 		}
 
 		switch text := fmt.Sprint(err); {
-		case text == logged:
+		case text == logged: // do not log the same outcome twice
 		case err != nil:
 			logged = text
 			d.log.Warn("could not join yet", "err", err)
@@ -315,7 +324,7 @@ func cannotJoinProblem(m statedir.Member, err error) problem.Problem {
 		p.Severity = problem.Critical
 		p.Summary = "this machine cannot join with its link: " + cause.Error()
 		p.Hint = "warren leave, then join with a new link"
-	case m.KeepsLink():
+	case m.KeepsLink(): // the invite link is still unused
 		p.Summary = "this machine joins by itself as soon as it can: " + cause.Error()
 	default:
 		p.Summary = "this machine cannot hear whether it was approved, and keeps trying: " + cause.Error()

@@ -18,8 +18,13 @@ import (
 	"warren/node/view"
 )
 
-// listParts returns everything that this member runs, in the order in which a new plan is applied.
-// The tunnels come first, because all other traffic passes through them.
+// listParts returns everything that this member runs. A part is one component of the node, with up
+// to three hooks: Run is its goroutine, Apply gives it each new plan (this machine's desired
+// configuration), and Problems feeds `warren status`. A part that fails ends the node, unless it is
+// Optional, in which case it is restarted.
+//
+// Plans are applied in this order. The tunnels come first, because all other traffic passes through
+// them.
 func (m *member) listParts(listeners []net.Listener) ([]host.Part, error) {
 	features, err := m.featureParts()
 	if err != nil {
@@ -36,8 +41,8 @@ func (m *member) listParts(listeners []net.Listener) ([]host.Part, error) {
 		m.peerPort(),
 		{
 			Name: "gossip", Run: m.gossip.run, Problems: m.gossip.listProblems,
-			Apply: func(now view.Now, p plan.Plan) error {
-				m.gossip.applyPlan(now, p)
+			Apply: func(snapshot view.Now, p plan.Plan) error {
+				m.gossip.applyPlan(snapshot, p)
 				return nil
 			},
 		},
@@ -70,6 +75,7 @@ func (m *member) listParts(listeners []net.Listener) ([]host.Part, error) {
 		})
 	}
 
+	// The follower streams updates from the controllers. On a controller, runController starts it.
 	if m.controller == nil {
 		all = append(all, host.Part{Name: "follower", Run: m.follower.run, Problems: m.follower.listProblems})
 	} else {
@@ -80,16 +86,17 @@ func (m *member) listParts(listeners []net.Listener) ([]host.Part, error) {
 		})
 	}
 
-	var here []host.Part
+	// Some parts run only on controllers, or only on the Raft leader.
+	var placed []host.Part
 	for _, p := range all {
 		if p, ok := m.placePart(p); ok {
-			here = append(here, p)
+			placed = append(placed, p)
 		}
 	}
-	return here, nil
+	return placed, nil
 }
 
-// runController runs a controller's servers and its replica until ctx ends.
+// runController runs a controller's servers and its Raft replica until ctx ends.
 func (m *member) runController(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	members := &memberHandler{}
@@ -97,6 +104,8 @@ func (m *member) runController(ctx context.Context) error {
 		return func(ctx context.Context) error { return peertls.Serve(ctx, server, m.port.Protocol(protocol)) }
 	}
 
+	// The replica is nil while the state directory is unwritable. Members are served even then,
+	// with an error that sends them to the next controller.
 	r := m.replica.Load()
 	if r != nil {
 		members.server.Store(m.memberServer(r))
@@ -110,6 +119,7 @@ func (m *member) runController(ctx context.Context) error {
 		members.server.Store(m.memberServer(r))
 	}
 
+	// The remaining parts need the replica.
 	m.startParts(ctx, g, []host.Part{
 		{Name: "follower", Run: m.follower.run},
 		{Name: "controller", Run: r.run},
@@ -161,7 +171,7 @@ func delayStop(ctx context.Context, parts []host.Part) (_ context.Context, relea
 func (m *member) startParts(ctx context.Context, g *errgroup.Group, parts []host.Part) {
 	for _, p := range parts {
 		switch {
-		case p.Run == nil:
+		case p.Run == nil: // nothing to start
 		case p.Optional:
 			g.Go(func() error {
 				keepRunning(ctx, p, m.reported, m.log)
@@ -195,7 +205,7 @@ func (m *member) memberServer(r *replica) *http.Server {
 	members := &api.ControllerService{
 		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
 		Rates: api.NewRates(), Spread: m.gossip.Say, Followers: m.controller.followers, Heartbeats: m.controller.heartbeats,
-		Holds: r.catchUp.Hear,
+		Holds: r.catchUp.Hear, // learns how much of the log each member has, for use after a restore
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}
 	return r.catchUp.Mount(api.ControllerServer(controllers, m.auditor.witnessService(api.Caller), m.controller))

@@ -10,14 +10,16 @@ import (
 	"warren/node/host"
 )
 
-// placePart wraps p so that it runs only where p.On says: everywhere, on controllers or on the Raft
-// leader. ok is false if p does not run on this machine at all.
+// placePart wraps p, a long-running component of the node, so that it runs only where p.On says:
+// everywhere, on controllers or on the Raft leader. ok is false if p does not run on this machine.
 func (m *member) placePart(p host.Part) (_ host.Part, ok bool) {
 	switch {
 	case p.On == host.Everywhere:
-	case m.controller == nil:
+		return p, true
+	case m.controller == nil: // this machine is not a controller
 		return p, false
-	case p.Run == nil:
+	case p.Run == nil: // nothing to wrap
+		return p, true
 	case p.On == host.OnController:
 		p.Run = m.whileController(p.Run)
 	case p.On == host.OnLeader:
@@ -83,7 +85,8 @@ func (m *member) whileLeader(lead func(context.Context) error) func(context.Cont
 			}
 		}
 
-		for awaitLeadership(ctx, true) {
+		const gained, lost = true, false
+		for awaitLeadership(ctx, gained) {
 			if store.Verify(ctx) != nil {
 				if !retry.Pause(ctx, time.Second) {
 					return nil
@@ -94,7 +97,7 @@ func (m *member) whileLeader(lead func(context.Context) error) func(context.Cont
 			term, stop := context.WithCancel(ctx)
 			leading, term := errgroup.WithContext(term)
 			leading.Go(func() error { return lead(term) })
-			awaitLeadership(term, false)
+			awaitLeadership(term, lost)
 			stop()
 			if err := leading.Wait(); err != nil || ctx.Err() != nil {
 				return err

@@ -12,7 +12,8 @@ import (
 	"warren/mesh/gossip"
 )
 
-// powerState is what this machine has announced about its sleep and reboots.
+// powerState is what this machine has announced about its sleep and reboots, so that others can
+// tell its absence from a crash. It travels as bits in the machine's gossip metadata.
 type powerState struct {
 	// mu is held during an announcement, so that the newest state is sent last.
 	mu    sync.Mutex
@@ -66,8 +67,11 @@ func (m *member) announcePower(change func(*powerState)) {
 
 	m.gossip.pool.SetPower(bits)
 	m.powerChanged.Raise()
+
+	// In a large mesh, gossip reaches only a few peers, so the controllers are told directly.
 	req := &warrenv1.AnnounceRequest{Metadata: [][]byte{m.gossip.pool.Metadata()}}
-	if m.currentPlan().Pool != nil && !m.announceToControllers(context.Background(), time.Second, req) && bits == 0 {
+	isAwake := bits == 0
+	if m.isLargeMesh() && !m.announceToControllers(context.Background(), time.Second, req) && isAwake {
 		m.links.Reconnect() // the machine has woken, and its connections did not survive
 	}
 }

@@ -60,6 +60,8 @@ func (l *raftLayer) Dial(address store.Address, timeout time.Duration) (net.Conn
 	return d, nil
 }
 
+// checkController fails unless id is a controller. It also refuses a fenced one, which belongs to
+// the old cluster that a restore has replaced.
 func (l *raftLayer) checkController(id identity.NodeID) error {
 	if !l.member.view.Now().Log.IsController(id) || l.member.isFenced(id) {
 		return fmt.Errorf("node %s is no controller", id.Short())

@@ -20,12 +20,13 @@ import (
 	"warren/node/platform"
 )
 
-// openRelay binds a relay's ports if this machine's roles allow it to relay and others can reach
-// it. It returns the certificates to present to machines and, on a controller, to browsers. Both
+// openRelay makes this machine a relay, which forwards traffic between peers that cannot connect
+// directly, if its roles allow that and others can reach it. It binds the relay's ports, and
+// returns the certificates to present to machines (anyone) and, on a controller, to browsers. Both
 // are nil if this machine is not a relay. A change of roles takes effect at the next start.
 func (m *member) openRelay() (anyone, browsers *tls.Certificate, err error) {
 	isReachable := len(m.cfg.Up.Public) > 0 || m.cfg.Up.Loopback
-	if !isReachable || platform.MayBe(trust.RoleGateway) != nil {
+	if !isReachable || platform.MayBe(trust.RoleGateway) != nil { // the OS must support gateways
 		return nil, nil, nil
 	}
 	log := m.view.Now().Log
@@ -61,6 +62,7 @@ func (m *member) openRelay() (anyone, browsers *tls.Certificate, err error) {
 		return nil, nil, err
 	}
 
+	// Describe the relay for peers, who receive this with the machine's endpoints.
 	m.relayService = &identity.RelayService{
 		Certificate: sha256.Sum256(cert.Certificate[0]), STUN: cfg.STUN(), PacketRelay: cfg.Relay(),
 	}

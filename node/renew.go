@@ -20,9 +20,13 @@ import (
 // defaultRenewInterval is the default for Config.RenewEvery.
 const defaultRenewInterval = time.Hour
 
-// runRenewals renews this machine's membership record before it expires, and on a gateway the
-// records of its clients too. Besides its periodic check, it checks whenever a controller starts to
-// respond, since a laptop may be on for only minutes.
+// runRenewals keeps this machine's membership from expiring. Its record in the trust log, the
+// mesh's signed history of members, lasts for a limited time. To extend it, the machine signs a
+// timestamped renewal, which a controller appends to the log. A gateway does the same for its
+// clients, the phones and routers that run plain WireGuard.
+//
+// Besides its periodic check, runRenewals checks whenever a controller starts to respond, since a
+// laptop may be on for only minutes.
 func (m *member) runRenewals(ctx context.Context) error {
 	interval := cmp.Or(m.cfg.RenewEvery, defaultRenewInterval)
 	backoff := retry.Backoff{First: min(interval, 5*time.Second), Max: interval}
@@ -40,7 +44,7 @@ func (m *member) runRenewals(ctx context.Context) error {
 			return nil
 		}
 		select {
-		case <-contact: // the controller may not lead yet
+		case <-contact: // retry soon, since a controller that has just come back may not lead yet
 			backoff.Reset()
 		default:
 		}
@@ -56,18 +60,24 @@ func (m *member) renewOwnRecord(ctx context.Context, offset func() time.Duration
 }
 
 // renewalTime returns the time with which to sign a renewal. offset returns how far a controller's
-// clock is ahead. Two clocks have to agree, so that a controller alone cannot move the log's time
-// into the future. The controller's clock replaces this machine's only if the log shows that this
-// machine's is slow, or if the record would otherwise expire.
+// clock is ahead. The time is normally this machine's own, so that a controller alone cannot move
+// the log's time into the future. There are two exceptions.
 func (m *member) renewalTime(id identity.NodeID, offset func() time.Duration) time.Time {
 	log := m.view.Now().Log
 	d, _ := log.Device(id)
 	now := time.Now()
-	if clockIsLost := d.LifeBegan().Sub(now) > 2*policy.Grace; clockIsLost {
+
+	// This clock is weeks before the record's last renewal, and so is useless.
+	lastRenewed := d.LifeBegan()
+	if clockIsLost := lastRenewed.Sub(now) > 2*policy.Grace; clockIsLost {
 		return now.Add(offset())
 	}
 
-	mayUseController := policy.ClockOf(log, now).Behind() || d.NotAfter.Sub(now) < trust.ExpiryNotice
+	// This clock is behind the log's newest entry, or the record is about to expire. The
+	// controller's time then counts if the clocks differ by at most policy.Grace, a week.
+	isClockSlow := policy.ClockOf(log, now).Behind()
+	expiresSoon := d.NotAfter.Sub(now) < trust.ExpiryNotice
+	mayUseController := isClockSlow || expiresSoon
 	if mayUseController && m.isRenewalDue(id, now) && offset().Abs() <= policy.Grace {
 		return now.Add(offset())
 	}
@@ -99,10 +109,12 @@ func (m *member) isRenewalDue(id identity.NodeID, now time.Time) bool {
 		return false
 	}
 
+	// A Final record has a fixed end, and a record without NotAfter never ends.
 	isRenewable := !d.Final && !d.NotAfter.IsZero()
 	return isRenewable && !now.Before(d.RenewAt()) && !d.Expired(now)
 }
 
+// renewRecord signs a renewal with the record's key, and has it appended to the trust log.
 func (m *member) renewRecord(ctx context.Context, key identity.NodeKey, now time.Time) error {
 	d, _ := m.view.Now().Log.Device(key.ID())
 	renewal, err := d.SignStillHere(m.mesh, now, key)
@@ -113,8 +125,10 @@ func (m *member) renewRecord(ctx context.Context, key identity.NodeKey, now time
 	if !m.isController() {
 		return m.remoteProposer().Renew(ctx, renewal)
 	}
-	return m.replica.Load().Enter(ctx, &warrenv1.Renewal{Statement: renewal}, func(log *trust.Log) bool {
-		now, _ := log.Device(d.ID)
-		return now.Epoch > d.Epoch
-	})
+
+	isRenewed := func(log *trust.Log) bool {
+		current, _ := log.Device(d.ID)
+		return current.Epoch > d.Epoch // each renewal raises the epoch
+	}
+	return m.replica.Load().Enter(ctx, &warrenv1.Renewal{Statement: renewal}, isRenewed)
 }

@@ -25,17 +25,22 @@ import (
 	"warren/node/view"
 )
 
-// replica is a controller's copy of the Raft-replicated state. It feeds that state into this
-// machine's view, and serves machines that enrol.
+// replica is a controller's copy of the Raft-replicated state, above all the trust log (the signed
+// history of membership) and the policy. The rest of the node reads that state from the view, a
+// cache that every member keeps on disk, and the replica feeds it. After a start the view is ahead,
+// until Raft has replayed its log. The replica also serves machines that enrol.
+//
+// A format is a version number of the state's encoding. Each release reads formats up to some
+// limit.
 type replica struct {
 	member    *member
 	store     *store.Store
 	layer     *raftLayer
-	cluster   *proposer.Cluster
-	appender  *proposer.Appender
+	cluster   *proposer.Cluster  // sends proposals to the leader
+	appender  *proposer.Appender // signs and proposes entries of the trust log
 	enrolment *enrol.Server
-	catchUp   *catchup.Collector
-	caughtUp  chan struct{} // closed once the store has caught up with the view
+	catchUp   *catchup.Collector // after a restore, fetches newer history from the members
+	caughtUp  chan struct{}      // closed once the store has caught up with the view
 }
 
 // isController reports whether the trust log still lists this machine as a controller.
@@ -51,8 +56,8 @@ func (r *replica) hasCaughtUp() bool {
 	}
 }
 
-// feedsView reports whether this machine takes entries and changes only from its own replica. A
-// sole controller does so from its start, since no other controller can have committed any.
+// feedsView reports whether this machine takes the trust log only from its own replica, not from
+// other machines. A sole controller does so from its start, since no other can have committed any.
 func (r *replica) feedsView() bool {
 	if r == nil || !r.isController() {
 		return false
@@ -123,24 +128,29 @@ func (m *member) openReplica() error {
 		Ask: m.fetchFromMember, EnterRevocations: r.commitRevocations, Log: m.log,
 	})
 
-	m.cluster.Local = proposer.Local{Store: s, Founded: r.caughtUp, Hold: r.catchUp.Hold} // only read once isController is true
+	// Other goroutines read Local only after they have seen the replica, so it needs no lock.
+	m.cluster.Local = proposer.Local{Store: s, Founded: r.caughtUp, Hold: r.catchUp.Hold}
 	m.replica.Store(r)
 	return nil
 }
 
-// State implements enrol.Ledger, as do the other exported methods of replica.
+// State returns the replicated state. Like the other exported methods, it implements enrol.Ledger.
 func (r *replica) State() *state.State { return r.store.State() }
 
+// Current waits until State has everything that was committed before the call.
 func (r *replica) Current(ctx context.Context) error { return r.cluster.Current(ctx) }
 
+// Propose commits a command through the leader, and returns the resulting revision.
 func (r *replica) Propose(ctx context.Context, body proto.Message) (uint64, error) {
 	return r.cluster.Propose(ctx, body)
 }
 
+// Enter appends an entry with body to the trust log, unless done reports that it has its effect.
 func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) bool) error {
 	return r.appender.Append(ctx, body, done)
 }
 
+// Needs returns the oldest format with which a member can read the trust log and the policy.
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
 
 // noteUpgrade returns when this controller first ran its present version. On that first run, it
@@ -176,8 +186,8 @@ func (r *replica) AllRead(format uint32) bool {
 	if r.Needs() >= format { // older members are locked out already
 		return true
 	}
-	older, silent := r.member.view.Unready(format, r.member.key.ID())
-	return len(older)+len(silent) == 0
+	older, unreported := r.member.view.Unready(format, r.member.key.ID())
+	return len(older)+len(unreported) == 0
 }
 
 // Heard records the newest format that a new member can read.
@@ -195,7 +205,8 @@ func (r *replica) Learn(s *warrenv1.Statement) {
 	}
 }
 
-// First returns the View that a new member starts with, from entry from on if that is not nil.
+// First returns the state that a new member starts with: all of it if from is nil, and otherwise
+// the piece that begins at that entry of the trust log.
 func (r *replica) First(from *uint64) *warrenv1.View {
 	if err := r.copyToView(); err != nil {
 		r.member.log.Warn("own view is behind", "err", err)
@@ -221,9 +232,9 @@ func (r *replica) run(ctx context.Context) error {
 
 // bootstrapCluster proposes the entries that `warren init` signed, until they are committed.
 func (r *replica) bootstrapCluster(ctx context.Context) error {
-	now := r.member.view.Now()
+	snapshot := r.member.view.Now()
 	c, err := command.New(&warrenv1.MeshFounded{
-		Entries: now.Log.Entries(0), Policy: now.PolicyText, Format: command.NewestWritten,
+		Entries: snapshot.Log.Entries(0), Policy: snapshot.PolicyText, Format: command.NewestWritten,
 	})
 	if err != nil {
 		return err
@@ -289,19 +300,19 @@ func (r *replica) feedView(ctx context.Context) error {
 
 // copyToView gives the view the replica's current trust log, policy, leader and voters.
 func (r *replica) copyToView() error {
-	v := r.State().Snapshot()
-	if v.Log() == nil {
+	snapshot := r.State().Snapshot()
+	if snapshot.Log() == nil {
 		return nil
 	}
 
-	standing := view.Standing{Self: r.member.key.ID()}
-	standing.Leader, _ = r.store.Leader()
+	raftStatus := view.Standing{Self: r.member.key.ID()}
+	raftStatus.Leader, _ = r.store.Leader()
 	for _, voter := range r.store.Voters() {
 		if voter.Votes {
-			standing.Voters = append(standing.Voters, voter.Node)
+			raftStatus.Voters = append(raftStatus.Voters, voter.Node)
 		}
 	}
-	return r.member.view.Adopt(v.Log(), v.Policy(), v.Revision(), standing)
+	return r.member.view.Adopt(snapshot.Log(), snapshot.Policy(), snapshot.Revision(), raftStatus)
 }
 
 // backupLeaderTimeout limits how long a backup waits for a leader.
@@ -309,7 +320,7 @@ const backupLeaderTimeout = 3 * time.Second
 
 // backupState returns the replicated state for a backup. stale is set if there is no leader, in
 // which case newer changes may be missing.
-func (m *member) backupState(ctx context.Context) (part []byte, stale bool, err error) {
+func (m *member) backupState(ctx context.Context) (encoded []byte, stale bool, err error) {
 	if !m.isController() {
 		return nil, false, fault.New(fault.Conflict, "this machine is not a controller, so there is nothing to back up").Try("again on a controller; warren controllers lists them")
 	}
@@ -325,6 +336,6 @@ func (m *member) backupState(ctx context.Context) (part []byte, stale bool, err 
 
 	d, _ := s.Log().Device(m.key.ID())
 	formats, _ := m.view.Formats(0)
-	part, err = recovery.Part(s, m.view.Facts().All(), d.Name, time.Now(), formats...)
-	return part, stale, err
+	encoded, err = recovery.Part(s, m.view.Facts().All(), d.Name, time.Now(), formats...)
+	return encoded, stale, err
 }

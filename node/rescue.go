@@ -10,6 +10,9 @@ import (
 	"warren/node/statedir"
 )
 
+// A controller that was restored from a backup, or recovered after losing its quorum, may lack
+// changes that the members have. It catches up by fetching these from them.
+
 // saveRescue stores this controller's progress in catching up after a restore or recovery.
 func (m *member) saveRescue(rescue statedir.Rescue) error {
 	membership := m.membership()

@@ -23,7 +23,10 @@ const (
 	probeInterval = 30 * time.Second
 )
 
-// searchControllers looks for replaced or moved controllers while none responds, until ctx ends.
+// searchControllers looks for the controllers while none responds, until ctx ends. A controller may
+// have moved to another address, or have been replaced by a successor that this machine's trust log
+// (its list of members) does not have yet. Each find raises f.located, which makes the follower
+// connect again at once.
 func (f *follower) searchControllers(ctx context.Context) error {
 	var probed time.Time
 	for {
@@ -39,7 +42,7 @@ func (f *follower) searchControllers(ctx context.Context) error {
 			continue
 		}
 		added := f.rereadAddresses()
-		due := time.Since(probed) > probeInterval && !f.busy.Load()
+		due := time.Since(probed) > probeInterval && !f.busy.Load() // spare an overloaded controller
 		if added || due {
 			probed = time.Now()
 			f.probeAddresses(ctx)
@@ -123,6 +126,7 @@ func (f *follower) verifiedSuccessor() []proposer.Controller {
 	return []proposer.Controller{{Node: id, Addresses: f.member.addressesOf(id)}}
 }
 
+// strangerProblems warns if this machine is cut off and a stranger has a controller's address.
 func (f *follower) strangerProblems() []problem.Problem {
 	f.mu.Lock()
 	strangers := f.strangers
@@ -132,10 +136,10 @@ func (f *follower) strangerProblems() []problem.Problem {
 	}
 
 	address := strangers[0].Address
-	why := fault.Of(strangers[0].Why).Message
+	reason := fault.Of(strangers[0].Why).Message
 	return []problem.Problem{{
-		Code: problem.StrangerAtAddress, Severity: problem.Warning, Target: problem.Here, Args: []string{address, why},
-		Summary: "a stranger answers at the controller's address " + address + ", and was refused: " + why,
+		Code: problem.StrangerAtAddress, Severity: problem.Warning, Target: problem.Here, Args: []string{address, reason},
+		Summary: "a stranger answers at the controller's address " + address + ", and was refused: " + reason,
 		Hint:    "if the controllers have moved, warren join with a new link of this mesh, which keeps this machine's identity",
 	}}
 }

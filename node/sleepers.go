@@ -28,20 +28,23 @@ const (
 	absentBatchSize = 2000
 )
 
-// trackSleepers lets controllers and technicians' machines learn which machines announced sleep
-// while they themselves were offline. They ask the controllers, which also keep the announcements
-// on disk. Otherwise a controller's restart at night would raise an alert for every sleeping
-// desktop PC.
+// trackSleepers keeps track of which absent (offline) machines are merely asleep. A machine
+// announces sleep in its signed gossip metadata, but a peer that is down at that moment misses it.
+// So controllers keep that metadata on disk, and they and technicians' machines ask the controllers
+// for it. Otherwise a controller's restart at night would raise an alert for every sleeping PC.
 func (m *member) trackSleepers(ctx context.Context) error {
-	if _, technician := m.view.Now().Log.TechnicianOfNode(m.key.ID()); m.cluster == nil && !technician {
+	_, hasTechnician := m.view.Now().Log.TechnicianOfNode(m.key.ID())
+	isController := m.cluster != nil
+	if !isController && !hasTechnician {
 		return nil
 	}
 
+	// Load the stored announcements into gossip and, in a large mesh, into the heartbeat register.
 	pool := m.gossip.pool
 	saved := m.files.Sleepers()
 	for _, metadata := range saved {
 		pool.Recall(metadata)
-		if m.controller != nil && m.currentPlan().Pool != nil {
+		if m.controller != nil && m.isLargeMesh() {
 			m.controller.heartbeats.Recall(metadata)
 		}
 	}
@@ -54,11 +57,15 @@ func (m *member) trackSleepers(ctx context.Context) error {
 		presenceChanged := m.presence.Watch()
 		saved = m.saveSleepers(saved)
 
+		// List the absent peers, and the online controllers that can be asked about them.
 		var absent, controllers []identity.NodeID
 		log := m.view.Now().Log
-		for _, peer := range pool.Picture() {
+		peers := pool.Picture()
+		for _, peer := range peers {
+			// In a large mesh the controllers report sleep anyway, except for the peers in Older,
+			// whose release only gossips.
 			if p := m.currentPlan().Pool; p != nil && !mesh.Among(p.Older, peer.ID) {
-				continue // in a large mesh, the presence table has its sleep state
+				continue
 			}
 			if !peer.Online {
 				absent = append(absent, peer.ID)
@@ -67,12 +74,15 @@ func (m *member) trackSleepers(ctx context.Context) error {
 			}
 		}
 
+		// Ask if either list has changed, or the interval has passed.
 		about := slices.Concat(absent, []identity.NodeID{{}}, controllers) // the zero ID separates the lists
 		if !slices.Equal(about, askedAbout) || !time.Now().Before(due) {
 			askedAbout = about
 			due = time.Now().Add(absentInterval)
 			for _, id := range controllers {
-				if err := m.gossip.fetchAbsent(ctx, id); err != nil && connect.CodeOf(err) != connect.CodeUnimplemented && connect.CodeOf(err) != connect.CodePermissionDenied {
+				// A controller that is too old for the request, or denies it, gets no early retry.
+				err := m.gossip.fetchAbsent(ctx, id)
+				if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented && connect.CodeOf(err) != connect.CodePermissionDenied {
 					due = time.Now().Add(absentRetry)
 				}
 			}
@@ -94,7 +104,7 @@ func (m *member) trackSleepers(ctx context.Context) error {
 // saveSleepers writes a controller's file of sleeping machines if they differ from saved, and
 // returns the file's content afterwards.
 func (m *member) saveSleepers(saved [][]byte) [][]byte {
-	if m.cluster == nil {
+	if isController := m.cluster != nil; !isController {
 		return saved
 	}
 

@@ -25,10 +25,10 @@ func (m *member) tunnelProblems() []problem.Problem {
 		}}
 	}
 
-	why := diagnostics.Userspace(err)
+	diagnosis := diagnostics.Userspace(err)
 	return []problem.Problem{{
 		Code: problem.TunnelInUserspace, Severity: problem.Warning, Target: problem.Here, Args: []string{err.Error()},
-		Summary: why.Detail, Hint: why.Hint,
+		Summary: diagnosis.Detail, Hint: diagnosis.Hint,
 	}}
 }
 

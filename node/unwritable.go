@@ -21,8 +21,8 @@ import (
 // This file keeps a node running while its state directory cannot be written to. The node continues
 // with the stored state, because that is just when a technician needs to get in.
 
-// retryingStorage is a view's storage that makes the view retry later if the directory is
-// unwritable.
+// retryingStorage stores the view, this machine's copy of the mesh's state. If the directory is
+// unwritable, it makes the view keep the update in memory and retry later.
 type retryingStorage struct{ view.Folder }
 
 // Store implements view.Storage.
@@ -44,8 +44,8 @@ func laterIfUnwritable(err error) error {
 // whether it has become writable.
 const writableCheckInterval = 5 * time.Second
 
-// followMount makes the state directory writable for a confined service as soon as it is writable
-// for the rest of the system.
+// followMount remounts the state directory as writable as soon as it is writable for the rest of
+// the system. A confined service has private mounts, which would otherwise stay read-only.
 func (d *daemon) followMount(ctx context.Context) error {
 	for {
 		ok, err := detach.Writable(string(d.cfg.Dir))
@@ -77,8 +77,8 @@ func (h *memberHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rpc.WriteError(w, r, fault.Wire(err))
 }
 
-// awaitLog returns when the Raft log is open, or ctx ends. Until then this controller
-// follows the others as a device does.
+// awaitLog returns when the Raft log is open, or ctx ends. Until then this controller streams
+// updates from the other controllers, as an ordinary device does.
 func (m *member) awaitLog(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var following sync.WaitGroup

@@ -22,9 +22,14 @@ import (
 	"warren/node/view"
 )
 
-// A large mesh gossips in separate pools. A technician's machine links them by visiting one member
-// of each, to exchange presence, revocations and log entries. Fixed links between pools would be
-// cut whenever their machines are off.
+// A large mesh gossips in separate small groups, called pools, and relies on the controllers to
+// carry updates between them. Technicians' machines are the fallback. They visit each pool: they
+// call one of its members, to learn who is online there and to exchange revocations and the trust
+// log (the signed history of membership). Fixed links between pools would be cut whenever their
+// machines are off.
+//
+// A machine is stranded while it reaches no controller. A presence with a zero Since is unknown.
+
 const (
 	// While no controller responds, the pause between two rounds is pausePerTry for each member
 	// that was tried, and at least minVisitInterval.
@@ -50,7 +55,7 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 	m := g.node
 	for revoked := g.revoked.Watch(); ; {
 		replanned := m.replanned.Watch()
-		then := m.view.Now()
+		before := m.view.Now()
 		var nextRound <-chan time.Time
 		if g.stranded.Load() {
 			revoked = g.revoked.Watch()
@@ -58,6 +63,8 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 			nextRound = time.After(max(minVisitInterval, time.Duration(tried)*pausePerTry))
 		}
 
+		// Wait until the next round is due, contact with the controllers is lost or regained, or
+		// there is something new to spread.
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
@@ -65,13 +72,15 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 			case <-nextRound:
 				waiting = false
 			case <-replanned:
-				now := m.view.Now()
+				snapshot := m.view.Now()
 				replanned = m.replanned.Watch()
-				sameContact := g.stranded.Load() == (nextRound != nil)
-				waiting = sameContact && now.Log == then.Log && bytes.Equal(now.PolicyText, then.PolicyText)
+				wasStranded := nextRound != nil
+				sameContact := g.stranded.Load() == wasStranded
+				waiting = sameContact && snapshot.Log == before.Log && bytes.Equal(snapshot.PolicyText, before.PolicyText)
 			case <-revoked:
 				waiting = false
 				revoked = g.revoked.Watch()
+				// A stranded machine visits at the top of the outer loop instead.
 				if !g.stranded.Load() && retry.Pause(ctx, visitDelay) {
 					revoked = g.revoked.Watch()
 					g.visitAll(ctx, revoked)
@@ -85,7 +94,7 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 // outdated is closed, since a further revocation begins a new round.
 func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (tried int) {
 	p := g.node.currentPlan().Pool
-	if p == nil || len(p.Others) == 0 {
+	if p == nil || len(p.Others) == 0 { // only a technician's machine has other pools to visit
 		return 0
 	}
 
@@ -96,6 +105,7 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (trie
 		cancel()
 	}()
 
+	// Detect whether this process is overloaded, which would make pools look silent.
 	var load heartbeat.Load
 	go load.Watch(ctx)
 	pace := time.NewTicker(visitPace)
@@ -109,21 +119,21 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (trie
 	}
 	visits.Wait()
 	if ctx.Err() != nil || !g.stranded.Load() {
-		return 0
+		return 0 // the round was cut short, or the controllers report presence anyway
 	}
 
 	// A silent pool is offline, or unknown if this machine reaches nobody or was overloaded.
-	var silent heartbeat.State
+	var silentState heartbeat.State
 	reachesAnyone := slices.Contains(answered, true) || slices.ContainsFunc(g.pool.Picture(), func(m gossip.Member) bool { return m.Online })
 	if reachesAnyone && load.Since().IsZero() {
-		silent.Since = time.Now()
+		silentState.Since = time.Now()
 	}
 
 	for i, pool := range p.Others {
 		tried += tries[i]
 		for _, id := range pool {
 			if s := g.node.presence.Get(id); !answered[i] && (s.Online || s.Since.IsZero()) {
-				g.node.presence.Take([]*warrenv1.MemberPresence{silent.Wire(id)})
+				g.node.presence.Take([]*warrenv1.MemberPresence{silentState.Wire(id)})
 			}
 		}
 	}
@@ -167,7 +177,7 @@ func (g *gossiper) visitPool(ctx context.Context, pool []identity.NodeID, pace <
 			close(ended)
 		})
 		tried++
-		if tried&(tried-1) == 0 { // a power of two
+		if isPowerOfTwo := tried&(tried-1) == 0; isPowerOfTwo {
 			retry.PauseOrWake(trying, widenAfter, ended)
 		}
 	}
@@ -184,6 +194,7 @@ func (g *gossiper) visitMember(ctx context.Context, member identity.NodeID, pool
 	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return g.dialerFor(mesh.PeerPort)(ctx, member) })
 	defer done()
 
+	// The first call is empty, and only asks for the member's state.
 	res, err := c.Visit(ctx, &warrenv1.VisitRequest{})
 	if err != nil {
 		return err
@@ -191,8 +202,11 @@ func (g *gossiper) visitMember(ctx context.Context, member identity.NodeID, pool
 	answered.Store(true)
 
 	m := g.node
-	peerPosition := res.GetHeld()
-	now := m.view.Now()
+	peerPosition := res.GetHeld() // how much of the log and policy the member has
+	snapshot := m.view.Now()
+
+	// Without controllers, take presence from the member, but only for its own pool, and also its
+	// facts (machines' signed keys and endpoints).
 	if g.stranded.Load() {
 		m.presence.Replace(slices.DeleteFunc(res.GetPresence(), func(p *warrenv1.MemberPresence) bool {
 			return !slices.ContainsFunc(pool, func(id identity.NodeID) bool { return bytes.Equal(id[:], p.GetNode()) })
@@ -202,8 +216,10 @@ func (g *gossiper) visitMember(ctx context.Context, member identity.NodeID, pool
 		}
 	}
 
+	// Send the member the state that it lacks: always if revocations differ, and otherwise only if
+	// no controller can. Changes are signed edits of members' records, counted beside the entries.
 	updates := stripControllerFields(m.view.Newer(view.Held{
-		Entries: min(peerPosition.GetEntries(), now.Log.Len()), Policy: view.Hash(peerPosition.GetPolicy()),
+		Entries: min(peerPosition.GetEntries(), snapshot.Log.Len()), Policy: view.Hash(peerPosition.GetPolicy()),
 		Format: peerPosition.GetFormat(), Changes: peerPosition.GetChanges(), LastChange: view.Hash(peerPosition.GetLastChange()),
 	}))
 	if proto.Size(updates) > maxVisitBytes {
@@ -219,7 +235,8 @@ func (g *gossiper) visitMember(ctx context.Context, member identity.NodeID, pool
 		}
 	}
 
-	if g.stranded.Load() && (peerPosition.GetEntries() > now.Log.Len() || peerPosition.GetChanges() > now.Log.Changed()) {
+	// Fetch the state that this machine lacks.
+	if g.stranded.Load() && (peerPosition.GetEntries() > snapshot.Log.Len() || peerPosition.GetChanges() > snapshot.Log.Changed()) {
 		return g.catchUpFromPeer(ctx, member)
 	}
 	return nil
@@ -237,7 +254,8 @@ func (g *gossiper) serveVisit(updates *warrenv1.View) (*warrenv1.VisitResponse, 
 
 	self := m.key.ID()
 	digest := g.pool.RevocationsDigest()
-	out := &warrenv1.VisitResponse{Held: m.view.Now().Request(), RevocationsDigest: digest[:]}
+	ownPosition := m.view.Now().Request()
+	out := &warrenv1.VisitResponse{Held: ownPosition, RevocationsDigest: digest[:]}
 	out.Presence = append(out.Presence, heartbeat.State{Online: true, Since: m.started}.Wire(self))
 
 	pool := m.currentPlan().Pool
@@ -250,8 +268,11 @@ func (g *gossiper) serveVisit(updates *warrenv1.View) (*warrenv1.VisitResponse, 
 		return out, nil
 	}
 
+	// This machine is stranded too. Report presence from gossip, and the facts that have changed
+	// since it lost the controllers.
 	absent := g.pool.Absent()
-	for _, peer := range g.pool.Picture() {
+	peers := g.pool.Picture()
+	for _, peer := range peers {
 		s := heartbeat.State{Online: peer.Online, Since: peer.Since}
 		if n := slices.IndexFunc(absent, func(a gossip.Absentee) bool { return a.ID == peer.ID }); n >= 0 && peer.AnnouncedAbsence() {
 			s.Sleep = &absent[n]
@@ -274,7 +295,8 @@ func (g *gossiper) mergeVisit(updates *warrenv1.View) error {
 	}
 
 	err := g.mergeFromPeer(updates)
-	for _, s := range view.Beyond(m.view.Now().Log, before) {
+	newRevocations := view.Beyond(m.view.Now().Log, before)
+	for _, s := range newRevocations {
 		_ = g.pool.Broadcast(s) // a revocation can always be broadcast
 	}
 	return err
