@@ -23,12 +23,16 @@ import (
 // approvalBatchSize is how many approvals go into one command.
 const approvalBatchSize = 50
 
-// approver approves claims, which are machines' requests to join, on behalf of the admin or manager
-// who made one API request.
+// approver approves claims, which are machines' requests to join, on behalf of the person who made
+// one API request. That is an admin, or a manager, whose mandate covers one customer's devices.
+//
+// There are two kinds of approval. A newcomer is admitted by a new entry in the trust log, the
+// signed history of membership. An unconfirmed machine has already joined, with restricted rights,
+// through a link that needs no approval; it is confirmed by a change of its record.
 type approver struct {
 	*Member
-	who trust.Technician
-	key ed25519.PrivateKey
+	technician trust.Technician
+	key        ed25519.PrivateKey
 	// bulk is set if nobody has compared each machine's six-word phrase. Then only plain claims
 	// pass: managed devices without warnings.
 	bulk bool
@@ -38,7 +42,7 @@ type approver struct {
 
 func approverOf(ctx context.Context) (a approver, err error) {
 	a.Member = memberOf(ctx)
-	a.who, a.key, err = a.Caller.Manager(ctx)
+	a.technician, a.key, err = a.Caller.Manager(ctx)
 	return a, err
 }
 
@@ -53,6 +57,7 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	if err != nil {
 		return nil, err
 	}
+	// The request quotes the digest of the claim that the person has looked at.
 	if req.GetShown() != p.digest {
 		return nil, changedSinceShownError(req)
 	}
@@ -71,7 +76,8 @@ func changedSinceShownError(req *warrenv1.ApproveRequest) *fault.Error {
 	return fault.New(fault.Conflict, "the request of %q has changed since it was shown", req.GetId()).Try("warren pending")
 }
 
-// ApproveMany implements InviteService.
+// ApproveMany approves several claims, and reports each failure separately. It implements
+// InviteService.
 func (s inviteService) ApproveMany(ctx context.Context, req *warrenv1.ApproveManyRequest) (*warrenv1.ApproveManyResponse, error) {
 	a, err := approverOf(ctx)
 	if err != nil {
@@ -89,21 +95,21 @@ func (s inviteService) ApproveMany(ctx context.Context, req *warrenv1.ApproveMan
 	}
 
 	out := &warrenv1.ApproveManyResponse{Failed: map[string]string{}}
-	var newcomers, members []pendingClaim
+	var newcomers, unconfirmed []pendingClaim
 	for _, claim := range req.GetClaims() {
-		switch p, waits := byID[claim.GetId()]; {
-		case !waits:
+		switch p, isPending := byID[claim.GetId()]; {
+		case !isPending:
 			out.Failed[claim.GetId()] = "it is no longer waiting"
 		case claim.GetShown() != p.digest:
 			out.Failed[claim.GetId()] = changedSinceShownError(claim).Message
 		case p.unconfirmed:
-			members = append(members, p)
+			unconfirmed = append(unconfirmed, p)
 		default:
 			newcomers = append(newcomers, p)
 		}
 	}
 
-	for _, group := range [][]pendingClaim{newcomers, members} {
+	for _, group := range [][]pendingClaim{newcomers, unconfirmed} {
 		for batch := range slices.Chunk(group, approvalBatchSize) {
 			a.approveBatch(ctx, batch, out)
 		}
@@ -145,7 +151,7 @@ func (a approver) approveAtomically(ctx context.Context, batch ...pendingClaim) 
 	for _, p := range batch {
 		d, _ := after.Device(p.claim.Node)
 		result := &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(after, d), Confirmed: p.unconfirmed}
-		if d.Final {
+		if d.Final { // the membership is time-limited
 			result.Until = d.NotAfter.Unix()
 		}
 		if t, ok := after.Technician(p.claim.Technician); ok {
@@ -160,13 +166,13 @@ func (a approver) approveAtomically(ctx context.Context, batch ...pendingClaim) 
 // checkClaim returns p with the name that the machine gets if it is added to log, or an error if it
 // cannot be approved. isSource reports whether an agentless source already has a name.
 func (a approver) checkClaim(log *trust.Log, p pendingClaim, isSource func(string) bool) (pendingClaim, error) {
-	if shown := a.describePending(log, p, a.who); a.bulk && !shown.GetPlain() {
-		return p, fault.New(fault.Conflict, "%s", strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), "; "))
+	if description := a.describePending(log, p, a.technician); a.bulk && !description.GetPlain() {
+		return p, fault.New(fault.Conflict, "%s", strings.Join(append(description.GetWarnings(), "it needs an approval of its own"), "; "))
 	}
 
-	p.claim.Name = a.unusedName(log, p, a.who, isSource)
+	p.claim.Name = a.unusedName(log, p, a.technician, isSource)
 	err := cmp.Or(
-		p.checkMandate(a.who, p.claim.Name),
+		p.checkMandate(a.technician, p.claim.Name),
 		platform.SystemMayBe(p.claim.Facts["os"], p.claim.Name, p.invite.Role),
 		a.checkInheritedGrants(p),
 	)
@@ -174,6 +180,7 @@ func (a approver) checkClaim(log *trust.Log, p pendingClaim, isSource func(strin
 		return p, err
 	}
 
+	// Refuse a release that could not read the mesh's state. A format is a version of its encoding.
 	lacksTimeLimits := a.duration != 0 && p.claim.Format() < command.CustomersSince
 	if p.claim.Format() < a.View.Now().Needs() || lacksTimeLimits {
 		return p, enrol.TooOld(p.claim.Name)
@@ -183,7 +190,7 @@ func (a approver) checkClaim(log *trust.Log, p pendingClaim, isSource func(strin
 
 // admitNewcomers commits the first records of new machines, and returns the log that includes them.
 func (a approver) admitNewcomers(ctx context.Context, batch []pendingClaim) (after *trust.Log, _ error) {
-	const otherName = "warren reject %s, then join under another name"
+	const renameHint = "warren reject %s, then join under another name"
 	isSource := a.Records.SourceLookup(ctx, len(batch))
 	err := a.Records.Append(ctx, func(before *trust.Log) ([]*warrenv1.Statement, error) {
 		after = before
@@ -194,7 +201,7 @@ func (a approver) admitNewcomers(ctx context.Context, batch []pendingClaim) (aft
 			}
 			entries, err := enrol.AdmitFor(after, p.invite, p.claim, a.key, time.Now(), a.duration)
 			if err != nil {
-				return nil, fault.New(fault.Conflict, "%q cannot join: %w", p.claim.Name, err).Try(otherName, p.claim.Node.Short())
+				return nil, fault.New(fault.Conflict, "%q cannot join: %w", p.claim.Name, err).Try(renameHint, p.claim.Node.Short())
 			}
 			if after, err = after.Append(entries...); err != nil {
 				return nil, err
@@ -202,7 +209,7 @@ func (a approver) admitNewcomers(ctx context.Context, batch []pendingClaim) (aft
 		}
 
 		if err := a.Records.CheckNames(ctx, before, after); err != nil {
-			return nil, fault.Of(err).Try(otherName, batch[0].claim.Node.Short())
+			return nil, fault.Of(err).Try(renameHint, batch[0].claim.Node.Short())
 		}
 		return after.Entries(before.Len()), nil
 	})
@@ -212,24 +219,25 @@ func (a approver) admitNewcomers(ctx context.Context, batch []pendingClaim) (aft
 // confirmMembers commits the change that confirms members, and returns the log that includes it.
 func (a approver) confirmMembers(ctx context.Context, batch []pendingClaim) (after *trust.Log, _ error) {
 	isSource := a.Records.SourceLookup(ctx, len(batch))
-	_, err := a.Records.Amend(ctx, a.key, func(now view.Now) (all records.Amendment, _ error) {
-		after = now.Log
+	_, err := a.Records.Amend(ctx, a.key, func(snapshot view.Now) (amendment records.Amendment, _ error) {
+		after = snapshot.Log
 		for _, p := range batch {
 			named, err := a.checkClaim(after, p, isSource)
 			if err != nil {
-				return all, err
+				return amendment, err
 			}
 
-			change := &warrenv1.MemberChange{Node: p.claim.Node[:], ConfirmedBy: a.who.Name}
+			change := &warrenv1.MemberChange{Node: p.claim.Node[:], ConfirmedBy: a.technician.Name}
 			if named.claim.Name != p.claim.Name {
 				change.Name = &named.claim.Name
 			}
+			// Apply the change to a trial log, so that the next claim sees its name as taken.
 			if after, err = (records.Amendment{Members: []*warrenv1.MemberChange{change}}).Preview(after); err != nil {
-				return all, err
+				return amendment, err
 			}
-			all.Members = append(all.Members, change)
+			amendment.Members = append(amendment.Members, change)
 		}
-		return all, nil
+		return amendment, nil
 	})
 	return after, err
 }

@@ -18,8 +18,9 @@ import (
 	"warren/node/view"
 )
 
-// auditExcerpt lists the audit log for a manager, who may see only the records of their own
-// customers. A controller selects the records, so they cannot be verified here.
+// auditExcerpt lists the audit log for a manager: a technician whom an admin has given a mandate
+// for some customers, and who may see only their records. It runs on the manager's machine. A
+// controller selects and redacts the records, so they cannot be verified here.
 func (m *Member) auditExcerpt(ctx context.Context, req *warrenv1.ListAuditRequest) (out *warrenv1.ListAuditResponse, err error) {
 	if req.GetCustomer() != "" {
 		if req.Customer, err = m.Records.Customer(ctx, req.GetCustomer()); err != nil {
@@ -27,12 +28,12 @@ func (m *Member) auditExcerpt(ctx context.Context, req *warrenv1.ListAuditReques
 		}
 	}
 
-	err = m.Audit.tryControllers(ctx, func(ctx context.Context, w Way) error {
-		out = &warrenv1.ListAuditResponse{Controller: m.Devices.NameOf(w.Node)}
+	err = m.Audit.tryControllers(ctx, func(ctx context.Context, controller Way) error {
+		out = &warrenv1.ListAuditResponse{Controller: m.Devices.NameOf(controller.Node)}
 		for pageReq := (&warrenv1.ExcerptRequest{Query: req}); ; {
-			page, err := callWithTimeout(ctx, w.Excerpt, pageReq)
+			page, err := callWithTimeout(ctx, controller.Excerpt, pageReq)
 			out.Records = append(out.Records, page.GetRecords()...)
-			out.HashesOnly = page.GetHashesOnly()
+			out.HashesOnly = page.GetHashesOnly() // the number of old records whose content is gone
 			if !page.GetMore() || len(page.GetRecords()) == 0 {
 				return err
 			}
@@ -51,28 +52,29 @@ func (s WitnessService) Excerpt(ctx context.Context, req *warrenv1.ExcerptReques
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Replica.Current(ctx); err != nil {
+	if err := s.Replica.Current(ctx); err != nil { // wait for everything that is committed
 		return nil, err
 	}
 
+	// Select the customers: all that the caller manages, or the requested one of them.
 	log := s.View.Now().Log
 	query := req.GetQuery()
-	t, _ := log.TechnicianOfNode(id)
-	codes := t.Managed()
+	manager, _ := log.TechnicianOfNode(id)
+	codes := manager.Managed()
 	if len(codes) == 0 {
 		return nil, fault.New(fault.Denied, "no manager works from node %s", id.Short()).Because("no-technician").Try("ask an admin")
 	}
 	if query.GetCustomer() != "" {
-		mandate, err := caller.MandateFor(t, query.GetCustomer())
+		mandate, err := caller.MandateFor(manager, query.GetCustomer())
 		if err != nil {
 			return nil, err
 		}
 		codes = []string{mandate.Customer}
 	}
 
-	visible := s.View.Visible(id, t.Name)
-	reader := excerptReader{visible: visible, shown: view.ShownTo(log, visible), whole: log}
-	filter, err := newAuditFilter(reader.shown, query)
+	visible := s.View.Visible(id, manager.Name)
+	reader := excerptReader{visible: visible, visibleLog: view.ShownTo(log, visible), fullLog: log}
+	filter, err := newAuditFilter(reader.visibleLog, query)
 	if err != nil {
 		return nil, err
 	}
@@ -84,13 +86,13 @@ func (s WitnessService) Excerpt(ctx context.Context, req *warrenv1.ExcerptReques
 
 // excerptReader reads the audit log on behalf of one manager.
 type excerptReader struct {
-	visible policy.Visibility // the customers that the manager may see
-	shown   trust.Shown       // the trust log without the other customers
-	whole   *trust.Log
+	visible    policy.Visibility // the customers that the manager may see
+	visibleLog trust.Shown       // the trust log without the other customers
+	fullLog    *trust.Log
 }
 
-// readPage fills one response. Every page starts its scan at the newest record, because the filter
-// has to see all records.
+// readPage fills one response, newest record first. Every page starts its scan at the newest
+// record, because the filter has to see every move of a machine between customers.
 func (e excerptReader) readPage(log audit.Log, filter *auditFilter, req *warrenv1.ExcerptRequest) (*warrenv1.ExcerptResponse, error) {
 	out := &warrenv1.ExcerptResponse{}
 	limit := int(req.GetQuery().GetLimit())
@@ -104,13 +106,14 @@ func (e excerptReader) readPage(log audit.Log, filter *auditFilter, req *warrenv
 		if r.GetTime() < req.GetQuery().GetSince() || reachedLimit {
 			return out, nil
 		}
-		if !filter.matches(audit.Shown(r)) {
+		displayed := audit.Shown(r) // converts r in place
+		if !filter.matches(displayed) {
 			continue
 		}
 
 		matched++
 		if req.GetBefore() != 0 && r.GetSequence() >= req.GetBefore() {
-			continue
+			continue // an earlier page had it
 		}
 
 		size += proto.Size(r)
@@ -128,6 +131,8 @@ func (e excerptReader) readPage(log audit.Log, filter *auditFilter, req *warrenv
 
 // redactRecord removes from r everything that reveals hidden customers.
 func (e excerptReader) redactRecord(r *warrenv1.AuditRecord) {
+	// Before and After hold the values that the recorded act changed. If a machine moved between
+	// customers, hide the other customer's side, including the machine's name there.
 	another := []*warrenv1.AuditValue{{Name: "customer", Value: "(another)"}}
 	if !e.visible.Customer(valueOf(r.GetBefore(), "customer")) {
 		r.Before = another
@@ -137,7 +142,8 @@ func (e excerptReader) redactRecord(r *warrenv1.AuditRecord) {
 		r.After = another
 	}
 
-	// A job may be for several customers, and its name and reason may say so.
+	// Drop the free text if an actor is hidden, or if the record is of a job (the verb Run). A job
+	// may be for several customers, and its name and reason may say so.
 	keepsText := valueOf(r.GetAfter(), "verb") != string(policy.Run)
 	for i, actor := range r.GetActors() {
 		if e.isHidden(actor) {
@@ -158,15 +164,15 @@ func (e excerptReader) redactRecord(r *warrenv1.AuditRecord) {
 
 // isHidden reports whether p is a technician or a machine of a hidden customer.
 func (e excerptReader) isHidden(p *warrenv1.AuditParty) bool {
-	if _, known := e.whole.Technician(p.GetId()); known {
-		_, shown := e.shown.Technician(p.GetId())
+	if _, known := e.fullLog.Technician(p.GetId()); known {
+		_, shown := e.visibleLog.Technician(p.GetId())
 		return !shown
 	}
 
 	if len(p.GetId()) != len(identity.NodeID{}) {
 		return false
 	}
-	_, known := e.whole.Device(identity.NodeID(p.GetId()))
-	_, shown := e.shown.Device(identity.NodeID(p.GetId()))
+	_, known := e.fullLog.Device(identity.NodeID(p.GetId()))
+	_, shown := e.visibleLog.Device(identity.NodeID(p.GetId()))
 	return known && !shown
 }

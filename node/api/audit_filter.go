@@ -20,17 +20,21 @@ import (
 
 // auditFilter selects audit records by customer, person or machine. It must see every record,
 // newest first, because it tracks machines back to the customers that they belonged to earlier.
+//
+// A record has actors and a target (its parties), and the values before and after the act. A label
+// is a customer as written on a machine or invite, and a code is its normalised form.
 type auditFilter struct {
-	log trust.Shown
+	log trust.Shown // the trust log's machines and technicians
 	// customers holds customer codes; nil selects all customers.
 	customers []string
 	person    string
-	// machine is a member's ID. host is the text that marks the sessions on an adopted host.
-	machine []byte
-	host    string
-	// labels maps IDs to customers: for invites, for machines that only asked to join, and for
-	// machines as they were before a move.
-	labels map[string]string
+	machine   []byte // a member's ID
+	// host selects an adopted host, a named LAN address behind a gateway. It has no ID, so this is
+	// the text that marks its sessions in a record's "cause".
+	host string
+	// customerLabels has the labels that log cannot supply: by ID for invites, for machines that
+	// only asked to join and for machines before a move, and by "site NAME" for sites.
+	customerLabels map[string]string
 }
 
 // auditFilter returns the filter for req, or nil if req selects everything.
@@ -55,7 +59,7 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 
 // newAuditFilter returns a filter for the person and the machine in req, which it looks up in log.
 func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
-	f := &auditFilter{log: log, labels: map[string]string{}}
+	f := &auditFilter{log: log, customerLabels: map[string]string{}}
 	if name := req.GetPerson(); name != "" {
 		t, ok := f.log.TechnicianByName(name)
 		if !ok {
@@ -64,10 +68,10 @@ func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilt
 		f.person = t.Name
 	}
 
-	if word := req.GetMachine(); word != "" {
-		if h, _ := directory.FindHost(f.log, word); h != nil {
+	if name := req.GetMachine(); name != "" {
+		if h, _ := directory.FindHost(f.log, name); h != nil {
 			f.host = "host " + h.String() + " ("
-		} else if d, err := directory.Find(f.log, word); err == nil {
+		} else if d, err := directory.Find(f.log, name); err == nil {
 			f.machine = d.ID[:]
 		} else {
 			return nil, err
@@ -84,10 +88,11 @@ func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warren
 
 	for _, s := range ledger.GetInvites() {
 		if inv, err := invite.Read(s, f.log.Mesh()); err == nil {
-			f.labels[string(inv.ID[:])] = inv.Customer
+			f.customerLabels[string(inv.ID[:])] = inv.Customer
 		}
 	}
 
+	// A machine that only asked to join belongs to the customer of its invite.
 	for _, stored := range ledger.GetClaims() {
 		var c warrenv1.Claim
 		if proto.Unmarshal(stored.GetClaim().GetPayload(), &c) != nil {
@@ -95,18 +100,18 @@ func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warren
 		}
 		id := identity.NodeIDOf(c.GetNode())
 		if _, member := f.log.Device(id); !member {
-			f.labels[string(id[:])] = f.labels[string(c.GetInvite())]
+			f.customerLabels[string(id[:])] = f.customerLabels[string(c.GetInvite())]
 		}
 	}
 }
 
-// auditCustomer resolves word to a customer code. It also finds a former customer, through the
+// auditCustomer resolves name to a customer code. It also finds a former customer, through the
 // records of its revoked machines.
-func (m *Member) auditCustomer(ctx context.Context, word string) (string, error) {
-	code, err := m.Records.Customer(ctx, word)
+func (m *Member) auditCustomer(ctx context.Context, name string) (string, error) {
+	code, err := m.Records.Customer(ctx, name)
 	if err != nil {
 		for d := range m.visibleLog().Devices() {
-			if code := identity.CustomerCode(d.Customer); code != "" && code == identity.CustomerCode(word) {
+			if code := identity.CustomerCode(d.Customer); code != "" && code == identity.CustomerCode(name) {
 				return code, nil
 			}
 		}
@@ -114,7 +119,7 @@ func (m *Member) auditCustomer(ctx context.Context, word string) (string, error)
 	return code, err
 }
 
-// matches reports whether the filter selects r, which must come from audit.Shown.
+// matches reports whether the filter selects r, which must be in display form (audit.Shown).
 func (f *auditFilter) matches(r *warrenv1.AuditRecord) bool {
 	parties := append(slices.Clip(r.GetActors()), r.GetTarget())
 	switch {
@@ -125,6 +130,7 @@ func (f *auditFilter) matches(r *warrenv1.AuditRecord) bool {
 	case f.host != "":
 		return strings.Contains(valueOf(r.GetAfter(), "cause"), f.host)
 	case f.machine != nil:
+		// A session's record has a signed note, which names the machine that the session came from.
 		var note warrenv1.Note
 		_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // a record without a note has no origin
 		return bytes.Equal(note.GetFrom(), f.machine) ||
@@ -147,14 +153,15 @@ func (f *auditFilter) matchesCustomer(r *warrenv1.AuditRecord) bool {
 
 	switch target.GetKind() {
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE, warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_INVITE:
-		label, known := f.labels[string(id)]
+		label, known := f.customerLabels[string(id)]
 		if !known && len(id) == len(identity.NodeID{}) {
 			d, _ := f.log.Device(identity.NodeID(id))
 			label = d.Customer
 		}
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED && before != after {
+			// The machine moved here, so the older records belong to its previous customer.
 			label = before
-			f.labels[string(id)] = before
+			f.customerLabels[string(id)] = before
 		}
 		labels = append(labels, label)
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE:
@@ -163,13 +170,14 @@ func (f *auditFilter) matchesCustomer(r *warrenv1.AuditRecord) bool {
 		if code, ok := strings.CutPrefix(target.GetName(), document.Customer+" "); ok {
 			labels = append(labels, code)
 		}
-	default:
+	default: // other targets have no customer
 	}
 
 	return slices.ContainsFunc(labels, func(label string) bool { return slices.Contains(f.customers, identity.CustomerCode(label)) })
 }
 
-// customerOfSite derives a site's customer from its name, or else from its current gateways.
+// customerOfSite derives a site's customer from its name (CODE/SITE), or else from its gateways,
+// preferring one that is not revoked.
 func (f *auditFilter) customerOfSite(site string) string {
 	if code, _, ok := strings.Cut(site, "/"); ok && slices.Contains(f.customers, code) {
 		return code
@@ -177,16 +185,16 @@ func (f *auditFilter) customerOfSite(site string) string {
 
 	key := "site " + site
 	label := trust.SiteLabel(site)
-	if _, known := f.labels[key]; !known {
-		f.labels[key] = ""
+	if _, known := f.customerLabels[key]; !known {
+		f.customerLabels[key] = ""
 		for d := range f.log.Devices() {
 			isSiteGateway := d.IsGateway() && trust.SiteLabel(d.Site) == label
-			if isSiteGateway && (!d.Revoked || f.labels[key] == "") {
-				f.labels[key] = d.Customer
+			if isSiteGateway && (!d.Revoked || f.customerLabels[key] == "") {
+				f.customerLabels[key] = d.Customer
 			}
 		}
 	}
-	return f.labels[key]
+	return f.customerLabels[key]
 }
 
 func valueOf(values []*warrenv1.AuditValue, name string) string {

@@ -10,11 +10,12 @@ import (
 	"warren/node/fault"
 )
 
-// readBackward calls visit for the audit records below the sequence number before that controller w
-// still has in full, newest first, until visit returns false.
-func readBackward(ctx context.Context, w Way, before uint64, visit func(r *warrenv1.AuditRecord, raw []byte) (more bool)) error {
+// readBackward pages through a controller's audit log, newest record first, starting below the
+// sequence number before. It calls visit for each record until visit returns false. Old records of
+// which only a hash is left are skipped.
+func readBackward(ctx context.Context, controller Way, before uint64, visit func(r *warrenv1.AuditRecord, raw []byte) (more bool)) error {
 	for before > 0 {
-		page, err := callWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: before, Backward: true})
+		page, err := callWithTimeout(ctx, controller.Readable, &warrenv1.ReadableRequest{Sequence: before, Backward: true})
 		if connect.CodeOf(err) == connect.CodeUnimplemented { // an older controller retains nothing
 			return nil
 		}
@@ -25,7 +26,7 @@ func readBackward(ctx context.Context, w Way, before uint64, visit func(r *warre
 		for _, raw := range page.GetRecords() {
 			r, err := audit.Decode(raw)
 			if err != nil || r.GetSequence() >= before {
-				return errInvalidPage(w)
+				return errInvalidPage(controller)
 			}
 			if !visit(r, raw) {
 				return nil
@@ -36,8 +37,8 @@ func readBackward(ctx context.Context, w Way, before uint64, visit func(r *warre
 	return nil
 }
 
-func errInvalidPage(w Way) error {
-	return fault.New(fault.Conflict, "controller %s has sent records that are invalid or out of order", w.Node.Short()).
+func errInvalidPage(controller Way) error {
+	return fault.New(fault.Conflict, "controller %s has sent records that are invalid or out of order", controller.Node.Short()).
 		Try("warren audit verify, and warren controllers")
 }
 
@@ -50,18 +51,18 @@ func (s auditService) Export(ctx context.Context, req *warrenv1.ExportAuditReque
 	}
 
 	out := &warrenv1.ExportAuditResponse{}
-	err := m.Audit.tryControllers(ctx, func(ctx context.Context, w Way) error {
+	err := m.Audit.tryControllers(ctx, func(ctx context.Context, controller Way) error {
 		next := req.GetFrom()
-		page, err := callWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: next})
+		page, err := callWithTimeout(ctx, controller.Readable, &warrenv1.ReadableRequest{Sequence: next})
 		if connect.CodeOf(err) == connect.CodeUnimplemented {
-			name := m.Devices.NameOf(w.Node)
+			name := m.Devices.NameOf(controller.Node)
 			return fault.New(fault.Conflict, "controller %s runs an older version of warren", name).Try("warren update %s, or warren audit --limit 0 --json", name)
 		}
 
 		for _, raw := range page.GetRecords() {
 			r, err := audit.Decode(raw)
 			if err != nil || r.GetSequence() < next {
-				return errInvalidPage(w)
+				return errInvalidPage(controller)
 			}
 			next = r.GetSequence() + 1
 			out.Records = append(out.Records, &warrenv1.ExportedRecord{Shown: audit.Shown(r), Canonical: raw})

@@ -9,19 +9,22 @@ import (
 	"warren/node/enrol"
 )
 
-// nameFor returns the name that a waiting machine gets if approvedBy adds it to log. A name that
-// is taken is replaced by a free one in a mesh with customers, and for installer (lasting) links,
-// unless the machine runs an older version that would refuse another name. If a customer's manager
-// approves the machine, its name ends in the customer's code.
+// nameFor returns the name that a machine waiting to join gets if approvedBy adds it to log. That
+// is the name that the machine has asked for, with two exceptions.
 func (m *Member) nameFor(log *trust.Log, p pendingClaim, approvedBy trust.Technician) string {
 	hasCustomers := m.View.Now().Policy.HasBoundaries()
 	_, isMember := log.Device(p.claim.Node)
+
+	// A manager, whose mandate covers one customer, may only give names that end in that customer's
+	// code. A member that awaits confirmation keeps its name if it has that form.
 	if mandate, ok := approvedBy.Mandate(p.invite.Customer); ok && (!isMember || mandate.CheckName(p.claim.Name) != nil) {
 		if name := log.FreeManagedName(p.claim.Name, mandate); p.checkMandate(approvedBy, name) == nil {
 			return name
 		}
 	}
 
+	// A taken name is replaced by a free one in a mesh with customers, and for installers'
+	// (lasting) links, unless the machine runs an older release that would refuse another name.
 	mayRename := hasCustomers || p.invite.Lasting
 	if isMember || p.claim.Format() < command.CustomersSince || !mayRename {
 		return p.claim.Name
@@ -29,16 +32,18 @@ func (m *Member) nameFor(log *trust.Log, p pendingClaim, approvedBy trust.Techni
 	return enrol.FreeName(log, p.invite, p.claim.Name, hasCustomers)
 }
 
-// unusedName is like nameFor, but in a mesh with customers also avoids the names of agentless
-// sources.
+// unusedName returns the name from nameFor, or a variant with a suffix if the mesh has customers
+// and a source (a device or account that is polled without an agent) has that name.
 func (m *Member) unusedName(log *trust.Log, p pendingClaim, approvedBy trust.Technician, isSource func(string) bool) string {
 	name := m.nameFor(log, p, approvedBy)
-	if !m.View.Now().Policy.HasBoundaries() || !isSource(name) {
+	hasCustomers := m.View.Now().Policy.HasBoundaries()
+	if !hasCustomers || !isSource(name) {
 		return name
 	}
 
 	if mandate, ok := approvedBy.Mandate(p.invite.Customer); ok {
 		return log.FreeManagedName(p.claim.Name+"-2", mandate)
 	}
-	return log.FreeName(identity.Suffixed(name, "-"+cmp.Or(identity.CustomerCode(p.invite.Customer), "2")), true)
+	const reuseRevokedNames = true
+	return log.FreeName(identity.Suffixed(name, "-"+cmp.Or(identity.CustomerCode(p.invite.Customer), "2")), reuseRevokedNames)
 }

@@ -62,6 +62,7 @@ func (s ClusterService) Order(ctx context.Context, req *warrenv1.OrderRequest) (
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the command: %w", err)
 	}
+	// Only the leader itself creates the mesh or raises the state's storage format.
 	if c.Kind == command.MeshFounded || c.Kind == command.FormatRaised {
 		return nil, fault.New(fault.Denied, "nobody passes on %s", c.Kind)
 	}
@@ -107,13 +108,14 @@ func (s ClusterService) Seat(ctx context.Context, req *warrenv1.SeatRequest) (*w
 
 	addVoter := s.Cluster.AddVoter
 	if fromController {
-		addVoter = s.Cluster.AddVoterHere
+		addVoter = s.Cluster.AddVoterHere // on this leader, without forwarding it again
 	}
 	voters, err := addVoter(ctx, identity.NodeID(toArray16(req.GetNode())))
 	return &warrenv1.SeatResponse{Voters: uint32(voters)}, err
 }
 
-// Unseat implements CouncilService: it removes a controller.
+// Unseat implements CouncilService: it removes a controller from the cluster, and then commits the
+// signed revocation that the request carries.
 func (s ClusterService) Unseat(ctx context.Context, req *warrenv1.UnseatRequest) (*warrenv1.UnseatResponse, error) {
 	fromController, err := s.mayChangeCluster(ctx)
 	if err != nil {

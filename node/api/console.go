@@ -30,7 +30,7 @@ type Console interface {
 
 type consoleService struct{ local *Local }
 
-// Enter implements ConsoleService.
+// Enter returns a one-time sign-in URL for the calling local user. It implements ConsoleService.
 func (s consoleService) Enter(ctx context.Context, _ *warrenv1.EnterRequest) (*warrenv1.EnterResponse, error) {
 	if s.local.Console == nil {
 		return nil, fault.New(fault.Unavailable, "this node serves no console").Try("warren up --console localhost:7780")
@@ -46,18 +46,19 @@ func (s consoleService) Enter(ctx context.Context, _ *warrenv1.EnterRequest) (*w
 	return &warrenv1.EnterResponse{Url: url, Expires: expires.Unix()}, nil
 }
 
-// Whoami implements ConsoleService.
+// Whoami tells a page about this machine, and about the caller if they are its technician. It
+// implements ConsoleService.
 func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (*warrenv1.WhoamiResponse, error) {
-	own := s.local.Membership()
+	membership := s.local.Membership()
 	out := &warrenv1.WhoamiResponse{
-		Mesh: own.MeshName, Name: own.Name, Role: own.Role, Version: s.local.Version, Founded: !s.local.Founding(),
+		Mesh: membership.MeshName, Name: membership.Name, Role: membership.Role, Version: s.local.Version, Founded: !s.local.Founding(),
 	}
 	if s.local.Founding() {
-		out.Suggested = s.local.Suggested
+		out.Suggested = s.local.Suggested // the default name for this machine
 	}
 
 	m := s.local.Joined.Load()
-	if m == nil {
+	if m == nil { // not running as a member yet
 		return out, nil
 	}
 
@@ -73,7 +74,7 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 		if t, err := m.Caller.Who(ctx); err == nil {
 			out.Technician = t.Name
 			out.Admin = t.Admin
-			out.Mandates = mandatesOf(t)
+			out.Mandates = mandatesOf(t) // the customers that they manage
 		}
 	}
 	return out, nil
@@ -127,13 +128,13 @@ func (l *Local) Sessions() (host.Opener, error) {
 	return nil, fault.New(fault.Unavailable, "this node was built without sessions")
 }
 
-// IsHost reports whether word names an adopted host.
-func (l *Local) IsHost(word string) bool {
+// IsHost reports whether name is an adopted host, a named LAN address behind a gateway.
+func (l *Local) IsHost(name string) bool {
 	m, err := l.joinedMember()
 	if err != nil {
 		return false
 	}
-	h, _ := m.Devices.Host(word)
+	h, _ := m.Devices.Host(name)
 	return h != nil
 }
 
@@ -173,8 +174,8 @@ func browserProcedures(path string) (out []string) {
 func (l *Local) Beginning() (procedures []string, h http.Handler) {
 	mux := http.NewServeMux()
 	opts := l.optionsWithoutMesh()
-	path, found := rpc.Service(warrenv1connect.RegisterFoundServiceHandler).Handler(foundService{l}, opts)
-	mux.Handle(path, found)
+	path, handler := rpc.Service(warrenv1connect.RegisterFoundServiceHandler).Handler(foundService{l}, opts)
+	mux.Handle(path, handler)
 	mux.Handle(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts))
 	return append(browserProcedures(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
 }

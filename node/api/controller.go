@@ -48,19 +48,25 @@ func EnrolServer(server warrenv1connect.EnrolServiceHandler) *http.Server {
 // next controller.
 const ledgerTimeout = 3 * time.Second
 
-// ControllerService is the API that a controller offers to members.
+// ControllerService is the API that a controller offers to members. They keep two streams open:
+// Follow, for updates of the mesh's state, and in a large mesh Attend, which shows that they are
+// online. They also announce their addresses, renew their memberships and propose Raft commands.
+//
+// The state's core is the trust log, which has entries (memberships), changes (edits of members'
+// records) and revocations. A format is a version of the state's encoding.
 type ControllerService struct {
-	View     *view.Cache
+	View     *view.Cache // this controller's copy of the state
 	Proposer proposer.Proposer
-	// Enter appends an entry that this controller signs.
+	// Enter signs an entry and appends it to the trust log, unless done reports that the log
+	// already has its effect.
 	Enter func(ctx context.Context, body any, done func(*trust.Log) bool) error
 	// Rates limits each member's calls and streams.
 	Rates *Rates
 	// Spread gossips a statement that a member has sent here. Members that follow another
 	// controller may have no other way to find that member. It may be nil.
 	Spread     func(*warrenv1.Statement)
-	Followers  *followers.Hub
-	Heartbeats *heartbeat.Register
+	Followers  *followers.Hub      // serves the Follow streams
+	Heartbeats *heartbeat.Register // tracks who is online
 	// Holds is called with each follower's position in the trust log. It may be nil.
 	Holds func(identity.NodeID, *warrenv1.NewerRequest)
 }
@@ -86,6 +92,7 @@ func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequ
 	}
 	defer leave()
 
+	// Record the newest format that the member reads, its keys and endpoints, and its log position.
 	s.View.Heard(peer.ID, req.GetFormat(), time.Now())
 	s.mergeOwnFacts(peer, req.GetFacts())
 	if s.Holds != nil {
@@ -94,7 +101,9 @@ func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequ
 
 	checkMember := func() error {
 		log := s.View.Now().Log
-		if d, _ := log.Device(peer.ID); d.Expired(time.Now()) { // this clock may have jumped since; see view.Cache.Unready
+		// An expiry may be due to a jump of this controller's clock. Recording the format again,
+		// with the present time, shows that the member is still in contact.
+		if d, _ := log.Device(peer.ID); d.Expired(time.Now()) {
 			s.View.Heard(peer.ID, req.GetFormat(), time.Now())
 		}
 		return mustBeMember(log, peer.ID)
@@ -153,6 +162,7 @@ func (s *ControllerService) openHeartbeatStream(ctx context.Context, req *warren
 	metadata, _ := gossip.Glance(req.GetMetadata()) // without metadata, all revocations are sent
 	hb := &heartbeatStream{ctx: ctx, revocationsDigest: metadata.Revocations}
 	hb.send = func(revocations []*warrenv1.Statement) error {
+		// Send before checking, so that a revoked member still learns of its revocation.
 		return cmp.Or(stream.Send(&warrenv1.AttendResponse{Revocations: revocations}), mustBeMember(s.View.Now().Log, peer.ID))
 	}
 	hb.leave = func() {
@@ -162,8 +172,8 @@ func (s *ControllerService) openHeartbeatStream(ctx context.Context, req *warren
 	return hb, nil
 }
 
-// notifyIfExpelled returns err. If err says that the machine was revoked or removed, it first sends
-// the machine proof of that, but no later entries or changes.
+// notifyIfExpelled returns err. If err says that an admin has revoked the machine or a customer's
+// manager has removed it, it first sends the machine proof of that, but nothing later.
 func (s *ControllerService) notifyIfExpelled(id identity.NodeID, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream, err error) error {
 	reason := fault.Of(err).Reason
 	if reason != "revoked" && reason != "removed" {
@@ -200,7 +210,8 @@ func (s *ControllerService) mergeOwnFacts(peer peertls.Peer, facts []*warrenv1.S
 // costs a signature check.
 const MostSigns = 256
 
-// Announce implements ControllerService.
+// Announce accepts a member's new keys and endpoints, signs of life from it or its neighbours, and
+// the IDs of its new peers, which are then told of it at once. It implements ControllerService.
 func (s *ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceRequest) (*warrenv1.AnnounceResponse, error) {
 	peer, err := s.authenticateMember(ctx)
 	if err != nil {
@@ -218,14 +229,14 @@ func (s *ControllerService) Announce(ctx context.Context, req *warrenv1.Announce
 		s.Heartbeats.Hear(peer.ID, metadata)
 	}
 
-	var meets []identity.NodeID
+	var newPeers []identity.NodeID
 	for _, id := range req.GetMeets() {
 		if len(id) == len(peer.ID) {
-			meets = append(meets, identity.NodeID(id))
+			newPeers = append(newPeers, identity.NodeID(id))
 		}
 	}
-	if len(meets) > 0 {
-		s.Followers.Introduce(mesh.Sorted(meets))
+	if len(newPeers) > 0 {
+		s.Followers.Introduce(mesh.Sorted(newPeers))
 	}
 	return &warrenv1.AnnounceResponse{}, nil
 }
@@ -260,10 +271,12 @@ func (s *ControllerService) Propose(ctx context.Context, req *warrenv1.ProposeRe
 // checkMayPropose lets technicians' machines and controllers propose commands that people sign. Any
 // other machine may only propose its own revocation, and commands that the recovery key has signed.
 func (s *ControllerService) checkMayPropose(peer peertls.Peer, c command.Command) error {
+	// Only controllers create these commands.
 	if c.Kind == command.InviteClaimed || c.Kind == command.MeshFounded || c.Kind == command.FormatRaised {
 		return fault.New(fault.Denied, "a member does not order %s", c.Kind)
 	}
 	log := s.View.Now().Log
+	// A release without sites was not sent the latest changes, and so cannot add to them.
 	if c.Kind == command.MembersChanged && log.HasSiteChanges() && !s.View.ReadsSites(peer.ID) {
 		return fault.New(fault.Conflict, "the mesh has routes, hosts or WireGuard clients, so this version of warren can no longer change machines").
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
@@ -288,21 +301,22 @@ func (s *ControllerService) checkMayPropose(peer peertls.Peer, c command.Command
 	return fault.New(fault.Denied, "no technician works from node %s", peer.ID.Short()).Because("no-technician")
 }
 
-// mayWriteRows refuses rows of the register that the policy does not let their signer write. The
-// state machine cannot check that, because controllers of different versions may read a policy
-// differently.
+// mayWriteRows refuses rows of the register (the inventory of a firm's components) that the policy
+// does not let their signer write. The state machine cannot check that, because controllers of
+// different versions may read a policy differently.
 func (s *ControllerService) mayWriteRows(c command.Command) error {
 	body, _ := c.Body.(*warrenv1.RowsChanged)
 	for _, batch := range body.GetBatches() {
-		h, key := rows.Claimed(batch)
-		if t, ok := s.View.Now().Log.Technician(key); !ok || !s.View.RegisterRights(t).Write.Has(h.GetCustomer()) {
+		header, key := rows.Claimed(batch) // not verified yet
+		if t, ok := s.View.Now().Log.Technician(key); !ok || !s.View.RegisterRights(t).Write.Has(header.GetCustomer()) {
 			return fault.New(fault.Denied, "the policy does not let the signer write these rows of the register").Try("ask an admin")
 		}
 	}
 	return nil
 }
 
-// Renew implements ControllerService.
+// Renew extends the membership of the caller or, for a gateway, of one of its plain WireGuard
+// clients. It implements ControllerService.
 func (s *ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest) (*warrenv1.RenewResponse, error) {
 	peer, err := s.authenticateMember(ctx)
 	if err != nil {
@@ -316,14 +330,14 @@ func (s *ControllerService) Renew(ctx context.Context, req *warrenv1.RenewReques
 	signers, err := identity.Open(req.GetStatement(), identity.TypeStillHere, &renewal)
 	renewed, _ := s.View.Now().Log.DeviceByKey(renewal.GetKey())
 	isOwnClient := renewed.Client != nil && renewed.Client.Gateway == peer.ID
-	own := renewed.ID == peer.ID || isOwnClient
-	if err != nil || !own || !signers.Has(renewed.Key) {
+	mayRenew := renewed.ID == peer.ID || isOwnClient
+	if err != nil || !mayRenew || !signers.Has(renewed.Key) {
 		return nil, fault.New(fault.Invalid, "a machine may only renew its own record and those of its clients")
 	}
 
 	err = s.Enter(ctx, &warrenv1.Renewal{Statement: req.GetStatement()}, func(log *trust.Log) bool {
 		d, ok := log.Device(renewed.ID)
-		return ok && d.Epoch >= renewal.GetEpoch()
+		return ok && d.Epoch >= renewal.GetEpoch() // each renewal raises the epoch
 	})
 	if err != nil {
 		return nil, proposer.Fault(err)

@@ -21,16 +21,16 @@ import (
 type controllersService struct{}
 
 // listControllers lists the controllers as this machine sees them. A controller is reachable if
-// this machine follows it, or if it responded to the last probe in the overlay. If none is
-// reachable, none is shown as the leader.
+// this machine has a stream of updates from it, or if it responded to the last ping in the overlay.
+// If none is reachable, none is shown as the leader.
 func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedController {
 	log := m.visibleLog()
 	var out []*warrenv1.ListedController
-	reached := false
+	anyReachable := false
 	for _, c := range m.Controllers(ctx) {
-		last, _ := m.Peers.Last(c.ID)
-		up := c.Reachable || last.Online
-		reached = reached || up
+		lastPing, _ := m.Peers.Last(c.ID)
+		up := c.Reachable || lastPing.Online
+		anyReachable = anyReachable || up
 		name := c.ID.Short()
 		if d, ok := log.Device(c.ID); ok {
 			name = d.Name
@@ -41,7 +41,7 @@ func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedControll
 	}
 
 	for _, c := range out {
-		c.Leader = c.GetLeader() && reached
+		c.Leader = c.GetLeader() && anyReachable
 	}
 	slices.SortFunc(out, func(a, b *warrenv1.ListedController) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return out
@@ -50,7 +50,7 @@ func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedControll
 // List implements ControllersService.
 func (s controllersService) List(ctx context.Context, _ *warrenv1.ListControllersRequest) (*warrenv1.ListControllersResponse, error) {
 	m := memberOf(ctx)
-	m.Peers.Look(ctx)
+	m.Peers.Look(ctx) // pings the peers, so that listControllers has fresh results
 	return &warrenv1.ListControllersResponse{Controllers: m.listControllers(ctx)}, nil
 }
 
@@ -71,7 +71,7 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 	if _, _, err := m.Caller.Admin(ctx); err != nil { // like any change, this needs an unlocked key
 		return nil, err
 	}
-	d, err := m.Devices.Live(req.GetNode())
+	d, err := m.Devices.Live(req.GetNode()) // fails for a revoked or removed machine
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +81,7 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 		return nil, fault.New(fault.Denied, "%s was removed from the controllers for good", d.Name).Because("revoked").
 			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name)
 	case !log.IsController(d.ID):
+		// If the OS is the obstacle, say so, since joining again would not help.
 		if err := m.checkOSAllowsRole(ctx, d, trust.RoleController); err != nil {
 			return nil, err
 		}
@@ -95,13 +96,14 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 
 	m.awaitView(ctx, func() bool { return slices.Contains(m.View.Now().Voters, d.ID) })
 	c := m.describeController(ctx, d.ID)
+	// AddVoter has proved both, even if this machine's view still lags.
 	c.Voter = true
 	c.Reachable = true
 	return &warrenv1.AddControllerResponse{Controller: c, Voters: uint32(voters)}, nil
 }
 
-// awaitView waits briefly until isVisible reports that a committed change has reached the local
-// view.
+// awaitView waits briefly until isVisible reports that a committed change has reached the view,
+// this machine's copy of the mesh's state.
 func (m *Member) awaitView(ctx context.Context, isVisible func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, records.Settle)
 	defer cancel()
@@ -118,7 +120,8 @@ func (m *Member) awaitView(ctx context.Context, isVisible func() bool) {
 	}
 }
 
-// Remove implements ControllersService.
+// Remove takes a controller out of the Raft cluster and revokes that role for good. The machine
+// stays a member. It implements ControllersService.
 func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveControllerRequest) (*warrenv1.RemoveControllerResponse, error) {
 	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
@@ -136,8 +139,8 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 	}
 
 	c := m.describeController(ctx, d.ID)
-	rest := slices.DeleteFunc(slices.Clone(m.View.Now().Voters), func(id identity.NodeID) bool { return id == d.ID })
-	if c.GetVoter() && len(rest) == 0 {
+	otherVoters := slices.DeleteFunc(slices.Clone(m.View.Now().Voters), func(id identity.NodeID) bool { return id == d.ID })
+	if c.GetVoter() && len(otherVoters) == 0 {
 		return nil, proposer.LastVoter(d.Name)
 	}
 
@@ -146,7 +149,7 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
 	if req.GetDryRun() {
-		return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(len(rest))}, nil
+		return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(len(otherVoters))}, nil
 	}
 
 	voters, err := m.Proposer.RemoveController(ctx, d.ID, stmt)
@@ -160,17 +163,18 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 // backupChunkSize is how many bytes of a backup are sent in one message.
 const backupChunkSize = 1 << 20
 
-// Snapshot implements ControllersService.
+// Snapshot streams this controller's replicated state for a backup. It implements
+// ControllersService.
 func (s controllersService) Snapshot(ctx context.Context, _ *warrenv1.SnapshotRequest, stream warrenv1connect.ControllersServiceSnapshotServerStream) error {
 	if uid := caller.UID(ctx); uid != 0 && uid != platform.OwnUID() { // a backup has the whole audit log
 		return fault.New(fault.Denied, "only root and the user this node runs as can make a backup").Try("again as one of them")
 	}
 
-	part, stale, err := memberOf(ctx).Backup(ctx)
+	backup, stale, err := memberOf(ctx).Backup(ctx)
 	if err != nil {
 		return err
 	}
-	for chunk := range slices.Chunk(part, backupChunkSize) {
+	for chunk := range slices.Chunk(backup, backupChunkSize) {
 		if err := stream.Send(&warrenv1.SnapshotPart{Data: chunk, Stale: stale}); err != nil {
 			return err
 		}

@@ -10,21 +10,21 @@ import (
 // Devices lists the members that match a filter. It implements NodeService.
 func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) (*warrenv1.DevicesResponse, error) {
 	m := memberOf(ctx)
-	f := m.Devices.Finder(ctx)
-	matching, err := f.Filter(ctx, req.GetFilter(), f.All(ctx))
+	finder := m.Devices.Finder(ctx)
+	matching, err := finder.Filter(ctx, req.GetFilter(), finder.All(ctx))
 	if err != nil {
 		return nil, err
 	}
-	devices, err := f.Trusted(matching)
+	devices, err := finder.Trusted(matching) // their membership records
 	if err != nil {
 		return nil, err
 	}
 
 	out := &warrenv1.DevicesResponse{}
 	log := m.visibleLog()
-	seen := m.Peers.Sight()
+	presenceNow := m.Peers.Sight()
 	for _, d := range devices {
-		out.Devices = append(out.Devices, m.describeDevice(log, d, seen))
+		out.Devices = append(out.Devices, m.describeDevice(log, d, presenceNow))
 	}
 	return out, nil
 }
@@ -37,6 +37,6 @@ func (s nodeService) Device(ctx context.Context, req *warrenv1.DeviceRequest) (*
 		return nil, err
 	}
 
-	m.Peers.LookFirst(ctx)
+	m.Peers.LookFirst(ctx) // gathers presence beyond gossip, such as the first pings
 	return &warrenv1.DeviceResponse{Device: m.describeDevice(m.visibleLog(), d, m.Peers.Sight())}, nil
 }

@@ -50,6 +50,7 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 	out.Findings = append(out.Findings, m.checkUDP(ctx, clocks), m.checkContact(clocks), checkClock(clocks), m.checkMembership(time.Now()), m.checkPolicy())
 	out.Findings = append(out.Findings, <-ofFeatures...)
 
+	// Add the problems from `warren status` that no other check covers.
 	for _, p := range s.local.listProblems(ctx) {
 		switch p.Code {
 		case problem.DeviceOffline, problem.DevicesOffline, problem.DeviceNeverUp, problem.ControllerDown, problem.NoController:
@@ -71,8 +72,8 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 	return out, nil
 }
 
-// failedPart returns a failed finding, whatever p's severity. It replaces a hint to run `warren
-// doctor`.
+// failedPart returns a failed finding for a broken component of the node, whatever p's severity. It
+// replaces a hint to run `warren doctor`, which the user is already doing.
 func failedPart(p problem.Problem) *warrenv1.Finding {
 	hint := p.Hint
 	if hint == "" || hint == "warren doctor" {
@@ -81,6 +82,7 @@ func failedPart(p problem.Problem) *warrenv1.Finding {
 	return findingOf("parts", false, hint, "%s", p.Summary)
 }
 
+// findingOf returns the result of the named check. ok says whether it passed.
 func findingOf(check string, ok bool, hint, format string, args ...any) *warrenv1.Finding {
 	return &warrenv1.Finding{Check: check, Ok: ok, Detail: fmt.Sprintf(format, args...), Hint: hint}
 }
@@ -94,7 +96,8 @@ func (m *Member) checkUDP(ctx context.Context, clocks []Clock) *warrenv1.Finding
 	}
 
 	var reached, relayed, silent []string
-	for _, p := range m.Peers.Look(ctx) {
+	pings := m.Peers.Look(ctx)
+	for _, p := range pings {
 		if !log.IsController(p.ID) {
 			continue
 		}
@@ -133,7 +136,7 @@ func (m *Member) checkContact(clocks []Clock) *warrenv1.Finding {
 	log := m.visibleLog()
 	others := slices.DeleteFunc(slices.Clone(clocks), func(c Clock) bool { return !c.Controller })
 	answering := slices.ContainsFunc(others, func(c Clock) bool { return c.Err == nil })
-	at := m.Contact()
+	lastContact := m.Contact()
 	const hint = "check that they are up, and that this machine's firewall lets it connect to them; if they have moved, warren join with a new link; until then nothing can be changed, but sessions keep working"
 
 	switch {
@@ -141,26 +144,27 @@ func (m *Member) checkContact(clocks []Clock) *warrenv1.Finding {
 		return findingOf("contact", true, "", "this machine is the only controller")
 	case answering:
 		return findingOf("contact", true, "", "a controller answers now; revision %d", m.View.Now().Revision)
-	case at.IsZero():
+	case lastContact.IsZero():
 		return findingOf("contact", false, hint, "no controller has answered since this node started")
 	}
-	return findingOf("contact", false, hint, "no controller has answered for %s", time.Since(at).Round(time.Second))
+	return findingOf("contact", false, hint, "no controller has answered for %s", time.Since(lastContact).Round(time.Second))
 }
 
 // maxClockOffset is how far a clock may be off before the check fails.
 const maxClockOffset = 30 * time.Second
 
+// checkClock compares this machine's clock with the others, and blames it if most of them disagree.
 func checkClock(clocks []Clock) *warrenv1.Finding {
 	var agree, off []string
 	for _, c := range clocks {
 		switch {
-		case c.Err != nil:
+		case c.Err != nil: // no measurement
 		case c.Offset.Abs() > maxClockOffset+c.Within:
-			word := "behind"
+			direction := "behind"
 			if c.Offset < 0 {
-				word = "ahead of"
+				direction = "ahead of"
 			}
-			off = append(off, fmt.Sprintf("%s %s %s", c.Offset.Abs().Round(time.Second), word, c.Name))
+			off = append(off, fmt.Sprintf("%s %s %s", c.Offset.Abs().Round(time.Second), direction, c.Name))
 		default:
 			agree = append(agree, c.Name)
 		}
@@ -178,7 +182,8 @@ func checkClock(clocks []Clock) *warrenv1.Finding {
 	return findingOf("clock", true, "", "agrees with %s", strings.Join(agree, ", "))
 }
 
-// checkMembership checks that this machine's membership record is valid and is being renewed.
+// checkMembership checks that this machine's membership record is valid and is being renewed. An
+// ordinary record lasts until NotAfter, and the node can still renew it for a week after that.
 func (m *Member) checkMembership(now time.Time) *warrenv1.Finding {
 	d, ok := m.visibleLog().Device(m.Self)
 	day := func(t time.Time) string { return t.UTC().Format(time.DateOnly) }
@@ -190,15 +195,15 @@ func (m *Member) checkMembership(now time.Time) *warrenv1.Finding {
 		return findingOf("record", false, "warren leave, then join with a new link", "the mesh has no record of this machine")
 	case d.Revoked:
 		return findingOf("record", false, "warren leave, then join with a new link", "this machine was revoked")
-	case d.Ended(now):
+	case d.Ended(now): // removed by a manager, or a time-limited membership has run out
 		return findingOf("record", false, endedHint, "ended at %s", formatTime(d.NotAfter))
-	case d.Final:
+	case d.Final: // time-limited, and still running
 		return findingOf("record", true, "", "ends at %s, and cannot be renewed", formatTime(d.NotAfter))
 	case d.NotAfter.IsZero():
 		return findingOf("record", true, "", "does not expire")
-	case d.Expired(now):
+	case d.Expired(now): // the week of grace is over too
 		return findingOf("record", false, problem.RenewHint(d.Name), "expired on %s", day(d.NotAfter))
-	case !now.Before(d.NotAfter):
+	case !now.Before(d.NotAfter): // within the week of grace
 		return findingOf("record", false, "connect it to a controller soon: after a week only an admin can renew it", "expired on %s", day(d.NotAfter))
 	case now.Before(d.NotBefore):
 		return findingOf("record", false, "set the clock: timedatectl set-ntp true", "only begins on %s, so this machine's clock is behind", day(d.NotBefore))
@@ -210,13 +215,13 @@ func (m *Member) checkMembership(now time.Time) *warrenv1.Finding {
 
 // checkPolicy checks that this machine has a verified policy that it can read.
 func (m *Member) checkPolicy() *warrenv1.Finding {
-	now := m.View.Now()
-	_, revision := now.Log.Policy()
+	snapshot := m.View.Now()
+	_, revision := snapshot.Log.Policy()
 	switch {
-	case now.Fork != nil:
-		return findingOf("policy", false, "compare warren policy history with other machines, then revoke that controller", "a controller sent a different history of the mesh: %v", now.Fork)
-	case now.Policy == nil && now.PolicyErr != nil:
-		return findingOf("policy", false, "upgrade warren here, or wait for a controller", "%v; nothing is allowed until then", now.PolicyErr)
+	case snapshot.Fork != nil:
+		return findingOf("policy", false, "compare warren policy history with other machines, then revoke that controller", "a controller sent a different history of the mesh: %v", snapshot.Fork)
+	case snapshot.Policy == nil && snapshot.PolicyErr != nil:
+		return findingOf("policy", false, "upgrade warren here, or wait for a controller", "%v; nothing is allowed until then", snapshot.PolicyErr)
 	}
 	return findingOf("policy", true, "", "revision %d is present and verified", revision)
 }
@@ -253,7 +258,8 @@ func (s diagnosticsService) Names(context.Context, *warrenv1.NamesRequest) (*war
 	}
 
 	out.Technicians = technicianNames(log)
-	if p := m.View.Now().Policy; p != nil && !log.Hides() { // groups are often named after customers
+	// Groups are often named after customers, so omit them if any customer is hidden here.
+	if p := m.View.Now().Policy; p != nil && !log.Hides() {
 		for _, g := range p.Groups {
 			out.Groups = append(out.Groups, g.Name)
 		}

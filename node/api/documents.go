@@ -13,8 +13,9 @@ import (
 	"warren/node/host"
 )
 
-// documentService reads and writes the signed, versioned documents that controllers keep. A feature
-// can take over a kind of document through host.Features.DocumentKind.
+// documentService reads and writes documents: signed, versioned settings that controllers keep,
+// such as alert rules. A feature can take over a kind of document through
+// host.Features.DocumentKind.
 type documentService struct{ features host.Features }
 
 // List implements DocumentService.
@@ -26,7 +27,7 @@ func (s documentService) List(ctx context.Context, req *fleetv1.ListDocumentsReq
 // Get implements DocumentService.
 func (s documentService) Get(ctx context.Context, req *fleetv1.GetDocumentRequest) (*fleetv1.DocumentVersion, error) {
 	m := memberOf(ctx)
-	if req.GetRevision() == 0 {
+	if req.GetRevision() == 0 { // the newest
 		if kind, ok := s.features.DocumentKind(req.GetKind()); ok {
 			return kind.Get(ctx)
 		}
@@ -64,6 +65,7 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 		return nil, err
 	}
 
+	// A controller validates the text, and returns in checked.Shown a form without secrets.
 	checked, err := client.NewChecker(rpc.Client(m.Documents.Controllers, controller.URL, client.Options()...)).Check(ctx, req.GetKind(), text)
 	if err != nil {
 		return nil, m.Documents.Refused(err)
@@ -74,7 +76,7 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 		}
 	}
 
-	if w.Kind.Sealed {
+	if w.Kind.Sealed { // this kind holds secrets, so the full text is stored encrypted
 		w.Draft.Body = []byte(checked.Shown)
 		w.Draft.Secret = text
 	}

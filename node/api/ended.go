@@ -11,11 +11,17 @@ import (
 	"warren/node/problem"
 )
 
+// This file handles time-limited memberships, as for a contractor. Such a machine's record in the
+// trust log is marked Final: it cannot be renewed, and has Ended once NotAfter has passed. A record
+// also becomes final, and ends at once, when a customer's manager removes the machine. Ending is
+// not revoking: the machine, its technician and their grants in the policy stay until an admin
+// acts.
+
 // maxAccessDuration is the longest time-limited membership (`warren approve --for`).
 const maxAccessDuration = 366 * 24 * time.Hour
 
-// accessDuration validates the requested length of a time-limited membership for p. Zero means that
-// the membership does not end.
+// accessDuration validates the requested length of a time-limited membership for p, a request to
+// join. Zero means that the membership does not end.
 func (m *Member) accessDuration(ctx context.Context, p pendingClaim, seconds int64) (time.Duration, error) {
 	switch {
 	case seconds == 0:
@@ -30,19 +36,21 @@ func (m *Member) accessDuration(ctx context.Context, p pendingClaim, seconds int
 	case p.invite.Role == invite.RoleController:
 		return 0, fault.New(fault.Invalid, "a controller cannot be let in for a time, since the mesh must not lose a voter to a date").Try("again without --for")
 	}
+
+	// Gate fails while any member runs a release without time limits.
 	return time.Duration(seconds) * time.Second, m.Records.Gate(ctx, "access can be given for a time")
 }
 
 // checkInheritedGrants refuses a machine whose name would give it the grants of a former
 // time-limited member. A person never gets such a name; see trust.Log.FreeTechnicianName.
 func (m *Member) checkInheritedGrants(p pendingClaim) error {
-	now := m.View.Now()
+	snapshot := m.View.Now()
 	name := p.claim.Name
-	d, _ := now.Log.DeviceByName(name)
-	t, _ := now.Log.TechnicianByName(name)
-	wasTemporaryDevice := d.Final && d.Revoked // Final marks a record that cannot be renewed
+	d, _ := snapshot.Log.DeviceByName(name)
+	t, _ := snapshot.Log.TechnicianByName(name)
+	wasTemporaryDevice := d.Final && d.Revoked
 	isTemporaryTechnician := !t.NotAfter.IsZero()
-	if (wasTemporaryDevice || isTemporaryTechnician) && now.Policy.Names(name) {
+	if (wasTemporaryDevice || isTemporaryTechnician) && snapshot.Policy.Names(name) {
 		return fault.New(fault.Conflict, "the policy still has a grant for %q, who was let in for a time, and a machine of that name would inherit it", name).
 			Try("again after taking %s out of the policy, or warren reject %s and join under another name", name, p.claim.Node.Short())
 	}
@@ -83,53 +91,57 @@ func ownEndProblems(self trust.Device, now time.Time) []problem.Problem {
 // leftoverProblems asks an admin to remove the machines, technicians and grants that remain from
 // ended memberships. Until they are revoked, a device whose clock is behind may still let them in.
 func (m *Member) leftoverProblems(at time.Time) (out []problem.Problem) {
-	now := m.View.Now()
-	if admin, ok := now.Log.TechnicianOfNode(m.Self); !ok || !admin.Admin || admin.Revoked {
+	snapshot := m.View.Now()
+	if admin, ok := snapshot.Log.TechnicianOfNode(m.Self); !ok || !admin.Admin || admin.Revoked {
 		return nil
 	}
-	if !now.Log.HasNewerRecords() && !now.Log.HasProviderRecords() {
+	mayHaveFinalRecords := snapshot.Log.HasNewerRecords() || snapshot.Log.HasProviderRecords()
+	if !mayHaveFinalRecords { // spare the scan of all devices
 		return nil
 	}
 
-	for d := range now.Log.Devices() {
+	for d := range snapshot.Log.Devices() {
 		if !d.Ended(at) {
 			continue
 		}
 
-		var left, steps []string
-		who := d.Name
+		// Collect what is left, and the steps that remove it. person, machine and grant stay empty
+		// unless that item is left; the console builds its own text from them.
+		var leftovers, steps []string
+		name := d.Name
 		person := ""
 		machine := ""
 		grant := ""
-		t, hasTechnician := now.Log.TechnicianOfNode(d.ID)
+		t, hasTechnician := snapshot.Log.TechnicianOfNode(d.ID)
 		if hasTechnician {
-			who = t.Name
+			name = t.Name
 		}
 		if hasTechnician && !t.Revoked {
 			person = t.Name
-			left = append(left, "the technician")
+			leftovers = append(leftovers, "the technician")
 		}
 
 		switch {
 		case !d.Revoked: // revoking the machine also revokes its technician
 			machine = d.Name
-			left = append(left, "the machine "+d.Name)
+			leftovers = append(leftovers, "the machine "+d.Name)
 			steps = append(steps, "warren revoke "+d.Name+" --reason ended")
 		case person != "":
 			steps = append(steps, "warren technicians remove "+person)
 		}
 
-		if last, _ := now.Log.TechnicianByName(who); hasTechnician && last.Key.Equal(t.Key) && now.Policy.Names(who) {
-			grant = who
-			left = append(left, "the grant")
-			steps = append(steps, "take "+who+" out of the policy, on the console's Access page or with warren policy apply")
+		// Grants go by name, so one is left over only if the name still means this technician.
+		if holder, _ := snapshot.Log.TechnicianByName(name); hasTechnician && holder.Key.Equal(t.Key) && snapshot.Policy.Names(name) {
+			grant = name
+			leftovers = append(leftovers, "the grant")
+			steps = append(steps, "take "+name+" out of the policy, on the console's Access page or with warren policy apply")
 		}
 
-		if len(left) > 0 {
+		if len(leftovers) > 0 {
 			out = append(out, problem.Problem{
 				Code: problem.LeftBehind, Severity: problem.Warning, Target: d.Name, Since: d.NotAfter,
-				Args:    []string{who, formatTime(d.NotAfter), person, machine, grant},
-				Summary: "the access of " + who + " ended at " + formatTime(d.NotAfter) + "; remove " + strings.Join(left, " and "),
+				Args:    []string{name, formatTime(d.NotAfter), person, machine, grant},
+				Summary: "the access of " + name + " ended at " + formatTime(d.NotAfter) + "; remove " + strings.Join(leftovers, " and "),
 				Hint:    strings.Join(steps, ", then "),
 			})
 		}

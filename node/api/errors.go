@@ -35,6 +35,9 @@ func NewErrors(log *slog.Logger) *Errors {
 	return &Errors{log, rate.NewLimiter(errorRate, errorBurst), rate.NewLimiter(rate.Every(strangerInterval), strangerBurst)}
 }
 
+// Values for the parameter known of Errors.Tell.
+const knownCaller, unknownCaller = true, false
+
 // Tell logs err and returns it with an ID. known says whether the caller may use this node, which
 // selects the rate limit. An error that another machine gave an ID keeps that ID. If the caller has
 // cancelled the call, err is returned unchanged.
@@ -66,5 +69,5 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 
 // interceptErrors is an rpc.Interceptor that passes handlers' errors through Tell.
 func (e *Errors) interceptErrors(ctx context.Context, procedure string, next func(context.Context) error) error {
-	return e.Tell(ctx, procedure, true, next(ctx))
+	return e.Tell(ctx, procedure, knownCaller, next(ctx))
 }

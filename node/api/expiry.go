@@ -15,8 +15,9 @@ import (
 	"warren/node/records"
 )
 
-// RenewExpired lets an admin renew a machine whose membership has expired. It implements
-// InviteService.
+// RenewExpired lets an admin renew a machine whose membership has expired. Machines normally renew
+// their own records, up to trust.RenewalGrace after the end (NotAfter). After that they count as
+// expired, and need this late renewal. It implements InviteService.
 func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpiredRequest) (*warrenv1.RenewExpiredResponse, error) {
 	m := memberOf(ctx)
 	d, err := m.findExpired(req.GetDevice())
@@ -27,39 +28,43 @@ func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpi
 	if err != nil {
 		return nil, err
 	}
+	// Refuse while another member runs a release that cannot read late renewals.
 	if err := m.Records.GateFormat(ctx, command.RecoverySince, "an expired machine can be renewed"); err != nil {
 		return nil, err
 	}
 
 	out := &warrenv1.RenewExpiredResponse{
 		Machine: &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(m.visibleLog(), d)},
-		Expired: d.NotAfter.Unix(), Older: m.View.BeforeLateRenewals(d.ID),
+		Expired: d.NotAfter.Unix(),
+		Older:   m.View.BeforeLateRenewals(d.ID), // the machine itself last ran such a release
 	}
 	if req.GetDryRun() {
 		return out, nil
 	}
 
-	// The gateway comes last, so that the command can be repeated if it is interrupted.
-	for _, one := range append(m.expiredClientsOf(d), d) {
-		if err := m.Records.Append(ctx, records.SigningEntry(&warrenv1.LateRenewal{Node: one.ID[:]}, key)); err != nil {
+	// A gateway's clients are renewed with it. The gateway comes last, so that the command can be
+	// repeated if it is interrupted.
+	for _, expired := range append(m.expiredClientsOf(d), d) {
+		if err := m.Records.Append(ctx, records.SigningEntry(&warrenv1.LateRenewal{Node: expired.ID[:]}, key)); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// findExpired returns the expired machine that word names, or an error that says why it cannot be
-// renewed. All errors are NotFound, so that `warren approve` keeps its exit code.
-func (m *Member) findExpired(word string) (trust.Device, error) {
-	const rejoin = "a new invite, with which it joins under a new identity"
-	d, err := directory.Find(m.visibleLog(), word)
+// findExpired returns the expired machine that nameOrID identifies, or an error that says why it
+// cannot be renewed. `warren approve` tries this when no machine is waiting to join under that
+// name, so all errors say that too, and are NotFound.
+func (m *Member) findExpired(nameOrID string) (trust.Device, error) {
+	const rejoinHint = "a new invite, with which it joins under a new identity"
+	d, err := directory.Find(m.visibleLog(), nameOrID)
 	switch {
 	case err == nil && d.Gone():
-		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was revoked or removed, so it is never renewed", word, d.Name).Try(rejoin)
+		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was revoked or removed, so it is never renewed", nameOrID, d.Name).Try(rejoinHint)
 	case err == nil && d.Final:
-		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was let in for a time, so it is never renewed", word, d.Name).Try(rejoin)
+		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was let in for a time, so it is never renewed", nameOrID, d.Name).Try(rejoinHint)
 	case err != nil || !d.Expired(time.Now()):
-		return d, notPendingError(word)
+		return d, notPendingError(nameOrID)
 	}
 	return d, nil
 }
@@ -78,21 +83,22 @@ func (m *Member) expiredClientsOf(gateway trust.Device) []trust.Device {
 // memberships.
 func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
 	log := m.View.Now().Log
-	if own, _ := log.TechnicianOfNode(m.Self); (!own.Admin || own.Revoked) && !log.IsController(m.Self) {
+	if technician, _ := log.TechnicianOfNode(m.Self); (!technician.Admin || technician.Revoked) && !log.IsController(m.Self) {
 		return nil
 	}
 
 	var expired, expiring []string
-	var first time.Time
+	var earliestEnd time.Time
 	for d := range log.DevicesByID() {
 		switch {
 		case d.Client != nil || d.ID == m.Self:
+			// Skip plain WireGuard clients, which their gateway renews, and this machine.
 		case d.Expired(now):
 			expired = append(expired, d.Name)
-		case d.Expired(now.Add(trust.ExpiryNotice + trust.RenewalGrace)):
+		case d.Expired(now.Add(trust.ExpiryNotice + trust.RenewalGrace)): // ends within ExpiryNotice
 			expiring = append(expiring, d.Name)
-			if first.IsZero() || d.NotAfter.Before(first) {
-				first = d.NotAfter
+			if earliestEnd.IsZero() || d.NotAfter.Before(earliestEnd) {
+				earliestEnd = d.NotAfter
 			}
 		}
 	}
@@ -107,7 +113,7 @@ func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
 	}
 	if len(expiring) > 0 {
 		names := summariseNames(expiring)
-		day := first.UTC().Format(time.DateOnly)
+		day := earliestEnd.UTC().Format(time.DateOnly)
 		out = append(out, problem.Problem{
 			Code: problem.MembersExpiring, Severity: problem.Warning, Args: []string{names, day},
 			Summary: "the membership of " + names + " has not been renewed beyond " + day,

@@ -13,15 +13,16 @@ import (
 	"warren/node/fault"
 )
 
-// Grant adds one grant for a technician to the policy, unless the policy has it already. It
-// implements PolicyService.
+// Grant adds one grant for a technician to the access policy, unless the policy has it already. A
+// grant allows verbs, such as "shell", on the machines that its destinations select. It can also
+// give access to the register, the inventory of a firm's components. It implements PolicyService.
 func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*warrenv1.GrantResponse, error) {
 	m := memberOf(ctx)
-	shown := m.currentPolicy(ctx)
-	if err := shown.requireTechnician(req.GetTechnician()); err != nil {
+	current := m.currentPolicy(ctx)
+	if err := current.requireTechnician(req.GetTechnician()); err != nil {
 		return nil, err
 	}
-	if shown.confined { // the caller sees only an excerpt of the policy
+	if current.isExcerpt { // the caller sees only an excerpt of the policy
 		return nil, fault.New(fault.Denied, "only an admin can give access").Try("warren technicians, to see who is one")
 	}
 
@@ -29,36 +30,38 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	dst, notes, err := m.resolveDestinations(ctx, shown, req.GetDst())
+	dst, notes, err := m.resolveDestinations(ctx, current, req.GetDst())
 	if err != nil {
 		return nil, err
 	}
 
-	orDefault := func(words []string, usual ...string) []string {
-		if len(words) == 0 {
-			return usual
+	orDefault := func(values []string, defaults ...string) []string {
+		if len(values) == 0 {
+			return defaults
 		}
-		return words
+		return values
 	}
+	// A grant that is only for the register gets no default verbs.
 	verbs := req.GetVerbs()
 	if req.GetRegister() == "" || len(req.GetUsers()) > 0 {
 		verbs = orDefault(verbs, defaultVerbs()...)
 	}
 
 	out := &warrenv1.GrantResponse{Notes: notes, Text: period.NewGrant([]string{req.GetTechnician()}, orDefault(dst, "*"), verbs, req.GetUsers(), req.GetRegister())}
-	revision := shown.revision
-	out.Held = slices.Contains(policy.GrantTexts(shown.text), out.GetText())
-	if out.GetHeld() {
+	revision := current.revision
+	alreadyGranted := slices.Contains(policy.GrantTexts(current.text), out.GetText())
+	out.Held = alreadyGranted
+	if alreadyGranted {
 		out.Revision = revision
 		return out, nil
 	}
 
-	text, err := policy.AddGrant(shown.text, out.GetText())
+	text, err := policy.AddGrant(current.text, out.GetText())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
 	}
-	text, ended := m.withoutEndedGrants(shown, text) // before Apply, which refuses too many grants
-	out.Notes = append(out.Notes, ended...)
+	text, removalNotes := m.withoutEndedGrants(current, text) // before Apply, which refuses too many grants
+	out.Notes = append(out.Notes, removalNotes...)
 
 	applied, err := s.Apply(ctx, &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: revision, DryRun: req.GetDryRun()})
 	if err != nil {
@@ -70,7 +73,7 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 
 // resolveDestinations replaces customers' names in the selectors by their codes. It also returns a
 // note for each selector that spans several customers, which the user may not expect.
-func (m *Member) resolveDestinations(ctx context.Context, shown shownPolicy, selectors []string) (dst, notes []string, _ error) {
+func (m *Member) resolveDestinations(ctx context.Context, current shownPolicy, selectors []string) (dst, notes []string, _ error) {
 	for _, selector := range selectors {
 		if customer, ok := strings.CutPrefix(selector, "customer:"); ok {
 			code, err := m.Records.Customer(ctx, customer)
@@ -79,7 +82,8 @@ func (m *Member) resolveDestinations(ctx context.Context, shown shownPolicy, sel
 			}
 			selector = "customer:" + code
 		}
-		if codes := shown.members.CustomersOf(selector); len(codes) > 1 && shown.rules.HasBoundaries() {
+		separatesCustomers := current.rules.HasBoundaries()
+		if codes := current.members.CustomersOf(selector); len(codes) > 1 && separatesCustomers {
 			notes = append(notes, fmt.Sprintf("%s reaches %d customers: %s", selector, len(codes), fault.FirstNames(codes)))
 		}
 		dst = append(dst, selector)
@@ -99,7 +103,7 @@ func (m *Member) suggestGrant(t trust.Technician) *warrenv1.GrantRequest {
 	if p == nil || p.Gives(m.visibleLog(), t, time.Now()) {
 		return nil
 	}
-	if p.HasBoundaries() && machine.Customer != "" {
+	if separatesCustomers := p.HasBoundaries(); separatesCustomers && machine.Customer != "" {
 		return nil
 	}
 	return &warrenv1.GrantRequest{Technician: t.Name, Dst: []string{"*"}, Verbs: defaultVerbs()}

@@ -21,7 +21,10 @@ import (
 	"warren/node/records"
 )
 
-// inviteService manages invites, and the approval of the machines that use them.
+// inviteService manages invites, and the approval of the machines that use them. An invite is a
+// technician's signed permission to join the mesh. Its link carries a secret and the controllers'
+// addresses, with which a machine sends a claim, its request to join. Controllers keep invites and
+// claims in the ledger.
 type inviteService struct{}
 
 // Create signs and commits an invite, and returns its link. For a lasting invite, which never
@@ -29,17 +32,19 @@ type inviteService struct{}
 // InviteService.
 func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error) {
 	m := memberOf(ctx)
-	t, key, err := m.Caller.Person(ctx)
+	inviter, key, err := m.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := checkInvite(req, t); err != nil {
+	// Validate the request, and bring its site and customer into their stored form.
+	if err := checkInvite(req, inviter); err != nil {
 		return nil, err
 	}
 	if req.Site, req.Customer, err = m.Records.Place(ctx, req.GetSite(), req.GetCustomer()); err != nil {
 		return nil, err
 	}
+	// Refuse a second spelling of an existing site. No record changes, so before equals after.
 	if err := records.CheckSpelling(m.visibleLog(), m.visibleLog(), req.GetSite()); err != nil {
 		return nil, err
 	}
@@ -47,7 +52,8 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 		return nil, err
 	}
 
-	inv, err := m.draftInvite(ctx, req, t)
+	// Draft the invite, and the policy's grants for any services that its machines may reach.
+	inv, err := m.draftInvite(ctx, req, inviter)
 	if err != nil {
 		return nil, err
 	}
@@ -62,16 +68,17 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 
 	out := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants}
 	link := invite.Link{Mesh: m.visibleLog().Mesh(), Controllers: endpoints}
-	out.OutsideMandate = outsideMandates(t, inv)
+	out.OutsideMandate = outsideMandates(inviter, inv) // warns a manager who could not approve the machines
 
 	// Gate and GateFormat fail while a machine runs a version that lacks the feature.
 	if !inv.GetLasting() && req.GetExpires() > int64(invite.MaxLifetime/time.Second) {
-		out.Unconfirmed = true
+		out.Unconfirmed = true // its machines are restricted until somebody confirms them
 		if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a link without approval can last over seven days"); err != nil {
 			return nil, err
 		}
 	}
 	if inv.GetLasting() {
+		// Again is set if an existing invite is reused.
 		if link.ID, out.Again, err = m.findLastingInvite(ctx, inv, key); err == nil && !out.GetAgain() {
 			err = m.Records.Gate(ctx, "a link can last until it is revoked")
 		}
@@ -80,7 +87,9 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 		}
 	}
 
-	if !out.GetAgain() { // Again means that an existing invite is reused
+	// Choose the link's ID and secret. A lasting link's secret is derived, so that it can be
+	// rebuilt.
+	if !out.GetAgain() {
 		if _, err := rand.Read(link.ID[:]); err != nil {
 			return nil, fmt.Errorf("draw invite id: %w", err)
 		}
@@ -148,7 +157,7 @@ func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequ
 // committed.
 func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 	switch req.GetRole() {
-	case invite.RoleDevice, invite.RoleGateway, invite.RoleController, invite.RoleTechnician:
+	case invite.RoleDevice, invite.RoleGateway, invite.RoleController, invite.RoleTechnician: // valid
 	default:
 		return fault.New(fault.Invalid, "there is no role %q", req.GetRole()).Try("--role device, gateway, controller or technician")
 	}
@@ -314,7 +323,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *war
 		out.State = "revoked"
 	case inv.Spent(int(used)):
 		out.State = "used"
-	case inv.At(time.Now()) != nil:
+	case inv.At(time.Now()) != nil: // outside its period of validity
 		out.State = "expired"
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, inv.Signer):
 		out.State = "revoked"
@@ -322,7 +331,8 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *war
 	return out
 }
 
-// Revoke implements InviteService.
+// Revoke revokes the invite whose ID begins with req's. Admins may revoke any invite, and other
+// technicians only their own. It implements InviteService.
 func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteRequest) (*warrenv1.RevokeInviteResponse, error) {
 	m := memberOf(ctx)
 	t, key, err := m.Caller.Person(ctx)
@@ -334,41 +344,41 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 		return nil, err
 	}
 
-	var found []byte
-	var own bool
+	var inviteID []byte
+	var isOwnInvite bool
 	visible := m.Caller.Visible(ctx)
-	word := strings.ToLower(req.GetId())
+	idPrefix := strings.ToLower(req.GetId())
 	for _, stmt := range ledger.GetInvites() {
 		inv, err := invite.Read(stmt, m.visibleLog().Mesh())
 		if err != nil || !visible.Customer(inv.Customer) {
 			continue
 		}
-		if word == "" || !strings.HasPrefix(hex.EncodeToString(inv.ID[:]), word) {
+		if idPrefix == "" || !strings.HasPrefix(hex.EncodeToString(inv.ID[:]), idPrefix) {
 			continue
 		}
-		if found != nil && !bytes.Equal(found, inv.ID[:]) {
-			return nil, fault.New(fault.Conflict, "%q matches several invites", word).Try("warren invites, then use the full ID")
+		if inviteID != nil && !bytes.Equal(inviteID, inv.ID[:]) {
+			return nil, fault.New(fault.Conflict, "%q matches several invites", idPrefix).Try("warren invites, then use the full ID")
 		}
-		found = bytes.Clone(inv.ID[:])
-		own = inv.Signer.Equal(t.Key)
+		inviteID = bytes.Clone(inv.ID[:])
+		isOwnInvite = inv.Signer.Equal(t.Key)
 	}
 
-	if !t.Admin && !own {
+	if !t.Admin && !isOwnInvite {
 		return nil, fault.New(fault.Denied, "technician %q is not an admin, and can only revoke their own invites", t.Name).Try("warren invites, or ask an admin")
 	}
 	if older := m.View.ControllersBefore(command.ProvidersSince); !t.Admin && len(older) > 0 {
 		return nil, fault.New(fault.Unavailable, "technicians can revoke their own invites once every controller has this version of warren, but %s", fault.RunOlder(older)).
 			Because("early").Try("ask an admin to revoke it, or to upgrade %s", older[0])
 	}
-	if found == nil {
+	if inviteID == nil {
 		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites")
 	}
 
-	out := &warrenv1.RevokeInviteResponse{Id: hex.EncodeToString(found)}
-	if m.View.Now().Log.InviteRevoked(found) {
+	out := &warrenv1.RevokeInviteResponse{Id: hex.EncodeToString(inviteID)}
+	if m.View.Now().Log.InviteRevoked(inviteID) {
 		return out, nil
 	}
-	stmt, err := trust.SignRevocation(m.visibleLog().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_INVITE, found, "revoked", time.Now(), key)
+	stmt, err := trust.SignRevocation(m.visibleLog().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_INVITE, inviteID, "revoked", time.Now(), key)
 	if err != nil {
 		return nil, err
 	}

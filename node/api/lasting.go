@@ -41,6 +41,7 @@ func (m *Member) findLastingInvite(ctx context.Context, want *warrenv1.Invite, k
 		if log.InviteRevoked(inv.ID[:]) || isWithdrawn(ledger, inv.ID) || !hasSameTerms(inv, want) {
 			continue
 		}
+		// The link can be rebuilt only if the derived secret yields the invite's public key.
 		if inv.Signer.Equal(key.Public()) && inv.Key.Equal(invite.Key(invite.LastingSecret(key, inv.ID)).Public()) {
 			return inv.ID, true, nil
 		}

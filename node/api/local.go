@@ -21,6 +21,9 @@ import (
 	"warren/node/records"
 )
 
+// This file assembles the local API, which the command line reaches over a socket and the web
+// console reaches in process. Callers are identified by their OS user ID.
+
 // maxLocalMessage limits one message from a local program, in bytes.
 const maxLocalMessage = 4 << 20
 
@@ -30,9 +33,8 @@ func (l *Local) optionsWithoutMesh() rpc.Option {
 	return rpc.Options(fault.Conversion(), rpc.InterceptHandlers(l.Errors.interceptErrors), rpc.ReadLimit(maxLocalMessage), rpc.Uncompressed())
 }
 
-// memberOptions returns the options for a local service whose procedures, except withoutMesh, fail
-// until the machine is a member. Their handlers may call memberOf. It implements host.Local's
-// Options.
+// memberOptions returns the options for a local service whose procedures fail until the machine is
+// a member, so that their handlers may call memberOf. The procedures in withoutMesh are exempt.
 func (l *Local) memberOptions(withoutMesh ...string) rpc.Option {
 	requireMember := func(ctx context.Context, procedure string, next func(context.Context) error) error {
 		if slices.Contains(withoutMesh, procedure) {
@@ -79,6 +81,7 @@ func (l *Local) listRoutes() []host.Route {
 		host.Service(rpc.Service(fleetv1connect.RegisterSearchServiceHandler).Handler(directory.Service{Devices: devicesOf}, search)),
 	}
 
+	// Features get the same checks for their own routes.
 	local := host.Local{Options: l.memberOptions, Joined: func() error {
 		_, err := l.joinedMember()
 		return err
@@ -104,32 +107,33 @@ func machinesOf(ctx context.Context) *records.Machines {
 // from this machine, and the owner of a private machine. Services also connects the features' own
 // clients to the handler.
 func (l *Local) Services() http.Handler {
-	mux := http.NewServeMux()
-	open := http.NewServeMux()
-	open.Handle("/", l.requireKnownUser(mux))
+	restricted := http.NewServeMux()
+	unrestricted := http.NewServeMux()
+	unrestricted.Handle("/", l.requireKnownUser(restricted))
 	for _, r := range l.listRoutes() {
 		switch {
 		case r.Anybody:
-			open.Handle(r.Path, r.Handler)
-		case !r.Raw:
-			mux.Handle(r.Path, r.Handler)
+			unrestricted.Handle(r.Path, r.Handler)
+		case !r.Raw: // raw routes are for the socket only; see LocalServer
+			restricted.Handle(r.Path, r.Handler)
 		}
 	}
 
-	l.Features.ConnectLocalAPI(open)
-	return open
+	l.Features.ConnectLocalAPI(unrestricted)
+	return unrestricted
 }
 
 // guardCall calls serve if the caller is a known user, and logs any error. It implements
 // host.Local's Guard.
 func (l *Local) guardCall(ctx context.Context, path string, serve func() error) error {
 	if err := l.checkKnownUser(caller.UID(ctx)); err != nil {
-		return l.Errors.Tell(ctx, path, false, err)
+		return l.Errors.Tell(ctx, path, unknownCaller, err)
 	}
-	return l.Errors.Tell(ctx, path, true, serve())
+	return l.Errors.Tell(ctx, path, knownCaller, serve())
 }
 
-// LocalServer serves the local socket.
+// LocalServer serves the local socket: all of Services, and the raw routes, which take over the
+// connection and check the caller themselves through guardCall.
 func LocalServer(l *Local) *http.Server {
 	mux := http.NewServeMux()
 	mux.Handle("/", l.Services())
@@ -180,7 +184,8 @@ func (l *Local) requireKnownUser(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		rpc.WriteError(w, r, fault.Wire(l.Errors.Tell(r.Context(), r.URL.Path, false, err)))
+		logged := l.Errors.Tell(r.Context(), r.URL.Path, unknownCaller, err)
+		rpc.WriteError(w, r, fault.Wire(logged))
 	})
 }
 

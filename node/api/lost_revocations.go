@@ -11,25 +11,27 @@ import (
 	"warren/node/problem"
 )
 
-// lostRevocationProblems reports revocations that a controller's restore has lost, but that this
-// machine or others still keep, so that an admin signs them again.
+// lostRevocationProblems asks an admin to sign lost revocations again. A controller that is
+// restored from a backup can lose later revocations. Machines that had seen one keep enforcing it
+// and report it, but all other machines would admit its target again.
 func (m *Member) lostRevocationProblems() []problem.Problem {
-	whole := m.View.Now().Log
-	shown := m.visibleLog()
-	elsewhere, _ := m.View.KeptElsewhere(0)
+	fullLog := m.View.Now().Log
+	visible := m.visibleLog()
+	const sinceStart = 0
+	elsewhere, _ := m.View.KeptElsewhere(sinceStart)
 
 	var revoked, keepers []string
-	for _, r := range slices.Concat(whole.Kept(), elsewhere) {
-		if !whole.StillAdmits(r) {
+	for _, r := range slices.Concat(fullLog.Kept(), elsewhere) {
+		if !fullLog.StillAdmits(r) { // the restored mesh does not admit the target anyway
 			continue
 		}
-		name := nameOfTarget(shown, r)
+		name := nameOfTarget(visible, r)
 		if name == "" { // it belongs to another customer
 			continue
 		}
 		keeperID := m.Self
-		copy(keeperID[:], r.GetReporter())
-		keeper, _ := shown.Device(keeperID)
+		copy(keeperID[:], r.GetReporter()) // this machine's own have no reporter
+		keeper, _ := visible.Device(keeperID)
 
 		revoked = append(revoked, name)
 		keepers = append(keepers, keeper.Name)
@@ -38,11 +40,11 @@ func (m *Member) lostRevocationProblems() []problem.Problem {
 		return nil
 	}
 
-	who := summariseNames(revoked)
-	where := summariseNames(keepers)
+	revokedNames := summariseNames(revoked)
+	keeperNames := summariseNames(keepers)
 	return []problem.Problem{{
-		Code: problem.RevocationsKept, Severity: problem.Warning, Args: []string{who, where, revoked[0]},
-		Summary: fmt.Sprintf("according to %s, a restore has lost the revocation of %s; it holds only on the machines that remember it", where, who),
+		Code: problem.RevocationsKept, Severity: problem.Warning, Args: []string{revokedNames, keeperNames, revoked[0]},
+		Summary: fmt.Sprintf("according to %s, a restore has lost the revocation of %s; it holds only on the machines that remember it", keeperNames, revokedNames),
 		Hint:    "warren revoke " + revoked[0] + " --reason TEXT, to sign it again",
 	}}
 }

@@ -25,8 +25,8 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 		return nil, err
 	}
 
-	now := m.View.Now()
-	t, known := now.Log.TechnicianByName(req.GetTechnician())
+	snapshot := m.View.Now()
+	t, known := snapshot.Log.TechnicianByName(req.GetTechnician())
 	if !known || t.Revoked {
 		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
 	}
@@ -40,10 +40,12 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 		return nil, fault.New(fault.NotFound, "%s does not manage a customer with the code %.70q", t.Name, req.GetMandate().GetCustomer()).Try("warren technicians")
 	}
 
-	record := records.MandateRecord(t, mandate, now.Policy)
+	// Sign once as a trial, so that a dry run fails too. Then check that every member's release can
+	// read mandates.
+	record := records.MandateRecord(t, mandate, snapshot.Policy)
 	record.Withdrawn = req.GetWithdraw()
 	sign := func(log *trust.Log) ([]*warrenv1.Statement, error) { return records.SignMandates(log, key, record) }
-	if _, err := sign(now.Log); err != nil {
+	if _, err := sign(snapshot.Log); err != nil {
 		return nil, fault.Of(err).Try("warren technicians grant --help")
 	}
 	if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a customer can have a manager"); err != nil {
@@ -52,10 +54,12 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 
 	out := &warrenv1.SetMandateResponse{Mandate: mandateMessage(mandate)}
 	if !req.GetWithdraw() {
-		members, _ := policy.Members(now.Log, time.Now())
-		mandate.LongerCodes = record.GetLongerCodes()
-		out.Opens = now.Policy.Opens(mandate, members)
-		out.NeedsGrant = !hasGrantOn(now.Policy, members, t.Name, mandate.Customer)
+		// Show the admin the consequences: the rights that the manager could open by assigning
+		// tags, sites and names, and whether the manager still lacks access to the machines.
+		members, _ := policy.Members(snapshot.Log, time.Now())
+		mandate.LongerCodes = record.GetLongerCodes() // such as big-acme for acme; their names are off limits
+		out.Opens = snapshot.Policy.Opens(mandate, members)
+		out.NeedsGrant = !hasGrantOn(snapshot.Policy, members, t.Name, mandate.Customer)
 	}
 
 	if req.GetDryRun() {
@@ -74,8 +78,8 @@ func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (man
 		return mandate, fault.New(fault.Conflict, "%s is only a label of machines, and a manager needs a customer", mandate.Customer).Try("warren customers add %s", mandate.Customer)
 	}
 
-	for _, word := range typed.GetSites() {
-		site, _, err := m.Records.Place(ctx, word, mandate.Customer)
+	for _, name := range typed.GetSites() {
+		site, _, err := m.Records.Place(ctx, name, mandate.Customer)
 		if err != nil {
 			return mandate, err
 		}
@@ -84,8 +88,8 @@ func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (man
 		}
 	}
 
-	for _, word := range typed.GetTags() {
-		if tag := strings.TrimPrefix(word, "tag:"); tag != "" && !slices.Contains(mandate.Tags, tag) {
+	for _, name := range typed.GetTags() {
+		if tag := strings.TrimPrefix(name, "tag:"); tag != "" && !slices.Contains(mandate.Tags, tag) {
 			mandate.Tags = append(mandate.Tags, tag)
 		}
 	}
@@ -117,8 +121,8 @@ func mandatesOf(t trust.Technician) (out []*warrenv1.Mandate) {
 	return out
 }
 
-// newlyAssignable returns warnings about the new grants in text that select by labels that a
-// manager can assign. p is the parsed text.
+// newlyAssignable warns of the grants that text adds to the current policy and that select machines
+// by labels that a manager can assign, since the manager could widen them. p is the parsed text.
 func (s shownPolicy) newlyAssignable(p *policy.Policy, text []byte) (warnings []string) {
 	managers := slices.DeleteFunc(s.log.Technicians(), func(t trust.Technician) bool { return len(t.Mandates) == 0 })
 	if len(managers) == 0 {
@@ -134,14 +138,15 @@ func (s shownPolicy) newlyAssignable(p *policy.Policy, text []byte) (warnings []
 	return warnings
 }
 
-// checkNamesStillFree refuses a manager's change that assigns a name that has been taken since the
-// change was signed. The log validates a change against the entry that it was signed on, and would
-// end up taking the name away from both machines.
+// checkNamesStillFree runs on a controller. It refuses a manager's renaming of a machine if another
+// machine has joined under that name since the manager signed it. The trust log validates such a
+// change only against its state at signing, and would end up taking the name from both machines.
 func checkNamesStillFree(log *trust.Log, c command.Command) error {
 	body, _ := c.Body.(*warrenv1.MembersChanged)
 	for _, s := range body.GetChanges() {
 		var change warrenv1.Change
-		if !log.SignedByManager(s) || identity.Decode(s, identity.TypeChange, &change) != nil || change.GetSequence() < log.Changed() {
+		committedChanges := log.Changed() // a lower sequence number is not a new change
+		if !log.SignedByManager(s) || identity.Decode(s, identity.TypeChange, &change) != nil || change.GetSequence() < committedChanges {
 			continue
 		}
 		for _, m := range change.GetMembers() {

@@ -10,40 +10,47 @@ import (
 	"warren/node/fault"
 )
 
-// Matrix returns the policy as a table of access levels, with a cell for each technician and
-// customer. If req has changed cells, it returns the policy text with those changes instead. It
-// implements MeaningService.
+// Matrix returns the access policy as a table for the console, with a cell for each technician and
+// customer. A cell has two editable settings, each with an optional end: a level of access to the
+// customer's machines, and access to the register, the customer's inventory of components. Further
+// grants that also apply to the cell are listed in its Others.
+//
+// If req has changed cells, Matrix instead returns the policy text with those changes, without
+// applying it. It implements MeaningService.
 func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest) (*warrenv1.MatrixResponse, error) {
 	m := memberOf(ctx)
-	shown := m.shownPolicy(ctx)
-	if shown.rules == nil {
-		return nil, fault.New(fault.Unavailable, "%s", noPolicyReason(shown.err)).Try("warren doctor")
+	current := m.shownPolicy(ctx)
+	if current.rules == nil {
+		return nil, fault.New(fault.Unavailable, "%s", noPolicyReason(current.err)).Try("warren doctor")
 	}
 
-	out := &warrenv1.MatrixResponse{Revision: shown.revision}
+	out := &warrenv1.MatrixResponse{Revision: current.revision}
 	if len(req.GetChanges()) > 0 {
 		var err error
-		out.Policy, err = m.withCells(ctx, shown, req.GetChanges())
+		out.Policy, err = m.withCells(ctx, current, req.GetChanges())
 		return out, err
 	}
 
-	for _, t := range shown.members.Technicians {
+	for _, t := range current.members.Technicians {
 		out.Technicians = append(out.Technicians, t.Name)
 	}
 	slices.Sort(out.GetTechnicians())
 
 	grantIndex := map[int]uint32{} // from a grant's index in the policy to its index in out.Grants
-	for _, c := range shown.rules.Cells(shown.members, shown.sources()...) {
+	for _, c := range current.rules.Cells(current.members, current.sources()...) {
+		// max turns the zero time, which means no end, into 0.
 		cell := &warrenv1.MatrixCell{Technician: c.Technician, Customer: c.Customer, Level: uint32(c.Level), Until: max(0, c.Until.UnixMilli())}
 		cell.Register = uint32(c.Register)
 		cell.RegisterUntil = max(0, c.RegisterUntil.UnixMilli())
+
+		// Each further grant is sent once, and cells refer to it by index.
 		for _, i := range c.Others {
 			if _, ok := grantIndex[i]; !ok {
 				grantIndex[i] = uint32(len(grantIndex)) // at most policy.MaxGrants
-				g := &shown.rules.Grants[i]
+				g := &current.rules.Grants[i]
 				line := grantLine(g, g.Text())
-				if !g.From.After(time.Now()) {
-					line.Level = uint32(g.Includes())
+				if !g.From.After(time.Now()) { // the grant has begun
+					line.Level = uint32(g.Includes()) // the highest level that it gives in full
 				}
 				out.Grants = append(out.Grants, line)
 			}
@@ -52,8 +59,9 @@ func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest)
 		out.Cells = append(out.Cells, cell)
 	}
 
+	// For one customer, also list the LAN hosts that each technician can at most ping.
 	if code := req.GetCustomer(); code != "" {
-		compiled := policy.Compile(shown.rules, shown.members)
+		compiled := policy.Compile(current.rules, current.members)
 		for _, name := range out.GetTechnicians() {
 			if hosts := compiled.ClosedHosts(name, code); len(hosts) > 0 {
 				out.ClosedHosts = append(out.ClosedHosts, &warrenv1.ClosedHosts{Technician: name, Hosts: hosts})
@@ -72,35 +80,42 @@ func grantLine(g *policy.Grant, text string) *warrenv1.GrantLine {
 }
 
 // withCells returns the text of the current policy with the changed cells applied.
-func (m *Member) withCells(ctx context.Context, shown shownPolicy, changes []*warrenv1.MatrixCell) ([]byte, error) {
+func (m *Member) withCells(ctx context.Context, current shownPolicy, changes []*warrenv1.MatrixCell) ([]byte, error) {
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
 
 	var cells []policy.Cell
 	for _, c := range changes {
+		// An oversized value is clamped to the first invalid one, so that the conversion cannot
+		// wrap round to a valid one.
 		cell := policy.Cell{Technician: c.GetTechnician(), Level: policy.Level(min(c.GetLevel(), uint32(policy.Full)+1))}
 		cell.Register = policy.Access(min(c.GetRegister(), uint32(policy.WriteRows)+1))
 
-		period, err := periodOf(0, c.GetRegisterUntil())
-		cell.RegisterUntil = period.Until
-		if err == nil {
-			period, err = periodOf(0, c.GetUntil())
-		}
-		if err == nil {
-			cell.Until = period.Until
-			err = shown.requireTechnician(cell.Technician)
-		}
-		if err == nil && c.GetCustomer() != "" {
-			cell.Customer, err = m.Records.Customer(ctx, c.GetCustomer())
-		}
+		const noStart = 0
+		registerPeriod, err := periodOf(noStart, c.GetRegisterUntil())
 		if err != nil {
 			return nil, err
+		}
+		period, err := periodOf(noStart, c.GetUntil())
+		if err != nil {
+			return nil, err
+		}
+		cell.RegisterUntil = registerPeriod.Until
+		cell.Until = period.Until
+
+		if err := current.requireTechnician(cell.Technician); err != nil {
+			return nil, err
+		}
+		if c.GetCustomer() != "" {
+			if cell.Customer, err = m.Records.Customer(ctx, c.GetCustomer()); err != nil {
+				return nil, err
+			}
 		}
 		cells = append(cells, cell)
 	}
 
-	text, err := policy.SetCells(shown.text, cells...)
+	text, err := policy.SetCells(current.text, cells...)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}

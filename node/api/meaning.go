@@ -22,22 +22,28 @@ import (
 	"warren/node/records"
 )
 
-// meaningService explains what a policy allows, using this machine's own view.
+// meaningService explains what the access policy allows, from this machine's own copy, without the
+// customers that are hidden from the caller. The policy is a list of grants. Each lets a src use
+// verbs, such as "shell", on a dst, or send it packets. Both are selectors, such as a name or a
+// tag.
+//
+// A "source" is not a src: it is a device or account that warren polls without an agent.
 type meaningService struct{}
 
 // Explain says whether the policy allows one access, and why. It implements MeaningService.
 func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainRequest) (*warrenv1.ExplainResponse, error) {
 	m := memberOf(ctx)
-	shown := m.shownPolicy(ctx)
-	if shown.rules == nil {
-		return &warrenv1.ExplainResponse{Reasons: []string{noPolicyReason(shown.err)}}, nil
+	current := m.shownPolicy(ctx)
+	if current.rules == nil {
+		return &warrenv1.ExplainResponse{Reasons: []string{noPolicyReason(current.err)}}, nil
 	}
 
-	if err := (nameResolver{shown.log}).checkArgumentOrder(req); err != nil {
+	// Turn the user's arguments into a question. A revoked or expired party settles it at once.
+	if err := (nameResolver{current.log}).checkArgumentOrder(req); err != nil {
 		return nil, err
 	}
-	src, denials := nameResolver{shown.log}.resolveSrc(req.GetSrc())
-	dst, dstDenials := nameResolver{shown.log}.resolveDst(req.GetDst())
+	src, denials := nameResolver{current.log}.resolveSrc(req.GetSrc())
+	dst, dstDenials := nameResolver{current.log}.resolveDst(req.GetDst())
 	q, err := policy.ParseQuestion(src, dst, req.GetVerb(), req.GetUser())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("warren policy explain --help")
@@ -46,27 +52,29 @@ func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainReques
 		return &warrenv1.ExplainResponse{Reasons: denials}, nil
 	}
 
-	members := shown.members
-	if answer := shown.explainSource(q); answer != nil {
+	members := current.members
+	if answer := current.explainSource(q); answer != nil {
 		return answer, nil
 	}
+
+	// Report a mistyped address or name as an error, not as a denial.
 	if err := cmp.Or(checkAddress(members, src), checkAddress(members, dst)); err != nil {
 		return nil, err
 	}
-	if who, unknown := shown.rules.Unknown(q, members); unknown {
-		if near, ok := shown.rules.Near(who, members); ok {
-			return nil, fault.New(fault.NotFound, "nothing belongs to %s", who).Try("%s", near)
+	if selector, unknown := current.rules.Unknown(q, members); unknown {
+		if near, ok := current.rules.Near(selector, members); ok { // a similar spelling
+			return nil, fault.New(fault.NotFound, "nothing belongs to %s", selector).Try("%s", near)
 		}
-		return nil, nameResolver{shown.log}.unknownSelectorError(who)
+		return nil, nameResolver{current.log}.unknownSelectorError(selector)
 	}
 
 	for _, relay := range m.Plan().Mesh.Relays {
 		q.Relays = append(q.Relays, relay.ID)
 	}
-	a := shown.rules.Explain(q, members)
+	a := current.rules.Explain(q, members)
 	out := &warrenv1.ExplainResponse{Allowed: a.Allowed, Reasons: a.Reasons, Missing: a.Missing}
 	for _, g := range a.Grants {
-		out.Grants = append(out.Grants, grantLine(&shown.rules.Grants[g], shown.grantText(g)))
+		out.Grants = append(out.Grants, grantLine(&current.rules.Grants[g], current.grantText(g)))
 	}
 	return out, nil
 }
@@ -95,10 +103,10 @@ func (s shownPolicy) explainSource(q policy.Question) *warrenv1.ExplainResponse 
 	}
 
 	switch {
-	case q.Verb == "":
+	case q.Verb == "": // the question is about packets
 		addReason(`%s is a source, to which "ip" does not apply`, q.Dst)
 		return out
-	case out.GetAllowed():
+	case out.GetAllowed(): // the grants above are the reasons
 	case t.Admin:
 		out.Allowed = true
 		addReason("%s is an admin, and needs no grant on a source", t.Name)
@@ -110,15 +118,16 @@ func (s shownPolicy) explainSource(q policy.Question) *warrenv1.ExplainResponse 
 	return out
 }
 
-// checkAddress refuses an IP address that exists in no site, or in several. Any other word passes.
-func checkAddress(members policy.Directory, word string) error {
-	a, _ := netip.ParseAddr(word)
+// checkAddress refuses an IP address that exists in no site, or in several, as private LAN
+// addresses can. An argument that is not an address passes.
+func checkAddress(members policy.Directory, arg string) error {
+	a, _ := netip.ParseAddr(arg)
 	if !a.IsValid() {
 		return nil
 	}
 	switch found := members.At(a); len(found) {
 	case 0:
-		return fault.New(fault.NotFound, "no device, route or host has the address %q", word).Try("warren gateway sites; for the internet, name an exit")
+		return fault.New(fault.NotFound, "no device, route or host has the address %q", arg).Try("warren gateway sites; for the internet, name an exit")
 	case 1:
 		return nil
 	default:
@@ -145,7 +154,7 @@ func (n nameResolver) unknownSelectorError(s policy.Selector) error {
 		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren customers")
 	case policy.AtSite:
 		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren devices --count-by site")
-	case policy.Name, policy.Everyone, policy.InRole:
+	case policy.Name, policy.Everyone, policy.InRole: // handled below
 	}
 
 	if strings.Contains(s.Name, ".") {
@@ -175,13 +184,14 @@ func (n nameResolver) checkArgumentOrder(req *warrenv1.ExplainRequest) error {
 // nameResolver turns the names that users type for machines and technicians into policy selectors.
 type nameResolver struct{ log trust.Shown }
 
-// resolveSrc returns the selector for word, a technician or a machine. If that member has lost all
+// resolveSrc returns the selector for arg, a technician or a machine. If that member has lost all
 // access, for example by revocation or expiry, denials has the reasons.
-func (n nameResolver) resolveSrc(word string) (selector string, denials []string) {
-	var last *trust.Technician
+func (n nameResolver) resolveSrc(arg string) (selector string, denials []string) {
+	// A name can be used again after a revocation, so prefer the holder who is not revoked.
+	var holder *trust.Technician
 	for _, t := range n.log.Technicians() {
-		if t.Name == word {
-			last = &t
+		if t.Name == arg {
+			holder = &t
 			if !t.Revoked {
 				break
 			}
@@ -189,24 +199,25 @@ func (n nameResolver) resolveSrc(word string) (selector string, denials []string
 	}
 
 	switch {
-	case last == nil:
-		return n.resolveDst(word)
-	case last.Revoked:
-		return word, []string{fmt.Sprintf("technician %s was revoked", word)}
-	case !last.NotAfter.IsZero() && !time.Now().Before(last.NotAfter):
-		return word, []string{fmt.Sprintf("the membership of technician %s expired on %s", word, last.NotAfter.UTC().Format(time.DateOnly))}
+	case holder == nil:
+		return n.resolveDst(arg)
+	case holder.Revoked:
+		return arg, []string{fmt.Sprintf("technician %s was revoked", arg)}
+	case !holder.NotAfter.IsZero() && !time.Now().Before(holder.NotAfter):
+		return arg, []string{fmt.Sprintf("the membership of technician %s expired on %s", arg, holder.NotAfter.UTC().Format(time.DateOnly))}
 	}
-	return word, nil
+	return arg, nil
 }
 
-// resolveDst is like resolveSrc, for a word that cannot be a technician.
-func (n nameResolver) resolveDst(word string) (selector string, denials []string) {
-	d, err := directory.Find(n.log, word)
+// resolveDst returns the selector for arg, which cannot be a technician. If arg is a machine that
+// has lost all access, denials has the reasons.
+func (n nameResolver) resolveDst(arg string) (selector string, denials []string) {
+	d, err := directory.Find(n.log, arg)
 	if err != nil {
-		if word = strings.TrimSpace(word); strings.Contains(word, ".") {
-			word, _ = dns.Short(n.log, word)
+		if arg = strings.TrimSpace(arg); strings.Contains(arg, ".") {
+			arg, _ = dns.Short(n.log, arg) // strips the mesh's domain
 		}
-		return word, nil // a selector, a resource, or a name that only the policy knows
+		return arg, nil // a selector, a resource, or a name that only the policy knows
 	}
 
 	members, _ := policy.Members(n.log, time.Now())
@@ -215,7 +226,7 @@ func (n nameResolver) resolveDst(word string) (selector string, denials []string
 		denials = []string{fmt.Sprintf("device %s was revoked", d.Name)}
 	case !slices.ContainsFunc(members.Devices, func(m policy.Device) bool { return m.ID == d.ID }):
 		denials = []string{fmt.Sprintf("the membership of device %s has expired or not begun", d.Name)}
-		if d.Client != nil {
+		if isStockClient := d.Client != nil; isStockClient { // plain WireGuard, behind a gateway
 			denials = []string{fmt.Sprintf("client %s has expired, or has lost its gateway", d.Name)}
 		}
 		if members.Clock.Behind() {
@@ -225,29 +236,29 @@ func (n nameResolver) resolveDst(word string) (selector string, denials []string
 	return d.Name, denials
 }
 
-// Compare implements MeaningService.
+// Compare lists the rights that a policy file would add and remove. It implements MeaningService.
 func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareRequest) (*warrenv1.CompareResponse, error) {
-	shown := memberOf(ctx).shownPolicy(ctx)
-	text, p, _, err := shown.parseReplacement(req.GetPolicy())
+	current := memberOf(ctx).shownPolicy(ctx)
+	text, p, _, err := current.parseReplacement(req.GetPolicy())
 	if err != nil {
 		return nil, err
 	}
 
-	before := shown.rules
-	if shown.confined { // the caller sees only an excerpt, so their file must be based on it
-		if before, err = policy.Parse(shown.text); err != nil {
+	before := current.rules
+	if current.isExcerpt { // the caller sees only an excerpt, so their file must be based on it
+		if before, err = policy.Parse(current.text); err != nil {
 			return nil, err
 		}
 	}
 
-	diff := policy.Compare(before, p, shown.members)
-	onSources := policy.CompareSources(before, p, shown.log, shown.sources(), time.Now())
+	diff := policy.Compare(before, p, current.members)
+	onSources := policy.CompareSources(before, p, current.log, current.sources(), time.Now())
 	diff.Allowed = append(diff.Allowed, onSources.Allowed...)
 	diff.Denied = append(diff.Denied, onSources.Denied...)
 	return &warrenv1.CompareResponse{
 		Allowed: records.ChangesOf(diff.Allowed), Denied: records.ChangesOf(diff.Denied),
-		Revision: shown.revision, SameText: bytes.Equal(shown.text, text),
-		Devices: uint32(len(shown.members.Devices)),
+		Revision: current.revision, SameText: bytes.Equal(current.text, text),
+		Devices: uint32(len(current.members.Devices)),
 	}, nil
 }
 
@@ -258,8 +269,8 @@ func (s meaningService) History(ctx context.Context, _ *warrenv1.HistoryRequest)
 }
 
 // policyHistory returns every policy revision in log, newest first. It names only the authors in
-// shown.
-func policyHistory(log *trust.Log, shown trust.Shown) []*warrenv1.PolicyRevision {
+// visible.
+func policyHistory(log *trust.Log, visible trust.Shown) []*warrenv1.PolicyRevision {
 	var out []*warrenv1.PolicyRevision
 	for s := range log.Stream(0) {
 		var e warrenv1.Entry
@@ -271,7 +282,7 @@ func policyHistory(log *trust.Log, shown trust.Shown) []*warrenv1.PolicyRevision
 			Revision: e.GetPolicy().GetRevision(), Time: e.GetTime(), Hash: hex.EncodeToString(e.GetPolicy().GetHash()),
 		}
 		for _, sig := range s.GetSignatures() {
-			if t, ok := shown.Technician(sig.GetKey()); ok {
+			if t, ok := visible.Technician(sig.GetKey()); ok {
 				revision.Authors = append(revision.Authors, t.Name)
 			}
 		}

@@ -19,17 +19,19 @@ const (
 	newerWait        = 0 // the caller can ask another peer
 )
 
-// NewsService serves updates to peers inside the overlay whose trust log, policy or revocations are
-// behind this machine's.
+// NewsService lets peers inside the overlay get updates ("news") from this machine, so that these
+// spread even without a controller. Updates are the trust log (the signed history of membership),
+// the policy, revocations, and peers' addresses and presence.
 type NewsService struct {
-	// Facts returns the keys and endpoints to pass on to a peer. Visited handles Visit.
-	Facts   func() []*warrenv1.Statement
+	// Facts returns the signed keys and endpoints to pass on to a peer.
+	Facts func() []*warrenv1.Statement
+	// Visited merges the updates that a Visit call brings, and returns the response.
 	Visited func(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 
-	view   *view.Cache
-	absent func() []gossip.Absentee
+	view   *view.Cache              // this machine's copy of the mesh's state
+	absent func() []gossip.Absentee // lists the offline machines
 	rates  *Rates
-	slots  chan struct{}
+	slots  chan struct{} // limits concurrent calls of Newer
 }
 
 // NewNewsService serves the state in v, and the last gossip metadata of the absent machines.
@@ -62,9 +64,10 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	return v, nil
 }
 
-// Absent returns the offline machines' last gossip metadata, if it is newer than the caller's. It
-// serves controllers, and technicians' machines for the customers that they may see. It implements
-// NewsService.
+// Absent returns offline machines' last gossip metadata, which says whether they are merely asleep.
+// The caller names the machines, each with the counter of the metadata that it has, and gets only
+// newer metadata. Controllers may ask about all machines, and technicians' machines about the
+// customers that they may see. It implements NewsService.
 func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*warrenv1.AbsentResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {
@@ -101,8 +104,9 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 	return out, nil
 }
 
-// Visit exchanges updates and presence with a technician's machine, which links the gossip pools of
-// a large mesh. It implements NewsService.
+// Visit exchanges updates and presence with a technician's machine. A large mesh gossips in
+// separate groups, which such machines link by calling one member of each. It implements
+// NewsService.
 func (s NewsService) Visit(ctx context.Context, req *warrenv1.VisitRequest) (*warrenv1.VisitResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {

@@ -34,19 +34,19 @@ type Controller struct {
 type Member struct {
 	Self     identity.NodeID
 	Files    statedir.Files
-	View     *view.Cache
-	Plan     func() plan.Plan
-	Proposer proposer.Proposer
-	Engine   *engine.Engine
+	View     *view.Cache       // the local copy of the trust log (who is a member) and the policy
+	Plan     func() plan.Plan  // returns this machine's desired configuration
+	Proposer proposer.Proposer // submits commands to the controllers' Raft cluster
+	Engine   *engine.Engine    // the WireGuard tunnels
 	Gossip   Gossip
 
-	Caller    caller.Keys
-	Devices   *directory.Devices
-	Peers     *presence.Tracker
-	Documents *documents.Client
-	Records   *records.Editor
+	Caller    caller.Keys        // authorises local users, and supplies the technician's key
+	Devices   *directory.Devices // finds machines by name, tag or search
+	Peers     *presence.Tracker  // knows who is online, and by which path
+	Documents *documents.Client  // reads and writes signed settings
+	Records   *records.Editor    // signs and commits changes to the trust log
 
-	SharedReads *SharedReads
+	SharedReads *SharedReads // caches invites and requests to join for the console
 	Audit       Audit
 	// Controllers returns the state of each controller.
 	Controllers func(ctx context.Context) []Controller
@@ -61,7 +61,7 @@ type Member struct {
 	AwaitCatchUp func(ctx context.Context)
 	// ExamineFeatures runs the checks that features add to warren doctor.
 	ExamineFeatures func(ctx context.Context) []*warrenv1.Finding
-	// LogFormat returns the format of this controller's log. It may be nil.
+	// LogFormat returns the storage format version of this controller's Raft log. It may be nil.
 	LogFormat func() uint32
 	// Problems polls the parts of the node for their current problems.
 	Problems func() []problem.Problem

@@ -10,8 +10,10 @@ import (
 	"warren/node/problem"
 )
 
-// outdatedVersionProblems names the machines whose old version of warren blocks a feature. It
-// returns at most one problem, and only on technicians' machines and controllers.
+// outdatedVersionProblems names the machines whose old version of warren blocks a feature. Each
+// member reports the newest format of the mesh's state that it can read, and each feature needs
+// some format. It returns only the first problem found, and only on technicians' machines and
+// controllers.
 func (m *Member) outdatedVersionProblems() []problem.Problem {
 	log := m.visibleLog()
 	if t, ok := log.TechnicianOfNode(m.Self); (!ok || t.Revoked) && !log.IsController(m.Self) {
@@ -26,7 +28,8 @@ func (m *Member) outdatedVersionProblems() []problem.Problem {
 		}}
 	}
 
-	if names := m.View.Older(true); len(names) > 0 {
+	const controllersOnly = true
+	if names := m.View.Older(controllersOnly); len(names) > 0 { // too old for edits of records
 		return []problem.Problem{{
 			Code: problem.OlderControllers, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
 			Summary: "names, tags and sites of machines can be changed once every controller has this version of warren, but " + fault.RunOlder(names),
@@ -34,14 +37,16 @@ func (m *Member) outdatedVersionProblems() []problem.Problem {
 		}}
 	}
 
+	// Members that are too old to be sent edits of records matter only once there are any.
 	hidden := func(name string) bool {
 		_, shown := log.DeviceByName(name)
 		return !shown
 	}
-	whole := m.View.Now().Log
-	if names := slices.DeleteFunc(m.View.Behind(), hidden); len(names) > 0 && whole.Changed() > 0 {
+	fullLog := m.View.Now().Log
+	hasEdits := fullLog.Changed() > 0
+	if names := slices.DeleteFunc(m.View.Behind(), hidden); len(names) > 0 && hasEdits {
 		routes := ""
-		if whole.HasSiteChanges() {
+		if fullLog.HasSiteChanges() {
 			routes = ", nor any routes, hosts or WireGuard clients"
 		}
 		return []problem.Problem{{
@@ -72,24 +77,24 @@ func (m *Member) outdatedVersionProblems() []problem.Problem {
 // lockedOut returns the machines that were downgraded to a version that cannot read the mesh's
 // state.
 func (m *Member) lockedOut() []string {
-	needs := m.View.Now().Needs()
-	if needs == 0 {
+	neededFormat := m.View.Now().Needs()
+	if neededFormat == 0 { // any format will do
 		return nil
 	}
 
-	older, _ := m.View.Unready(needs, m.Self)
+	older, _ := m.View.Unready(neededFormat, m.Self)
 	return slices.DeleteFunc(older, func(name string) bool {
 		_, shown := m.visibleLog().DeviceByName(name)
 		return !shown
 	})
 }
 
-// checkStorageSupported refuses to make a remote storage primary while an older controller could
-// not read that setting, and so would send no samples while it leads. shown is the settings as a
-// controller formats them.
-func (m *Member) checkStorageSupported(shown string) error {
-	older := m.View.ControllersBefore(command.PoolsSince)
-	if len(older) == 0 || !strings.Contains(shown, "\n  primary: true\n") {
+// checkStorageSupported refuses to make a remote storage for metrics primary while an older
+// controller could not read that setting, and so would send no samples while it leads. settings is
+// the text as a controller formats it.
+func (m *Member) checkStorageSupported(settings string) error {
+	older := m.View.ControllersBefore(command.PoolsSince) // the setting came with the same format as pools
+	if len(older) == 0 || !strings.Contains(settings, "\n  primary: true\n") {
 		return nil
 	}
 	return fault.New(fault.Unavailable, "a remote storage can be primary once every controller has this version of warren, but %s", fault.RunOlder(older)).

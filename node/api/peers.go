@@ -23,7 +23,7 @@ import (
 func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warrenv1.PeersResponse, error) {
 	m := memberOf(ctx)
 	counts := map[identity.NodeID]engine.PeerStatus{}
-	paths := m.Peers.Look(ctx)
+	paths := m.Peers.Look(ctx) // pings the peers
 	gossiped := m.Peers.Heard()
 	for _, p := range m.Engine.Peers() {
 		counts[p.ID] = p
@@ -46,12 +46,15 @@ func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warr
 	return out, nil
 }
 
-// describePeer returns a peer's current state, without its traffic counters.
+// describePeer returns a peer's current state, without its traffic counters. It combines the result
+// of a ping, p, with the peer's state according to gossip.
 func (m *Member) describePeer(log trust.Shown, d trust.Device, p presence.Path, gossiped gossip.Member) *warrenv1.Peer {
 	online, since := presence.Online(p, gossiped)
-	if !p.Asked() && !online && since != 0 {
+	wasPinged := p.Asked() // a ping is skipped if it would have to open a tunnel
+	isKnownOffline := !online && since != 0
+	if !wasPinged && isKnownOffline {
 		p.Reason = "it is offline"
-		p.Said = fault.Said{Code: fault.PeerOffline}
+		p.Said = fault.Said{Code: fault.PeerOffline} // the same reason, for the console to translate
 	}
 	return &warrenv1.Peer{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: directory.Addresses(log, d), Online: online, Since: since, Path: p.Wire(),
@@ -59,8 +62,9 @@ func (m *Member) describePeer(log trust.Shown, d trust.Device, p presence.Path, 
 	}
 }
 
-// Ping probes a member, a WireGuard client or an adopted host, and streams the results. It
-// implements NodeService.
+// Ping probes a device, and streams the results. Two kinds of devices run no warren, and are probed
+// through their gateway: hosts in a site's LAN, and stock WireGuard clients. It implements
+// NodeService.
 func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream warrenv1connect.NodeServicePingServerStream) error {
 	m := memberOf(ctx)
 	ctx, cancel := context.WithTimeout(ctx, presence.PingLimit)
@@ -71,7 +75,7 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 		return gateways.PingHost(ctx, h, req.GetCount(), stream.Send)
 	}
 
-	d, err := m.Devices.Live(req.GetDevice())
+	d, err := m.Devices.Live(req.GetDevice()) // fails for a revoked or removed machine
 	if err != nil {
 		return err
 	}
@@ -81,9 +85,9 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 		})
 	}
 
-	reach := m.Peers.Reach
-	if d.Client != nil && gateways != nil {
-		reach = gateways.PingClient
+	ping := m.Peers.Reach
+	if isStockClient := d.Client != nil; isStockClient && gateways != nil {
+		ping = gateways.PingClient
 	}
 	for i := range max(1, min(req.GetCount(), 100)) {
 		if i > 0 {
@@ -92,8 +96,8 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 			}
 		}
 
-		p, err := reach(ctx, d)
-		if fault.KindOf(err) == fault.Unavailable {
+		p, err := ping(ctx, d)
+		if fault.KindOf(err) == fault.Unavailable { // a result to show, not a failure of the call
 			p = presence.Path{ID: d.ID, Reason: presence.NotUp, Said: fault.Said{Code: fault.NotUp}}
 		} else if err != nil {
 			return err

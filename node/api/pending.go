@@ -18,8 +18,10 @@ import (
 	"warren/node/proposer"
 )
 
-// pendingClaim is a claim (a machine's request to join) that waits for approval, and that this
-// machine has verified.
+// pendingClaim is a claim (a machine's request to join, made with an invite) that waits for
+// approval, and that this machine has verified. Controllers list claims and invites in their
+// ledger. An admin may approve any claim. A manager may approve only the claims within their
+// mandate, which names a customer and the tags and sites that they may assign.
 type pendingClaim struct {
 	invite invite.Invite
 	claim  invite.Claim
@@ -31,6 +33,7 @@ type pendingClaim struct {
 	unconfirmed bool
 }
 
+// verificationPhrase returns the six words that the joining machine shows too, for comparison.
 func (p pendingClaim) verificationPhrase() string {
 	return invite.Phrase(p.claim.NodeKey, p.invite.ID, p.invite.Mesh)
 }
@@ -43,11 +46,11 @@ func (p pendingClaim) draftRecord(name string) trust.Device {
 }
 
 // checkMandate refuses a technician who may not approve the claim under a name.
-func (p pendingClaim) checkMandate(who trust.Technician, name string) error {
-	if who.Admin {
+func (p pendingClaim) checkMandate(technician trust.Technician, name string) error {
+	if technician.Admin {
 		return nil
 	}
-	return who.MayApprove(p.draftRecord(name))
+	return technician.MayApprove(p.draftRecord(name))
 }
 
 // listPending lists the pending claims and the unconfirmed machines. It leaves out any claim that
@@ -112,7 +115,7 @@ func verifyClaim(stmt *warrenv1.Statement, invites map[invite.ID]invite.Invite) 
 // Pending implements InviteService.
 func (s inviteService) Pending(ctx context.Context, _ *warrenv1.PendingRequest) (*warrenv1.PendingResponse, error) {
 	m := memberOf(ctx)
-	who, err := m.Caller.Who(ctx)
+	technician, err := m.Caller.Who(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -123,13 +126,13 @@ func (s inviteService) Pending(ctx context.Context, _ *warrenv1.PendingRequest) 
 
 	out := &warrenv1.PendingResponse{}
 	for _, p := range list {
-		out.Pending = append(out.Pending, m.describePending(m.View.Now().Log, p, who))
+		out.Pending = append(out.Pending, m.describePending(m.View.Now().Log, p, technician))
 	}
 	return out, nil
 }
 
 // describePending describes a claim as it would turn out if the given technician added it to log.
-func (m *Member) describePending(log *trust.Log, p pendingClaim, who trust.Technician) *warrenv1.PendingClaim {
+func (m *Member) describePending(log *trust.Log, p pendingClaim, technician trust.Technician) *warrenv1.PendingClaim {
 	out := &warrenv1.PendingClaim{
 		Id: p.claim.Node.String(), Name: p.claim.Name, Role: p.invite.Role, Phrase: p.verificationPhrase(), From: p.from,
 		Facts: maps.Clone(p.claim.Facts), Invite: hexKey(p.invite.ID[:]), Time: p.time.UnixMilli(),
@@ -141,10 +144,11 @@ func (m *Member) describePending(log *trust.Log, p pendingClaim, who trust.Techn
 		out.Ownership = "byod"
 	}
 	delete(out.Facts, invite.FactFormat) // of no interest to users
-	if p.claim.Technician != nil {
+	if p.claim.Technician != nil {       // a technician joins together with the machine
 		out.Person = m.View.Now().Log.FreeTechnicianName(p.claim.Person())
 	}
 
+	// Each warning comes as an English sentence, and as a code that the console translates (Said).
 	warn := func(sentence string, code fault.Code) {
 		out.Warnings = append(out.Warnings, sentence)
 		out.Said = append(out.Said, fault.Said{Code: code}.Wire())
@@ -153,28 +157,28 @@ func (m *Member) describePending(log *trust.Log, p pendingClaim, who trust.Techn
 		warn("this makes an admin: all rights on every machine", fault.MakesAdmin)
 	}
 
-	name := m.nameFor(log, p, who)
-	if err := p.checkMandate(who, name); err != nil {
+	name := m.nameFor(log, p, technician)
+	if err := p.checkMandate(technician, name); err != nil {
 		out.Approvable = false
-		if len(who.Mandates) > 0 {
-			out.Warnings = append(out.Warnings, "an admin has to approve it: "+err.Error())
-			out.Said = append(out.Said, fault.Said{Code: fault.LeftToAdmins}.Wire())
+		if len(technician.Mandates) > 0 {
+			warn("an admin has to approve it: "+err.Error(), fault.LeftToAdmins)
 		}
 	}
 	if name != p.claim.Name {
 		out.Renamed = name
-	} else if d, ok := log.DeviceByName(p.claim.Name); ok && d.ID != p.claim.Node && m.View.Visible(m.Self, who.Name).Device(d) {
+	} else if d, ok := log.DeviceByName(p.claim.Name); ok && d.ID != p.claim.Node && m.View.Visible(m.Self, technician.Name).Device(d) {
 		warn("the mesh has a machine of that name already", fault.NameTaken)
 	}
 
+	// A plain claim may be approved in bulk.
 	isManagedDevice := p.invite.Role == trust.RoleDevice && out.GetOwnership() == "managed"
 	out.Plain = isManagedDevice && p.claim.Technician == nil && len(out.GetWarnings()) == 0
 	return out
 }
 
-// findPending returns the one pending claim that word names, by an ID prefix or by the name of the
+// findPending returns the one pending claim that query names, by an ID prefix or by the name of the
 // machine or the person.
-func (m *Member) findPending(ctx context.Context, word string) (pendingClaim, error) {
+func (m *Member) findPending(ctx context.Context, query string) (pendingClaim, error) {
 	list, err := m.listPending(ctx)
 	if err != nil {
 		return pendingClaim{}, err
@@ -182,29 +186,30 @@ func (m *Member) findPending(ctx context.Context, word string) (pendingClaim, er
 
 	var found []pendingClaim
 	for _, p := range list {
-		person := p.claim.Technician != nil && m.View.Now().Log.FreeTechnicianName(p.claim.Person()) == word
-		if p.claim.Name == word || person || p.claim.Node.HasPrefix(strings.ToLower(word)) {
+		namesPerson := p.claim.Technician != nil && m.View.Now().Log.FreeTechnicianName(p.claim.Person()) == query
+		if p.claim.Name == query || namesPerson || p.claim.Node.HasPrefix(strings.ToLower(query)) {
 			found = append(found, p)
 		}
 	}
 
 	switch len(found) {
 	case 0:
-		return pendingClaim{}, notPendingError(word)
+		return pendingClaim{}, notPendingError(query)
 	case 1:
 		return found[0], nil
 	}
-	return pendingClaim{}, fault.New(fault.Conflict, "%d machines are waiting under %q", len(found), word).Try("warren pending, then use the full ID")
+	return pendingClaim{}, fault.New(fault.Conflict, "%d machines are waiting under %q", len(found), query).Try("warren pending, then use the full ID")
 }
 
-func notPendingError(word string) error {
-	return fault.New(fault.NotFound, "no machine is waiting under the name or ID %q", word).Try("warren pending")
+func notPendingError(query string) error {
+	return fault.New(fault.NotFound, "no machine is waiting under the name or ID %q", query).Try("warren pending")
 }
 
-// Reject implements InviteService.
+// Reject refuses a claim. An unconfirmed machine is already a member, and so is revoked instead. It
+// implements InviteService.
 func (s inviteService) Reject(ctx context.Context, req *warrenv1.RejectRequest) (*warrenv1.RejectResponse, error) {
 	m := memberOf(ctx)
-	who, key, err := m.Caller.Manager(ctx)
+	technician, key, err := m.Caller.Manager(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +222,7 @@ func (s inviteService) Reject(ctx context.Context, req *warrenv1.RejectRequest) 
 		_, err := nodeService{}.Revoke(ctx, &warrenv1.RevokeRequest{Target: p.claim.Node.String(), Reason: "rejected while unconfirmed"})
 		return &warrenv1.RejectResponse{Id: p.claim.Node.String(), Name: p.claim.Name}, err
 	}
-	if _, err := who.MandateFor(p.draftRecord(p.claim.Name)); err != nil && !who.Admin {
+	if _, err := technician.MandateFor(p.draftRecord(p.claim.Name)); err != nil && !technician.Admin {
 		return nil, caller.Refusal(err)
 	}
 

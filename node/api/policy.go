@@ -19,11 +19,14 @@ import (
 	"warren/node/fault"
 )
 
-// policyService reads and changes the mesh's access policy.
+// policyService reads and changes the mesh's access policy: a text with grants, tests of those
+// grants, and optionally a list of customers. With that list, customers are kept apart, and a
+// caller may get only an excerpt of the policy (see shownPolicy).
 type policyService struct{}
 
-// currentPolicy returns the policy for a caller who may be about to change it. On a controller that
-// has just started, it first waits for a newer policy that members may hold.
+// currentPolicy returns the policy for a caller who may be about to change it. A controller that
+// has just started may run from an old backup, so it first waits for any newer policy from the
+// members.
 func (m *Member) currentPolicy(ctx context.Context) shownPolicy {
 	if m.AwaitCatchUp != nil {
 		m.AwaitCatchUp(ctx)
@@ -34,17 +37,17 @@ func (m *Member) currentPolicy(ctx context.Context) shownPolicy {
 // Get implements PolicyService.
 func (s policyService) Get(ctx context.Context, _ *warrenv1.GetPolicyRequest) (*warrenv1.GetPolicyResponse, error) {
 	m := memberOf(ctx)
-	shown := m.currentPolicy(ctx)
-	out := &warrenv1.GetPolicyResponse{Policy: shown.text, Revision: shown.revision, Excerpt: shown.confined}
-	if all := policyHistory(m.View.Now().Log, shown.log); len(all) > 0 {
+	current := m.currentPolicy(ctx)
+	out := &warrenv1.GetPolicyResponse{Policy: current.text, Revision: current.revision, Excerpt: current.isExcerpt}
+	if all := policyHistory(m.View.Now().Log, current.log); len(all) > 0 {
 		out.Author = strings.Join(all[0].GetAuthors(), ", ")
 		out.Time = all[0].GetTime()
 	}
 	return out, nil
 }
 
-// visibleSources returns the agentless sources that the caller may read, if a controller responds
-// quickly.
+// visibleSources returns the sources (devices or accounts that are polled without an agent) that
+// the caller may read, if a controller responds quickly.
 func (m *Member) visibleSources(ctx context.Context, visible policy.Visibility) (out []policy.Source) {
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
@@ -61,52 +64,55 @@ func (m *Member) visibleSources(ctx context.Context, visible policy.Visibility) 
 // this is a dry run. It implements PolicyService.
 func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyRequest) (*warrenv1.ApplyPolicyResponse, error) {
 	m := memberOf(ctx)
-	shown := m.currentPolicy(ctx)
-	text, p, customersAdded, err := shown.parseReplacement(req.GetPolicy())
+	current := m.currentPolicy(ctx)
+	text, proposed, customersAdded, err := current.parseReplacement(req.GetPolicy())
 	if err != nil {
 		return nil, err
 	}
 
-	log := shown.log
-	members := shown.members
-	revision := shown.revision
-	if err := p.Check(members); err != nil {
+	log := current.log
+	members := current.members
+	revision := current.revision
+	if err := proposed.Check(members); err != nil { // runs the policy's own tests
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	if err := shown.checkCustomersKept(p); err != nil {
+	if err := current.checkCustomersKept(proposed); err != nil {
 		return nil, err
 	}
 
+	// Collect notes on effects that the user may not expect.
 	out := &warrenv1.ApplyPolicyResponse{Revision: revision}
+	startsSeparatingCustomers := proposed.HasBoundaries() && !current.rules.HasBoundaries() && current.rules != nil
 	switch {
 	case customersAdded:
 		out.Notes = append(out.Notes, `the file has no "customers", so the mesh's list is added to it, and customers stay apart`)
-	case p.HasBoundaries() && !shown.rules.HasBoundaries() && shown.rules != nil:
+	case startsSeparatingCustomers:
 		out.Notes = append(out.Notes, `"customers" makes every customer's label a boundary for good: technicians see only the customers on which they have a grant`)
 	}
-	if t, err := m.Caller.Who(ctx); err == nil && !p.Gives(log, t, time.Now()) {
-		if now := m.View.Now().Policy; now != nil && now.Gives(log, t, time.Now()) {
+	if t, err := m.Caller.Who(ctx); err == nil && !proposed.Gives(log, t, time.Now()) {
+		if inForce := m.View.Now().Policy; inForce != nil && inForce.Gives(log, t, time.Now()) {
 			out.Notes = append(out.Notes, "this policy takes away all access of "+t.Name+", who would sign it: no more terminals, screens or files on any machine")
 		}
 	}
-	for _, w := range p.Warnings(members, shown.sources()...) {
+	for _, w := range proposed.Warnings(members, current.sources()...) {
 		out.Notes = append(out.Notes, w.String())
 	}
-	out.Notes = append(out.Notes, shown.newlyAssignable(p, text)...)
-	text, ended := m.withoutEndedGrants(shown, text)
-	out.Notes = append(out.Notes, ended...)
+	out.Notes = append(out.Notes, current.newlyAssignable(proposed, text)...) // grants that a manager could widen
+	text, removalNotes := m.withoutEndedGrants(current, text)
+	out.Notes = append(out.Notes, removalNotes...)
 
 	if want := req.GetIfRevision(); want != 0 && want != revision {
 		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show")
 	}
 
-	// Newer kinds of grants are refused while a machine runs a version that lacks them.
-	if p.HasRecord() {
+	// Refuse newer syntax while any member runs a release that cannot parse it, and would therefore
+	// allow nothing.
+	if recordsSessions := proposed.HasRecord(); recordsSessions {
 		if err := m.Records.GateFormat(ctx, command.RecordingsSince, `a grant can have "record"`); err != nil {
 			return nil, err
 		}
 	}
-	if p.HasNewerWords() {
+	if usesNewerSyntax := proposed.HasNewerWords(); usesNewerSyntax {
 		if err := m.Records.Gate(ctx, "the policy can have customers, sites and periods"); err != nil {
 			return nil, err
 		}
@@ -161,14 +167,15 @@ func mustBeMember(log *trust.Log, id identity.NodeID) error {
 	}
 
 	d, ok := log.Device(id)
+	isStockClient := d.Client != nil // plain WireGuard
 	switch {
-	case !ok, d.Client != nil:
+	case !ok, isStockClient:
 		return fault.New(fault.Denied, "node %s is not a member", id.Short()).Because("no-member")
 	case d.Revoked:
 		return fault.New(fault.Denied, "node %s was revoked", id.Short()).Because("revoked")
 	case d.Removed:
 		return fault.New(fault.Denied, "a manager has removed %s from the mesh", d.Name).Because("removed").Try("warren leave; to join again, ask for a new invite")
-	case d.Ended(time.Now()):
+	case d.Ended(time.Now()): // a time-limited membership has run out
 		return fault.New(fault.Denied, "the access of %s ended at %s", d.Name, formatTime(d.NotAfter)).Because("ended").Try("ask an admin for a new invite")
 	}
 	return nil

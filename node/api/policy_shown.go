@@ -11,32 +11,34 @@ import (
 	"warren/node/view"
 )
 
-// shownPolicy is the current policy and the members, without what is hidden from the local caller.
+// shownPolicy is the current access policy and the members, as the local caller may see them. In a
+// mesh that serves several customers, a technician sees only the customers that concern them.
 type shownPolicy struct {
-	log      trust.Shown
-	members  policy.Directory
+	log      trust.Shown      // the visible machines and technicians
+	members  policy.Directory // the same, in the form that the policy is evaluated against
 	revision uint64
 	// rules is nil if there is no policy, or if it cannot be read; err then says why.
 	rules *policy.Policy
 	err   error
 	text  []byte
-	// confined is set if some customers are hidden. text is then only an excerpt.
-	confined bool
-	sources  func() []policy.Source // fetches the agentless sources on first use
+	// isExcerpt is set if some customers are hidden. text is then only an excerpt.
+	isExcerpt bool
+	sources   func() []policy.Source // fetches the devices polled without an agent, on first use
 }
 
 func (m *Member) shownPolicy(ctx context.Context) shownPolicy {
-	now := m.View.Now()
+	snapshot := m.View.Now()
 	visible := m.Caller.Visible(ctx)
-	s := shownPolicy{log: view.ShownTo(now.Log, visible), rules: now.Policy, err: now.PolicyErr, text: now.PolicyText, confined: !visible.All}
+	s := shownPolicy{log: view.ShownTo(snapshot.Log, visible), rules: snapshot.Policy, err: snapshot.PolicyErr, text: snapshot.PolicyText, isExcerpt: !visible.All}
 	s.sources = sync.OnceValue(func() []policy.Source { return m.visibleSources(ctx, visible) })
-	_, s.revision = now.Log.Policy()
+	_, s.revision = snapshot.Log.Policy()
 	s.members, _ = policy.Members(s.log, time.Now())
-	if !s.confined {
+	if !s.isExcerpt {
 		return s
 	}
 
-	s.rules = now.Policy.Shown(visible, s.members, s.sources()...)
+	// Remove everything about hidden customers.
+	s.rules = snapshot.Policy.Shown(visible, s.members, s.sources()...)
 	t, _ := m.Caller.Who(ctx) // a caller who is not a technician sees what applies to this machine
 	s.text = s.rules.Excerpt(s.members, t.Name, m.Self)
 	if s.err != nil { // the original error quotes the policy
@@ -47,7 +49,7 @@ func (m *Member) shownPolicy(ctx context.Context) shownPolicy {
 
 // grantText returns the text of rules.Grants[i].
 func (s shownPolicy) grantText(i int) string {
-	if s.confined {
+	if s.isExcerpt {
 		return s.rules.Grants[i].Text()
 	}
 	return policy.GrantText(s.text, i)
@@ -55,12 +57,13 @@ func (s shownPolicy) grantText(i int) string {
 
 // parseReplacement parses a file that is to replace the policy. If the file declares no customers,
 // and so would end the separation between them, it adds the current customers to text and p, and
-// sets kept.
-func (s shownPolicy) parseReplacement(file []byte) (text []byte, p *policy.Policy, kept bool, err error) {
+// sets customersAdded.
+func (s shownPolicy) parseReplacement(file []byte) (text []byte, p *policy.Policy, customersAdded bool, err error) {
 	text = policy.Text(file)
 	p, err = policy.Parse(text)
-	kept = err == nil && s.rules.HasBoundaries() && !p.HasBoundaries()
-	if kept {
+	// HasBoundaries reports whether a policy declares customers.
+	customersAdded = err == nil && s.rules.HasBoundaries() && !p.HasBoundaries()
+	if customersAdded {
 		if text, err = policy.KeepCustomers(text, s.text); err == nil {
 			p, err = policy.Parse(text)
 		}
@@ -68,5 +71,5 @@ func (s shownPolicy) parseReplacement(file []byte) (text []byte, p *policy.Polic
 	if err != nil {
 		return nil, nil, false, fault.New(fault.Invalid, "%w", err)
 	}
-	return text, p, kept, nil
+	return text, p, customersAdded, nil
 }

@@ -18,22 +18,23 @@ import (
 	"warren/node/problem"
 )
 
-// listProblems returns all problems for `warren status`: the ones that the node's parts have
-// reported, and the ones found by checking now.
+// listProblems returns all problems for `warren status`. It merges the problems that the node's
+// components have reported with the results of checks that it runs now.
 func (l *Local) listProblems(ctx context.Context) []problem.Problem {
-	own := l.Membership()
+	membership := l.Membership()
 	var found []problem.Problem
-	if own.Pending != nil && !own.KeepsLink() {
+	hasUnusedInvite := membership.KeepsLink() // then no controller has the request yet
+	if membership.Pending != nil && !hasUnusedInvite {
 		found = append(found, problem.Problem{
 			Code: problem.WaitsForApproval, Severity: problem.Warning, Target: problem.Here,
 			Summary: "this machine is waiting for approval", Hint: "warren approve on an admin's machine",
 		})
 	}
 	if err := l.Files.Dir().Full(); err != nil {
-		why := fault.Of(err)
+		cause := fault.Of(err)
 		found = append(found, problem.Problem{
-			Code: problem.DiskFull, Severity: problem.Critical, Target: problem.Here, Args: []string{why.Error()},
-			Summary: why.Error() + "; this machine keeps working, but loses what is new when it restarts", Hint: why.Hint,
+			Code: problem.DiskFull, Severity: problem.Critical, Target: problem.Here, Args: []string{cause.Error()},
+			Summary: cause.Error() + "; this machine keeps working, but loses what is new when it restarts", Hint: cause.Hint,
 		})
 	}
 	if file := l.Files.Dir().Recovery(); fileExists(file) {
@@ -46,14 +47,14 @@ func (l *Local) listProblems(ctx context.Context) []problem.Problem {
 		found = append(found, l.Console.Problems()...)
 	}
 
-	name := own.Name
+	name := membership.Name
 	if m := l.Joined.Load(); m != nil {
 		if d, ok := m.visibleLog().Device(m.Self); ok {
 			name = d.Name
 		}
 		found = append(found, m.listProblems(ctx)...)
 	}
-	return l.Problems.Now(name, found...)
+	return l.Problems.Now(name, found...) // merged and sorted, with name in place of problem.Here
 }
 
 func fileExists(file string) bool {
@@ -63,38 +64,40 @@ func fileExists(file string) bool {
 
 // listProblems returns the problems that only a member of a mesh can have.
 func (m *Member) listProblems(ctx context.Context) []problem.Problem {
-	now := m.View.Now()
+	snapshot := m.View.Now()
 	var out []problem.Problem
-	self, _ := now.Log.Device(m.Self)
-	if self.Ended(time.Now()) {
+	self, _ := snapshot.Log.Device(m.Self)
+	if self.Ended(time.Now()) { // removed, or a time-limited membership has run out
 		return ownEndProblems(self, time.Now())
 	}
 
 	if !self.Revoked { // a revoked machine hears from nobody
+		// Being cut off explains all silent peers, so they are not listed. An expired machine gets
+		// no tunnels, so its network is not to blame.
 		if out = m.cutOffProblems(ctx); out == nil || self.Expired(time.Now()) {
 			out = append(controllersDown(m.listControllers(ctx), m.Contact), m.peersDown(ctx)...)
 		}
 		out = slices.Concat(out, m.voterProblems(), m.ownTechnicianProblems(), ownEndProblems(self, time.Now()), unconfirmedProblems(self), m.leftoverProblems(time.Now()))
 	}
 
-	if now.PolicyErr != nil {
-		_, revision := now.Log.Policy()
+	if snapshot.PolicyErr != nil {
+		_, revision := snapshot.Log.Policy()
 		out = append(out, problem.Problem{
 			Code: problem.NoPolicy, Severity: problem.Critical, Target: problem.Here, Args: []string{fmt.Sprint(revision)},
-			Summary: now.PolicyErr.Error() + "; until then nothing is allowed", Hint: "upgrade warren here, or wait for a controller",
+			Summary: snapshot.PolicyErr.Error() + "; until then nothing is allowed", Hint: "upgrade warren here, or wait for a controller",
 		})
 	}
-	if now.Fork != nil {
+	if snapshot.Fork != nil {
 		out = append(out, problem.Problem{
 			Code: problem.HistoryDiffers, Severity: problem.Critical, Target: problem.Here,
-			Summary: "a controller sent this machine a different history of the mesh: " + now.Fork.Error(),
+			Summary: "a controller sent this machine a different history of the mesh: " + snapshot.Fork.Error(),
 			Hint:    problem.AfterRollback + "warren status on other machines to find the odd one out, then revoke that controller",
 		})
 	}
-	if now.Astray != nil {
+	if snapshot.Astray != nil { // the last edits of members' records were rejected
 		out = append(out, problem.Problem{
 			Code: problem.ChangesDiffer, Severity: problem.Warning, Target: problem.Here,
-			Summary: "changed names, tags and sites of machines do not apply here: " + now.Astray.Error(),
+			Summary: "changed names, tags and sites of machines do not apply here: " + snapshot.Astray.Error(),
 			Hint:    "any new change by an admin, if the one who signed the last was revoked since; " + problem.AfterRollback + "compare warren device on other machines",
 		})
 	}
@@ -103,6 +106,7 @@ func (m *Member) listProblems(ctx context.Context) []problem.Problem {
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}
+	// A key that is lost is no longer at risk on a controller.
 	if slices.ContainsFunc(out, func(p problem.Problem) bool { return p.Code == problem.TechnicianKeyLost }) {
 		out = slices.DeleteFunc(out, func(p problem.Problem) bool { return p.Code == problem.AdminOnController })
 	}
@@ -130,17 +134,18 @@ func (m *Member) redirectHintsToAdmin(list []problem.Problem) []problem.Problem 
 // cutOffProblems reports that this machine is probably cut off, if no peer responds although at
 // least two should. The state of the other machines is then unknown.
 func (m *Member) cutOffProblems(ctx context.Context) []problem.Problem {
-	paths := m.Peers.Look(ctx)
+	paths := m.Peers.Look(ctx) // pings the peers
 	gossiped := m.Peers.Heard()
 	silent := 0
 	for _, p := range paths {
 		if online, _ := presence.Online(p, gossiped[p.ID]); online {
 			return nil
 		}
-		if p.Said.Code == fault.NotUp { // it has never been online
+		if p.Said.Code == fault.NotUp { // the reason for the failure: it has never been online
 			continue
 		}
-		isKnownSilent := p.Asked() || !gossiped[p.ID].Since.IsZero()
+		wasPinged := p.Asked()
+		isKnownSilent := wasPinged || !gossiped[p.ID].Since.IsZero()
 		if isKnownSilent && !gossiped[p.ID].Asleep() {
 			silent++
 		}
@@ -160,13 +165,13 @@ func (m *Member) cutOffProblems(ctx context.Context) []problem.Problem {
 // leader.
 func controllersDown(all []*warrenv1.ListedController, contact func() time.Time) []problem.Problem {
 	var down []problem.Problem
-	leads := false
+	hasLeader := false
 	voters := 0
 	for _, c := range all {
 		if c.GetVoter() {
 			voters++
 		}
-		leads = leads || c.GetLeader()
+		hasLeader = hasLeader || c.GetLeader()
 		if !c.GetReachable() {
 			down = append(down, problem.Problem{
 				Code: problem.ControllerDown, Severity: problem.Warning, Target: c.GetName(), Args: []string{c.GetName()},
@@ -175,33 +180,33 @@ func controllersDown(all []*warrenv1.ListedController, contact func() time.Time)
 		}
 	}
 
-	const still = "nothing can be changed until %s, but tunnels and sessions keep working"
+	const consequence = "nothing can be changed until %s, but tunnels and sessions keep working"
 	total := fmt.Sprint(len(all))
-	silent := "none of the " + total + " controllers answers; while all are down"
-	enough := "one leads"
+	allDownText := "none of the " + total + " controllers answers; while all are down"
+	recoveryText := "one leads"
 	if voters > 1 {
-		enough = fmt.Sprintf("%d of the %d voters are up", voters/2+1, voters)
+		recoveryText = fmt.Sprintf("%d of the %d voters are up", voters/2+1, voters)
 	}
 	if len(all) == 1 {
-		silent = "the only controller, " + all[0].GetName() + ", does not answer; while it is down"
-		enough = "it is back"
+		allDownText = "the only controller, " + all[0].GetName() + ", does not answer; while it is down"
+		recoveryText = "it is back"
 	}
 
 	switch {
-	case len(all) == 0 || leads:
+	case len(all) == 0 || hasLeader: // the mesh still works, so add nothing
 	case len(down) == len(all):
 		return []problem.Problem{{
 			Code: problem.NoController, Severity: problem.Critical, Since: contact(), Args: []string{total},
-			Summary: silent + ", no alerts are raised or sent; " + fmt.Sprintf(still, enough), Hint: "warren up, on the controllers",
+			Summary: allDownText + ", no alerts are raised or sent; " + fmt.Sprintf(consequence, recoveryText), Hint: "warren up, on the controllers",
 		}}
 	default:
 		up := fmt.Sprint(len(all) - len(down))
 		if voters > 1 {
-			enough += " and elect a leader"
+			recoveryText += " and elect a leader"
 		}
 		down = append(down, problem.Problem{
 			Code: problem.NoLeader, Severity: problem.Critical, Args: []string{up, total},
-			Summary: up + " of " + total + " controllers answer, and none leads; " + fmt.Sprintf(still, enough), Hint: "warren up, on the controllers that are down",
+			Summary: up + " of " + total + " controllers answer, and none leads; " + fmt.Sprintf(consequence, recoveryText), Hint: "warren up, on the controllers that are down",
 		})
 	}
 	return down
@@ -226,7 +231,7 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 	var out []problem.Problem
 	var names []string
 	unknown := 0
-	paths := m.Peers.Look(ctx)
+	paths := m.Peers.Look(ctx) // pings the peers
 	fetchChassis := sync.OnceFunc(func() {
 		ctx, cancel := context.WithTimeout(ctx, chassisWait)
 		defer cancel()
@@ -246,7 +251,7 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 		if m.mayBeOff(d, gossiped[p.ID]) {
 			continue
 		}
-		if !p.Asked() && since == 0 {
+		if wasPinged := p.Asked(); !wasPinged && since == 0 { // and gossip knows nothing either
 			unknown++
 			continue
 		}

@@ -16,6 +16,9 @@ import (
 	"warren/node/problem"
 )
 
+// This file deals with lost and revoked admins. The recovery key, printed when the mesh is created,
+// can appoint a new admin and sign revocations when no admin's key is left.
+
 // recoveryNotice is how long admins are told that the recovery key was used.
 const recoveryNotice = 30 * 24 * time.Hour
 
@@ -23,7 +26,7 @@ const recoveryNotice = 30 * 24 * time.Hour
 // mesh's recovery key.
 func (m *Member) recoveredAdmins(now time.Time) (out []problem.Problem) {
 	log := m.View.Now().Log
-	if own, _ := log.TechnicianOfNode(m.Self); !own.Admin && !log.IsController(m.Self) {
+	if localTechnician, _ := log.TechnicianOfNode(m.Self); !localTechnician.Admin && !log.IsController(m.Self) {
 		return nil
 	}
 
@@ -52,12 +55,14 @@ func (m *Member) recoveredAdmins(now time.Time) (out []problem.Problem) {
 	return out
 }
 
-// unvouchedChanges warns admins that new machines would ignore the latest changes of records. That
-// happens if their signer was revoked while no controller responded, or has revoked themselves.
+// unvouchedChanges warns admins that new machines would ignore the latest changes of members'
+// records, because their signer is revoked. Normally the revoking admin vouches for them by signing
+// a further change on top. That is missing if no controller responded at the time, or if the signer
+// has revoked themselves.
 func (m *Member) unvouchedChanges() []problem.Problem {
 	log := m.View.Now().Log
 	signer, unvouched := log.UnvouchedSigner()
-	if own, _ := log.TechnicianOfNode(m.Self); !unvouched || !own.Admin || own.Revoked {
+	if localTechnician, _ := log.TechnicianOfNode(m.Self); !unvouched || !localTechnician.Admin || localTechnician.Revoked {
 		return nil
 	}
 
@@ -68,7 +73,8 @@ func (m *Member) unvouchedChanges() []problem.Problem {
 	}}
 }
 
-// signedByRecoveryKey reports whether the recovery key has signed every statement in c.
+// signedByRecoveryKey reports whether c is a single trust log entry or a batch of revocations, all
+// signed with the recovery key. A controller accepts such a command from any member.
 func signedByRecoveryKey(log *trust.Log, c command.Command) bool {
 	allSigned := func(statements []*warrenv1.Statement, kind identity.Type, body proto.Message) bool {
 		return len(statements) > 0 && !slices.ContainsFunc(statements, func(s *warrenv1.Statement) bool {
@@ -81,6 +87,7 @@ func signedByRecoveryKey(log *trust.Log, c command.Command) bool {
 	case *warrenv1.EntriesAppended:
 		return len(body.GetEntries()) == 1 && allSigned(body.GetEntries(), identity.TypeEntry, &warrenv1.Entry{})
 	case *warrenv1.Revoked:
+		// MaxFolds is the most revocations that one entry of the trust log can take in.
 		return len(body.GetMore()) < trust.MaxFolds && allSigned(append(body.GetMore(), body.GetRevocation()), identity.TypeRevocation, &warrenv1.Revocation{})
 	default:
 		return false

@@ -27,83 +27,88 @@ type revokeTarget struct {
 	technician *trust.Technician
 }
 
-// findRevokeTarget resolves word to a machine and a technician, leaving out any that is already
+// findRevokeTarget resolves name to a machine and a technician, leaving out any that is already
 // revoked.
-func (m *Member) findRevokeTarget(word string, technicianOnly bool) (revokeTarget, error) {
+func (m *Member) findRevokeTarget(name string, technicianOnly bool) (revokeTarget, error) {
 	log := m.visibleLog()
-	var t revokeTarget
-	if tech, ok := log.TechnicianByName(word); ok {
-		t.technician = &tech
+	var target revokeTarget
+	if tech, ok := log.TechnicianByName(name); ok {
+		target.technician = &tech
 	}
 
 	if technicianOnly {
-		if t.technician == nil {
-			return t, fault.New(fault.NotFound, "no technician %q in this mesh", word).Try("warren technicians")
+		if target.technician == nil {
+			return target, fault.New(fault.NotFound, "no technician %q in this mesh", name).Try("warren technicians")
 		}
 	} else {
-		d, err := directory.Find(log, word)
+		d, err := directory.Find(log, name)
 		switch {
 		case err == nil:
-			t.device = &d
+			target.device = &d
 			// Revoking a lost machine also revokes its technician. The exception is the founder,
 			// who joined without an invite, when the first controller is revoked.
 			tech, ok := log.TechnicianOfNode(d.ID)
 			goesWithMachine := ok && (tech.Name == d.Name || len(tech.Invite) > 0)
-			if goesWithMachine && t.technician == nil {
-				t.technician = &tech
+			if goesWithMachine && target.technician == nil {
+				target.technician = &tech
 			}
-		case t.technician == nil:
-			return t, err
+		case target.technician == nil:
+			return target, err
 		}
 	}
 
-	whole := m.View.Now().Log // a revocation that only this machine keeps can be signed again
-	if t.device != nil && t.device.Revoked && !whole.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_NODE, t.device.ID[:]) {
-		t.device = nil
+	// A controller's restore can lose a revocation that this machine still remembers (OnlyKeeps).
+	// Such a target may be revoked again.
+	fullLog := m.View.Now().Log
+	if target.device != nil && target.device.Revoked && !fullLog.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.device.ID[:]) {
+		target.device = nil
 	}
-	if t.technician != nil && t.technician.Revoked && !whole.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.technician.Key) {
-		t.technician = nil
+	if target.technician != nil && target.technician.Revoked && !fullLog.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, target.technician.Key) {
+		target.technician = nil
 	}
-	if t.device == nil && t.technician == nil {
-		return t, fault.New(fault.Conflict, "%q is already revoked", word).Try("warren devices, warren technicians")
+	if target.device == nil && target.technician == nil {
+		return target, fault.New(fault.Conflict, "%q is already revoked", name).Try("warren devices, warren technicians")
 	}
-	return t, nil
+	return target, nil
 }
 
-// Revoke implements NodeService.
+// Revoke expels a machine, a technician or both from the mesh for good. An admin signs revocations,
+// which take effect on every machine that they reach, even without a controller. The outcome is
+// "entered" once the controllers have committed them, and "spreading" if only gossip carries them
+// so far. It implements NodeService.
 func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
 	m := memberOf(ctx)
-	who, key, err := m.Caller.Manager(ctx)
+	revoker, key, err := m.Caller.Manager(ctx)
 	if err != nil {
 		return nil, err
 	}
-	t, err := m.findRevokeTarget(req.GetTarget(), req.GetTechnician())
+	target, err := m.findRevokeTarget(req.GetTarget(), req.GetTechnician())
 	if err != nil {
 		return nil, err
 	}
-	if !who.Admin {
-		return m.removeAsManager(ctx, who, key, t, req)
+	if !revoker.Admin {
+		return m.removeAsManager(ctx, revoker, key, target, req)
 	}
 
 	out := &warrenv1.RevokeResponse{}
-	var all []*warrenv1.Statement
+	var revocations []*warrenv1.Statement
 	sign := func(kind warrenv1.RevocationKind, id []byte) error {
 		stmt, err := m.signRevocation(key, kind, id, req.GetReason())
-		all = append(all, stmt)
+		revocations = append(revocations, stmt)
 		return err
 	}
 
-	if t.device != nil { // first, because an admin who revokes their own key cannot sign afterwards
+	if target.device != nil { // first, because an admin who revokes their own key cannot sign afterwards
 		out.Kind = "node"
-		out.Name = t.device.Name
-		out.Id = t.device.ID.String()
-		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, t.device.ID[:]); err != nil {
+		out.Name = target.device.Name
+		out.Id = target.device.ID.String()
+		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.device.ID[:]); err != nil {
 			return nil, err
 		}
-		// Revoke a gateway's clients too: older members treat them as ordinary machines, and the
-		// gateway has their keys.
+		// Revoke a gateway's plain WireGuard clients too: members with older releases treat them
+		// as ordinary machines, and the gateway has their keys.
 		for _, d := range presence.ClientsIn(m.visibleLog()) {
-			if d.Client.Gateway != t.device.ID {
+			if d.Client.Gateway != target.device.ID {
 				continue
 			}
 			if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:]); err != nil {
@@ -112,29 +117,29 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		}
 	}
 
-	if t.technician != nil {
-		out.Changed = m.View.Now().Log.LastChangedBy(t.technician.Key)
-		if t.device != nil {
+	if target.technician != nil {
+		out.Changed = m.View.Now().Log.LastChangedBy(target.technician.Key) // the records that they edited last
+		if target.device != nil {
 			out.Kind = "node and technician"
 		} else {
 			out.Kind = "technician"
-			out.Name = t.technician.Name
-			out.Id = hexKey(t.technician.Key)
+			out.Name = target.technician.Name
+			out.Id = hexKey(target.technician.Key)
 		}
-		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.technician.Key); err != nil {
+		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, target.technician.Key); err != nil {
 			return nil, err
 		}
 	}
 
 	if req.GetDryRun() {
 		// The last voter refuses its own removal, so it can only be revoked once it is unreachable.
-		if voters := m.View.Now().Voters; t.device != nil && slices.Equal(voters, []identity.NodeID{t.device.ID}) && m.describeController(ctx, t.device.ID).GetReachable() {
-			return nil, proposer.LastVoter(t.device.Name)
+		if voters := m.View.Now().Voters; target.device != nil && slices.Equal(voters, []identity.NodeID{target.device.ID}) && m.describeController(ctx, target.device.ID).GetReachable() {
+			return nil, proposer.LastVoter(target.device.Name)
 		}
 		return out, nil
 	}
 
-	committed, err := m.publishRevocations(ctx, all, t.device)
+	committed, err := m.publishRevocations(ctx, revocations, target.device)
 	if err != nil {
 		return nil, err
 	}
@@ -143,28 +148,29 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		out.Outcome = "entered"
 	}
 
-	if committed && t.technician != nil {
+	if committed && target.technician != nil {
+		// End their rights as a manager, and countersign their last edits so that these stay valid.
 		m.Records.FollowRevocation(ctx, key)
 	}
-	if committed && t.device != nil {
+	if committed && target.device != nil {
 		m.Records.FreeAddresses(ctx, key)
 	}
 	return out, nil
 }
 
-// removeAsManager handles Revoke for a customer's manager. It commits a change of the record
-// instead of a revocation, because only changes have a defined order relative to moves between
-// customers.
-func (m *Member) removeAsManager(ctx context.Context, manager trust.Technician, key ed25519.PrivateKey, t revokeTarget, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
-	if t.technician != nil {
+// removeAsManager handles Revoke for a manager, whose mandate covers only one customer's devices.
+// It commits a change of the machine's record instead of a revocation. Only changes are ordered
+// relative to moves between customers, so that all members agree on whose machine it was.
+func (m *Member) removeAsManager(ctx context.Context, manager trust.Technician, key ed25519.PrivateKey, target revokeTarget, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
+	if target.technician != nil {
 		return nil, caller.Refusal(trust.OutsideMandate("only an admin removes a technician or their machine"))
 	}
-	if t.device.Removed {
-		return nil, fault.New(fault.Conflict, "%s has been removed already", t.device.Name).Try("ask an admin to revoke it, which frees its name")
+	if target.device.Removed {
+		return nil, fault.New(fault.Conflict, "%s has been removed already", target.device.Name).Try("ask an admin to revoke it, which frees its name")
 	}
 
-	out := &warrenv1.RevokeResponse{Kind: "node", Name: t.device.Name, Id: t.device.ID.String(), Removal: true}
-	change := &warrenv1.MemberChange{Node: t.device.ID[:], Removal: &warrenv1.Removal{Time: time.Now().Unix(), Reason: req.GetReason()}}
+	out := &warrenv1.RevokeResponse{Kind: "node", Name: target.device.Name, Id: target.device.ID.String(), Removal: true}
+	change := &warrenv1.MemberChange{Node: target.device.ID[:], Removal: &warrenv1.Removal{Time: time.Now().Unix(), Reason: req.GetReason()}}
 	removal := records.Amendment{Members: []*warrenv1.MemberChange{change}}
 	if err := m.View.Now().Log.MayChange(manager, removal.Members); err != nil || req.GetDryRun() {
 		return out, caller.Refusal(err)
@@ -205,20 +211,20 @@ const commitTimeout = 3 * time.Second
 //
 // In two cases the controllers are asked before the revocations apply locally: for this machine,
 // which can send nothing afterwards, and for a controller, which must leave the Raft cluster first.
-func (m *Member) publishRevocations(ctx context.Context, all []*warrenv1.Statement, device *trust.Device) (committed bool, err error) {
+func (m *Member) publishRevocations(ctx context.Context, revocations []*warrenv1.Statement, device *trust.Device) (committed bool, err error) {
 	isSelf := device != nil && device.ID == m.Self
 	isController := device != nil && m.visibleLog().IsController(device.ID)
 
 	if !isController {
-		m.gossipRevocations(all) // while the tunnel to the revoked machine is still up
+		m.gossipRevocations(revocations) // while the tunnel to the revoked machine is still up
 	}
 	if !isController && !isSelf {
-		if err := m.applyRevocations(all); err != nil {
+		if err := m.applyRevocations(revocations); err != nil {
 			return false, err
 		}
 	}
 
-	if err = m.commitRevocations(ctx, all, device, isController); err != nil {
+	if err = m.commitRevocations(ctx, revocations, device, isController); err != nil {
 		if fault.KindOf(err) != fault.Unavailable {
 			return false, err
 		}
@@ -226,32 +232,34 @@ func (m *Member) publishRevocations(ctx context.Context, all []*warrenv1.Stateme
 	}
 
 	if isController {
-		m.gossipRevocations(all)
+		m.gossipRevocations(revocations)
 	}
 	if isController || isSelf {
-		return err == nil, m.applyRevocations(all)
+		return err == nil, m.applyRevocations(revocations)
 	}
 	return err == nil, nil
 }
 
-func (m *Member) commitRevocations(ctx context.Context, all []*warrenv1.Statement, device *trust.Device, isController bool) error {
+// commitRevocations has the controllers commit the revocations, in one command if possible.
+func (m *Member) commitRevocations(ctx context.Context, revocations []*warrenv1.Statement, device *trust.Device, isController bool) error {
 	if isController { // all[0] revokes the machine
-		if _, err := m.Proposer.RemoveController(ctx, device.ID, all[0]); err != nil {
+		if _, err := m.Proposer.RemoveController(ctx, device.ID, revocations[0]); err != nil {
 			return err
 		}
-		all = all[1:]
+		revocations = revocations[1:]
 	}
 
-	if len(all) > 1 && len(all) <= trust.MaxFolds {
-		err := m.proposeRevoked(ctx, &warrenv1.Revoked{Revocation: all[0], More: all[1:]})
+	if len(revocations) > 1 && len(revocations) <= trust.MaxFolds { // the limit for one command
+		err := m.proposeRevoked(ctx, &warrenv1.Revoked{Revocation: revocations[0], More: revocations[1:]})
 		if err == nil || errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
 	}
 
-	// Controllers before format 9 take only one at a time.
+	// Send them singly. That also covers a refused batch: older controllers take only one at a
+	// time.
 	pace := rate.NewLimiter(callsPerSecond, callBurst/2) // a gateway may have hundreds of clients
-	for _, stmt := range all {
+	for _, stmt := range revocations {
 		if err := pace.Wait(ctx); err != nil {
 			return fault.New(fault.Unavailable, "%w", err)
 		}
@@ -273,14 +281,14 @@ func (m *Member) proposeRevoked(ctx context.Context, revoked *warrenv1.Revoked) 
 	return err
 }
 
-func (m *Member) gossipRevocations(all []*warrenv1.Statement) {
-	for _, stmt := range all {
+func (m *Member) gossipRevocations(revocations []*warrenv1.Statement) {
+	for _, stmt := range revocations {
 		m.Gossip.Say(stmt)
 	}
 }
 
-func (m *Member) applyRevocations(all []*warrenv1.Statement) error {
-	for _, stmt := range all {
+func (m *Member) applyRevocations(revocations []*warrenv1.Statement) error {
+	for _, stmt := range revocations {
 		if _, err := m.View.Revoke(stmt); err != nil {
 			return err
 		}

@@ -42,19 +42,19 @@ func (s meaningService) Rights(ctx context.Context, _ *warrenv1.RightsRequest) (
 	rules := m.Plan().Session
 	out := &warrenv1.RightsResponse{}
 	for _, g := range rules.Grants {
-		who, ok := rules.Technician(g.Technician)
-		if !ok || g.Host != "" {
+		grantee, ok := rules.Technician(g.Technician)
+		if !ok || g.Host != "" { // a grant with a Host is for a LAN host behind this gateway
 			continue
 		}
 
-		right := &warrenv1.Right{Technician: who.Name, Node: who.Node.Short(), Verbs: describeVerbs(g), Users: g.Users}
+		right := &warrenv1.Right{Technician: grantee.Name, Node: grantee.Node.Short(), Verbs: describeVerbs(g), Users: g.Users}
 		if slices.Contains(g.Users, "") { // these verbs do not run as an OS user
 			right.Users = nil
 		}
 		if t, ok := log.Technician(g.Technician); ok {
 			right.Admin = t.Admin
 		}
-		if d, ok := log.Device(who.Node); ok {
+		if d, ok := log.Device(grantee.Node); ok {
 			right.Node = d.Name
 		}
 		out.Rights = append(out.Rights, right)

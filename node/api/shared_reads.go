@@ -18,7 +18,7 @@ type SharedReads struct {
 	fetchMu   sync.Mutex // held during a fetch, so that concurrent callers share its result
 	fetchedAt time.Time
 	ledger    *warrenv1.LedgerResponse
-	// revision is the view's revision when the ledger was fetched.
+	// revision is the revision of the mesh's state when the ledger was fetched.
 	revision uint64
 
 	mu sync.Mutex
@@ -49,6 +49,7 @@ func (s *SharedReads) cachedLedger(ctx context.Context, m *Member) *warrenv1.Led
 	s.fetchMu.Lock()
 	defer s.fetchMu.Unlock()
 
+	// The ledger may get older the more claims it has.
 	agePerClaim := time.Millisecond
 	if m.View.Now().Revision == s.revision {
 		agePerClaim = 50 * time.Millisecond

@@ -21,17 +21,18 @@ import (
 type Local struct {
 	Features host.Features
 	Files    statedir.Files
-	// Membership returns this machine's membership as the state directory records it. Joined holds
-	// the running member; it holds nil while the machine is in no mesh, waits for approval, or
-	// starts.
+	// Membership returns this machine's membership as the state directory records it.
 	Membership func() statedir.Member
-	Joined     *atomic.Pointer[Member]
+	// Joined holds the running member, or nil while the machine is in no mesh, waits for approval,
+	// or starts.
+	Joined *atomic.Pointer[Member]
 	// Ready reports whether the overlay is up.
 	Ready func() bool
-	// Up holds the node's options, and Started its start time. Lines returns its newest log lines.
+	// Up holds the options of `warren up`.
 	Up      platform.Config
 	Started time.Time
-	Lines   func() string
+	// Lines returns the node's newest log lines.
+	Lines func() string
 	// Proxy is this machine's web proxy, or nil.
 	Proxy *webproxy.Proxy
 	// Version is the binary's version.
@@ -50,20 +51,21 @@ type Local struct {
 	Stop func(leave bool)
 }
 
-// joinedMember returns the running member, or an error that says why there is none.
+// joinedMember returns the running member, or an error that says why there is none. The errors
+// carry a hint (Try), and some a reason for programs (Because) or a code for translation (Says).
 func (l *Local) joinedMember() (*Member, error) {
 	if m := l.Joined.Load(); m != nil {
 		return m, nil
 	}
 
-	own := l.Membership()
-	if own.Mesh == "" {
+	membership := l.Membership()
+	if membership.Mesh == "" {
 		return nil, fault.New(fault.NotFound, "this machine is not in a mesh yet").Try("warren console, to create one in your browser").Because("no-mesh").Says(fault.NoMesh)
 	}
-	if own.KeepsLink() {
+	if hasUnusedInvite := membership.KeepsLink(); hasUnusedInvite {
 		return nil, fault.New(fault.Unavailable, "this machine has not joined yet, and keeps trying").Try("warren status")
 	}
-	if p := own.Pending; p != nil {
+	if p := membership.Pending; p != nil {
 		return nil, fault.New(fault.Unavailable, "this machine is waiting for approval; its six words are: %s", p.Phrase).Try("warren approve on an admin's machine").Says(fault.Waiting, p.Phrase)
 	}
 	return nil, fault.New(fault.Unavailable, "the node is starting").Try("again in a moment").Says(fault.Starting)
@@ -71,15 +73,15 @@ func (l *Local) joinedMember() (*Member, error) {
 
 type nodeService struct{ local *Local }
 
-// Status implements NodeService.
+// Status serves `warren status`, also before the machine is a member. It implements NodeService.
 func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*warrenv1.StatusResponse, error) {
-	own := s.local.Membership()
+	membership := s.local.Membership()
 	out := &warrenv1.StatusResponse{
-		Mesh: own.MeshName, MeshId: own.Mesh, Ready: s.local.Ready(),
-		Node: &warrenv1.Node{Name: own.Name, Role: own.Role},
+		Mesh: membership.MeshName, MeshId: membership.Mesh, Ready: s.local.Ready(),
+		Node: &warrenv1.Node{Name: membership.Name, Role: membership.Role},
 	}
-	if own.Pending != nil {
-		out.PendingPhrase = own.Pending.Phrase
+	if membership.Pending != nil {
+		out.PendingPhrase = membership.Pending.Phrase
 	}
 
 	m := s.local.Joined.Load()
@@ -88,25 +90,27 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 		return out, nil
 	}
 
-	now := m.View.Now()
+	snapshot := m.View.Now()
 	out.Node.Id = m.Self.String()
-	if d, ok := now.Log.Device(m.Self); ok {
+	if d, ok := snapshot.Log.Device(m.Self); ok {
 		out.Node.Name = d.Name
 		out.Node.Role = d.Role()
-		out.Node.Addresses = directory.Addresses(now.Log, d)
+		out.Node.Addresses = directory.Addresses(snapshot.Log, d)
+		// A privately owned machine has a support level, which may let it reach some services.
 		out.Support = invite.SupportWord(d.Support)
 		if d.Support == warrenv1.Support_SUPPORT_SERVICES {
 			out.Services = ownServices(m.View.Now(), m.Self)
 		}
 	}
 
-	out.Revision = now.Revision
-	out.NeedsFormat = now.Needs()
+	out.Revision = snapshot.Revision
+	// NeedsFormat is the version of the data format that a binary must read to run here.
+	out.NeedsFormat = snapshot.Needs()
 	if m.LogFormat != nil {
 		out.NeedsFormat = max(out.GetNeedsFormat(), m.LogFormat())
 	}
 
-	paths := m.Peers.Look(ctx)
+	paths := m.Peers.Look(ctx) // pings the peers
 	gossiped := m.Peers.Heard()
 	out.PeersTotal = uint32(len(paths))
 	for _, p := range paths {
@@ -128,7 +132,8 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 	return out, nil
 }
 
-// Down implements NodeService.
+// Down stops the node. To leave the mesh, the machine first revokes itself. It implements
+// NodeService.
 func (s nodeService) Down(ctx context.Context, req *warrenv1.DownRequest) (*warrenv1.DownResponse, error) {
 	if req.GetLeave() {
 		if m := s.local.Joined.Load(); m != nil {

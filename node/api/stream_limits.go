@@ -34,7 +34,7 @@ func (r *Rates) Follow(ctx context.Context, id identity.NodeID) (_ context.Conte
 	return r.follows.add(ctx, id)
 }
 
-// Attend is like Follow, for a member's heartbeat stream.
+// Attend registers a member's heartbeat stream, under the same rules but with a separate count.
 func (r *Rates) Attend(ctx context.Context, id identity.NodeID) (_ context.Context, leave func(), err error) {
 	if err := r.Allow(ctx, id); err != nil {
 		return nil, nil, err

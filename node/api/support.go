@@ -17,6 +17,10 @@ import (
 	"warren/node/view"
 )
 
+// This file handles invites for privately owned machines, such as an employee's own laptop. Such an
+// invite can name services (NAME:PORT) that the machine may reach. Each service becomes a tag on
+// the invite, and a grant in the access policy that lets machines with that tag reach the port.
+
 // supportOf validates and returns the support level of an invite for a private machine: inventory,
 // screen or services. Only the last lets the machine reach services in the mesh.
 func supportOf(req *warrenv1.CreateInviteRequest) (warrenv1.Support, error) {
@@ -38,11 +42,11 @@ func supportOf(req *warrenv1.CreateInviteRequest) (warrenv1.Support, error) {
 
 // addServices adds services to an invite, with a tag for each. It returns the grants for those tags
 // that the policy lacks, and the request that adds them, or nil if none is missing.
-func addServices(now view.Now, inv *warrenv1.Invite, services []string) (grants []string, apply *warrenv1.ApplyPolicyRequest, err error) {
-	text := now.PolicyText
+func addServices(snapshot view.Now, inv *warrenv1.Invite, services []string) (grants []string, apply *warrenv1.ApplyPolicyRequest, err error) {
+	text := snapshot.PolicyText
 	var wanted []service
-	for _, word := range services {
-		s, err := findService(now, word, inv.GetCustomer())
+	for _, spec := range services {
+		s, err := findService(snapshot, spec, inv.GetCustomer())
 		if err != nil {
 			return nil, nil, err
 		}
@@ -56,7 +60,7 @@ func addServices(now view.Now, inv *warrenv1.Invite, services []string) (grants 
 			inv.Tags = append(inv.Tags, s.tag())
 		}
 
-		if hasGrant(now, s.grantText()) {
+		if hasGrant(snapshot, s.grantText()) {
 			continue
 		}
 		if text, err = policy.DeclareTag(text, s.tag()); err == nil {
@@ -68,14 +72,14 @@ func addServices(now view.Now, inv *warrenv1.Invite, services []string) (grants 
 		grants = append(grants, s.grantText())
 	}
 
-	if err := checkReachable(now.Log, text, inv, wanted); err != nil || len(grants) == 0 {
+	if err := checkReachable(snapshot.Log, text, inv, wanted); err != nil || len(grants) == 0 {
 		return nil, nil, err
 	}
-	_, revision := now.Log.Policy()
+	_, revision := snapshot.Log.Policy()
 	return grants, &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: revision}, nil
 }
 
-// service is a TCP port of a machine or of an adopted host.
+// service is a TCP port of a machine, or of a named LAN host behind a gateway.
 type service struct {
 	name string
 	port uint16
@@ -89,15 +93,18 @@ func (s service) grantText() string {
 
 // findService parses NAME:PORT. If the policy separates customers, NAME refers to the customer's
 // own machine of that name.
-func findService(now view.Now, word, customer string) (service, error) {
-	name, port, ok := invite.ParseService(word)
+func findService(snapshot view.Now, spec, customer string) (service, error) {
+	name, port, ok := invite.ParseService(spec)
 	if !ok {
-		return service{}, fault.New(fault.Invalid, "service %.80q is not a name in the mesh with a TCP port", word).Try("--service intranet:443")
+		return service{}, fault.New(fault.Invalid, "service %.80q is not a name in the mesh with a TCP port", spec).Try("--service intranet:443")
 	}
 
-	if d, ok := now.Log.DeviceByName(name); ok && now.Policy.HasBoundaries() && !identity.SameCustomer(d.Customer, customer) {
-		if own, ok := now.Log.DeviceByName(identity.Suffixed(name, "-"+customer)); ok && identity.SameCustomer(own.Customer, customer) {
-			name = own.Name
+	// If another customer had the name first, this customer's machine is called NAME-CUSTOMER. A
+	// machine without a customer is the provider's own, and may serve any customer.
+	separatesCustomers := snapshot.Policy.HasBoundaries()
+	if d, ok := snapshot.Log.DeviceByName(name); ok && separatesCustomers && !identity.SameCustomer(d.Customer, customer) {
+		if namesake, ok := snapshot.Log.DeviceByName(identity.Suffixed(name, "-"+customer)); ok && identity.SameCustomer(namesake.Customer, customer) {
+			name = namesake.Name
 		} else if d.Customer != "" {
 			return service{}, fault.New(fault.Conflict, "%s belongs to the customer %s, and the invite does not", name, identity.CustomerCode(d.Customer)).
 				Try("--customer %s, or another service", identity.CustomerCode(d.Customer))
@@ -111,9 +118,9 @@ func findService(now view.Now, word, customer string) (service, error) {
 	return s, nil
 }
 
-func hasGrant(now view.Now, grant string) bool {
-	for i := 0; now.Policy != nil && i < len(now.Policy.Grants); i++ {
-		if policy.GrantText(now.PolicyText, i) == grant {
+func hasGrant(snapshot view.Now, grant string) bool {
+	for i := 0; snapshot.Policy != nil && i < len(snapshot.Policy.Grants); i++ {
+		if policy.GrantText(snapshot.PolicyText, i) == grant {
 			return true
 		}
 	}
@@ -131,6 +138,7 @@ func checkReachable(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []
 		return fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
 	}
 
+	// Evaluate the policy with a stand-in for the machine, which has a zero ID and a dummy address.
 	members, _ := policy.Members(log, time.Now())
 	newcomer := policy.Device{
 		Name: "the invited machine", Roles: []string{inv.GetRole()}, Tags: inv.GetTags(), Site: inv.GetSite(), Customer: inv.GetCustomer(),
@@ -170,6 +178,7 @@ func reachedBy(c *policy.Compiled, machine identity.NodeID) map[string][]policy.
 		for _, g := range slices.DeleteFunc(slices.Clone(c.Packets(peer.ID)), isForOthers) {
 			addPorts(peer.Name, g)
 		}
+		// If the peer is a gateway, add the destinations behind it.
 		for _, g := range slices.DeleteFunc(slices.Clone(c.Forwarded(peer.ID)), isForOthers) {
 			for _, d := range g.To.Devices {
 				addPorts(d.Name, g)
@@ -184,13 +193,13 @@ func reachedBy(c *policy.Compiled, machine identity.NodeID) map[string][]policy.
 
 // ownServices lists the services that the policy lets this machine reach, such as "intranet
 // tcp:443".
-func ownServices(now view.Now, self identity.NodeID) (out []string) {
-	if now.Policy == nil {
+func ownServices(snapshot view.Now, self identity.NodeID) (out []string) {
+	if snapshot.Policy == nil {
 		return nil
 	}
 
-	members, _ := policy.Members(now.Log, time.Now())
-	for name, list := range reachedBy(policy.Compile(now.Policy, members), self) {
+	members, _ := policy.Members(snapshot.Log, time.Now())
+	for name, list := range reachedBy(policy.Compile(snapshot.Policy, members), self) {
 		for _, ports := range list {
 			out = append(out, name+" "+ports.String())
 		}

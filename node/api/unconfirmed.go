@@ -16,20 +16,21 @@ import (
 func (m *Member) listUnconfirmed(ctx context.Context) (out []pendingClaim, _ error) {
 	log := m.View.Now().Log
 	visible := m.Caller.Visible(ctx)
-	if !log.HasProviderRecords() {
+	if mayHaveUnconfirmed := log.HasProviderRecords(); !mayHaveUnconfirmed {
 		return nil, nil
 	}
 
 	position := map[identity.NodeID]int{}
 	for d := range log.Devices() {
-		if !d.Unconfirmed || d.Gone() || !visible.Customer(d.Customer) {
+		if !d.Unconfirmed || d.Gone() || !visible.Customer(d.Customer) { // Gone is revoked or removed
 			continue
 		}
-		inv, claim, err := log.Admission(d)
+		inv, claim, err := log.Admission(d) // the invite, and the machine's request to join
 		if err != nil {
 			return nil, err
 		}
 
+		// The record may have been edited since, so show its present values.
 		claim.Name = d.Name
 		inv.Tags = d.Tags
 		inv.Site = d.Site
@@ -41,6 +42,7 @@ func (m *Member) listUnconfirmed(ctx context.Context) (out []pendingClaim, _ err
 		return nil, nil
 	}
 
+	// Only the controllers' list of requests has the addresses.
 	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
 	for _, stored := range ledger.GetClaims() {
 		var claim warrenv1.Claim

@@ -42,35 +42,34 @@ const (
 	refreshDelayPerDevice = 10 * time.Millisecond
 )
 
-// allTopics returns the topics that a Watch can report as changed. "many" stands for the device
-// sets.
+// allTopics returns the topics that a Watch can report as changed, so that the page fetches them
+// again. "agentless" stands for sources, which are polled without an agent, such as a switch or a
+// cloud account. "many" stands for device sets: all sensors or VMs behind one source.
 func allTopics() []string {
 	return []string{"status", "devices", "peers", "invites", "pending", "policy", "sessions", "audit", "controllers", "technicians", "agentless", "many"}
 }
 
 // watcher serves the Watch stream of one console page. It compares the node's state with what the
-// page has, and sends the changed topics and rows.
+// page has, and sends the changed topics, and the changed rows of the device and peer tables. The
+// view is this machine's copy of the mesh's replicated state.
 //
 //	view     (as it changes)  ----+
 //	gossip, sessions (1 s)    ----+--> pending message --> stream, at most 4 a second
 //	paths (5 s), ledger (3 s) ----+
 type watcher struct {
-	member       *Member
-	opener       host.Opener // nil if the node has no sessions
-	now          view.Now
-	shown        trust.Shown
-	devices      map[identity.NodeID]*warrenv1.Device // as the page knows them
-	peers        map[identity.NodeID]*warrenv1.Peer
-	sessionsHash [sha256.Size]byte
-	// picture is the presence at the last refresh of the rows, and refreshed the time of that
-	// refresh.
-	picture      []gossip.Member
-	refreshed    time.Time
-	lastLedger   *warrenv1.LedgerResponse
-	ledgerHashes [2][sha256.Size]byte // of invites, of claims
-	// polled delivers digests of the agentless devices, and agentless is the last one.
-	polled    <-chan polledDigest
-	agentless polledDigest
+	member           *Member
+	opener           host.Opener                          // nil if the node has no sessions
+	snapshot         view.Now                             // the view at the last check
+	visible          trust.Shown                          // the members that the page may see
+	devices          map[identity.NodeID]*warrenv1.Device // as the page knows them
+	peers            map[identity.NodeID]*warrenv1.Peer
+	sessionsHash     [sha256.Size]byte
+	lastPresence     []gossip.Member // at the last refresh of the rows
+	refreshed        time.Time       // when that was
+	lastLedger       *warrenv1.LedgerResponse
+	ledgerHashes     [2][sha256.Size]byte // of invites, of claims
+	agentlessDigests <-chan agentlessDigest
+	lastAgentless    agentlessDigest
 
 	// The pending message.
 	changed      map[string]bool // topics
@@ -103,10 +102,10 @@ func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, str
 		pause := func(*warrenv1.LedgerResponse) time.Duration { return ledgerInterval }
 		return pollInto(ctx, ledgers, m.fetchLedger, pause)
 	})
-	polled := make(chan polledDigest)
-	w.polled = polled
+	polled := make(chan agentlessDigest)
+	w.agentlessDigests = polled
 	g.Go(func() error {
-		return pollInto(ctx, polled, m.digestAgentless, func(polledDigest) time.Duration { return ledgerInterval })
+		return pollInto(ctx, polled, m.digestAgentless, func(agentlessDigest) time.Duration { return ledgerInterval })
 	})
 
 	g.Go(func() error {
@@ -138,16 +137,14 @@ func (m *Member) fetchLedger(ctx context.Context) *warrenv1.LedgerResponse {
 	return m.SharedReads.cachedLedger(ctx, m)
 }
 
-// polledDigest summarises the agentless devices, to detect changes. It is zero if the caller sees
-// none.
-type polledDigest struct {
-	// records is a hash of the records of all sources, and deviceSets the revision of the device
-	// sets.
-	records    [sha256.Size]byte
-	deviceSets uint64
+// agentlessDigest summarises the agentless devices, to detect changes. It is zero if the caller
+// sees none.
+type agentlessDigest struct {
+	records    [sha256.Size]byte // a hash of the records of all sources
+	deviceSets uint64            // the revision of the device sets
 }
 
-func (m *Member) digestAgentless(ctx context.Context) (digest polledDigest) {
+func (m *Member) digestAgentless(ctx context.Context) (digest agentlessDigest) {
 	f := m.Devices.Finder(ctx)
 	found, _ := f.Agentless(ctx) // without a controller they are unknown, which also counts as a change
 	records := slices.Clone(f.Sources(ctx))
@@ -169,8 +166,8 @@ func (w *watcher) run(ctx context.Context, send func(*warrenv1.WatchResponse) er
 	w.takeBaseline()
 	ticker := time.NewTicker(localPollInterval)
 	defer ticker.Stop()
-	quiet := time.NewTimer(keepAlive)
-	defer quiet.Stop()
+	keepAliveTimer := time.NewTimer(keepAlive)
+	defer keepAliveTimer.Stop()
 
 	for {
 		watch := w.member.View.Watch()
@@ -179,7 +176,7 @@ func (w *watcher) run(ctx context.Context, send func(*warrenv1.WatchResponse) er
 			if err := send(out); err != nil {
 				return err
 			}
-			quiet.Reset(keepAlive)
+			keepAliveTimer.Reset(keepAlive)
 			if !retry.Pause(ctx, watchPause) {
 				return ctx.Err()
 			}
@@ -199,19 +196,19 @@ func (w *watcher) run(ctx context.Context, send func(*warrenv1.WatchResponse) er
 			w.checkPaths(paths)
 		case ledger := <-ledgers:
 			w.checkLedger(ledger)
-		case digest := <-w.polled:
-			if digest.records != w.agentless.records {
+		case digest := <-w.agentlessDigests:
+			if digest.records != w.lastAgentless.records {
 				w.changed["agentless"] = true
 			}
-			if digest.deviceSets != w.agentless.deviceSets {
+			if digest.deviceSets != w.lastAgentless.deviceSets {
 				w.changed["many"] = true
 			}
-			w.agentless = digest
-		case <-quiet.C:
+			w.lastAgentless = digest
+		case <-keepAliveTimer.C:
 			if err := send(&warrenv1.WatchResponse{}); err != nil {
 				return err
 			}
-			quiet.Reset(keepAlive)
+			keepAliveTimer.Reset(keepAlive)
 		}
 	}
 }
@@ -219,13 +216,13 @@ func (w *watcher) run(ctx context.Context, send func(*warrenv1.WatchResponse) er
 // takeBaseline records the current state, and marks all topics as changed so that the page fetches
 // it.
 func (w *watcher) takeBaseline() {
-	w.now = w.member.View.Now()
-	w.shown = w.member.visibleLog()
+	w.snapshot = w.member.View.Now()
+	w.visible = w.member.visibleLog()
 	w.devices = map[identity.NodeID]*warrenv1.Device{}
 	w.peers = map[identity.NodeID]*warrenv1.Peer{}
-	seen := w.member.Peers.Sight()
-	for d := range w.shown.Devices() {
-		w.devices[d.ID] = w.member.describeDevice(w.shown, d, seen)
+	presenceNow := w.member.Peers.Sight()
+	for d := range w.visible.Devices() {
+		w.devices[d.ID] = w.member.describeDevice(w.visible, d, presenceNow)
 	}
 	w.sessionsHash = w.hashSessions()
 
@@ -236,27 +233,27 @@ func (w *watcher) takeBaseline() {
 
 // checkView marks the topics that have changed in the replicated state.
 func (w *watcher) checkView() {
-	before := w.now
-	now := w.member.View.Now()
-	w.now = now
+	before := w.snapshot
+	after := w.member.View.Now()
+	w.snapshot = after
 
-	if now.Revision != before.Revision {
+	if after.Revision != before.Revision {
 		w.changed["status"] = true
 		w.changed["audit"] = true
 	}
-	if now.Leader != before.Leader || !slices.Equal(now.Voters, before.Voters) {
+	if after.Leader != before.Leader || !slices.Equal(after.Voters, before.Voters) {
 		w.changed["status"] = true
 		w.changed["controllers"] = true
 	}
-	if string(now.PolicyText) != string(before.PolicyText) {
+	if string(after.PolicyText) != string(before.PolicyText) {
 		w.changed["policy"] = true
 	}
 
-	shown := w.member.visibleLog()
-	if shown == w.shown {
+	visible := w.member.visibleLog()
+	if visible == w.visible {
 		return
 	}
-	w.shown = shown
+	w.visible = visible
 	for _, t := range []string{"status", "controllers", "technicians", "invites"} {
 		w.changed[t] = true
 	}
@@ -270,7 +267,8 @@ func (w *watcher) checkPresenceAndSessions() {
 		sameState := a.Online == b.Online && a.Power == b.Power
 		return a.ID == b.ID && sameState && a.Since.Equal(b.Since)
 	}
-	if time.Since(w.refreshed) >= time.Duration(len(w.devices))*refreshDelayPerDevice || !slices.EqualFunc(w.picture, w.member.Peers.Picture(), same) {
+	isRefreshDue := time.Since(w.refreshed) >= time.Duration(len(w.devices))*refreshDelayPerDevice
+	if isRefreshDue || !slices.EqualFunc(w.lastPresence, w.member.Peers.Picture(), same) {
 		w.refreshRows()
 	}
 
@@ -283,14 +281,14 @@ func (w *watcher) checkPresenceAndSessions() {
 
 // checkRecords queues the devices whose records differ from the page's, or that have gone.
 func (w *watcher) checkRecords() {
-	seen := w.member.Peers.Sight()
+	presenceNow := w.member.Peers.Sight()
 	gone := maps.Clone(w.devices)
-	for d := range w.shown.Devices() {
+	for d := range w.visible.Devices() {
 		delete(gone, d.ID)
-		next := w.member.describeDevice(w.shown, d, seen)
+		next := w.member.describeDevice(w.visible, d, presenceNow)
 		if before, known := w.devices[d.ID]; !known || !proto.Equal(before, next) {
 			w.queueDevice(d.ID, next)
-			if before.GetUnconfirmed() || next.GetUnconfirmed() {
+			if before.GetUnconfirmed() || next.GetUnconfirmed() { // listed among the machines to approve
 				w.changed["pending"] = true
 			}
 		}
@@ -307,18 +305,20 @@ func (w *watcher) checkRecords() {
 // refreshRows queues the devices whose presence, OS or path has changed. It ignores the round-trip
 // time, which always differs.
 func (w *watcher) refreshRows() {
-	w.picture = w.member.Peers.Picture()
+	w.lastPresence = w.member.Peers.Picture()
 	w.refreshed = time.Now()
 
-	seen := w.member.Peers.Sight()
-	for d := range w.shown.Devices() {
+	presenceNow := w.member.Peers.Sight()
+	for d := range w.visible.Devices() {
 		before := w.devices[d.ID]
-		if before.GetState() != seen.State(d) || before.GetAsleep() != seen.Asleep(d) || before.GetMayBeOff() != w.member.mayBeOff(d, seen.Heard(d.ID)) {
+		gossiped := presenceNow.Heard(d.ID)
+		presenceChanged := before.GetState() != presenceNow.State(d) || before.GetAsleep() != presenceNow.Asleep(d) || before.GetMayBeOff() != w.member.mayBeOff(d, gossiped)
+		if presenceChanged {
 			w.changed["status"] = true
 		} else if before.GetOs() == w.member.SharedReads.osOf(d.ID) && presence.SameWay(before.GetPath(), w.member.pathTo(d)) {
 			continue
 		}
-		w.queueDevice(d.ID, w.member.describeDevice(w.shown, d, seen))
+		w.queueDevice(d.ID, w.member.describeDevice(w.visible, d, presenceNow))
 	}
 }
 
@@ -331,13 +331,13 @@ func (w *watcher) queueDevice(id identity.NodeID, next *warrenv1.Device) {
 // checkPaths queues the peers whose path or presence has changed.
 func (w *watcher) checkPaths(paths []presence.Path) {
 	gossiped := w.member.Peers.Heard()
-	first := len(w.peers) == 0
+	isBaseline := len(w.peers) == 0
 	for _, p := range paths {
-		d, ok := w.shown.Device(p.ID)
+		d, ok := w.visible.Device(p.ID)
 		if !ok {
 			continue
 		}
-		next := w.member.describePeer(w.shown, d, p, gossiped[p.ID])
+		next := w.member.describePeer(w.visible, d, p, gossiped[p.ID])
 		before := w.peers[p.ID]
 		samePresence := before != nil && before.GetOnline() == next.GetOnline() && before.GetAsleep() == next.GetAsleep()
 		if samePresence && presence.SameWay(before.GetPath(), next.GetPath()) {
@@ -345,7 +345,7 @@ func (w *watcher) checkPaths(paths []presence.Path) {
 		}
 
 		w.peers[p.ID] = next
-		if !first {
+		if !isBaseline {
 			w.dirtyPeers[p.ID] = true
 			w.changed["peers"] = true
 			w.changed["status"] = true
@@ -375,7 +375,7 @@ func (w *watcher) checkLedger(ledger *warrenv1.LedgerResponse) {
 		w.ledgerHashes[i] = sha256.Sum256(text)
 	}
 
-	w.refreshRows()
+	w.refreshRows() // the ledger is also where machines state their OS
 	if w.ledgerHashes[0] != before[0] {
 		w.changed["invites"] = true
 	}
@@ -421,10 +421,10 @@ func (w *watcher) takePending() *warrenv1.WatchResponse {
 }
 
 // describeDevice returns a machine's record together with its presence, OS and path.
-func (m *Member) describeDevice(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.Device {
-	out := directory.Describe(log, d, seen)
-	out.MayBeOff = m.mayBeOff(d, seen.Heard(d.ID))
-	out.Server = out.Asleep && !out.MayBeOff
+func (m *Member) describeDevice(log trust.Shown, d trust.Device, presenceNow presence.Sight) *warrenv1.Device {
+	out := directory.Describe(log, d, presenceNow)
+	out.MayBeOff = m.mayBeOff(d, presenceNow.Heard(d.ID))
+	out.Server = out.Asleep && !out.MayBeOff // asleep although it should stay up
 	out.Os = m.SharedReads.osOf(d.ID)
 	out.Path = m.pathTo(d)
 	return out

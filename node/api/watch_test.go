@@ -65,8 +65,8 @@ func TestWatcher(t *testing.T) {
 		return refusal
 	}
 	done := make(chan error, 1)
-	watching, polled := newWatcher(r), make(chan polledDigest)
-	watching.polled = polled
+	watching, polled := newWatcher(r), make(chan agentlessDigest)
+	watching.agentlessDigests = polled
 	go func() { done <- watching.run(ctx, send, admit, looked, ledgers) }()
 	hears := func(what string) *warrenv1.WatchResponse {
 		t.Helper()
@@ -91,11 +91,11 @@ func TestWatcher(t *testing.T) {
 	if m := hears("the beginning"); len(m.GetChanged()) != len(allTopics()) || len(m.GetDevices()) != 0 {
 		t.Errorf("the beginning: %v", m)
 	}
-	polled <- polledDigest{records: [sha256.Size]byte{1}}
+	polled <- agentlessDigest{records: [sha256.Size]byte{1}}
 	want("a device without an agent", hears("a device without an agent"), "agentless")
-	polled <- polledDigest{records: [sha256.Size]byte{1}, deviceSets: 1}
+	polled <- agentlessDigest{records: [sha256.Size]byte{1}, deviceSets: 1}
 	want("a sensor", hears("a sensor"), "many")
-	polled <- polledDigest{records: [sha256.Size]byte{1}, deviceSets: 1}
+	polled <- agentlessDigest{records: [sha256.Size]byte{1}, deviceSets: 1}
 	web := w.Device("web", "web")
 	m := hears("a new device")
 	want("a new device", m, "status", "devices", "controllers", "technicians", "invites")

@@ -40,12 +40,16 @@ type Replica interface {
 	Propose(ctx context.Context, body proto.Message) (uint64, error)
 }
 
-// WitnessService serves a controller's audit log to members. It accepts their notes, which are
-// signed records of their sessions, and returns signed checkpoints, proofs and records.
+// WitnessService serves a controller's audit log, a Merkle log of numbered records, to members:
+//   - They add notes, signed records of their sessions. Each member's notes form a hash chain.
+//   - They act as witnesses, by checking checkpoints (signatures on the log's size and root hash)
+//     against proofs.
+//   - Admins read the records. The log is complete from Log.First on; of most older records, only
+//     hashes (leaves) are left.
 type WitnessService struct {
 	View    *view.Cache
 	Replica Replica
-	Witness *audit.Witness
+	Witness *audit.Witness // signs this controller's checkpoints, and stores the others'
 	Key     identity.NodeKey
 	// Caller identifies the calling machine.
 	Caller func(ctx context.Context) (identity.NodeID, error)
@@ -83,18 +87,19 @@ func (s WitnessService) signCheckpoint(ctx context.Context) (state.View, audit.C
 		return state.View{}, audit.Checkpoint{}, err
 	}
 
-	v := s.Replica.State().Snapshot()
-	_, err := s.Witness.Vouch(v.Audit(), s.Key, time.Now())
+	snapshot := s.Replica.State().Snapshot()
+	// Vouch signs, unless the log is still being replayed. Of returns the newest checkpoint.
+	_, err := s.Witness.Vouch(snapshot.Audit(), s.Key, time.Now())
 	c, ok := s.Witness.Of(s.Key.ID())
 	switch {
 	case errors.Is(err, audit.ErrContradiction):
-		return v, c, fault.New(fault.Conflict, "this controller's audit log differs from the one it signed: %w", err)
+		return snapshot, c, fault.New(fault.Conflict, "this controller's audit log differs from the one it signed: %w", err)
 	case err != nil:
-		return v, c, err
-	case !ok || c.Size > v.Audit().Size():
-		return v, c, fault.New(fault.Unavailable, "this controller is still reading its log").Try("again in a moment").Because("no-leader")
+		return snapshot, c, err
+	case !ok || c.Size > snapshot.Audit().Size():
+		return snapshot, c, fault.New(fault.Unavailable, "this controller is still reading its log").Try("again in a moment").Because("no-leader")
 	}
-	return v, c, nil
+	return snapshot, c, nil
 }
 
 // Note commits a member's notes, and returns proofs that the log includes them. If the notes do not
@@ -126,7 +131,7 @@ func (s WitnessService) Note(ctx context.Context, req *warrenv1.NoteRequest) (*w
 	if errors.Is(err, state.ErrOften) {
 		return nil, tooManyNotes(id)
 	}
-	if errors.Is(err, state.ErrStale) {
+	if errors.Is(err, state.ErrStale) { // the notes do not continue the chain
 		if err := s.Replica.Current(ctx); err != nil {
 			return nil, err
 		}
@@ -136,23 +141,24 @@ func (s WitnessService) Note(ctx context.Context, req *warrenv1.NoteRequest) (*w
 		return nil, proposer.Fault(err)
 	}
 
-	v, c, err := s.signCheckpoint(ctx)
+	// Prove that each note is in the log.
+	snapshot, checkpoint, err := s.signCheckpoint(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	out := &warrenv1.NoteResponse{Checkpoint: c.Statement}
-	found := findNoteRecords(v, id, notes)
+	out := &warrenv1.NoteResponse{Checkpoint: checkpoint.Statement}
+	found := findNoteRecords(snapshot, id, notes)
 	for _, n := range notes {
-		at, ok := found[n.Hash]
-		if !ok || at >= c.Size {
+		sequence, ok := found[n.Hash]
+		if !ok || sequence >= checkpoint.Size {
 			// The note's number was skipped, or is too old. The member can still record it in a new
 			// chain.
-			return &warrenv1.NoteResponse{Chain: state.ChainMessage(id, v.Chain(id))}, nil
+			return &warrenv1.NoteResponse{Chain: state.ChainMessage(id, snapshot.Chain(id))}, nil
 		}
 
-		r := &warrenv1.NotedRecord{Record: v.Audit().Record(at)}
-		if r.Proof, err = v.Audit().Inclusion(at, c.Size); err != nil {
+		r := &warrenv1.NotedRecord{Record: snapshot.Audit().Record(sequence)}
+		if r.Proof, err = snapshot.Audit().Inclusion(sequence, checkpoint.Size); err != nil {
 			return nil, err
 		}
 		out.Noted = append(out.Noted, r)
@@ -166,15 +172,15 @@ func tooManyNotes(id identity.NodeID) error {
 
 // findNoteRecords returns the sequence numbers of the records of a device's notes, by each note's
 // hash. It searches from the newest record backwards.
-func findNoteRecords(v state.View, id identity.NodeID, notes []audit.Note) map[[32]byte]uint64 {
+func findNoteRecords(snapshot state.View, id identity.NodeID, notes []audit.Note) map[[32]byte]uint64 {
 	wanted := map[string]bool{}
 	for _, n := range notes {
 		wanted[string(n.Hash[:])] = true
 	}
 
 	out := map[[32]byte]uint64{}
-	log := v.Audit()
-	for at := v.Chain(id).Record + 1; at > log.First() && len(wanted) > 0; at-- {
+	log := snapshot.Audit()
+	for at := snapshot.Chain(id).Record + 1; at > log.First() && len(wanted) > 0; at-- {
 		r, err := audit.Decode(log.Record(at - 1))
 		if err == nil && wanted[string(r.GetStatement())] {
 			delete(wanted, string(r.GetStatement()))
@@ -184,7 +190,8 @@ func findNoteRecords(v state.View, id identity.NodeID, notes []audit.Note) map[[
 	return out
 }
 
-// Checkpoint implements WitnessService.
+// Checkpoint signs a fresh checkpoint, and returns it with the others that this controller passes
+// on. It implements WitnessService.
 func (s WitnessService) Checkpoint(ctx context.Context, _ *warrenv1.CheckpointRequest) (*warrenv1.CheckpointResponse, error) {
 	if _, err := s.authenticateMember(ctx); err != nil {
 		return nil, err
@@ -195,8 +202,8 @@ func (s WitnessService) Checkpoint(ctx context.Context, _ *warrenv1.CheckpointRe
 	return &warrenv1.CheckpointResponse{Checkpoints: s.Witness.Statements()}, nil
 }
 
-// Consistency implements WitnessService. It uses this controller's own copy, and so needs no
-// leader.
+// Consistency proves that the log at one size extends the log at a smaller size. It uses this
+// controller's own copy, and so needs no leader. It implements WitnessService.
 func (s WitnessService) Consistency(ctx context.Context, req *warrenv1.ConsistencyRequest) (*warrenv1.ConsistencyResponse, error) {
 	if _, err := s.authenticateMember(ctx); err != nil {
 		return nil, err
@@ -272,7 +279,8 @@ func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequ
 	return page, nil
 }
 
-// Records implements WitnessService.
+// Records returns a page of consecutive records with a fresh checkpoint. A caller that verifies the
+// log also asks for the hashes of the older records. It implements WitnessService.
 func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsRequest) (*warrenv1.RecordsResponse, error) {
 	id, err := s.authenticateReader(ctx)
 	if err != nil {
@@ -283,25 +291,30 @@ func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsReques
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
 
-	v, c, err := s.signCheckpoint(ctx)
+	snapshot, c, err := s.signCheckpoint(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if req.GetLeaves() && !req.GetReadsLevels() && v.Audit().Base() > 0 {
+	// Shortening merges old leaves into hashes of subtrees (levels), which older callers cannot
+	// use.
+	isShortened := snapshot.Audit().Base() > 0
+	if req.GetLeaves() && !req.GetReadsLevels() && isShortened {
 		return nil, fault.New(fault.Conflict, "the audit log has been shortened, so the version of warren on this machine cannot verify it").
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
 
 	out := &warrenv1.RecordsResponse{Checkpoint: c.Statement}
-	pageOfRecords(out, v.Audit(), req)
+	pageOfRecords(out, snapshot.Audit(), req)
 	return out, nil
 }
 
 // isReaderTooOld reports whether the machine's version of warren would misread the records that req
-// selects.
+// selects. The oldest versions cannot read changes (edits of machines' names, tags and so on).
+// Later ones are sent changes only up to the first that involves a site.
 func (s WitnessService) isReaderTooOld(id identity.NodeID, req *warrenv1.RecordsRequest) bool {
 	log := s.View.Now().Log
-	if log.Changed() > 0 && !s.View.Reads(id) {
+	hasChanges := log.Changed() > 0
+	if hasChanges && !s.View.Reads(id) {
 		return true
 	}
 
@@ -321,6 +334,7 @@ func renamedSinceSites(log *trust.Log) bool {
 
 // pageOfRecords fills out with the part of the log that req selects.
 func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.RecordsRequest) {
+	// Find the first record: by number or by time, and no further back than the newest Count.
 	from := req.GetFrom()
 	if since := req.GetSince(); since > 0 {
 		count := int(log.Size() - log.First()) // at most audit.KeepRecords
@@ -333,12 +347,13 @@ func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.R
 		from = max(from, log.Size()-n)
 	}
 
+	// For the old part of the log, send hashes or nothing.
 	if from < log.First() {
 		if req.GetLeaves() {
 			// If the log was shortened since the last page, First is 0, which the caller notices.
 			out.Leaves, out.Levels, out.First, _ = log.Hashes(from, log.First(), maxLeaves)
 			if out.GetFirst() < log.First() {
-				return
+				return // more hashes follow on the next page
 			}
 		}
 		from = log.First()
