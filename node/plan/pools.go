@@ -143,7 +143,7 @@ func (b *builder) limitUpdates(p *Pool, hasTechnician map[identity.NodeID]bool) 
 }
 
 // poolKey holds what the machines of a pool have in common. No pool spans two customers, and
-// private and unconfirmed machines have separate pools.
+// private machines have separate pools. Unconfirmed machines do too, unless their site has too few.
 type poolKey struct {
 	customer, site string
 	private        bool // owned by its user (BYOD)
