@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +75,7 @@ func startEncoder(ctx context.Context, options Options, binary []byte) (_ *Encod
 		return nil, err
 	}
 	if err = e.launchHelper(ctx); err != nil {
-		return nil, err
+		return nil, cmp.Or(ctx.Err(), err) // the end of ctx kills the helper, which is no failure of the codec
 	}
 	return e, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"image"
 	"io"
+	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
@@ -44,6 +45,21 @@ func TestHelperIsReplaced(t *testing.T) {
 				t.Errorf("%d helpers, want 2", e.started)
 			}
 		})
+	}
+}
+
+func TestACancelledStartIsNoFailureOfTheCodec(t *testing.T) {
+	binary := trying(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for range 10 { // a helper may be ready before it is killed
+		e, err := startEncoder(ctx, Options{Codec: AV1, Width: 1920, Height: 1080, Kbit: 1000, Threads: 1, Patience: time.Minute, Log: slog.New(slog.DiscardHandler)}, binary)
+		if err == nil {
+			_ = e.Close()
+		} else if !errors.Is(err, context.Canceled) {
+			t.Fatalf("got %v, want the context's error", err)
+		}
 	}
 }
 
