@@ -16,6 +16,9 @@ import (
 // This file adds integrity checks to the Raft log. When raft-wal opens a log it checks only the
 // newest batch, so it misses a flipped bit in an older entry, or a segment that is truncated at the
 // end of a batch. So each entry has a checksum, and a high-water mark records how far the log went.
+//
+// Raft replaces conflicting entries by deleting them and then storing others. The deleted entries
+// stay in disk.truncated meanwhile, and are put back if the replacement cannot be written.
 
 // markName is the file with the high-water mark: an index that the log is known to have reached.
 const markName = "mark"
@@ -51,7 +54,9 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		clone.Extensions = entryChecksum(e)
 		checksummed[i] = &clone
 	}
-	if d.endSegment.Swap(false) { // pad the last entry, so that raft-wal starts a new file
+
+	// Erasing data needs a new segment, since raft-wal deletes only whole files. Padding forces one.
+	if d.endSegment.Swap(false) {
 		last := checksummed[len(checksummed)-1]
 		last.Extensions = append(last.Extensions, make([]byte, d.segmentBytes)...)
 	}
@@ -66,7 +71,7 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 
-	d.truncated = nil // the entries that these replace need no longer be restorable
+	d.truncated = nil // the replacement is written
 	if err := d.writeMark(entries[len(entries)-1].Index); err != nil {
 		d.hclog.Warn("mark of the log stays behind", "err", err) // harmless; a power cut does the same
 	}

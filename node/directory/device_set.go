@@ -53,9 +53,9 @@ func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
 	return 0
 }
 
-// findSource returns the source that a word names, in which case isSource is true, or the source to
-// whose device set the named device would belong. It returns nil for the name of a member, which
-// takes precedence, and for a group or an expression.
+// findSource returns the source that a selector word refers to. For the source "plant", the word
+// "plant" names the source itself, so isSource is true, and "s1.plant" names one of its devices. IDs
+// work alike. It returns nil for a group, an expression, or a member's name, which takes precedence.
 func (f *Finder) findSource(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, isSource bool) {
 	if _, member := f.devices.visibleLog().DeviceByName(word); member || search.Group(word) != nil || search.IsExpression(word) {
 		return nil, false
@@ -133,7 +133,9 @@ func (f *Finder) splitSelector(ctx context.Context, selector []string, devices [
 // findOnController runs a query on a controller. It fetches pages until the limit of req is
 // reached, or all pages if req has no limit.
 func (f *Finder) findOnController(ctx context.Context, req *fleetv1.FindRequest) (result *fleetv1.FindResponse, _ error) {
-	if f.summaries == nil && f.agentless == nil && f.controllerErr != nil { // a controller has failed to answer before, so do not wait again
+	// callController leaves its error in f.controllerErr.
+	nothingFetched := f.summaries == nil && f.agentless == nil
+	if nothingFetched && f.controllerErr != nil { // no controller answers, so do not wait again
 		return nil, f.explainControllerErr(needsController)
 	}
 
@@ -224,8 +226,8 @@ func devicesOf(found *fleetv1.FindResponse) []search.Device {
 
 // SelectedWithDeviceSets applies a selector to devices, giving chosen, and to the device sets,
 // giving inSets, which is sorted by name and has summaries. The name of a source selects its whole
-// set. A device in a set that is not itself named also has to match filter, an expression that may
-// be empty. The result is never cut: more than MaxFromDeviceSets devices are an error.
+// set. filter is an optional expression that devices of sets must match, unless they are selected by
+// name. The result is never cut: more than MaxFromDeviceSets devices are an error.
 func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, devices []search.Device, filter string) (chosen, inSets []search.Device, err error) {
 	if len(selector) == 0 {
 		selector = []string{"true"} // the expression that matches everything

@@ -44,7 +44,7 @@ type Application struct {
 	Mesh *trust.Vouched
 	// AnyName lets Claim take the next free name if another machine has the requested name.
 	AnyName bool
-	// Renamed is set by Claim if the name was changed for a reason that this machine is not told.
+	// Renamed is set by Claim if the controller assigned another name without giving a reason.
 	Renamed bool
 	// Sharing says whether a private machine's owner lets it report its inventory. It is nil if
 	// they were not asked.
@@ -390,7 +390,7 @@ func Await(ctx context.Context, files statedir.Files, via *webproxy.Proxy) (stat
 }
 
 // Ask fetches the decision on the stored claim and applies it. If there is none yet, it does not
-// wait, and the returned member is still pending.
+// wait, and the returned member is still pending. While no controller responds, it retries.
 func Ask(ctx context.Context, files statedir.Files, via *webproxy.Proxy) (statedir.Member, error) {
 	return awaitDecision(ctx, files, via, evenIfPending, func(error) {})
 }
@@ -425,6 +425,7 @@ func awaitDecision(ctx context.Context, files statedir.Files, via *webproxy.Prox
 	var outageErr error // why no controller responded in the last round
 	for {
 		var failed error
+		anyResponded := false
 		for node, addresses := range controllers {
 			// After an outage, ask for an immediate response, so that its end is reported at once.
 			state, err := awaitAt(ctx, client.NewEnrol(via, key, node, addresses), cache, &warrenv1.AwaitRequest{Invite: member.Pending.Invite, Node: id[:], Now: noWait || outageErr != nil})
@@ -452,12 +453,13 @@ func awaitDecision(ctx context.Context, files statedir.Files, via *webproxy.Prox
 			if noWait {
 				return member, nil
 			}
-			pause = 0 // a controller responds, and holds each request open, so no pause is needed
+			anyResponded = true
 		}
 
 		outageErr = failed
-		if anyResponded := pause == 0; anyResponded {
+		if anyResponded {
 			outageErr = nil
+			pause = 0 // a controller holds each request open, so no pause is needed
 		}
 		reportOutage(outageErr)
 

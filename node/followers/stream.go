@@ -25,8 +25,14 @@ import (
 //   - formats, the newest data version that each machine reads;
 //   - in a large mesh, presence (who is online) and the audit log's signed checkpoints.
 //
-// In a large mesh an ordinary device subscribes to a few machines, and the Hub wakes its stream
-// when an update concerns it. Every other stream watches all updates itself.
+// There are three kinds of stream:
+//
+//   - In a small mesh all members gossip with each other, and a stream carries neither presence nor
+//     checkpoints (pooled is false).
+//   - In a large mesh a member gossips only within a small group, its pool (pooled is true). The
+//     stream to a member that must know of all machines watches every update itself (wanted is nil).
+//   - An ordinary device of a large mesh subscribes to a few machines (wanted lists them), and the
+//     Hub wakes its stream when an update concerns one of them.
 
 const (
 	// Updates that are not urgent for a device reach it with the next periodic flush. The time
@@ -34,7 +40,7 @@ const (
 	// controller the same in any mesh.
 	flushIntervalPerDevice = 60 * time.Millisecond
 	minFlushInterval       = 30 * time.Second
-	maxFlushInterval       = 4 * time.Minute // five minutes with jitter
+	maxFlushInterval       = 4 * time.Minute // jitter stretches it to at most five minutes
 	// maxWanted bounds the machines that a member may subscribe to. It is well above what members
 	// need.
 	maxWanted = 4096
@@ -202,7 +208,8 @@ func (s *stream) nextMessage(flush bool) (message *warrenv1.View, hasUpdates boo
 	}
 	s.memberHas.Entries = message.GetFromSequence() + uint64(len(message.GetEntries()))
 
-	// Tell of restores with every part of the first message, since any part may look like a fork.
+	// A restored controller's log may differ from the member's. Any part of the first message may
+	// show that, so each part carries the signed notice of the restore.
 	if first && cfg.Resumed != nil {
 		message.Resumed = cfg.Resumed()
 		message.DiscardsNewer = cfg.DiscardsNewer

@@ -68,8 +68,8 @@ func SigningEntry(body any, keys ...ed25519.PrivateKey) func(*trust.Log) ([]*war
 func MandateRecord(t trust.Technician, m trust.Mandate, p *policy.Policy) *warrenv1.MandateRecord {
 	record := &warrenv1.MandateRecord{Technician: t.Key, Customer: m.Customer, Tags: m.Tags, Sites: m.Sites}
 
-	// The names that a manager gives end in the customer's code. List the codes with the same
-	// ending, so that the manager of acme cannot take the names of big-acme.
+	// The manager of acme may name devices *-acme, which would also match big-acme's *-big-acme.
+	// The record therefore lists such longer customer codes, and excludes their names.
 	for _, code := range p.Codes() {
 		if strings.HasSuffix(code, "-"+m.Customer) {
 			record.LongerCodes = append(record.LongerCodes, code)
@@ -119,8 +119,8 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 }
 
 // SettleRevocation withdraws the mandates of revoked technicians, and preserves their past edits of
-// records. New members accept a revoked person's edit only if an admin has signed a later one. So
-// if necessary, it signs an edit that sets this machine's owner to its current value.
+// records. A machine that joins later rejects a revoked technician's edits unless an admin's edit
+// follows them, so SettleRevocation appends an edit that changes nothing.
 func (e *Editor) SettleRevocation(ctx context.Context, key ed25519.PrivateKey) error {
 	if err := e.AlignMandates(ctx, key, e.View.Now().Policy); err != nil {
 		return err
@@ -130,6 +130,8 @@ func (e *Editor) SettleRevocation(ctx context.Context, key ed25519.PrivateKey) e
 		if _, lastSignerRevoked := snapshot.Log.UnvouchedSigner(); !lastSignerRevoked {
 			return Amendment{}, nil
 		}
+
+		// An edit cannot be empty, so set this machine's owner to its current value.
 		self, _ := snapshot.Log.Device(e.Documents.Caller.Self)
 		return Amendment{Members: []*warrenv1.MemberChange{{Node: self.ID[:], Owner: &self.Owner}}}, nil
 	})

@@ -168,6 +168,9 @@ func (sites Sites) Find(query string) (Site, error) {
 }
 
 // resolveForCustomer returns the customer's site that query names, or a new site with that name.
+// If query is the full name of one of the provider's own sites, a machine of the customer may stand
+// there, and the result has that site's name with the customer's code. The full name of another
+// customer's site is refused.
 func (sites Sites) resolveForCustomer(query, code string) (Site, error) {
 	if query == "" {
 		return Site{Customer: code}, nil
@@ -207,7 +210,8 @@ func FindSite(log trust.Shown, query string) (string, error) {
 	}
 
 	s, err := SitesOf(log).Find(strings.TrimSpace(query))
-	if s.Name == strings.TrimSpace(query) || trust.SiteLabel(s.Name) == trust.SiteLabel(query) {
+	needsNoExpansion := s.Name == strings.TrimSpace(query) || trust.SiteLabel(s.Name) == trust.SiteLabel(query)
+	if needsNoExpansion {
 		return query, err
 	}
 	return s.Name, err
