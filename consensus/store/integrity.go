@@ -129,13 +129,13 @@ func (d *disk) deleteEntries(first, last uint64) error {
 	}
 
 	if last >= end && first > begin { // only the log's end is deleted
-		if err := d.writeMark(first - 1); err != nil {
+		if err := d.lowerMark(first - 1); err != nil {
 			return err
 		}
 		return d.truncateTail(first, end)
 	}
 	if last >= end { // the whole log is deleted
-		if err := d.writeMark(0); err != nil {
+		if err := d.lowerMark(0); err != nil {
 			return err
 		}
 	}
@@ -153,6 +153,15 @@ func (d *disk) writeMark(index uint64) error {
 		return fmt.Errorf("mark the end of the log in %s: %w", d.folder, err)
 	}
 	return nil
+}
+
+// lowerMark sets and flushes the high-water mark before entries are deleted. Otherwise a power cut
+// could bring the higher mark back, and the shorter log would count as damaged.
+func (d *disk) lowerMark(index uint64) error {
+	if err := d.writeMark(index); err != nil {
+		return err
+	}
+	return d.mark.Sync()
 }
 
 // readMark returns the high-water mark, or 0 if it is missing or corrupt.
