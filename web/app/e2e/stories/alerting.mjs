@@ -20,8 +20,11 @@ async function review(page, text) {
 
 async function receivers(s, page) {
 	const got = [];
-	const server = createServer((request, answer) => {
-		got.push(`${request.url} ${request.headers.authorization}`);
+	const server = createServer(async (request, answer) => {
+		// The receiver also gets the alerts that earlier tests have left.
+		if ((await request.toArray()).join("").includes("TestNotification")) {
+			got.push(`${request.url} ${request.headers.authorization}`);
+		}
 		answer.writeHead(200, { connection: "close" }).end();
 	});
 	await once(server.listen(0, "127.0.0.1"), "listening");
