@@ -338,14 +338,14 @@ func alone(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- s.Run(ctx) }()
 		return &proposer.Cluster{
-				Local: proposer.Local{Store: s, Founded: founded}, Self: m.Node.ID(),
-				Remote: proposer.Remote{Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
-			}, func() {
-				cancel()
-				if err := <-done; err != nil {
-					t.Error(err)
-				}
+			Local: proposer.Local{Store: s, Founded: founded}, Self: m.Node.ID(),
+			Remote: proposer.Remote{Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
+		}, func() {
+			cancel()
+			if err := <-done; err != nil {
+				t.Error(err)
 			}
+		}
 	}
 	l, stop := run()
 
