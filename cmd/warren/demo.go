@@ -28,8 +28,8 @@ loopback. The demo runs until Ctrl-C and leaves nothing behind, except its logs
 if it fails.
 
 With --tour it is a service provider's morning: two customers with servers,
-desktop PCs, a simulated switch, printer and sensors, a backup and generated history.
-It prints the console's address and what to try there.
+desktop PCs, a simulated switch, printer and sensors, a backup and generated
+history. It prints the console's address and what to try there.
 
 Next: in another terminal, run the third example.`,
 		Example: "  warren demo --tour\n  warren demo\n  eval \"$(warren demo env)\"; warren devices\n  warren demo stop controllers",

@@ -16,7 +16,7 @@ const untranslated = (source: string, pattern: RegExp): string[] => {
 };
 
 it("has German for each verdict of posture, each reason of an inventory and each note on a new customer", () => {
-	expect(untranslated(sourceOf("fleet/posture"), /(?:found\(\w+, |return |byHand = |true, |false, |", )"([^%"][^"]* [^"]* [^"]*[^ "])"[,)\n]/g)).toEqual([
+	expect(untranslated(sourceOf("fleet/posture"), /(?:found\(\w+, |return |byHand = |Hint = |true, |false, |", )"([^%"][^"]* [^"]* [^"]*[^ "])"[,)\n]/g)).toEqual([
 		// The console has a button in their place.
 		"restore the rules, or accept them with warren posture accept",
 		"warren posture fix can mend it",
