@@ -42,7 +42,7 @@ type laptop struct {
 func (o *office) laptop(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := &laptop{office: o, known: map[string]string{"user": o.user}}
+	l := &laptop{office: o, known: map[string]string{"user": o.user, "recovery": "Z:" + o.path("hq/recovery.txt")}}
 	if err := l.unpack(); err != nil {
 		return err
 	}
@@ -56,7 +56,8 @@ func (o *office) laptop(ctx context.Context) error {
 	}
 	// All of these run, so that one failure hides no other.
 	err = errors.Join(l.do(ctx, daily()...), l.terminal(ctx), l.copy(ctx), l.policy(ctx), l.forwards(ctx), l.console(ctx),
-		l.do(ctx, members()...), l.others(ctx), l.do(ctx, slices.Concat(gateways(), refusals(), dismantling(), monitoring(), jobs(), farewell())...))
+		l.do(ctx, members()...), l.others(ctx), l.do(ctx, slices.Concat(gateways(), refusals(), dismantling(), monitoring(), jobs())...),
+		l.do(ctx, slices.Concat(polling(), register(), backups(), emergencies(), oversight(), keys(), customers(), farewell())...))
 	if _, revoked := o.hq(ctx, "revoke", "laptop", "--reason", "returned", "--yes"); err != nil || revoked != nil {
 		err = errors.Join(err, revoked)
 		return fmt.Errorf("%w\nher node said:\n%s", err, node.said())
@@ -86,7 +87,7 @@ func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	l.ran = append(l.ran, strings.Join(args, " "))
 	cmd := exec.CommandContext(ctx, "wine", append([]string{`C:\` + laptopFolder + `\warren.exe`}, args...)...)
 	cmd.Dir = file("")
-	cmd.Env = append(os.Environ(), `WARREN_STATE=C:\users\`+l.user+`\AppData\Local\warren`, `EDITOR=cmd /c editor.cmd`, "VISUAL=")
+	cmd.Env = append(os.Environ(), `WARREN_STATE=C:\users\`+l.user+`\AppData\Local\warren`, `EDITOR=cmd /c editor.cmd`, "VISUAL=", "WARREN_RESTIC=Z:"+filepath.Dir(l.program))
 	return cmd
 }
 

@@ -122,6 +122,9 @@ func papers() map[string]string {
 		"sites.hujson": `{"grants": [{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
 	{"src": ["anna"], "dst": ["printer"], "verbs": ["forward", "ping"]}, {"src": ["laptop"], "dst": ["paris-exit"], "ip": ["*"]}]}`,
 		"storage.yaml": "retention: 90d\n",
+		"Profil.yml":   "description: Own\nwhen: [1.3.6.1.4.1.99999]\nreader: addresses\n",
+		"Geräte.csv":   "name;kind;serial;state\nBüro-1;laptop;SX4410;in stock\n",
+		"Kennwort.txt": "grün und geheim genug\n",
 	}
 }
 
@@ -324,7 +327,6 @@ func kernelTunnel() use {
 // farewell leaves hq and desk to themselves.
 func farewell() []use {
 	return []use{
-		{line: "revoke spare --reason unused --yes"},
 		{line: "revoke box --reason sold --yes"},
 		{line: "down"},
 		kernelTunnel(),
