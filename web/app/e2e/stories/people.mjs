@@ -42,10 +42,12 @@ export const people = {
 		const closed = new Promise((done) => shell.on("close", done));
 		try {
 			await s.go(page, "#/sessions/all");
-			await page.getByRole("row").filter({ hasText: device }).getByRole("button", { name: "End" }).waitFor();
+			// Earlier tests may have left detached terminals there.
+			const end = page.getByRole("row").filter({ hasText: device, hasNotText: "detached" }).getByRole("button", { name: "End" });
+			await end.waitFor();
 			await visible(page, "Unknown on");
 			await s.show(page, "sessions-all");
-			await page.getByRole("row").filter({ hasText: device }).getByRole("button", { name: "End" }).first().click();
+			await end.click();
 			await page.getByLabel("Reason").fill("wrong machine");
 			await page.getByRole("dialog").getByRole("button", { name: "End" }).click();
 			await closed;
