@@ -85,7 +85,11 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, position fun
 		}
 
 		xproto.CreateGC(w.Conn, w.gc, xproto.Drawable(w.id), 0, nil)
-		return xproto.MapWindowChecked(w.Conn, w.id).Check()
+		if err := xproto.MapWindowChecked(w.Conn, w.id).Check(); err != nil {
+			return err
+		}
+		w.remapUntilShown(ctx)
+		return nil
 	})
 	if err != nil {
 		w.Close()
