@@ -46,7 +46,7 @@ func (o *office) fullDisk(ctx context.Context) error {
 	if err := o.warnsOfItsDisk(ctx, false); err != nil {
 		return err
 	}
-	if err := o.leavesMark(ctx); err != nil {
+	if err := insist(ctx, func() error { return o.leavesMark(ctx) }); err != nil {
 		return fmt.Errorf("with room again: %w", err)
 	}
 	if service() != before {
@@ -136,9 +136,10 @@ func (o *office) worksOnAFullDisk(ctx context.Context) error {
 // mark is the file that the job of leavesMark writes, on the volume that has room.
 const mark = "job-ran.txt"
 
+// leavesMark runs a job once. hq would repeat a refusal for minutes, since it ends as "unavailable".
 func (o *office) leavesMark(ctx context.Context) error {
 	_ = os.Remove(drive(mark))
-	_, err := o.hq(ctx, "run", "desk", "--user", o.user, "--yes", "--", "cmd", "/c", `echo ran>C:\`+mark)
+	_, err := o.output(o.verb(ctx, "run", "desk", "--user", o.user, "--yes", "--", "cmd", "/c", `echo ran>C:\`+mark))
 	if err == nil && text(drive(mark)) != "ran" {
 		return errors.New("the job left no mark")
 	}

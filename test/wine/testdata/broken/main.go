@@ -30,6 +30,10 @@ func (service) Execute(_ []string, requests <-chan svc.ChangeRequest, status cha
 }
 
 func main() {
+	if os.Args[len(os.Args)-1] == "--format" {
+		fmt.Println(1000) // newer than any mesh's
+		return
+	}
 	if os.Args[1] == "version" {
 		fmt.Printf("{\"version\": %q}\n", version)
 		return
