@@ -54,6 +54,22 @@ func TestMutterMonitorsWithDifferentScales(t *testing.T) {
 	clicksHitAllCorners(w, right, 1, 2)
 }
 
+func TestMutterMonitorsThatChangeTogetherDoNotFreeze(t *testing.T) {
+	g := newServices(t, "GNOME")
+	g.startCompositor("mutter", "--headless", "--wayland", "--no-x11", "--virtual-monitor", "800x600", "--virtual-monitor", "800x600")
+	g.arrange(1)
+	left := g.startPainter(0, 0)
+	right := g.startPainter(1, 0)
+	w := g.control()
+
+	for seed := byte(8); seed < 240; seed += 8 {
+		left.repaint(seed)
+		right.repaint(seed)
+		w.seesQuarters(0, usualSize, seed)
+		w.seesQuarters(1, usualSize, seed)
+	}
+}
+
 func TestMutterWithoutAMonitorGetsOne(t *testing.T) {
 	g := newServices(t, "GNOME")
 	g.startCompositor("mutter", "--headless", "--wayland")

@@ -25,6 +25,7 @@ const (
 	screenCast    = "org.gnome.Mutter.ScreenCast"
 	displayConfig = "org.gnome.Mutter.DisplayConfig"
 
+	cursorInPicture  = uint32(1)
 	cursorAsMetadata = uint32(2)
 )
 
@@ -127,8 +128,19 @@ func (m *mutter) sessionID(ctx context.Context) (id dbus.Variant, err error) {
 	return id, err
 }
 
+// cursorMode says how the streams carry the pointer. Metadata is cheaper, but can freeze the
+// pictures of several monitors for good. Whenever Mutter 48 redraws one monitor, it sends the
+// metadata on the streams of the others. That uses up their frame rate, so it drops their pictures
+// and redraws them, which does the same to the first.
+func (m *mutter) cursorMode() uint32 {
+	if len(m.monitors) > 1 {
+		return cursorInPicture
+	}
+	return cursorAsMetadata
+}
+
 func (m *mutter) addStreams(ctx context.Context, cast dbus.BusObject) error {
-	properties := variants{"cursor-mode": dbus.MakeVariant(cursorAsMetadata)}
+	properties := variants{"cursor-mode": dbus.MakeVariant(m.cursorMode())}
 	m.virtual = len(m.monitors) == 0
 	if m.virtual {
 		m.monitors = []Monitor{virtualMonitor(m.options.Size)}
