@@ -91,6 +91,9 @@ function end() {
 /** The stories that make a mesh of their own. */
 const alone = ["first", "week", "lines", "provider", "names", "forms", "assist", "assistOutages", "phones", "oncall"];
 
+/** These tests get a new demo mesh, because earlier ones leave customers and rows in the register. */
+const needNewMesh = ["readiness", "continuity"];
+
 async function demo() {
 	if (only.length > 0 && only.every((name) => alone.includes(name))) {
 		return undefined;
@@ -154,6 +157,10 @@ try {
 	mesh = await demo();
 	const told = only.length === 0 ? stories : Object.fromEntries(only.map((name) => [name, known[name]]));
 	for (const [name, tell] of Object.entries(told)) {
+		if (story && needNewMesh.includes(name)) {
+			await mesh.stop();
+			mesh = await demo();
+		}
 		story = new Story({ name, bin, mesh, browser });
 		const began = Date.now();
 		try {
