@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -23,16 +24,29 @@ func wantReset(t *testing.T, c net.Conn) {
 	}
 }
 
-// wantTurnedAway wants a new connection reset, which Dial may see already.
+// wantTurnedAway wants a new connection reset, which Dial may see already. Wine reports about one in
+// fifteen of the resets that follow a handshake at once as an ordinary end, so it gets more tries.
 func wantTurnedAway(t *testing.T, port uint32) {
 	t.Helper()
-	c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
-	if !errors.Is(err, errReset) {
-		must(t, err)
-		defer c.Close()
-		c.SetDeadline(time.Now().Add(waittest.Patience))
-		wantReset(t, c)
+	err := readNewConnection(port)
+	for tries := 1; err == nil && runtime.GOOS == "windows" && tries < 10; tries++ {
+		err = readNewConnection(port)
 	}
+	if !errors.Is(err, errReset) {
+		t.Fatalf("the connection ended with %v, want a reset", err)
+	}
+}
+
+// readNewConnection connects to a port, and reads until the connection ends.
+func readNewConnection(port uint32) error {
+	c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	c.SetDeadline(time.Now().Add(waittest.Patience))
+	_, err = io.ReadAll(c)
+	return err
 }
 
 func TestAnswerAfterHalfClose(t *testing.T) {
