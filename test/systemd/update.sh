@@ -80,7 +80,12 @@ refused "... and stops the roll-out" 0 '^tech  *skipped' cat "$work/shown"
 whole "... on the old version"
 
 job=$(tech update box --yes -- /opt/92.0.0.deb 2>/dev/null)
-until_true box pgrep -f '^sleep 9200'
+# If the new version never starts, the job says why.
+hanging_version_runs() {
+	tech job show "$job"
+	box pgrep -f '^sleep 9200'
+}
+until_true hanging_version_runs
 kill -KILL "$first"
 wait "$container" || true
 boot_container
