@@ -41,8 +41,9 @@ box systemctl start warren
 until_true ready
 until_true pong
 
-# update ARGUMENT... waits for the job, and shows it with its output on box.
-update() { outcome "$(tech update --yes "$@" 2>"$work/said" || cat "$work/said" >&2)"; }
+# update ARGUMENT... waits for the job, and shows it with its output on box. A node that has just
+# started can answer pings while it is still listed as offline, so the jobs wait for it.
+update() { outcome "$(tech update --yes --when-online "$@" 2>"$work/said" || cat "$work/said" >&2)"; }
 outcome() {
 	local code=0
 	box timeout 400 /opt/tech --state /root/tech job show "$1" --wait || code=$?
@@ -79,7 +80,7 @@ refused "... with its last words" 0 'panic: out of luck' cat "$work/shown"
 refused "... and stops the roll-out" 0 '^tech  *skipped' cat "$work/shown"
 whole "... on the old version"
 
-job=$(tech update box --yes -- /opt/92.0.0.deb 2>/dev/null)
+job=$(tech update box --yes --when-online -- /opt/92.0.0.deb 2>/dev/null)
 # If the new version never starts, the job says why.
 hanging_version_runs() {
 	tech job show "$job"
