@@ -49,19 +49,31 @@ func (c *clipboard) run(requests <-chan request) {
 	for {
 		select {
 		case r := <-requests:
-			var err error
 			if r.Op == opWatchClipboard {
 				tick = time.Tick(clipboardPollInterval)
-			} else if err = c.setContent(r.Copy); err != nil {
+				c.lastSequence = callProc(getClipboardSequenceNumber)
+				c.node.sendResponse(r, nil)
+				continue
+			}
+
+			err := c.setContent(r.Copy)
+			if err != nil {
 				err = refusal{words.NotCopied.Say(err.Error())} // an error that the technician is shown
 			}
-			// Count the current content as seen, so that no poll has the clipboard open during the
-			// next paste.
-			c.lastSequence = callProc(getClipboardSequenceNumber)
+			c.markOwnCopySeen()
 			c.node.sendResponse(r, err)
 		case <-tick:
 			c.reportChange()
 		}
+	}
+}
+
+// markOwnCopySeen counts what setContent has written as seen, so that no poll has the clipboard
+// open during the next paste. What a program has copied since then still has to be reported.
+func (c *clipboard) markOwnCopySeen() {
+	sequence := callProc(getClipboardSequenceNumber)
+	if callProc(isClipboardFormatAvailable, formatID(ownerMarkFormat)) != 0 {
+		c.lastSequence = sequence
 	}
 }
 

@@ -193,6 +193,27 @@ func TestClipboardBothWays(t *testing.T) {
 	}
 }
 
+func TestACopyJustAfterTheTechniciansIsNotTakenForSeen(t *testing.T) {
+	editor := startEditor(t)
+	var c clipboard
+	editor.do(func() {
+		if err := c.setContent(copies.Content{Mime: copies.Text, Data: []byte("in")}); err != nil {
+			t.Error(err)
+		}
+	})
+	c.markOwnCopySeen()
+	own := c.lastSequence
+	if own == 0 {
+		t.Error("the technician's copy does not count as seen")
+	}
+
+	copyAsProgram(t, editor, []byte("o\x00k\x00\x00\x00"), cfUnicodeText)
+	c.markOwnCopySeen()
+	if c.lastSequence != own {
+		t.Error("a program's copy counts as seen")
+	}
+}
+
 func TestClipboardKeepsToItsRights(t *testing.T) {
 	editor := startEditor(t)
 	m := newMachine()
