@@ -91,7 +91,7 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 		told = append(told, r.String())
 	}
 	for _, line := range []string{
-		"owner: mesh founded on scenario", "owner: controller named on hq", "owner: invite made on technician",
+		"owner: mesh founded on story", "owner: controller named on hq", "owner: invite made on technician",
 		"anna: machine claimed on technician", "owner: machine admitted on anna", "owner: technician admitted on anna",
 		"anna: invite made on device", "anna: machine admitted on kiosk", "anna: session opened on kiosk",
 	} {
