@@ -99,7 +99,10 @@ func newDesktop(t *testing.T) *desktop {
 	d.must(os.Mkdir(d.folder, 0o700))
 	if os.Geteuid() == 0 {
 		d.must(os.Chown(d.folder, d.uid, d.uid))
+
+		// Xwayland needs this folder to be root's. The X server of another test's user may have made it.
 		d.must(os.MkdirAll("/tmp/.X11-unix", 0o777))
+		d.must(os.Chown("/tmp/.X11-unix", 0, 0))
 		d.must(os.Chmod("/tmp/.X11-unix", 0o777|os.ModeSticky))
 	}
 	d.env = []string{"PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME=" + d.folder, "XDG_RUNTIME_DIR=" + d.folder}
