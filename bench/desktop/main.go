@@ -22,7 +22,7 @@ func main() {
 	rounds := flag.Int("rounds", 3, "how often each tool has its turn")
 	quick := flag.Bool("quick", false, "short turns, to try the bench itself")
 	only := flag.String("only", "", "one tool alone: warren")
-	part := flag.String("part", "", "one part alone: glass, work, video, wayland, record, thin or device")
+	part := flag.String("part", "", "one part alone: glass, work, video, wayland, record, thin, links or device")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := bench(ctx, *warren, *out, *rounds, *quick, *only, *part)
@@ -48,8 +48,8 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 	defer kids.wait()
 	defer cancel()
 
-	report := &report{thinWhy: "not asked for"}
-	if !slices.Contains([]string{"thin", "device", "wayland", "record"}, part) {
+	report := &report{thinWhy: "not asked for", linksWhy: "not asked for"}
+	if !slices.Contains([]string{"thin", "links", "device", "wayland", "record"}, part) {
 		if report.near, err = near(ctx, kids, warren, dir, rounds, quick, only, part); err != nil {
 			return err
 		}
@@ -69,6 +69,12 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 	if only == "" && (part == "" || part == "thin") {
 		if report.thin, err = atThinLink(ctx, kids, warren, dir, quick); err != nil {
 			report.thinWhy = err.Error()
+		}
+	}
+	if only == "" && (part == "" || part == "links") {
+		if report.links, err = onSlowLinks(ctx, kids, warren, rounds); err != nil {
+			report.links = nil
+			report.linksWhy = err.Error()
 		}
 	}
 	if part == "" || part == "device" { // last: what it starts stays on one core
@@ -97,7 +103,7 @@ func near(ctx context.Context, kids *children, warren, dir string, rounds int, q
 		switch part {
 		case "work":
 			return r.works(all, display, dir, span, max(1, rounds/2), anyWork)
-		case "film":
+		case "video", "film":
 			return r.works(all[:min(2, len(all))], display, dir, span, rounds, films)
 		}
 		for round := range rounds {
@@ -133,7 +139,7 @@ func (r *run) glassRound(round int, all []*tool, quick bool) {
 
 // atThinLink measures typing and scrolling where the two sides are far apart.
 func atThinLink(ctx context.Context, kids *children, warren, dir string, quick bool) (map[string]*figures, error) {
-	far, end, err := openWire(ctx, thin)
+	far, end, err := openWire(ctx, newShapers(thin))
 	if err != nil {
 		return nil, err
 	}

@@ -78,9 +78,8 @@ func (r *run) of(c *tool) *figures {
 	return f
 }
 
-// look opens a tool's page and waits for its picture. The others' servers
-// have to be still: each is told of all that is painted.
-func (r *run) look(c *tool) error {
+// stopOtherServers lets only c run, because each server is told of all that is painted.
+func (r *run) stopOtherServers(c *tool) {
 	for _, other := range r.all {
 		s := syscall.SIGSTOP
 		if other == c {
@@ -90,6 +89,11 @@ func (r *run) look(c *tool) error {
 			_ = syscall.Kill(other.device, s)
 		}
 	}
+}
+
+// look opens a tool's page and waits for its picture.
+func (r *run) look(c *tool) error {
+	r.stopOtherServers(c)
 	url, err := c.open(r.ctx)
 	if err != nil {
 		return err

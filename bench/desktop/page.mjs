@@ -77,6 +77,24 @@ function watch() {
 		}
 		return (high ^ low) === 0xffff ? high : -1;
 	};
+	// Whether every third empty row between the lines of text has this shade of grey.
+	bench.hasShade = (shade) => {
+		const canvas = document.querySelector(".desk-canvas") ?? document.querySelector("canvas");
+		if (canvas === null || canvas.width < 1920) {
+			return false;
+		}
+		ctx.imageSmoothingEnabled = false;
+		for (let y = 1079; y > 60; y -= 60) {
+			ctx.clearRect(0, 0, 640, 1);
+			ctx.drawImage(canvas, 0, y, 1920, 1, 0, 0, 640, 1);
+			const wrong = ctx.getImageData(0, 0, 640, 1).data.filter((value, i) => i % 4 === 1 && Math.abs(value - shade) > 20);
+			// The pointer may cover a few pixels.
+			if (wrong.length > 10) {
+				return false;
+			}
+		}
+		return true;
+	};
 	const look = () => {
 		const now = performance.timeOrigin + performance.now();
 		const n = bench.read();
@@ -147,6 +165,10 @@ const commands = {
 	async ready() {
 		await page.waitForFunction(() => window.bench.last >= 0, { timeout: 20_000 });
 		return {};
+	},
+	async shade({ shade }) {
+		const seenAt = await page.waitForFunction((shade) => window.bench.hasShade(shade) && performance.timeOrigin + performance.now(), { timeout: 170_000 }, shade);
+		return { ms: await seenAt.jsonValue() };
 	},
 	async early() {
 		await page.evaluate(() => window.bench.early());

@@ -40,6 +40,8 @@ type report struct {
 	near, thin, wayland, recorded map[string]*figures
 	thinWhy                       string // why there are no rows of a thin link
 	alone                         *videoResult
+	links                         []linkResult
+	linksWhy                      string // why there are none
 }
 
 func (r *report) text() string {
@@ -118,6 +120,7 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 			}
 		}
 	}
+	r.writeSlowLinks(page)
 	for _, got := range []map[string]*figures{r.near, r.wayland, r.recorded, r.thin} {
 		for _, name := range names(got) {
 			for _, why := range got[name].failed {

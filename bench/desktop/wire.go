@@ -15,20 +15,25 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/internal/linktest"
 	"warren/internal/retry"
 )
 
-// link is what a wire does to packets, each way.
-type link struct {
-	delay time.Duration
-	loss  float64
-	rate  float64 // bits a second
-	queue time.Duration
+// shaperPair holds the two directions of a wire.
+type shaperPair [2]*linktest.Shaper
+
+func newShapers(link linktest.Link) shaperPair {
+	return shaperPair{linktest.NewShaper(link, rand.Uint64()), linktest.NewShaper(link, rand.Uint64())}
+}
+
+func (p shaperPair) change(link linktest.Link) {
+	p[0].Change(link)
+	p[1].Change(link)
 }
 
 // thin is 30 ms there and back, 1 % lost each way, 5 Mbit/s, and a router that
 // keeps a tenth of a second.
-var thin = link{delay: 15 * time.Millisecond, loss: 0.01, rate: 5e6, queue: 100 * time.Millisecond} //nolint:gochecknoglobals // what is measured
+var thin = linktest.Link{RoundTrip: 30 * time.Millisecond, Loss: 0.01, Mbit: 5} //nolint:gochecknoglobals // what is measured
 
 const (
 	viewerSpace, deviceSpace = "warren-bench-a", "warren-bench-b"
@@ -37,9 +42,8 @@ const (
 )
 
 // openWire makes two network namespaces and a wire between them: whatever one
-// sends into its tunnel interface comes out of the other's, as link has it.
-// The kernel here has no netem.
-func openWire(ctx context.Context, l link) (place, func(), error) {
+// sends into its tunnel interface comes out of the other's, as the shapers decide.
+func openWire(ctx context.Context, shapers shaperPair) (place, func(), error) {
 	if os.Geteuid() != 0 {
 		return place{}, nil, fmt.Errorf("network namespaces need root")
 	}
@@ -74,8 +78,8 @@ func openWire(ctx context.Context, l link) (place, func(), error) {
 			}
 		}
 	}
-	carrying.Go(func() { l.carry(ctx, ends[0], ends[1]) })
-	carrying.Go(func() { l.carry(ctx, ends[1], ends[0]) })
+	carrying.Go(func() { carry(ctx, shapers[0], ends[0], ends[1]) })
+	carrying.Go(func() { carry(ctx, shapers[1], ends[1], ends[0]) })
 	in := func(ns string) []string { return []string{"ip", "netns", "exec", ns} }
 	return place{viewer: in(viewerSpace), device: in(deviceSpace), address: deviceIP}, end, nil
 }
@@ -134,7 +138,7 @@ type late struct {
 }
 
 // carry takes packets from one end to the other until ctx ends.
-func (l link) carry(ctx context.Context, from, to *os.File) {
+func carry(ctx context.Context, shaper *linktest.Shaper, from, to *os.File) {
 	way := make(chan late, 4096)
 	var carrying sync.WaitGroup
 	carrying.Go(func() {
@@ -143,23 +147,18 @@ func (l link) carry(ctx context.Context, from, to *os.File) {
 			_, _ = to.Write(p.data)
 		}
 	})
-	var free time.Time // when the wire has sent what waits
 	buffer := make([]byte, 1<<16)
 	for {
 		n, err := from.Read(buffer)
 		if err != nil {
 			break
 		}
-		now := time.Now()
-		if free.Before(now) {
-			free = now
-		}
-		if free.Sub(now) > l.queue || rand.Float64() < l.loss {
+		arrival, ok := shaper.Admit(time.Now(), n)
+		if !ok {
 			continue
 		}
-		free = free.Add(time.Duration(float64(n*8) / l.rate * float64(time.Second)))
 		select {
-		case way <- late{free.Add(l.delay), append([]byte{}, buffer[:n]...)}:
+		case way <- late{arrival, append([]byte{}, buffer[:n]...)}:
 		default:
 		}
 	}

@@ -16,7 +16,7 @@ const noTarget = 0
 
 // sessionSteps are each a scenario of the lab, with the rows made of its figures.
 func sessionSteps() []step {
-	return []step{
+	return append([]step{
 		labStep("large-file",
 			rowMaker{"`cp` of 1 GB, against scp", faster("warren", "scp", "scp", "MB/s", 1)},
 			rowMaker{"`cp` of 1 GB, against rsync", faster("warren", "rsync", "rsync", "MB/s", 1)},
@@ -49,7 +49,7 @@ func sessionSteps() []step {
 		labStep("terminals", rowMaker{"a device's memory with 200 open terminals", terminalMemory}),
 		labStep("leaks", rowMaker{"left behind by 1,000 terminals", leftBehind}),
 		firewallStep(),
-	}
+	}, linkSteps()...)
 }
 
 // sessionBaselines names the versions of the baselines that are installed.

@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"warren/bench/baseline"
+	"warren/internal/linktest"
 )
 
 // lossyContest has both clients behind the same link, with a round trip of 100 ms.
 func (t *runner) lossyContest() *contest {
-	return t.contest(t.link(impairment{delay: 50 * time.Millisecond, loss: 0.01, mbit: 100}).far)
+	return t.contest(t.link(linktest.Link{RoundTrip: 100 * time.Millisecond, Loss: 0.01, Mbit: 100}).far)
 }
 
 func benchLossyKeys() scenario {

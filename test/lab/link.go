@@ -5,41 +5,14 @@ package main
 import (
 	"bytes"
 	"io"
-	"math/rand/v2"
 	"os"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"warren/internal/linktest"
 )
-
-// impairment is what a link does to packets, in each direction.
-type impairment struct {
-	delay time.Duration
-	loss  float64 // the share that is dropped at random
-	mbit  int
-}
-
-// linkQueue is how much waits at a full link before packets are dropped.
-const linkQueue = 100 * time.Millisecond
-
-// shaper decides what becomes of the packets of one direction.
-type shaper struct {
-	impairment
-
-	rand *rand.Rand
-	idle time.Time // when the queue will be empty
-}
-
-// admit tells when a packet that is sent now arrives, if it does.
-func (s *shaper) admit(now time.Time, size int) (time.Time, bool) {
-	wait := max(s.idle.Sub(now), 0)
-	if s.rand.Float64() < s.loss || wait > linkQueue {
-		return time.Time{}, false
-	}
-	s.idle = now.Add(wait + time.Duration(size*8*1000/s.mbit))
-	return s.idle.Add(s.delay), true
-}
 
 // link joins a second bridge to the internet, through this process:
 //
@@ -47,18 +20,25 @@ func (s *shaper) admit(now time.Time, size int) (time.Time, bool) {
 type link struct {
 	far  *place
 	sent atomic.Int64 // bytes delivered from the far side
+
+	up, down *linktest.Shaper
+}
+
+func (l *link) change(how linktest.Link) {
+	l.up.Change(how)
+	l.down.Change(how)
 }
 
 // link sets up the scenario's only one.
-func (t *runner) link(how impairment) *link {
-	l := &link{far: t.internet()}
+func (t *runner) link(how linktest.Link) *link {
+	l := &link{far: t.internet(), up: linktest.NewShaper(how, t.rand.Uint64()), down: linktest.NewShaper(how, t.rand.Uint64())}
 	l.far.bridge = "far"
 	t.ip("link", "add", l.far.bridge, "up", "type", "bridge", "mcast_snooping", "0")
 	near := t.tap(wan)
 	far := t.tap(l.far.bridge)
-	t.carry(far, near, how, func(n int) { l.sent.Add(int64(n)) })
-	t.carry(near, far, how, func(int) {})
-	t.say("a link of %d Mbit/s with %s delay and %g %% loss each way", how.mbit, how.delay, how.loss*100)
+	t.carry(far, near, l.up, func(n int) { l.sent.Add(int64(n)) })
+	t.carry(near, far, l.down, func(int) {})
+	t.say("a link of %g Mbit/s with a round trip of %s and %g %% loss each way", how.Mbit, how.RoundTrip, how.Loss*100)
 	return l
 }
 
@@ -78,12 +58,11 @@ func (t *runner) tap(bridge string) *os.File {
 }
 
 // carry passes frames on in one direction until the scenario's process ends.
-func (t *runner) carry(from io.Reader, to io.Writer, how impairment, delivered func(bytes int)) {
+func (t *runner) carry(from io.Reader, to io.Writer, s *linktest.Shaper, delivered func(bytes int)) {
 	type frame struct {
 		bytes []byte
 		due   time.Time
 	}
-	s := shaper{impairment: how, rand: rand.New(rand.NewPCG(t.rand.Uint64(), 0))}
 	inFlight := make(chan frame, 1<<15)
 	go func() {
 		defer close(inFlight)
@@ -93,7 +72,7 @@ func (t *runner) carry(from io.Reader, to io.Writer, how impairment, delivered f
 				t.say("the link has failed: %v", err)
 				return
 			}
-			if due, ok := s.admit(time.Now(), n); ok {
+			if due, ok := s.Admit(time.Now(), n); ok {
 				inFlight <- frame{bytes.Clone(buf[:n]), due}
 			}
 		}

@@ -4,7 +4,7 @@ package main
 
 // allScenarios returns the scenarios in the order in which they run.
 func allScenarios() []scenario {
-	return []scenario{
+	return append([]scenario{
 		publicController(),
 		directBehindNAT(),
 		throughMember(),
@@ -85,5 +85,5 @@ func allScenarios() []scenario {
 		benchOrphans(),
 		benchRevocation(),
 		benchBackups(),
-	}
+	}, benchLinks()...)
 }

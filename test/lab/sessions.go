@@ -2,7 +2,11 @@
 
 package main
 
-import "time"
+import (
+	"time"
+
+	"warren/internal/linktest"
+)
 
 const counterPort = 7000
 
@@ -14,7 +18,7 @@ func (m *machine) work(on *machine) (terminal *shell) {
 }
 
 // dsl is slow enough for a copy to be caught half-way.
-func dsl() impairment { return impairment{delay: 10 * time.Millisecond, mbit: 20} }
+func dsl() linktest.Link { return linktest.Link{RoundTrip: 20 * time.Millisecond, Mbit: 20} }
 
 // sessionsMove gives one end or the other a new address again and again, with
 // input on its way each time.
@@ -125,7 +129,7 @@ func sessionsLossy() scenario {
 	return scenario{
 		id: "sessions-lossy", about: "a terminal, ssh and a forward answer beside a copy at 1 Mbit/s, 300 ms and 5 % loss", limit: 4 * time.Minute,
 		run: func(t *runner) {
-			t1, d1 := t.pair(t.link(impairment{delay: 150 * time.Millisecond, loss: 0.05, mbit: 1}).far)
+			t1, d1 := t.pair(t.link(linktest.Link{RoundTrip: 300 * time.Millisecond, Loss: 0.05, Mbit: 1}).far)
 			terminal := t1.work(d1)
 			forwarded := t1.openForwarded(counterPort)
 			ssh := t1.openSSH("d1")

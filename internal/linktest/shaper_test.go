@@ -1,9 +1,6 @@
-//go:build linux
-
-package main
+package linktest
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -12,9 +9,9 @@ import (
 func TestShaperDropsWhatTheSeedDraws(t *testing.T) {
 	t.Parallel()
 	dropped := func(seed uint64) (out []int64) {
-		s := shaper{impairment: impairment{loss: 0.01, mbit: 8}, rand: rand.New(rand.NewPCG(seed, 0))}
+		s := NewShaper(Link{Loss: 0.01, Mbit: 8}, seed)
 		for i := range int64(100_000) {
-			if _, ok := s.admit(time.Unix(i, 0), 1000); !ok {
+			if _, ok := s.Admit(time.Unix(i, 0), 1000); !ok {
 				out = append(out, i)
 			}
 		}
@@ -31,10 +28,10 @@ func TestShaperDropsWhatTheSeedDraws(t *testing.T) {
 
 func TestShaperPacesABurstAndDropsItsTail(t *testing.T) {
 	t.Parallel()
-	s := shaper{impairment: impairment{delay: 50 * time.Millisecond, mbit: 8}, rand: rand.New(rand.NewPCG(1, 0))}
+	s := NewShaper(Link{RoundTrip: 100 * time.Millisecond, Mbit: 8}, 1)
 	for _, now := range []time.Time{time.Unix(1, 0), time.Unix(2, 0)} {
 		for i := range 200 {
-			due, ok := s.admit(now, 1000) // a millisecond each
+			due, ok := s.Admit(now, 1000) // a millisecond each
 			if ok != (i <= 100) || ok && due.Sub(now) != time.Duration(51+i)*time.Millisecond {
 				t.Fatalf("packet %d: delivered %v, after %s", i, ok, due.Sub(now))
 			}
