@@ -38,6 +38,7 @@ type gate struct {
 	shut    atomic.Bool
 	lose    atomic.Int64 // of a thousand
 	longest atomic.Int64
+	line    atomic.Pointer[delayLine] // nil delivers at once
 }
 
 type datagram struct {
@@ -66,9 +67,18 @@ func (g *gate) WriteTo(b []byte, to net.Addr) (int, error) {
 	if other == nil || g.shut.Load() || lost {
 		return len(b), nil
 	}
-	select {
-	case other.in <- datagram{bytes.Clone(b), g.address}:
-	default: // as where a socket's buffer is full
+
+	packet := datagram{bytes.Clone(b), g.address}
+	arrive := func() {
+		select {
+		case other.in <- packet:
+		default: // as where a socket's buffer is full
+		}
+	}
+	if line := g.line.Load(); line != nil {
+		line.carry(len(b), arrive)
+	} else {
+		arrive()
 	}
 	return len(b), nil
 }

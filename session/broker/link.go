@@ -21,6 +21,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"warren/session"
+	"warren/session/pacer"
 )
 
 const (
@@ -36,8 +37,10 @@ const (
 	// maxRetransmitDelay limits the back-off of SCTP and TCP. After an outage the session resumes
 	// within this time.
 	maxRetransmitDelay = 2 * time.Second
-	// receiveBuffer is SCTP's receive window. It is larger than any session kind's own window.
-	receiveBuffer = 1 << 20
+	// receiveBuffer is SCTP's receive window. It also holds what arrives while a loss is repaired.
+	receiveBuffer = 2 * pacer.MaxWindow
+	// replayWindow is by how many packets a reordered or repeated packet may be late.
+	replayWindow = 1024
 
 	channelLabel = "warren"
 )
@@ -61,11 +64,14 @@ type link struct {
 	api      *webrtc.API
 	gatherer *webrtc.ICEGatherer
 	ice      *webrtc.ICETransport
+	shortcut *iceShortcut
 	dtls     *webrtc.DTLSTransport
 	sctp     *webrtc.SCTPTransport
 
+	roundTrip time.Duration // estimated from the two of the DTLS handshake
+
 	channel *webrtc.DataChannel
-	raw     datachannel.ReadWriteCloserDeadliner
+	raw     *datachannel.DataChannel
 	// awaitingAccept is set on the device until the other side has confirmed the channel.
 	awaitingAccept atomic.Bool
 
@@ -105,12 +111,16 @@ func newLink(p *path, local credentials, cert certificate) (*link, error) {
 	silence := p.hub.cfg.Silence
 	settings.SetICETimeouts(silence/3, silence-silence/3, min(iceKeepalive, silence/5)) // ICE fails after the sum of the first two
 	settings.SetICEMaxBindingRequests(iceRequests)
+	shortcut := &iceShortcut{}
+	settings.SetICEBindingRequestHandler(shortcut.selectsPair)
 
 	settings.SetDTLSRetransmissionInterval(dtlsRetransmitDelay)
 	settings.SetDTLSInsecureSkipHelloVerify(true) // ICE has just verified the address
 	settings.SetDTLSExtendedMasterSecret(dtls.RequireExtendedMasterSecret)
 	settings.SetDTLSCipherSuites(dtls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)
+	settings.SetDTLSReplayProtectionWindow(replayWindow)
 
+	settings.SetSCTPMinCwnd(receiveBuffer) // the pacer replaces SCTP's congestion control
 	settings.SetSCTPMaxReceiveBufferSize(receiveBuffer)
 	settings.SetSCTPRTOMax(maxRetransmitDelay)
 	settings.SetSCTPMaxMessageSize(session.MaxMessage)
@@ -126,7 +136,7 @@ func newLink(p *path, local credentials, cert certificate) (*link, error) {
 		return nil, fmt.Errorf("prepare link: %w", err)
 	}
 
-	l := &link{path: p, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), peerLost: make(chan struct{}), channelEnded: make(chan struct{})}
+	l := &link{path: p, shortcut: shortcut, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), peerLost: make(chan struct{}), channelEnded: make(chan struct{})}
 	// A peer that no longer knows the session replies with a reset packet. That also happens after
 	// an orderly end, so leave time to read the last messages.
 	p.whenReset(func() { time.AfterFunc(quickCloseTimeout, l.markLost) })
@@ -171,6 +181,8 @@ func (l *link) establish(ctx context.Context, r role, p peer) (err error) {
 // connect starts ICE, DTLS and SCTP in turn, and opens the data channel.
 func (l *link) connect(ctx context.Context, r role, p peer) error {
 	l.path.setRemoteTag(p.tag)
+	l.shortcut.role = r
+	l.shortcut.armed.Store(p.skipsNomination)
 	if err := l.gatherer.Gather(); err != nil {
 		return fmt.Errorf("start link: %w", err)
 	}
@@ -196,12 +208,15 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 		return unreachableError("ice", err)
 	}
 
+	handshakeStart := time.Now()
 	if err := l.dtls.StartContext(ctx, webrtc.DTLSParameters{
 		Role:         remoteDTLSRole,
 		Fingerprints: []webrtc.DTLSFingerprint{{Algorithm: "sha-256", Value: formatFingerprint(p.fingerprint)}},
 	}); err != nil {
 		return unreachableError("dtls", err)
 	}
+	l.roundTrip = time.Since(handshakeStart) / 2
+
 	presented := sha256.Sum256(l.dtls.GetRemoteCertificate())
 	if subtle.ConstantTimeCompare(presented[:], p.fingerprint[:]) != 1 {
 		return unreachableError("dtls", errCertificate)
@@ -239,8 +254,13 @@ func (l *link) openChannel(ctx context.Context, r role) error {
 	if err != nil {
 		return unreachableError("channel", err)
 	}
-	l.raw = raw
-	if dataChannel, ok := raw.(*datachannel.DataChannel); ok && r == roleDevice {
+	dataChannel, ok := raw.(*datachannel.DataChannel)
+	if !ok {
+		return unreachableError("channel", fmt.Errorf("unexpected type %T", raw))
+	}
+
+	l.raw = dataChannel
+	if r == roleDevice {
 		l.awaitingAccept.Store(true)
 		dataChannel.OnOpen(func() { l.awaitingAccept.Store(false) })
 	}

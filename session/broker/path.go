@@ -25,8 +25,9 @@ const (
 // path is one session's share of the Hub's UDP socket, as a net.PacketConn for the ICE agent. Every
 // packet on the socket begins with a tag, which identifies the receiving path.
 type path struct {
-	hub *Hub
-	tag tag
+	hub    *Hub
+	tag    tag
+	sender *sender
 
 	incoming  chan packet
 	done      chan struct{}
@@ -54,10 +55,12 @@ func newPacket() any {
 }
 
 func newPath(h *Hub, t tag) *path {
-	return &path{
+	p := &path{
 		hub: h, tag: t, incoming: make(chan packet, maxQueued),
 		done: make(chan struct{}), deadlineChanged: make(chan struct{}),
 	}
+	p.sender = newSender(p.transmitPacket)
+	return p
 }
 
 // setRemoteTag sets the tag of the other side's path, with which outgoing packets begin.
@@ -136,7 +139,7 @@ func (p *path) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
 	}
 }
 
-// WriteToAddrPort tags b and sends it.
+// WriteToAddrPort passes b to the sender.
 func (p *path) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	p.mu.Lock()
 	remote := p.remote
@@ -152,10 +155,7 @@ func (p *path) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 		return len(b), nil // drop the packet, as the network might
 	}
 
-	out, _ := p.hub.packets.Get().(*[]byte)
-	defer p.hub.packets.Put(out)
-	*out = append(binary.BigEndian.AppendUint32((*out)[:0], uint32(remote)), b...)
-	if err := p.hub.sendPacket(*out, to); err != nil {
+	if err := p.sender.writePacket(b, to); err != nil {
 		return 0, err
 	}
 
@@ -168,6 +168,18 @@ func (p *path) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 		}
 	}
 	return len(b), nil
+}
+
+// transmitPacket tags b and writes it to the socket.
+func (p *path) transmitPacket(b []byte, to netip.AddrPort) error {
+	p.mu.Lock()
+	remote := p.remote
+	p.mu.Unlock()
+
+	out, _ := p.hub.packets.Get().(*[]byte)
+	defer p.hub.packets.Put(out)
+	*out = append(binary.BigEndian.AppendUint32((*out)[:0], uint32(remote)), b...)
+	return p.hub.sendPacket(*out, to)
 }
 
 // ReadFrom is ReadFromAddrPort for net.PacketConn.
@@ -192,6 +204,7 @@ func (p *path) WriteTo(b []byte, to net.Addr) (int, error) {
 func (p *path) Close() error {
 	p.closeOnce.Do(func() {
 		close(p.done)
+		p.sender.close()
 		p.hub.removePath(p.tag)
 	})
 	return nil

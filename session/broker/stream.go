@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"sync"
@@ -15,10 +14,6 @@ import (
 )
 
 const (
-	// highWater and lowWater limit the send queue, in bytes. SCTP itself queues without a limit,
-	// and a longer queue gains nothing.
-	highWater = 256 << 10
-	lowWater  = highWater / 4
 	// flushStallTimeout is how long Close waits for the other side to acknowledge any more data.
 	flushStallTimeout = 5 * time.Second
 	// closeTimeout is how long Close waits in total.
@@ -33,12 +28,15 @@ const (
 	unavailableMark = "\x01"
 )
 
-// stream is a session.Stream on the data channel of a WebRTC connection.
+// stream is a session.Paced on the data channel of a WebRTC connection.
 type stream struct {
-	link *link
+	link   *link
+	sender *sender
 
-	sendMu    sync.Mutex    // held while a message is handed to SCTP
-	drained   chan struct{} // signals that the send queue has room
+	sendMu     sync.Mutex // held while a message is handed to SCTP
+	probeTimer *time.Timer
+	probeDelay time.Duration
+
 	receiveMu sync.Mutex
 	buffer    []byte
 
@@ -51,74 +49,17 @@ type stream struct {
 
 func newStream(l *link) *stream {
 	s := &stream{
-		link: l, drained: make(chan struct{}, 1), buffer: make([]byte, session.MaxMessage),
+		link: l, sender: l.path.sender, buffer: make([]byte, session.MaxMessage),
 		ended: make(chan struct{}), closed: make(chan struct{}),
 	}
-	l.channel.SetBufferedAmountLowThreshold(lowWater)
-	l.channel.OnBufferedAmountLow(func() {
-		select {
-		case s.drained <- struct{}{}:
-		default:
-		}
-	})
+	s.sender.startPacing(l.roundTrip)
+	l.raw.OnBufferedAmountLow(s.handleAck)
 	l.whenLost(s.interruptRead)
 	return s
 }
 
 // interruptRead wakes a blocked Receive, so that it checks its context and the link.
 func (s *stream) interruptRead() { _ = s.link.raw.SetReadDeadline(time.Unix(1, 0)) }
-
-// Send implements session.Stream.
-func (s *stream) Send(ctx context.Context, message []byte) error {
-	if n := len(message); n == 0 || n > session.MaxMessage {
-		return fmt.Errorf("message of %d bytes, want 1 to %d: %w", n, session.MaxMessage, session.ErrInvalid)
-	}
-
-	for {
-		if err := s.endError(); err != nil {
-			return err
-		}
-		sent, err := s.trySend(message)
-		if sent || err != nil {
-			return err
-		}
-
-		select {
-		case <-s.drained:
-		case <-s.ended:
-		case <-s.link.peerLost:
-			return session.ErrLost
-		case <-s.link.channelEnded:
-			return session.ErrLost
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// trySend hands the message to SCTP if the send queue has room.
-func (s *stream) trySend(message []byte) (sent bool, err error) {
-	s.sendMu.Lock()
-	defer s.sendMu.Unlock()
-
-	queued := s.link.channel.BufferedAmount()
-	if queued > 0 && queued+uint64(len(message)) > highWater {
-		return false, nil
-	}
-	const isText = false
-	if _, err := s.link.raw.WriteDataChannel(message, isText); err != nil {
-		// This does not end the stream: messages that have already arrived can still be read.
-		return false, session.ErrLost
-	}
-
-	if queued+uint64(len(message)) < highWater { // another sender may be waiting for the same signal
-		select {
-		case s.drained <- struct{}{}:
-		default:
-		}
-	}
-	return true, nil
-}
 
 // Receive implements session.Stream.
 func (s *stream) Receive(ctx context.Context) ([]byte, error) {
@@ -187,7 +128,7 @@ func (s *stream) End(ctx context.Context, message []byte) {
 func (s *stream) sendEndMessage(ctx context.Context, message []byte) {
 	const isText = true
 	s.sendMu.Lock()
-	_, err := s.link.raw.WriteDataChannel(message, isText)
+	err := s.writeMessage(message, isText)
 	s.sendMu.Unlock()
 	if err != nil {
 		return

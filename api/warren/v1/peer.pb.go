@@ -131,9 +131,11 @@ type Transport struct {
 	// "IP:port" of the sender's session socket, overlay first, at most 8.
 	Candidates []string `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	// Instead of all that: a connection to the peer port follows (AttachRequest).
-	Tcp           bool `protobuf:"varint,4,opt,name=tcp,proto3" json:"tcp,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tcp bool `protobuf:"varint,4,opt,name=tcp,proto3" json:"tcp,omitempty"`
+	// The sender does not wait for ICE's nomination if the other side sets this too.
+	SkipsNomination bool `protobuf:"varint,5,opt,name=skips_nomination,json=skipsNomination,proto3" json:"skips_nomination,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Transport) Reset() {
@@ -190,6 +192,13 @@ func (x *Transport) GetCandidates() []string {
 func (x *Transport) GetTcp() bool {
 	if x != nil {
 		return x.Tcp
+	}
+	return false
+}
+
+func (x *Transport) GetSkipsNomination() bool {
+	if x != nil {
+		return x.SkipsNomination
 	}
 	return false
 }
@@ -469,14 +478,15 @@ const file_warren_v1_peer_proto_rawDesc = "" +
 	"technician\"7\n" +
 	"\rHelloResponse\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x10\n" +
-	"\x03tcp\x18\x02 \x01(\bR\x03tcp\"o\n" +
+	"\x03tcp\x18\x02 \x01(\bR\x03tcp\"\x9a\x01\n" +
 	"\tTransport\x12\x14\n" +
 	"\x05ufrag\x18\x01 \x01(\tR\x05ufrag\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x1e\n" +
 	"\n" +
 	"candidates\x18\x03 \x03(\tR\n" +
 	"candidates\x12\x10\n" +
-	"\x03tcp\x18\x04 \x01(\bR\x03tcp\"m\n" +
+	"\x03tcp\x18\x04 \x01(\bR\x03tcp\x12)\n" +
+	"\x10skips_nomination\x18\x05 \x01(\bR\x0fskipsNomination\"m\n" +
 	"\vOpenRequest\x12*\n" +
 	"\x05offer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05offer\x122\n" +
 	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"\x8c\x01\n" +
