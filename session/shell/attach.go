@@ -44,6 +44,7 @@ func (c *Client) Attach(ctx context.Context) (*warrenv1.ShellAttached, error) {
 	c.stdin.sent = attached.GetInput()
 	c.stdin.acked = attached.GetInputTaken()
 	c.received[Stdout] = &receiveWindow{received: attached.GetOutput(), consumed: attached.GetOutput(), acked: attached.GetOutput()}
+	c.received[Stdout].widen() // a replay can be as wide as the window before the reconnection
 
 	// Ask to be told who is watching, if the device can announce that.
 	if attached.GetAnnounces() && c.out.State != nil {

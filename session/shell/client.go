@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -36,11 +37,12 @@ type Exit struct {
 // Client is the technician's half of a shell session. Its methods are safe
 // for concurrent use.
 type Client struct {
-	stream   session.Stream
-	out      Output
-	stdin    *sendWindow                // flow control of the input
-	received map[Channel]*receiveWindow // flow control of stdout and stderr
-	done     chan struct{}              // closed when Run returns
+	stream    session.Stream
+	out       Output
+	stdin     *sendWindow                // flow control of the input
+	received  map[Channel]*receiveWindow // flow control of stdout and stderr
+	done      chan struct{}              // closed when Run returns
+	widenOnce sync.Once
 }
 
 // NewClient returns a client for a session's stream. The caller must call Run.
@@ -138,7 +140,7 @@ func (c *Client) checkExit(f frame) (Exit, error) {
 }
 
 // Acked acknowledges that the final consumer has taken n more bytes of ch, Stdout or Stderr. The
-// process is paused once 256 KiB are unacknowledged, or 4 MiB for a command over TCP.
+// process is paused while too much is unacknowledged, which is at most 4 MiB.
 func (c *Client) Acked(ctx context.Context, ch Channel, n int) error {
 	r, found := c.received[ch]
 	if !found || n < 0 {
@@ -150,7 +152,17 @@ func (c *Client) Acked(ctx context.Context, ch Channel, n int) error {
 		return nil
 	}
 
-	err := c.sendMessage(ctx, frame{kind: frameAck, channel: ch, offset: offset}.encode())
+	ack := frame{kind: frameAck, channel: ch, offset: offset}.encode()
+	if ch == Stdout {
+		// The first acknowledgement is sent twice, which tells the device's throttle that this
+		// client accepts a wide window.
+		c.widenOnce.Do(func() {
+			r.widen()
+			_ = c.sendMessage(ctx, ack) // the next call reports a failure
+		})
+	}
+
+	err := c.sendMessage(ctx, ack)
 	if errors.Is(err, io.ErrClosedPipe) {
 		return nil // the device may have finished; its output has already arrived
 	}

@@ -39,6 +39,9 @@ const (
 	frameListen    frameKind = 15 // the technician's first frame: subscribes to frameState
 	frameState     frameKind = 16 // a TerminalState: the owner, the watchers and the size
 	frameDismissed frameKind = 17 // the holder's final frame: why its node must end the session
+
+	// A node sends this kind to a holder that sets Reply.TakesCredit.
+	frameCredit frameKind = 18 // forwarded 8, batch 4, window 4
 )
 
 const (
@@ -86,6 +89,7 @@ type frame struct {
 	code    int32  // exit
 	stdout  uint64 // exit: the total length of the output
 	stderr  uint64
+	credit  credit
 }
 
 // dataFrame writes a data frame into buffer, which it returns.
@@ -116,6 +120,10 @@ func (f frame) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, f.stdout)
 		b = binary.BigEndian.AppendUint64(b, f.stderr)
 		return append(b, f.name...)
+	case frameCredit:
+		b = binary.BigEndian.AppendUint64(b, f.credit.forwarded)
+		b = binary.BigEndian.AppendUint32(b, uint32(f.credit.batch))
+		return binary.BigEndian.AppendUint32(b, uint32(f.credit.window))
 	case frameAttached, frameState, frameDismissed:
 		return append(b, f.data...)
 	default:
@@ -168,6 +176,13 @@ func (f *frame) parseBody(body []byte) (ok bool) {
 			f.channel = Channel(body[0])
 			f.offset = binary.BigEndian.Uint64(body[1:])
 			ok = f.channel >= Stdout && f.channel <= Stdin
+		}
+	case frameCredit:
+		if ok = len(body) == 16; ok {
+			f.credit.forwarded = binary.BigEndian.Uint64(body)
+			f.credit.batch = int(binary.BigEndian.Uint32(body[8:]))
+			f.credit.window = int(binary.BigEndian.Uint32(body[12:]))
+			ok = f.credit.window <= maxUnread
 		}
 	case frameExit:
 		if ok = len(body) >= 20; ok {

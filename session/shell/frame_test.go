@@ -18,6 +18,7 @@ func TestFrames(t *testing.T) {
 		{kind: frameStdinEnd, offset: 9},
 		{kind: frameAttached, data: []byte{16, 1}},
 		{kind: frameHangUp},
+		{kind: frameCredit, credit: credit{forwarded: 1 << 40, batch: minBatch, window: maxUnread}},
 		{kind: frameResize, columns: 80, rows: maxDimension},
 		{kind: frameSignal, name: "USR1"},
 		{kind: frameAck, channel: Stderr, offset: 1<<64 - 1},
@@ -28,7 +29,7 @@ func TestFrames(t *testing.T) {
 		if err != nil {
 			t.Errorf("%+v: %v", f.kind, err)
 		}
-		if diff := cmp.Diff(f, got, cmp.AllowUnexported(frame{})); diff != "" {
+		if diff := cmp.Diff(f, got, cmp.AllowUnexported(frame{}, credit{})); diff != "" {
 			t.Error(diff)
 		}
 	}

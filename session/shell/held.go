@@ -68,7 +68,7 @@ func (t *heldTerminal) Send(_ context.Context, message []byte) error {
 
 	switch frameKind(message[0]) {
 	case frameStdout:
-		t.history.add(message[dataHeader:])
+		t.history.add(message[dataHeader:], t.bridge.sendWindows[Stdout].replayLimit())
 		for _, w := range t.watchers {
 			w.queueOutput(message[dataHeader:], &t.history)
 		}
@@ -116,7 +116,7 @@ func (t *heldTerminal) attachOwner(c *holder.Conn, req request, open *holderv1.O
 	}
 
 	// Accept the request, and displace the previous connection.
-	sendReply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}})
+	sendReply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}, TakesCredit: true})
 	if acceptsOffer {
 		t.changeOwner(open.GetOwner())
 	}
@@ -141,7 +141,11 @@ func (t *heldTerminal) attachOwner(c *holder.Conn, req request, open *holderv1.O
 	attached := t.attachedMessage()
 	attached.Generation = t.generation
 	attached.Input, attached.InputTaken = t.bridge.input.received.byteCounts()
-	attached.Output = t.bridge.sendWindows[Stdout].rewindTo(max(resumeOffset, t.history.start))
+	replayLimit := t.bridge.sendWindows[Stdout].replayLimit()
+	if takeover { // the new client may not accept a wide window
+		replayLimit = Window
+	}
+	attached.Output = t.bridge.sendWindows[Stdout].rewindTo(max(resumeOffset, t.history.start), replayLimit)
 	if takeover || attached.GetOutput() > resumeOffset {
 		attached.Modes = t.history.replayFrom(attached.GetOutput())
 	}
@@ -228,6 +232,10 @@ func (t *heldTerminal) handleOwnerFrame(ctx context.Context, c *holder.Conn, mes
 	}
 
 	f, err := decodeFrame(message)
+	if f.kind == frameCredit { // it comes from the node, so it says nothing about the owner
+		t.bridge.sendWindows[Stdout].setCredit(f.credit)
+		return true
+	}
 	if f.kind == frameListen {
 		t.subscribeOwner()
 		return true
@@ -275,6 +283,7 @@ func (t *heldTerminal) markDetached() {
 	t.conn = nil
 	t.ownerSubscribed = false
 	t.info.Detached = time.Now().UnixMilli()
+	t.bridge.sendWindows[Stdout].setCredit(credit{})
 
 	t.setTimer(t.limits.pause, func() {
 		t.dropping = true

@@ -32,6 +32,7 @@ type holdingDevice struct {
 	name    string // likewise
 	// older makes the next technician's side one that knows no announcements.
 	older   bool
+	link    *fakeLink // nil is a stream without a pacer
 	running sync.WaitGroup
 }
 
@@ -82,6 +83,11 @@ func (d *holdingDevice) attach(r *warrenv1.ShellRequest) *attachment {
 	request.Payload, request.TechnicianKey = must(Payload(r)), d.key
 	request.Technician = d.name
 	technician, device, cut := sessiontest.Pipe()
+	if d.link != nil {
+		link := *d.link
+		link.Stream = device
+		device = link
+	}
 	a := &attachment{cut: cut, served: make(chan error, 1)}
 	request.Note = func(what string) { a.locked(func() { a.notes = append(a.notes, what) }) }
 	d.running.Go(func() {

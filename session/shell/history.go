@@ -1,9 +1,13 @@
 package shell
 
-import "warren/session/vt"
+import (
+	"bytes"
+
+	"warren/session/vt"
+)
 
 // history is a terminal's recent output, for replay to a client that attaches. It grows to twice
-// the flow control Window and is then cut to one Window, so that the data is seldom moved.
+// what has to be kept and is then cut, so that the data is seldom moved.
 type history struct {
 	start uint64   // the offset of data[0] in the whole output
 	modes vt.Modes // the terminal's modes at start
@@ -12,9 +16,12 @@ type history struct {
 
 func (h *history) endOffset() uint64 { return h.start + uint64(len(h.data)) }
 
-func (h *history) add(output []byte) {
-	if len(h.data)+len(output) > 2*Window {
-		h.dropBefore(h.endOffset() - Window)
+func (h *history) add(output []byte, keep int) {
+	if len(h.data)+len(output) > 2*keep {
+		h.dropBefore(h.endOffset() - uint64(keep))
+	}
+	if cap(h.data) > 4*keep { // a wide window has ended
+		h.data = bytes.Clone(h.data)
 	}
 	h.data = append(h.data, output...)
 }

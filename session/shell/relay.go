@@ -19,8 +19,9 @@ var errNotHeld = errors.New("not held")
 
 // serveSession relays a session to a terminal in the holder, the process that keeps terminals alive
 // while the node restarts. req starts a new terminal if req.resume is nil, and otherwise resumes or
-// watches an existing one. After errNotHeld the caller may run a new terminal itself.
-func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r session.Request, req request, a account.Account) error {
+// watches an existing one. After errNotHeld the caller may run a new terminal itself. link is
+// nil over TCP.
+func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, link session.Paced, r session.Request, req request, a account.Account) error {
 	if ts == nil {
 		return errNotHeld
 	}
@@ -28,7 +29,7 @@ func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r sessi
 	// Have all terminals checked against the policy afterwards: access may have changed before the
 	// holder listed this one.
 	defer trySignal(ts.recheck)
-	c, before, err := ts.openInHolder(ctx, r, req, a)
+	c, reply, err := ts.openInHolder(ctx, r, req, a)
 	switch {
 	case req.watch && TooNew(err): // the holder's version does not know watching
 		return &session.EndError{Reason: reasonOlderHolder}
@@ -40,10 +41,16 @@ func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, r sessi
 	}
 	defer c.Close()
 
+	if link != nil && reply.GetTakesCredit() {
+		s = &throttle{Stream: s, link: link, grant: func(granted credit) {
+			c.Send(frame{kind: frameCredit, credit: granted}.encode())
+		}}
+	}
+
 	// Once the holder has accepted, update the audit log and the list of sessions.
 	onAttached := func() {
 		if req.resume != nil && r.Note != nil {
-			r.Note(attachmentNote(r, req, before))
+			r.Note(attachmentNote(r, req, onlyTerminal(reply)))
 		}
 		if req.watch && r.Detail != nil {
 			r.Detail(Watching)
@@ -105,9 +112,9 @@ func relayFrames(ctx context.Context, c *holder.Conn, s session.Stream, onAttach
 	}
 }
 
-// openInHolder asks the holder to start or resume a terminal. It also returns the terminal's
+// openInHolder asks the holder to start or resume a terminal. The reply has the terminal's
 // earlier state, if the holder reports it.
-func (ts *Terminals) openInHolder(ctx context.Context, r session.Request, req request, a account.Account) (*holder.Conn, *holderv1.Terminal, error) {
+func (ts *Terminals) openInHolder(ctx context.Context, r session.Request, req request, a account.Account) (*holder.Conn, *holderv1.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, holderTimeout+2*pamTimeout)
 	defer cancel()
 	dialing, stopDialing := context.WithTimeout(ctx, holderTimeout)
@@ -139,7 +146,7 @@ func (ts *Terminals) openInHolder(ctx context.Context, r session.Request, req re
 		_ = c.Close()
 		return nil, nil, err
 	}
-	return c, onlyTerminal(response), nil
+	return c, response, nil
 }
 
 // onlyTerminal returns the single terminal in a reply, or nil.

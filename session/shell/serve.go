@@ -39,6 +39,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	if req.agentListener { // the session only forwards an SSH agent
 		return k.serveAgent(ctx, s, r, user)
 	}
+	link, _ := s.(session.Paced)
 	if r.Recorder != nil {
 		s = recordStream(s, r.Recorder, req)
 	}
@@ -46,7 +47,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	// A terminal that must outlive its session runs in a separate process, the holder. errNotHeld
 	// means that the holder has neither started nor found the terminal.
 	if req.hold || req.resume != nil {
-		if err := k.terminals.serveSession(ctx, s, r, req, user); !errors.Is(err, errNotHeld) {
+		if err := k.terminals.serveSession(ctx, s, link, r, req, user); !errors.Is(err, errNotHeld) {
 			return err
 		}
 		if req.resume != nil {
@@ -81,6 +82,10 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 
 	leaveService(p, r) // so that its programs survive a restart of the node's service
 	bridge := newProcessBridge(s, p)
+	if link != nil {
+		s = &throttle{Stream: s, link: link, grant: bridge.sendWindows[Stdout].setCredit}
+		bridge.stream = s
+	}
 	overTCP := r.Accept != nil
 	if overTCP && !req.terminal { // every client that can use TCP knows frameWide
 		bridge.widenWindows(ctx)
@@ -250,6 +255,7 @@ func (b *processBridge) pumpOutput(ctx context.Context, c Channel, file *os.File
 		default:
 		}
 
+		buffer = buffer[:b.sendWindows[c].batchSize()]
 		began := time.Now()
 		n, err := file.Read(buffer)
 		// A PTY returns 4 KiB at a time. Read on, because fewer and fuller messages are cheaper.

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -24,7 +25,8 @@ type sendWindow struct {
 	sent   uint64
 	acked  uint64
 	window int
-	moved  chan struct{} // closed and replaced when acked or window changes
+	credit credit        // replaces window, unless it is the zero value
+	moved  chan struct{} // closed and replaced when a limit changes
 }
 
 func newSendWindow() *sendWindow { return &sendWindow{window: Window, moved: make(chan struct{})} }
@@ -41,7 +43,7 @@ func (s *sendWindow) reserveBytes(ctx context.Context, done <-chan struct{}, n i
 
 		s.mu.Lock()
 		offset := s.sent
-		free := s.window - int(s.sent-s.acked)
+		free := s.freeBytes()
 		moved := s.moved
 		if free > 0 {
 			n = min(n, free)
@@ -59,6 +61,40 @@ func (s *sendWindow) reserveBytes(ctx context.Context, done <-chan struct{}, n i
 			return 0, 0, context.Cause(ctx)
 		}
 	}
+}
+
+func (s *sendWindow) freeBytes() int {
+	unacked := int(s.sent - s.acked)
+	if s.credit.batch == 0 {
+		return s.window - unacked
+	}
+
+	// A batch is not cut to fit the credit, which would make the frames ever smaller.
+	if waiting := int(s.sent - s.credit.forwarded); waiting >= s.credit.batch {
+		return 0
+	}
+	return s.credit.window - unacked
+}
+
+func (s *sendWindow) setCredit(c credit) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.credit = c
+	s.notifyMoved()
+}
+
+// batchSize returns how many bytes to read from the program at once.
+func (s *sendWindow) batchSize() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return min(cmp.Or(s.credit.batch, readSize), readSize)
+}
+
+// replayLimit returns how much of the output a client that reconnects may need again.
+func (s *sendWindow) replayLimit() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(int(s.sent-s.acked), Window)
 }
 
 // ack records that all bytes before offset are consumed.
@@ -90,18 +126,30 @@ func (s *sendWindow) setWindow(n int) {
 
 // awaitDrained waits until no more than Window is unacknowledged.
 func (s *sendWindow) awaitDrained(ctx context.Context) error {
-	// A window of this size has a free byte exactly then. Reserving nothing waits for that byte.
-	s.setWindow(Window + 1)
-	_, _, err := s.reserveBytes(ctx, nil, 0)
-	return err
+	for {
+		s.mu.Lock()
+		unacked := s.sent - s.acked
+		moved := s.moved
+		s.mu.Unlock()
+		if unacked <= Window {
+			return nil
+		}
+
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // rewindTo prepares to send output again to a client that resumes. It marks the bytes from offset
-// on as unacknowledged, but at most the last Window of them, and returns the offset of the first.
-func (s *sendWindow) rewindTo(offset uint64) uint64 {
+// on as unacknowledged, but at most the last limit of them, and returns the offset of the first.
+func (s *sendWindow) rewindTo(offset uint64, limit int) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.acked = max(offset, s.sent-min(s.sent, Window))
+	s.acked = max(offset, s.sent-min(s.sent, uint64(limit)))
+	s.credit = credit{}
 	s.notifyMoved()
 	return s.acked
 }

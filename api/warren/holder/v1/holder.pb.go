@@ -451,7 +451,9 @@ type Reply struct {
 	// Why nothing was done; empty otherwise.
 	Refused string `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
 	// For a list, all. For an Open, that terminal as it was before, and for a HandOver as it is after.
-	Terminals     []*Terminal `protobuf:"bytes,2,rep,name=terminals,proto3" json:"terminals,omitempty"`
+	Terminals []*Terminal `protobuf:"bytes,2,rep,name=terminals,proto3" json:"terminals,omitempty"`
+	// The holder accepts frames of credit on this connection, which limit the output that it sends ahead.
+	TakesCredit   bool `protobuf:"varint,3,opt,name=takes_credit,json=takesCredit,proto3" json:"takes_credit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +500,13 @@ func (x *Reply) GetTerminals() []*Terminal {
 		return x.Terminals
 	}
 	return nil
+}
+
+func (x *Reply) GetTakesCredit() bool {
+	if x != nil {
+		return x.TakesCredit
+	}
+	return false
 }
 
 type Terminal struct {
@@ -602,10 +611,11 @@ const file_warren_holder_v1_holder_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\rR\x06groups\x12\x12\n" +
 	"\x04home\x18\x05 \x01(\tR\x04home\x12\x14\n" +
 	"\x05shell\x18\x06 \x01(\tR\x05shell\x12\x16\n" +
-	"\x06change\x18\a \x01(\bR\x06change\"[\n" +
+	"\x06change\x18\a \x01(\bR\x06change\"~\n" +
 	"\x05Reply\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\tR\arefused\x128\n" +
-	"\tterminals\x18\x02 \x03(\v2\x1a.warren.holder.v1.TerminalR\tterminals\"\xc9\x01\n" +
+	"\tterminals\x18\x02 \x03(\v2\x1a.warren.holder.v1.TerminalR\tterminals\x12!\n" +
+	"\ftakes_credit\x18\x03 \x01(\bR\vtakesCredit\"\xc9\x01\n" +
 	"\bTerminal\x123\n" +
 	"\bterminal\x18\x01 \x01(\v2\x17.warren.v1.HeldTerminalR\bterminal\x12-\n" +
 	"\x05owner\x18\x02 \x01(\v2\x17.warren.holder.v1.OwnerR\x05owner\x126\n" +

@@ -1,0 +1,134 @@
+package shell
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"warren/session"
+)
+
+const (
+	// batchTime is for how much of the link's time output is read at once.
+	batchTime = 20 * time.Millisecond
+	minBatch  = 2 << 10
+	maxBatch  = Window / 2
+	// unreadTime is how long the technician's screen may need for output that has arrived.
+	unreadTime = 100 * time.Millisecond
+	// repairTrips is how many round trips output stays unacknowledged if a packet is lost.
+	repairTrips = 3
+	// The window exceeds Window only as far as maxOutputRate, in bytes a second, needs it, because
+	// the holder keeps a window in memory. It is never less, since clients may count on that much.
+	maxUnread     = 2 << 20
+	maxOutputRate = 4 << 20
+)
+
+// credit says how far a program's stdout may run ahead. The zero value leaves only the usual Window.
+type credit struct {
+	// forwarded is the offset up to which the output has left for the technician.
+	forwarded uint64
+	// batch is how much is read at once, and how much may wait beyond forwarded.
+	batch int
+	// window is how much may be unacknowledged.
+	window int
+}
+
+// throttle is a stream that bounds the output ahead of the technician by time, so that Ctrl-C acts
+// at once. It watches the frames, and grants credit to whatever reads the program's output.
+//
+//	program --batch--> throttle --the pacer's window--> technician's screen
+//	   ^------credit------'  <-------acknowledgements--------'
+type throttle struct {
+	session.Stream
+
+	link  session.Paced
+	grant func(credit) // must not block
+
+	mu        sync.Mutex
+	granted   credit
+	forwarded uint64
+	acks      []timedAck // those of the last few round trips, and the one before them
+	// caughtUpAt is when so little was unread that no acknowledgement was due.
+	caughtUpAt time.Time
+	// wide is set once the client has repeated an acknowledgement, which says that it accepts more
+	// than Window. Older devices ignore the repetition.
+	wide bool
+}
+
+type timedAck struct {
+	at     time.Time
+	offset uint64
+}
+
+// Send implements session.Stream.
+func (t *throttle) Send(ctx context.Context, message []byte) error {
+	if err := t.Stream.Send(ctx, message); err != nil {
+		return err
+	}
+
+	if f, _ := decodeFrame(message); f.kind == frameStdout {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if len(t.acks) == 0 || f.offset-t.acks[len(t.acks)-1].offset < ackEvery {
+			t.caughtUpAt = time.Now()
+		}
+		t.forwarded = f.offset + uint64(len(f.data))
+		if t.forwarded-t.granted.forwarded >= uint64(t.granted.batch/2) {
+			t.renewCredit()
+		}
+	}
+	return nil
+}
+
+// Receive implements session.Stream.
+func (t *throttle) Receive(ctx context.Context) ([]byte, error) {
+	message, err := t.Stream.Receive(ctx)
+	if f, _ := decodeFrame(message); f.kind == frameAck && f.channel == Stdout {
+		t.recordAck(f.offset)
+	}
+	return message, err
+}
+
+func (t *throttle) recordAck(offset uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	switch n := len(t.acks); {
+	case n == 0 || offset > t.acks[n-1].offset:
+		t.acks = append(t.acks, timedAck{time.Now(), offset})
+	case offset == t.acks[n-1].offset:
+		t.wide = true
+	}
+	t.renewCredit()
+}
+
+func (t *throttle) renewCredit() {
+	pace := t.link.Pace()
+	t.granted = credit{
+		forwarded: t.forwarded,
+		batch:     min(max(pace.BytesIn(batchTime), minBatch), maxBatch),
+		window:    t.unreadLimit(pace.RoundTrip),
+	}
+	t.grant(t.granted)
+}
+
+// unreadLimit returns the window that suits the speed at which the technician's screen reads.
+func (t *throttle) unreadLimit(roundTrip time.Duration) int {
+	period := repairTrips*roundTrip + unreadTime
+	for len(t.acks) > 1 && time.Since(t.acks[1].at) > period {
+		t.acks = t.acks[1:]
+	}
+	if !t.wide {
+		return Window
+	}
+
+	// The screen counts as fast until it has had enough output to show its speed.
+	spare := 2 * ackEvery
+	if time.Since(t.caughtUpAt) < period {
+		spare = 2 * Window
+	}
+
+	readLately := min(t.acks[len(t.acks)-1].offset-t.acks[0].offset, maxUnread)
+	needed := int(maxOutputRate * (repairTrips * roundTrip).Seconds())
+	return max(min(spare+int(readLately)*3/2, needed, maxUnread), Window)
+}
