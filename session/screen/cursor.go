@@ -15,7 +15,7 @@ const (
 	maxCachedCursors = 256
 	// cursorInterval is the shortest time between two shapes, and cursorRate is the bandwidth for
 	// their pixels, in bytes a second. Shapes need limits of their own, since they bypass the
-	// pacer.
+	// frame window.
 	cursorInterval = 20 * time.Millisecond
 	cursorRate     = 128 << 10
 )

@@ -8,7 +8,7 @@
 //
 //	device                                               technician
 //	Source --damage, pixels--> viewer --events, frames--> page
-//	                            pacer <------ack---------
+//	                     frame window <------ack---------
 //	Seat  <-------------------- input <-----ScreenInput--
 //
 // A message on the stream is one byte for its kind, followed by its body. A frame of pixels (see

@@ -3,14 +3,16 @@ package screen
 import (
 	"context"
 	"time"
+
+	"warren/session"
 )
 
 // A viewer is one remote desktop session. It sends the repainted areas of the display (the damage)
 // as frames. A frame holds either tiles, which are rectangles of losslessly compressed pixels, or
-// video for a constantly changing region (v.motion). The pacer is the congestion control.
+// video for a constantly changing region (v.motion). The frame window limits both.
 
 // sendTiles grabs the damaged areas and sends one lossless frame, with as many of the changed
-// pixels as the pacer allows. The rest stays marked as damaged, and is grabbed again next time.
+// pixels as the frame window allows. The rest stays marked as damaged, and is grabbed again next time.
 func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 	budget := v.frameBudget(now)
 	if budget == 0 {
@@ -52,7 +54,7 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 	}
 
 	v.layoutChanges = 0 // the layout was stable for long enough to make a frame
-	if v.damage.dirty { // send the rest as soon as the pacer allows
+	if v.damage.dirty { // send the rest as soon as the frame window allows
 		v.nextFrame = now
 	}
 	if frame == nil { // no pixel has really changed
@@ -78,7 +80,7 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 // sendFrame accounts for, records and sends an encoded frame of tiles or of video.
 func (v *viewer) sendFrame(ctx context.Context, now time.Time, frame []byte, isVideo bool) error {
 	v.mu.Lock()
-	v.pacer.recordSent(v.encoder.Number(), len(frame), isVideo, now)
+	v.frames.recordSent(v.encoder.Number(), len(frame), isVideo, now)
 	v.mu.Unlock()
 
 	v.meter.bytes += len(frame)
@@ -95,19 +97,22 @@ func (v *viewer) sendFrame(ctx context.Context, now time.Time, frame []byte, isV
 func (v *viewer) frameBudget(now time.Time) int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.frameBudget(now)
+	if link, ok := v.stream.(session.Paced); ok {
+		v.frames.link = link.Pace()
+	}
+	return v.frames.frameBudget(now)
 }
 
-// canEncodeVideo reports whether the pacer allows encoding another video frame.
+// canEncodeVideo reports whether the frame window allows encoding another video frame.
 func (v *viewer) canEncodeVideo(now time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.canEncodeVideo(now)
+	return v.frames.canEncodeVideo(now)
 }
 
 // videoSendTime returns when the bandwidth limit allows sending the pending video frame.
 func (v *viewer) videoSendTime(now time.Time) time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.bandwidth.earliestSend(len(v.motion.pending.packet.Bytes), now)
+	return v.frames.bandwidth.earliestSend(len(v.motion.pending.packet.Bytes), now)
 }

@@ -156,10 +156,10 @@ func (v *viewer) updateVideo(ctx context.Context, now time.Time) error {
 
 	// Give the chooser the link's state, the technician's requested mode, and whether tiles lag.
 	v.mu.Lock()
-	bandwidthLimit := v.pacer.bandwidth.limit
-	link := video.Link{Rate: v.pacer.peakRate(), Most: bandwidthLimit}
+	bandwidthLimit := v.frames.bandwidth.limit
+	link := video.Link{Rate: v.frames.peakRate(), Most: bandwidthLimit}
 	mode := v.desiredMode
-	isWatching := v.pacer.hasRecentAck(now)
+	isWatching := v.frames.hasRecentAck(now)
 	v.mu.Unlock()
 
 	if !v.damage.dirty || !isWatching { // a hidden page does not count as lagging
@@ -255,7 +255,7 @@ func (v *viewer) encodeVideoFrame(ctx context.Context, now time.Time) error {
 	m := v.motion
 	m.clock.recordGrab(now)
 	v.mu.Lock()
-	v.pacer.bandwidth.dropSavings()
+	v.frames.bandwidth.dropSavings()
 	v.mu.Unlock()
 
 	for _, r := range m.damage.takeRects() {

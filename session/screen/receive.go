@@ -36,7 +36,7 @@ func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 		return nil
 	case *warrenv1.ScreenInput_Ack:
 		v.mu.Lock()
-		err := v.pacer.recordAck(input.Ack.GetNumber(), time.Now())
+		err := v.frames.recordAck(input.Ack.GetNumber(), time.Now())
 		v.mu.Unlock()
 		v.wake()
 		return err
@@ -48,7 +48,7 @@ func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 		return nil
 	case *warrenv1.ScreenInput_Quality:
 		v.mu.Lock()
-		v.pacer.bandwidth.setLimit(input.Quality.GetMaxKbitS(), time.Now())
+		v.frames.bandwidth.setLimit(input.Quality.GetMaxKbitS(), time.Now())
 		switch input.Quality.GetMode() {
 		case "lossless":
 			v.desiredMode = video.Lossless

@@ -91,7 +91,7 @@ func (v *viewer) sendQuality(ctx context.Context, now time.Time) error {
 	}
 
 	v.mu.Lock()
-	rtt := v.pacer.rtt
+	rtt := v.frames.rtt
 	v.mu.Unlock()
 
 	q := &warrenv1.ScreenQuality{

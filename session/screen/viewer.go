@@ -87,7 +87,7 @@ type viewer struct {
 	seat        Seat                       // keyboard and pointer; nil if input is not accepted
 
 	mu            sync.Mutex
-	pacer         *pacer               // congestion control
+	frames        *frameWindow         // limits the unacknowledged frames
 	pendingView   *warrenv1.ScreenView // a requested change of size or monitor
 	desiredMode   video.Wish           // automatic, lossless or video
 	notes         []words.Sentence     // messages that wait to be shown to the technician
@@ -113,7 +113,7 @@ func (m contextMutex) lockContext(ctx context.Context) error {
 func newViewer(k *kind, s session.Stream, r session.Request, options *warrenv1.ScreenRequest) *viewer {
 	return &viewer{
 		kind: k, stream: s, request: r, options: options, startedAt: time.Now(),
-		pacer:          newPacer(),
+		frames:         newFrameWindow(),
 		passwords:      make(chan string, 1),
 		cursors:        map[uint32]bool{},
 		woken:          make(chan struct{}, 1),

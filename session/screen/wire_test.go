@@ -159,10 +159,10 @@ func TestDirt(t *testing.T) {
 var testTime = time.Unix(1e9, 0)
 
 func TestAcknowledgements(t *testing.T) {
-	if err := newPacer().recordAck(1, testTime); !errors.Is(err, errMessage) {
+	if err := newFrameWindow().recordAck(1, testTime); !errors.Is(err, errMessage) {
 		t.Errorf("a frame that was not sent: %v", err)
 	}
-	p := newPacer()
+	p := newFrameWindow()
 	p.recordSent(1, 100, false, testTime)
 	if err := p.recordAck(2, testTime); !errors.Is(err, errMessage) {
 		t.Errorf("a frame that was not sent: %v", err)

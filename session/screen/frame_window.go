@@ -3,6 +3,8 @@ package screen
 import (
 	"fmt"
 	"time"
+
+	"warren/session"
 )
 
 const (
@@ -26,16 +28,21 @@ const (
 	ackFreshness = time.Second
 	// maxFramesInFlight bounds the frames in flight.
 	maxFramesInFlight = 64
+	// longPath is the round trip from which the path, and not the page, is the likely bottleneck.
+	longPath = 15 * time.Millisecond
+	// repairTrips is how many round trips a frame stays unacknowledged if a packet is lost.
+	repairTrips = 3
 )
 
-// pacer is the congestion control for the frames of a remote desktop. The viewer (the technician's
-// page) acknowledges each frame. A frame holds either lossless tiles, which are cut to the size
-// that the pacer allows, or video, whose size the codec decides.
+// frameWindow limits the frames of a remote desktop that the viewer (the technician's page) has not
+// acknowledged as painted. A frame holds either lossless tiles, which are cut to the size that the
+// window allows, or video, whose size the codec decides.
 //
-// The pacer allows as many bytes in flight as the link delivers in the base round trip plus
-// queueTarget. Like BBR, it measures from acknowledgements: the rate from the bytes delivered
-// between sending a frame and its acknowledgement, and the base round trip from frames sent on an
-// idle link.
+// While the path between the two nodes explains how late the acknowledgements are, the stream's
+// pacer sets the speed (see followsLink). Otherwise the page is the bottleneck. The window then
+// allows as many bytes as the page paints in the base round trip plus queueTarget. It measures the
+// rate from the bytes delivered between sending a frame and its acknowledgement, and the base round
+// trip from frames that were sent alone.
 //
 //	slow start: the window grows by the bytes acknowledged, until a queue builds up
 //	steady:     the window grows slowly while the queue is short, and shrinks to rate
@@ -43,11 +50,12 @@ const (
 //	probing:    at first, and every probeInterval, all frames must be acknowledged before
 //	            a short frame is sent, which measures the base round trip
 //
-// The pacer reads no clock: callers pass the time.
-type pacer struct {
+// The frame window reads no clock: callers pass the time.
+type frameWindow struct {
 	window    float64 // bytes
 	slowStart bool
 	bandwidth bandwidthBudget // the limit that the viewer has set
+	link      session.Pace    // the zero value if the stream has no pacer
 
 	unacked       []frameInFlight // oldest first
 	bytesInFlight int
@@ -74,20 +82,20 @@ type frameInFlight struct {
 	number        uint32
 	bytes         int
 	sentAt        time.Time
-	delivered     int       // pacer.delivered when the frame was sent
+	delivered     int       // frameWindow.delivered when the frame was sent
 	deliveredAt   time.Time // when that count was reached
 	alone         bool      // nothing else was in flight
 	windowLimited bool      // with this frame, at least half of the window was in use
 	isVideo       bool
 }
 
-func newPacer() *pacer { return &pacer{window: initialWindow, slowStart: true} }
+func newFrameWindow() *frameWindow { return &frameWindow{window: initialWindow, slowStart: true} }
 
 // frameBudget returns how many bytes a frame may have now, within the window and the viewer's
 // limit. 0 means that no frame may be sent yet.
-func (p *pacer) frameBudget(now time.Time) int {
-	n := p.linkBudget(now)
-	if available, limited := p.bandwidth.availableBytes(now); limited {
+func (w *frameWindow) frameBudget(now time.Time) int {
+	n := w.linkBudget(now)
+	if available, limited := w.bandwidth.availableBytes(now); limited {
 		if available < minWindow/2 {
 			return 0
 		}
@@ -97,173 +105,194 @@ func (p *pacer) frameBudget(now time.Time) int {
 }
 
 // linkBudget returns how many bytes the window allows a frame now. It starts a probe if one is due.
-func (p *pacer) linkBudget(now time.Time) int {
-	p.probing = now.Sub(p.measuredAt) > probeInterval
-	window := p.effectiveWindow()
+func (w *frameWindow) linkBudget(now time.Time) int {
+	if w.followsLink() {
+		w.probing = false
+		if w.bytesInFlight >= w.link.BytesIn(w.linkDelay()) || len(w.unacked) >= maxFramesInFlight {
+			return 0
+		}
+		return max(w.link.BytesIn(queueTarget/2), minWindow)
+	}
+
+	w.probing = now.Sub(w.measuredAt) > probeInterval
+	window := w.effectiveWindow()
 	switch {
-	case p.probing && p.bytesInFlight > 0, len(p.unacked) >= maxFramesInFlight:
+	case w.probing && w.bytesInFlight > 0, len(w.unacked) >= maxFramesInFlight:
 		return 0
-	case p.probing: // a short frame measures the base round trip
+	case w.probing: // a short frame measures the base round trip
 		return smallFrame / 2
 	}
 
 	// Wait until a quarter of the window is free. Video keeps to the link's rate by itself, so it
 	// is not counted.
-	inFlight := p.bytesInFlight - p.video.bytes
+	inFlight := w.bytesInFlight - w.video.bytes
 	if inFlight > 0 && float64(inFlight)+max(window/4, minWindow/2) > window {
 		return 0
 	}
 
 	// One frame may take half of the window and, after slow start, half of queueTarget to transmit.
 	frameLimit := max(window/2, minWindow)
-	if !p.slowStart {
-		frameLimit = min(frameLimit, max(p.peakRate()*(queueTarget/2).Seconds(), minWindow))
+	if !w.slowStart {
+		frameLimit = min(frameLimit, max(w.peakRate()*(queueTarget/2).Seconds(), minWindow))
 	}
 	return int(max(min(window-float64(inFlight), frameLimit), minWindow/2))
+}
+
+// followsLink reports whether the stream's pacer alone sets the speed. The wait for a lost packet
+// would otherwise be taken for a queue.
+func (w *frameWindow) followsLink() bool {
+	return w.link.RoundTrip >= longPath && w.rtt <= w.linkDelay()
+}
+
+// linkDelay returns the longest time to an acknowledgement that the path can explain.
+func (w *frameWindow) linkDelay() time.Duration {
+	return repairTrips*w.link.RoundTrip + 2*queueTarget
 }
 
 // canEncodeVideo reports whether encoding a video frame may start. The codec fits the size to the
 // link's rate, so only latency counts here: while one frame is encoded, the previous frame may be
 // in flight or being painted.
-func (p *pacer) canEncodeVideo(now time.Time) bool {
-	if available, limited := p.bandwidth.availableBytes(now); limited && available <= 0 {
+func (w *frameWindow) canEncodeVideo(now time.Time) bool {
+	if available, limited := w.bandwidth.availableBytes(now); limited && available <= 0 {
 		return false
 	}
-	blockedByProbe := p.linkBudget(now) <= 0 && p.probing // linkBudget updates p.probing
-	return !blockedByProbe && p.video.frames < 2
+	blockedByProbe := w.linkBudget(now) <= 0 && w.probing // linkBudget updates w.probing
+	return !blockedByProbe && w.video.frames < 2
 }
 
 // effectiveWindow returns the window, reduced to suit the viewer's bandwidth limit.
-func (p *pacer) effectiveWindow() float64 {
-	if p.bandwidth.limit > 0 {
-		return min(p.window, max(p.bandwidth.limit*(p.baseRTT+queueTarget).Seconds(), minWindow))
+func (w *frameWindow) effectiveWindow() float64 {
+	if w.bandwidth.limit > 0 {
+		return min(w.window, max(w.bandwidth.limit*(w.baseRTT+queueTarget).Seconds(), minWindow))
 	}
-	return p.window
+	return w.window
 }
 
 // recordSent adds a frame to the frames in flight.
-func (p *pacer) recordSent(number uint32, bytes int, isVideo bool, now time.Time) {
-	f := frameInFlight{number: number, bytes: bytes, sentAt: now, delivered: p.delivered, deliveredAt: p.ackedAt, alone: p.bytesInFlight == 0, isVideo: isVideo}
+func (w *frameWindow) recordSent(number uint32, bytes int, isVideo bool, now time.Time) {
+	f := frameInFlight{number: number, bytes: bytes, sentAt: now, delivered: w.delivered, deliveredAt: w.ackedAt, alone: w.bytesInFlight == 0, isVideo: isVideo}
 	if f.alone {
 		f.deliveredAt = now
 	}
 
-	p.bytesInFlight += bytes
-	p.bandwidth.chargeFrame(bytes, now)
+	w.bytesInFlight += bytes
+	w.bandwidth.chargeFrame(bytes, now)
 	if isVideo {
-		p.video.frames++
-		p.video.bytes += bytes
+		w.video.frames++
+		w.video.bytes += bytes
 	}
 
-	f.windowLimited = float64(p.bytesInFlight) >= p.window/2
-	p.unacked = append(p.unacked, f)
+	f.windowLimited = float64(w.bytesInFlight) >= w.window/2
+	w.unacked = append(w.unacked, f)
 }
 
 // recordAck records that the viewer has painted all frames up to number.
-func (p *pacer) recordAck(number uint32, now time.Time) error {
-	if len(p.unacked) == 0 || number < p.unacked[0].number {
-		if number > p.lastAcked {
+func (w *frameWindow) recordAck(number uint32, now time.Time) error {
+	if len(w.unacked) == 0 || number < w.unacked[0].number {
+		if number > w.lastAcked {
 			return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 		}
 		return nil // a duplicate, or from before a change of view
 	}
-	if number > p.unacked[len(p.unacked)-1].number {
+	if number > w.unacked[len(w.unacked)-1].number {
 		return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 	}
 
 	var f frameInFlight // after the loop, the newest of the acknowledged frames
 	bytes := 0
 	windowLimited := false
-	for len(p.unacked) > 0 && p.unacked[0].number <= number {
-		f = p.unacked[0]
-		p.unacked = p.unacked[1:]
+	for len(w.unacked) > 0 && w.unacked[0].number <= number {
+		f = w.unacked[0]
+		w.unacked = w.unacked[1:]
 		bytes += f.bytes
 		if f.isVideo {
-			p.video.frames--
-			p.video.bytes -= f.bytes
+			w.video.frames--
+			w.video.bytes -= f.bytes
 		}
 		windowLimited = windowLimited || f.windowLimited
 	}
 
-	p.lastAcked = number
-	p.bytesInFlight -= bytes
-	p.delivered += bytes
-	p.ackedAt = now
-	p.rtt = now.Sub(f.sentAt)
+	w.lastAcked = number
+	w.bytesInFlight -= bytes
+	w.delivered += bytes
+	w.ackedAt = now
+	w.rtt = now.Sub(f.sentAt)
 
-	p.updateEstimates(f, now)
-	p.adjustWindow(bytes, windowLimited, now)
+	w.updateEstimates(f, now)
+	w.adjustWindow(bytes, windowLimited, now)
 	return nil
 }
 
 // updateEstimates updates the rate and the base round trip from an acknowledged frame.
-func (p *pacer) updateEstimates(f frameInFlight, now time.Time) {
+func (w *frameWindow) updateEstimates(f frameInFlight, now time.Time) {
 	took := now.Sub(f.deliveredAt)
 	if f.alone { // the base round trip says nothing about the rate
-		took -= p.baseRTT
+		took -= w.baseRTT
 		if f.bytes <= smallFrame || took < minRateSample {
 			took = 0 // too short for a rate sample
 		}
 	}
 
 	if took > 0 {
-		rate := float64(p.delivered-f.delivered) / took.Seconds()
-		if now.Sub(p.rateSince) > rateMemory {
-			p.rate[1] = p.rate[0]
-			p.rate[0] = 0
-			p.rateSince = now
+		rate := float64(w.delivered-f.delivered) / took.Seconds()
+		if now.Sub(w.rateSince) > rateMemory {
+			w.rate[1] = w.rate[0]
+			w.rate[0] = 0
+			w.rateSince = now
 			if !f.windowLimited { // light traffic does not mean that the link is slower
-				p.rate[0] = p.rate[1]
+				w.rate[0] = w.rate[1]
 			}
 		}
-		p.rate[0] = max(p.rate[0], rate)
+		w.rate[0] = max(w.rate[0], rate)
 	}
 
-	wasProbe := f.alone && p.probing
-	if wasProbe || p.rtt <= p.baseRTT {
-		p.baseRTT = p.estimateBaseRTT(f)
-		p.measuredAt = now
-		p.probing = false
+	wasProbe := f.alone && w.probing
+	if wasProbe || w.baseRTT == 0 || w.rtt <= w.baseRTT {
+		w.baseRTT = w.estimateBaseRTT(f)
+		w.measuredAt = now
+		w.probing = false
 	}
 }
 
 // estimateBaseRTT returns the base round trip as measured by f, which met no queue. A video frame
 // cannot be kept short for the probe, so a large frame's transmission time is subtracted, if that
 // is known.
-func (p *pacer) estimateBaseRTT(f frameInFlight) time.Duration {
-	hasEstimates := p.baseRTT != 0 && p.peakRate() != 0
-	if f.bytes <= smallFrame || p.rtt <= p.baseRTT || !hasEstimates {
-		return p.rtt
+func (w *frameWindow) estimateBaseRTT(f frameInFlight) time.Duration {
+	hasEstimates := w.baseRTT != 0 && w.peakRate() != 0
+	if f.bytes <= smallFrame || w.rtt <= w.baseRTT || !hasEstimates {
+		return w.rtt
 	}
 
-	transmission := time.Duration(float64(f.bytes) / p.peakRate() * float64(time.Second))
-	return max(p.rtt-transmission, p.baseRTT)
+	transmission := time.Duration(float64(f.bytes) / w.peakRate() * float64(time.Second))
+	return max(w.rtt-transmission, w.baseRTT)
 }
 
 // hasRecentAck reports whether the viewer has acknowledged a frame within ackFreshness.
-func (p *pacer) hasRecentAck(now time.Time) bool { return now.Sub(p.ackedAt) <= ackFreshness }
+func (w *frameWindow) hasRecentAck(now time.Time) bool { return now.Sub(w.ackedAt) <= ackFreshness }
 
 // peakRate returns the highest recent delivery rate, in bytes a second.
-func (p *pacer) peakRate() float64 { return max(p.rate[0], p.rate[1]) }
+func (w *frameWindow) peakRate() float64 { return max(w.rate[0], w.rate[1]) }
 
 // adjustWindow grows or shrinks the window by the queueing delay, after bytes were acknowledged.
-func (p *pacer) adjustWindow(bytes int, windowLimited bool, now time.Time) {
-	queue := p.rtt - p.baseRTT
+func (w *frameWindow) adjustWindow(bytes int, windowLimited bool, now time.Time) {
+	queue := w.rtt - w.baseRTT
 	switch {
+	case w.followsLink():
+		w.window = float64(w.link.BytesIn(w.baseRTT + queueTarget))
 	case queue > queueTarget:
-		p.slowStart = false
-		target := p.peakRate() * (p.baseRTT + queueTarget*3/4).Seconds()
-		p.window = min(p.window, target)
-		if queue > 2*queueTarget && now.Sub(p.shrunkAt) > p.rtt {
-			p.window *= 0.7
-			p.shrunkAt = now
+		w.slowStart = false
+		target := w.peakRate() * (w.baseRTT + queueTarget*3/4).Seconds()
+		w.window = min(w.window, target)
+		if queue > 2*queueTarget && now.Sub(w.shrunkAt) > w.rtt {
+			w.window *= 0.7
+			w.shrunkAt = now
 		}
 	case !windowLimited: // the window was not the bottleneck, so it stays as it is
-	case p.slowStart && queue < queueTarget/2:
-		p.window += float64(bytes)
+	case w.slowStart && queue < queueTarget/2:
+		w.window += float64(bytes)
 	case queue < queueTarget*3/4:
-		p.window += float64(bytes) / 4
+		w.window += float64(bytes) / 4
 	}
 
-	p.window = min(max(p.window, minWindow), maxWindow)
+	w.window = min(max(w.window, minWindow), maxWindow)
 }

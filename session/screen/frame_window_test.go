@@ -3,6 +3,8 @@ package screen
 import (
 	"testing"
 	"time"
+
+	"warren/session"
 )
 
 // TestLongFrameMeasuresNoWay: on a way of 40 ms and 100 kB/s, the time that a
@@ -10,7 +12,7 @@ import (
 // noticed.
 func TestLongFrameMeasuresNoWay(t *testing.T) {
 	begun := time.Unix(1000, 0)
-	p := newPacer()
+	p := newFrameWindow()
 	number := uint32(0)
 	send := func(at time.Duration, bytes int) uint32 {
 		number++
@@ -46,5 +48,34 @@ func TestLongFrameMeasuresNoWay(t *testing.T) {
 	arrive(send(33_000*ms, 5_000), 33_250*ms)
 	if p.baseRTT <= 90*ms || p.baseRTT >= 250*ms {
 		t.Errorf("a long frame says nothing of a longer way: %v", p.baseRTT)
+	}
+}
+
+func TestFramesFollowTheLinkUnlessThePageIsSlower(t *testing.T) {
+	now := time.Unix(1000, 0)
+	w := newFrameWindow()
+	w.link = session.Pace{Rate: 1e6, RoundTrip: 150 * time.Millisecond}
+	number := uint32(0)
+	fillAndAck := func(after time.Duration) (total int) {
+		for size := w.frameBudget(now); size > 0; size = w.frameBudget(now) {
+			number++
+			w.recordSent(number, size, false, now)
+			total += size
+		}
+		now = now.Add(after)
+		if err := w.recordAck(number, now); err != nil {
+			t.Fatal(err)
+		}
+		return total
+	}
+
+	// Frames need no slow start, and the repair of a loss does not shrink the window.
+	for _, delay := range []time.Duration{160, 400, 400, 3000} {
+		if sent := fillAndAck(delay * time.Millisecond); sent < 450_000 {
+			t.Errorf("%d bytes are in flight, less than three round trips of the link", sent)
+		}
+	}
+	if sent := fillAndAck(3 * time.Second); sent > 150_000 {
+		t.Errorf("%d bytes are in flight to a page that is three seconds behind", sent)
 	}
 }
