@@ -178,12 +178,19 @@ func (ss *Sessions) signal(ctx context.Context, d trust.Device) (broker.Signal, 
 	if d.ID == ss.machine.ID {
 		return self{ss.broker, ss.machine.ID}, &warrenv1.Path{Kind: "lan", Endpoint: "this machine"}, func() {}, nil
 	}
+
+	dial, stopDialing := dialEarly(ctx, func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) })
 	p, err := ss.peers.ReachOnline(ctx, d)
 	if err != nil {
+		stopDialing()
 		return nil, nil, nil, err
 	}
-	c, done := client.NewPeer(func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) })
-	return c, p.Wire(), done, nil
+
+	c, closeClient := client.NewPeer(dial)
+	return c, p.Wire(), func() {
+		closeClient()
+		stopDialing()
+	}, nil
 }
 
 // attacher opens the TCP connections of sessions on d.
