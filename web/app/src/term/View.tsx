@@ -1,6 +1,7 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { Drop } from "../files/Drop";
 import { outside } from "../lib/outside";
+import { useStore } from "../lib/store";
 import { millis } from "../lib/time";
 import { useText } from "../text";
 import { Confirm } from "../ui/Dialog";
@@ -8,6 +9,7 @@ import { pathWord } from "../ui/Path";
 import { Badge, Button, Name } from "../ui/parts";
 import { say } from "../ui/toast";
 import { HandOver, Watchers, Watching } from "./Colleagues";
+import { localEchoEnabled } from "./localEcho";
 import { Over } from "./Over";
 import { type Shell, shellOf } from "./shell";
 import { TouchKeys } from "./TouchKeys";
@@ -105,6 +107,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 				)}
 				<Button look="plain" slim icon="copy" aria-label={t.terminal.copy} onClick={() => shell?.copy()} />
 				{tab.watch !== true && <Button look="plain" slim icon="paste" aria-label={t.terminal.paste} onClick={() => void pasteNow()} />}
+				{tab.watch !== true && <LocalEchoSwitch shell={shell} />}
 				{!outside && <HandOver tab={tab} />}
 			</div>
 			<Watching tab={tab} />
@@ -125,6 +128,17 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 			</Confirm>
 		</>
 	);
+}
+
+function LocalEchoSwitch({ shell }: { shell: Shell | undefined }): ReactElement {
+	const t = useText();
+	const enabled = useStore(localEchoEnabled);
+	const toggle = (): void => {
+		localEchoEnabled.set(!enabled);
+		say(enabled ? t.terminal.localEchoOff : t.terminal.localEchoOn);
+		shell?.term.focus();
+	};
+	return <Button look="plain" slim icon="gauge" aria-label={t.terminal.localEcho} aria-pressed={enabled} onClick={toggle} />;
 }
 
 function risky(text: string, shell: Shell): boolean {

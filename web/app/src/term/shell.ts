@@ -5,6 +5,7 @@ import { endTerminal } from "../api/queries";
 import { say } from "../ui/toast";
 import { composes } from "./compose";
 import { Link } from "./link";
+import { showLocalEcho } from "./localEcho";
 import { OptionKey } from "./option";
 import type { State } from "./socket";
 import { scrollBySwiping } from "./swipe";
@@ -119,6 +120,9 @@ export class Shell {
 		parent.append(this.host);
 		if (this.term.element === undefined) {
 			this.term.open(this.host);
+			if (!this.watching) {
+				showLocalEcho(this.term);
+			}
 			this.term.textarea?.setAttribute("aria-label", this.label);
 			if (matchMedia("(pointer: coarse)").matches) {
 				this.term.textarea?.setAttribute("inputmode", "none"); // a phone's keyboard types into TouchKeys

@@ -54,7 +54,7 @@ const normalClosure = 1000;
 /**
  * The terminal's WebSocket, subprotocol warren.terminal.v1: text frames are
  * JSON words, binary frames the bytes of the terminal. The node stops sending
- * when it is a quarter MiB ahead of what acked() told.
+ * when it is a quarter MiB, or on a long path up to 2 MiB, ahead of what acked() told.
  */
 export class TerminalSocket {
 	private readonly ws: WebSocket;

@@ -58,6 +58,9 @@ export const terminal: Text["terminal"] = {
 	pasteWhat: "Das Gerät führt möglicherweise jede Zeile sofort aus.",
 	pasteVerb: "Einfügen",
 	refusedClip: "Das Gerät hat versucht, Ihre Zwischenablage zu ändern. Das wurde blockiert.",
+	localEcho: "Lokales Echo",
+	localEchoOn: "Das lokale Echo ist an. Bei langsamer Verbindung erscheint Ihre Eingabe sofort und bleibt unterstrichen, bis das Gerät sie bestätigt.",
+	localEchoOff: "Das lokale Echo ist in diesem Browser aus.",
 	refusedPaste: "Ihr Browser lässt diese Seite die Zwischenablage nicht lesen. Drücken Sie stattdessen Strg+Umschalt+V.",
 	screen: (name) => `Terminal auf ${name}. Mit Strg+Umschalt+K verlassen Sie es und öffnen die Befehle.`,
 };

@@ -56,6 +56,9 @@ export const terminal = {
 	pasteWhat: "The device may run each line as soon as it arrives.",
 	pasteVerb: "Paste",
 	refusedClip: "The device tried to change your clipboard. This was blocked.",
+	localEcho: "Local echo",
+	localEchoOn: "Local echo is on. On a slow link, what you type appears at once, underlined until the device confirms it.",
+	localEchoOff: "Local echo is off in this browser.",
 	refusedPaste: "Your browser does not let this page read the clipboard. Press Ctrl+Shift+V instead.",
 	screen: (name: string) => `Terminal on ${name}. Press Ctrl+Shift+K to leave it and open the command palette.`,
 };
