@@ -19,7 +19,7 @@ class FakeTerminal {
 
 	show(row: number, text: string, column = text.length): string {
 		this.now += this.roundTrip;
-		this.predictor.observe({ row, column, cells: text.padEnd(80).split("") }, this.now);
+		this.predictor.observe({ row, column, cells: text.padEnd(80).split(""), needsPrompt: true }, this.now);
 		return this.predictor.prediction(this.now);
 	}
 }
@@ -42,7 +42,7 @@ test("nothing is predicted on a fast link", () => {
 test("a late echo of the command does not show a password that is typed ahead", () => {
 	const term = new FakeTerminal();
 	term.type("su\rsummer");
-	expect(term.show(0, "$ s")).toBe("u");
+	expect(term.show(0, "$ s")).toBe("");
 	expect(term.show(0, "$ su")).toBe("");
 	expect(term.show(1, "Password: ")).toBe("");
 	expect(term.type("time")).toBe("");
@@ -64,9 +64,9 @@ test("a prompt on the same line ends the prediction", () => {
 
 test("a cursor that moves over the typed letter is no echo", () => {
 	const term = new FakeTerminal();
-	term.show(1, "llama", 0);
+	term.show(1, " llama", 1);
 	term.type("ldd");
-	expect(term.show(1, "llama", 1)).toBe("");
+	expect(term.show(1, " llama", 2)).toBe("");
 });
 
 test("a prediction that is not confirmed disappears, and no more follow", () => {
@@ -83,5 +83,33 @@ test("prediction resumes after a backspace without a pause in typing", () => {
 	term.type("a\u007fbcd");
 	term.show(0, "$ a");
 	term.show(0, "$ ");
-	expect(term.show(0, "$ b")).toBe("cd");
+	term.type("efg");
+	term.show(0, "$ bcd");
+	expect(term.show(0, "$ bcde")).toBe("fg");
+});
+
+test.each([
+	["letmein\r", "ls"],
+	["hunter2\r", "test"],
+	["letmein", "ls"], // the prompt has timed out
+])("the password %j does not show when the command %s follows", (password, command) => {
+	const term = new FakeTerminal();
+	term.show(1, "Password: ");
+	term.type(password);
+	term.show(2, "$ ");
+
+	let line = "$ ";
+	for (const key of command) {
+		expect(["", key]).toContain(term.type(key));
+		line += key;
+		expect(term.show(2, line)).toBe("");
+	}
+});
+
+test("a password that is typed before its prompt shows no more than the device echoes", () => {
+	const term = new FakeTerminal();
+	term.show(1, "");
+	term.type("secret");
+	expect(term.show(1, "s")).toBe("");
+	expect(term.show(1, "se")).toBe("");
 });

@@ -84,6 +84,9 @@ export const echo = {
 			assert((await predictedWhileTyping("eSecret1 unshare ssh")) === "", `no password is shown at ${prompt}`);
 			await page.keyboard.press("Control+c");
 			await until("the shell is back", async () => (await rows(page).innerText()).split(`ready${prompts}>`).length > 2);
+
+			// The next command begins like the password.
+			assert(!(await predictedWhileTyping("echo 22222222\n")).includes("Secret"), "the password does not show afterwards");
 		}
 
 		await freshPrompt();

@@ -16,6 +16,7 @@ function login(s, env) {
 	if (user.uid !== undefined) {
 		chownSync(dir, nobody, nobody);
 		mkdirSync("/tmp/.X11-unix", { recursive: true });
+		chownSync("/tmp/.X11-unix", 0, 0);
 		chmodSync("/tmp/.X11-unix", 0o1777);
 	}
 	const options = { ...user, cwd: dir, env: { PATH: "/usr/bin:/bin", LANG: "C.UTF-8", HOME: dir, XDG_RUNTIME_DIR: dir, ...env(dir) } };

@@ -48,7 +48,7 @@ function cursorLine(term: Terminal): CursorLine {
 		// Concealed text is no echo.
 		return cell === undefined || cell.isInvisible() !== 0 ? " " : cell.getChars().padEnd(1);
 	});
-	return { row, column: buffer.cursorX, cells };
+	return { row, column: buffer.cursorX, cells, needsPrompt: buffer.type === "normal" && line?.isWrapped !== true };
 }
 
 function drawPrediction(overlay: HTMLElement, term: Terminal, text: string): void {

@@ -3,12 +3,14 @@ export interface CursorLine {
 	row: number;
 	column: number;
 	cells: string[];
+	/** False in a full-screen program, and in the continuation of a wrapped line. */
+	needsPrompt: boolean;
 }
 
 interface Key {
 	character: string;
 	typedAt: number;
-	/** Enter, and every other key that is no plain character, starts a new run. */
+	/** A new run starts with each key that is no plain character, such as Enter, and with output that is no echo. */
 	run: number;
 }
 
@@ -32,6 +34,7 @@ export class Predictor {
 	private run = 0;
 	private echoedRun: number | undefined;
 	private echoTime = 0;
+	private lacksPrompt = false;
 	private last: CursorLine | undefined;
 
 	typed(text: string, now: number): void {
@@ -47,7 +50,8 @@ export class Predictor {
 		const before = this.last;
 		this.last = line;
 		if (before?.row !== line.row || line.column < before.column) {
-			this.echoedRun = undefined;
+			this.lacksPrompt = false;
+			this.endRun();
 			return;
 		}
 		if (line.column === before.column) {
@@ -59,16 +63,20 @@ export class Predictor {
 		const index = textOf(this.keys).indexOf(passed);
 		const key = this.keys[index];
 		if (key === undefined || passed === "") {
-			this.echoedRun = undefined;
+			this.endRun();
 			return;
 		}
 
+		// Before a program has asked for a password, the terminal still echoes what is typed ahead.
+		this.lacksPrompt ||= before.column === 0 && line.needsPrompt;
+		// The keys of an earlier run may be a password, which the next command resembles by chance.
+		const mayTrustRun = key.run === this.run && !this.lacksPrompt;
 		// An editor can also move the cursor over a letter that is there already.
 		const isNew = passed !== before.cells.slice(before.column, line.column).join("");
 		const skippedKeys = this.keys[index - 1]?.run === key.run;
 		if (skippedKeys) {
-			this.echoedRun = undefined;
-		} else if (isNew && provesEcho.test(passed)) {
+			this.endRun();
+		} else if (mayTrustRun && isNew && provesEcho.test(passed)) {
 			this.echoedRun = key.run;
 			this.echoTime = now - key.typedAt;
 		}
@@ -82,10 +90,15 @@ export class Predictor {
 
 		const waited = now - (keys[0]?.typedAt ?? now);
 		if (waited > Math.max(shortestPatience, 3 * this.echoTime)) {
-			this.echoedRun = undefined;
+			this.endRun();
 			return "";
 		}
 		return this.echoTime < slowEcho ? "" : textOf(keys);
+	}
+
+	private endRun(): void {
+		this.echoedRun = undefined;
+		this.run++;
 	}
 
 	get isWaiting(): boolean {
