@@ -14,6 +14,9 @@ type Pace struct {
 // BytesIn returns how many bytes the stream sends in the time d.
 func (p Pace) BytesIn(d time.Duration) int { return int(p.Rate * d.Seconds()) }
 
+// RepairTime returns how long data can stay unacknowledged if one of its packets is lost.
+func (p Pace) RepairTime() time.Duration { return 3 * p.RoundTrip }
+
 // Paced is a Stream whose Send blocks until the path has room, so that hardly anything waits in
 // it. Streams over WebRTC are Paced.
 type Paced interface {

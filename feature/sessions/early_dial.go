@@ -44,6 +44,7 @@ func dialEarly(ctx context.Context, dial client.PeerDial) (_ client.PeerDial, st
 				return conn, nil
 			}
 		case <-time.After(earlyDialGrace):
+			stop()
 		}
 		return dial(ctx)
 	}, stop

@@ -39,8 +39,8 @@ type outgoingPacket struct {
 
 	// isNewLoss marks the first retransmission of a batch.
 	isNewLoss bool
-	// suspect is an earlier packet that may have been the retransmission instead of this one.
-	suspect []byte
+	// possibleRetransmission is an earlier packet that may have been confused with this one.
+	possibleRetransmission []byte
 }
 
 func (p outgoingPacket) sizeOnLink() int { return len(p.data) + tunnelHeaders }
@@ -86,7 +86,7 @@ func (c *classifier) classifyPacket(now time.Time, data []byte, to netip.AddrPor
 	if p.kind == retransmission && !c.batchHasLoss {
 		c.batchHasLoss = true
 		p.isNewLoss = true
-		p.suspect = bytes.Clone(c.firstOfBatch)
+		p.possibleRetransmission = bytes.Clone(c.firstOfBatch)
 	}
 	return p
 }

@@ -16,7 +16,8 @@ type iceShortcut struct {
 
 // selectsPair is called for each check that has the right password.
 func (s *iceShortcut) selectsPair(_ *stun.Message, _, _ ice.Candidate, pair *ice.CandidatePair) bool {
-	// A side that has selected stops checking, so the technician's first needs the device's response.
+	// A side that has selected sends no more checks. The technician's side therefore waits for a
+	// response, which shows that the device has received one.
 	if s.role == roleTechnician && pair.ResponsesReceived() == 0 {
 		return false
 	}

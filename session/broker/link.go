@@ -68,7 +68,7 @@ type link struct {
 	dtls     *webrtc.DTLSTransport
 	sctp     *webrtc.SCTPTransport
 
-	roundTrip time.Duration // estimated from the two of the DTLS handshake
+	roundTrip time.Duration // half the duration of the DTLS handshake
 
 	channel *webrtc.DataChannel
 	raw     *datachannel.DataChannel

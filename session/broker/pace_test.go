@@ -181,3 +181,21 @@ func TestPausesInTheOutputAreNoSlowLink(t *testing.T) {
 		t.Errorf("output at a fifth of the link's rate ended %v late", delays)
 	}
 }
+
+func TestAFloodRecoversOnALongerAndLossyRoute(t *testing.T) {
+	var times []time.Duration
+	for seed := range uint64(3) {
+		onLink(t, linktest.Link{RoundTrip: 20 * ms, Mbit: 4}, seed, func(t *testing.T, p shapedPair) {
+			out := p.openPrinter(t)
+			out.timePrint(500_000)
+
+			p.changeLink(linktest.Link{RoundTrip: 150 * ms, Mbit: 4, Loss: 0.02})
+			out.timePrint(3_000_000)
+			times = append(times, out.timePrint(800_000))
+		})
+	}
+
+	if quantile(times, 0.5) > 5*time.Second {
+		t.Errorf("prints of 1.9 s of the link took %v", times)
+	}
+}

@@ -22,6 +22,9 @@ const (
 // no hook for congestion control, and so that SCTP's retransmissions are paced too.
 //
 //	stream.Send --hasRoom?--> SCTP --> DTLS --> sender --> socket
+//
+// It writes to the socket under its lock, which keeps the packets in order; a write of UDP hardly
+// blocks. The order of locks is stream.sendMu, sender.mu, path.mu.
 type sender struct {
 	transmit func(packet []byte, to netip.AddrPort) error // must not block for long
 	// room is signalled when hasRoom may have become true.
@@ -155,7 +158,7 @@ func (s *sender) releaseQueue() {
 	defer s.signalRoom()
 
 	for len(s.queue) > 0 {
-		if delay := s.pacer.Delay(time.Now()); delay > 0 {
+		if delay := s.pacer.Delay(time.Now()); delay > 0 && s.queue[0].kind != controlPacket {
 			s.releaseAfter(delay)
 			return
 		}
@@ -214,8 +217,8 @@ func (s *sender) releasePacket(p outgoingPacket) error {
 			s.pacer.ChargeRepair(now, p.sizeOnLink())
 		}
 		s.repeatData(p, lateRepeatDelay)
-		if len(p.suspect) > 0 {
-			p.data = p.suspect
+		if len(p.possibleRetransmission) > 0 {
+			p.data = p.possibleRetransmission
 			s.repeatData(p, lateRepeatDelay)
 		}
 	case controlPacket:

@@ -13,7 +13,7 @@ const (
 	// lossMemory is about how many packets the usual loss is averaged over.
 	lossMemory = 2000
 	// maxUsualLoss is the highest share of packets whose loss can count as random.
-	maxUsualLoss = 0.1
+	maxUsualLoss = 0.125
 	// After maxLossyRounds the ceiling is lifted: the overflow was probably random loss too, and on
 	// such a path CUBIC could not use the room that is left for it.
 	maxLossyRounds = 3

@@ -23,6 +23,9 @@ const (
 	timerSlack = 2 * time.Millisecond
 	// maxBurst is for how long unused time to send adds up.
 	maxBurst = 10 * time.Millisecond
+	// A delay that lasts for minPeriod and periodRounds is taken to be part of the route.
+	minPeriod    = 5 * time.Second
+	periodRounds = 20
 	// The target for the queue is a quarter of the base round trip, within these bounds.
 	minQueueTarget = 15 * time.Millisecond
 	maxQueueTarget = 50 * time.Millisecond
@@ -50,7 +53,8 @@ type Pacer struct {
 	nextAt time.Time // when the next packet may leave
 
 	base   time.Duration // the round trip without a queue of our own
-	lowest time.Duration // the lowest base so far; 0 until one is measured
+	lowest time.Duration // the round trip without any queue; 0 until one is measured
+	period period
 	jitter jitter
 
 	flight flight
@@ -68,6 +72,12 @@ type round struct {
 	start        time.Time
 	roundTrips   []time.Duration
 	mostInFlight int
+}
+
+// period collects the shortest round trip over several seconds.
+type period struct {
+	start    time.Time
+	shortest time.Duration // 0 before the first round has ended
 }
 
 // New returns a Pacer for a path whose round trip is roughly known, for example from a handshake.
@@ -173,9 +183,12 @@ func (p *Pacer) Acked(now time.Time, total int64) {
 // onlyLossesAreLate reports whether a burst has arrived except for its lost packets. Their delay,
 // and the rate of their repairs, say nothing about a queue.
 func (p *Pacer) onlyLossesAreLate(now time.Time, newest sentPacket) bool {
-	const undetected = 4
-	missing := min(int(p.loss.lost+p.loss.previousLost+undetected)*packetSize, newest.inFlight/8)
-	return p.flight.size < newest.inFlight/4 || !p.flight.hasOlder(now.Add(-p.base), missing)
+	const undetectedLosses = 4
+	missing := (p.loss.lost + p.loss.previousLost + undetectedLosses) * packetSize
+	missingByChance := int(min(missing, maxUsualLoss*float64(newest.inFlight)))
+
+	isNearlyEmpty := p.flight.size < newest.inFlight/4
+	return isNearlyEmpty || !p.flight.hasOlder(now.Add(-p.base), missingByChance)
 }
 
 // queueTarget returns the longest queue of our own that is acceptable. It grows with the queue of
@@ -210,6 +223,7 @@ func (p *Pacer) growWindow(now time.Time, size int, newest sentPacket, roundTrip
 
 // endRound adjusts the base round trip, the growth and the ceiling, and starts the next round.
 func (p *Pacer) endRound(now time.Time) {
+	p.noticeLongerRoute(now)
 	p.judgeLosses(now)
 
 	if p.drain == nil {
@@ -224,6 +238,21 @@ func (p *Pacer) endRound(now time.Time) {
 	}
 
 	p.round = round{start: now, roundTrips: p.round.roundTrips[:0], mostInFlight: p.flight.size}
+}
+
+// noticeLongerRoute raises the lowest round trip if no packet of a whole period has reached it.
+func (p *Pacer) noticeLongerRoute(now time.Time) {
+	shortest := slices.Min(p.round.roundTrips)
+	if p.period.shortest == 0 {
+		p.period = period{start: now, shortest: shortest}
+	}
+	p.period.shortest = min(p.period.shortest, shortest)
+
+	if now.Sub(p.period.start) > max(minPeriod, periodRounds*p.base) {
+		p.lowest = max(p.lowest, p.period.shortest)
+		p.base = max(p.base, p.lowest)
+		p.period = period{}
+	}
 }
 
 func (p *Pacer) setBase(roundTrip time.Duration) {

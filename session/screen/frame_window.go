@@ -30,8 +30,6 @@ const (
 	maxFramesInFlight = 64
 	// longPath is the round trip from which the path, and not the page, is the likely bottleneck.
 	longPath = 15 * time.Millisecond
-	// repairTrips is how many round trips a frame stays unacknowledged if a packet is lost.
-	repairTrips = 3
 )
 
 // frameWindow limits the frames of a remote desktop that the viewer (the technician's page) has not
@@ -146,7 +144,7 @@ func (w *frameWindow) followsLink() bool {
 
 // linkDelay returns the longest time to an acknowledgement that the path can explain.
 func (w *frameWindow) linkDelay() time.Duration {
-	return repairTrips*w.link.RoundTrip + 2*queueTarget
+	return w.link.RepairTime() + 2*queueTarget
 }
 
 // canEncodeVideo reports whether encoding a video frame may start. The codec fits the size to the

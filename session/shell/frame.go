@@ -182,7 +182,7 @@ func (f *frame) parseBody(body []byte) (ok bool) {
 			f.credit.forwarded = binary.BigEndian.Uint64(body)
 			f.credit.batch = int(binary.BigEndian.Uint32(body[8:]))
 			f.credit.window = int(binary.BigEndian.Uint32(body[12:]))
-			ok = f.credit.window <= maxUnread
+			ok = f.credit.isValid()
 		}
 	case frameExit:
 		if ok = len(body) >= 20; ok {

@@ -16,6 +16,7 @@ type history struct {
 
 func (h *history) endOffset() uint64 { return h.start + uint64(len(h.data)) }
 
+// add appends one frame of output, and keeps at least the last keep bytes, which is Window or more.
 func (h *history) add(output []byte, keep int) {
 	if len(h.data)+len(output) > 2*keep {
 		h.dropBefore(h.endOffset() - uint64(keep))

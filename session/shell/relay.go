@@ -60,6 +60,9 @@ func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, link se
 	// Relay in both directions: Take gets the technician's messages, and Run sends the holder's.
 	err = session.Work{
 		Take: func(_ context.Context, message []byte) error {
+			if f, _ := decodeFrame(message); f.kind == frameCredit {
+				return fmt.Errorf("type %d from the technician: %w", f.kind, errFrame)
+			}
 			c.Send(message)
 			return nil
 		},

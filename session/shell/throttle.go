@@ -15,11 +15,10 @@ const (
 	maxBatch  = Window / 2
 	// unreadTime is how long the technician's screen may need for output that has arrived.
 	unreadTime = 100 * time.Millisecond
-	// repairTrips is how many round trips output stays unacknowledged if a packet is lost.
-	repairTrips = 3
-	// The window exceeds Window only as far as maxOutputRate, in bytes a second, needs it, because
-	// the holder keeps a window in memory. It is never less, since clients may count on that much.
-	maxUnread     = 2 << 20
+	// maxUnread is the widest window. The narrowest is Window, on which clients may count.
+	maxUnread = 2 << 20
+	// maxOutputRate, in bytes a second, keeps the window narrow on short paths, because the holder
+	// keeps a window of output in memory.
 	maxOutputRate = 4 << 20
 )
 
@@ -31,6 +30,11 @@ type credit struct {
 	batch int
 	// window is how much may be unacknowledged.
 	window int
+}
+
+func (c credit) isValid() bool {
+	hasValidBatch := minBatch <= c.batch && c.batch <= maxBatch
+	return hasValidBatch && Window <= c.window && c.window <= maxUnread
 }
 
 // throttle is a stream that bounds the output ahead of the technician by time, so that Ctrl-C acts
@@ -69,7 +73,8 @@ func (t *throttle) Send(ctx context.Context, message []byte) error {
 	if f, _ := decodeFrame(message); f.kind == frameStdout {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if len(t.acks) == 0 || f.offset-t.acks[len(t.acks)-1].offset < ackEvery {
+		hasCaughtUp := len(t.acks) == 0 || f.offset < t.acks[len(t.acks)-1].offset+ackEvery
+		if hasCaughtUp {
 			t.caughtUpAt = time.Now()
 		}
 		t.forwarded = f.offset + uint64(len(f.data))
@@ -107,14 +112,14 @@ func (t *throttle) renewCredit() {
 	t.granted = credit{
 		forwarded: t.forwarded,
 		batch:     min(max(pace.BytesIn(batchTime), minBatch), maxBatch),
-		window:    t.unreadLimit(pace.RoundTrip),
+		window:    t.unreadLimit(pace),
 	}
 	t.grant(t.granted)
 }
 
 // unreadLimit returns the window that suits the speed at which the technician's screen reads.
-func (t *throttle) unreadLimit(roundTrip time.Duration) int {
-	period := repairTrips*roundTrip + unreadTime
+func (t *throttle) unreadLimit(pace session.Pace) int {
+	period := pace.RepairTime() + unreadTime
 	for len(t.acks) > 1 && time.Since(t.acks[1].at) > period {
 		t.acks = t.acks[1:]
 	}
@@ -129,6 +134,6 @@ func (t *throttle) unreadLimit(roundTrip time.Duration) int {
 	}
 
 	readLately := min(t.acks[len(t.acks)-1].offset-t.acks[0].offset, maxUnread)
-	needed := int(maxOutputRate * (repairTrips * roundTrip).Seconds())
+	needed := int(maxOutputRate * pace.RepairTime().Seconds())
 	return max(min(spare+int(readLately)*3/2, needed, maxUnread), Window)
 }
