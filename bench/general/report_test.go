@@ -94,8 +94,8 @@ func TestSteps(t *testing.T) {
 			seen[name] = true
 		}
 	}
-	if len(seen) != 50 {
-		t.Errorf("%d rows, want 50", len(seen))
+	if len(seen) != 85 {
+		t.Errorf("%d rows, want 85", len(seen))
 	}
 }
 

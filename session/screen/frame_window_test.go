@@ -70,8 +70,8 @@ func TestFramesFollowTheLinkUnlessThePageIsSlower(t *testing.T) {
 	}
 
 	// Frames need no slow start, and the repair of a loss does not shrink the window.
-	for _, delay := range []time.Duration{160, 400, 400, 3000} {
-		if sent := fillAndAck(delay * time.Millisecond); sent < 450_000 {
+	for _, milliseconds := range []int{160, 400, 400, 3000} {
+		if sent := fillAndAck(time.Duration(milliseconds) * time.Millisecond); sent < 450_000 {
 			t.Errorf("%d bytes are in flight, less than three round trips of the link", sent)
 		}
 	}
