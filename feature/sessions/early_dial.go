@@ -6,46 +6,72 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/internal/retry"
 	"warren/node/client"
 )
 
-// earlyDialGrace is how much longer than the ping an early connection may take. After that its
-// first packet was probably lost, and TCP would repeat it only after a second.
-const earlyDialGrace = 30 * time.Millisecond
+// TCP repeats a lost first packet only after a second, so further connections are tried beside it.
+const (
+	// secondDialDelay is the time from the first attempt to the second.
+	secondDialDelay = 10 * time.Millisecond
+	// lastDialDelay is the time from the ping's response to the last attempt.
+	lastDialDelay = 30 * time.Millisecond
+)
 
-// dialEarly starts to connect while the device is still being pinged, which saves a round trip. The
-// first call of the returned dialler takes that connection, if it is ready. Otherwise stop closes it.
-func dialEarly(ctx context.Context, dial client.PeerDial) (_ client.PeerDial, stop func()) {
-	earlyCtx, stop := context.WithCancel(ctx)
-	ready := make(chan net.Conn)
-	go func() { // ends with earlyCtx
-		defer close(ready)
-		conn, err := dial(earlyCtx)
+// dialEarly connects to a device while ping runs, which saves a round trip. It returns the first
+// connection that stands, and does not wait for ping to return. It fails if ping or the last
+// attempt does.
+func dialEarly(ctx context.Context, dial client.PeerDial, ping func() error) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	connected := make(chan net.Conn)
+	attempt := func() error { // ends with ctx
+		conn, err := dial(ctx)
 		if err != nil {
-			return // the ping or the next attempt reports the cause
+			return err
 		}
 
 		select {
-		case ready <- conn:
-		case <-earlyCtx.Done():
+		case connected <- conn:
+		case <-ctx.Done():
 			_ = conn.Close()
+		}
+		return nil
+	}
+
+	go func() { _ = attempt() }()
+	second := time.AfterFunc(secondDialDelay, func() { _ = attempt() })
+	defer second.Stop()
+
+	failed := make(chan error, 1)
+	go func() { // ends with ping and ctx
+		err := ping()
+		if err == nil && retry.Pause(ctx, lastDialDelay) {
+			err = attempt()
+		}
+		if err != nil {
+			failed <- err
 		}
 	}()
 
+	select {
+	case conn := <-connected:
+		return conn, nil
+	case err := <-failed:
+		return nil, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// startWith returns a dialler whose first call returns conn and err.
+func startWith(conn net.Conn, err error, dial client.PeerDial) client.PeerDial {
 	var wasAsked atomic.Bool
 	return func(ctx context.Context) (net.Conn, error) {
 		if wasAsked.Swap(true) {
 			return dial(ctx)
 		}
-
-		select {
-		case conn, ok := <-ready:
-			if ok {
-				return conn, nil
-			}
-		case <-time.After(earlyDialGrace):
-			stop()
-		}
-		return dial(ctx)
-	}, stop
+		return conn, err
+	}
 }

@@ -119,7 +119,7 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 	own, onHosts := ss.allKinds()
 	ss.broker, err = broker.New(broker.Config{
 		Key: self.Key, Mesh: self.Mesh, Hub: ss.hub, Kinds: own, HostKinds: onHosts, Serves: ss.gateways.ServesHost,
-		Audit: ss.onSession, Record: ss.recordings.Begin, Log: self.Log,
+		Identify: ss.identifyPeer, Audit: ss.onSession, Record: ss.recordings.Begin, Log: self.Log,
 	})
 	if err != nil {
 		return nil, err

@@ -3,19 +3,24 @@ package sessions
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/mesh"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/presence"
 	"warren/node/rawconn"
 	"warren/session"
 	"warren/session/broker"
@@ -128,30 +133,22 @@ func (ss *Sessions) dialSession(ctx context.Context, d trust.Device, ask broker.
 	if err := directory.CheckPrivate(d, ask.Verb); err != nil {
 		return nil, nil, err
 	}
-	signal, path, done, err := ss.signal(ctx, d)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer done()
+
 	ask.Node = ss.machine.ID
 	ask.Mesh = ss.machine.Trust().Mesh()
 	ask.Device = d.ID
 	ask.DeviceKey = d.Key
 	ask.Hub = ss.hub
-	ask.Signal = signal
+	if d.ID != ss.machine.ID {
+		return ss.dialPeer(ctx, d, ask)
+	}
+
+	ask.Signal = self{ss.broker, ss.machine.ID}
 	conn, err := broker.Dial(ctx, ask)
-	if errors.Is(err, broker.ErrNoTCP) {
-		return nil, nil, fault.New(fault.Conflict, "device %q runs an older version of warren, which carries sessions over WebRTC only", d.Name).
-			Try("again without --transport, or upgrade warren on %s", d.Name)
-	}
 	if err != nil {
-		err = client.SessionFault(err)
-		if fault.KindOf(err) == fault.Unavailable && ctx.Err() != nil {
-			err = fault.New(fault.Unavailable, "device %q does not answer", d.Name).Try("warren ping %s", d.Name).Says(fault.DeviceSilent, d.Name)
-		}
-		return nil, nil, err
+		return nil, nil, dialFault(ctx, d, err)
 	}
-	return conn, path, nil
+	return conn, &warrenv1.Path{Kind: "lan", Endpoint: "this machine"}, nil
 }
 
 // explained gives a refusal by the policy the command that tells the reason.
@@ -173,24 +170,53 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 	}
 }
 
-// signal reaches the device's peer API.
-func (ss *Sessions) signal(ctx context.Context, d trust.Device) (broker.Signal, *warrenv1.Path, func(), error) {
-	if d.ID == ss.machine.ID {
-		return self{ss.broker, ss.machine.ID}, &warrenv1.Path{Kind: "lan", Endpoint: "this machine"}, func() {}, nil
-	}
-
-	dial, stopDialing := dialEarly(ctx, func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) })
-	p, err := ss.peers.ReachOnline(ctx, d)
+// dialPeer opens a session on another machine. The ping, the hello and the connection for the offer
+// share one round trip.
+func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
+	technician, _ := ask.Key.Public().(ed25519.PublicKey)
+	hello, err := ss.hub.SendHello(netip.AddrPortFrom(ss.machine.Mesh.Address(d.ID), mesh.SessionPort), technician)
 	if err != nil {
-		stopDialing()
-		return nil, nil, nil, err
+		return nil, nil, dialFault(ctx, d, err)
+	}
+	defer hello.Close()
+
+	awaitPath := sync.OnceValues(func() (presence.Path, error) { return ss.peers.ReachOnline(ctx, d) })
+	dial := func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) }
+	tcp, tcpErr := dialEarly(ctx, dial, func() error {
+		_, err := awaitPath()
+		return err
+	})
+	if tcpErr == nil {
+		defer tcp.Close()
+	} else if _, err := awaitPath(); err != nil {
+		return nil, nil, err
 	}
 
-	c, closeClient := client.NewPeer(dial)
-	return c, p.Wire(), func() {
-		closeClient()
-		stopDialing()
-	}, nil
+	signal, closeSignal := client.NewPeer(startWith(tcp, tcpErr, dial)) // its first call reports tcpErr
+	defer closeSignal()
+	ask.Signal = signal
+	ask.Hello = hello
+	conn, err := broker.Dial(ctx, ask)
+
+	path, pingErr := awaitPath()
+	if err != nil {
+		return nil, nil, cmp.Or(pingErr, dialFault(ctx, d, err))
+	}
+	return conn, path.Wire(), nil
+}
+
+// dialFault explains an error of broker.Dial.
+func dialFault(ctx context.Context, d trust.Device, err error) error {
+	if errors.Is(err, broker.ErrNoTCP) {
+		return fault.New(fault.Conflict, "device %q runs an older version of warren, which carries sessions over WebRTC only", d.Name).
+			Try("again without --transport, or upgrade warren on %s", d.Name)
+	}
+
+	err = client.SessionFault(err)
+	if fault.KindOf(err) == fault.Unavailable && ctx.Err() != nil {
+		return fault.New(fault.Unavailable, "device %q does not answer", d.Name).Try("warren ping %s", d.Name).Says(fault.DeviceSilent, d.Name)
+	}
+	return err
 }
 
 // attacher opens the TCP connections of sessions on d.

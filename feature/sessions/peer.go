@@ -2,6 +2,8 @@ package sessions
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/identity"
@@ -40,6 +42,16 @@ func (s peerService) attach(ctx context.Context, req *warrenv1.AttachRequest, ta
 		return err
 	}
 	return client.SessionFault(s.broker.Attach(ctx, p.ID, req, take))
+}
+
+// identifyPeer implements broker.Config.Identify.
+func (ss *Sessions) identifyPeer(address netip.Addr) (identity.NodeID, bool) {
+	for _, p := range ss.machine.Plan().Mesh.Peers {
+		if slices.Contains(p.Addresses, address) {
+			return p.ID, true
+		}
+	}
+	return identity.NodeID{}, false
 }
 
 // self signals to this very machine: a technician may work on the machine he

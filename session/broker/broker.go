@@ -39,6 +39,9 @@ type Config struct {
 	HostKinds []session.Kind
 	// Serves reports whether this gateway may connect to a host at the address; nil allows any.
 	Serves func(netip.Addr) bool
+	// Identify returns the peer that has an overlay address. If it is nil, an EarlyHello gets no
+	// response. It must not block.
+	Identify func(netip.Addr) (identity.NodeID, bool)
 	// MaxSessions bounds live sessions; 0 is DefaultMaxSessions.
 	MaxSessions int
 	// Audit receives the events of every offer and session, with the exact reason of a refusal. The
@@ -137,6 +140,8 @@ func (b *Broker) Run(ctx context.Context) error {
 				b.serveSession(ctx, live)
 				return nil
 			})
+		case hello := <-b.cfg.Hub.hellos:
+			b.answerHello(hello)
 		case <-ctx.Done():
 			close(b.stopped)
 			return sessions.Wait()
@@ -230,6 +235,10 @@ func (b *Broker) End(id session.ID, reason string) bool {
 // Hello issues a nonce for one offer by the technician whose key the request names. from is the
 // calling node, as verified by the overlay.
 func (b *Broker) Hello(_ context.Context, from identity.NodeID, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
+	return b.issueNonce(from, r)
+}
+
+func (b *Broker) issueNonce(from identity.NodeID, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
 	var technician [32]byte
 	if !copyExact(technician[:], r.GetTechnician()) {
 		return nil, session.ErrRefused
@@ -240,6 +249,6 @@ func (b *Broker) Hello(_ context.Context, from identity.NodeID, r *warrenv1.Hell
 		return nil, session.ErrBusy
 	}
 
-	value := b.nonces.issue(from, technician, now)
+	value := b.nonces.issue(from, technician, r.GetId(), now)
 	return &warrenv1.HelloResponse{Nonce: value[:], Tcp: true}, nil
 }

@@ -50,6 +50,8 @@ type DialConfig struct {
 	Hub *Hub
 	// Signal reaches the device.
 	Signal Signal
+	// Hello may be nil. Otherwise it was sent when Signal began to connect, and Signal has connected.
+	Hello *EarlyHello
 	// Attach opens TCP connections to the device. If it is set and the device supports TCP, the
 	// session uses TCP, and otherwise WebRTC.
 	Attach Attacher
@@ -147,8 +149,7 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 		return nil, err
 	}
 
-	technician, _ := cfg.Key.Public().(ed25519.PublicKey)
-	hello, err := cfg.Signal.Hello(ctx, &warrenv1.HelloRequest{Technician: technician})
+	hello, err := cfg.fetchNonce(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -72,6 +72,7 @@ type Hub struct {
 	// nonces that a device keeps. If those ran out, the device would reject the requests, and then
 	// lock this node out.
 	dialSlots chan struct{}
+	hellos    chan helloDatagram // to the Broker
 
 	mu     sync.Mutex
 	paths  map[tag]*path // by their local tag
@@ -90,6 +91,8 @@ const (
 	// resetTag begins the reply to a packet whose tag names no session here, and is followed by the
 	// unknown tag. Like TCP's RST, the reply reveals that a node has restarted.
 	resetTag = tag(0)
+	// helloTag begins an EarlyHello, and is followed by a HelloRequest.
+	helloTag = tag(1)
 )
 
 func getTag(b []byte) tag    { return tag(binary.BigEndian.Uint32(b)) }
@@ -124,6 +127,7 @@ func NewHub(cfg HubConfig) (*Hub, error) {
 	return &Hub{
 		cfg: cfg, address: address, paths: map[tag]*path{}, idle: make(chan struct{}),
 		packets: sync.Pool{New: newPacket}, dialSlots: make(chan struct{}, maxNonces/2),
+		hellos: make(chan helloDatagram, maxQueuedHellos),
 	}, nil
 }
 
@@ -206,8 +210,8 @@ func (h *Hub) readPackets(ctx context.Context) error {
 	}
 }
 
-// routePacket delivers a packet to its path, handles a reset, or replies to an unknown tag with
-// one.
+// routePacket delivers a packet to its path, handles a hello or a reset, or replies to an unknown
+// tag with a reset.
 func (h *Hub) routePacket(t tag, data []byte, from netip.AddrPort) {
 	h.mu.Lock()
 	p := h.paths[t]
@@ -218,6 +222,8 @@ func (h *Hub) routePacket(t tag, data []byte, from netip.AddrPort) {
 		p.deliverPacket(data, from)
 	case len(data) < tagSize:
 		// Drop it: it is too short to be a reset, and a reset in reply would be longer than it is.
+	case t == helloTag:
+		h.queueHello(data, from)
 	case t == resetTag:
 		for _, p := range h.listPaths() {
 			p.handleReset(getTag(data), from)

@@ -31,8 +31,10 @@ const (
 	iceKeepalive = 2 * time.Second
 	// iceRequests times 200 ms is how long ICE tries one pair.
 	iceRequests = 50
+	// hostPriority is the priority of a machine's only address (RFC 8445, section 5.1.2.1).
+	hostPriority = 2130706431
 	// dtlsRetransmitDelay is the time until DTLS first retransmits. pion's default of a second is
-	// too long for a short path that ICE has just verified.
+	// too long for a path that has just carried the offer.
 	dtlsRetransmitDelay = 250 * time.Millisecond
 	// maxRetransmitDelay limits the back-off of SCTP and TCP. After an outage the session resumes
 	// within this time.
@@ -47,7 +49,7 @@ const (
 
 var errCertificate = errors.New("the certificate shown is not the one that was signed")
 
-// role says which end of a link a node is. The device learns first that ICE has connected, so it is
+// role says which end of a link a node is. The device knows both fingerprints first, so it is
 // the DTLS client and opens the channel, and no time is spent waiting for the other side.
 type role int
 
@@ -61,6 +63,7 @@ const (
 // sides have signed. No SDP exists, so nobody can inject an algorithm or a second fingerprint.
 type link struct {
 	path     *path // this session's share of the node's UDP socket
+	local    credentials
 	api      *webrtc.API
 	gatherer *webrtc.ICEGatherer
 	ice      *webrtc.ICETransport
@@ -115,7 +118,7 @@ func newLink(p *path, local credentials, cert certificate) (*link, error) {
 	settings.SetICEBindingRequestHandler(shortcut.selectsPair)
 
 	settings.SetDTLSRetransmissionInterval(dtlsRetransmitDelay)
-	settings.SetDTLSInsecureSkipHelloVerify(true) // ICE has just verified the address
+	settings.SetDTLSInsecureSkipHelloVerify(true) // the overlay has verified the address
 	settings.SetDTLSExtendedMasterSecret(dtls.RequireExtendedMasterSecret)
 	settings.SetDTLSCipherSuites(dtls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)
 	settings.SetDTLSReplayProtectionWindow(replayWindow)
@@ -136,7 +139,7 @@ func newLink(p *path, local credentials, cert certificate) (*link, error) {
 		return nil, fmt.Errorf("prepare link: %w", err)
 	}
 
-	l := &link{path: p, shortcut: shortcut, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), peerLost: make(chan struct{}), channelEnded: make(chan struct{})}
+	l := &link{path: p, local: local, shortcut: shortcut, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), peerLost: make(chan struct{}), channelEnded: make(chan struct{})}
 	// A peer that no longer knows the session replies with a reset packet. That also happens after
 	// an orderly end, so leave time to read the last messages.
 	p.whenReset(func() { time.AfterFunc(quickCloseTimeout, l.markLost) })
@@ -181,20 +184,11 @@ func (l *link) establish(ctx context.Context, r role, p peer) (err error) {
 // connect starts ICE, DTLS and SCTP in turn, and opens the data channel.
 func (l *link) connect(ctx context.Context, r role, p peer) error {
 	l.path.setRemoteTag(p.tag)
-	l.shortcut.role = r
-	l.shortcut.armed.Store(p.skipsNomination)
 	if err := l.gatherer.Gather(); err != nil {
 		return fmt.Errorf("start link: %w", err)
 	}
-
-	for _, a := range p.candidates {
-		candidate := &webrtc.ICECandidate{
-			Foundation: "warren", Priority: 2130706431, Component: 1, Typ: webrtc.ICECandidateTypeHost,
-			Protocol: webrtc.ICEProtocolUDP, Address: a.Addr().String(), Port: a.Port(),
-		}
-		if err := l.ice.AddRemoteCandidate(candidate); err != nil {
-			return fmt.Errorf("start link: %w", err)
-		}
+	if err := l.addCandidates(p.credentials); err != nil {
+		return fmt.Errorf("start link: %w", err)
 	}
 
 	iceRole := webrtc.ICERoleControlling
@@ -226,6 +220,24 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 		return unreachableError("sctp", err)
 	}
 	return l.openChannel(ctx, r)
+}
+
+// addCandidates tells the ICE agent the other side's addresses.
+func (l *link) addCandidates(remote credentials) error {
+	if remote.skipsChecks {
+		return l.shortcut.arm(l.path, l.local, remote)
+	}
+
+	for _, a := range remote.candidates {
+		candidate := &webrtc.ICECandidate{
+			Foundation: "warren", Priority: hostPriority, Component: 1, Typ: webrtc.ICECandidateTypeHost,
+			Protocol: webrtc.ICEProtocolUDP, Address: a.Addr().String(), Port: a.Port(),
+		}
+		if err := l.ice.AddRemoteCandidate(candidate); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // openChannel sets up the link's only data channel. The device opens it and may write at once,

@@ -30,22 +30,39 @@ type nonce struct {
 	value      [nonceSize]byte
 	from       identity.NodeID
 	technician [32]byte
+	helloID    uint32
 	issuedAt   time.Time
 }
 
-// issue creates a nonce that is bound to the technician's key and to the requesting node.
-func (n *nonceStore) issue(from identity.NodeID, technician [32]byte, now time.Time) [nonceSize]byte {
-	fresh := nonce{from: from, technician: technician, issuedAt: now}
+// issue creates a nonce that is bound to the technician's key and to the requesting node. The
+// copies of a hello, which have the same helloID other than 0, share one nonce.
+func (n *nonceStore) issue(from identity.NodeID, technician [32]byte, helloID uint32, now time.Time) [nonceSize]byte {
+	fresh := nonce{from: from, technician: technician, helloID: helloID, issuedAt: now}
 	rand.Read(fresh.value[:])
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.dropExpired(now)
+	for _, entry := range n.issued {
+		isCopy := helloID != 0 && entry.helloID == helloID
+		if isCopy && entry.from == from && entry.technician == technician {
+			return entry.value
+		}
+	}
+
 	if len(n.issued) >= maxNonces {
 		n.removeAt(n.indexToEvict(from))
 	}
 	n.issued = append(n.issued, fresh)
 	return fresh.value
+}
+
+// isCrowded reports whether a quarter of the store is in use.
+func (n *nonceStore) isCrowded(now time.Time) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.dropExpired(now)
+	return len(n.issued) >= maxNonces/4
 }
 
 // consume removes a nonce. It returns errNonce unless the nonce is valid for the node and the key.

@@ -19,14 +19,14 @@ func TestNoncesAreFair(t *testing.T) {
 	now := time.Now()
 	var n nonceStore
 	var technician [32]byte
-	modest := n.issue(node(1), technician, now)
+	modest := n.issue(node(1), technician, 0, now)
 	for range 10 * maxNonces {
-		n.issue(node(2), technician, now)
+		n.issue(node(2), technician, 0, now)
 	}
 	if len(n.issued) != maxNonces {
 		t.Errorf("%d are outstanding, want %d", len(n.issued), maxNonces)
 	}
-	late := n.issue(node(3), technician, now)
+	late := n.issue(node(3), technician, 0, now)
 	for from, value := range map[int][nonceSize]byte{1: modest, 3: late} {
 		if err := n.consume(value, node(from), technician, now); err != nil {
 			t.Errorf("node %d: %v", from, err)
@@ -51,7 +51,7 @@ func TestNonceOnceAndForAMinute(t *testing.T) {
 		"another technician's": {1, [32]byte{2}, 0, false},
 	} {
 		var n nonceStore
-		value := n.issue(node(1), technician, now)
+		value := n.issue(node(1), technician, 0, now)
 		if err := n.consume(value, node(test.from), test.technician, now.Add(test.after)); (err == nil) != test.ok {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -67,8 +67,8 @@ func TestNoncesOfConcurrentCalls(t *testing.T) {
 	now := time.Now()
 	var n nonceStore
 	var technician [32]byte
-	value := n.issue(node(1), technician, now)
-	n.issue(node(2), technician, now.Add(-time.Millisecond))
+	value := n.issue(node(1), technician, 0, now)
+	n.issue(node(2), technician, 0, now.Add(-time.Millisecond))
 	if err := n.consume(value, node(1), technician, now); err != nil {
 		t.Errorf("a nonce was lost: %v", err)
 	}
@@ -95,5 +95,27 @@ func TestFailuresAreBounded(t *testing.T) {
 	}
 	if len(f.byNode) > maxFailingNodes {
 		t.Errorf("%d nodes are counted", len(f.byNode))
+	}
+}
+
+func TestCopiesOfAHelloShareOneNonce(t *testing.T) {
+	var n nonceStore
+	var technician [32]byte
+	now := time.Now()
+	const id = 7
+
+	first := n.issue(node(1), technician, id, now)
+	if n.issue(node(1), technician, id, now) != first {
+		t.Error("a copy got a nonce of its own")
+	}
+	if n.issue(node(2), technician, id, now) == first || n.issue(node(1), [32]byte{1}, id, now) == first {
+		t.Error("somebody else got the same nonce")
+	}
+
+	if err := n.consume(first, node(1), technician, now); err != nil {
+		t.Fatal(err)
+	}
+	if n.issue(node(1), technician, id, now) == first {
+		t.Error("a spent nonce was issued again")
 	}
 }

@@ -30,6 +30,7 @@ type path struct {
 	sender *sender
 
 	incoming  chan packet
+	first     atomic.Pointer[packet] // is read before incoming
 	done      chan struct{}
 	closeOnce sync.Once
 	// receivingBulk is set if a full packet has arrived since the last short packet was sent.
@@ -105,9 +106,18 @@ func (p *path) deliverPacket(data []byte, from netip.AddrPort) {
 	}
 }
 
+// deliverFirst puts data ahead of the queued packets. It must be called before the first read.
+func (p *path) deliverFirst(data []byte, from netip.AddrPort) {
+	p.first.Store(&packet{&data, from})
+}
+
 // ReadFromAddrPort blocks for the next packet. It is pion's interface for
 // reading without an allocation.
 func (p *path) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
+	if in := p.first.Swap(nil); in != nil {
+		return copy(b, *in.data), in.from, nil
+	}
+
 	for {
 		p.mu.Lock()
 		deadline := p.deadline

@@ -85,6 +85,7 @@ func newPair(t testing.TB, technicianHub, deviceHub *broker.Hub, change func(*br
 	rand.Read(p.Mesh[:])
 
 	cfg := broker.Config{Key: p.DeviceKey, Mesh: p.Mesh, Hub: p.DeviceHub, Kinds: kinds, Audit: p.recordEvent}
+	cfg.Identify = func(netip.Addr) (identity.NodeID, bool) { return p.TechnicianNode, true }
 	change(&cfg)
 	if p.Broker, err = broker.New(cfg); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,10 @@ const (
 type HelloRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32-byte technician key.
-	Technician    []byte `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	Technician []byte `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	// Hellos with the same id, other than 0, get the same nonce until it is spent.
+	// If the hello is a datagram to the session socket, this is the response's tag.
+	Id            uint32 `protobuf:"fixed32,2,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -66,6 +69,13 @@ func (x *HelloRequest) GetTechnician() []byte {
 		return x.Technician
 	}
 	return nil
+}
+
+func (x *HelloRequest) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
 }
 
 type HelloResponse struct {
@@ -132,10 +142,10 @@ type Transport struct {
 	Candidates []string `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	// Instead of all that: a connection to the peer port follows (AttachRequest).
 	Tcp bool `protobuf:"varint,4,opt,name=tcp,proto3" json:"tcp,omitempty"`
-	// The sender does not wait for ICE's nomination if the other side sets this too.
-	SkipsNomination bool `protobuf:"varint,5,opt,name=skips_nomination,json=skipsNomination,proto3" json:"skips_nomination,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The sender does not wait for ICE's checks if the other side sets this too.
+	SkipsChecks   bool `protobuf:"varint,6,opt,name=skips_checks,json=skipsChecks,proto3" json:"skips_checks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Transport) Reset() {
@@ -196,9 +206,9 @@ func (x *Transport) GetTcp() bool {
 	return false
 }
 
-func (x *Transport) GetSkipsNomination() bool {
+func (x *Transport) GetSkipsChecks() bool {
 	if x != nil {
-		return x.SkipsNomination
+		return x.SkipsChecks
 	}
 	return false
 }
@@ -471,22 +481,23 @@ var File_warren_v1_peer_proto protoreflect.FileDescriptor
 
 const file_warren_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x14warren/v1/peer.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\x1a\x18warren/v1/terminal.proto\".\n" +
+	"\x14warren/v1/peer.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\x1a\x18warren/v1/terminal.proto\">\n" +
 	"\fHelloRequest\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\fR\n" +
-	"technician\"7\n" +
+	"technician\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\aR\x02id\"7\n" +
 	"\rHelloResponse\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x10\n" +
-	"\x03tcp\x18\x02 \x01(\bR\x03tcp\"\x9a\x01\n" +
+	"\x03tcp\x18\x02 \x01(\bR\x03tcp\"\xaa\x01\n" +
 	"\tTransport\x12\x14\n" +
 	"\x05ufrag\x18\x01 \x01(\tR\x05ufrag\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x1e\n" +
 	"\n" +
 	"candidates\x18\x03 \x03(\tR\n" +
 	"candidates\x12\x10\n" +
-	"\x03tcp\x18\x04 \x01(\bR\x03tcp\x12)\n" +
-	"\x10skips_nomination\x18\x05 \x01(\bR\x0fskipsNomination\"m\n" +
+	"\x03tcp\x18\x04 \x01(\bR\x03tcp\x12!\n" +
+	"\fskips_checks\x18\x06 \x01(\bR\vskipsChecksJ\x04\b\x05\x10\x06R\x10skips_nomination\"m\n" +
 	"\vOpenRequest\x12*\n" +
 	"\x05offer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05offer\x122\n" +
 	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"\x8c\x01\n" +
