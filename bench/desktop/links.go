@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jezek/xgb/xproto"
@@ -31,8 +32,13 @@ type linkResult struct {
 	ours, theirs wholePictures
 }
 
-// onSlowLinks measures warren and TigerVNC on each link.
-func onSlowLinks(ctx context.Context, kids *children, warren string, rounds int) (results []linkResult, err error) {
+// onSlowLinks measures warren and TigerVNC on each link, or only on the one that is named.
+func onSlowLinks(ctx context.Context, kids *children, warren string, rounds int, name string) (results []linkResult, err error) {
+	links := slices.DeleteFunc(linktest.Cases(), func(c linktest.Case) bool { return name != "" && c.Name != name })
+	if len(links) == 0 {
+		return nil, fmt.Errorf("no link is called %q", name)
+	}
+
 	shapers := newShapers(thin)
 	far, end, err := openWire(ctx, shapers)
 	if err != nil {
@@ -41,7 +47,7 @@ func onSlowLinks(ctx context.Context, kids *children, warren string, rounds int)
 	defer end()
 
 	_, err = atPlace(ctx, kids, far, warren, ":93", 48000, func(r *run, _ *mesh, all []*tool, _ string) error {
-		for _, link := range linktest.Cases() {
+		for _, link := range links {
 			result := linkResult{link: link}
 			for range rounds {
 				for i, into := range []*wholePictures{&result.ours, &result.theirs} {
@@ -110,7 +116,7 @@ func (r *run) awaitShade(shade uint32, began time.Time, into *sample) error {
 }
 
 // fillWithText covers the screen with random text on a shade of grey. The page recognises the shade
-// in the empty rows between the lines.
+// between the letters.
 func (p *painter) fillWithText(shade uint32) {
 	const (
 		lineHeight = 20

@@ -23,9 +23,10 @@ func main() {
 	quick := flag.Bool("quick", false, "short turns, to try the bench itself")
 	only := flag.String("only", "", "one tool alone: warren")
 	part := flag.String("part", "", "one part alone: glass, work, video, wayland, record, thin, links or device")
+	link := flag.String("link", "", "one of the slow links alone: bad, lossless, thin, far or falling")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	err := bench(ctx, *warren, *out, *rounds, *quick, *only, *part)
+	err := bench(ctx, *warren, *out, *rounds, *quick, *only, *part, *link)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench-desktop:", err)
@@ -33,7 +34,7 @@ func main() {
 	}
 }
 
-func bench(ctx context.Context, program, out string, rounds int, quick bool, only, part string) error {
+func bench(ctx context.Context, program, out string, rounds int, quick bool, only, part, link string) error {
 	warren, err := filepath.Abs(program)
 	if err != nil {
 		return err
@@ -72,7 +73,7 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 		}
 	}
 	if only == "" && (part == "" || part == "links") {
-		if report.links, err = onSlowLinks(ctx, kids, warren, rounds); err != nil {
+		if report.links, err = onSlowLinks(ctx, kids, warren, rounds, link); err != nil {
 			report.links = nil
 			report.linksWhy = err.Error()
 		}

@@ -77,19 +77,21 @@ function watch() {
 		}
 		return (high ^ low) === 0xffff ? high : -1;
 	};
-	// Whether every third empty row between the lines of text has this shade of grey.
+	// Whether every third line is black text on this shade of grey. The shade alone could be painted first.
 	bench.hasShade = (shade) => {
 		const canvas = document.querySelector(".desk-canvas") ?? document.querySelector("canvas");
 		if (canvas === null || canvas.width < 1920) {
 			return false;
 		}
 		ctx.imageSmoothingEnabled = false;
-		for (let y = 1079; y > 60; y -= 60) {
+		for (let y = 1071; y > 60; y -= 60) {
 			ctx.clearRect(0, 0, 640, 1);
 			ctx.drawImage(canvas, 0, y, 1920, 1, 0, 0, 640, 1);
-			const wrong = ctx.getImageData(0, 0, 640, 1).data.filter((value, i) => i % 4 === 1 && Math.abs(value - shade) > 20);
-			// The pointer may cover a few pixels.
-			if (wrong.length > 10) {
+			const greens = ctx.getImageData(0, 0, 640, 1).data.filter((_, i) => i % 4 === 1);
+			const paper = greens.filter((value) => Math.abs(value - shade) <= 20).length;
+			const ink = greens.filter((value) => value <= 20).length;
+			// About a third of such a row is ink. The pointer may cover a few pixels.
+			if (paper + ink < 630 || ink < 100 || ink > 320) {
 				return false;
 			}
 		}
