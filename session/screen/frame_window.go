@@ -67,6 +67,7 @@ type frameWindow struct {
 	probing    bool
 	shrunkAt   time.Time     // when a long queue last cut the window
 	rtt        time.Duration // of the last frame acknowledged
+	isPageLate bool          // the path does not explain rtt, and no pause has followed
 
 	rate      [2]float64 // the highest bytes a second in this period and the previous one
 	rateSince time.Time  // the start of this period, which lasts at least rateMemory
@@ -104,6 +105,11 @@ func (w *frameWindow) frameBudget(now time.Time) int {
 
 // linkBudget returns how many bytes the window allows a frame now. It starts a probe if one is due.
 func (w *frameWindow) linkBudget(now time.Time) int {
+	// A page has caught up during a pause, however late its last acknowledgement was.
+	if len(w.unacked) == 0 && !w.hasRecentAck(now) {
+		w.isPageLate = false
+	}
+
 	if w.followsLink() {
 		w.probing = false
 		if w.bytesInFlight >= w.link.BytesIn(w.linkDelay()) || len(w.unacked) >= maxFramesInFlight {
@@ -139,7 +145,7 @@ func (w *frameWindow) linkBudget(now time.Time) int {
 // followsLink reports whether the stream's pacer alone sets the speed. The wait for a lost packet
 // would otherwise be taken for a queue.
 func (w *frameWindow) followsLink() bool {
-	return w.link.RoundTrip >= longPath && w.rtt <= w.linkDelay()
+	return w.link.RoundTrip >= longPath && !w.isPageLate
 }
 
 // linkDelay returns the longest time to an acknowledgement that the path can explain.
@@ -215,6 +221,7 @@ func (w *frameWindow) recordAck(number uint32, now time.Time) error {
 	w.delivered += bytes
 	w.ackedAt = now
 	w.rtt = now.Sub(f.sentAt)
+	w.isPageLate = w.rtt > w.linkDelay()
 
 	w.updateEstimates(f, now)
 	w.adjustWindow(bytes, windowLimited, now)

@@ -78,4 +78,9 @@ func TestFramesFollowTheLinkUnlessThePageIsSlower(t *testing.T) {
 	if sent := fillAndAck(3 * time.Second); sent > 150_000 {
 		t.Errorf("%d bytes are in flight to a page that is three seconds behind", sent)
 	}
+
+	now = now.Add(2 * time.Second)
+	if sent := fillAndAck(160 * time.Millisecond); sent < 450_000 {
+		t.Errorf("%d bytes are in flight after a pause, in which the page has caught up", sent)
+	}
 }
