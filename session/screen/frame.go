@@ -2,9 +2,19 @@ package screen
 
 import (
 	"context"
+	"image"
 	"time"
 
 	"warren/session"
+	"warren/session/screen/tiles"
+)
+
+const (
+	// maxPredictedRate is the link's rate, in bytes a second, up to which tiles are predicted. On a
+	// faster link a weak processor would take longer than the bytes that it saves.
+	maxPredictedRate = 20_000_000 / 8
+	// bandHeight is how many rows of a backlog are grabbed at a time.
+	bandHeight = cellSize
 )
 
 // A viewer is one remote desktop session. It sends the repainted areas of the display (the damage)
@@ -21,7 +31,12 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 
 	v.nextFrame = now.Add(frameInterval)
 	rects := v.damage.takeRects()
-	v.encoder.Begin(budget)
+	tileCodec := v.chooseTileCodec()
+	if v.isBacklog && tileCodec == tiles.CodecPredicted {
+		rects = cutIntoBands(rects)
+	}
+
+	v.encoder.Begin(budget, tileCodec)
 	for i, r := range rects {
 		pixels, err := v.display.Grab(r.Add(v.region.Min))
 		if err != nil {
@@ -41,6 +56,8 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 			break
 		}
 	}
+
+	v.isBacklog = v.encoder.Full()
 
 	millis := uint32(now.Sub(v.startedAt).Milliseconds()) // wraps after 49 days
 	// The picture is complete, and exact, if nothing remains to be sent and no part is video.
@@ -77,6 +94,20 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 	return nil
 }
 
+// cutIntoBands cuts rectangles at every bandHeight rows of the picture. A backlog takes many frames
+// on a slow link, and each of them then grabs and searches little more than it sends.
+func cutIntoBands(rects []image.Rectangle) (bands []image.Rectangle) {
+	for _, r := range rects {
+		for !r.Empty() {
+			band := r
+			band.Max.Y = min(r.Max.Y, (r.Min.Y/bandHeight+1)*bandHeight)
+			bands = append(bands, band)
+			r.Min.Y = band.Max.Y
+		}
+	}
+	return bands
+}
+
 // sendFrame accounts for, records and sends an encoded frame of tiles or of video.
 func (v *viewer) sendFrame(ctx context.Context, now time.Time, frame []byte, isVideo bool) error {
 	v.mu.Lock()
@@ -85,7 +116,7 @@ func (v *viewer) sendFrame(ctx context.Context, now time.Time, frame []byte, isV
 
 	v.meter.bytes += len(frame)
 	v.meter.frames++
-	v.recorder.addFrame(frame, v.encoder, isVideo)
+	v.recorder.addFrame(v.encoder, isVideo)
 
 	return splitFrame(frame, v.buffer, func(m []byte) error {
 		v.buffer = m
@@ -101,6 +132,20 @@ func (v *viewer) frameBudget(now time.Time) int {
 		v.frames.link = link.Pace()
 	}
 	return v.frames.frameBudget(now)
+}
+
+// chooseTileCodec returns prediction if the viewer decodes it, and the link is so slow that the bytes
+// saved are worth the processor time on both sides.
+func (v *viewer) chooseTileCodec() byte {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+
+	link := v.frames.link
+	isSlowLink := link.RoundTrip >= longPath && link.Rate < maxPredictedRate
+	if v.decodesPredicted && isSlowLink {
+		return tiles.CodecPredicted
+	}
+	return tiles.CodecZstd
 }
 
 // canEncodeVideo reports whether the frame window allows encoding another video frame.

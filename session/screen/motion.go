@@ -114,6 +114,10 @@ func (v *viewer) startCodecTask(ctx context.Context, f func(context.Context) cod
 func (v *viewer) addDamage(now time.Time, r image.Rectangle) {
 	m := v.motion
 	m.chooser.Painted(now.Sub(v.startedAt), r)
+	if r.Dy() > bandHeight { // this may be a scroll or a drag, which is found only in the whole
+		v.isBacklog = false
+	}
+
 	inside := r.Intersect(m.region)
 	if inside.Empty() {
 		v.damage.add(r)

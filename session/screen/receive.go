@@ -49,6 +49,7 @@ func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 	case *warrenv1.ScreenInput_Quality:
 		v.mu.Lock()
 		v.frames.bandwidth.setLimit(input.Quality.GetMaxKbitS(), time.Now())
+		v.decodesPredicted = input.Quality.GetDecodesPredicted()
 		switch input.Quality.GetMode() {
 		case "lossless":
 			v.desiredMode = video.Lossless

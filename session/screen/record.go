@@ -84,8 +84,9 @@ func (r *recorder) addPointer(at image.Point) {
 	r.addEvent(session.EventScreen, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Pointer{Pointer: place}})
 }
 
-// addFrame records the frame that the encoder has just made.
-func (r *recorder) addFrame(frame []byte, encoder *tiles.Encoder, isVideo bool) {
+// addFrame records the frame that the encoder has just made. A predicted frame is recorded with
+// zstd, so that a replay can begin at any seek point, and older releases can play it.
+func (r *recorder) addFrame(encoder *tiles.Encoder, isVideo bool) {
 	if r.sink == nil {
 		return
 	}
@@ -94,6 +95,7 @@ func (r *recorder) addFrame(frame []byte, encoder *tiles.Encoder, isVideo bool) 
 	if isVideo {
 		pixelWork = videoWork
 	}
+	frame := encoder.StandaloneFrame()
 	moved, painted := encoder.Pixels() // pixels copied within the picture, and pixels sent
 	r.work += frameWork + byteWork*int64(len(frame)) + int64(moved) + pixelWork*int64(painted)
 	r.addParts(session.EventScreen, frame)

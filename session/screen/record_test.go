@@ -12,6 +12,7 @@ import (
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/screentest"
+	"warren/session/screen/tiles"
 	"warren/session/screen/tiles/tilestest"
 	"warren/session/sessiontest"
 )
@@ -32,7 +33,11 @@ func replay(t *testing.T, events []sessiontest.Recorded) *image.NRGBA {
 		switch {
 		case whole == nil:
 		case whole[0] != 1:
-			_, err = decoder.Paint(whole[1:])
+			var frame tiles.Frame
+			frame, err = decoder.Paint(whole[1:])
+			if frame.Codec == tiles.CodecPredicted {
+				t.Error("the recording has a predicted frame, which no player decodes")
+			}
 		case proto.Unmarshal(whole[1:], event) == nil && event.GetReady() != nil:
 			decoder, err = tilestest.NewDecoder(image.Pt(int(event.GetReady().GetWidth()), int(event.GetReady().GetHeight())))
 		case event.GetPointer() == nil:

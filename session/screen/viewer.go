@@ -70,6 +70,7 @@ type viewer struct {
 	nextQuality time.Time
 	nextCursor  time.Time
 
+	isBacklog      bool          // the damage is what a full frame has left over
 	cursorDelayed  bool          // the cursor's shape must be checked at nextCursor
 	layoutChanges  int           // since the last frame
 	restartLimiter *rate.Limiter // limits restarts of the picture
@@ -92,6 +93,8 @@ type viewer struct {
 	desiredMode   video.Wish           // automatic, lossless or video
 	notes         []words.Sentence     // messages that wait to be shown to the technician
 	viewerPointer image.Point          // where the technician has put the pointer
+
+	decodesPredicted bool // guarded by mu; the page has said that it knows tiles.CodecPredicted
 }
 
 // contextMutex is a mutex whose wait can be cancelled.

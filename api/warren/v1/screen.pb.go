@@ -1822,9 +1822,13 @@ type ScreenChoice struct {
 	// "auto", "lossless" or "video".
 	Mode string `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
 	// 0 is no bound.
-	MaxKbitS      uint32 `protobuf:"varint,2,opt,name=max_kbit_s,json=maxKbitS,proto3" json:"max_kbit_s,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MaxKbitS uint32 `protobuf:"varint,2,opt,name=max_kbit_s,json=maxKbitS,proto3" json:"max_kbit_s,omitempty"`
+	// The viewer decodes tiles of codec 3, which the device then uses on a slow
+	// link. It is not part of the request, in which older devices refuse unknown
+	// fields.
+	DecodesPredicted bool `protobuf:"varint,3,opt,name=decodes_predicted,json=decodesPredicted,proto3" json:"decodes_predicted,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ScreenChoice) Reset() {
@@ -1869,6 +1873,13 @@ func (x *ScreenChoice) GetMaxKbitS() uint32 {
 		return x.MaxKbitS
 	}
 	return 0
+}
+
+func (x *ScreenChoice) GetDecodesPredicted() bool {
+	if x != nil {
+		return x.DecodesPredicted
+	}
+	return false
 }
 
 var File_warren_v1_screen_proto protoreflect.FileDescriptor
@@ -1997,11 +2008,12 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\x06resize\x18\x04 \x01(\bR\x06resize\"\f\n" +
 	"\n" +
 	"ScreenHeld\"\x0f\n" +
-	"\rScreenRelease\"@\n" +
+	"\rScreenRelease\"m\n" +
 	"\fScreenChoice\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1c\n" +
 	"\n" +
-	"max_kbit_s\x18\x02 \x01(\rR\bmaxKbitSB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"max_kbit_s\x18\x02 \x01(\rR\bmaxKbitS\x12+\n" +
+	"\x11decodes_predicted\x18\x03 \x01(\bR\x10decodesPredictedB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_screen_proto_rawDescOnce sync.Once

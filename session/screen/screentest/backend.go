@@ -29,6 +29,7 @@ type Backend struct {
 	inputs      []*warrenv1.ScreenInput
 	closedSeats int
 	grabs       int
+	grabbed     int // pixels
 }
 
 // New makes a black display with one monitor.
@@ -168,6 +169,13 @@ func (b *Backend) Grabs() int {
 	return b.grabs
 }
 
+// GrabbedPixels returns how many pixels all grabs have read.
+func (b *Backend) GrabbedPixels() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.grabbed
+}
+
 // Connections returns the number of open connections to the display.
 func (b *Backend) Connections() int {
 	b.mu.Lock()
@@ -250,6 +258,7 @@ func (d *display) Grab(r image.Rectangle) (out []byte, err error) {
 	defer d.backend.mu.Unlock()
 
 	d.backend.grabs++
+	d.backend.grabbed += r.Dx() * r.Dy()
 	if err := d.checkState(); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"warren/session/screen/tiles"
 )
 
 // BenchmarkFrames packs what a desktop of 1920 by 1080 does at 30 frames a
@@ -49,7 +51,7 @@ func BenchmarkFrames(b *testing.B) {
 				r := phase.do(v, i)
 				pixels := v.grab(r)
 				begun := time.Now()
-				v.encoder.Begin(8 << 20)
+				v.encoder.Begin(8<<20, tiles.CodecZstd)
 				v.encoder.Add(r, pixels)
 				frame, _, err := v.encoder.Finish(0, true)
 				if err != nil {

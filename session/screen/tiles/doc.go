@@ -2,14 +2,16 @@
 //
 //	grabbed pixels --> Encoder: moved rows  --> copies  --\
 //	                   (previous  changed    --> tiles   ----> frame --> page
-//	                    picture)  their pixels --> zstd --/
+//	                    picture)  their pixels --> codec -/
 //
 // A frame, all numbers little-endian:
 //
 //	number 4 · time 4 (ms) · codec 1 · flags 1 · copies 2 · tiles 2 · raw 4
 //	copies x (source x, y, width, height, destination x, y; 2 each)
 //	tiles x (x, y, width, height; 2 each)
-//	one zstd frame: the tiles' pixels, row by row, R G B 255
+//	the tiles' pixels, row by row, R G B 255, as one zstd frame or encoded by package predict
+//
+// The caller chooses the codec for each frame: zstd is fast, and prediction makes fewer bytes.
 //
 // Copies are applied first, in order, and a copy's source may overlap its destination. The encoder
 // keeps the picture as the viewer has it, so a change that did not fit into one frame is found

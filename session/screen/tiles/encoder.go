@@ -5,8 +5,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"image"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
+
+	"warren/session/screen/tiles/predict"
 )
 
 const (
@@ -19,6 +22,10 @@ const (
 	// minRawBytes are tried however badly the last frame compressed.
 	maxRawBytes = 4 << 20
 	minRawBytes = 4 * tileSize * flatTileHeight
+	// minRatio is the best compression that is ever expected.
+	minRatio = 0.002
+	// squareTileBytes is the uncompressed size of a whole tile.
+	squareTileBytes = 4 * tileSize * tileSize
 	// maxTiles and maxMoves bound a frame's lists.
 	maxTiles = 16 << 10
 	maxMoves = 16
@@ -32,12 +39,13 @@ const (
 // of Add calls, and Finish. It holds moves (Copies), with which the viewer repeats a scroll or a
 // drag from pixels that it has, and then tiles, which are small rectangles of new pixels.
 type Encoder struct {
-	size     image.Point
-	stride   int
-	previous []byte // the picture as the viewer has it, B G R x
-	zstd     *zstd.Encoder
-	rows     rowIndex  // for detecting scrolling
-	drags    dragIndex // for detecting dragged windows
+	size      image.Point
+	stride    int
+	previous  []byte // the picture as the viewer has it, B G R x
+	zstd      *zstd.Encoder
+	predictor *predict.Encoder // nil until a frame needs it
+	rows      rowIndex         // for detecting scrolling
+	drags     dragIndex        // for detecting dragged windows
 
 	// The frame being built.
 	budget     int // its target size, in compressed bytes
@@ -81,15 +89,19 @@ func checkSize(size image.Point) error {
 	return nil
 }
 
-// Begin begins a frame that may take about budget bytes.
-func (e *Encoder) Begin(budget int) {
+// Begin begins a frame that may take about budget bytes. codec is CodecZstd or CodecPredicted.
+func (e *Encoder) Begin(budget int, codec byte) {
 	e.budget = budget
-	e.tileHeight = tileSize
-	if budget < smallBudget {
-		e.tileHeight = flatTileHeight
-	}
 	e.rawLimit = int(min(max(float64(budget)/e.ratio, minRawBytes), maxRawBytes))
 
+	// Prediction starts anew at a tile's edge, so it keeps square tiles while several of them fit.
+	keepsSquares := codec == CodecPredicted && e.rawLimit >= 4*squareTileBytes
+	e.tileHeight = tileSize
+	if budget < smallBudget && !keepsSquares {
+		e.tileHeight = flatTileHeight
+	}
+
+	e.frame.Codec = codec
 	e.frame.Copies = e.frame.Copies[:0]
 	e.frame.Tiles = e.frame.Tiles[:0]
 	e.raw = e.raw[:0]
@@ -250,7 +262,12 @@ func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, unsent []ima
 	}
 
 	e.compressed = e.compressed[:0]
-	if len(e.raw) > 0 {
+	switch {
+	case len(e.raw) == 0:
+		f.Codec = CodecZstd
+	case f.Codec == CodecPredicted:
+		unsent = e.predictTiles()
+	default:
 		unsent = e.compressTiles()
 	}
 
@@ -284,20 +301,12 @@ func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, unsent []ima
 // compressTiles compresses the pixels. While the result is far above the budget it drops tiles from
 // the end, and it returns the dropped tiles.
 func (e *Encoder) compressTiles() (dropped []image.Rectangle) {
-	f := &e.frame
 	e.convertPixels()
 	for {
 		e.compressed = e.zstd.EncodeAll(e.rgba[:len(e.raw)], e.compressed[:0])
+		ratio := e.measureRatio()
 
-		// The estimate follows worse compression at once, and better compression gradually.
-		ratio := float64(len(e.compressed)) / float64(len(e.raw))
-		if ratio > e.ratio {
-			e.ratio = ratio
-		} else {
-			e.ratio = max((e.ratio+ratio)/2, 0.002)
-		}
-
-		n := len(f.Tiles)
+		n := len(e.frame.Tiles)
 		if len(e.compressed) <= e.budget+e.budget/4 || n == 1 {
 			return dropped
 		}
@@ -306,11 +315,53 @@ func (e *Encoder) compressTiles() (dropped []image.Rectangle) {
 		for n > 1 && float64(e.tileEnds[n-1]) > room {
 			n--
 		}
-		dropped = append(dropped, f.Tiles[n:]...)
-		f.Tiles = f.Tiles[:n]
-		e.tileEnds = e.tileEnds[:n]
-		e.raw = e.raw[:e.tileEnds[n-1]]
+		dropped = append(dropped, e.dropTilesFrom(n)...)
 	}
+}
+
+// predictTiles encodes tiles by prediction until the budget is spent, and drops and returns the rest.
+func (e *Encoder) predictTiles() (dropped []image.Rectangle) {
+	if e.predictor == nil {
+		e.predictor = new(predict.Encoder)
+	}
+	e.convertPixels()
+
+	e.predictor.Begin(e.compressed)
+	start := 0
+	for i, end := range e.tileEnds {
+		e.predictor.AddTile(e.rgba[start:end], e.frame.Tiles[i].Dx())
+		start = end
+		if e.predictor.Len() >= e.budget {
+			dropped = slices.Clone(e.dropTilesFrom(i + 1))
+			break
+		}
+	}
+	e.compressed = e.predictor.Finish()
+
+	e.measureRatio()
+	return dropped
+}
+
+// dropTilesFrom keeps the frame's first n tiles, at least one, and returns the others.
+func (e *Encoder) dropTilesFrom(n int) []image.Rectangle {
+	dropped := e.frame.Tiles[n:]
+	e.frame.Tiles = e.frame.Tiles[:n]
+	e.tileEnds = e.tileEnds[:n]
+	e.raw = e.raw[:e.tileEnds[n-1]]
+	return dropped
+}
+
+// measureRatio returns the frame's ratio of compressed to raw bytes, and updates the expected ratio.
+// That follows worse compression at once, and better compression gradually, since zstd has to repeat
+// its work if too much was expected. Prediction only stops earlier.
+func (e *Encoder) measureRatio() float64 {
+	ratio := float64(len(e.compressed)) / float64(len(e.raw))
+	if ratio > e.ratio || e.frame.Codec == CodecPredicted {
+		e.ratio = max(ratio, minRatio)
+	} else {
+		e.ratio = max((e.ratio+ratio)/2, minRatio)
+	}
+	return ratio
 }
 
 // Close releases the encoder's resources.

@@ -9,11 +9,12 @@ import (
 // ErrFrame is wrapped by every error that rejects a frame.
 var ErrFrame = errors.New("frame not acceptable")
 
-// Codecs of a frame.
+// Codecs of a frame. CodecZstd and CodecPredicted hold tiles, and the others video.
 const (
-	CodecZstd = 0
-	CodecVP9  = 1
-	CodecAV1  = 2
+	CodecZstd      = 0
+	CodecVP9       = 1
+	CodecAV1       = 2
+	CodecPredicted = 3
 )
 
 // Complete is the flag of a frame after which the picture is whole and
@@ -40,6 +41,9 @@ type Frame struct {
 	Raw  int
 	Body []byte
 }
+
+// IsVideo reports whether the frame holds a video codec's packet instead of lossless tiles.
+func (f Frame) IsVideo() bool { return f.Codec == CodecVP9 || f.Codec == CodecAV1 }
 
 // Target returns the destination rectangle.
 func (m Move) Target() image.Rectangle { return m.From.Sub(m.From.Min).Add(m.To) }

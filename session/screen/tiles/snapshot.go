@@ -38,6 +38,20 @@ func (e *Encoder) Snapshot(videoRegion image.Rectangle) iter.Seq[[]byte] {
 	}
 }
 
+// StandaloneFrame returns the last frame in a form that every release can decode without the
+// predicted frames before it. The result is valid until the next frame is made.
+func (e *Encoder) StandaloneFrame() []byte {
+	if e.frame.Codec != CodecPredicted {
+		return e.out
+	}
+
+	f := e.frame
+	f.Codec = CodecZstd
+	e.compressed = f.appendHeader(e.compressed[:0])
+	e.compressed = e.zstd.EncodeAll(e.rgba[:f.Raw], e.compressed)
+	return e.compressed
+}
+
 // Pixels returns how many pixels the last frame moves, and how many it paints.
 func (e *Encoder) Pixels() (moved, painted int) {
 	for _, m := range e.frame.Copies {

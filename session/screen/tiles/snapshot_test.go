@@ -22,7 +22,7 @@ func TestASnapshotIsExactWhateverAServerLeavesInTheFourthByte(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer encoder.Close()
-	encoder.Begin(1 << 20)
+	encoder.Begin(1<<20, tiles.CodecZstd)
 	encoder.Add(all, pixels)
 	if _, _, err := encoder.Finish(0, true); err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ func (d *desktop) all() image.Rectangle { return image.Rectangle{Max: d.size} }
 
 // grab gives a rectangle's pixels.
 func (d *desktop) grab(r image.Rectangle) (out []byte) {
+	out = make([]byte, 0, 4*r.Dx()*r.Dy())
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		at := 4 * (y*d.size.X + r.Min.X)
 		out = append(out, d.pixels[at:at+4*r.Dx()]...)
@@ -64,6 +65,7 @@ type viewer struct {
 	*desktop
 	encoder *tiles.Encoder
 	decoder *tilestest.Decoder
+	codec   byte
 	bytes   int
 	frames  []tiles.Frame
 }
@@ -90,7 +92,7 @@ func newViewer(t testing.TB, d *desktop) *viewer {
 func (v *viewer) send(t testing.TB, budget int, damage ...image.Rectangle) {
 	t.Helper()
 	for len(damage) > 0 {
-		v.encoder.Begin(budget)
+		v.encoder.Begin(budget, v.codec)
 		var left []image.Rectangle
 		for _, r := range damage {
 			left = append(left, v.encoder.Add(r, v.grab(r))...)
@@ -165,7 +167,7 @@ func TestWhatDidNotChangeIsNotSent(t *testing.T) {
 	v.send(t, 4<<20, v.all())
 	v.fourth = 0x5a
 	v.paint(v.all(), func(x, y int) uint32 { return binary.LittleEndian.Uint32(v.pixels[4*(y*640+x):]) })
-	v.encoder.Begin(1 << 20)
+	v.encoder.Begin(1<<20, tiles.CodecZstd)
 	if left := v.encoder.Add(v.all(), v.grab(v.all())); left != nil {
 		t.Error("something is left of nothing")
 	}
@@ -326,9 +328,9 @@ func FuzzDecoder(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	for i := range 3 {
+	for i, codec := range []byte{tiles.CodecZstd, tiles.CodecZstd, tiles.CodecPredicted} {
 		d.noise(image.Rect(i, i, 60, 40))
-		e.Begin(1 << 20)
+		e.Begin(1<<20, codec)
 		e.Add(d.all(), d.grab(d.all()))
 		frame, _, err := e.Finish(uint32(i), true)
 		if err != nil {

@@ -42,7 +42,6 @@ func (e *Encoder) Video(time uint32, codec byte, r image.Rectangle, key bool, pa
 	f.Tiles = append(f.Tiles[:0], r)
 	f.Raw = 1 + len(packet)
 	e.out = f.appendHeader(e.out[:0])
-	f.Codec = CodecZstd
 
 	flags := byte(0)
 	if key {

@@ -43,7 +43,7 @@ func testForget(t *testing.T, fourth func(i int) byte) {
 	defer d.Close()
 	paint := func(complete bool) tiles.Frame {
 		t.Helper()
-		e.Begin(1 << 30)
+		e.Begin(1<<30, tiles.CodecZstd)
 		if left := e.Add(all, pixels); len(left) > 0 {
 			t.Fatalf("left %v", left)
 		}

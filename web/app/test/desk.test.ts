@@ -144,7 +144,7 @@ describe("frames", () => {
 			["too many moves", { copies: Array<number[]>(17).fill([0, 0, 1, 1, 1, 1]) }],
 			["too many tiles", { tiles: Array<number[]>((16 << 10) + 1).fill([0, 0, 1, 1]) }],
 			["too much moved", { copies: Array<number[]>(9).fill([0, 0, 10, 10, 0, 0]) }],
-			["an unknown codec", { codec: 3, tiles: [[0, 0, 1, 1]] }],
+			["an unknown codec", { codec: 4, tiles: [[0, 0, 1, 1]] }],
 			["video of two regions", { codec: 1, tiles: [[0, 0, 1, 1], [1, 1, 1, 1]], data: [1, 2] }],
 			["video without a packet", { codec: 2, tiles: [[0, 0, 1, 1]], data: [1] }],
 		];

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"image"
 	"image/draw"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
 	"warren/session/screen/tiles"
+	"warren/session/screen/tiles/predict"
 )
 
 // Decoder paints a remote desktop's frames onto a picture, as the browser does. A frame lists
@@ -17,9 +19,10 @@ import (
 // pixels. Its Body holds the tiles' compressed pixels, and Raw is their size before compression.
 type Decoder struct {
 	// Picture is what the frames so far have painted: R G B 255.
-	Picture *image.NRGBA
-	zstd    *zstd.Decoder
-	raw     []byte
+	Picture   *image.NRGBA
+	zstd      *zstd.Decoder
+	predictor *predict.Decoder // nil until a frame needs it
+	raw       []byte
 }
 
 // NewDecoder makes a decoder for a picture of a size, which begins black.
@@ -43,7 +46,7 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 	if err != nil {
 		return f, err
 	}
-	if f.Codec != tiles.CodecZstd {
+	if f.IsVideo() {
 		if len(f.Copies) > 0 || len(f.Tiles) != 1 || len(f.Body) < 2 {
 			return f, fmt.Errorf("%d tiles of video: %w", len(f.Tiles), tiles.ErrFrame)
 		}
@@ -51,10 +54,7 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 	}
 
 	if f.Raw > 0 {
-		if cap(d.raw) < f.Raw {
-			d.raw = make([]byte, 0, f.Raw)
-		}
-		d.raw, err = d.zstd.DecodeAll(f.Body, d.raw[:0])
+		err := d.decodePixels(f)
 		if err != nil || len(d.raw) != f.Raw {
 			return f, fmt.Errorf("%d bytes of pixels, want %d: %w", len(d.raw), f.Raw, errors.Join(tiles.ErrFrame, err))
 		}
@@ -73,6 +73,21 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 		}
 	}
 	return f, nil
+}
+
+// decodePixels decodes the frame's body into d.raw.
+func (d *Decoder) decodePixels(f tiles.Frame) (err error) {
+	d.raw = slices.Grow(d.raw[:0], f.Raw)
+	if f.Codec == tiles.CodecZstd {
+		d.raw, err = d.zstd.DecodeAll(f.Body, d.raw)
+		return err
+	}
+
+	if d.predictor == nil {
+		d.predictor = new(predict.Decoder)
+	}
+	d.raw, err = d.predictor.Decode(d.raw, f.Body, f.Tiles)
+	return err
 }
 
 // applyMove copies inside the picture; source and destination may overlap.
@@ -105,7 +120,7 @@ func Parse(b []byte, size image.Point) (f tiles.Frame, err error) {
 	tileCount := int(le.Uint16(b[12:]))
 	raw := le.Uint32(b[14:])
 	b = b[headSize:]
-	if len(b) < copies*moveSize+tileCount*tileSize || raw > tiles.MaxRaw || f.Codec > tiles.CodecAV1 {
+	if len(b) < copies*moveSize+tileCount*tileSize || raw > tiles.MaxRaw || f.Codec > tiles.CodecPredicted {
 		return f, fmt.Errorf("%d copies, %d tiles, %d bytes of pixels: %w", copies, tileCount, raw, tiles.ErrFrame)
 	}
 	f.Raw = int(raw)
@@ -127,7 +142,7 @@ func Parse(b []byte, size image.Point) (f tiles.Frame, err error) {
 	for range tileCount {
 		t := parseRect(b)
 		area += t.Dx() * t.Dy()
-		exceedsRaw := f.Codec == tiles.CodecZstd && 4*area > f.Raw
+		exceedsRaw := !f.IsVideo() && 4*area > f.Raw
 		if t.Empty() || !t.In(bounds) || exceedsRaw {
 			return f, fmt.Errorf("tile %v: %w", t, tiles.ErrFrame)
 		}
@@ -135,7 +150,7 @@ func Parse(b []byte, size image.Point) (f tiles.Frame, err error) {
 		b = b[tileSize:]
 	}
 
-	rawMismatch := f.Codec == tiles.CodecZstd && 4*area != f.Raw
+	rawMismatch := !f.IsVideo() && 4*area != f.Raw
 	bodyMismatch := (f.Raw == 0) != (len(b) == 0)
 	if rawMismatch || bodyMismatch {
 		return f, fmt.Errorf("%d bytes of pixels for %d: %w", f.Raw, area, tiles.ErrFrame)

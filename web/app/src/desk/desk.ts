@@ -393,7 +393,7 @@ export class Desk {
 
 	private wish(): void {
 		const { mode, limit } = this.shown.get();
-		this.say({ case: "quality", value: { mode, maxKbitS: limit } });
+		this.say({ case: "quality", value: { mode, maxKbitS: limit, decodesPredicted: true } });
 	}
 
 	look(monitor: number): void {

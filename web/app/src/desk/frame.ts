@@ -7,6 +7,10 @@ export const maxPixels = 2 * 7680 * 4320;
 export const maxCopies = 16;
 export const maxTiles = 16 << 10;
 
+/** The codecs of tiles. 1 and 2 are those of video. */
+export const codecZstd = 0;
+export const codecPredicted = 3;
+
 /** Bytes that are no frame, or none for a picture of this size. */
 export class FrameError extends Error {}
 
@@ -34,7 +38,7 @@ export interface Frame {
 	number: number;
 	/** The device's clock when the pixels were grabbed. */
 	timeMs: number;
-	/** 0 is tiles; 1 and 2 are a region of video. */
+	/** 0 and 3 are tiles; 1 and 2 are a region of video. */
 	codec: number;
 	/** As of this frame the picture is whole and without loss. */
 	complete: boolean;
@@ -60,11 +64,13 @@ export function glance(bytes: Uint8Array): { number: number; small: boolean; wei
 		bad(`a frame of ${bytes.length} bytes`);
 	}
 	const v = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-	const film = v.getUint8(8) !== 0;
+	const codec = v.getUint8(8);
+	const film = codec !== codecZstd && codec !== codecPredicted;
 	const tile = head + v.getUint16(10, true) * 12;
 	const shown = film && bytes.length >= tile + 8 ? v.getUint16(tile + 4, true) * v.getUint16(tile + 6, true) * 4 : 0;
 	const weight = Math.max(shown, v.getUint32(14, true));
-	return { number: v.getUint32(0, true), small: !film && weight <= small, weight };
+	// Each predicted frame builds on those before it, so the worker has to get all of them.
+	return { number: v.getUint32(0, true), small: codec === codecZstd && weight <= small, weight };
 }
 
 /** What a codec makes of a side: it is even, and not below 16. */
@@ -127,7 +133,7 @@ export function readFrame(bytes: Uint8Array, width: number, height: number): Fra
 	if (moved > 8 * width * height) {
 		bad("more is moved than the picture holds");
 	}
-	if (codec === 0) {
+	if (codec === codecZstd || codec === codecPredicted) {
 		if (painted !== raw || raw > maxRaw) {
 			bad("tiles that do not add up");
 		}

@@ -1,4 +1,5 @@
-import { type Copy, type Frame, readFrame, type Tile } from "./frame";
+import { codecPredicted, codecZstd, type Copy, type Frame, readFrame, type Tile } from "./frame";
+import { Predictor } from "./predict";
 import { type Shot, shotOf, Video } from "./video";
 import { Zstd } from "./zstd";
 
@@ -21,6 +22,8 @@ export class Unpacker {
 	private width = 0;
 	private height = 0;
 	private readonly zstd = new Zstd();
+	/** Made for a picture's first predicted frame. */
+	private predictor: Predictor | undefined;
 	private readonly video = new Video();
 	private readonly waiting: Frame[] = [];
 	/** A frame's video is not there yet. */
@@ -41,6 +44,7 @@ export class Unpacker {
 		this.picture++;
 		this.waiting.length = 0;
 		this.filming = false;
+		this.predictor = undefined;
 		this.video.close();
 		this.width = width;
 		this.height = height;
@@ -56,12 +60,15 @@ export class Unpacker {
 	}
 
 	private unpack(f: Frame): void {
-		if (f.codec !== 0) {
+		if (f.codec !== codecZstd && f.codec !== codecPredicted) {
 			void this.film(f);
 			return;
 		}
 		const pixels = new Uint8ClampedArray(f.raw);
-		if (f.raw > 0) {
+		if (f.codec === codecPredicted) {
+			this.predictor ??= new Predictor();
+			this.predictor.decode(f.data, f.tiles, new Int32Array(pixels.buffer));
+		} else if (f.raw > 0) {
 			this.zstd.unpack(f.data, new Uint8Array(pixels.buffer));
 		}
 		this.ready({ number: f.number, complete: f.complete, copies: f.copies, tiles: f.tiles, pixels, video: undefined });

@@ -1,5 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { checkSize, type Frame, FrameError, maxFrame, readFrame } from "../../desk/frame";
+import { checkSize, codecPredicted, codecZstd, type Frame, FrameError, maxFrame, readFrame } from "../../desk/frame";
 import { Picture } from "../../desk/paint";
 import type { Painting } from "../../desk/unpack";
 import { Video } from "../../desk/video";
@@ -72,7 +72,10 @@ export class DesktopStage implements Stage {
 		const frame = readFrame(joined(this.parts), this.framebuffer.width, this.framebuffer.height);
 		this.parts = [];
 		this.partBytes = 0;
-		if (frame.codec === 0) {
+		if (frame.codec === codecPredicted) {
+			throw new FrameError("a predicted frame in a recording");
+		}
+		if (frame.codec === codecZstd) {
 			this.framebuffer.apply(frame);
 			if (frame.complete) {
 				this.endFilm();
