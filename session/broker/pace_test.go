@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,22 +68,52 @@ func TestAFloodLeavesADeepQueueShortWhileTheRateChanges(t *testing.T) {
 	})
 }
 
+// The shares are parts of what the download gets alone on the same link.
 func TestADownloadKeepsItsShareBesideAFlood(t *testing.T) {
-	link := linktest.Link{RoundTrip: 150 * ms, Mbit: 4}
-	onLink(t, link, 1, func(t *testing.T, p shapedPair) {
+	for name, test := range map[string]struct {
+		link  linktest.Link
+		share float64
+	}{
+		"lossless":      {linktest.Link{RoundTrip: 150 * ms, Mbit: 2}, 1.0 / 3},
+		"shallow queue": {linktest.Link{RoundTrip: 150 * ms, Mbit: 4, Queue: 15 * ms}, 1.0 / 4},
+		"far":           {linktest.Link{RoundTrip: 600 * ms, Mbit: 2}, 1.0 / 3},
+		"reordering":    {linktest.Link{RoundTrip: 150 * ms, Mbit: 2, Reorder: 0.01}, 1.0 / 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const length = 30 * time.Second
+			const seeds = 2
+			var alone, beside float64
+
+			for seed := range uint64(seeds) {
+				onLink(t, test.link, seed, func(t *testing.T, p shapedPair) {
+					alone += p.downloadDuring(t, test.link, func() { time.Sleep(length) })
+
+					out := p.openPrinter(t)
+					out.request(endless)
+					out.readFor(3*time.Second, test.link)
+					beside += p.downloadDuring(t, test.link, func() {
+						if ours, _ := out.readFor(length, test.link); ours < 0.1 {
+							t.Errorf("the flood has %.2f of the link", ours)
+						}
+					})
+				})
+			}
+
+			t.Logf("the download keeps %.2f", beside/alone)
+			if beside < test.share*alone {
+				t.Errorf("want a share of %.2f", test.share)
+			}
+		})
+	}
+}
+
+func TestRandomLossOnAThinLinkIsNoOverflow(t *testing.T) {
+	link := linktest.Link{RoundTrip: 150 * ms, Mbit: 1, Loss: 0.02}
+	onLink(t, link, 0, func(t *testing.T, p shapedPair) {
 		out := p.openPrinter(t)
 		out.request(endless)
-		out.readFor(3*time.Second, link)
-
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		download := &fakeCubic{shaper: p.down.Shaper, roundTrip: link.RoundTrip, window: 10}
-		download.fillWindow(ctx)
-
-		const length = 30 * time.Second
-		ours, _ := out.readFor(length, link)
-		if theirs := shareOf(link, int(download.delivered.Load()), length); theirs < 1.0/3 || ours < 0.1 {
-			t.Errorf("the download has %.2f of the link, and the flood %.2f", theirs, ours)
+		if share, _ := out.readFor(30*time.Second, link); share < 0.75 {
+			t.Errorf("the flood uses %.2f of the link", share)
 		}
 	})
 }

@@ -152,6 +152,19 @@ func quantile(values []time.Duration, q float64) time.Duration {
 	return values[int(q*float64(len(values)-1))]
 }
 
+// downloadDuring runs a download until wait returns, and returns its share of the link.
+func (p shapedPair) downloadDuring(t *testing.T, link linktest.Link, wait func()) float64 {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+
+	began := time.Now()
+	download := &fakeCubic{shaper: p.down.Shaper, roundTrip: link.RoundTrip, window: 10}
+	download.fillWindow(ctx)
+	wait()
+	return shareOf(link, int(download.delivered.Load()), time.Since(began))
+}
+
 // fakeCubic is a model of a TCP download with CUBIC (RFC 9438). The lab measures real ones.
 type fakeCubic struct {
 	shaper    *linktest.Shaper

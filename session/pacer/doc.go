@@ -13,8 +13,9 @@
 // sends below that rate until its own part of the queue is gone. The delay that remains comes from
 // jitter, a new route or other traffic, and becomes the new base.
 //
-// Loss counts only if it comes with a queue and exceeds the path's usual loss. It then puts a
-// ceiling on the window that rises as TCP CUBIC's does (RFC 9438), so that TCP keeps its share.
+// Loss counts only if it exceeds the path's usual loss, and either comes with a queue or returns at
+// the window of the last overflow. It then puts a ceiling on the window that rises as TCP CUBIC's
+// does (RFC 9438), so that TCP keeps its share.
 //
 // The Pacer learns only how many bytes are acknowledged, and takes them to be the oldest. Lost
 // packets therefore look like a little delay, which also makes it slow down behind a policer.

@@ -10,6 +10,13 @@ const (
 	// cubicBeta and cubicC are the constants of RFC 9438, sections 4.6 and 5.
 	cubicBeta = 0.7
 	cubicC    = 0.4
+	// fastConvergence lowers the plateau after a repeated overflow, so that a newer flow can grow
+	// (RFC 9438, section 4.7).
+	fastConvergence = (1 + cubicBeta) / 2
+	// nearOverflow is the share of the last overflow's window from which the queue may be full again.
+	nearOverflow = 0.8
+	// minCleanRun is how many packets without loss suggest that the path loses none at random.
+	minCleanRun = 100
 	// lossMemory is about how many packets the usual loss is averaged over.
 	lossMemory = 2000
 	// maxUsualLoss is the highest share of packets whose loss can count as random.
@@ -32,7 +39,10 @@ type lossLimit struct {
 
 	overflowAt     time.Time
 	overflowWindow float64
-	lossyRounds    int // since the overflow, with loss but without a queue
+	plateau        float64 // the window at which the ceiling levels off before it rises again
+	lossyRounds    int     // since the overflow, with loss but without a queue
+	// cleanRun counts packets without loss since the overflow. From minCleanRun on, it is kept.
+	cleanRun float64
 }
 
 func (l *lossLimit) usualLoss() float64 { return l.usualLost / max(l.usualSent, 1) }
@@ -54,23 +64,45 @@ func (p *Pacer) judgeLosses(now time.Time) {
 	// Loss looks like delay, so a short queue has to have been there a round earlier.
 	shortest := slices.Min(p.round.roundTrips)
 	queue := min(shortest, l.previousShortest) - p.lowest - p.noise()
-	hadQueue := queue > minLossQueue || p.drain != nil
+	hadQueue := queue > minLossQueue || p.drain != nil || l.repeatsOverflow(window)
 
 	switch {
 	case now.Sub(l.overflowAt) < 3*shortest: // these losses belong to the last overflow
 	case hadQueue && l.isUnusual(window):
-		l.overflowAt = now
-		l.overflowWindow = window
-		l.lossyRounds = 0
+		l.recordOverflow(now, window)
 		p.setWindow(now, p.window)
 	case !hadQueue:
 		l.recordUsualRound()
 	}
 
+	if l.lost == 0 {
+		l.cleanRun += l.sent
+	} else if l.cleanRun < minCleanRun {
+		l.cleanRun = 0
+	}
 	l.previousLost = l.lost
 	l.sent = 0
 	l.lost = 0
 	l.previousShortest = shortest
+}
+
+// repeatsOverflow reports whether losses had ceased after the last overflow, and have returned at
+// about the same window. That is the only sign of a queue that is too shallow to show as delay.
+func (l *lossLimit) repeatsOverflow(window float64) bool {
+	hasLossAgain := l.cleanRun >= minCleanRun && l.lost > 0
+	return l.hasCeiling() && hasLossAgain && window > nearOverflow*l.overflowWindow
+}
+
+func (l *lossLimit) recordOverflow(now time.Time, window float64) {
+	l.plateau = window
+	if l.hasCeiling() {
+		l.plateau *= fastConvergence
+	}
+
+	l.overflowAt = now
+	l.overflowWindow = window
+	l.lossyRounds = 0
+	l.cleanRun = 0
 }
 
 func (l *lossLimit) recordUsualRound() {
@@ -82,16 +114,21 @@ func (l *lossLimit) recordUsualRound() {
 	}
 }
 
+func (l *lossLimit) hasCeiling() bool {
+	return !l.overflowAt.IsZero() && l.lossyRounds < maxLossyRounds
+}
+
 // ceiling returns the window that CUBIC would have reached since the last overflow.
 func (l *lossLimit) ceiling(now time.Time, roundTrip time.Duration) float64 {
-	if l.overflowAt.IsZero() || l.lossyRounds >= maxLossyRounds {
+	if !l.hasCeiling() {
 		return math.Inf(1)
 	}
 
 	elapsed := now.Sub(l.overflowAt).Seconds()
-	packets := l.overflowWindow / packetSize
-	sinceRecovery := elapsed - math.Cbrt(packets*(1-cubicBeta)/cubicC)
-	cubic := packets + cubicC*sinceRecovery*sinceRecovery*sinceRecovery
-	reno := packets*cubicBeta + elapsed/roundTrip.Seconds()/2
+	reduced := cubicBeta * l.overflowWindow / packetSize
+	plateau := l.plateau / packetSize
+	sinceRecovery := elapsed - math.Cbrt((plateau-reduced)/cubicC)
+	cubic := plateau + cubicC*sinceRecovery*sinceRecovery*sinceRecovery
+	reno := reduced + elapsed/roundTrip.Seconds()/2
 	return max(cubic, reno) * packetSize
 }
