@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +26,54 @@ func TestRestartWithTheSameKeysReconnects(t *testing.T) {
 	b.apply(allowAll(), a)
 	b.echo(b.at(2200))
 	waittest.Until(t, "a has noticed", func() bool { return a.says(within(t, 5*time.Second), b.at(2200), "after") == nil })
+}
+
+// forgetAnswers puts a's tunnel to b in the state of ten seconds without an answer.
+func forgetAnswers(a, b *machine) {
+	k := a.view.Load().byID[b.id].key
+	a.tunnels.mu.Lock()
+	defer a.tunnels.mu.Unlock()
+	delete(a.tunnels.verifiedAt, k)
+}
+
+func TestADialAfterAPauseDoesNotWaitForTheTunnelsCheck(t *testing.T) {
+	a, b := pair(t, allowAll(), allowAll())
+	b.echo(b.at(2200))
+	a.mustSay(b.at(2200), "before")
+
+	// This check never ends, and every other waits for it.
+	k := a.view.Load().byID[b.id].key
+	if err := a.tunnels.beginOpening(waittest.Context(t), k); err != nil {
+		t.Fatal(err)
+	}
+	defer a.tunnels.endOpening(k)
+
+	forgetAnswers(a, b)
+	if _, err := a.Dial(waittest.Context(t), "tcp", b.at(2201)); err == nil || !strings.Contains(err.Error(), "refused") {
+		t.Errorf("a dial to a closed port ended with %v", err)
+	}
+	a.mustSay(b.at(2200), "after")
+	if !a.tunnels.isVerified(k) {
+		t.Error("a connection does not verify its tunnel")
+	}
+}
+
+func TestADialAfterAPauseReachesAPeerThatHasRestarted(t *testing.T) {
+	a, b := pair(t, allowAll(), allowAll())
+	b.echo(b.at(2200))
+	a.mustSay(b.at(2200), "before")
+
+	b.opts.Port = b.Port()
+	b.end()
+	forgetAnswers(a, b)
+	if _, err := a.Dial(within(t, 200*time.Millisecond), "tcp", b.at(2200)); !errors.Is(err, ErrNoPath) {
+		t.Errorf("a dial to a peer that is down ended with %v", err)
+	}
+
+	b.run()
+	b.apply(allowAll(), a)
+	b.echo(b.at(2200))
+	a.mustSay(b.at(2200), "after")
 }
 
 // TestAnswersAreTrustedForAWhile is how long that takes at most.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -41,10 +42,45 @@ func (e *Engine) Dial(ctx context.Context, network string, to netip.AddrPort) (n
 		return f.Dial(ctx, network, to)
 	}
 
+	p, isPeer := e.view.Load().byAddr[to.Addr()]
+	needsCheck := isPeer && !e.tunnels.isVerified(p.key)
+	if needsCheck && network == "tcp" && e.HasValidKeys(to.Addr()) {
+		return e.dialWhileOpening(ctx, p, to)
+	}
 	if err := e.openTunnelFor(ctx, to.Addr()); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", to, err)
 	}
 	return e.stack.dial(ctx, network, to)
+}
+
+// dialWhileOpening does not wait the three round trips that verify a tunnel, since a connection
+// verifies it too. If the tunnel opens first, the connection's first packet was lost, and TCP would
+// repeat it only after a second. So it then dials again.
+func (e *Engine) dialWhileOpening(ctx context.Context, p *peer, to netip.AddrPort) (net.Conn, error) {
+	race, endRace := context.WithCancel(ctx)
+	defer endRace()
+	opened := make(chan error, 1)
+	go func() {
+		opened <- e.openTunnel(race, p)
+		endRace()
+	}()
+
+	conn, err := e.stack.dial(race, "tcp", to)
+	endRace()
+	openErr := <-opened
+	if err == nil {
+		e.tunnels.markVerified(p.key)
+		return conn, nil
+	}
+
+	dialFailedFirst := errors.Is(openErr, context.Canceled) && ctx.Err() == nil
+	switch {
+	case dialFailedFirst:
+		return nil, err
+	case openErr != nil:
+		return nil, fmt.Errorf("dial %s: %w", to, openErr)
+	}
+	return e.stack.dial(ctx, "tcp", to)
 }
 
 // openTunnelFor opens the tunnel that carries packets to an address. If the address has several

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tailscale/wireguard-go/device"
 	"tailscale.com/ipn/ipnstate"
 	"tailscale.com/tailcfg"
 	"tailscale.com/types/key"
@@ -381,9 +382,20 @@ func (e *Engine) hasSessionKeys(k key.NodePublic) bool {
 	return ok && !s.LastHandshake().IsZero()
 }
 
+// HasValidKeys reports whether the tunnel to a peer's own address has session keys that have not
+// expired. Without them, a packet that is sent before Open may delay the handshake.
+func (e *Engine) HasValidKeys(address netip.Addr) bool {
+	p, isPeer := e.view.Load().byAddr[address]
+	if !isPeer {
+		return false
+	}
+	s, ok := e.wg.PeerByKey(p.key)
+	return ok && time.Since(s.LastHandshake()) < device.RejectAfterTime
+}
+
 // Open makes sure that packets reach a peer and come back: it finds a path, completes the
 // handshake, and waits for a response through the tunnel. Dial does this by itself; users of
-// ListenPacket may want to call Open before they send. It costs one round trip if the tunnel has
+// ListenPacket may want to call Open before they send. It costs three round trips if the tunnel has
 // not been used for ten seconds.
 func (e *Engine) Open(ctx context.Context, id identity.NodeID) error {
 	p, ok := e.view.Load().byID[id]

@@ -22,6 +22,8 @@ type Tunnel interface {
 	// Routed reports whether an address is reached with Dial, rather than through the system's
 	// network.
 	Routed(netip.Addr) bool
+	// HasValidKeys reports whether the tunnel to a member's address needs no handshake.
+	HasValidKeys(netip.Addr) bool
 }
 
 // Router is the part of the tunnel that reaches the networks behind gateways. Any goroutine may

@@ -53,6 +53,8 @@ func (fakeEngine) ListenPacket(netip.AddrPort) (net.PacketConn, error) {
 
 func (fakeEngine) Routed(netip.Addr) bool { return false }
 
+func (fakeEngine) HasValidKeys(netip.Addr) bool { return false }
+
 func (w *World) listControllers() []identity.NodeID {
 	if w.Controller == nil {
 		return nil
