@@ -173,12 +173,16 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 // dialPeer opens a session on another machine. The ping, the hello and the connection for the offer
 // share one round trip.
 func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
-	technician, _ := ask.Key.Public().(ed25519.PublicKey)
-	hello, err := ss.hub.SendHello(netip.AddrPortFrom(ss.machine.Mesh.Address(d.ID), mesh.SessionPort), technician)
-	if err != nil {
-		return nil, nil, dialFault(ctx, d, err)
+	// Without keys the datagram would start WireGuard's handshake before a path is known.
+	if address := ss.machine.Mesh.Address(d.ID); ss.tunnel.HasValidKeys(address) {
+		technician, _ := ask.Key.Public().(ed25519.PublicKey)
+		hello, err := ss.hub.SendHello(netip.AddrPortFrom(address, mesh.SessionPort), technician)
+		if err != nil {
+			return nil, nil, dialFault(ctx, d, err)
+		}
+		defer hello.Close()
+		ask.Hello = hello
 	}
-	defer hello.Close()
 
 	awaitPath := sync.OnceValues(func() (presence.Path, error) { return ss.peers.ReachOnline(ctx, d) })
 	dial := func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) }
@@ -195,14 +199,19 @@ func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.Dia
 	signal, closeSignal := client.NewPeer(startWith(tcp, tcpErr, dial)) // its first call reports tcpErr
 	defer closeSignal()
 	ask.Signal = signal
-	ask.Hello = hello
 	conn, err := broker.Dial(ctx, ask)
 
 	path, pingErr := awaitPath()
-	if err != nil {
-		return nil, nil, cmp.Or(pingErr, dialFault(ctx, d, err))
+	if err == nil {
+		return conn, path.Wire(), nil
 	}
-	return conn, path.Wire(), nil
+
+	// The ping explains a silence or a forbidden connection better, but must not hide a refusal.
+	err = dialFault(ctx, d, err)
+	if fault.KindOf(err) != fault.Denied || fault.KindOf(pingErr) == fault.Denied {
+		return nil, nil, cmp.Or(pingErr, err)
+	}
+	return nil, nil, err
 }
 
 // dialFault explains an error of broker.Dial.

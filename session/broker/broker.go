@@ -141,7 +141,7 @@ func (b *Broker) Run(ctx context.Context) error {
 				return nil
 			})
 		case hello := <-b.cfg.Hub.hellos:
-			b.answerHello(hello)
+			b.answerHello(ctx, hello)
 		case <-ctx.Done():
 			close(b.stopped)
 			return sessions.Wait()
@@ -235,10 +235,6 @@ func (b *Broker) End(id session.ID, reason string) bool {
 // Hello issues a nonce for one offer by the technician whose key the request names. from is the
 // calling node, as verified by the overlay.
 func (b *Broker) Hello(_ context.Context, from identity.NodeID, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
-	return b.issueNonce(from, r)
-}
-
-func (b *Broker) issueNonce(from identity.NodeID, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
 	var technician [32]byte
 	if !copyExact(technician[:], r.GetTechnician()) {
 		return nil, session.ErrRefused

@@ -27,6 +27,6 @@
 // memory. A peer that vanishes is noticed after 15 seconds, and a peer that has restarted within
 // three.
 //
-// The package does not find devices, carry Hello and Open, decide policy, or know what a verb does.
-// Package node and the session kinds do that.
+// The package does not find devices, carry the calls of Signal, decide policy, or know what a verb
+// does. Package node and the session kinds do that.
 package broker

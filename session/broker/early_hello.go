@@ -23,6 +23,7 @@ const (
 // connected, which saves a round trip. Older devices ignore it.
 type EarlyHello struct {
 	path   *path // receives the response; its tag is the hello's ID
+	device netip.AddrPort
 	sentAt time.Time
 	repeat *time.Timer
 }
@@ -42,7 +43,7 @@ func (h *Hub) SendHello(device netip.AddrPort, technician ed25519.PublicKey) (*E
 			h.sendMessage(helloTag, request, device)
 		}
 	})
-	return &EarlyHello{path: p, sentAt: time.Now(), repeat: repeat}, nil
+	return &EarlyHello{path: p, device: device, sentAt: time.Now(), repeat: repeat}, nil
 }
 
 // Close stops waiting for the response.
@@ -52,11 +53,13 @@ func (e *EarlyHello) Close() {
 }
 
 // awaitResponse returns the device's response, or nil. The signalling channel has connected over
-// the same route meanwhile, so a response that is not there yet is due at once or never.
+// the same route meanwhile, so a response that is not there yet arrives within the
+// jitter, or is lost.
 func (e *EarlyHello) awaitResponse() *warrenv1.HelloResponse {
 	defer e.Close()
 
-	grace := min(time.Since(e.sentAt)/8, maxHelloGrace)
+	jitter := time.Since(e.sentAt) / 8
+	grace := min(jitter, maxHelloGrace)
 	if grace < time.Millisecond && len(e.path.incoming) == 0 {
 		return nil // another hello is quicker than a timer
 	}
@@ -64,7 +67,7 @@ func (e *EarlyHello) awaitResponse() *warrenv1.HelloResponse {
 	select {
 	case in := <-e.path.incoming:
 		var response warrenv1.HelloResponse
-		if proto.Unmarshal(*in.data, &response) != nil {
+		if in.from != e.device || proto.Unmarshal(*in.data, &response) != nil {
 			return nil
 		}
 		return &response
@@ -107,7 +110,7 @@ func (h *Hub) queueHello(data []byte, from netip.AddrPort) {
 
 // answerHello responds to an EarlyHello. It reports no error: after silence the technician's node
 // asks again over the signalling channel.
-func (b *Broker) answerHello(hello helloDatagram) {
+func (b *Broker) answerHello(ctx context.Context, hello helloDatagram) {
 	// A datagram's source can be forged from the device's LAN, so it must never evict a nonce.
 	if b.cfg.Identify == nil || b.nonces.isCrowded(b.cfg.Now()) {
 		return
@@ -117,7 +120,7 @@ func (b *Broker) answerHello(hello helloDatagram) {
 		return
 	}
 
-	if response, err := b.issueNonce(from, hello.request); err == nil {
+	if response, err := b.Hello(ctx, from, hello.request); err == nil {
 		b.cfg.Hub.sendMessage(tag(hello.request.GetId()), response, hello.from)
 	}
 }
