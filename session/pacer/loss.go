@@ -41,7 +41,8 @@ type lossLimit struct {
 	overflowWindow float64
 	plateau        float64 // the window at which the ceiling levels off before it rises again
 	lossyRounds    int     // since the overflow, with loss but without a queue
-	// cleanRun counts packets without loss since the overflow. From minCleanRun on, it is kept.
+	// cleanRun counts packets without loss since the overflow. A loss resets it, unless it has
+	// reached minCleanRun.
 	cleanRun float64
 }
 
@@ -64,11 +65,11 @@ func (p *Pacer) judgeLosses(now time.Time) {
 	// Loss looks like delay, so a short queue has to have been there a round earlier.
 	shortest := slices.Min(p.round.roundTrips)
 	queue := min(shortest, l.previousShortest) - p.lowest - p.noise()
-	hadQueue := queue > minLossQueue || p.drain != nil || l.repeatsOverflow(window)
+	hadQueue := queue > minLossQueue || p.drain != nil
 
 	switch {
 	case now.Sub(l.overflowAt) < 3*shortest: // these losses belong to the last overflow
-	case hadQueue && l.isUnusual(window):
+	case (hadQueue || l.repeatsOverflow(window)) && l.isUnusual(window):
 		l.recordOverflow(now, window)
 		p.setWindow(now, p.window)
 	case !hadQueue:
