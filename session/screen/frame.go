@@ -57,12 +57,13 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 		}
 	}
 
-	v.isBacklog = v.encoder.Full()
+	isFull := v.encoder.Full()
 
 	millis := uint32(now.Sub(v.startedAt).Milliseconds()) // wraps after 49 days
 	// The picture is complete, and exact, if nothing remains to be sent and no part is video.
 	complete := !v.damage.dirty && v.motion.region.Empty()
 	frame, unsent, err := v.encoder.Finish(millis, complete)
+	v.isBacklog = isFull || len(unsent) > 0
 	for _, r := range unsent {
 		v.damage.add(r)
 	}
@@ -134,15 +135,17 @@ func (v *viewer) frameBudget(now time.Time) int {
 	return v.frames.frameBudget(now)
 }
 
-// chooseTileCodec returns prediction if the viewer decodes it, and the link is so slow that the bytes
-// saved are worth the processor time on both sides.
+// chooseTileCodec returns prediction if the viewer decodes it, and the link or the viewer's limit
+// is so slow that the bytes saved are worth the processor time on both sides.
 func (v *viewer) chooseTileCodec() byte {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
 	link := v.frames.link
 	isSlowLink := link.RoundTrip >= longPath && link.Rate < maxPredictedRate
-	if v.decodesPredicted && isSlowLink {
+	limit := v.frames.bandwidth.limit
+	hasLowLimit := limit > 0 && limit < maxPredictedRate
+	if v.decodesPredicted && (isSlowLink || hasLowLimit) {
 		return tiles.CodecPredicted
 	}
 	return tiles.CodecZstd

@@ -63,7 +63,26 @@ func TestBacklogIsGrabbedInBandsAndAScrollAsAWhole(t *testing.T) {
 	})
 }
 
-func TestTilesArePredictedOnlyOnSlowLinksAndOnRequest(t *testing.T) {
+func TestTilesArePredictedUnderALowLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := image.Rect(0, 0, 64, 64)
+		backend := screentest.New(all.Size())
+		l := lookAtPace(t, backend, ask(t, screen.View, &warrenv1.ScreenRequest{}), session.Pace{Rate: 1e8, RoundTrip: time.Millisecond}, true)
+		choice := &warrenv1.ScreenChoice{DecodesPredicted: true, MaxKbitS: 1000}
+		if err := l.Input(t.Context(), &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Quality{Quality: choice}}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+
+		backend.Paint(all, func(x, y int) uint32 { return uint32(x*y + 1) })
+		l.sees(t, backend, all)
+		if !slices.ContainsFunc(l.all, func(f tiles.Frame) bool { return f.Codec == tiles.CodecPredicted }) {
+			t.Error("no frame is predicted")
+		}
+	})
+}
+
+func TestTilesArePredictedOnSlowLinksAndOnlyOnRequest(t *testing.T) {
 	slow := session.Pace{Rate: 1e6, RoundTrip: 150 * time.Millisecond}
 	for _, c := range []struct {
 		name    string

@@ -10,6 +10,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/session/screen/codec"
+	"warren/session/screen/tiles"
 	"warren/session/screen/video"
 	"warren/session/screen/words"
 )
@@ -288,6 +289,9 @@ func (v *viewer) describeEncoding(q *warrenv1.ScreenQuality) {
 	m := v.motion
 	q.Mode = "lossless"
 	q.Codec = "zstd"
+	if v.chooseTileCodec() == tiles.CodecPredicted {
+		q.Codec = "predicted"
+	}
 	reasons := []words.Sentence{m.choice.Why}
 	switch {
 	case !m.region.Empty():

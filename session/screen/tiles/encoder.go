@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"image"
-	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -18,7 +17,7 @@ const (
 	tileSize       = 64
 	flatTileHeight = 16
 	smallBudget    = 24 << 10
-	// maxRawBytes limits a frame's uncompressed pixels to what is compressed in a few milliseconds.
+	// maxRawBytes limits a frame's uncompressed pixels to what zstd compresses in a few milliseconds.
 	// minRawBytes are tried however badly the last frame compressed.
 	maxRawBytes = 4 << 20
 	minRawBytes = 4 * tileSize * flatTileHeight
@@ -332,7 +331,7 @@ func (e *Encoder) predictTiles() (dropped []image.Rectangle) {
 		e.predictor.AddTile(e.rgba[start:end], e.frame.Tiles[i].Dx())
 		start = end
 		if e.predictor.Len() >= e.budget {
-			dropped = slices.Clone(e.dropTilesFrom(i + 1))
+			dropped = e.dropTilesFrom(i + 1)
 			break
 		}
 	}
@@ -352,8 +351,8 @@ func (e *Encoder) dropTilesFrom(n int) []image.Rectangle {
 }
 
 // measureRatio returns the frame's ratio of compressed to raw bytes, and updates the expected ratio.
-// That follows worse compression at once, and better compression gradually, since zstd has to repeat
-// its work if too much was expected. Prediction only stops earlier.
+// With zstd the expectation improves only gradually, because a frame above its budget is compressed
+// twice. Prediction stops at the budget, so it takes the last ratio.
 func (e *Encoder) measureRatio() float64 {
 	ratio := float64(len(e.compressed)) / float64(len(e.raw))
 	if ratio > e.ratio || e.frame.Codec == CodecPredicted {

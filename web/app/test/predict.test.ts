@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { FrameError, glance } from "../src/desk/frame";
-import { Predictor } from "../src/desk/predict";
+import { PredictedDecoder } from "../src/desk/predict";
 import { type Painting, Unpacker } from "../src/desk/unpack";
 import { frame } from "./made";
 
@@ -62,13 +62,13 @@ describe("predicted frames", () => {
 
 	it("are rejected if they are cut, too long or have a wide tile", () => {
 		const out = new Int32Array(area);
-		expect(() => new Predictor().decode(first.subarray(0, -1), tiles, out)).toThrow("ends before");
-		expect(() => new Predictor().decode(new Uint8Array([...first, 0]), tiles, out)).toThrow("bytes after");
-		expect(() => new Predictor().decode(first, [{ x: 0, y: 0, w: 65, h: 1 }], out)).toThrow("wide");
+		expect(() => new PredictedDecoder().decode(first.subarray(0, -1), tiles, out)).toThrow("ends before");
+		expect(() => new PredictedDecoder().decode(new Uint8Array([...first, 0]), tiles, out)).toThrow("bytes after");
+		expect(() => new PredictedDecoder().decode(first, [{ x: 0, y: 0, w: 65, h: 1 }], out)).toThrow("wide");
 	});
 
 	it("cause no other error than a FrameError, whatever the bytes", () => {
-		const predictor = new Predictor();
+		const predictor = new PredictedDecoder();
 		let state = 1;
 		for (let round = 0; round < 500; round++) {
 			state = nextRandom(state);

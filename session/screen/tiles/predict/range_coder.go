@@ -75,8 +75,7 @@ func (c *rangeCoder) shiftByte() {
 	c.offset = c.offset << 8 % fullRange
 }
 
-// shiftCode moves the bytes that lie between the two directions: it ends an encoder's output, and
-// begins a decoder's input.
+// shiftCode writes an encoder's last codeBytes, or reads a decoder's first.
 func (c *rangeCoder) shiftCode() {
 	for range codeBytes {
 		c.shiftByte()

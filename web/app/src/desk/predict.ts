@@ -47,7 +47,7 @@ function learnColour(slot: number, hash: number, colour: number): number {
  * Decodes the predicted frames of one picture, all of them and in order. Whatever the bytes are, it
  * does bounded work for each pixel, and throws nothing but a FrameError.
  */
-export class Predictor {
+export class PredictedDecoder {
 	private readonly wide = new Int32Array(1 << wideBits);
 	private readonly narrow = new Int32Array(1 << narrowBits);
 	private readonly probabilities = new Uint16Array(probabilityCount).fill(certain / 2);

@@ -1,5 +1,5 @@
 import { codecPredicted, codecZstd, type Copy, type Frame, readFrame, type Tile } from "./frame";
-import { Predictor } from "./predict";
+import { PredictedDecoder } from "./predict";
 import { type Shot, shotOf, Video } from "./video";
 import { Zstd } from "./zstd";
 
@@ -23,7 +23,7 @@ export class Unpacker {
 	private height = 0;
 	private readonly zstd = new Zstd();
 	/** Made for a picture's first predicted frame. */
-	private predictor: Predictor | undefined;
+	private predictor: PredictedDecoder | undefined;
 	private readonly video = new Video();
 	private readonly waiting: Frame[] = [];
 	/** A frame's video is not there yet. */
@@ -66,7 +66,7 @@ export class Unpacker {
 		}
 		const pixels = new Uint8ClampedArray(f.raw);
 		if (f.codec === codecPredicted) {
-			this.predictor ??= new Predictor();
+			this.predictor ??= new PredictedDecoder();
 			this.predictor.decode(f.data, f.tiles, new Int32Array(pixels.buffer));
 		} else if (f.raw > 0) {
 			this.zstd.unpack(f.data, new Uint8Array(pixels.buffer));
