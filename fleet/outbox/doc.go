@@ -3,8 +3,8 @@
 //	Put ──> lane: segment files, oldest first ──> Send, one for each controller
 //
 // An entry stays after it was delivered, until its lane is full. The outbox does
-// not record who has what: before every batch it asks the controller, so one that
-// is new, was away or lost data in a crash is filled in the same way.
+// not record who has what: the controller says or confirms that for every batch, so
+// one that is new, was away or lost data in a crash is filled in the same way.
 //
 // Put returns when the entry is on disk. A record that a crash tore is dropped at
 // the next start. While the disk is full or read-only, new entries are held and

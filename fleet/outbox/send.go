@@ -49,6 +49,7 @@ func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient
 	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
 	quiet := cmp.Or(l.quiet, recheck)
 	unknown := recheck
+	delivery := &feed{lane: l, to: to}
 	for ctx.Err() == nil {
 		filled, changed := l.poll()
 		if !filled {
@@ -56,7 +57,7 @@ func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient
 			continue
 		}
 		started := time.Now()
-		switch more, err := l.sendNext(ctx, to); {
+		switch more, err := delivery.sendNext(ctx); {
 		case connect.CodeOf(err) == connect.CodeUnimplemented: // until it is upgraded
 			pause(ctx, unknown, nil)
 			unknown = min(2*unknown, quiet, time.Hour)
@@ -77,19 +78,39 @@ func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient
 	}
 }
 
-// sendNext sends the first batch that the controller lacks. It asks every time:
-// a controller that has lost entries in a crash would take the next one for the
-// end of a gap, and its receipt would hide the loss.
-func (l *lane) sendNext(ctx context.Context, to fleetv1connect.DeliveryServiceClient) (more bool, err error) {
-	had, err := l.deliver(ctx, to, nil)
+// feed is the delivery of one lane to one controller.
+type feed struct {
+	*lane
+	to fleetv1connect.DeliveryServiceClient
+	// last is the receipt of the last call, or nil if that has failed. It came at lastAt.
+	last   *fleetv1.Receipt
+	lastAt time.Time
+}
+
+// sendNext sends the first batch that the controller lacks. A controller that has lost entries in a
+// crash would take the next one for the end of a gap, and its receipt would hide the loss. So the
+// sender asks first, or has the controller check its last receipt.
+func (f *feed) sendNext(ctx context.Context) (more bool, err error) {
+	// After a long time the controller may have been replaced by an older release.
+	if f.last.GetChecksAfter() && time.Since(f.lastAt) < recheck {
+		had := f.last.GetSequence()
+		if entries, more, _ := f.after(had); len(entries) > 0 { // reading fails again below
+			has, err := f.deliver(ctx, &fleetv1.Batch{Entries: entries, After: &had})
+			if err != nil || has == entries[len(entries)-1].GetSequence() {
+				return more, err
+			}
+		}
+	}
+
+	had, err := f.deliver(ctx, &fleetv1.Batch{})
 	if err != nil {
 		return false, err
 	}
-	entries, more, err := l.after(had)
+	entries, more, err := f.after(had)
 	if len(entries) == 0 {
 		return false, err
 	}
-	has, err := l.deliver(ctx, to, entries)
+	has, err := f.deliver(ctx, &fleetv1.Batch{Entries: entries})
 	if err != nil {
 		return false, err
 	}
@@ -99,20 +120,26 @@ func (l *lane) sendNext(ctx context.Context, to fleetv1connect.DeliveryServiceCl
 	return more || has != entries[len(entries)-1].GetSequence(), nil
 }
 
-func (l *lane) deliver(ctx context.Context, to fleetv1connect.DeliveryServiceClient, entries []*fleetv1.Entry) (uint64, error) {
-	batch := &fleetv1.Batch{Lane: string(l.name), Stream: l.stream, Entries: entries}
+// deliver fills in the batch's lane and stream, sends it, and returns the receipt's sequence number.
+func (f *feed) deliver(ctx context.Context, batch *fleetv1.Batch) (uint64, error) {
+	batch.Lane = string(f.name)
+	batch.Stream = f.stream
+	f.last = nil
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(proto.Size(batch)/slowestLink)*time.Second)
 	defer cancel()
-	receipt, err := to.Deliver(ctx, batch)
+	receipt, err := f.to.Deliver(ctx, batch)
 	if err != nil {
 		return 0, err
 	}
-	if err := l.acknowledge(receipt.GetSequence()); err != nil {
+	if err := f.acknowledge(receipt.GetSequence()); err != nil {
 		return 0, err
 	}
-	if l.lossless {
-		l.noteDelivered(receipt.GetSequence())
+	if f.lossless {
+		f.noteDelivered(receipt.GetSequence())
 	}
+
+	f.last = receipt
+	f.lastAt = time.Now()
 	return receipt.GetSequence(), nil
 }
 

@@ -51,5 +51,21 @@ func (d deliveryService) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fl
 		}
 	}
 
-	return lane.Receive(ctx, batch)
+	receipt, err := lane.receiveInOrder(ctx, batch)
+	if err != nil {
+		return nil, err
+	}
+	return &fleetv1.Receipt{Sequence: receipt.GetSequence(), ChecksAfter: true}, nil
+}
+
+// receiveInOrder stores a batch, unless its sender is wrong about what the lane holds. The receipt
+// then tells the sender where to go on.
+func (l Lane) receiveInOrder(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	if batch.After != nil {
+		held, err := l.Receive(ctx, &fleetv1.Batch{Node: batch.GetNode(), Lane: batch.GetLane(), Stream: batch.GetStream()})
+		if err != nil || held.GetSequence() != batch.GetAfter() {
+			return held, err
+		}
+	}
+	return l.Receive(ctx, batch)
 }

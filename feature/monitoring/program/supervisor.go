@@ -79,6 +79,9 @@ func (s *Supervisor) tellSoon() {
 
 // Deliver gives the program a batch of samples.
 func (s *Supervisor) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	if state, _ := s.now(); state.receipts != nil {
+		return state.receipts.deliver(ctx, s.samples, batch)
+	}
 	return s.samples.Deliver(ctx, batch)
 }
 
@@ -92,6 +95,7 @@ func (s *Supervisor) Problems() []string {
 type programState struct {
 	way      http.RoundTripper
 	told     *fleet.Roster
+	receipts *receipts
 	problems []string
 	ended    error
 }
@@ -122,13 +126,14 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	s.set(programState{})
 	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
 		backups := &backupsTold{way: way, list: s.backups}
+		runReceipts := &receipts{latest: map[sender]receipt{}}
 		for to := recipientAt(way); ; {
 			roster := s.roster.Load()
 			wait := askEvery
 			if problems, err := to.tell(ctx, roster, s.register.Load()); err == nil {
-				s.set(programState{way: way, told: roster, problems: append(problems, backups.tell(ctx, time.Now())...)})
+				s.set(programState{way: way, told: roster, receipts: runReceipts, problems: append(problems, backups.tell(ctx, time.Now())...)})
 			} else { // it may be reading a long log
-				s.set(programState{problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
+				s.set(programState{receipts: runReceipts, problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
 				wait = time.Second
 			}
 			select {

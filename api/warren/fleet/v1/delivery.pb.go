@@ -32,7 +32,10 @@ type Batch struct {
 	// Drawn anew whenever the lane starts counting from 1 again.
 	Stream uint64 `protobuf:"fixed64,3,opt,name=stream,proto3" json:"stream,omitempty"`
 	// By rising sequence number. There are gaps where a full lane made room.
-	Entries       []*Entry `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
+	Entries []*Entry `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
+	// If set, the controller stores the entries only if this is the newest entry that
+	// it holds. That saves asking first. Older controllers ignore it.
+	After         *uint64 `protobuf:"varint,5,opt,name=after,proto3,oneof" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +96,13 @@ func (x *Batch) GetEntries() []*Entry {
 		return x.Entries
 	}
 	return nil
+}
+
+func (x *Batch) GetAfter() uint64 {
+	if x != nil && x.After != nil {
+		return *x.After
+	}
+	return 0
 }
 
 type Entry struct {
@@ -160,7 +170,9 @@ type Receipt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The newest entry of that stream that the controller holds; 0 is none. It may
 	// go back after a crash: the sender goes on from there.
-	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The controller honours Batch.after.
+	ChecksAfter   bool `protobuf:"varint,2,opt,name=checks_after,json=checksAfter,proto3" json:"checks_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -202,22 +214,32 @@ func (x *Receipt) GetSequence() uint64 {
 	return 0
 }
 
+func (x *Receipt) GetChecksAfter() bool {
+	if x != nil {
+		return x.ChecksAfter
+	}
+	return false
+}
+
 var File_warren_fleet_v1_delivery_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_delivery_proto_rawDesc = "" +
 	"\n" +
-	"\x1ewarren/fleet/v1/delivery.proto\x12\x0fwarren.fleet.v1\"y\n" +
+	"\x1ewarren/fleet/v1/delivery.proto\x12\x0fwarren.fleet.v1\"\x9e\x01\n" +
 	"\x05Batch\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
 	"\x06stream\x18\x03 \x01(\x06R\x06stream\x120\n" +
-	"\aentries\x18\x04 \x03(\v2\x16.warren.fleet.v1.EntryR\aentries\"N\n" +
+	"\aentries\x18\x04 \x03(\v2\x16.warren.fleet.v1.EntryR\aentries\x12\x19\n" +
+	"\x05after\x18\x05 \x01(\x04H\x00R\x05after\x88\x01\x01B\b\n" +
+	"\x06_after\"N\n" +
 	"\x05Entry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x15\n" +
 	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"%\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"H\n" +
 	"\aReceipt\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence2N\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12!\n" +
+	"\fchecks_after\x18\x02 \x01(\bR\vchecksAfter2N\n" +
 	"\x0fDeliveryService\x12;\n" +
 	"\aDeliver\x12\x16.warren.fleet.v1.Batch\x1a\x18.warren.fleet.v1.ReceiptB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
 
@@ -255,6 +277,7 @@ func file_warren_fleet_v1_delivery_proto_init() {
 	if File_warren_fleet_v1_delivery_proto != nil {
 		return
 	}
+	file_warren_fleet_v1_delivery_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
