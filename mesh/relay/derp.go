@@ -2,6 +2,8 @@ package relay
 
 import (
 	"bufio"
+	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -96,10 +98,10 @@ func (d *derpServer) upgradeToDERP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "too many connections", http.StatusServiceUnavailable)
 		return
 	}
-	defer d.removeClient(c)
 
 	conn, brw, err := http.NewResponseController(w).Hijack()
 	if err != nil {
+		d.removeClient(c)
 		return
 	}
 	d.mu.Lock()
@@ -108,11 +110,27 @@ func (d *derpServer) upgradeToDERP(w http.ResponseWriter, r *http.Request) {
 
 	fmt.Fprint(brw, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: DERP\r\nConnection: Upgrade\r\n\r\n")
 
+	// The handler returns, so that the HTTP server's buffers, request and stack are freed. Thousands
+	// of clients may wait here for days.
+	alreadyRead, _ := brw.Peek(brw.Reader.Buffered())
+	from := io.MultiReader(bytes.NewReader(bytes.Clone(alreadyRead)), conn)
+	go d.serveClient(c, from, brw.Writer) //nolint:contextcheck // close ends it, and waits for it
+}
+
+// serveClient speaks DERP until the client's connection ends.
+func (d *derpServer) serveClient(c *client, from io.Reader, to *bufio.Writer) {
+	defer d.removeClient(c)
+	defer func() { // as the HTTP server does, since a stranger's bytes must not end the node
+		if cause := recover(); cause != nil {
+			d.log.Error("a relay client's connection panicked", "err", cause)
+		}
+	}()
+
 	// Put a gate before Tailscale's server, so that it reads nothing until the client's first frame
 	// (its greeting) has proved that it is a member.
-	const bufferSize = 64 // the reader underneath the gate is already buffered
-	brw.Reader = bufio.NewReaderSize(&greetingGate{from: brw.Reader, admit: func(box []byte) error { return d.admitClient(c, box) }}, bufferSize)
-	d.server.Accept(r.Context(), conn, brw, conn.RemoteAddr().String())
+	gate := &greetingGate{from: from, admit: func(box []byte) error { return d.admitClient(c, box) }}
+	const bufferSize = 64 // TLS has a buffer of its own
+	d.server.Accept(context.Background(), c.conn, bufio.NewReadWriter(bufio.NewReaderSize(gate, bufferSize), to), c.conn.RemoteAddr().String())
 }
 
 func (d *derpServer) addClient(c *client) bool {

@@ -11,6 +11,21 @@ import (
 	"warren/internal/waittest"
 )
 
+// The HTTP server's goroutine holds its buffers and a deep stack.
+func TestAWaitingMemberHoldsNoGoroutineOfTheHTTPServer(t *testing.T) {
+	p := open(t)
+	anna := key.NewNode()
+	p.admit(anna)
+	if !greeted(t, p.client(anna)) {
+		t.Fatal("a member was refused")
+	}
+
+	waittest.Until(t, "the handler has returned", func() bool {
+		stacks := make([]byte, 1<<20)
+		return !strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "net/http.(*conn).serve")
+	})
+}
+
 // TestRunLeavesNothingBehind ends a server while a member is connected and a
 // stranger has said nothing yet.
 func TestRunLeavesNothingBehind(t *testing.T) {
