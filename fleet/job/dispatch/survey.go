@@ -28,6 +28,9 @@ const (
 	surveyGap = 50 * time.Millisecond
 	// maxSurveys is how many surveys run at a time.
 	maxSurveys = 16
+	// pauseAfterFailure keeps a failed survey's place among maxSurveys. The search for a path to a
+	// machine that does not answer is costly, and a firewall may keep a whole fleet from answering.
+	pauseAfterFailure = 10 * time.Second
 	// The back-off after a failed survey grows from firstRetry to maxSurveyBackoff.
 	maxSurveyBackoff = 10 * time.Minute
 )
@@ -106,6 +109,7 @@ func (d *Dispatcher) surveyMachines(ctx context.Context) {
 				if err := d.surveyMachine(ctx, m.ID); err != nil {
 					d.cfg.Log.Debug("a machine's jobs could not be checked", "node", m.ID.Short(), "err", err)
 					d.surveys.scheduleRetry(due)
+					retry.Pause(ctx, pauseAfterFailure)
 				}
 				return nil
 			})

@@ -113,3 +113,25 @@ func TestSurveysAreOnePerConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestMachinesThatDoNotAnswerAreSurveyedSlowly(t *testing.T) {
+	play(t, 40, func(m *mesh) {
+		m.wait(time.Minute)
+		countSurveys := func() (total int) {
+			for _, one := range m.machines {
+				one.with(func() { total += one.surveys })
+			}
+			return total
+		}
+
+		before := countSurveys()
+		for _, one := range m.machines {
+			one.connect()
+			one.with(func() { one.offline = true })
+		}
+		m.wait(25 * time.Second)
+		if attempts := countSurveys() - before; attempts < 16 || attempts > 3*16 {
+			t.Errorf("%d attempts in 25 s, want at most 16 in each 10 s", attempts)
+		}
+	})
+}
