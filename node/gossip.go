@@ -61,6 +61,7 @@ type gossiper struct {
 	signOfLifeQueued wake.Signal // raised for each addition to signsOfLife
 	revoked          wake.Signal // raised for each revocation that did not come from a controller
 
+	picture pictureCache
 	pending pendingStatements // facts whose signers are not in the trust log yet
 }
 

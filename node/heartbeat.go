@@ -235,51 +235,6 @@ func (g *gossiper) forwardSignsOfLife(ctx context.Context) error {
 	}
 }
 
-// Picture returns the presence of every peer, sorted by ID. In a large mesh it comes from the
-// controllers. Gossip supplies it for members whose release has no pools (Pool.Older), and for this
-// machine's pool while no controller responds. A zero Since means that the presence is unknown.
-func (g *gossiper) Picture() []gossip.Member {
-	gossiped := g.pool.Picture()
-	p := g.node.currentPlan()
-	if c := g.node.controller; c != nil {
-		markUnknownSince(gossiped, c.heartbeats.Load().Since())
-	}
-	if p.Pool == nil {
-		return gossiped
-	}
-
-	stranded := g.stranded.Load()
-	out := make([]gossip.Member, len(p.Mesh.Peers))
-	for i, peer := range p.Mesh.Peers {
-		n, isGossipPeer := slices.BinarySearchFunc(gossiped, peer.ID, func(m gossip.Member, id identity.NodeID) int { return mesh.ByID(m.ID, id) })
-		useGossip := false
-		if isGossipPeer {
-			replacesControllers := stranded && !gossiped[n].Since.IsZero()
-			useGossip = replacesControllers || mesh.Among(p.Pool.Older, peer.ID)
-		}
-		if useGossip {
-			out[i] = gossiped[n]
-		} else {
-			out[i] = g.node.presence.Get(peer.ID).Member(peer.ID)
-		}
-	}
-	return out
-}
-
-// markUnknownSince marks as unknown the peers that have fallen silent since this controller became
-// overloaded. The zero time means that it is not overloaded.
-func markUnknownSince(gossiped []gossip.Member, overloaded time.Time) {
-	if overloaded.IsZero() {
-		return
-	}
-
-	for i, m := range gossiped {
-		if !m.Online && !m.Asleep() && m.Since.After(overloaded) {
-			gossiped[i].Since = time.Time{}
-		}
-	}
-}
-
 // absentMachines returns the machines that are offline, each with the last metadata that it sent.
 func (g *gossiper) absentMachines() []gossip.Absentee {
 	pool := g.node.currentPlan().Pool

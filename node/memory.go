@@ -78,7 +78,7 @@ func (m *member) gcPercentWhenBusy() int {
 // gcPercentWhenIdle returns the GOGC value for an idle node. A collection costs in proportion to
 // the bytes that it scans, so scaling by them makes garbage cost the same in a mesh of any size.
 func gcPercentWhenIdle(inUse, scanned uint64) int {
-	const scannedDivisor = 5
+	const scannedDivisor = 4
 	return max(idleGCPercent, percentScanned(inUse, scanned)/scannedDivisor)
 }
 

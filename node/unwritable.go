@@ -71,7 +71,12 @@ func (h *memberHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.Handler.ServeHTTP(w, r)
 		return
 	}
+	refuseWithoutLog(w, r)
+}
 
+// refuseWithoutLog is a function of its own to keep the stacks of members' streams small (see
+// api.ControllerService.Attend).
+func refuseWithoutLog(w http.ResponseWriter, r *http.Request) {
 	err := fault.New(fault.Unavailable, "no controller leads at the moment, and this one's folder cannot be written to").
 		Try("make it writable").Because("no-leader")
 	rpc.WriteError(w, r, fault.Wire(err))

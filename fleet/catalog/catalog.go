@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
@@ -182,11 +182,18 @@ func (c *Catalog) ensure(id string) *machine {
 	return m
 }
 
-// revise gives m a copy of its summary, to be changed before c.mu is released.
+// revise gives m a copy of its summary, to be changed before c.mu is released. The copy is shallow,
+// so replace a field, and never change its contents.
 func (c *Catalog) revise(m *machine) *fleetv1.DeviceSummary {
 	c.version++
-	m.summary = proto.CloneOf(m.summary)
 	m.version = c.version
+
+	revised := &fleetv1.DeviceSummary{}
+	m.summary.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		revised.ProtoReflect().Set(field, value)
+		return true
+	})
+	m.summary = revised
 	return m.summary
 }
 

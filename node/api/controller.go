@@ -30,7 +30,9 @@ func ControllerServer(s ClusterService, w WitnessService, features http.Handler)
 	mux := http.NewServeMux()
 	mux.Handle("/", features)
 	opts := host.PeerOptions(maxLocalMessage)
-	mux.Handle(rpc.Service(warrenv1connect.RegisterControllerServiceHandler).Handler(s.ControllerService, opts...))
+	path, members := rpc.Service(warrenv1connect.RegisterControllerServiceHandler).Handler(s.ControllerService, opts...)
+	mux.Handle(path, members)
+	mux.Handle(warrenv1connect.ControllerServiceFollowProcedure, &smallFrames{members})
 	mux.Handle(rpc.Service(warrenv1connect.RegisterCouncilServiceHandler).Handler(s, opts...))
 	mux.Handle(rpc.Service(warrenv1connect.RegisterWitnessServiceHandler).Handler(w, host.PeerOptions(maxNoteBytes)...))
 	return peertls.Server(mux, peertls.PeerContext)
@@ -80,17 +82,39 @@ func (s *ControllerService) authenticateMember(ctx context.Context) (peertls.Pee
 	return p, mustBeMember(s.View.Now().Log, p.ID)
 }
 
-// Follow streams updates of the mesh's state to a member. It implements ControllerService.
+// Follow streams updates of the mesh's state to a member. It implements ControllerService. Its
+// setup is in a separate function for the same reason as that of Attend.
 func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream) error {
-	peer, err := s.authenticateMember(ctx)
-	if err != nil {
-		return s.notifyIfExpelled(peer.ID, req, stream, err)
-	}
-	ctx, leave, err := s.Rates.Follow(ctx, peer.ID)
+	f, err := s.admitFollower(ctx, req, stream)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer f.leave()
+
+	if err := s.Followers.Serve(f.ctx, f.id, req, f.checkMember, f.send); err != nil {
+		return s.notifyIfExpelled(f.id, req, stream, err)
+	}
+	return replacedError(f.ctx)
+}
+
+// follower is a member with an open stream of Follow.
+type follower struct {
+	ctx         context.Context //nolint:containedctx // it ends the stream when newer ones replace it
+	id          identity.NodeID
+	checkMember func() error
+	send        func(*warrenv1.View) error
+	leave       func()
+}
+
+func (s *ControllerService) admitFollower(ctx context.Context, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream) (*follower, error) {
+	peer, err := s.authenticateMember(ctx)
+	if err != nil {
+		return nil, s.notifyIfExpelled(peer.ID, req, stream, err)
+	}
+	ctx, leave, err := s.Rates.Follow(ctx, peer.ID)
+	if err != nil {
+		return nil, err
+	}
 
 	// Record the newest format that the member reads, its keys and endpoints, and its log position.
 	s.View.Heard(peer.ID, req.GetFormat(), time.Now())
@@ -108,10 +132,7 @@ func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequ
 		}
 		return mustBeMember(log, peer.ID)
 	}
-	if err := s.Followers.Serve(ctx, peer.ID, req, checkMember, stream.Send); err != nil {
-		return s.notifyIfExpelled(peer.ID, req, stream, err)
-	}
-	return replacedError(ctx)
+	return &follower{ctx: ctx, id: peer.ID, checkMember: checkMember, send: stream.Send, leave: leave}, nil
 }
 
 // replacedError returns the cause of ctx if newer streams of the same member ended it, and
@@ -124,8 +145,8 @@ func replacedError(ctx context.Context) error {
 }
 
 // Attend serves a member's heartbeat stream, and sends it revocations. It implements
-// ControllerService. The setup is in a separate function, because a small frame lets the stack of
-// each waiting stream shrink from 16 KiB to 8.
+// ControllerService. The setup is in a separate function, because a waiting stream's stack shrinks
+// from 16 KiB to 8 only if all of its frames together take less than 3,296 bytes.
 func (s *ControllerService) Attend(ctx context.Context, req *warrenv1.AttendRequest, stream warrenv1connect.ControllerServiceAttendServerStream) error {
 	hb, err := s.openHeartbeatStream(ctx, req, stream)
 	if err != nil {

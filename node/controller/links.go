@@ -58,6 +58,9 @@ func (l *Links) To(id identity.NodeID) Link {
 	}
 	if l.transports[id] == nil {
 		l.transports[id] = l.Connect(id)
+		// After IdleConnTimeout, net/http would dial again although streams are open, and discard the
+		// new connection. The controller closes the connections that are really idle.
+		l.transports[id].IdleConnTimeout = 0
 		l.trackConns(l.transports[id])
 		shareDials(l.transports[id])
 	}

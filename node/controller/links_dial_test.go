@@ -106,3 +106,54 @@ func TestALongRequestArrivesWholeInSmallFrames(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberWithAnOpenStreamMakesOneHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var serving sync.WaitGroup
+		defer serving.Wait()
+		defer cancel()
+
+		pipe := peertls.NewPipe()
+		holdStream := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/stream" {
+				_ = http.NewResponseController(w).Flush()
+				<-r.Context().Done()
+			}
+		})
+		serving.Go(func() { _ = peertls.Serve(ctx, peertls.Server(holdStream, nil), pipe) })
+
+		var dials atomic.Int32
+		links := &Links{Connect: func(identity.NodeID) *http.Transport {
+			return peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+				dials.Add(1)
+				return pipe.Dial(ctx)
+			})
+		}}
+		defer links.Reconnect()
+		get := func(path string) io.Closer {
+			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, URL+path, nil)
+			res, err := links.To(identity.NodeID{1}).RoundTrip(req) //nolint:bodyclose // the caller closes it
+			if err != nil {
+				t.Fatal(err)
+			}
+			return res.Body
+		}
+
+		stream := get("/stream")
+		for range 10 {
+			time.Sleep(time.Minute)
+			_ = get("/reading").Close()
+		}
+		if dials.Load() != 1 {
+			t.Errorf("%d dials in ten minutes", dials.Load())
+		}
+
+		_ = stream.Close()
+		time.Sleep(5 * time.Minute)
+		_ = get("/reading").Close()
+		if dials.Load() != 2 {
+			t.Errorf("%d dials, so a connection without a stream has stayed open", dials.Load())
+		}
+	})
+}

@@ -252,14 +252,14 @@ func changedRecords(previous, current view.Now) (machines []identity.NodeID, con
 // Revocations sends all revocations, or an empty list if knownDigest is their digest. It then sends
 // each new revocation, until ctx ends or send fails.
 func (h *Hub) Revocations(ctx context.Context, knownDigest [16]byte, send func([]*warrenv1.Statement) error) error {
-	sent := h.cfg.View.Now().Log
+	sent := h.currentLog()
 	if gossip.DigestRevocations(sent.Revocations()) != knownDigest {
 		sent = nil
 	}
 
 	for first := true; ; first = false {
 		revoked := h.revoked.Watch()
-		log := h.cfg.View.Now().Log
+		log := h.currentLog()
 		if added := revocationsSince(log, sent); first || len(added) > 0 {
 			if err := send(added); err != nil {
 				return err
@@ -274,6 +274,11 @@ func (h *Hub) Revocations(ctx context.Context, knownDigest [16]byte, send func([
 		}
 	}
 }
+
+// currentLog keeps the large copy of the view off the stacks of waiting streams.
+//
+//go:noinline
+func (h *Hub) currentLog() *trust.Log { return h.cfg.View.Now().Log }
 
 // revocationsSince returns the revocations of log that are not in sent, which may be nil. Every
 // stream calls it, so it first skips the prefix that both logs share, by comparing pointers.

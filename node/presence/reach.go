@@ -49,7 +49,7 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 		}
 
 		// Time is up. Gossip may know a better reason than the unanswered ping.
-		if gossipState := t.Heard()[d.ID]; gossipState.Asleep() {
+		if t.isAsleep(d.ID) {
 			path.Reason = "it is asleep"
 			path.Said = fault.Said{Code: fault.Asleep}
 		}

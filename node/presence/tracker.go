@@ -264,8 +264,12 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 	return out
 }
 
-// Picture returns the gossip state of the peers, sorted by ID.
+// Picture returns the gossip state of the peers, sorted by ID. The caller must not change it.
 func (t *Tracker) Picture() []gossip.Member { return t.cfg.Picture() }
+
+func (t *Tracker) isAsleep(id identity.NodeID) bool {
+	return slices.ContainsFunc(t.cfg.Picture(), func(m gossip.Member) bool { return m.ID == id && m.Asleep() })
+}
 
 // Heard returns the gossip state of the peers, keyed by ID.
 func (t *Tracker) Heard() map[identity.NodeID]gossip.Member {
