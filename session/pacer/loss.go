@@ -65,11 +65,11 @@ func (p *Pacer) judgeLosses(now time.Time) {
 	// Loss looks like delay, so a short queue has to have been there a round earlier.
 	shortest := slices.Min(p.round.roundTrips)
 	queue := min(shortest, l.previousShortest) - p.lowest - p.noise()
-	hadQueue := queue > minLossQueue || p.drain != nil
+	hadQueue := queue > minLossQueue || p.drain != nil || l.repeatsOverflow(window)
 
 	switch {
 	case now.Sub(l.overflowAt) < 3*shortest: // these losses belong to the last overflow
-	case (hadQueue || l.repeatsOverflow(window)) && l.isUnusual(window):
+	case hadQueue && l.isUnusual(window):
 		l.recordOverflow(now, window)
 		p.setWindow(now, p.window)
 	case !hadQueue:
