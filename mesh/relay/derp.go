@@ -114,7 +114,7 @@ func (d *derpServer) upgradeToDERP(w http.ResponseWriter, r *http.Request) {
 	// of clients may wait here for days.
 	alreadyRead, _ := brw.Peek(brw.Reader.Buffered())
 	from := io.MultiReader(bytes.NewReader(bytes.Clone(alreadyRead)), conn)
-	go d.serveClient(c, from, brw.Writer) //nolint:contextcheck // close ends it, and waits for it
+	go d.serveClient(c, from, brw.Writer) // close ends it, and waits for it
 }
 
 // serveClient speaks DERP until the client's connection ends.
