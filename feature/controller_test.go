@@ -96,7 +96,7 @@ func TestTheConnectionSaysWhoAsks(t *testing.T) {
 		body   string
 	}{
 		{anna, search, http.StatusOK, anna.String() + "/"},
-		{anna, deliver, http.StatusOK, "{}"},
+		{anna, deliver, http.StatusOK, `{"checksAfter":true}`},
 		{anna, "/peer/catalog/", http.StatusForbidden, ""},
 		{anna, fleetv1connect.RosterServiceApplyProcedure, http.StatusNotFound, ""},
 		{hub, "/peer/catalog/", http.StatusOK, hub.String() + "/1"},

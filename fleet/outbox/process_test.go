@@ -44,9 +44,10 @@ func TestKilledProcessLosesNothingThatItPut(t *testing.T) {
 		}
 	}
 	_ = child.Wait() // it was killed
-	c, samples := &fakeController{}, Open(Config{Dir: dir, Lanes: lanes()}).lanes[0]
+	c := &fakeController{}
+	samples := &feed{lane: Open(Config{Dir: dir, Lanes: lanes()}).lanes[0], to: c}
 	for more := true; more; {
-		more, err = samples.sendNext(t.Context(), c)
+		more, err = samples.sendNext(t.Context())
 		must(t, err)
 	}
 	c.want(t, numbered(max(put, 50, len(c.held)), size)...)
@@ -83,7 +84,8 @@ func TestIdleMachineSendsUnder2kBAMinute(t *testing.T) {
 		must(t, o.Put(fleet.Samples, []byte(body)))
 		for _, l := range o.lanes {
 			if l.name == fleet.Samples || minute%int(recheck/time.Minute) == 0 {
-				_, err := l.sendNext(t.Context(), client)
+				delivery := &feed{lane: l, to: client} // it asks first, as it does with an older controller
+				_, err := delivery.sendNext(t.Context())
 				must(t, err)
 			}
 		}

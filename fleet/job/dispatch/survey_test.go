@@ -127,6 +127,8 @@ func TestMachinesThatDoNotAnswerAreSurveyedSlowly(t *testing.T) {
 		before := countSurveys()
 		for _, one := range m.machines {
 			one.connect()
+		}
+		for _, one := range m.machines { // the roster still lists them as online
 			one.with(func() { one.offline = true })
 		}
 		m.wait(25 * time.Second)
