@@ -133,7 +133,7 @@ func TestAMemberWithAnOpenStreamMakesOneHandshake(t *testing.T) {
 		defer links.Reconnect()
 		get := func(path string) io.Closer {
 			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, URL+path, nil)
-			res, err := links.To(identity.NodeID{1}).RoundTrip(req) //nolint:bodyclose // the caller closes it
+			res, err := links.To(identity.NodeID{1}).RoundTrip(req)
 			if err != nil {
 				t.Fatal(err)
 			}

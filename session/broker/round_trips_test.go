@@ -60,7 +60,7 @@ func TestRoundTripsToOpenASession(t *testing.T) {
 	for name, test := range map[string]struct {
 		signal distantSignal
 		outage time.Duration // of the datagrams, from the start
-		want   time.Duration
+		want   int
 	}{
 		"current":         {want: 5},
 		"hello lost once": {outage: 5 * ms, want: 5},
@@ -89,7 +89,7 @@ func TestRoundTripsToOpenASession(t *testing.T) {
 				}
 				defer c.Close()
 
-				if took := time.Since(began); took.Round(link.RoundTrip) != test.want*link.RoundTrip {
+				if took := time.Since(began); took.Round(link.RoundTrip) != time.Duration(test.want)*link.RoundTrip {
 					t.Errorf("opened in %s, want %d round trips of %s", took, test.want, link.RoundTrip)
 				}
 			})
