@@ -68,6 +68,26 @@ func TestAFloodLeavesADeepQueueShortWhileTheRateChanges(t *testing.T) {
 	})
 }
 
+func TestAFloodRegainsItsRateAfterAnOutage(t *testing.T) {
+	const outage = 3 * time.Second
+	link := linktest.Link{RoundTrip: 50 * ms, Mbit: 10}
+	onLink(t, link, 1, func(t *testing.T, p shapedPair) {
+		out := p.openPrinter(t)
+		out.request(endless)
+		out.readFor(6*time.Second, link)
+
+		dead := link
+		dead.Loss = 1
+		p.changeLink(dead)
+		time.AfterFunc(outage, func() { p.changeLink(link) })
+		out.readFor(outage, link) // ends with the first message after the outage
+
+		if share, _ := out.readFor(2*time.Second, link); share < 0.6 {
+			t.Errorf("in the next two seconds the flood uses %.2f of the link", share)
+		}
+	})
+}
+
 // The shares are parts of what the download gets alone on the same link.
 func TestADownloadKeepsItsShareBesideAFlood(t *testing.T) {
 	for name, test := range map[string]struct {

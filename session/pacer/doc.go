@@ -17,6 +17,8 @@
 // the window of the last overflow. It then puts a ceiling on the window that rises as TCP CUBIC's
 // does (RFC 9438), so that TCP keeps its share.
 //
+// An outage halves the window. Measurements resume once its losses are repaired.
+//
 // The Pacer learns only how many bytes are acknowledged, and takes them to be the oldest. Lost
 // packets therefore look like a little delay, which also makes it slow down behind a policer.
 //

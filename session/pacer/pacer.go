@@ -65,6 +65,7 @@ type Pacer struct {
 	loss   lossLimit
 
 	recentAtLoss int // recent.size at the last loss
+	silence      silence
 }
 
 // round collects measurements until a packet that was sent after its start is acknowledged.
@@ -142,12 +143,23 @@ func (p *Pacer) chargeAtRate(now time.Time, size int, rate float64) {
 
 // Acked records that the receiver has acknowledged total bytes of the stream so far.
 func (p *Pacer) Acked(now time.Time, total int64) {
+	wasSilent := p.isSilent(now)
 	newest, size := p.flight.acknowledge(total)
 	if size == 0 {
 		return
 	}
 	roundTrip := now.Sub(newest.sentAt)
 	p.recent.add(now, size, p.base)
+
+	// The delay and the loss that an outage causes say nothing about a queue.
+	if wasSilent {
+		p.endSilence(now)
+	}
+	p.silence.observeAck(now, newest)
+	if p.silence.hasDelayed(newest) {
+		p.loss.lost = 0
+		return
+	}
 
 	// The receiver delays the acknowledgement of a lone packet.
 	if newest.inFlight <= packetSize {
