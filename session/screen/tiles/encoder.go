@@ -21,6 +21,9 @@ const (
 	// minRawBytes are tried however badly the last frame compressed.
 	maxRawBytes = 4 << 20
 	minRawBytes = 4 * tileSize * flatTileHeight
+	// maxPredictedBytes is lower, because prediction is slow. The viewer then decodes one frame while
+	// the next is encoded.
+	maxPredictedBytes = 1 << 20
 	// minRatio is the best compression that is ever expected.
 	minRatio = 0.002
 	// squareTileBytes is the uncompressed size of a whole tile.
@@ -92,6 +95,9 @@ func checkSize(size image.Point) error {
 func (e *Encoder) Begin(budget int, codec byte) {
 	e.budget = budget
 	e.rawLimit = int(min(max(float64(budget)/e.ratio, minRawBytes), maxRawBytes))
+	if codec == CodecPredicted {
+		e.rawLimit = min(e.rawLimit, maxPredictedBytes)
+	}
 
 	// Prediction starts anew at a tile's edge, so it keeps square tiles while several of them fit.
 	keepsSquares := codec == CodecPredicted && e.rawLimit >= 4*squareTileBytes
