@@ -113,3 +113,23 @@ test("a password that is typed before its prompt shows no more than the device e
 	expect(term.show(1, "s")).toBe("");
 	expect(term.show(1, "se")).toBe("");
 });
+
+test("a backspace in a password that is typed before its prompt starts no prediction", () => {
+	const term = new FakeTerminal();
+	term.show(1, "");
+	term.type("sr\u007f");
+	term.show(1, "sr");
+	term.show(1, "s");
+	term.type("ecret");
+	expect(term.show(1, "se")).toBe("");
+});
+
+test("a prompt that replaces a line without one is predicted", () => {
+	const term = new FakeTerminal();
+	term.show(1, "");
+	term.type("text\r");
+	term.show(1, "text");
+	term.show(1, "$ ");
+	term.type("ls");
+	expect(term.show(1, "$ l")).toBe("s");
+});

@@ -89,6 +89,12 @@ export const echo = {
 			assert(!(await predictedWhileTyping("echo 22222222\n")).includes("Secret"), "the password does not show afterwards");
 		}
 
+		// A multiplexer shows its panes on the alternate screen.
+		await freshPrompt();
+		await page.keyboard.type("tput smcup; echo pane-$((1+1)); read line; tput rmcup\n");
+		await shows("pane-2");
+		assert((await predictedWhileTyping("Secret1 before its prompt\n")) === "", "a line without a prompt is not predicted in a pane");
+
 		await freshPrompt();
 		await page.keyboard.type("vim --clean -n +startinsert\n");
 		await shows("-- INSERT --");

@@ -48,7 +48,9 @@ function cursorLine(term: Terminal): CursorLine {
 		// Concealed text is no echo.
 		return cell === undefined || cell.isInvisible() !== 0 ? " " : cell.getChars().padEnd(1);
 	});
-	return { row, column: buffer.cursorX, cells, needsPrompt: buffer.type === "normal" && line?.isWrapped !== true };
+	// A multiplexer fills the screen too, but a command that runs in it does not ask for bracketed paste.
+	const isEditor = buffer.type === "alternate" && term.modes.bracketedPasteMode;
+	return { row, column: buffer.cursorX, cells, needsPrompt: !isEditor && line?.isWrapped !== true };
 }
 
 function drawPrediction(overlay: HTMLElement, term: Terminal, text: string): void {

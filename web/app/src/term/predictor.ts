@@ -3,7 +3,7 @@ export interface CursorLine {
 	row: number;
 	column: number;
 	cells: string[];
-	/** False in a full-screen program, and in the continuation of a wrapped line. */
+	/** False in a full-screen editor, and in the continuation of a wrapped line. */
 	needsPrompt: boolean;
 }
 
@@ -50,7 +50,9 @@ export class Predictor {
 		const before = this.last;
 		this.last = line;
 		if (before?.row !== line.row || line.column < before.column) {
-			this.lacksPrompt = false;
+			// After a backspace it is still the same line.
+			const isSameLine = before?.row === line.row && line.cells.slice(0, line.column).every((cell, i) => cell === before.cells[i]);
+			this.lacksPrompt &&= isSameLine;
 			this.endRun();
 			return;
 		}
