@@ -46,7 +46,7 @@ func onSlowLinks(ctx context.Context, kids *children, warren string, rounds int,
 	}
 	defer end()
 
-	_, err = atPlace(ctx, kids, far, warren, ":93", 48000, func(r *run, _ *mesh, all []*tool, _ string) error {
+	_, err = atPlace(ctx, kids, far, warren, ":93", 48300, func(r *run, _ *mesh, all []*tool, _ string) error {
 		for _, link := range links {
 			result := linkResult{link: link}
 			for range rounds {
