@@ -29,7 +29,7 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 		return nil
 	}
 
-	v.nextFrame = now.Add(frameInterval)
+	v.nextFrame = now.Add(v.grabInterval(now))
 	rects := v.damage.takeRects()
 	tileCodec := v.chooseTileCodec()
 	if v.isBacklog && tileCodec == tiles.CodecPredicted {
@@ -74,6 +74,8 @@ func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
 	v.layoutChanges = 0 // the layout was stable for long enough to make a frame
 	if v.damage.dirty { // send the rest as soon as the frame window allows
 		v.nextFrame = now
+	} else {
+		v.motion.caughtUpAt = now
 	}
 	if frame == nil { // no pixel has really changed
 		return nil
@@ -133,6 +135,12 @@ func (v *viewer) frameBudget(now time.Time) int {
 		v.frames.link = link.Pace()
 	}
 	return v.frames.frameBudget(now)
+}
+
+func (v *viewer) grabInterval(now time.Time) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.frames.grabInterval(now)
 }
 
 // chooseTileCodec returns prediction if the viewer decodes it, and the link or the viewer's limit

@@ -30,6 +30,8 @@ const (
 	maxFramesInFlight = 64
 	// longPath is the round trip from which the path, and not the page, is the likely bottleneck.
 	longPath = 15 * time.Millisecond
+	// maxGrabInterval is the longest time between two grabs for a slow page.
+	maxGrabInterval = 2 * queueTarget
 )
 
 // frameWindow limits the frames of a remote desktop that the viewer (the technician's page) has not
@@ -67,6 +69,7 @@ type frameWindow struct {
 	probing    bool
 	shrunkAt   time.Time     // when a long queue last cut the window
 	rtt        time.Duration // of the last frame acknowledged
+	steadyRTT  time.Duration // the shorter of the last two, so that one lost packet does not count
 	isPageLate bool          // the path does not explain rtt, and no pause has followed
 
 	rate      [2]float64 // the highest bytes a second in this period and the previous one
@@ -153,6 +156,18 @@ func (w *frameWindow) linkDelay() time.Duration {
 	return w.link.RepairTime() + 2*queueTarget
 }
 
+// grabInterval returns the time from a grab that has left no damage to the next grab. On a long path
+// it grows with the page's delay. A scroll has few bytes but costs the page a whole repaint, so a
+// window of bytes would let many such frames queue up there.
+func (w *frameWindow) grabInterval(now time.Time) time.Duration {
+	if w.link.RoundTrip < longPath || !w.hasRecentAck(now) {
+		return frameInterval
+	}
+
+	pageDelay := w.steadyRTT - w.link.RoundTrip
+	return min(max(pageDelay, frameInterval), maxGrabInterval)
+}
+
 // canEncodeVideo reports whether encoding a video frame may start. The codec fits the size to the
 // link's rate, so only latency counts here: while one frame is encoded, the previous frame may be
 // in flight or being painted.
@@ -220,6 +235,7 @@ func (w *frameWindow) recordAck(number uint32, now time.Time) error {
 	w.bytesInFlight -= bytes
 	w.delivered += bytes
 	w.ackedAt = now
+	w.steadyRTT = min(w.rtt, now.Sub(f.sentAt))
 	w.rtt = now.Sub(f.sentAt)
 	w.isPageLate = w.rtt > w.linkDelay()
 
