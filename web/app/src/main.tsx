@@ -3,9 +3,11 @@ import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./App";
 import { access, begin } from "./api/bearer";
-import { cache } from "./api/queries";
+import { cache, whoamiQuery } from "./api/queries";
 import { follow } from "./api/watch";
 import { openSignedIn } from "./lib/newtab";
+import { parseRoute } from "./lib/router";
+import { pageNamed } from "./pages/table";
 import { keepTabs } from "./term/tabs";
 import "./styles/tokens.css";
 import "./styles/base.css";
@@ -32,6 +34,13 @@ import "./styles/customers.css";
 import "./styles/register.css";
 import "./styles/oncall.css";
 
+/** Without this, each of the page's requests would wait for the answer to another. */
+function prefetchPage(): void {
+	const { page, args } = parseRoute(location.hash);
+	pageNamed(page).prefetch?.(args);
+	void cache.prefetchQuery(whoamiQuery);
+}
+
 const root = document.getElementById("root");
 if (root === null) {
 	throw new Error("no #root in the page");
@@ -40,6 +49,7 @@ if (root === null) {
 access.subscribe(() => {
 	if (access.get().kind === "in") {
 		void cache.invalidateQueries();
+		prefetchPage();
 	}
 });
 openSignedIn();

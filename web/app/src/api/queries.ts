@@ -1,4 +1,4 @@
-import { QueryClient, type UseQueryResult, useQuery } from "@tanstack/react-query";
+import { QueryClient, queryOptions, type UseQueryResult, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import type { ListAuditResponse } from "../gen/audit_pb";
 import type { WhoamiResponse } from "../gen/console_pb";
@@ -30,18 +30,20 @@ export const cache = new QueryClient({
 	},
 });
 
-export const useWhoami = (): UseQueryResult<WhoamiResponse> =>
-	useQuery({ queryKey: ["whoami"], queryFn: ({ signal }) => api.console.whoami({}, { signal }) });
+export const whoamiQuery = queryOptions({ queryKey: ["whoami"], queryFn: ({ signal }) => api.console.whoami({}, { signal }) });
+
+export const useWhoami = (): UseQueryResult<WhoamiResponse> => useQuery(whoamiQuery);
 
 export const useStatus = (enabled = true): UseQueryResult<StatusResponse> =>
 	// What is said of the mesh was checked less than a minute ago.
 	useQuery({ queryKey: ["status"], queryFn: ({ signal }) => api.node.status({}, { signal }), refetchInterval: 30_000, enabled });
 
-export const useDevices = (): UseQueryResult<Device[]> =>
-	useQuery({
-		queryKey: ["devices"],
-		queryFn: async ({ signal }) => (await api.node.devices({}, { signal })).devices,
-	});
+export const devicesQuery = queryOptions({
+	queryKey: ["devices"],
+	queryFn: async ({ signal }) => (await api.node.devices({}, { signal })).devices,
+});
+
+export const useDevices = (): UseQueryResult<Device[]> => useQuery(devicesQuery);
 
 /** Whether these machines, by name or ID, all run Windows. */
 export const useWindows = (chosen: string[]): boolean => allWindows(chosen, useDevices().data);
@@ -55,9 +57,10 @@ export const usePending = (): UseQueryResult<PendingClaim[]> =>
 		queryFn: async ({ signal }) => (await api.invites.pending({}, { signal })).pending,
 	});
 
+export const mineQuery = queryOptions({ queryKey: ["policy", "mine"], queryFn: ({ signal }) => api.meaning.mine({}, { signal }) });
+
 /** What the technician of this page may do, and where. */
-export const useMine = (): UseQueryResult<MineResponse> =>
-	useQuery({ queryKey: ["policy", "mine"], queryFn: ({ signal }) => api.meaning.mine({}, { signal }) });
+export const useMine = (): UseQueryResult<MineResponse> => useQuery(mineQuery);
 
 /** The devices on which they may open a terminal. */
 export function useShells(): ReadonlySet<string> {

@@ -11,6 +11,8 @@ export interface Page {
 	icon: Drawing;
 	/** args are the parts of the address after the page's name. Wrap it in later, so that its code is fetched on demand. */
 	View: ComponentType<{ args: string[] }>;
+	/** Starts to fetch its code and data, if the console opens at this page. */
+	prefetch?: (args: string[]) => void;
 	/** Who finds it in the navigation and the palette. The default is technicians, as the node refuses most calls of others. */
 	listed?: (who: Viewer) => boolean;
 	/** Whether it takes all the room beside the navigation, without margins. */

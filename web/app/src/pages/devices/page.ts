@@ -1,6 +1,7 @@
 import { createElement } from "react";
 import { devicesOf } from "../../agentless/model";
 import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
+import { cache, devicesQuery, mineQuery } from "../../api/queries";
 import { useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
@@ -17,6 +18,13 @@ export const page: Page = {
 	View: ({ args }) => {
 		const one = args[1] === "desktop" ? Desktop : Device;
 		return args.length === 0 ? createElement(Devices) : createElement(one, { key: args[0], args });
+	},
+	prefetch(args) {
+		if (args[1] === "desktop") {
+			void Desktop.ahead();
+			void cache.prefetchQuery(devicesQuery);
+			void cache.prefetchQuery(mineQuery);
+		}
 	},
 	listed: () => true,
 	fills: (args) => args[1] === "desktop",
