@@ -21,6 +21,10 @@ const (
 	wholeChangeTarget  = 1500
 )
 
+// judgedRoundsFactor multiplies the rounds on the bad link. A lost packet nearly doubles the time of
+// a change, so the median of a few rounds would be a matter of luck.
+const judgedRoundsFactor = 5
+
 // wholePictures are a tool's times, on one link, until the page shows a whole screen of text.
 type wholePictures struct {
 	first, change sample
@@ -49,7 +53,12 @@ func onSlowLinks(ctx context.Context, kids *children, warren string, rounds int,
 	_, err = atPlace(ctx, kids, far, warren, ":93", 48300, func(r *run, _ *mesh, all []*tool, _ string) error {
 		for _, link := range links {
 			result := linkResult{link: link}
-			for range rounds {
+			linkRounds := rounds
+			if link.Link == linktest.Bad() {
+				linkRounds *= judgedRoundsFactor
+			}
+
+			for range linkRounds {
 				for i, into := range []*wholePictures{&result.ours, &result.theirs} {
 					if err := r.measureWholePictures(all[i], shapers, link, into); err != nil {
 						return fmt.Errorf("%s on the link %q: %w", all[i].name, link.Name, err)
@@ -147,7 +156,8 @@ func (r *report) writeSlowLinks(page *benchmesh.Page) {
 
 	page.WriteString("The screen is full of random text, and the time ends when all of it is on the page's canvas. " +
 		"The first picture counts from opening the page. The links are those of [the terminals](sessions.md), " +
-		"and the falling rate falls after the first picture. warren has userspace tunnels, and TigerVNC uses the bare link.\n\n")
+		"and the falling rate falls after the first picture. warren has userspace tunnels, and TigerVNC uses the bare link. " +
+		fmt.Sprintf("The bad link gets %d times as many rounds as the others.\n\n", judgedRoundsFactor))
 	page.Line("| | warren | TigerVNC + noVNC | target | verdict |\n|---|---|---|---|---|")
 	for _, result := range r.links {
 		writeRow := func(what string, ours, theirs sample, target float64) {
