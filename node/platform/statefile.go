@@ -37,13 +37,12 @@ const (
 	tempPattern = ".warren-*.tmp"
 )
 
-func addTrailer(data []byte) []byte {
-	out := make([]byte, 0, len(data)+trailerSize)
-	out = append(out, data...)
-	out = append(out, magic...)
-	out = binary.BigEndian.AppendUint64(out, uint64(len(data)))
-	sum := sha256.Sum256(out)
-	return append(out, sum[:]...)
+func makeTrailer(data []byte) []byte {
+	trailer := binary.BigEndian.AppendUint64([]byte(magic), uint64(len(data)))
+	hash := sha256.New()
+	hash.Write(data)
+	hash.Write(trailer)
+	return hash.Sum(trailer)
 }
 
 // verifyTrailer checks the trailer of a state file, and returns the data before it.
@@ -110,25 +109,19 @@ func (r *replacement) orderedSteps() []func() error {
 	return []func() error{r.writeNew, r.keepOld, r.renameNew, r.syncDir}
 }
 
-func (r *replacement) writeNew() (err error) {
-	r.temp, err = writeTemp(filepath.Dir(r.path), addTrailer(r.data), r.perm)
-	return err
-}
-
-// writeTemp writes contents to a new file in dir and flushes it. Once the file exists, its name is
-// returned even with an error.
-func writeTemp(dir string, contents []byte, perm fs.FileMode) (name string, err error) {
-	f, err := createTemp(dir, perm)
+// writeNew writes the data and its trailer to a temporary file, and flushes it.
+func (r *replacement) writeNew() error {
+	f, err := createTemp(filepath.Dir(r.path), r.perm)
 	if err != nil {
-		return "", err
+		return err
 	}
-	return f.Name(), writeAndClose(f, contents, perm)
-}
+	r.temp = f.Name()
 
-// writeAndClose writes a new file, flushes it and closes it.
-func writeAndClose(f *os.File, contents []byte, perm fs.FileMode) error {
-	_, err := f.Write(contents)
-	return errors.Join(err, f.Chmod(perm), f.Sync(), f.Close())
+	_, err = f.Write(r.data)
+	if err == nil {
+		_, err = f.Write(makeTrailer(r.data))
+	}
+	return errors.Join(err, f.Chmod(r.perm), f.Sync(), f.Close())
 }
 
 // tempName returns a random, unused path in dir.
@@ -218,7 +211,11 @@ func readBounded(path string) ([]byte, error) {
 	if !info.Mode().IsRegular() || info.Size() > int64(MaxStateFile+trailerSize) {
 		return nil, fmt.Errorf("%s is no regular file of a fitting size: %w", path, ErrCorrupt)
 	}
-	return io.ReadAll(io.LimitReader(f, int64(MaxStateFile+trailerSize)+1))
+
+	// A growing buffer would take twice the memory, and a large mesh's files have megabytes.
+	contents := bytes.NewBuffer(make([]byte, 0, info.Size()+bytes.MinRead))
+	_, err = contents.ReadFrom(io.LimitReader(f, int64(MaxStateFile+trailerSize)+1))
+	return contents.Bytes(), err
 }
 
 // Remove deletes the state file at path and its previous generation. The previous generation goes

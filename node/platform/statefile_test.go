@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -317,4 +318,24 @@ func FuzzUnseal(f *testing.F) {
 			t.Fatal("accepted bytes that seal does not write")
 		}
 	})
+}
+
+func addTrailer(data []byte) []byte { return slices.Concat(data, makeTrailer(data)) }
+
+func TestReplacingAFileAllocatesItsSizeOnce(t *testing.T) {
+	const size = 4 << 20
+	path := filepath.Join(t.TempDir(), "view")
+	data := make([]byte, size)
+	put(t, path, string(addTrailer(data)), 0o600)
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if err := WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > size*3/2 {
+		t.Errorf("a file of %d bytes took %d bytes of memory", size, allocated)
+	}
 }
