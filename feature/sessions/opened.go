@@ -117,6 +117,9 @@ func (ss *Sessions) describe(ctx context.Context, conn *broker.Conn, to destinat
 // pathEvery is how often a session looks how it travels.
 const pathEvery = 5 * time.Second
 
+// pathWait is how long the device has to answer a look. It allows for a satellite link that loses pings.
+const pathWait = 3 * time.Second
+
 // followPath tells the program when the session travels in another way.
 func (ss *Sessions) followPath(ctx context.Context, d trust.Device, own *opened, moved func(*warrenv1.Path) error) error {
 	if d.ID == ss.machine.ID {
@@ -140,7 +143,7 @@ func (ss *Sessions) followPath(ctx context.Context, d trust.Device, own *opened,
 func (ss *Sessions) look(ctx context.Context, d trust.Device) (*warrenv1.Path, bool) {
 	for _, p := range ss.machine.Plan().Mesh.Peers {
 		if p.ID == d.ID {
-			ask, cancel := context.WithTimeout(ctx, presence.LookWait)
+			ask, cancel := context.WithTimeout(ctx, pathWait)
 			defer cancel()
 			path := ss.peers.Ask(ask, p).Wire()
 			return path, ctx.Err() == nil

@@ -5,11 +5,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
+	"warren/mesh"
+	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/host/hosttest"
+	"warren/node/presence"
 	"warren/session"
 )
 
@@ -41,5 +46,34 @@ func TestEndReportsASurvivingTerminal(t *testing.T) {
 	defer cancel()
 	if _, err := service.End(caller.As(hurried, 0), req); err == nil || !strings.Contains(err.Error(), "may still be running: kiosk did not answer") {
 		t.Errorf("a terminal whose connection is lost: %v", err)
+	}
+}
+
+// fakeDistantEngine answers each ping after a round trip.
+type fakeDistantEngine struct {
+	presence.Engine
+	roundTrip time.Duration
+}
+
+func (e fakeDistantEngine) Ping(ctx context.Context, _ identity.NodeID) (mesh.Pong, error) {
+	if !retry.Pause(ctx, e.roundTrip) {
+		return mesh.Pong{}, ctx.Err()
+	}
+	return mesh.Pong{Kind: mesh.PathLAN, RTT: e.roundTrip}, nil
+}
+
+func TestALongRoundTripIsNoLostPath(t *testing.T) {
+	w := hosttest.New(t)
+	device := w.Device("ship", "ship")
+	w.Plan.Mesh.Peers = []mesh.Peer{{ID: device.ID}}
+
+	for roundTrip, want := range map[time.Duration]string{1600 * time.Millisecond: "lan", time.Minute: "none"} {
+		synctest.Test(t, func(t *testing.T) {
+			peers := presence.New(presence.Config{View: w.View, Engine: fakeDistantEngine{roundTrip: roundTrip}, Plan: w.Host.Machine.Plan})
+			sessions := &Sessions{machine: &w.Host.Machine, peers: peers}
+			if path, _ := sessions.look(t.Context(), device); path.GetKind() != want {
+				t.Errorf("at a round trip of %s the path is %q, want %q", roundTrip, path.GetKind(), want)
+			}
+		})
 	}
 }
