@@ -37,6 +37,9 @@ const (
 	pausePerStep    = 20 * time.Millisecond
 )
 
+// The chassis types of online machines hardly ever change, so they are read after this many pauses.
+const pausesPerChassisRead = 20
+
 // Mesh is a snapshot of the inputs of a roster.
 type Mesh struct {
 	Name string
@@ -72,6 +75,8 @@ type rosterBuilder struct {
 
 	// presenceAt is when presence was last updated.
 	presenceAt time.Time
+	// chassisAt is when all chassis types were last read, or zero after a rebuild.
+	chassisAt time.Time
 }
 
 // row is the builder's private state for one machine of the roster.
@@ -106,9 +111,8 @@ func (r *rosterBuilder) buildRoster(inputs Mesh, newAddresses map[identity.NodeI
 		machines = r.rebuildRows(inputs, now)
 	}
 
-	minPause := min(time.Duration(len(machines)/machinesPerStep)*pausePerStep, refreshInterval)
 	inputsChanged := needsRebuild || len(newAddresses) > 0 || inputs.Overloaded != previous.GetOverloaded()
-	if inputsChanged || now.Sub(r.presenceAt).Abs() >= minPause {
+	if inputsChanged || now.Sub(r.presenceAt).Abs() >= r.presencePause() {
 		machines = r.updatePresence(machines, inputs, newAddresses, now)
 	}
 
@@ -124,6 +128,10 @@ func (r *rosterBuilder) buildRoster(inputs Mesh, newAddresses map[identity.NodeI
 		}
 	}
 	return r.last
+}
+
+func (r *rosterBuilder) presencePause() time.Duration {
+	return min(time.Duration(len(r.rows)/machinesPerStep)*pausePerStep, refreshInterval)
 }
 
 // hasSameLists reports whether roster has the current controllers, machines, readers and documents.
@@ -152,6 +160,7 @@ func (r *rosterBuilder) rebuildRows(inputs Mesh, now time.Time) []*fleetv1.Machi
 	r.policy = snapshot.Policy
 	r.validUntil = until
 	r.controllers = nil
+	r.chassisAt = time.Time{}
 
 	// Rebuild the readers, with their rights to the register (the inventory of a firm's assets).
 	readers := buildReaders(snapshot.Policy, members)
@@ -218,6 +227,11 @@ func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, inputs Mesh,
 		peers = inputs.Heard()
 	}
 
+	readsAllChassis := now.Sub(r.chassisAt) >= pausesPerChassisRead*r.presencePause()
+	if readsAllChassis {
+		r.chassisAt = now
+	}
+
 	copied := false
 	unknownPeer := &gossip.Member{}
 	for i := range r.rows {
@@ -236,8 +250,8 @@ func (r *rosterBuilder) updatePresence(machines []*fleetv1.Machine, inputs Mesh,
 		address := cmp.Or(newAddresses[row.id], previous.GetAddress())
 		asleep := peer.Asleep()
 		sleepIsFault := false // the roster's Server flag marks a machine that sleeps but should not
-		var chassis string
-		if inputs.Chassis != nil {
+		chassis := previous.GetChassis()
+		if inputs.Chassis != nil && (readsAllChassis || !peer.Online) {
 			chassis = inputs.Chassis(previous.GetId())
 		}
 		if asleep {
