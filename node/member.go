@@ -25,6 +25,7 @@ import (
 	"warren/mesh/engine"
 	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
+	"warren/mesh/lan"
 	"warren/mesh/relay"
 	"warren/node/api"
 	"warren/node/clone"
@@ -72,6 +73,7 @@ type member struct {
 	cluster *proposer.Cluster
 	replica atomic.Pointer[replica]
 	plan    atomic.Pointer[plan.Plan]
+	beacon  atomic.Pointer[lan.Beacon] // nil unless discovery in the LAN is running
 
 	replanned    wake.Signal // raised for each new plan
 	powerChanged wake.Signal // raised for each sleep and wake-up

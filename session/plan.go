@@ -20,6 +20,10 @@ import (
 // user except Root, LocalService and NetworkService.
 const Any = "*"
 
+// Rescue is the verb by which a device passes a technician's tunnel on to a machine in its LAN.
+// Policies do not name this verb: a grant for a shell allows it.
+const Rescue = "rescue"
+
 // These users must be named in a grant: see package osuser.
 const (
 	Root           = osuser.Root
@@ -136,6 +140,9 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 		}
 		if host != "" && verb == Wake && len(g.Verbs) > 0 {
 			return Rights{}, nil // any grant on a host allows Wake-on-LAN
+		}
+		if host == "" && verb == Rescue && slices.Contains(g.Verbs, "shell") {
+			return Rights{}, nil
 		}
 
 		cause = max(cause, CauseVerb)

@@ -25,6 +25,7 @@ type shellFlags struct {
 	list    bool
 	resume  string
 	reason  string
+	via     string
 	// transport is empty for the default.
 	transport string
 }
@@ -50,6 +51,10 @@ lost. A second Ctrl-C ends a command that ignores the first.
 A terminal travels over WebRTC and a command without one over TCP, both inside
 the tunnel. --transport chooses the other.
 
+--via reaches a device whose default route, DNS or proxy is broken through a
+neighbour: a managed machine of the same customer in the same LAN. You need the
+right to open a terminal on both. The neighbour sees only ciphertext.
+
 On Windows, --user is root for SYSTEM, or somebody who is logged in. A terminal
 runs PowerShell, and cmd /c takes the place of sh -c.
 
@@ -57,7 +62,7 @@ DEVICE may be an adopted host, such as nas.paris. Your own ssh then logs in
 through a gateway, with your keys and known hosts, and does not reconnect.`,
 		Example: "  warren shell web-1\n  warren shell web-1 --user deploy\n  warren shell web-1 -- uptime\n" +
 			"  warren shell web-1 -- sh -c 'cd /tmp && ls'\n  while read d; do warren shell -n $d -- uptime; done < names\n" +
-			"  warren shell --list\n  warren shell web-1 --resume 1a2b3c4d",
+			"  warren shell --list\n  warren shell web-1 --resume 1a2b3c4d\n  warren shell web-1 --via web-2",
 		Args:              f.checkArgs,
 		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 
@@ -70,6 +75,9 @@ through a gateway, with your keys and known hosts, and does not reconnect.`,
 				return fault.New(fault.Invalid, "there is no transport %.40q", f.transport).Try("--transport webrtc, or tcp")
 			}
 			device, argv := deviceAndCommand(args)
+			if cmd.Flags().Changed("via") && (f.via == "" || device == "") {
+				return fault.New(fault.Invalid, "--via needs a device and its neighbour").Try("warren shell DEVICE --via NEIGHBOUR")
+			}
 			if name, rest, as := strings.Cut(device, "@"); as && name != "" && rest != "" {
 				f.user = name
 				return fault.New(fault.NotFound, "no device %q in this mesh; use --user for the user on the device", device).Try("%s", f.again(rest, argv))
@@ -79,7 +87,7 @@ through a gateway, with your keys and known hosts, and does not reconnect.`,
 			}
 			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 				if f.list {
-					return a.listTerminals(ctx, c, device)
+					return a.listTerminals(ctx, c, device, f.via)
 				}
 				return a.shell(ctx, c, device, argv, f)
 			})(cmd, args)
@@ -94,6 +102,10 @@ through a gateway, with your keys and known hosts, and does not reconnect.`,
 	cmd.Flags().StringVar(&f.reason, "reason", "", "reason, recorded on the device")
 	cmd.Flags().StringVar(&f.transport, "transport", "", "webrtc or tcp (default: webrtc for terminals)")
 	_ = cmd.RegisterFlagCompletionFunc("transport", cobra.FixedCompletions([]string{client.WebRTC, client.TCP}, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().StringVar(&f.via, "via", "", "reach the device through this `NEIGHBOUR` in its LAN")
+	_ = cmd.RegisterFlagCompletionFunc("via", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		return a.completeArgs(devices)(cmd, nil, typed)
+	})
 	return cmd
 }
 
@@ -125,6 +137,9 @@ func (f shellFlags) again(device string, argv []string) string {
 	if f.user != "" {
 		words = append(words, "--user", quoted(f.user))
 	}
+	if f.via != "" {
+		words = append(words, "--via", quoted(f.via))
+	}
 	if f.tty {
 		words = append(words, "-t")
 	}
@@ -150,11 +165,11 @@ func isLine(argv []string) bool {
 
 func (a *app) shell(ctx context.Context, c *client.Local, device string, argv []string, f shellFlags) (err error) {
 	open := &warrenv1.ShellOpen{
-		Device: device, User: f.user, Argv: argv, Reason: f.reason, Environment: environment(), Transport: f.transport,
+		Device: device, User: f.user, Argv: argv, Reason: f.reason, Environment: environment(), Transport: f.transport, Via: f.via,
 		Terminal: f.tty || len(argv) == 0 && a.interactive() && !f.noInput,
 	}
 	if f.resume != "" {
-		held, err := findTerminal(ctx, c, device, f.resume)
+		held, err := findTerminal(ctx, c, device, f.via, f.resume)
 		if err != nil {
 			return err
 		}
@@ -176,7 +191,7 @@ func (a *app) shell(ctx context.Context, c *client.Local, device string, argv []
 	}
 	if host, err := c.FindHost(ctx, open.GetDevice()); err != nil {
 		return err
-	} else if host != nil {
+	} else if host != nil && f.via == "" { // the node refuses --via for a host
 		f.user = open.GetUser()
 		return a.hostShell(ctx, c, host, argv, f)
 	}

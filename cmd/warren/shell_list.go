@@ -27,8 +27,8 @@ type terminalJSON struct {
 }
 
 // listTerminals prints what can be resumed on a device, or anywhere.
-func (a *app) listTerminals(ctx context.Context, c *client.Local, device string) error {
-	r, err := c.Terminals.List(ctx, &warrenv1.ListTerminalsRequest{Device: device})
+func (a *app) listTerminals(ctx context.Context, c *client.Local, device, via string) error {
+	r, err := c.Terminals.List(ctx, &warrenv1.ListTerminalsRequest{Device: device, Via: via})
 	if err != nil {
 		return err
 	}
@@ -64,8 +64,8 @@ func (a *app) listTerminals(ctx context.Context, c *client.Local, device string)
 }
 
 // findTerminal finds the terminal whose ID, or whose last session's, starts with word.
-func findTerminal(ctx context.Context, c *client.Local, device, word string) (*warrenv1.HeldTerminal, error) {
-	r, err := c.Terminals.List(ctx, &warrenv1.ListTerminalsRequest{Device: device})
+func findTerminal(ctx context.Context, c *client.Local, device, via, word string) (*warrenv1.HeldTerminal, error) {
+	r, err := c.Terminals.List(ctx, &warrenv1.ListTerminalsRequest{Device: device, Via: via})
 	if err != nil {
 		return nil, err
 	}

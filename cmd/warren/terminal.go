@@ -186,7 +186,11 @@ func (t *localTerminal) left(why, result error) error {
 }
 
 func (t *localTerminal) resumeCommand() string {
-	return resumeCommand(t.app.self(), t.open.GetDevice(), t.shell.ID())
+	command := resumeCommand(t.app.self(), t.open.GetDevice(), t.shell.ID())
+	if via := t.open.GetVia(); via != "" {
+		command += " --via " + quoted(via)
+	}
+	return command
 }
 
 func resumeCommand(program, device, id string) string {

@@ -11,6 +11,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/sessions/forwards"
 	"warren/feature/sessions/hostshell"
+	"warren/feature/sessions/rescue"
 	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/node/caller"
@@ -75,6 +76,7 @@ type Sessions struct {
 	terminalHosts *terminalHosts
 	opened        *openedSessions
 	forwards      *forwards.Table
+	neighbour     *rescue.Neighbour
 	// hostKeys are the SSH keys of adopted hosts.
 	hostKeys *hostshell.Keys
 }
@@ -102,6 +104,7 @@ func (ss *Sessions) open(h host.Host) {
 	ss.terminalHosts = newTerminalHosts(self.Files)
 	ss.opened = newOpenedSessions()
 	ss.forwards = ss.openForwards()
+	ss.neighbour = rescue.NewNeighbour(self, h.LAN)
 	ss.hostKeys = &hostshell.Keys{Path: self.Files.HostKeysPath()}
 }
 
@@ -145,6 +148,7 @@ func (ss *Sessions) localRoutes(l host.Local) []host.Route {
 		host.Service(rpc.Service(warrenv1connect.RegisterTerminalServiceHandler).Handler(terminalService{ss}, l.Options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterUserServiceHandler).Handler(userService{ss}, l.Options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(oversight{ss}, l.Options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterRescueServiceHandler).Handler(rescueService{ss}, l.Options())),
 		rawRoute(l, client.StreamPath, ss.passStream),
 		rawRoute(l, client.AttachPath, ss.passConnection),
 	}
@@ -158,6 +162,7 @@ func (ss *Sessions) peerRoutes() []host.Route {
 		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attach)},
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerTerminalServiceHandler).Handler(peerTerminals{ss}, options...)),
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerUserServiceHandler).Handler(users, options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterPeerRescueServiceHandler).Handler(ss.neighbour, options...)),
 		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(peerOversight{ss: ss}, options...)),
 	}
 }

@@ -23,7 +23,7 @@ func (ss *Sessions) kinds() (own, onHosts []session.Kind) {
 	}
 	log := ss.machine.Log.With("part", "screen")
 	screens := screen.Config{Backend: ss.displays(log), Mesh: ss.machine.MeshName, Log: log, ProgramDir: ss.machine.Files.Dir().Path()}
-	return append(screen.Kinds(screens), shell.New(options...), forward.New(ss.forwardNetwork()),
+	return append(screen.Kinds(screens), shell.New(options...), forward.New(ss.forwardNetwork()), ss.neighbour,
 		files.New(files.Config{Helper: ss.machine.Helper, HostFiles: ss.machine.Options.HostFiles})), nil
 }
 

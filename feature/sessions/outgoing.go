@@ -34,10 +34,11 @@ const openTime = 10 * time.Second
 type outgoing struct {
 	*broker.Conn
 	*opened
-	sessions   *Sessions
-	technician string
-	device     trust.Device
-	path       *warrenv1.Path // by which it travels at first
+	sessions    *Sessions
+	technician  string
+	device      trust.Device
+	path        *warrenv1.Path // by which it travels at first
+	closeDetour func()
 }
 
 // begin opens on a destination what ask says, as the technician of ctx. The context it gives
@@ -48,14 +49,23 @@ func (ss *Sessions) begin(ctx context.Context, to destination, ask client.Sessio
 	if ask.Transport != session.WebRTC {
 		dial.Attach = ss.attacher(to.device)
 	}
-	conn, path, err := ss.openSession(ctx, to, dial)
+
+	closeDetour, err := ss.openDetour(ctx, to, ask.Via, ask.Reason, end)
 	if err != nil {
 		end(nil)
 		return nil, nil, err
 	}
+	conn, path, err := ss.openSession(ctx, to, dial)
+	if err != nil {
+		err = ss.withRescueHint(ctx, err, to, ask)
+		end(nil)
+		closeDetour()
+		return nil, nil, err
+	}
+
 	info := ss.describe(ctx, conn, to, ask, path)
 	own := ss.opened.add(info, conn, end)
-	return ctx, &outgoing{Conn: conn, opened: own, sessions: ss, technician: info.GetTechnician(), device: to.device, path: path}, nil
+	return ctx, &outgoing{Conn: conn, opened: own, sessions: ss, technician: info.GetTechnician(), device: to.device, path: path, closeDetour: closeDetour}, nil
 }
 
 // OpenOnHost opens a session on an adopted host through one of its gateways.
@@ -75,6 +85,7 @@ func (o *outgoing) close() {
 	o.remove()
 	_ = o.Close()
 	o.end(nil)
+	o.closeDetour()
 }
 
 // beside runs parts while the session goes on, and with them what watches over

@@ -71,6 +71,14 @@ func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 
 // openShell opens a shell on a device, or a login on an adopted host.
 func (ss *Sessions) openShell(ctx context.Context, open *warrenv1.ShellOpen, out shell.Output, moved func(*warrenv1.Path)) (*terminal.Link, error) {
+	if open.GetVia() != "" && open.GetUser() == "" {
+		user, err := ss.defaultUserVia(ctx, open)
+		if err != nil {
+			return nil, err
+		}
+		open.User = user
+	}
+
 	h, _ := ss.devices.Host(open.GetDevice())
 	if h == nil {
 		return terminal.Open(ctx, ss, open, out, moved)

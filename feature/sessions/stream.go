@@ -146,7 +146,7 @@ func rawRoute[R any, P interface {
 func (ss *Sessions) passStream(ctx context.Context, r *warrenv1.StreamRequest, take rawconn.Take) error {
 	s, err := ss.openStream(ctx, client.SessionRequest{
 		Device: r.GetDevice(), Verb: r.GetVerb(), User: r.GetUser(), Reason: r.GetReason(), Payload: r.GetPayload(), Detail: r.GetDetail(),
-		Patient: r.GetPatient(), Transport: session.Transport(r.GetTransport()),
+		Patient: r.GetPatient(), Transport: session.Transport(r.GetTransport()), Via: r.GetVia(),
 	})
 	if err != nil {
 		return err

@@ -48,6 +48,11 @@ func (ss *Sessions) listTerminals(ctx context.Context, req *warrenv1.ListTermina
 		if err != nil {
 			return nil, err
 		}
+		closeDetour, err := ss.openDetour(ctx, destination{device: d}, req.GetVia(), "", func(error) {})
+		if err != nil {
+			return nil, err
+		}
+		defer closeDetour()
 		if out.Terminals, err = ss.terminalsOn(ctx, d); err != nil {
 			return nil, err
 		}

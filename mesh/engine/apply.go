@@ -31,7 +31,7 @@ func (e *Engine) Apply(cfg Config) error {
 	cfg, configErr := normaliseConfig(cfg, e.WireGuardPublic(), e.opts.Loopback)
 	errs := []error{configErr}
 	prev := e.view.Load()
-	next := newView(cfg, e.public, prev)
+	next := newView(cfg, e.public, prev, prev.detours)
 	if len(cfg.Forwarded) > 0 && !e.guard.isKernelMode {
 		// A gateway without a TUN device forwards to its LANs through a userspace IP stack.
 		errs = append(errs, e.guard.transit.ensureStack(e.guard.routeFromStack, e.opts.MTU))

@@ -113,7 +113,7 @@ func openEngine(opts Options, newMonitor monitorFactory) (*Engine, error) {
 	e.public = e.key.Public()
 	discoKey := key.DiscoPrivateFromRaw32(mem.B(opts.Disco[:]))
 	e.disco = discoKey.Public()
-	e.view.Store(newView(Config{}, e.public, new(view)))
+	e.view.Store(newView(Config{}, e.public, new(view), nil))
 	e.health = health.NewTracker(e.bus)
 	logf := libraryLog(opts.Log)
 

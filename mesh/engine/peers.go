@@ -56,6 +56,8 @@ func (e *Engine) PathKind(ep netip.AddrPort) mesh.PathKind {
 	switch {
 	case !ep.IsValid() || ep.Port() == 0:
 		return mesh.PathNone
+	case e.view.Load().detourVia(ep) != "":
+		return mesh.PathMemberUDP
 	case a.IsLoopback() || a.IsLinkLocalUnicast() || e.onLink(a):
 		return mesh.PathLAN
 	case a.Is4():

@@ -89,8 +89,8 @@ func (e *Engine) pingPeer(ctx context.Context, id identity.NodeID, awaitBetterPa
 
 				e.tunnels.setSeen(p.key)
 				pong := e.toPong(r)
-				isDirect := pong.Via == ""
-				if isDirect || !awaitBetterPath {
+				isRelayed := r.DERPRegionID != 0 || r.PeerRelay != ""
+				if !isRelayed || !awaitBetterPath {
 					return pong, nil
 				}
 
@@ -149,6 +149,7 @@ func (e *Engine) toPong(r *ipnstate.PingResult) mesh.Pong {
 	default:
 		pong.Endpoint, _ = netip.ParseAddrPort(r.Endpoint)
 		pong.Kind = e.PathKind(pong.Endpoint)
+		pong.Via = e.view.Load().detourVia(pong.Endpoint)
 	}
 	return pong
 }

@@ -36,6 +36,7 @@ type view struct {
 
 	// regions has the numbers by which the library knows the relays ("DERP regions").
 	regions regionTable
+	detours []*detour
 }
 
 // peer is a Peer together with its representation in the tunnel library.
@@ -47,7 +48,7 @@ type peer struct {
 }
 
 // newView builds the view of cfg. It reuses the unchanged peers of the previous view.
-func newView(cfg Config, self key.NodePublic, prev *view) *view {
+func newView(cfg Config, self key.NodePublic, prev *view, detours []*detour) *view {
 	v := &view{
 		cfg:    cfg,
 		byID:   make(map[identity.NodeID]*peer, len(cfg.Peers)),
@@ -56,6 +57,7 @@ func newView(cfg Config, self key.NodePublic, prev *view) *view {
 		routes: new(bart.Table[*peer]),
 
 		limited: map[netip.Addr]bool{},
+		detours: detours,
 	}
 	v.regions = prev.regions.forConfig(cfg)
 	v.self = (&tailcfg.Node{
@@ -68,6 +70,7 @@ func newView(cfg Config, self key.NodePublic, prev *view) *view {
 	}).View()
 
 	for _, p := range cfg.Peers {
+		p = v.withDetours(p)
 		pr, ok := prev.byID[p.ID]
 		if !ok || !samePeer(pr.Peer, p) {
 			pr = newPeer(p, v.regions.numberByID[p.Home])

@@ -42,10 +42,11 @@ const (
 	maxClockSkew = 5 * time.Minute
 )
 
-// Config configures a Beacon. All fields but Log are required.
+// Config configures a Beacon. All fields but Log, Neighbours and PunchHole are required.
 type Config struct {
 	Mesh identity.MeshID
-	// Own returns this machine's signed key and endpoint statements. One goroutine calls it.
+	Self identity.NodeID
+	// Own returns this machine's signed key and endpoint statements. Any goroutine may call it.
 	Own func() []*warrenv1.Statement
 	// Changed returns a channel that is closed when the result of Own may have changed.
 	Changed func() <-chan struct{}
@@ -57,7 +58,11 @@ type Config struct {
 	// Ours reports whether an address belongs to the overlay. No announcements are sent into the
 	// tunnel.
 	Ours func(netip.Addr) bool
-	Log  *slog.Logger
+	// Neighbours returns the addresses of the members through which this machine could be rescued.
+	// PunchHole sends an empty datagram from the tunnel's port.
+	Neighbours func() []netip.Addr
+	PunchHole  func(netip.AddrPort) error
+	Log        *slog.Logger
 }
 
 // Beacon sends and receives the announcements, whose protobuf message is warrenv1.Call.
@@ -68,6 +73,8 @@ type Beacon struct {
 	transport transport
 	limiter   *sourceLimiter
 	queried   chan struct{} // signals that a query needs a response
+	queries   chan Query    // from Ask to sendLoop
+	awaited   awaitedMembers
 }
 
 // transport carries announcements, through the multicast groups on all interfaces.
@@ -76,6 +83,8 @@ type transport interface {
 	rescanInterfaces() bool
 	// send multicasts a datagram on all interfaces.
 	send(datagram []byte)
+	// sendTo sends a datagram to one machine. Any goroutine may call it.
+	sendTo(to netip.Addr, datagram []byte)
 	// receive passes datagrams from on-link sources to handle until ctx ends. Several goroutines
 	// may call handle at once, and it must not keep the bytes.
 	receive(ctx context.Context, handle func(from netip.Addr, datagram []byte)) error
@@ -96,7 +105,10 @@ func newBeacon(cfg Config, t transport) (*Beacon, error) {
 		return nil, err
 	}
 
-	b := &Beacon{cfg: cfg, sealer: s, senderID: make([]byte, senderIDSize), transport: t, limiter: newSourceLimiter(), queried: make(chan struct{}, 1)}
+	b := &Beacon{
+		cfg: cfg, sealer: s, senderID: make([]byte, senderIDSize), transport: t, limiter: newSourceLimiter(),
+		queried: make(chan struct{}, 1), queries: make(chan Query),
+	}
 	_, _ = crand.Read(b.senderID) // never fails
 	return b, nil
 }
@@ -106,10 +118,11 @@ func (b *Beacon) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return b.transport.receive(ctx, b.receiveDatagram) })
 	g.Go(func() error { return b.sendLoop(ctx) })
+	g.Go(func() error { return b.punchHoles(ctx) })
 	return g.Wait()
 }
 
-// sendLoop does all the sending. It announces changed statements, repeats the query while no
+// sendLoop does all the multicasting. It announces changed statements, repeats the query while no
 // controller is reachable, and responds to other machines' queries.
 func (b *Beacon) sendLoop(ctx context.Context) error {
 	const asQuery, asResponse = true, false
@@ -166,6 +179,8 @@ func (b *Beacon) sendLoop(ctx context.Context) error {
 			default:
 				checkTimer.Reset(min(withJitter(queryInterval-sinceQuery), rescanInterval))
 			}
+		case q := <-b.queries:
+			b.sendQuery(q)
 		case <-b.queried:
 			if responsePending {
 				continue // one response serves all queries
@@ -181,17 +196,22 @@ func (b *Beacon) sendLoop(ctx context.Context) error {
 	}
 }
 
-// sendAnnouncement sends statements in as few datagrams as possible.
 func (b *Beacon) sendAnnouncement(statements []*warrenv1.Statement, isQuery bool) {
+	b.sendCall(&warrenv1.Call{Question: isQuery, Statements: statements}, b.transport.send)
+}
+
+// sendCall sends the statements of call in as few datagrams as possible.
+func (b *Beacon) sendCall(call *warrenv1.Call, send func(datagram []byte)) {
+	statements := call.GetStatements()
 	for len(statements) > 0 {
 		// Try fewer and fewer statements until they fit in a datagram.
 		n := min(len(statements), maxStatements)
 		for ; n > 0; n-- {
 			datagram, err := b.sealer.sealAnnouncement(&warrenv1.Call{
-				Caller: b.senderID, Time: time.Now().UnixMilli(), Question: isQuery, Statements: statements[:n],
+				Caller: b.senderID, Time: time.Now().UnixMilli(), Question: call.GetQuestion(), Asked: call.GetAsked(), Statements: statements[:n],
 			})
 			if err == nil {
-				b.transport.send(datagram)
+				send(datagram)
 				break
 			}
 		}
@@ -214,6 +234,10 @@ func (b *Beacon) receiveDatagram(from netip.Addr, datagram []byte) {
 		return
 	}
 
+	if len(announcement.GetAsked()) == 0 { // the statements are the sender's own
+		b.awaited.deliver(announcement.GetStatements())
+	}
+
 	// Verify and store the statements. A valid one shows that they come from a member.
 	anyNew := false
 	fromMember := false
@@ -232,8 +256,13 @@ func (b *Beacon) receiveDatagram(from netip.Addr, datagram []byte) {
 
 	skew := time.Since(time.UnixMilli(announcement.GetTime())).Abs()
 	isFresh := anyNew || skew < maxClockSkew
-	isQuery := announcement.GetQuestion()
-	if isQuery && fromMember && isFresh {
+	if !fromMember || !isFresh {
+		return
+	}
+
+	if bytes.Equal(announcement.GetAsked(), b.cfg.Self[:]) {
+		b.sendCall(&warrenv1.Call{Statements: b.cfg.Own()}, b.unicastTo(from))
+	} else if announcement.GetQuestion() {
 		select {
 		case b.queried <- struct{}{}:
 		default: // the pending response covers this query too

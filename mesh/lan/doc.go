@@ -20,12 +20,13 @@
 // Guarantees: a datagram has at most 1,200 bytes. A machine sends at most one response in ten
 // seconds after a burst of three, and that response goes to the group and serves all queries. Input
 // is rate-limited for each source and in total. A datagram that cannot be decrypted is dropped
-// silently. Everything is sent to groups whose scope is one link, with a hop limit of 1.
+// silently. Announcements are sent to groups whose scope is one link, with a hop limit of 1.
 //
 // Discovery fails if a network drops multicast, as guest networks often do. It fails with a warning
 // for statements beyond 1,200 bytes, which is about 15 long IPv6 endpoints. A machine sends no
 // queries while any controller responds to it, even a controller with outdated endpoints.
 //
-// The package does not route, and does not pass on other machines' statements. Connecting to the
-// discovered endpoints is left to the tunnel.
+// A member also helps a technician to reach a machine in its LAN that is cut off. Beacon.Ask gives
+// that machine the technician's current keys, and gets a response by unicast, which only the limit
+// on input bounds. A Forwarder then passes the tunnel's packets on.
 package lan

@@ -236,6 +236,20 @@ func (t *multicastTransport) send(datagram []byte) {
 	}
 }
 
+// sendTo sends a datagram to one machine, from the groups' port to the same port.
+func (t *multicastTransport) sendTo(to netip.Addr, datagram []byte) {
+	for _, grp := range t.groups {
+		if grp.addr.Addr().Is4() != to.Is4() {
+			continue
+		}
+
+		_ = grp.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		if _, err := grp.conn.WriteToUDPAddrPort(datagram, netip.AddrPortFrom(to, Port)); err != nil {
+			t.log.Debug("did not call", "err", err)
+		}
+	}
+}
+
 // receive passes datagrams from on-link sources to handle, until ctx ends.
 func (t *multicastTransport) receive(ctx context.Context, handle func(netip.Addr, []byte)) error {
 	var readers errgroup.Group

@@ -72,6 +72,9 @@ func (p *plug) send(datagram []byte) {
 	}
 }
 
+// sendTo reaches everybody, because this fake does not tell who has sent a datagram.
+func (p *plug) sendTo(_ netip.Addr, datagram []byte) { p.send(datagram) }
+
 func (p *plug) receive(ctx context.Context, got func(netip.Addr, []byte)) error {
 	for {
 		select {
@@ -120,7 +123,7 @@ func (s *street) join(t *testing.T, number byte, addr string, knows ...byte) *me
 	m.at(t, addr)
 	var err error
 	m.beacon, err = newBeacon(Config{
-		Mesh: meshID, Own: m.own, Changed: m.directory.Watch, Take: m.directory.Merge,
+		Mesh: meshID, Self: m.key.ID(), Own: m.own, Changed: m.directory.Watch, Take: m.directory.Merge,
 		Missing: func() bool { m.mu.Lock(); defer m.mu.Unlock(); return m.lonely },
 		Ours:    func(netip.Addr) bool { return false }, Log: discard(),
 	}, m.plug)

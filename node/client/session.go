@@ -51,6 +51,8 @@ type SessionRequest struct {
 	// Moved is called when the session takes another network path. It may be nil, and must
 	// not block.
 	Moved func(*warrenv1.Path)
+	// Via names a member in the device's LAN that passes the tunnel's packets on, or is empty.
+	Via string
 }
 
 // Session is the technician's end of a session, and must be closed. If it ends other than with
@@ -88,7 +90,7 @@ type Opener interface {
 func (l *Local) OpenSession(ctx context.Context, r SessionRequest) (Session, error) {
 	conn, err := l.dialRaw(ctx, StreamPath, &warrenv1.StreamRequest{
 		Device: r.Device, Verb: r.Verb, User: r.User, Reason: r.Reason, Payload: r.Payload, Detail: strings.ToValidUTF8(r.Detail, "?"),
-		Patient: r.Patient, Transport: string(r.Transport),
+		Patient: r.Patient, Transport: string(r.Transport), Via: r.Via,
 	})
 	if err != nil {
 		return nil, err

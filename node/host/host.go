@@ -46,6 +46,7 @@ type Host struct {
 	Tunnel   Tunnel       // sockets inside the WireGuard overlay
 	Router   Router       // the networks behind gateways
 	Firewall Firewall     // probes the operating system's firewall
+	LAN      LAN          // the members in this machine's local networks
 	Outbox   fleet.Outbox // queues reports for the controllers
 	Activity Activity
 	// Passed delivers browsers' still encrypted connections if this machine is an ingress: a public

@@ -6,9 +6,11 @@ import (
 	"net/netip"
 	"time"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/mesh"
 	"warren/mesh/filter"
 	"warren/mesh/identity"
+	"warren/mesh/lan"
 )
 
 // Tunnel opens sockets inside the overlay. Any goroutine may call it.
@@ -24,6 +26,16 @@ type Tunnel interface {
 	Routed(netip.Addr) bool
 	// HasValidKeys reports whether the tunnel to a member's address needs no handshake.
 	HasValidKeys(netip.Addr) bool
+	// OpenDetour adds a path to a peer, whose encrypted packets the caller carries.
+	OpenDetour(peer identity.NodeID, via string) (net.Conn, error)
+}
+
+// LAN finds members in this machine's local networks. Any goroutine may call it.
+type LAN interface {
+	// OnLink returns those of another member's endpoints that need no router.
+	OnLink([]netip.AddrPort) []netip.AddrPort
+	// Ask is lan.Beacon.Ask.
+	Ask(context.Context, lan.Query) []*warrenv1.Statement
 }
 
 // Router is the part of the tunnel that reaches the networks behind gateways. Any goroutine may

@@ -54,6 +54,7 @@ func outsideProcedures() []string {
 		warrenv1connect.UserServiceListProcedure,
 		warrenv1connect.TerminalServiceListProcedure,
 		warrenv1connect.TerminalServiceEndProcedure,
+		warrenv1connect.RescueServiceFindNeighbourProcedure,
 		// Unlocking the technician's key.
 		warrenv1connect.KeyServiceUnlockProcedure,
 		// Quick support.

@@ -58,7 +58,8 @@ func (s *Server) relayTerminal(ctx context.Context, conn *websocket.Conn) error 
 
 	open := request.toShellOpen()
 	// Fill in the default OS user. For a host in a gateway's LAN, the terminal asks for it instead.
-	if !s.cfg.Local.IsHost(open.GetDevice()) {
+	// A device behind a neighbour can only be asked once the path to it is open.
+	if !s.cfg.Local.IsHost(open.GetDevice()) && open.GetVia() == "" {
 		if open.User, err = lease.remoteUser(ctx, open.GetUser(), open.GetDevice(), shell.Verb); err != nil {
 			return err
 		}

@@ -33,7 +33,10 @@ type Call struct {
 	// Asks the others to call too.
 	Question bool `protobuf:"varint,3,opt,name=question,proto3" json:"question,omitempty"`
 	// The caller's own key and endpoint statements, at most 4.
-	Statements    []*Statement `protobuf:"bytes,4,rep,name=statements,proto3" json:"statements,omitempty"`
+	Statements []*Statement `protobuf:"bytes,4,rep,name=statements,proto3" json:"statements,omitempty"`
+	// The NodeID of a member that is to respond at once, and to the sender alone.
+	// The statements are then those of the technician's machine that looks for it.
+	Asked         []byte `protobuf:"bytes,5,opt,name=asked,proto3" json:"asked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -96,18 +99,26 @@ func (x *Call) GetStatements() []*Statement {
 	return nil
 }
 
+func (x *Call) GetAsked() []byte {
+	if x != nil {
+		return x.Asked
+	}
+	return nil
+}
+
 var File_warren_v1_lan_proto protoreflect.FileDescriptor
 
 const file_warren_v1_lan_proto_rawDesc = "" +
 	"\n" +
-	"\x13warren/v1/lan.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\x84\x01\n" +
+	"\x13warren/v1/lan.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\x9a\x01\n" +
 	"\x04Call\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\fR\x06caller\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x1a\n" +
 	"\bquestion\x18\x03 \x01(\bR\bquestion\x124\n" +
 	"\n" +
 	"statements\x18\x04 \x03(\v2\x14.warren.v1.StatementR\n" +
-	"statementsB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"statements\x12\x14\n" +
+	"\x05asked\x18\x05 \x01(\fR\x05askedB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_lan_proto_rawDescOnce sync.Once

@@ -3854,7 +3854,9 @@ type ShellOpen struct {
 	// With resume: watches that terminal, whoever owns it. Input is ignored.
 	Watch bool `protobuf:"varint,12,opt,name=watch,proto3" json:"watch,omitempty"`
 	// The program shows ShellOutput.state to the person. Otherwise nobody can watch while it is attached.
-	Announce      bool `protobuf:"varint,13,opt,name=announce,proto3" json:"announce,omitempty"`
+	Announce bool `protobuf:"varint,13,opt,name=announce,proto3" json:"announce,omitempty"`
+	// A member in the device's LAN that passes the tunnel's packets on.
+	Via           string `protobuf:"bytes,14,opt,name=via,proto3" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3978,6 +3980,13 @@ func (x *ShellOpen) GetAnnounce() bool {
 		return x.Announce
 	}
 	return false
+}
+
+func (x *ShellOpen) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
 }
 
 type WindowSize struct {
@@ -4941,7 +4950,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06signal\x18\x05 \x01(\tH\x00R\x06signal\x12\x16\n" +
 	"\x05acked\x18\x06 \x01(\x04H\x00R\x05acked\x12\x19\n" +
 	"\ahang_up\x18\a \x01(\bH\x00R\x06hangUpB\a\n" +
-	"\x05input\"\xdf\x03\n" +
+	"\x05input\"\xf1\x03\n" +
 	"\tShellOpen\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -4956,7 +4965,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	" \x01(\v2\x16.warren.v1.ShellResumeR\x06resume\x12\x1c\n" +
 	"\ttransport\x18\v \x01(\tR\ttransport\x12\x14\n" +
 	"\x05watch\x18\f \x01(\bR\x05watch\x12\x1a\n" +
-	"\bannounce\x18\r \x01(\bR\bannounce\x1a>\n" +
+	"\bannounce\x18\r \x01(\bR\bannounce\x12\x10\n" +
+	"\x03via\x18\x0e \x01(\tR\x03via\x1a>\n" +
 	"\x10EnvironmentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +

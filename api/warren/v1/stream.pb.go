@@ -113,7 +113,9 @@ type StreamRequest struct {
 	// As in AttachRequest.
 	Patient bool `protobuf:"varint,7,opt,name=patient,proto3" json:"patient,omitempty"`
 	// "webrtc" or "tcp". Empty is TCP where the device offers it.
-	Transport     string `protobuf:"bytes,8,opt,name=transport,proto3" json:"transport,omitempty"`
+	Transport string `protobuf:"bytes,8,opt,name=transport,proto3" json:"transport,omitempty"`
+	// As in ShellOpen.
+	Via           string `protobuf:"bytes,9,opt,name=via,proto3" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +206,13 @@ func (x *StreamRequest) GetTransport() string {
 	return ""
 }
 
+func (x *StreamRequest) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
+}
+
 // StreamOpened is the first message of such a stream.
 type StreamOpened struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -284,7 +293,7 @@ const file_warren_v1_stream_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\fR\asession\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x14\n" +
 	"\x05label\x18\x03 \x01(\fR\x05label\x12\x18\n" +
-	"\apatient\x18\x04 \x01(\bR\apatient\"\xd1\x01\n" +
+	"\apatient\x18\x04 \x01(\bR\apatient\"\xe3\x01\n" +
 	"\rStreamRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x12\n" +
@@ -293,7 +302,8 @@ const file_warren_v1_stream_proto_rawDesc = "" +
 	"\apayload\x18\x05 \x01(\fR\apayload\x12\x16\n" +
 	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x18\n" +
 	"\apatient\x18\a \x01(\bR\apatient\x12\x1c\n" +
-	"\ttransport\x18\b \x01(\tR\ttransport\"\x86\x01\n" +
+	"\ttransport\x18\b \x01(\tR\ttransport\x12\x10\n" +
+	"\x03via\x18\t \x01(\tR\x03via\"\x86\x01\n" +
 	"\fStreamOpened\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\x12#\n" +
 	"\x04path\x18\x02 \x01(\v2\x0f.warren.v1.PathR\x04path\x12\x1b\n" +

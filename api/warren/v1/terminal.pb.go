@@ -98,7 +98,9 @@ func (*TerminalOfferedResponse) Descriptor() ([]byte, []int) {
 type ListTerminalsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty asks the devices on which this node has opened terminals.
-	Device        string `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	Device string `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	// As in ShellOpen. It needs a device.
+	Via           string `protobuf:"bytes,2,opt,name=via,proto3" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -136,6 +138,13 @@ func (*ListTerminalsRequest) Descriptor() ([]byte, []int) {
 func (x *ListTerminalsRequest) GetDevice() string {
 	if x != nil {
 		return x.Device
+	}
+	return ""
+}
+
+func (x *ListTerminalsRequest) GetVia() string {
+	if x != nil {
+		return x.Via
 	}
 	return ""
 }
@@ -685,9 +694,10 @@ const file_warren_v1_terminal_proto_rawDesc = "" +
 	"\n" +
 	"\x18warren/v1/terminal.proto\x12\twarren.v1\"\x18\n" +
 	"\x16TerminalOfferedRequest\"\x19\n" +
-	"\x17TerminalOfferedResponse\".\n" +
+	"\x17TerminalOfferedResponse\"@\n" +
 	"\x14ListTerminalsRequest\x12\x16\n" +
-	"\x06device\x18\x01 \x01(\tR\x06device\"p\n" +
+	"\x06device\x18\x01 \x01(\tR\x06device\x12\x10\n" +
+	"\x03via\x18\x02 \x01(\tR\x03via\"p\n" +
 	"\x15ListTerminalsResponse\x125\n" +
 	"\tterminals\x18\x01 \x03(\v2\x17.warren.v1.HeldTerminalR\tterminals\x12 \n" +
 	"\vunreachable\x18\x02 \x03(\tR\vunreachable\"\xa6\x02\n" +

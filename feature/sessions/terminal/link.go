@@ -64,7 +64,7 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 		}
 		return node.OpenSession(ctx, client.SessionRequest{
 			Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: moved,
-			Transport: transport, Detail: detail,
+			Transport: transport, Detail: detail, Via: open.GetVia(),
 		})
 	}
 	s, err := ask()

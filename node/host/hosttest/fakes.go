@@ -182,3 +182,7 @@ func (f *FakeDocuments) Read(context.Context, *fleetv1.ReadDocumentsRequest) (*f
 func (*FakeDocuments) Await(context.Context, *fleetv1.AwaitDocumentsRequest) (*fleetv1.AwaitDocumentsResponse, error) {
 	return &fleetv1.AwaitDocumentsResponse{}, nil
 }
+
+func (fakeEngine) OpenDetour(identity.NodeID, string) (net.Conn, error) {
+	return nil, mesh.ErrUnknownPeer
+}

@@ -14,6 +14,7 @@ import { QueryService } from "../gen/query_pb";
 import { RecordService } from "../gen/records_pb";
 import { SiteService } from "../gen/site_pb";
 import { TerminalService } from "../gen/terminal_pb";
+import { RescueService } from "../gen/rescue_pb";
 import { UserService } from "../gen/users_pb";
 import { askToUnlock, isLocked } from "../lib/unlock";
 import { currentBearer, expire } from "./bearer";
@@ -61,6 +62,7 @@ function clientsOver(t: Transport) {
 		policy: createClient(PolicyService, t),
 		sessions: createClient(SessionService, t),
 		terminals: createClient(TerminalService, t),
+		rescue: createClient(RescueService, t),
 		users: createClient(UserService, t),
 		forwards: createClient(ForwardService, t),
 		audit: createClient(AuditService, t),

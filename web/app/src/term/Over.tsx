@@ -3,6 +3,7 @@ import { useText } from "../text";
 import { saidOf } from "../text/said";
 import { Button } from "../ui/parts";
 import { asksForUser, Refusal, UserField } from "../ui/UserField";
+import { Rescue } from "./Rescue";
 import type { Shell } from "./shell";
 import { addTab, dropTab, resumeTerminal, type Tab } from "./tabs";
 
@@ -15,6 +16,10 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 		shell.link[what]();
 		shell.term.focus();
 	};
+	const isSilent = ["device-offline", "device-silent"].includes(problem?.said?.code ?? "");
+	const rescue = isSilent && tab.via === undefined && (
+		<Rescue device={tab.device} open={(via) => (held ? resumeTerminal({ ...tab, via }) : reopen({ ...tab, via }, tab.user))} />
+	);
 	switch (tab.phase) {
 		case "connecting":
 			return held ? (
@@ -29,6 +34,7 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 						<strong>{t.terminal.retrying}</strong>{" "}
 						<bdi>{problem === undefined ? t.terminal.noNode : (saidOf(problem.said, t)?.[0] ?? problem.message)}</bdi>
 						{tab.osUser !== "" && tab.watch !== true && <div className="small dim">{held ? t.terminal.inputWaits : t.terminal.notHeld}</div>}
+						{rescue}
 					</div>
 					{tab.unsent && (
 						<Button slim onClick={act("discardUnsent")}>
@@ -63,6 +69,7 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 								<Refusal problem={problem} device={tab.device} verb="shell" choose={(user) => reopen(tab, user)} />
 							)}
 							{tab.osUser === "" && ["denied", "not found"].includes(problem.kind) && <AsAnother tab={tab} />}
+							{rescue}
 						</div>
 					) : (
 						<div>
@@ -84,7 +91,7 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 
 function reopen(tab: Tab, user: string): void {
 	dropTab(tab.key);
-	addTab(tab.device, tab.name, user);
+	addTab(tab.device, tab.name, user, { via: tab.via });
 }
 
 /** Another user may be let in where this one is not. */

@@ -47,6 +47,7 @@ export interface Open {
 	hold?: boolean;
 	resume?: Pick<Attached, "terminal" | "generation" | "output">;
 	watch?: boolean;
+	via?: string;
 }
 
 const normalClosure = 1000;

@@ -28,6 +28,8 @@ export interface Tab {
 	terminal: string;
 	/** The page only watches that terminal. */
 	watch?: boolean;
+	/** The neighbour through which the device is reached. */
+	via?: string;
 	/** Who is on it, as the device has last announced. Missing where it announces nothing. */
 	state?: State;
 	path: Pick<Path, "kind" | "via" | "rttMs"> | undefined;
@@ -39,7 +41,7 @@ export interface Tab {
 }
 
 /** What it takes to resume or watch a terminal. */
-type Held = Pick<Tab, "device" | "name" | "osUser" | "terminal" | "watch">;
+type Held = Pick<Tab, "device" | "name" | "osUser" | "terminal" | "watch" | "via">;
 
 export const terminals = createStore<Tab[]>([]);
 export const activeTerminal = createStore("");
@@ -68,12 +70,12 @@ export function addTab(device: string, name: string, user: string, more?: Partia
 }
 
 /** Opens a terminal on the page of terminals. */
-export function openTerminal(device: string, name: string, user = ""): void {
-	addTab(device, name, user);
+export function openTerminal(device: string, name: string, user = "", via?: string): void {
+	addTab(device, name, user, { via });
 	go(href("terminal"));
 }
 
-const addHeld = ({ device, name, osUser, terminal, watch }: Held): Tab => addTab(device, name, osUser, { phase: "detached", osUser, terminal, watch });
+const addHeld = ({ device, name, osUser, terminal, watch, via }: Held): Tab => addTab(device, name, osUser, { phase: "detached", osUser, terminal, watch, via });
 
 /** Takes a held terminal over or watches it, on the page of terminals. */
 export function resumeTerminal(held: Held): void {
@@ -102,7 +104,7 @@ export function keepTabs(): void {
 		const stored = terminals
 			.get()
 			.filter((t) => t.terminal !== "" && t.phase !== "ended")
-			.map(({ key, device, name, osUser, terminal, watch }) => ({ device, name, osUser, terminal, watch, active: key === activeTerminal.get() }));
+			.map(({ key, device, name, osUser, terminal, watch, via }) => ({ device, name, osUser, terminal, watch, via, active: key === activeTerminal.get() }));
 		sessionStorage.setItem(storageKey, JSON.stringify(stored));
 	});
 	addEventListener("beforeunload", (e) => {

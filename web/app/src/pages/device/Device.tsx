@@ -21,6 +21,7 @@ import { useLanguage } from "../../lib/settings";
 import { needsRenewal, stateOf, stateWord, toneOf } from "../../lib/state";
 import { bytes, dayOf, millis, whenMs } from "../../lib/time";
 import { allows } from "../../site/model";
+import { Rescue } from "../../term/Rescue";
 import { addTab, openTerminal } from "../../term/tabs";
 import { roleWord } from "../../text";
 import { useJoiningText } from "../../text/joining";
@@ -181,6 +182,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 				}
 			/>
 			{needsRenewal(d) && <Expired device={d} />}
+			{remote && shell && !d.online && <Rescue device={d.id} open={(via) => openTerminal(d.id, d.name, "", via)} />}
 			{works && remote && !d.revoked && state !== "expired" && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward", "run"))) && <NoAccess device={d} />}
 			{d.unconfirmed && !d.revoked && !d.removed && <Unconfirmed />}
 			{client && <Note>{t.clients.what}</Note>}

@@ -1,0 +1,151 @@
+package sessions
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/consensus/trust"
+	"warren/mesh/lan"
+	"warren/node/client"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/session"
+	"warren/session/shell"
+)
+
+// openDetour has the neighbour that via names carry the tunnel to a destination, until closeDetour
+// is called. That may be after ctx has ended, so that a session can still say goodbye. onEnd is told
+// why the detour has ended. Without via it does nothing. Package rescue is the neighbour's side.
+func (ss *Sessions) openDetour(ctx context.Context, to destination, via, reason string, onEnd func(error)) (closeDetour func(), _ error) {
+	if via == "" {
+		return func() {}, nil
+	}
+	neighbour, err := ss.prepareDetour(ctx, to, via)
+	if err != nil {
+		return nil, err
+	}
+
+	payload, err := proto.Marshal(ss.locateRequest(to.device))
+	if err != nil {
+		return nil, err
+	}
+	ctx = context.WithoutCancel(ctx)
+	carrier, err := ss.OpenSession(ctx, client.SessionRequest{
+		Device: neighbour.ID.String(), Verb: session.Rescue, Reason: reason, Payload: payload, Detail: "to " + to.name(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	socket, err := ss.tunnel.OpenDetour(to.device.ID, neighbour.Name)
+	if err != nil {
+		return nil, errors.Join(err, carrier.Close())
+	}
+
+	var copies sync.WaitGroup
+	copies.Go(func() { sendPackets(ctx, socket, carrier) })
+	copies.Go(func() { onEnd(receivePackets(ctx, socket, carrier)) })
+	return func() {
+		_ = socket.Close()
+		_ = carrier.Close()
+		copies.Wait()
+	}, nil
+}
+
+// prepareDetour returns the neighbour, after the device and this node have learnt each other's keys.
+func (ss *Sessions) prepareDetour(ctx context.Context, to destination, via string) (trust.Device, error) {
+	neighbour, err := ss.devices.Live(via)
+	switch {
+	case err != nil:
+		return neighbour, err
+	case to.host != nil:
+		return neighbour, directory.NotForHosts(to.host).Try("again without --via")
+	case neighbour.ID == ss.machine.ID || to.device.ID == ss.machine.ID:
+		return neighbour, fault.New(fault.Invalid, "%s is this machine, and a rescue needs two others", ss.machine.Name()).Try("again without --via")
+	}
+	if err := directory.CheckNeighbours(to.device, neighbour); err != nil {
+		return neighbour, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, openTime)
+	defer cancel()
+	if _, err := ss.peers.ReachOnline(ctx, neighbour); err != nil {
+		return neighbour, err
+	}
+	_, err = ss.locateDevice(ctx, to.device, neighbour) // the tunnel may work even if it is not heard
+	return neighbour, err
+}
+
+// locateDevice reports whether a neighbour hears a device, and stores the device's newest statements.
+func (ss *Sessions) locateDevice(ctx context.Context, device, neighbour trust.Device) (heard bool, _ error) {
+	dial := func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, neighbour) }
+	service, done := client.PeerService(dial, warrenv1connect.NewPeerRescueServiceClient)
+	defer done()
+
+	res, err := service.Locate(ctx, ss.locateRequest(device))
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		return false, fault.New(fault.Conflict, "%s runs an older version of warren, which cannot pass a tunnel on", neighbour.Name).
+			Try("upgrade warren on %s, or choose another neighbour", neighbour.Name)
+	}
+	if err != nil {
+		return false, dialFault(ctx, neighbour, err)
+	}
+
+	for _, s := range res.GetStatements() {
+		_, _ = ss.machine.View.Facts().Merge(s) // it refuses what the device has not signed
+	}
+	return res.GetHeard(), nil
+}
+
+func (ss *Sessions) locateRequest(device trust.Device) *warrenv1.LocateRequest {
+	return &warrenv1.LocateRequest{Device: device.ID[:], Statements: ss.machine.View.Facts().Of(device.ID)}
+}
+
+// sendPackets copies the tunnel's packets to the neighbour, until either side is closed.
+func sendPackets(ctx context.Context, socket net.Conn, carrier session.Stream) {
+	buf := make([]byte, lan.MaxPacket)
+	for {
+		n, err := socket.Read(buf)
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil { // the tunnel's port was closed for a moment
+			continue
+		}
+		if err := carrier.Send(ctx, buf[:n]); err != nil {
+			return
+		}
+	}
+}
+
+// receivePackets copies the device's packets to the tunnel, and returns why the carrier has ended.
+func receivePackets(ctx context.Context, socket net.Conn, carrier session.Stream) error {
+	for {
+		packet, err := carrier.Receive(ctx)
+		if err != nil {
+			return err
+		}
+		_, _ = socket.Write(packet) // the tunnel copes with loss
+	}
+}
+
+// defaultUserVia is DefaultUser for a terminal that is opened through a neighbour.
+func (ss *Sessions) defaultUserVia(ctx context.Context, open *warrenv1.ShellOpen) (string, error) {
+	to, err := ss.destination(ctx, open.GetDevice(), shell.Verb)
+	if err != nil {
+		return "", err
+	}
+	closeDetour, err := ss.openDetour(ctx, to, open.GetVia(), open.GetReason(), func(error) {})
+	if err != nil {
+		return "", err
+	}
+	defer closeDetour()
+
+	return ss.DefaultUser(ctx, open.GetDevice(), shell.Verb)
+}
