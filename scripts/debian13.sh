@@ -6,14 +6,14 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 root=$PWD/bin/debian13
-packages=dbus-daemon,libgl1-mesa-dri,libegl-mesa0,wev,wl-clipboard,weston,sway,mutter,gnome-shell,kwin-wayland,pipewire,wireplumber,xwayland,xvfb
-if [ ! -e "$root/complete" ]; then
+packages=dbus-daemon,libgl1-mesa-dri,libegl-mesa0,wev,wl-clipboard,weston,sway,swayidle,mutter,gnome-shell,kwin-wayland,pipewire,wireplumber,xwayland,xvfb
+if [ "$(cat "$root/complete" 2>/dev/null)" != "$packages" ]; then
 	rm -rf "$root"
 	mkdir -p bin
 	unshare --mount mmdebstrap --mode=root --variant=apt --include=$packages \
 		--keyring=/usr/share/keyrings/debian-archive-keyring.gpg trixie "$root" "deb ${MIRROR:-http://deb.debian.org/debian} trixie main"
 	tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
-	touch "$root/complete"
+	echo "$packages" >"$root/complete"
 fi
 go test -c -o "$root/usr/local/bin/wayland.test" ./session/screen/wayland
 unshare --mount --pid --net --ipc --fork --kill-child bash -ec '

@@ -76,6 +76,8 @@ type Want struct {
 	// Password asks the technician for the host's password, and may take minutes. wrong
 	// says that the last one was refused.
 	Password func(ctx context.Context, wrong bool) (string, error)
+	// Wake allows waking a screen that is asleep. It is set for a session with control.
+	Wake bool
 }
 
 // Backend opens the displays of one window system.

@@ -142,7 +142,7 @@ func (v *viewer) run(ctx context.Context) (err error) {
 	size := image.Pt(int(v.options.GetMaxWidth()), int(v.options.GetMaxHeight()))
 	v.display, err = v.kind.viewers.cfg.Backend.Open(ctx, Want{
 		Display: v.options.GetDisplay(), Virtual: v.options.GetVirtual(), Size: size, Host: v.request.Host, Password: v.askPassword,
-		Consent: v.request.Rights.Consent,
+		Consent: v.request.Rights.Consent, Wake: v.kind.verb == Control,
 	})
 	if err != nil {
 		return err

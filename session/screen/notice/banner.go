@@ -85,9 +85,10 @@ func (b *Banner) Draw(scale int) (*Canvas, error) {
 }
 
 // InRow returns the top left corner of a banner that is centred in a row, counted from the top of
-// a monitor. size is in pixels.
+// a monitor. size is in pixels. On a monitor that is too narrow, the end with the button stays in view.
 func InRow(monitor image.Rectangle, size image.Point, row int) image.Point {
-	return monitor.Min.Add(image.Pt((monitor.Dx()-size.X)/2, row*(size.Y+4)))
+	room := monitor.Dx() - size.X
+	return monitor.Min.Add(image.Pt(min(room/2, room), row*(size.Y+4)))
 }
 
 // Rows assigns rows to the banners of concurrent sessions, so that none covers another.

@@ -70,8 +70,8 @@ func (b *Backend) openBest(ctx context.Context, endpoints []endpoint, want scree
 	var firstErr error
 	if endpoints[0].rank <= rankOnScreen {
 		d, err := b.openDesktop(ctx, endpoints[0], want)
-		// The technician most likely wants the locked desktop, so show no other in its place.
-		if err == nil || isUnavailableBecause(err, words.Locked) {
+		// The technician most likely wants the locked or sleeping desktop, so show no other in its place.
+		if err == nil || isUnavailableBecause(err, words.Locked) || isUnavailableBecause(err, words.Asleep) {
 			return d, err
 		}
 		firstErr = err
@@ -107,10 +107,13 @@ func (b *Backend) Look(ctx context.Context) (usable []string, firstErr error) {
 	endpoints := b.machine.findEndpoints(ctx)
 	for _, candidate := range endpoints {
 		d, err := b.openDesktop(ctx, candidate, screen.Want{})
-		if err == nil {
+		switch {
+		case err == nil:
 			usable = append(usable, fmt.Sprintf("%s (%s on Wayland)", candidate.Name, d.(*display).desktop))
 			d.Close()
-		} else if firstErr == nil {
+		case isUnavailableBecause(err, words.Asleep):
+			usable = append(usable, candidate.Name+" (on Wayland, asleep until a session with control wakes it)")
+		case firstErr == nil:
 			firstErr = err
 		}
 	}

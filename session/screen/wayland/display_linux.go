@@ -58,7 +58,7 @@ func (b *Backend) openDesktop(ctx context.Context, target endpoint, want screen.
 	}
 
 	d := &display{backend: b, endpoint: target, woken: make(chan struct{}, 1), pointer: image.Pt(-1, -1)}
-	d.options = compositor.Options{Window: b.machine.window, Socket: target.socket, Size: want.Size}
+	d.options = compositor.Options{Window: b.machine.window, Socket: target.socket, Size: want.Size, Wake: want.Wake}
 	var err error
 	d.helper, err = startProcess(b.cfg, target, d.handleReport)
 	if err != nil {

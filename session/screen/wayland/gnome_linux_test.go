@@ -115,9 +115,12 @@ type fakeGDM struct{}
 func (fakeGDM) Get(_, _ string) (dbus.Variant, *dbus.Error) { return dbus.MakeVariant("43.0"), nil }
 
 // startShell starts GNOME Shell inside Xvfb, since a headless one lets a locked screen be seen.
-func startShell(t *testing.T) *services {
+func startShell(t *testing.T, others ...func(*testing.T, *dbus.Conn)) *services {
 	t.Helper()
 	g := newServices(t, "GNOME")
+	for _, startService := range others {
+		startService(t, g.bus)
+	}
 	needtest.Programs(t, "gnome-shell", "Xvfb")
 	if _, err := os.Stat("/run/systemd/seats"); err != nil {
 		needtest.Missing(t, "/run/systemd/seats")

@@ -141,7 +141,7 @@ func isAllowedMessage(s words.Sentence) bool {
 
 	switch s.Code {
 	case "", words.Locked, words.NoMonitors, words.NoPicture, words.NoXwayland, words.NoVirtualInput, words.NoClipboard, words.LayoutOnly,
-		words.NoLayout, words.KDERefuses, words.KDENeedsOpenGL:
+		words.NoLayout, words.Asleep, words.KDERefuses, words.KDENeedsOpenGL:
 		return len(s.Args) == 0
 	case words.UnknownCompositor, words.MonitorOff, words.NoCapture, words.NotCopied, words.CopyStaysThere:
 		return len(s.Args) == 1

@@ -96,6 +96,8 @@ func (c Code) englishFormat() string {
 		return "the Wayland compositor %s cannot be shown; try: log in there with GNOME, KDE, a desktop on wlroots, or an X11 session"
 	case NoMonitors:
 		return "the desktop has no monitor; try: connect one, or add a headless output to the compositor"
+	case Asleep:
+		return "the screen is asleep; try: a session with control, which wakes it"
 	case NoPicture:
 		return "the desktop sends no picture; try: wake its monitors, and on GNOME or KDE check that PipeWire and WirePlumber run"
 	case MonitorOff:

@@ -69,6 +69,7 @@ const (
 	UnknownCompositor Code = "unknown-compositor" // name
 	NoMonitors        Code = "no-monitors"
 	NoPicture         Code = "no-picture"
+	Asleep            Code = "screen-asleep"
 	MonitorOff        Code = "monitor-off" // name
 	NoXwayland        Code = "no-xwayland"
 	NoVirtualInput    Code = "no-virtual-input"

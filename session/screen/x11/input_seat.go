@@ -94,6 +94,8 @@ func (s *seat) setUp(first bool) error {
 		return err
 	}
 
+	s.wakeScreen()
+
 	l, err := s.keyboard.queryLayout()
 	if err != nil {
 		return err

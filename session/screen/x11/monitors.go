@@ -6,6 +6,7 @@ import (
 	"image"
 	"strings"
 
+	"github.com/jezek/xgb/dpms"
 	"github.com/jezek/xgb/xproto"
 
 	"warren/session/screen"
@@ -35,6 +36,14 @@ func (d *Display) queryMonitors(size image.Point) (out []screen.Monitor, err err
 		add("screen", whole, true)
 	}
 	return out, nil
+}
+
+// wakeScreen ends the server's screen saver, and switches the monitors on. A screen locker stays.
+func (l *link) wakeScreen() {
+	xproto.ForceScreenSaver(l.Conn, xproto.ScreenSaverReset)
+	if l.openExtension("DPMS") == nil {
+		dpms.ForceLevel(l.Conn, dpms.DPMSModeOn) // the server refuses it if monitors never sleep
+	}
 }
 
 // maxMonitorName limits a monitor's name, in bytes, because any program can set the name.

@@ -61,10 +61,11 @@ func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int) er
 		}
 		if timeout {
 			win.restorePlacement()
-			continue
+			err = win.followMonitors() // in case its event was dropped
+		} else {
+			err = win.keepVisible(e)
 		}
-
-		if err := win.keepVisible(e); err != nil {
+		if err != nil {
 			return err
 		}
 		if win.handlePointer(e) {
@@ -83,10 +84,8 @@ func (b *banner) handlePointer(e event) bool {
 		b.dragOffset = image.Pt(int(e.EventX), int(e.EventY))
 	case xproto.MotionNotifyEvent:
 		if b.dragging {
-			to := image.Pt(int(e.RootX), int(e.RootY)).Sub(b.dragOffset)
-			to.X = min(max(to.X, 0), max(int(b.screen.WidthInPixels)-b.bounds.Dx(), 0))
-			to.Y = min(max(to.Y, 0), max(int(b.screen.HeightInPixels)-b.bounds.Dy(), 0))
-			b.moveTo(to)
+			pointer := image.Pt(int(e.RootX), int(e.RootY))
+			b.dragTo(pointer.Sub(b.dragOffset), pointer)
 		}
 	case xproto.ButtonReleaseEvent:
 		if b.stopPressed && b.unscalePoint(e.EventX, e.EventY).In(b.stopButton) {

@@ -26,8 +26,10 @@ type window struct {
 	scale  int
 	events chan event // events that do not fit are dropped
 	picture
-	raiseTimes  []time.Time // when it was recently raised after being covered
-	timesHidden int         // how often another program has hidden it
+	position    func(monitor image.Rectangle, size image.Point) image.Point // as in openWindow
+	monitors    []image.Rectangle                                           // those for which bounds was chosen, the primary one first
+	raiseTimes  []time.Time                                                 // when it was recently raised after being covered
+	timesHidden int                                                         // how often another program has hidden it
 }
 
 // picture is what the window shows.
@@ -47,7 +49,7 @@ func scaleFactor(l *link) int {
 // openWindow creates and shows a window. size is in pixels before scaling. position returns the
 // window's top left corner, given the primary monitor and the scaled size.
 func (d *Display) openWindow(ctx context.Context, size image.Point, position func(monitor image.Rectangle, size image.Point) image.Point) (w *window, err error) {
-	w = &window{events: make(chan event, 64)}
+	w = &window{events: make(chan event, 64), position: position}
 	if w.link, err = connect(ctx, d.endpoint, w.queueEvent); err != nil {
 		return nil, err
 	}
@@ -55,11 +57,11 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, position fun
 	w.scale = scaleFactor(w.link)
 	size = size.Mul(w.scale)
 	err = w.runRequests(func() error {
-		m, err := w.primaryMonitor()
-		if err != nil {
+		w.subscribeToMonitors()
+		if w.monitors, err = w.monitorBounds(); err != nil {
 			return err
 		}
-		w.bounds = image.Rectangle{Max: size}.Add(position(m, size))
+		w.bounds = image.Rectangle{Max: size}.Add(position(w.monitors[0], size))
 
 		if w.id, err = xproto.NewWindowId(w.Conn); err != nil {
 			return err
@@ -114,35 +116,6 @@ func (w *window) markAsNotification() error {
 	return nil
 }
 
-// primaryMonitor returns the bounds of the monitor on which the window is shown. It queries the
-// server itself, because the Display's layout belongs to another goroutine.
-func (w *window) primaryMonitor() (image.Rectangle, error) {
-	g, err := xproto.GetGeometry(w.Conn, xproto.Drawable(w.screen.Root)).Reply()
-	if err != nil {
-		return image.Rectangle{}, err
-	}
-	all := image.Rect(0, 0, int(g.Width), int(g.Height))
-
-	if w.openExtension(extRandR) != nil {
-		return all, nil
-	}
-	monitors, err := w.getMonitors()
-	if err != nil || len(monitors) == 0 { // older versions of RandR have no monitors
-		return all, nil // the whole display will do
-	}
-
-	best := monitors[0]
-	for _, candidate := range monitors {
-		if candidate.primary {
-			best = candidate
-		}
-	}
-	if r := best.bounds.Intersect(all); !r.Empty() {
-		return r, nil
-	}
-	return all, nil
-}
-
 // queueEvent queues an event for nextEvent without blocking.
 func (w *window) queueEvent(_ *link, e event) {
 	select {
@@ -177,6 +150,10 @@ var errHidden = errors.New("another program of the display takes the window away
 // keepVisible repaints the window, and undoes other programs' attempts to hide or cover it: users
 // must be able to see that they are being watched.
 func (w *window) keepVisible(e event) error {
+	if w.announcesMonitors(e) {
+		return w.followMonitors()
+	}
+
 	switch e := e.Event.(type) {
 	case xproto.ExposeEvent:
 		return w.runRequests(w.paint)

@@ -29,6 +29,8 @@ type Options struct {
 	Size image.Point
 	// Control adds a keyboard and a pointer.
 	Control bool
+	// Wake accepts a screen that is asleep. It is woken by the time that Control is set.
+	Wake bool
 	// CopyOut reports what is copied on the desktop to Sink.Copied.
 	CopyOut bool
 	// Window is the ID of a window that KWin shows in place of a monitor. It is for tests, since

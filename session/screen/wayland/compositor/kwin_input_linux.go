@@ -21,6 +21,7 @@ const (
 	fakeInputVersion = 4
 
 	fakeAuthenticate   = 0
+	fakeMotion         = 1
 	fakeButton         = 2
 	fakeAxis           = 3
 	fakeMotionAbsolute = 9
@@ -39,6 +40,7 @@ func (k *kwin) setUpInput() {
 	}
 
 	k.conn.Send(k.input, fakeAuthenticate, "warren", "remote control")
+	k.conn.Send(k.input, fakeMotion, 0, 0)              // any input wakes the monitors
 	k.limits = append(k.limits, words.LayoutOnly.Say()) // only the layout's characters can be typed
 }
 

@@ -69,11 +69,15 @@ func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Deskto
 		return nil, errUnknownCompositor
 	}
 
-	if err := m.createSession(ctx); err != nil {
+	err = m.watchSignals(ctx)
+	if err == nil {
+		err = m.createSession(ctx)
+	}
+	if isShielded(err) {
+		err = m.liftShield(ctx, pid)
+	}
+	if err != nil {
 		m.Close()
-		if strings.Contains(err.Error(), "Session creation inhibited") { // the screen is locked
-			return nil, unavailableError(words.Locked.Say())
-		}
 		return nil, err
 	}
 	return m, nil
@@ -88,8 +92,7 @@ func (m *mutter) callSession(ctx context.Context, method string, args ...any) *d
 	return m.session.CallWithContext(ctx, remoteDesktop+".Session."+method, 0, args...)
 }
 
-// createSession prepares a session with a stream for each monitor, but does not start it.
-func (m *mutter) createSession(ctx context.Context) (err error) {
+func (m *mutter) watchSignals(ctx context.Context) error {
 	for _, sender := range []string{remoteDesktop, screenCast, displayConfig} {
 		if err := m.bus.AddMatchSignalContext(ctx, dbus.WithMatchSender(sender)); err != nil {
 			return err
@@ -99,7 +102,11 @@ func (m *mutter) createSession(ctx context.Context) (err error) {
 		return err
 	}
 	m.bus.Signal(m.signals)
+	return nil
+}
 
+// createSession prepares a session with a stream for each monitor, but does not start it.
+func (m *mutter) createSession(ctx context.Context) error {
 	var path dbus.ObjectPath
 	if err := m.serviceObject(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Store(&path); err != nil {
 		return err

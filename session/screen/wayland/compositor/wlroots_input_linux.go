@@ -21,6 +21,7 @@ const (
 
 	createDevice = 0 // of both managers
 
+	pointerMotion         = 0
 	pointerMotionAbsolute = 1
 	pointerButton         = 2
 	pointerFrame          = 4

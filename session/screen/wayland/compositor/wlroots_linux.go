@@ -2,10 +2,12 @@ package compositor
 
 import (
 	"context"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
 	"warren/session/screen/wayland/wire"
+	"warren/session/screen/words"
 )
 
 const screencopyInterface = "zwlr_screencopy_manager_v1"
@@ -20,15 +22,63 @@ type wlroots struct {
 
 func connectWlroots(ctx context.Context, c *client, o Options) (Desktop, error) {
 	w := &wlroots{client: c}
-	if o.Control {
-		w.setUpInput()
-	}
-
-	if err := c.loadOutputs(ctx, o); err != nil {
+	if err := w.setUp(ctx, o); err != nil {
 		w.Close()
 		return nil, err
 	}
 	return w, nil
+}
+
+func (w *wlroots) setUp(ctx context.Context, o Options) error {
+	if err := w.loadOutputs(ctx, o); err != nil {
+		return err
+	}
+	// This comes first, because sway 1.10 can abort if a monitor wakes under a virtual pointer.
+	if err := w.wakeMonitors(ctx, o); err != nil || !o.Control {
+		return err
+	}
+
+	// A movement tells a program such as swayidle to undo what it has done, and to count anew.
+	w.setUpInput()
+	return w.sendPointerEvent(ctx, pointerMotion, eventTime(), 0, 0)
+}
+
+// wakeMonitors switches on the monitors that are off, if the session has control. It refuses a
+// session that only views while all of them are off.
+func (w *wlroots) wakeMonitors(ctx context.Context, o Options) error {
+	const (
+		getOutputPower   = 0
+		setMode, destroy = 0, 1
+		onMode           = 0
+		modeOff, modeOn  = 0, 1
+	)
+	manager := w.conn.BindFirst("zwlr_output_power_manager_v1", 1)
+	if manager == 0 {
+		return nil
+	}
+
+	anyOn := false
+	for _, out := range w.outputs {
+		var isOff atomic.Bool
+		power := w.conn.Create(manager, getOutputPower, func(e *wire.Event) {
+			isOff.Store(e.Opcode == onMode && e.Uint() == modeOff)
+		}, wire.NewID{}, out.object)
+		if err := w.conn.Sync(ctx); err != nil {
+			return err
+		}
+
+		if !isOff.Load() {
+			anyOn = true
+		} else if o.Control {
+			w.conn.Send(power, setMode, modeOn)
+		}
+		w.conn.Send(power, destroy) // only one program at a time may have it
+	}
+
+	if !anyOn && !o.Wake {
+		return unavailableError(words.Asleep.Say())
+	}
+	return w.conn.Sync(ctx)
 }
 
 func (w *wlroots) Run(ctx context.Context) error {

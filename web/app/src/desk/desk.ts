@@ -70,8 +70,8 @@ const longestWait = 15_000;
 /** How often a display that is gone is asked for again: for a minute, as its server may only restart. */
 const mostForGone = 8;
 
-/** The picture will come once somebody at the device unlocks its screen or logs in. */
-export const awaitsPerson = (problem: Problem | undefined): boolean => problem?.said?.code === "screen-locked" || problem?.said?.code === "login-screen";
+/** The picture will come once somebody at the device wakes or unlocks its screen, or logs in. */
+export const awaitsPerson = (problem: Problem | undefined): boolean => ["screen-asleep", "screen-locked", "login-screen"].includes(problem?.said?.code ?? "");
 
 /** The limits there are to choose from, in kbit/s; 0 is none. */
 export const limits = [0, 10_000, 5000, 2000, 1000, 500];

@@ -1,0 +1,2 @@
+// Package logindtest has a fake of logind, which runs only under systemd.
+package logindtest
