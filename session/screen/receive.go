@@ -145,6 +145,10 @@ func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error
 		return nil
 	}
 
+	if in.GetKey().GetPastes() && v.copyRefused {
+		return nil
+	}
+
 	// Remember whether releaseInput will have anything to release.
 	stillPressed := v.mayHoldKeys && in.GetRelease() == nil
 	v.mayHoldKeys = stillPressed || in.GetKey().GetDown() || in.GetPointer().GetButtons() != 0
@@ -152,6 +156,10 @@ func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error
 	// Inject the input. If the display does not support it, the technician gets a note. Any other
 	// error ends the session.
 	err := v.seat.Take(ctx, in)
+	if part := in.GetClipboard(); part != nil {
+		earlierPartRefused := part.GetOffset() > 0 && v.copyRefused
+		v.copyRefused = err != nil || earlierPartRefused
+	}
 	if errors.Is(err, ErrUnable) {
 		v.queueNote(SentenceOf(err))
 		return nil

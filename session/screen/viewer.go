@@ -85,6 +85,7 @@ type viewer struct {
 	inputs      chan *warrenv1.ScreenInput // queued for the seat
 	seatMu      contextMutex               // serialises the calls of seat
 	mayHoldKeys bool                       // guarded by seatMu; a key or button may be down
+	copyRefused bool                       // guarded by seatMu; the clipboard lacks the viewer's last copy
 	seat        Seat                       // keyboard and pointer; nil if input is not accepted
 
 	mu            sync.Mutex

@@ -62,6 +62,7 @@ func (c Content) Check() error {
 type Rate struct {
 	windowStart time.Time
 	count       int
+	reportedAt  time.Time
 }
 
 // Take counts a transfer, and reports whether it is within the limit.
@@ -78,6 +79,15 @@ func (r *Rate) Take(now time.Time) bool {
 // Spent reports whether the current minute's limit is used up.
 func (r *Rate) Spent(now time.Time) bool {
 	return now.Sub(r.windowStart) < time.Minute && r.count >= PerMinute
+}
+
+// ReportDropped tells the viewer, at most once a second, that a copy from the device is over the
+// limit. say may be nil.
+func (r *Rate) ReportDropped(now time.Time, say func(words.Sentence)) {
+	if say != nil && now.Sub(r.reportedAt) >= time.Second {
+		r.reportedAt = now
+		say(words.CopyNotFetched.Say(strconv.Itoa(PerMinute)))
+	}
 }
 
 // Latin1 converts UTF-8 text to ISO 8859-1. Characters outside that set become question marks.

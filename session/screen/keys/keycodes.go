@@ -9,12 +9,16 @@ func (t *Translator) Keycodes(strokes []Stroke, group int) (out []Stroke, comple
 
 	complete = true
 	for _, s := range strokes {
+		if s.Keycode != 0 {
+			t.strokes = append(t.strokes, s)
+			continue
+		}
 		if s.Op == Release {
 			t.releaseMatching(func(p pressedKey) bool { return p.keysym == s.Keysym })
 			continue
 		}
 
-		wanted := []Keysym{withoutNumLock(s.Keysym)}
+		wanted := []Keysym{WithoutNumLock(s.Keysym)}
 		combo, found := t.findCombination(wanted, "")
 		switch {
 		case !found || combo.locks != 0:
@@ -28,9 +32,9 @@ func (t *Translator) Keycodes(strokes []Stroke, group int) (out []Stroke, comple
 	return t.strokes, complete
 }
 
-// withoutNumLock replaces a keypad keysym with its equivalent on the main keys, since the state of
+// WithoutNumLock replaces a keypad keysym with its equivalent on the main keys, since the state of
 // Num Lock is unknown.
-func withoutNumLock(s Keysym) Keysym {
+func WithoutNumLock(s Keysym) Keysym {
 	const (
 		padHome     = 0xff95
 		padEnd      = 0xff9c

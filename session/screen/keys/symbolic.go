@@ -9,7 +9,8 @@ import (
 // Symbolic is one viewer's keyboard for a server that takes keysyms and finds the keys
 // itself, as RFB servers do. Only modifiers stay down. Any other key is pressed and
 // released at once, and repeats as the browser repeats it, so a lost link types nothing.
-// Its strokes have a Keysym and no Keycode. The zero value holds nothing.
+// Its strokes have a Keysym. Those of a shortcut that goes by its physical key also have that
+// Keycode, for the servers that take one. The zero value holds nothing.
 type Symbolic struct{ modifiers []Keysym }
 
 // Key returns the strokes for a browser's key event.
@@ -36,7 +37,12 @@ func (k *Symbolic) Key(e Event) []Stroke {
 	if s == noSymbol || ownFlag != 0 {
 		return out
 	}
-	return append(out, Stroke{Op: Press, Keysym: s}, Stroke{Op: Release, Keysym: s})
+
+	var physical Keycode
+	if e.IsDigitShortcut() || e.isForeignShortcut() {
+		physical, _ = physicalKeycode(e.Code)
+	}
+	return append(out, Stroke{Op: Press, Keysym: s, Keycode: physical}, Stroke{Op: Release, Keysym: s, Keycode: physical})
 }
 
 // Text returns the strokes that release the modifiers and type text.
@@ -71,9 +77,14 @@ func symbolOf(e Event) Keysym {
 	}
 
 	r := singleRune(e.Key)
-	letter, ok := strings.CutPrefix(e.Code, "Key")
-	if ok && r > unicode.MaxASCII && e.Flags&(FlagControl|FlagAltGr) == FlagControl {
-		r = unicode.ToLower(singleRune(letter)) // Ctrl-C on a Cyrillic keyboard
+	if e.isForeignShortcut() {
+		r = singleRune(strings.TrimPrefix(e.Code, "Key"))
+	}
+	if e.isShortcut() { // the server takes Shift from the case, which Caps Lock or a Mac may have changed
+		r = unicode.ToLower(r)
+		if e.Flags&FlagShift != 0 {
+			r = unicode.ToUpper(r)
+		}
 	}
 	return oldestKeysymOf(r)
 }

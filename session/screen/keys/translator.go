@@ -251,7 +251,7 @@ func (t *Translator) handleKeyDown(e Event) {
 	// Prefer a key of the server's layout that types the wanted keysym.
 	t.pressImpliedModifiers(e.Flags)
 	shortcut := t.state.Mods&^t.locks&t.shortcutModifiers() != 0
-	if len(wanted) > 0 {
+	if len(wanted) > 0 && !e.IsDigitShortcut() {
 		if combo, ok := t.findCombination(wanted, e.Code); ok {
 			t.pressCombination(combo, e, wanted)
 			return

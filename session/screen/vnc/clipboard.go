@@ -169,6 +169,9 @@ func (s *seat) copyOutCompressed(body []byte) {
 // sent to the viewer, and counts that text against the limit.
 func (s *seat) reserveCopyOut() bool {
 	_, outAllowed := s.Clipboard()
+	if outAllowed && s.clip.sendRate.Spent(time.Now()) {
+		s.clip.sendRate.ReportDropped(time.Now(), s.notifyViewer)
+	}
 	return outAllowed && s.clip.sendRate.Take(time.Now())
 }
 

@@ -226,7 +226,8 @@ func (s *seat) sendCopies() {
 		case <-s.quit:
 			return
 		case c := <-s.copied:
-			if !rate.Take(time.Now()) { // too many transfers in this minute
+			if !rate.Take(time.Now()) {
+				rate.ReportDropped(time.Now(), s.options.Say)
 				continue
 			}
 			s.recordAudit(c.Describe("from the device"))

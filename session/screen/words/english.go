@@ -152,6 +152,8 @@ func (c Code) englishFormat() string {
 		return "what was copied here is larger than %s MiB and was not taken to the device"
 	case TooManyCopies:
 		return "more than %s copies in a minute; try again in a moment"
+	case CopyNotFetched:
+		return "what was copied on the device stays there, after %s copies in a minute; try again in a moment"
 	case CopyStaysThere:
 		return "what was copied on the device is larger than %s MiB and stays there"
 	case LetGoOfKey:

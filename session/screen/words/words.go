@@ -104,6 +104,7 @@ const (
 	CopyTooLarge    Code = "copy-too-large"   // MiB
 	TooManyCopies   Code = "too-many-copies"  // limit per minute
 	CopyStaysThere  Code = "copy-stays-there" // MiB
+	CopyNotFetched  Code = "copy-not-fetched" // limit per minute
 	SlowPictures    Code = "slow-pictures"
 	LetGoOfKey      Code = "let-go-of-key"
 	LetGoOfButton   Code = "let-go-of-button"

@@ -48,6 +48,9 @@ type selectionRead struct {
 func (c *clipboard) startRead() {
 	c.mu.Lock()
 	limitReached := c.sendRate.Spent(time.Now())
+	if limitReached {
+		c.sendRate.ReportDropped(time.Now(), c.seat.options.Say)
+	}
 	c.mu.Unlock()
 	if limitReached {
 		return

@@ -2,6 +2,7 @@ package compositor
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +10,7 @@ import (
 	"warren/session/screen/keys"
 )
 
-// Keysyms, and the modifiers that XKB's default maps give Alt and Super.
+// Keysyms, and the modifiers that XKB's default maps give Alt, Super and AltGr.
 const (
 	symTab      keys.Keysym = 0xff09
 	symBackTab  keys.Keysym = 0xfe20
@@ -17,27 +18,31 @@ const (
 	symControl  keys.Keysym = 0xffe3
 	symAlt      keys.Keysym = 0xffe9
 	symSuper    keys.Keysym = 0xffeb
+	symAltGr    keys.Keysym = 0xfe03
+	symKeypad   keys.Keysym = 0xffb0 // its 0
 	symFunction keys.Keysym = 0xffbe // F1
 
 	modAlt   keys.Mods = 1 << 3
 	modSuper keys.Mods = 1 << 6
+	modAltGr keys.Mods = 1 << 7
 )
 
 // Key codes are numbered as in Linux's input events. XKB adds 8, and X11 programs see none above
 // 255.
 const (
-	xkbOffset  = 8
-	firstSpare = 128
-	spareKeys  = 120
+	xkbOffset = 8
+	spareKeys = 2 * 47 // the third and fourth levels of the printing keys
 )
 
-// level says how a key relates to Shift.
+// level says how a key relates to Shift and AltGr.
 type level int
 
 const (
 	anyLevel level = iota // Shift stays as the technician holds it
 	unshifted
 	shifted
+	third  // with AltGr
+	fourth // with AltGr and Shift
 )
 
 // key says how to type one keysym.
@@ -47,13 +52,17 @@ type key struct {
 	turnsOn keys.Mods // the modifier that the key sets while it is down
 }
 
-// neededModifiers returns held, with Shift adjusted so that the key types its keysym.
+// neededModifiers returns held, with Shift and AltGr adjusted so that the key types its keysym.
 func (k key) neededModifiers(held keys.Mods) keys.Mods {
 	switch k.level {
 	case unshifted:
 		return held &^ keys.Shift
 	case shifted:
 		return held | keys.Shift
+	case third:
+		return held&^keys.Shift | modAltGr
+	case fourth:
+		return held | keys.Shift | modAltGr
 	default:
 		return held
 	}
@@ -61,11 +70,13 @@ func (k key) neededModifiers(held keys.Mods) keys.Mods {
 
 // keymap is the layout of the virtual keyboard with which a remote technician types on a wlroots
 // desktop. It is a US layout, so that programs that read key codes work too. All other keysyms are
-// assigned to spare keys in rotation.
+// assigned to spare levels of the printing keys in rotation. Other key codes would not do, because
+// Chromium drops those that it does not know, and obeys the media and browser keys.
 type keymap struct {
-	keys  map[keys.Keysym]key
-	spare [spareKeys]keys.Keysym
-	next  int // the spare key to use next
+	keys   map[keys.Keysym]key
+	spare  [spareKeys]keys.Keysym
+	places []key // where each entry of spare is typed
+	next   int   // the spare key to use next
 }
 
 func newKeymap() *keymap {
@@ -74,6 +85,7 @@ func newKeymap() *keymap {
 		symControl: {code: 29, turnsOn: keys.Control},
 		symAlt:     {code: 56, turnsOn: modAlt},
 		symSuper:   {code: 125, turnsOn: modSuper},
+		symAltGr:   {code: 84, turnsOn: modAltGr},
 		symTab:     {code: 15},
 		symBackTab: {code: 15, level: shifted},
 		' ':        {code: 57},
@@ -92,8 +104,20 @@ func newKeymap() *keymap {
 		0xff56:     {code: 109}, // Page Down
 		0xff63:     {code: 110}, // Insert
 		0xffff:     {code: 111}, // Delete
+		0xff61:     {code: 99},  // Print
+		0xff13:     {code: 119}, // Pause
+		0xff67:     {code: 127}, // Menu
+		0xff8d:     {code: 96},  // the keypad's Enter
+		0xffaa:     {code: 55},  // its *
+		0xffab:     {code: 78},  // its +
+		0xffad:     {code: 74},  // its -
+		0xffae:     {code: 83},  // its decimal point
+		0xffaf:     {code: 98},  // its /
 	}}
 
+	for digit, code := range []uint32{82, 79, 80, 81, 75, 76, 77, 71, 72, 73} {
+		m.keys[symKeypad+keys.Keysym(digit)] = key{code: code}
+	}
 	for i := range uint32(10) {
 		m.keys[symFunction+keys.Keysym(i)] = key{code: 59 + i}
 	}
@@ -110,16 +134,30 @@ func newKeymap() *keymap {
 		for i := range uint32(len(row.lower)) {
 			m.keys[keys.Keysym(row.lower[i])] = key{code: row.first + i, level: unshifted}
 			m.keys[keys.Keysym(row.upper[i])] = key{code: row.first + i, level: shifted}
+			m.places = append(m.places, key{code: row.first + i, level: third}, key{code: row.first + i, level: fourth})
 		}
 	}
 	return m
+}
+
+// keyFor returns the key that types a stroke, if there is one.
+func (m *keymap) keyFor(s keys.Stroke) (key, bool) {
+	if s.Keycode != 0 {
+		return key{code: uint32(s.Keycode) - xkbOffset}, true
+	}
+
+	k, known := m.keys[s.Keysym]
+	if !known {
+		k, known = m.keys[keys.WithoutNumLock(s.Keysym)]
+	}
+	return k, known
 }
 
 // assignSpareKeys maps the keysyms that have no key to spare keys, and reports whether there were
 // any. A stroke is one keysym's press or release, and there must be fewer than spare keys.
 func (m *keymap) assignSpareKeys(strokes []keys.Stroke) (changed bool) {
 	for _, s := range strokes {
-		if _, known := m.keys[s.Keysym]; known {
+		if _, known := m.keyFor(s); known {
 			continue
 		}
 
@@ -130,7 +168,7 @@ func (m *keymap) assignSpareKeys(strokes []keys.Stroke) (changed bool) {
 
 		delete(m.keys, m.spare[m.next])
 		m.spare[m.next] = s.Keysym
-		m.keys[s.Keysym] = key{code: uint32(firstSpare + m.next)}
+		m.keys[s.Keysym] = m.places[m.next]
 		m.next = (m.next + 1) % spareKeys
 		changed = true
 	}
@@ -139,27 +177,26 @@ func (m *keymap) assignSpareKeys(strokes []keys.Stroke) (changed bool) {
 
 // encodeXKB returns the keymap in XKB's text format.
 func (m *keymap) encodeXKB() []byte {
-	levels := map[uint32][2]keys.Keysym{}
+	levels := map[uint32][4]keys.Keysym{}
 	for symbol, k := range m.keys {
 		keysyms := levels[k.code]
-		if k.level == shifted {
-			keysyms[1] = symbol
-		} else {
-			keysyms[0] = symbol
-		}
+		keysyms[max(k.level, unshifted)-unshifted] = symbol
 		levels[k.code] = keysyms
 	}
 
 	var codes, symbols bytes.Buffer
 	for _, code := range slices.Sorted(maps.Keys(levels)) {
 		fmt.Fprintf(&codes, "<K%d> = %d;\n", code, code+xkbOffset)
-		if keysyms := levels[code]; keysyms[1] != 0 {
+		switch keysyms := levels[code]; {
+		case keysyms[2] != 0:
+			fmt.Fprintf(&symbols, "key <K%d> { type = \"FOUR_LEVEL\", [%#x, %#x, %#x, %#x] };\n", code, keysyms[0], keysyms[1], keysyms[2], cmp.Or(keysyms[3], keysyms[2]))
+		case keysyms[1] != 0:
 			fmt.Fprintf(&symbols, "key <K%d> { [%#x, %#x] };\n", code, keysyms[0], keysyms[1])
-		} else {
+		default:
 			fmt.Fprintf(&symbols, "key <K%d> { type = \"ONE_LEVEL\", [%#x] };\n", code, keysyms[0])
 		}
 	}
-	for name, symbol := range map[string]keys.Keysym{"Shift": symShift, "Control": symControl, "Mod1": symAlt, "Mod4": symSuper} {
+	for name, symbol := range map[string]keys.Keysym{"Shift": symShift, "Control": symControl, "Mod1": symAlt, "Mod4": symSuper, "Mod5": symAltGr} {
 		fmt.Fprintf(&symbols, "modifier_map %s { <K%d> };\n", name, m.keys[symbol].code)
 	}
 

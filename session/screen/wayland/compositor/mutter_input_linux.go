@@ -50,6 +50,13 @@ func (m *mutter) Strike(ctx context.Context, strokes []keys.Stroke) error {
 	const press, release = true, false
 	for _, s := range strokes {
 		down := s.Op == keys.Press
+		if s.Keycode != 0 {
+			if err := m.callSession(ctx, "NotifyKeyboardKeycode", uint32(s.Keycode)-xkbOffset, down).Err; err != nil {
+				return err
+			}
+			continue
+		}
+
 		releaseShift := m.shiftHeld && isCharacter(s.Keysym)
 		if releaseShift && down {
 			if err := m.sendKeysym(ctx, symShift, release); err != nil {

@@ -138,8 +138,8 @@ func (k *virtualKeyboard) uploadKeymap() error {
 	return nil
 }
 
-// sendStrokes first adds any missing keysyms to the keymap. If a key needs another state of Shift,
-// that is set for its press, and restored after its release.
+// sendStrokes first adds any missing keysyms to the keymap. If a key needs other modifiers,
+// those are set for its press, and restored after its release.
 func (k *virtualKeyboard) sendStrokes(strokes []keys.Stroke) error {
 	if k.keymap.assignSpareKeys(strokes) {
 		if err := k.uploadKeymap(); err != nil {
@@ -149,7 +149,7 @@ func (k *virtualKeyboard) sendStrokes(strokes []keys.Stroke) error {
 	}
 
 	for _, s := range strokes {
-		key := k.keymap.keys[s.Keysym]
+		key, _ := k.keymap.keyFor(s)
 		down := s.Op == keys.Press
 		needed := key.neededModifiers(k.modifiers)
 		if down && needed != k.modifiers {
@@ -163,8 +163,8 @@ func (k *virtualKeyboard) sendStrokes(strokes []keys.Stroke) error {
 			k.modifiers &^= key.turnsOn
 		}
 
-		restoreShift := !down && needed != k.modifiers
-		if key.turnsOn != 0 || restoreShift {
+		mustRestore := !down && needed != k.modifiers
+		if key.turnsOn != 0 || mustRestore {
 			k.setModifiers(k.modifiers)
 		}
 	}

@@ -64,6 +64,9 @@ func (k *Keyboard) Key(e keys.Event, l Layout) []Stroke {
 	if key, ok := namedKey(e); ok {
 		return append(out, k.holdKey(e.Code, key)...)
 	}
+	if key, ok := physicalKey(e.Code); ok && e.IsDigitShortcut() {
+		return append(out, k.holdKey(e.Code, key)...)
+	}
 
 	r, n := utf8.DecodeRuneInString(e.Key)
 	if n != len(e.Key) || r == utf8.RuneError || unicode.IsControl(r) { // a modifier, a lock, a dead key

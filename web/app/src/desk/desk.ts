@@ -1,12 +1,13 @@
 import { access, currentBearer, ends } from "../api/bearer";
 import { type Problem, toldOf } from "../api/fault";
 import { cache } from "../api/queries";
-import type { ScreenDisplay, ScreenEvent, ScreenNote, ScreenQuality, ScreenReady } from "../gen/screen_pb";
+import type { ScreenDisplay, ScreenEvent, ScreenQuality, ScreenReady } from "../gen/screen_pb";
 import { keep, kept } from "../lib/settings";
 import { createStore } from "../lib/store";
 import { afterUnlock } from "../lib/unlock";
 import { isHost } from "../site/model";
 import type { Said } from "../text/said";
+import { maxClip } from "./clip";
 import { Cursor } from "./cursor";
 import { type Copied, Exchange } from "./exchange";
 import { Hands } from "./hands";
@@ -42,7 +43,7 @@ export interface Shown {
 	viewers: string[];
 	/** When the consent that is asked for lapses, Unix milliseconds. */
 	askedUntil: number;
-	note: ScreenNote | undefined;
+	note: { text: string; said?: Said } | undefined;
 	problem: Problem | undefined;
 	/** When it is tried again, Unix milliseconds. */
 	retryAt: number;
@@ -63,6 +64,8 @@ export interface Shown {
 	monitor: number;
 	/** What the device copied last. */
 	copied: Copied | undefined;
+	/** A Mac's Cmd key arrives as Ctrl. */
+	commandIsControl: boolean;
 }
 
 const longestWait = 15_000;
@@ -132,6 +135,7 @@ export class Desk {
 			begun: false,
 			monitor: 0,
 			copied: undefined,
+			commandIsControl: false,
 		});
 		this.host.className = "desk-host";
 		parent.append(this.host);
@@ -147,6 +151,8 @@ export class Desk {
 			size: () => this.size(),
 			live: () => this.controls(),
 			clipboardIn: () => this.controls() && this.shown.get().ready?.clipboardIn === true,
+			tooLarge: () => this.change({ note: { text: "", said: { code: "copy-too-large", args: [String(maxClip >> 20)] } } }),
+			commandIsControl: () => this.shown.get().commandIsControl,
 			clips: this.clips,
 		});
 		this.cursor = new Cursor(this.host, this.canvas);
@@ -345,6 +351,7 @@ export class Desk {
 				this.parting = e.value;
 				break;
 			case "note":
+				this.clips.noted(e.value.said?.code ?? "");
 				this.change({ note: e.value });
 				break;
 			case "clipboard":
@@ -410,6 +417,10 @@ export class Desk {
 			case: "view",
 			value: { monitor: this.shown.get().monitor, width: px(box.width), height: px(box.height), resize: true },
 		});
+	}
+
+	mapCommand(commandIsControl: boolean): void {
+		this.change({ commandIsControl });
 	}
 
 	/** The note was read. */

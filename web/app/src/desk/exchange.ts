@@ -4,6 +4,11 @@ import type { Say } from "./keyboard";
 /** How long after a key or a click a copy on the device is by this hand, in ms. */
 const reach = 3000;
 
+const refusals = ["no-copy-in", "copy-too-large", "too-many-copies", "not-copied", "vnc-text-only"];
+
+/** What a key would paste: what was given from here, what the device had, or the wrong thing. */
+export type Pasted = "given" | "there" | "too-large";
+
 /** What the device copied last, and whether this machine's clipboard took it. */
 export interface Copied {
 	content: Content;
@@ -27,6 +32,8 @@ export class Exchange {
 	private there: Content | undefined;
 	/** Pasting on the device means what is there, and not what is here. */
 	private newest = false;
+	/** What is there was given from here, and the device may still refuse it. */
+	private given = false;
 	private copied: Copied | undefined;
 
 	constructor(
@@ -74,6 +81,7 @@ export class Exchange {
 			return; // a program that keeps clipboards gives back what it was given
 		}
 		this.there = content;
+		this.given = false;
 		this.newest = this.by.hand;
 		this.show({ content, taken: false });
 		if (this.by.key) {
@@ -98,9 +106,24 @@ export class Exchange {
 	}
 
 	/** What is pasted here goes to the device, where it is not the older one. */
-	pasted(c: Content): void {
+	pasted(c: Content): Pasted {
 		if (!this.newest && !same(c, this.there)) {
+			if (c.bytes.length > maxClip) {
+				return "too-large";
+			}
 			this.give(c);
+		}
+		return this.given ? "given" : "there";
+	}
+
+	/** Takes the code of a device's note, which may say that a copy did not travel. */
+	noted(code: string): void {
+		if (refusals.includes(code)) {
+			this.there = undefined;
+		} else if (code === "copy-not-fetched" || code === "copy-stays-there") {
+			this.there = undefined;
+			this.given = false;
+			this.newest = this.now() - this.handAt < reach;
 		}
 	}
 
@@ -110,6 +133,7 @@ export class Exchange {
 			return false;
 		}
 		this.there = c;
+		this.given = true;
 		this.newest = false;
 		for (const part of clipParts(c)) {
 			this.say(part);

@@ -1,7 +1,7 @@
 import { pastedContent } from "./clip";
 import type { Exchange } from "./exchange";
 import { Grip } from "./grip";
-import { isWayOut, Keyboard, type Say } from "./keyboard";
+import { isWayOut, Keyboard, type Say, shortcutLetter } from "./keyboard";
 import { Pointer, type Place } from "./pointer";
 
 /** What the hands need of the desktop they are on. */
@@ -12,10 +12,13 @@ export interface Held {
 	/** Input is taken. */
 	live(): boolean;
 	clipboardIn(): boolean;
+	/** A paste was dropped for its size. */
+	tooLarge(): void;
+	commandIsControl(): boolean;
 	clips: Pick<Exchange, "hand" | "elsewhere" | "pasted">;
 }
 
-const mac = navigator.platform.startsWith("Mac");
+export const mac = navigator.platform.startsWith("Mac");
 
 /**
  * Keyboard, pointer and touch on a desktop. The keyboard's focus lies in a text
@@ -46,7 +49,7 @@ export class Hands {
 			held.say(input);
 			this.grip.changed();
 		};
-		this.keyboard = new Keyboard(say, mac);
+		this.keyboard = new Keyboard(say, mac, () => held.commandIsControl());
 		this.pointer = new Pointer(say, (dx, dy) => this.pan(dx, dy));
 		this.grip = new Grip(held.say, () => this.keyboard.holds() || this.pointer.holds());
 		this.listen();
@@ -115,6 +118,7 @@ export class Hands {
 		on(this.canvas, "wheel", (e) => {
 			if (this.held.live()) {
 				e.preventDefault();
+				this.keyboard.pressOption();
 				this.pointer.wheel(e, outerWidth / innerWidth);
 			}
 		});
@@ -162,6 +166,7 @@ export class Hands {
 			return;
 		}
 		this.held.clips.hand(false);
+		this.keyboard.pressOption();
 		if (e.pointerType !== "touch") {
 			this.pointer.at(at, e.buttons);
 		} else if (e.type === "pointerdown") {
@@ -216,10 +221,10 @@ export class Hands {
 
 	private waiting: KeyCopy | undefined;
 
-	private afterPaste(key: KeyCopy): void {
+	private afterPaste(key: KeyCopy, pastes = false): void {
 		clearTimeout(this.pasting);
 		if (this.waiting === key && this.held.live()) {
-			this.keyboard.keydown(key);
+			this.keyboard.keydown({ ...key, pastes });
 			this.keyboard.keyup(key);
 		}
 		this.waiting = undefined;
@@ -230,11 +235,12 @@ export class Hands {
 		const key = this.waiting;
 		clearTimeout(this.pasting);
 		const c = await pastedContent(e.clipboardData);
-		if (c !== undefined && this.held.clipboardIn()) {
-			this.held.clips.pasted(c);
-		}
-		if (key !== undefined) {
-			this.afterPaste(key);
+		const pasted = c !== undefined && this.held.clipboardIn() ? this.held.clips.pasted(c) : "there";
+		if (pasted === "too-large") {
+			this.waiting = undefined;
+			this.held.tooLarge();
+		} else if (key !== undefined) {
+			this.afterPaste(key, pasted === "given");
 		}
 	}
 
@@ -276,11 +282,11 @@ function copyOf(e: KeyboardEvent) {
 }
 
 function isCopy(e: KeyboardEvent): boolean {
-	const letter = /^[cx]$/i.test(e.key) && (e.ctrlKey || (mac && e.metaKey)) && !e.altKey;
+	const letter = /^[cx]$/.test(shortcutLetter(e)) && (e.ctrlKey || (mac && e.metaKey)) && !e.altKey;
 	return letter || (e.code === "Insert" && e.ctrlKey && !e.shiftKey) || (e.code === "Delete" && e.shiftKey && !e.ctrlKey);
 }
 
 function isPaste(e: KeyboardEvent): boolean {
-	const v = e.key.toLowerCase() === "v" && (e.ctrlKey || (mac && e.metaKey)) && !e.altKey;
+	const v = shortcutLetter(e) === "v" && (e.ctrlKey || (mac && e.metaKey)) && !e.altKey;
 	return v || (e.code === "Insert" && e.shiftKey && !e.ctrlKey);
 }

@@ -14,6 +14,8 @@ export interface Key {
 	metaKey: boolean;
 	isComposing: boolean;
 	keyCode?: number;
+	/** The key pastes what was just given to the device. */
+	pastes?: boolean;
 	getModifierState(name: string): boolean;
 }
 
@@ -36,6 +38,9 @@ export function modifiersOf(e: Key): number {
 		(e.getModifierState("NumLock") ? numLock : 0)
 	);
 }
+
+/** The letter by which a shortcut is known. On a keyboard of another script, it is that of the physical key. */
+export const shortcutLetter = (e: Pick<Key, "code" | "key">): string => (/^[ -~]+$/.test(e.key) ? e.key : e.code.replace(/^Key/, "")).toLowerCase();
 
 /** The keys that bring the focus back to the page, so that the keyboard is no trap. */
 export function isWayOut(e: Key): boolean {
@@ -70,10 +75,13 @@ export function textParts(text: string): string[] {
 export class Keyboard {
 	/** By code: what was said to be down. */
 	private readonly down = new Map<string, string>();
+	/** A Mac's Option key that is down. The device learns of it only if it does not make a character. */
+	private option: Key | undefined;
 
 	constructor(
 		private readonly say: Say,
 		private readonly mac: boolean,
+		private readonly commandIsControl: () => boolean = () => false,
 	) {}
 
 	/** Tells whether the key went to the device, so that the browser does nothing. */
@@ -85,12 +93,56 @@ export class Keyboard {
 			// Windows tells of AltGr as of Ctrl and Alt.
 			this.up("ControlLeft", 0);
 		}
-		this.down.set(e.code, e.key);
-		this.say({ case: "key", value: { code: e.code, key: e.key, down: true, modifiers: modifiersOf(e) } });
+
+		const isOptionAlone = this.mac && e.altKey && !e.ctrlKey && !e.metaKey;
+		if (isOptionAlone && e.key === "Alt") {
+			this.option = e;
+		} else if (isOptionAlone && /^.$/u.test(e.key)) {
+			this.type(e.key);
+		} else {
+			if (e.key !== "Shift") {
+				this.pressOption();
+			}
+			this.press(e);
+		}
 		return true;
 	}
 
+	/** Tells the device of a held Option key, as Alt. */
+	pressOption(): void {
+		const { option } = this;
+		this.option = undefined;
+		if (option !== undefined) {
+			this.press(option);
+		}
+	}
+
+	private press(e: Key): void {
+		this.down.set(e.code, e.key);
+		this.send({ code: e.code, key: e.key, down: true, modifiers: modifiersOf(e), ...(e.pastes && { pastes: true }) });
+	}
+
+	/** Sends a key, with a Mac's modifiers as the device is to see them. */
+	private send(value: { code: string; key: string; down: boolean; modifiers: number; pastes?: boolean }): void {
+		if (this.option !== undefined) {
+			value.modifiers &= ~(alt | altGr);
+		}
+		if (this.mac && this.commandIsControl()) {
+			if (value.key === "Meta") {
+				value.key = "Control";
+				value.code = "ControlRight";
+			}
+			if ((value.modifiers & meta) !== 0) {
+				value.modifiers = (value.modifiers & ~meta) | ctrl;
+			}
+		}
+		this.say({ case: "key", value });
+	}
+
 	keyup(e: Key): void {
+		if (e.key === "Alt") {
+			this.option = undefined;
+		}
 		if (e.code === "CapsLock" && this.mac) {
 			// A Mac tells of each press by one event.
 			this.down.set(e.code, e.key);
@@ -110,7 +162,7 @@ export class Keyboard {
 		const key = this.down.get(code);
 		if (key !== undefined) {
 			this.down.delete(code);
-			this.say({ case: "key", value: { code, key, down: false, modifiers } });
+			this.send({ code, key, down: false, modifiers });
 		}
 	}
 
@@ -157,6 +209,7 @@ export class Keyboard {
 	/** The page has lost the keyboard: nothing may stay down. */
 	release(tell: boolean): void {
 		this.down.clear();
+		this.option = undefined;
 		if (tell) {
 			this.say({ case: "release", value: {} });
 		}

@@ -48,7 +48,7 @@ export class Shell {
 	) {
 		this.watching = tab.watch === true;
 		this.host.className = this.watching ? "term-host watched" : "term-host";
-		const { term, unfollow } = themedTerminal({ allowProposedApi: true, macOptionIsMeta: true });
+		const { term, unfollow } = themedTerminal({ macOptionIsMeta: true });
 		this.term = term;
 		this.unfollow = unfollow;
 		this.term.loadAddon(this.fit);

@@ -1,3 +1,4 @@
+import { Unicode11Addon } from "@xterm/addon-unicode11";
 import { type ITerminalOptions, type ITheme, Terminal } from "@xterm/xterm";
 import "@xterm/xterm/css/xterm.css";
 import { shownTheme } from "../lib/settings";
@@ -64,8 +65,12 @@ export function themedTerminal(options: ITerminalOptions): { term: Terminal; unf
 		cursorBlink: false,
 		minimumContrastRatio: 4.5,
 		theme: theme(),
+		allowProposedApi: true,
 		...options,
 	});
+	// Programs count two cells for an emoji, and xterm's own table of Unicode 6 has one.
+	term.loadAddon(new Unicode11Addon());
+	term.unicode.activeVersion = "11";
 	const unfollow = shownTheme.subscribe(() => {
 		term.options.theme = theme();
 	});

@@ -80,6 +80,7 @@ export const said: Said = {
 	"no-monitors": ["Der Desktop des Geräts hat keinen Monitor.", "Schließen Sie einen an, oder fügen Sie dem Compositor einen virtuellen Ausgang hinzu."],
 	"no-picture": ["Der Desktop des Geräts sendet kein Bild.", "Lassen Sie die Monitore dort aufwecken. Prüfen Sie unter GNOME oder KDE, ob PipeWire und WirePlumber laufen."],
 	"screen-asleep": ["Der Bildschirm des Geräts ist im Ruhezustand.", "Das Bild kommt, sobald er aufwacht. Eine Sitzung mit Steuerung weckt ihn."],
+	"copy-not-fetched": (n) => [`Was auf dem Gerät kopiert wurde, bleibt nach ${n} Kopien in einer Minute dort.`, "Kopieren Sie es gleich noch einmal."],
 	"monitor-off": (name) => [`Der Monitor ${name} sendet kein Bild und ist vielleicht ausgeschaltet.`],
 	"no-xwayland": ["Die Person am Gerät kann weder gefragt noch informiert werden, weil dem Desktop Xwayland fehlt.", "Installieren und aktivieren Sie Xwayland dort."],
 	"no-virtual-input": ["Tastatur und Maus funktionieren nicht, weil der Compositor des Geräts keine virtuellen anbietet."],

@@ -84,6 +84,7 @@ export const said = {
 	"no-monitors": ["The device's desktop has no monitor.", "Connect one, or add a headless output to its compositor."],
 	"no-picture": ["The device's desktop sends no picture.", "Have somebody wake its monitors. On GNOME or KDE, check that PipeWire and WirePlumber run."],
 	"screen-asleep": ["The device's screen is asleep.", "The picture comes when it wakes. A session with control wakes it."],
+	"copy-not-fetched": (n) => [`What was copied on the device stays there, after ${n} copies in a minute.`, "Copy it again in a moment."],
 	"monitor-off": (name) => [`Monitor ${name} sends no picture, and may be switched off.`],
 	"no-xwayland": ["The person at the device can be neither asked nor told, because the desktop has no Xwayland.", "Install and enable Xwayland there."],
 	"no-virtual-input": ["Keyboard and mouse do not work, because the device's compositor offers no virtual ones."],

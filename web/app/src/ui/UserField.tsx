@@ -54,7 +54,7 @@ export function UserField(props: { device: string; verb?: Target["verb"]; user: 
 	const note = useWindows([device]) ? t.terminal.windowsUserNote : t.terminal.userNote;
 	return (
 		<>
-			<TextField label={t.terminal.user} note={required ? undefined : note} required={required} value={user} set={set} autoFocus={autoFocus} />
+			<TextField label={t.terminal.user} note={required ? undefined : note} required={required} value={user} set={set} autoFocus={autoFocus} autoCapitalize="none" autoCorrect="off" />
 			{verb !== undefined && <UserChoice device={device} verb={verb} choose={set} />}
 		</>
 	);

@@ -76,7 +76,7 @@ export function Bar(props: {
 			/>
 			{controls && (
 				<>
-					<Specials desk={desk} />
+					<Specials desk={desk} shown={shown} />
 					<Button
 						look="plain"
 						slim

@@ -14,7 +14,7 @@ export default function Desktop({ args: [name = ""] }: { args: string[] }): Reac
 	return (
 		<Await query={useDevices()}>
 			{(devices) => {
-				const device = isHost(name) ? { id: name, name } : deviceOf(devices, name);
+				const device = isHost(name) ? { id: name, name, os: "" } : deviceOf(devices, name);
 				if (device === undefined) {
 					return (
 						<Empty icon="devices" title={t.device.notFound} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
@@ -31,6 +31,7 @@ export default function Desktop({ args: [name = ""] }: { args: string[] }): Reac
 						key={device.id}
 						device={device.id}
 						name={device.name}
+						isMac={/^(darwin|macos)/i.test(device.os)}
 						display={route.query.get("display") ?? ""}
 						verb={route.query.has("view") ? "view" : "control"}
 						consent={(["view", "control"] as const).filter((v) => verbs.includes(`${v} by consent`) && !verbs.includes(v))}

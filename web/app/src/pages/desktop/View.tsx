@@ -2,6 +2,7 @@ import { type ReactElement, useEffect, useRef, useState } from "react";
 import { Desk, type Shown, type Verb } from "../../desk/desk";
 import { Drop } from "../../files/Drop";
 import { go, href } from "../../lib/router";
+import { kept } from "../../lib/settings";
 import { createStore, useStore } from "../../lib/store";
 import { hostPage } from "../../site/model";
 import { Bar } from "./Bar";
@@ -21,6 +22,7 @@ export function DesktopView(props: {
 	consent: Verb[];
 	/** Why, where that was said already. */
 	reason: string | undefined;
+	isMac: boolean;
 }): ReactElement {
 	const t = useText();
 	const box = useRef<HTMLDivElement>(null);
@@ -39,6 +41,7 @@ export function DesktopView(props: {
 		}
 		const asks = (verb: Verb): boolean => consent.current.includes(verb);
 		const d = new Desk(props.device, props.display, props.verb, asks, reason.current, t.desk.keys(props.name), parent);
+		d.mapCommand(!props.isMac && kept("command-key") !== "super");
 		setDesk(d);
 		const watch = new ResizeObserver(() => d.measure());
 		watch.observe(parent);

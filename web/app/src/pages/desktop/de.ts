@@ -42,6 +42,7 @@ export const de: Words = {
 		displayOf: (display: string, owner: string) => `Bildschirm ${display} von ${owner}`,
 		monitor: "Monitor",
 		allMonitors: "Alle Monitore",
+		commandIsControl: "Cmd wirkt als Strg",
 		specials: "Sondertasten",
 		keyboard: "Tastatur einblenden",
 		specialNames: {

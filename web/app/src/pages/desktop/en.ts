@@ -40,6 +40,7 @@ export const en = {
 		displayOf: (display: string, owner: string) => `display ${display} of ${owner}`,
 		monitor: "Monitor",
 		allMonitors: "All monitors",
+		commandIsControl: "Cmd acts as Ctrl",
 		specials: "Special keys",
 		keyboard: "Show the keyboard",
 		specialNames: {

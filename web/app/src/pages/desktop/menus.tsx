@@ -1,7 +1,9 @@
 import { DropdownMenu } from "radix-ui";
 import type { ReactElement } from "react";
 import { type Desk, limits, type Mode, type Shown } from "../../desk/desk";
+import { mac } from "../../desk/hands";
 import type { ScreenQuality } from "../../gen/screen_pb";
+import { keep } from "../../lib/settings";
 import { inWords, saidOf } from "../../text/said";
 import { Icon } from "../../ui/Icon";
 import { Button, Name } from "../../ui/parts";
@@ -56,8 +58,12 @@ export function Menu({ desk, shown }: { desk: Desk; shown: Shown }): ReactElemen
 }
 
 /** Keys that this machine or its browser would take for itself. */
-export function Specials({ desk }: { desk: Desk }): ReactElement {
+export function Specials({ desk, shown }: { desk: Desk; shown: Shown }): ReactElement {
 	const t = useText();
+	const mapCommand = (isControl: boolean): void => {
+		keep("command-key", isControl ? "control" : "super");
+		desk.mapCommand(isControl);
+	};
 	return (
 		<DropdownMenu.Root modal={false}>
 			<DropdownMenu.Trigger asChild>
@@ -75,6 +81,7 @@ export function Specials({ desk }: { desk: Desk }): ReactElement {
 							{label}
 						</DropdownMenu.Item>
 					))}
+					{mac && <Switch label={t.desk.commandIsControl} on={shown.commandIsControl} set={mapCommand} />}
 				</DropdownMenu.Content>
 			</DropdownMenu.Portal>
 		</DropdownMenu.Root>
@@ -137,12 +144,27 @@ export const whose = (d: { name: string; owner: string }): string => (d.owner ==
 function Choice({ value, label, disabled }: { value: string; label: string; disabled?: boolean }): ReactElement {
 	return (
 		<DropdownMenu.RadioItem value={value} disabled={disabled}>
-			<span className="tick">
-				<DropdownMenu.ItemIndicator>
-					<Icon name="check" size={14} />
-				</DropdownMenu.ItemIndicator>
-			</span>
+			<Tick />
 			<Name>{label}</Name>
 		</DropdownMenu.RadioItem>
+	);
+}
+
+export function Switch({ label, on, set }: { label: string; on: boolean; set: (on: boolean) => void }): ReactElement {
+	return (
+		<DropdownMenu.CheckboxItem checked={on} onCheckedChange={set}>
+			<Tick />
+			{label}
+		</DropdownMenu.CheckboxItem>
+	);
+}
+
+function Tick(): ReactElement {
+	return (
+		<span className="tick">
+			<DropdownMenu.ItemIndicator>
+				<Icon name="check" size={14} />
+			</DropdownMenu.ItemIndicator>
+		</span>
 	);
 }

@@ -3,6 +3,7 @@ import { type FormEvent, type ReactElement, useMemo, useState } from "react";
 import { useSitesOf } from "../../api/ofCustomer";
 import { useDevices, useWhoami } from "../../api/queries";
 import { belongsTo, useCustomer } from "../../lib/customer";
+import { outside } from "../../lib/outside";
 import { useStore } from "../../lib/store";
 import { hostName } from "../../site/model";
 import { Resumable } from "../../term/Resumable";
@@ -51,7 +52,7 @@ export default function Terminal(): ReactElement {
 							</Button>
 						}
 					>
-						{t.terminal.emptyHint}
+						{outside ? t.terminal.emptyHintOutside : t.terminal.emptyHint}
 					</Empty>
 					<Resumable />
 				</div>

@@ -5,6 +5,7 @@ export const de: Words = {
 		title: "Terminal",
 		empty: "Keine offenen Terminals",
 		emptyHint: "Wählen Sie ein Gerät. Die Verbindung ist direkt und Ende-zu-Ende-verschlüsselt.",
+		emptyHintOutside: "Wählen Sie ein Gerät. Die Verbindung ist bis zu Ihrem eigenen Gerät verschlüsselt, das diese Seite bereitstellt, und von dort bis zum Ziel.",
 		closeTab: (name) => `Terminal auf ${name} schließen`,
 		closeTitle: (name) => `Terminal auf ${name} schließen?`,
 		closeVerb: "Schließen und beenden",

@@ -3,6 +3,7 @@ export const en = {
 		title: "Terminal",
 		empty: "No open terminals",
 		emptyHint: "Choose a device. The connection is direct and encrypted end to end.",
+		emptyHintOutside: "Choose a device. The connection is encrypted to your own machine that serves this page, and from there to the device.",
 		closeTab: (name: string) => `Close the terminal on ${name}`,
 		closeTitle: (name: string) => `Close the terminal on ${name}?`,
 		closeVerb: "Close and end",
