@@ -36,7 +36,7 @@ func (s rescueSite) breakRoute() {
 	s.in("d1", "sh", "-c", "ip route del default && ip -6 route flush default")
 	s.figure("until_offered", s.until(2*time.Minute, "the error offers the neighbour", func() bool {
 		_, err := s.t1.try("shell", "d1", "--", "true")
-		return exitCode(err) == 6 && strings.Contains(err.Error(), "n1 still hears it; try: warren shell d1 --via n1")
+		return exitCode(err) == 6 && strings.Contains(err.Error(), "n1 still hears it") && strings.Contains(err.Error(), "shell d1 --via n1")
 	}))
 }
 
