@@ -97,6 +97,8 @@ type Rights struct {
 	// Record says whether the session is recorded. It is an obligation rather than a right, so the
 	// strictest matching grant counts.
 	Record Record
+	// Block allows blocking the keyboard and mouse at the device.
+	Block bool
 }
 
 // Within reports whether r allows nothing that o does not. It ignores Record.
@@ -105,7 +107,8 @@ func (r Rights) Within(o Rights) bool {
 	clipboardInOK := !r.ClipboardIn || o.ClipboardIn
 	clipboardOutOK := !r.ClipboardOut || o.ClipboardOut
 	clipboardOK := clipboardInOK && clipboardOutOK
-	return consentOK && clipboardOK && r.Ports.Within(o.Ports)
+	blockOK := !r.Block || o.Block
+	return consentOK && clipboardOK && blockOK && r.Ports.Within(o.Ports)
 }
 
 // Technician finds the technician of a key.
@@ -156,6 +159,7 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 			combined.Consent = combined.Consent && g.Consent
 			combined.ClipboardIn = combined.ClipboardIn || g.ClipboardIn
 			combined.ClipboardOut = combined.ClipboardOut || g.ClipboardOut
+			combined.Block = combined.Block || g.Block
 			combined.Record = max(combined.Record, g.Record)
 			combined.Ports = append(combined.Ports, g.Ports...)
 		}

@@ -73,12 +73,16 @@ const (
 //	14: kind 16; a member keeps its revocations through a restore, and offers its log to a
 //	   controller that lacks some of it; an entry can replace the recovery key, or renew an
 //	   expired machine; the audit log retains people's actions
-const Newest = 14
+//	15: a grant of the policy may allow blocking a desktop's keyboard and mouse
+const Newest = 15
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
 // a command that requires it, because that keeps its controllers from going back to an older
 // release.
 const NewestWritten = ProvidersSince
+
+// BlockSince is the first format whose members read "block" in a grant.
+const BlockSince = 15
 
 // RecoverySince is the first format whose members keep their revocations through a restore.
 const RecoverySince = 14

@@ -44,6 +44,7 @@ func (p *policyPair) diffSessions() *diffTable {
 	t.fillCells(func(_, o memberClass, r bitSet, _ *Compiled, _ Period) {
 		if kind := p.index.kindAt(o.members[0]); kind != kindManaged {
 			t.rights.keepOnly(r, func(one right) bool { return kind.supportsVerb(one.verb) && (kind != kindBYOD || !one.unattended) })
+			t.rights.keepOnly(r, func(one right) bool { return !one.block || kind.canBlock() })
 		}
 	})
 	return t

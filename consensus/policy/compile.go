@@ -184,7 +184,7 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 		}
 
 		limits := c.describeClipboard(technician, device, verb) + c.describeForward(technician, device, verb) + c.describeRecording(technician, device, verb, user)
-		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.grantName(i), who, verb, where) + limits}
+		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.grantName(i), who, verb, where) + limits + c.describeBlock(technician, device, verb)}
 	}
 
 	if consentGrant >= 0 && kind == kindLAN {
@@ -194,7 +194,7 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 		return Decision{
 			Allowed: true, Grant: consentGrant, Consent: true,
 			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.grantName(consentGrant), who, verb, where) +
-				c.describeClipboard(technician, device, verb) + c.describeRecording(technician, device, verb, user),
+				c.describeClipboard(technician, device, verb) + c.describeRecording(technician, device, verb, user) + c.describeBlock(technician, device, verb),
 		}
 	}
 	if otherUserGrant >= 0 {

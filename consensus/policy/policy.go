@@ -32,6 +32,7 @@ type Policy struct {
 	declaresTags    bool           // "tags" is present
 	usesNewerSyntax bool           // uses keys or selectors that releases before data format 9 cannot parse
 	recording       bool           // some grant has "record"
+	blocking        bool           // some grant has "block"
 	byCode          map[string]int // indexes in Customers
 }
 
@@ -65,6 +66,8 @@ type Grant struct {
 	Consent bool
 	// Clipboard has the directions in which the clipboard is shared during Control.
 	Clipboard Clipboard
+	// Block lets Control block the keyboard and mouse of a managed machine.
+	Block bool
 	// Record says whether Shell, View and Control sessions are recorded.
 	Record Record
 	// IP lists the packets that machines in Src may send to machines in Dst. It also limits Forward

@@ -83,7 +83,7 @@ func (r *reader) readGrant(v *hujson.Value) {
 
 	errorsBefore := len(r.errs)
 	g := Grant{Place: r.placeOf(v)}
-	var users, consent, clipboard, record *hujson.Value // nil if the key is absent; they locate errors below
+	var users, consent, clipboard, record, block *hujson.Value // nil if the key is absent; they locate errors below
 	if !r.readObject(v, "a grant",
 		field{"src", func(v *hujson.Value) { r.readList(v, `"src"`, mustNotBeEmpty, r.selectorReader(&g.Src, sourceSide())) }},
 		field{"dst", func(v *hujson.Value) {
@@ -112,6 +112,11 @@ func (r *reader) readGrant(v *hujson.Value) {
 		r.newerField("across", func(v *hujson.Value) { g.Across = r.readBool(v, `"across"`) }),
 		r.newerField("from", r.timeReader(&g.From, `"from"`)),
 		r.newerField("until", r.timeReader(&g.Until, `"until"`)),
+		r.newerField("block", func(v *hujson.Value) {
+			block = v
+			r.out.blocking = true
+			g.Block = r.readBool(v, `"block"`)
+		}),
 	) {
 		return
 	}
@@ -122,6 +127,9 @@ func (r *reader) readGrant(v *hujson.Value) {
 		r.checkScreenKeys(&g, consent, clipboard)
 		if record != nil && !slices.ContainsFunc(g.Verbs, Verb.Recorded) {
 			r.fail(r.placeOf(record), `"record" goes with shell, view and control`)
+		}
+		if block != nil && !slices.Contains(g.Verbs, Control) {
+			r.fail(r.placeOf(block), `"block" goes with control`)
 		}
 	}
 	r.out.Grants = append(r.out.Grants, g)

@@ -26,6 +26,8 @@ type SessionGrant struct {
 	Record    Record
 	// Forward has the TCP and UDP ports to which the verb forward is limited.
 	Forward []Ports
+	// Block comes from the grant, and is set only for a managed machine.
+	Block bool
 }
 
 // Sessions returns the technicians' rights on device, ordered by technician as in the Directory,
@@ -83,6 +85,7 @@ func (c *Compiled) sessionsOn(d int) []SessionGrant {
 			out = append(out, SessionGrant{
 				Grant: g.number, Technician: &c.index.dir.Technicians[t], Verbs: list, Users: users,
 				Consent: g.Consent || kind == kindBYOD, Clipboard: g.Clipboard, Record: g.Record, Forward: g.forward,
+				Block: g.Block && kind.canBlock(),
 			})
 		}
 	}

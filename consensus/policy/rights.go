@@ -25,6 +25,8 @@ type right struct {
 	clipboard Clipboard
 	// record is the recording mode of a verb. It adds up over grants as a right does.
 	record Record
+	// block marks the right to block the keyboard and mouse, for Control.
+	block bool
 }
 
 // otherUser stands for every OS user that neither policy names. No real user can have this name.
@@ -76,7 +78,7 @@ func sessionRights(grants []compiledGrant) rightCatalog {
 				list = append(list, right{verb: v, unattended: true})
 			}
 			if v == Control {
-				list = append(list, right{verb: v, clipboard: ClipboardIn}, right{verb: v, clipboard: ClipboardOut})
+				list = append(list, right{verb: v, clipboard: ClipboardIn}, right{verb: v, clipboard: ClipboardOut}, right{verb: v, block: true})
 			}
 			continue
 		}
@@ -100,7 +102,7 @@ func sessionRights(grants []compiledGrant) rightCatalog {
 		if one.user != "" && !allowsUser(g.Users, one.user) {
 			return false
 		}
-		if one.unattended && g.Consent {
+		if (one.unattended && g.Consent) || (one.block && !g.Block) {
 			return false
 		}
 		return g.Clipboard&one.clipboard == one.clipboard && g.Record >= one.record
@@ -210,6 +212,8 @@ func (r rightCatalog) describeRight(s bitSet, i int) string {
 		return string(one.verb) + one.record.verbSuffix()
 	case one.unattended:
 		return string(one.verb) + " unattended"
+	case one.block:
+		return string(one.verb) + " with input blocked"
 	case one.clipboard != 0:
 		return "clipboard " + one.clipboard.String()
 	case one.verb.Watches() && !s.has(i+1): // a screen verb without its unattended right, which is next in the list

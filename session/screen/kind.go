@@ -32,6 +32,9 @@ type Config struct {
 	Log *slog.Logger
 	// ProgramDir is where the codec helper may be unpacked; see codec.Options.
 	ProgramDir string
+	// Private reports whether the machine belongs to its user, and so is never locked or blocked.
+	// It may be nil.
+	Private func() bool
 }
 
 // Kinds returns the handlers for "view" and "control" sessions. They share one set of viewers

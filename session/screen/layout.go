@@ -159,6 +159,8 @@ func (v *viewer) readyEvent() *warrenv1.ScreenReady {
 		})
 	}
 	out.Displays = displaysToProto(v.layout.Displays)
+	_, out.CanLock = v.locker()
+	_, out.CanBlock = v.blocker()
 
 	v.seatMu.Lock()
 	defer v.seatMu.Unlock()

@@ -61,6 +61,18 @@ func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 		v.mu.Unlock()
 		v.wake()
 		return nil
+	case *warrenv1.ScreenInput_LockOnLeaving:
+		v.mu.Lock()
+		v.wishes.lock = &input.LockOnLeaving
+		v.mu.Unlock()
+		v.wake()
+		return nil
+	case *warrenv1.ScreenInput_BlockInput:
+		v.mu.Lock()
+		v.wishes.block = &input.BlockInput
+		v.mu.Unlock()
+		v.wake()
+		return nil
 	case *warrenv1.ScreenInput_Password: // the password for a VNC server
 		select {
 		case v.passwords <- input.Password:

@@ -80,6 +80,11 @@ type viewer struct {
 	woken          chan struct{} // wakes the loop in run
 	passwords      chan string   // a VNC password that the technician has typed
 
+	lockOnLeaving Locker      // nil unless the screen is to be locked when the session ends
+	block         *inputBlock // the last block of the local keyboard and mouse, or nil
+	inputBlocked  atomic.Bool // it is in force
+	toldBlocked   bool        // what the page knows of that
+
 	sendMu sync.Mutex // one message at a time
 
 	inputs      chan *warrenv1.ScreenInput // queued for the seat
@@ -91,9 +96,10 @@ type viewer struct {
 	mu            sync.Mutex
 	frames        *frameWindow         // limits the unacknowledged frames
 	pendingView   *warrenv1.ScreenView // a requested change of size or monitor
-	desiredMode   video.Wish           // automatic, lossless or video
-	notes         []words.Sentence     // messages that wait to be shown to the technician
-	viewerPointer image.Point          // where the technician has put the pointer
+	wishes        safeguardWishes
+	desiredMode   video.Wish       // automatic, lossless or video
+	notes         []words.Sentence // messages that wait to be shown to the technician
+	viewerPointer image.Point      // where the technician has put the pointer
 
 	decodesPredicted bool // guarded by mu; the page has said that it knows tiles.CodecPredicted
 }
@@ -152,7 +158,9 @@ func (v *viewer) run(ctx context.Context) (err error) {
 		if errors.Is(err, ErrGone) {
 			v.remainingDisplays, _ = v.display.Displays()
 		}
+		v.endBlock()
 		v.closeSeat()
+		v.lockIfWanted(ctx)
 		v.motion.close()
 		err = errors.Join(err, v.display.Close())
 		if v.encoder != nil {
@@ -329,6 +337,9 @@ func (v *viewer) sendPendingEvents(ctx context.Context, now time.Time) error {
 		if err := v.changeView(ctx, view); err != nil {
 			return err
 		}
+	}
+	if err := v.updateSafeguards(ctx); err != nil {
+		return err
 	}
 
 	if v.viewersChanged.Swap(false) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/session"
@@ -27,6 +28,9 @@ type viewerSet struct {
 	blockedUntil map[string]time.Time // by technician, after a refusal at the device
 	// withdrawn holds the times at which each technician recently abandoned a consent prompt.
 	withdrawn map[string][]time.Time
+
+	// personEndedBlock is when somebody at the device last took their keyboard and mouse back.
+	personEndedBlock atomic.Pointer[time.Time]
 }
 
 // checkCapacity returns session.ErrBusy if no slot is free for the technician.

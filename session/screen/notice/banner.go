@@ -35,34 +35,49 @@ func NewBanner(session screen.Watching) (*Banner, error) {
 	if session.Recorded {
 		b.activity += ", and it is recorded"
 	}
+	if err := b.layOut(session.Technician); err != nil {
+		return nil, err
+	}
 
+	// The Stop button and a margin follow the text.
+	b.Stop = image.Rect(b.Size.X, 5, b.Size.X+64, bannerHeight-5)
+	b.Size.X = b.Stop.Max.X + 8
+	return b, nil
+}
+
+// NewBlockBanner lays out the banner that names the key which ends a block of the keyboard and
+// mouse. It has no button.
+func NewBlockBanner(session screen.Watching) (*Banner, error) {
+	b := &Banner{activity: " has blocked the keyboard and mouse. Press Esc to use them."}
+	return b, b.layOut(session.Technician)
+}
+
+// layOut sets the name, and the size that a red marker, the text and a gap take.
+func (b *Banner) layOut(technician string) error {
 	ruler, err := NewCanvas(1, 1, 1) // used only to measure text
 	if err != nil {
-		return nil, err
+		return err
 	}
 	const maxNameWidth = 300
 	const maxNameLines = 1
-	nameLines, err := ruler.wrapText(boldStyle(), session.Technician, maxNameWidth, maxNameLines)
+	nameLines, err := ruler.wrapText(boldStyle(), technician, maxNameWidth, maxNameLines)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if len(nameLines) > 0 {
 		b.name = nameLines[0]
 	}
 
 	if b.nameWidth, err = ruler.Width(boldStyle(), b.name); err != nil {
-		return nil, err
+		return err
 	}
 	activityWidth, err := ruler.Width(plainStyle(), b.activity)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	// From left to right: a red marker, the text, a gap, the Stop button and a margin.
-	width := 34 + b.nameWidth + activityWidth + 16 + 64 + 8
-	b.Size = image.Pt(width, bannerHeight)
-	b.Stop = image.Rect(width-72, 5, width-8, bannerHeight-5)
-	return b, nil
+	b.Size = image.Pt(34+b.nameWidth+activityWidth+16, bannerHeight)
+	return nil
 }
 
 // Draw paints the banner, with scale pixels per unit.
@@ -80,6 +95,10 @@ func (b *Banner) Draw(scale int) (*Canvas, error) {
 
 	_, nameErr := c.Text(34, 23, boldStyle(), b.name)
 	_, activityErr := c.Text(34+b.nameWidth, 23, plainStyle(), b.activity)
+	if b.Stop.Empty() {
+		return c, errors.Join(nameErr, activityErr)
+	}
+
 	const hasFocus = false
 	return c, errors.Join(nameErr, activityErr, c.drawButton(b.Stop, "Stop", red, white, hasFocus))
 }

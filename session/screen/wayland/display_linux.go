@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/session/screen"
+	"warren/session/screen/internal/logind"
 	"warren/session/screen/raster"
 	"warren/session/screen/wayland/compositor"
 	"warren/session/screen/words"
@@ -28,6 +29,8 @@ const (
 // as the changed areas (the damage). display collects the reports and signals Woken, and the viewer
 // then fetches them with Damage, Grab and Cursor. It implements screen.Display.
 type display struct {
+	logind.Desktop // locks the screen
+
 	backend    *Backend
 	endpoint   endpoint // the compositor's socket and owner
 	desktop    string   // such as "GNOME"
@@ -59,6 +62,7 @@ func (b *Backend) openDesktop(ctx context.Context, target endpoint, want screen.
 
 	d := &display{backend: b, endpoint: target, woken: make(chan struct{}, 1), pointer: image.Pt(-1, -1)}
 	d.options = compositor.Options{Window: b.machine.window, Socket: target.socket, Size: want.Size, Wake: want.Wake}
+	d.Desktop = logind.Desktop{PID: target.pid, Owns: func(s logind.Session) bool { return s.UID == target.uid && s.Type == "wayland" }}
 	var err error
 	d.helper, err = startProcess(b.cfg, target, d.handleReport)
 	if err != nil {

@@ -54,6 +54,7 @@ type display struct {
 	pointer         image.Point
 	cursor          *screen.Cursor // a new shape that Cursor has not returned yet
 	seat            *seat          // keyboard, pointer and clipboard; nil if the viewer may only look
+	onBlocked       func()         // set while Block runs
 }
 
 func (d *display) wake() {
@@ -138,6 +139,9 @@ func (d *display) handleReport(r report) {
 		d.cursor = r.Cursor
 	}
 
+	if r.Blocked && d.onBlocked != nil {
+		d.onBlocked()
+	}
 	if d.seat != nil {
 		d.seat.handleReport(r)
 	}

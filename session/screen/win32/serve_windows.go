@@ -133,7 +133,10 @@ func serveRequests(in io.Reader, out io.Writer) {
 			toInjector <- r
 		case opCopy, opWatchClipboard:
 			toClipboard <- r
-		case opAskConsent, opShowBanner:
+		case opLock:
+			_, err := tryProc(lockWorkStation)
+			node.sendResponse(r, err)
+		case opAskConsent, opShowBanner, opBlock:
 			cancelByID[r.ID] = startWindow(node, r)
 		case opCancel:
 			if cancel := cancelByID[r.ID]; cancel != nil {
@@ -148,14 +151,17 @@ func serveRequests(in io.Reader, out io.Writer) {
 	<-released
 }
 
-// startWindow shows the consent dialog or the banner until it is answered or cancelled.
+// startWindow shows the consent dialog or a banner until it is answered or cancelled.
 func startWindow(node *reporter, r request) context.CancelFunc {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		if r.Op == opAskConsent {
+		switch r.Op {
+		case opAskConsent:
 			wakeMonitors()
 			node.sendResponse(r, askConsent(ctx, r.Watching, screen.AskTime))
-		} else {
+		case opBlock:
+			node.sendResponse(r, blockInput(ctx, r, func() { node.sendReport(report{Blocked: true}) }))
+		default:
 			node.sendResponse(r, showBanner(ctx, r.Watching, r.Row))
 		}
 	}()

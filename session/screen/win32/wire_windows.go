@@ -30,6 +30,8 @@ const (
 	opReleaseStuck   op = "sweep"  // release all keys, regardless of who pressed them, and optionally Buttons
 	opCopy           op = "copy"   // put Copy on the clipboard
 	opWatchClipboard op = "watch"  // report what is copied from now on
+	opBlock          op = "block"  // show a banner as opShowBanner does, and block the local input under it
+	opLock           op = "lock"   // lock the session
 )
 
 // request is a command from the node. Op decides which of the other fields are set.
@@ -56,6 +58,7 @@ type report struct {
 	Copy    copies.Content    `json:",omitzero"` // the session's new clipboard content
 	Note    words.Sentence    `json:",omitzero"` // a message to show to the technician
 	Log     string            `json:",omitzero"` // how the screen is captured now
+	Blocked bool              `json:",omitzero"` // opBlock has taken effect
 }
 
 // picture is the response to opLayout.

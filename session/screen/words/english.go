@@ -160,6 +160,14 @@ func (c Code) englishFormat() string {
 		return "the connection was interrupted, so the device let go of the key that you held; press it again"
 	case LetGoOfButton:
 		return "the connection was interrupted, so the device let go of the mouse button that you held; press it again, and take a drag anew"
+	case NoLock:
+		return "this screen cannot be locked from here; try: lock it with the desktop's own menu"
+	case NoBlock:
+		return "the keyboard and mouse can be blocked only on X11 and Windows, under a grant with \"block\""
+	case NotBlocked:
+		return "the keyboard and mouse are not blocked: %s; try again in a moment"
+	case BlockEnded:
+		return "the person at the device has ended the block; try again in two minutes"
 	case NoSpecial:
 		return "%q is no combination of keys"
 	case SlowPictures:

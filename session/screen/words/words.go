@@ -109,7 +109,11 @@ const (
 	LetGoOfKey      Code = "let-go-of-key"
 	LetGoOfButton   Code = "let-go-of-button"
 	NoSpecial       Code = "no-special" // name
-	Other           Code = "other"      // untranslated text from the device
+	BlockEnded      Code = "block-ended"
+	NotBlocked      Code = "not-blocked" // reason
+	NoBlock         Code = "no-block"
+	NoLock          Code = "no-lock"
+	Other           Code = "other" // untranslated text from the device
 )
 
 // Why the picture is sent without loss or as video.

@@ -3,6 +3,7 @@
 package x11
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ const setupTimeout = 5 * time.Second
 // implements screen.Display.
 type Display struct {
 	*link            // the X connection
+	logind.Desktop   // locks the screen
 	endpoint         endpoint
 	owner            string
 	stopSessionWatch func() bool // stops watching for the end of the session's context
@@ -74,6 +76,8 @@ func openDisplay(ctx context.Context, p endpoint) (_ *Display, err error) {
 		return nil, err
 	}
 	d.owner = displayOwner(d.raw, p.name, logind.Folders()...)
+	server, _ := peerCredentials(d.raw) // without them, the name alone finds the session
+	d.Desktop = logind.Desktop{PID: cmp.Or(server.Pid, -1), Owns: func(s logind.Session) bool { return s.Display == p.name }}
 	d.stopSessionWatch = context.AfterFunc(ctx, func() { d.raw.Close() })
 
 	timeout := time.AfterFunc(setupTimeout, func() { d.raw.Close() })

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
 // guard wraps the connection between the X client library, xgb, and an untrusted server. It
@@ -24,6 +25,10 @@ type guard struct {
 	answered     uint16          // xgb expects no more responses up to this sequence number
 	expectsReply [1 << 13]byte   // one bit per sequence number, set if the request has a reply
 	extensions   map[byte]string // the open extensions' names, by major opcode
+
+	// onGeneric, once set, is given the first 32 bytes of each generic event. xgb never sees the rest.
+	onGeneric atomic.Pointer[func(header [32]byte)]
+	toDiscard int // bytes
 
 	// The state of checkMessages within the current message.
 	header                 [32]byte
@@ -47,6 +52,11 @@ func (g *guard) Write(b []byte) (int, error) {
 }
 
 func (g *guard) Read(b []byte) (int, error) {
+	if _, err := g.buffered.Discard(g.toDiscard); err != nil {
+		return 0, err
+	}
+	g.toDiscard = 0
+
 	n, err := g.buffered.Read(b)
 	if checkErr := g.checkMessages(b[:n]); checkErr != nil {
 		return 0, checkErr
@@ -93,6 +103,9 @@ func (g *guard) checkMessages(b []byte) error {
 		switch length := uint64(binary.LittleEndian.Uint32(g.header[4:])) * 4; {
 		case g.header[0] > 0x80 && g.header[0] < 0x87: // a key, button or motion event that another client forged
 			return fmt.Errorf("made-up input: %w", errServer)
+		case g.header[0] == 35 && g.onGeneric.Load() != nil && len(b) == 0 && length <= maxReply: // xgb reads each header by itself
+			g.toDiscard = int(length)
+			(*g.onGeneric.Load())(g.header)
 		case g.header[0]&0x7f == 35: // generic events are longer than xgb assumes, and none was requested
 			return fmt.Errorf("a generic event: %w", errServer)
 		case isReply && length > maxReply:
@@ -179,6 +192,8 @@ func hasReply(extension string, major, minor byte) bool {
 		case 0, 5, 6, 8, 9, 10, 11, 15, 16, 20, 21, 22, 23, 25, 27, 28, 29, 31, randrGetMonitors:
 			return true
 		}
+	case extInput:
+		return minor == xiQueryVersion || minor == xiQueryDevice || minor == xiGrabDevice
 	case extKeyboard:
 		return minor == xkbUseExtension || minor == xkbGetState || minor == xkbGetMap
 	}

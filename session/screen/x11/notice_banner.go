@@ -38,19 +38,11 @@ func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int) er
 	}
 
 	win := &banner{stopButton: b.Stop}
-	win.window, err = d.openWindow(ctx, b.Size, func(m image.Rectangle, size image.Point) image.Point { return notice.InRow(m, size, row) })
+	win.window, err = d.openBanner(ctx, b, row)
 	if err != nil {
 		return err
 	}
 	defer win.Close()
-
-	c, err := b.Draw(win.scale)
-	if err != nil {
-		return err
-	}
-	if err := win.showCanvas(c); err != nil {
-		return err
-	}
 
 	ticker := time.NewTicker(restoreInterval)
 	defer ticker.Stop()
@@ -72,6 +64,24 @@ func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int) er
 			return screen.ErrStopped
 		}
 	}
+}
+
+// openBanner opens a window in a row, and paints b into it.
+func (d *Display) openBanner(ctx context.Context, b *notice.Banner, row int) (*window, error) {
+	win, err := d.openWindow(ctx, b.Size, func(m image.Rectangle, size image.Point) image.Point { return notice.InRow(m, size, row) })
+	if err != nil {
+		return nil, err
+	}
+
+	c, err := b.Draw(win.scale)
+	if err == nil {
+		err = win.showCanvas(c)
+	}
+	if err != nil {
+		win.Close()
+		return nil, err
+	}
+	return win, nil
 }
 
 // handlePointer reports whether an event completes a click on the Stop button. Outside the button,

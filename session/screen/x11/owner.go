@@ -15,23 +15,28 @@ import (
 
 // peerUID returns the user ID of the process at the other end of a Unix socket.
 func peerUID(raw net.Conn) (uid uint32, err error) {
+	credentials, err := peerCredentials(raw)
+	return credentials.Uid, err
+}
+
+func peerCredentials(raw net.Conn) (unix.Ucred, error) {
 	u, ok := raw.(*net.UnixConn)
 	if !ok {
-		return 0, errServer
+		return unix.Ucred{}, errServer
 	}
 	c, err := u.SyscallConn()
 	if err != nil {
-		return 0, err
+		return unix.Ucred{}, err
 	}
 
 	var credentials *unix.Ucred
 	if controlErr := c.Control(func(fd uintptr) { credentials, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); controlErr != nil {
-		return 0, controlErr
+		return unix.Ucred{}, controlErr
 	}
 	if err != nil {
-		return 0, err
+		return unix.Ucred{}, err
 	}
-	return credentials.Uid, nil
+	return *credentials, nil
 }
 
 // displayOwner returns the name of the user whose display it is. That is the user who runs the

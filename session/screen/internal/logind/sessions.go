@@ -21,6 +21,7 @@ func Folders() []string { return []string{folder, "/proc/1/root" + folder} }
 
 // Session is one login.
 type Session struct {
+	ID   string
 	UID  uint32
 	User string
 	// Class is "user" for a person and "greeter" for a login screen. Type is "wayland", "x11" or
@@ -68,7 +69,7 @@ func readSession(path string) (Session, bool) {
 
 	uid, err := strconv.ParseUint(values["UID"], 10, 32)
 	return Session{
-		UID: uint32(uid), User: values["USER"], Class: values["CLASS"], Type: values["TYPE"],
+		ID: filepath.Base(path), UID: uint32(uid), User: values["USER"], Class: values["CLASS"], Type: values["TYPE"],
 		Display: values["DISPLAY"], Active: values["ACTIVE"] == "1",
 	}, err == nil
 }

@@ -66,6 +66,9 @@ export interface Shown {
 	copied: Copied | undefined;
 	/** A Mac's Cmd key arrives as Ctrl. */
 	commandIsControl: boolean;
+	/** Both are set only by the device's confirmation, for the open session. */
+	locksOnLeaving: boolean;
+	inputBlocked: boolean;
 }
 
 const longestWait = 15_000;
@@ -95,6 +98,8 @@ export class Desk {
 	);
 	private retry: ReturnType<typeof setTimeout> | undefined;
 	private attempts = 0;
+	/** The next session is asked to lock too. */
+	private wantsLock = false;
 	private everOpen = false;
 	/** The device has told what displays it has, in this connection. */
 	private told = false;
@@ -136,6 +141,8 @@ export class Desk {
 			monitor: 0,
 			copied: undefined,
 			commandIsControl: false,
+			locksOnLeaving: false,
+			inputBlocked: false,
 		});
 		this.host.className = "desk-host";
 		parent.append(this.host);
@@ -215,6 +222,7 @@ export class Desk {
 		this.parting = undefined;
 		const s = this.shown.get();
 		this.change({ phase: "connecting", problem: undefined, begun: false, retryAt: 0, note: undefined, picture: false, viewers: [], quality: undefined });
+		this.change({ locksOnLeaving: false, inputBlocked: false });
 		this.hands.letGo();
 		this.clips.reset();
 		const scheme = location.protocol === "https:" ? "wss:" : "ws:";
@@ -319,8 +327,18 @@ export class Desk {
 				if (e.value.control) {
 					this.hands.begin();
 				}
+				if (this.wantsLock && e.value.canLock && !this.shown.get().locksOnLeaving) {
+					this.lockOnLeaving(true);
+				}
 				this.wish();
 				this.measure();
+				break;
+			case "locksOnLeaving":
+				this.wantsLock = e.value;
+				this.change({ locksOnLeaving: e.value });
+				break;
+			case "inputBlocked":
+				this.change({ inputBlocked: e.value });
 				break;
 			case "displays":
 				this.told = true;
@@ -417,6 +435,10 @@ export class Desk {
 			case: "view",
 			value: { monitor: this.shown.get().monitor, width: px(box.width), height: px(box.height), resize: true },
 		});
+	}
+
+	lockOnLeaving(wanted: boolean): void {
+		this.say({ case: "lockOnLeaving", value: wanted });
 	}
 
 	mapCommand(commandIsControl: boolean): void {

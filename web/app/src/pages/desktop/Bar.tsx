@@ -5,6 +5,7 @@ import { pathWord } from "../../ui/Path";
 import { say } from "../../ui/toast";
 import { Clipboard } from "./Clipboard";
 import { Menu, Screens, Specials, whyOf } from "./menus";
+import { Safeguards } from "./Safeguards";
 import { useText } from "./text";
 
 const tones: Record<Shown["phase"], Tone> = { reason: "off", connecting: "warn", asking: "warn", password: "warn", open: "ok", lost: "bad", ended: "off" };
@@ -57,6 +58,8 @@ export function Bar(props: {
 				</strong>
 			</a>
 			{shown.ready?.recorded && <Badge tone="bad">{t.common.recorded}</Badge>}
+			{open && shown.inputBlocked && <Badge tone="warn">{t.desk.inputBlocked}</Badge>}
+			{open && shown.locksOnLeaving && <Badge>{t.desk.locksOnLeaving}</Badge>}
 			<Travel shown={shown} />
 			<Screens desk={desk} shown={shown} choose={props.choose} />
 			<Button
@@ -77,6 +80,7 @@ export function Bar(props: {
 			{controls && (
 				<>
 					<Specials desk={desk} shown={shown} />
+					<Safeguards desk={desk} shown={shown} />
 					<Button
 						look="plain"
 						slim

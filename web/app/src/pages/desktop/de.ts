@@ -43,6 +43,12 @@ export const de: Words = {
 		monitor: "Monitor",
 		allMonitors: "Alle Monitore",
 		commandIsControl: "Cmd wirkt als Strg",
+		safeguards: "Sperren und blockieren",
+		lockOnLeaving: "Bildschirm beim Verlassen sperren",
+		needsLocker: "Ein Linux-Desktop braucht dafür eine Bildschirmsperre. Das Audit-Log zeigt, ob gesperrt wurde.",
+		locksOnLeaving: "Sperrt beim Verlassen",
+		blockInput: "Tastatur und Maus am Gerät blockieren",
+		inputBlocked: "Eingabe blockiert",
 		specials: "Sondertasten",
 		keyboard: "Tastatur einblenden",
 		specialNames: {

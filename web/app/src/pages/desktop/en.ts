@@ -41,6 +41,12 @@ export const en = {
 		monitor: "Monitor",
 		allMonitors: "All monitors",
 		commandIsControl: "Cmd acts as Ctrl",
+		safeguards: "Lock and block",
+		lockOnLeaving: "Lock the screen when I leave",
+		needsLocker: "A Linux desktop needs a screen locker for this. The audit log says whether it has locked.",
+		locksOnLeaving: "Locks on leaving",
+		blockInput: "Block the device's keyboard and mouse",
+		inputBlocked: "Input blocked",
 		specials: "Special keys",
 		keyboard: "Show the keyboard",
 		specialNames: {

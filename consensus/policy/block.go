@@ -1,0 +1,22 @@
+package policy
+
+// HasBlock reports whether any grant has the key "block", which releases before data format 15
+// cannot parse. p may be nil.
+func (p *Policy) HasBlock() bool { return p != nil && p.blocking }
+
+// canBlock reports whether the keyboard and mouse of this kind of target may ever be blocked.
+func (k kind) canBlock() bool { return k != kindBYOD && k != kindLAN }
+
+// describeBlock returns the end of a decision's reason, if a grant lets the technician block input.
+func (c *Compiled) describeBlock(technician, device int, verb Verb) string {
+	if verb != Control || !c.index.kindAt(device).canBlock() {
+		return ""
+	}
+
+	for i := range c.grants {
+		if g := &c.grants[i]; g.Block && g.technicians.has(technician) && g.targets.has(device) {
+			return "; its keyboard and mouse may be blocked"
+		}
+	}
+	return ""
+}
