@@ -14,6 +14,7 @@ import { Hands } from "./hands";
 import type { Input } from "./keyboard";
 import { Line } from "./line";
 import { Picture } from "./paint";
+import { Retries } from "./retries";
 import { takeWorker } from "./spare";
 import type { Painting } from "./unpack";
 import type { Open, PathWord, Word } from "./talk";
@@ -69,15 +70,15 @@ export interface Shown {
 	/** Both are set only by the device's confirmation, for the open session. */
 	locksOnLeaving: boolean;
 	inputBlocked: boolean;
+	/** The job by which the device restarts, until its desktop is back. */
+	restartJob: string | undefined;
 }
-
-const longestWait = 15_000;
-
-/** How often a display that is gone is asked for again: for a minute, as its server may only restart. */
-const mostForGone = 8;
 
 /** The picture will come once somebody at the device wakes or unlocks its screen, or logs in. */
 export const awaitsPerson = (problem: Problem | undefined): boolean => ["screen-asleep", "screen-locked", "login-screen"].includes(problem?.said?.code ?? "");
+
+/** What a device answers while it goes down, and before anybody has logged in again. */
+const passingRefusals = ["session-stopped", "nobody-to-ask"];
 
 /** The limits there are to choose from, in kbit/s; 0 is none. */
 export const limits = [0, 10_000, 5000, 2000, 1000, 500];
@@ -97,7 +98,7 @@ export class Desk {
 		(copied) => this.change({ copied }),
 	);
 	private retry: ReturnType<typeof setTimeout> | undefined;
-	private attempts = 0;
+	readonly retries = new Retries();
 	/** The next session is asked to lock too. */
 	private wantsLock = false;
 	private everOpen = false;
@@ -143,6 +144,7 @@ export class Desk {
 			commandIsControl: false,
 			locksOnLeaving: false,
 			inputBlocked: false,
+			restartJob: undefined,
 		});
 		this.host.className = "desk-host";
 		parent.append(this.host);
@@ -258,7 +260,7 @@ export class Desk {
 		} else if ("broken" in m) {
 			this.failed({ kind: "internal", message: m.broken, hint: "", id: "internal/picture" });
 		} else if (this.shown.get().phase !== "ended" && this.shown.get().phase !== "lost") {
-			if (m.closed) {
+			if (m.closed && !this.retries.awaitsRestart) {
 				this.change({ phase: "ended" });
 			} else {
 				this.again();
@@ -286,20 +288,19 @@ export class Desk {
 		}
 		if (awaitsPerson(problem)) {
 			this.again();
-		} else if (problem.kind === "unavailable" && this.everOpen) {
-			if (gone && displays.length === 0) {
-				// There is none to take this one for, so it may be any.
+		} else if (this.everOpen && (problem.kind === "unavailable" || (this.retries.awaitsRestart && passingRefusals.includes(problem.said?.code ?? "")))) {
+			if (gone && (displays.length === 0 || this.retries.awaitsRestart)) {
+				// There is none to take this one for, or it has a new name, so it may be any.
 				this.change({ display: this.first });
 			}
-			if (!gone || this.attempts < mostForGone) {
+			if (this.retries.goOnAfter(gone ? "gone" : "offline")) {
 				this.again();
 			}
 		}
 	}
 
 	private again(): void {
-		this.attempts++;
-		const wait = Math.min(1000 * 1.6 ** (this.attempts - 1), longestWait);
+		const wait = this.retries.nextWait();
 		this.hands.letGo();
 		this.change({ phase: "lost", retryAt: Date.now() + wait });
 		this.retry = setTimeout(() => {
@@ -316,7 +317,10 @@ export class Desk {
 		switch (e.case) {
 			case "ready":
 				this.everOpen = true;
-				this.attempts = 0;
+				if (this.shown.get().phase !== "open") {
+					this.retries.reset();
+					this.change({ restartJob: undefined });
+				}
 				this.told = true;
 				this.picture.resize(e.value.width, e.value.height);
 				// What is opened again is this one: another is the technician's choice.
@@ -435,6 +439,14 @@ export class Desk {
 			case: "view",
 			value: { monitor: this.shown.get().monitor, width: px(box.width), height: px(box.height), resize: true },
 		});
+	}
+
+	expectRestart(job: string): void {
+		this.retries.expectRestart();
+		this.change({ restartJob: job });
+		if (this.shown.get().phase === "ended") {
+			this.again(); // the device was faster than the job's answer
+		}
 	}
 
 	lockOnLeaving(wanted: boolean): void {

@@ -4,7 +4,9 @@ import { useText } from "../text";
 import { FormDialog } from "../ui/FormDialog";
 import { Icon } from "../ui/Icon";
 import { TextField } from "../ui/parts";
+import { complain } from "../ui/toast";
 import { UserField } from "../ui/UserField";
+import { makeDownloads } from "./downloads";
 import { encode } from "./path";
 import { remoteOf } from "./remote";
 import { dropped, type Source } from "./sources";
@@ -46,8 +48,8 @@ export function DropZone({ label, take }: { label: string; take: (source: Source
 	);
 }
 
-/** Uploads what is dropped onto a terminal or a desktop, after asking where to. */
-export function Drop(props: { device: string; name: string; user?: string }): ReactElement {
+/** Uploads what is dropped into the Downloads of a desktop's owner. Without one, or if that fails, it asks where to. */
+export function Drop(props: { device: string; name: string; user?: string; owner?: string }): ReactElement {
 	const t = useText();
 	const [source, setSource] = useState<Source>();
 	const wanted = useRef(source); // the dialog can be cancelled while it connects
@@ -67,12 +69,28 @@ export function Drop(props: { device: string; name: string; user?: string }): Re
 			release();
 		}
 	};
+	const take = async (what: Source): Promise<void> => {
+		if (!props.owner) {
+			setSource(what);
+			return;
+		}
+		const remote = remoteOf(props.device, props.owner);
+		const release = remote.hold();
+		try {
+			upload(remote, await makeDownloads(await remote.connect()), what);
+		} catch (error) {
+			complain(error);
+			setSource(what);
+		} finally {
+			release();
+		}
+	};
 	if (isHost(props.device)) {
 		return <DropZone label={t.hosts.noFiles} take={() => undefined} />;
 	}
 	return (
 		<>
-			<DropZone label={t.files.dropTo(props.name)} take={setSource} />
+			<DropZone label={t.files.dropTo(props.name)} take={(what) => void take(what)} />
 			{source && (
 				<FormDialog title={t.files.uploadTo(summary(source.names, t), props.name)} verb={t.files.upload} close={() => setSource(undefined)} submit={() => submit(source)}>
 					<TextField label={t.files.folder} note={t.files.folderNote} value={folder} set={setFolder} autoFocus />

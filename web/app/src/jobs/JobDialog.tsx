@@ -45,6 +45,8 @@ export interface Task {
 	standing?: boolean;
 	/** The job that the new one replaces, with its machines as they are typed. */
 	replaces?: { job: Job; work: Work; machines: string };
+	/** Is told of a job that runs at once, in place of going to its page. */
+	started?: (job: string) => void;
 }
 
 /** Asks what to do and when, shows where it would run, and signs just that. */
@@ -90,7 +92,11 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 			await jobs.cancel({ job: replaces.job.id }).then(() => refresh("jobs"), complain);
 		}
 		close();
-		go(href("jobs", job));
+		if (task.started && !held) {
+			task.started(job);
+		} else {
+			go(href("jobs", job));
+		}
 	};
 	return (
 		<Dialog

@@ -102,6 +102,7 @@ export const webPage: Text["webPage"] = {
 	what: "Der Port wird hierher weitergeleitet, bis er 30 Minuten lang ungenutzt war.",
 	https: "HTTPS verwenden",
 	ready: "Der Port ist weitergeleitet. Falls sich kein Tab geöffnet hat, nutzen Sie diesen Link:",
+	rdpReady: "Öffnen Sie die Datei mit Ihrem Remotedesktop-Programm. Sie gilt, bis sie 30 Minuten ungenutzt war.",
 	listening: "Lauscht auf",
 	openPort: (port) => `${port} öffnen`,
 	noListeners: "Aus dem Inventar des Geräts lassen sich keine Ports vorschlagen.",

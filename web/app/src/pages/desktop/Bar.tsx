@@ -1,5 +1,6 @@
 import { type ReactElement, useEffect, useState } from "react";
 import type { Desk, Shown } from "../../desk/desk";
+import { later } from "../../lib/later";
 import { Badge, Button, Dot, Name, type Tone } from "../../ui/parts";
 import { pathWord } from "../../ui/Path";
 import { say } from "../../ui/toast";
@@ -7,6 +8,12 @@ import { Clipboard } from "./Clipboard";
 import { Menu, Screens, Specials, whyOf } from "./menus";
 import { Safeguards } from "./Safeguards";
 import { useText } from "./text";
+
+// The dialog of jobs is large, so the first picture does not wait for it.
+const Restart = later(
+	() => import("./Restart"),
+	() => null,
+);
 
 const tones: Record<Shown["phase"], Tone> = { reason: "off", connecting: "warn", asking: "warn", password: "warn", open: "ok", lost: "bad", ended: "off" };
 
@@ -21,6 +28,7 @@ const lock = (navigator as unknown as { keyboard?: KeyboardLock }).keyboard;
 export function Bar(props: {
 	desk: Desk;
 	shown: Shown;
+	device: string;
 	name: string;
 	back: string;
 	/** Another of the device's displays is to be looked at. */
@@ -100,6 +108,7 @@ export function Bar(props: {
 				disabled={!open}
 				onClick={() => setClip(true)}
 			/>
+			{shown.ready !== undefined && <Restart desk={desk} shown={shown} device={props.device} />}
 			<Button
 				look="plain"
 				slim

@@ -16,6 +16,7 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 	const awaited = awaitsPerson(shown.problem) ? shown.problem : undefined;
 	// There was a picture of it.
 	const ended = shown.gone && shown.ready !== undefined && awaited === undefined;
+	const gone = t.desk.gone(shown.display || (shown.ready?.display ?? ""));
 	const again = (
 		<Button slim icon="refresh" onClick={() => desk.connect()}>
 			{t.desk.open}
@@ -33,6 +34,9 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 			))}
 		</div>
 	);
+	if (shown.restartJob !== undefined && awaited === undefined && (shown.phase === "lost" || shown.phase === "connecting")) {
+		return <Say>{desk.retries.awaitsRestart ? t.desk.restarting : t.desk.notBack}</Say>;
+	}
 	switch (shown.phase) {
 		case "reason":
 			return (
@@ -43,7 +47,7 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 		case "connecting":
 			return (
 				<Say>
-					<div>{ended ? t.desk.gone(shown.display) : shown.ready !== undefined ? t.desk.connectingAgain : t.desk.connecting}</div>
+					<div>{ended ? gone : shown.ready !== undefined ? t.desk.connectingAgain : t.desk.connecting}</div>
 					{ended && instead}
 				</Say>
 			);
@@ -60,7 +64,7 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 				<Say>
 					<div>
 						{awaited !== undefined && <Why problem={awaited} />}
-						{ended ? t.desk.gone(shown.display) : awaited === undefined && told !== "" && <bdi>{told}</bdi>}
+						{ended ? gone : awaited === undefined && told !== "" && <bdi>{told}</bdi>}
 						<div>{(ended ? t.desk.askedAgain : told !== "" ? t.desk.tryingAgain : t.terminal.reconnecting)(left(shown.retryAt))}</div>
 					</div>
 					{again}
@@ -71,7 +75,7 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 			return (
 				<Say>
 					{ended || shown.problem === undefined ? (
-						<div>{ended ? t.desk.gone(shown.display) : t.desk.ended}</div>
+						<div>{ended ? gone : t.desk.ended}</div>
 					) : (
 						<Why problem={shown.problem} />
 					)}

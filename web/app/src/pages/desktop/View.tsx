@@ -69,13 +69,14 @@ export function DesktopView(props: {
 				<Bar
 					desk={desk}
 					shown={shown}
+					device={props.device}
 					name={props.name}
 					back={hostPage(props.device) ?? href("devices", props.device)}
 					choose={choose}
 				/>
 			)}
 			<div className={`desk-view ${shown?.ready === undefined ? "blank" : open ? "" : "stale"}`} ref={box}>
-				<Drop device={props.device} name={props.name} />
+				<Drop device={props.device} name={props.name} owner={open ? shown.ready?.owner : undefined} />
 				{desk !== undefined && shown !== undefined && (
 					<>
 						<Over desk={desk} shown={shown} choose={choose} />

@@ -49,6 +49,11 @@ export const de: Words = {
 		locksOnLeaving: "Sperrt beim Verlassen",
 		blockInput: "Tastatur und Maus am Gerät blockieren",
 		inputBlocked: "Eingabe blockiert",
+		restart: "Neu starten",
+		restartNote: "Diese Seite wartet dann zehn Minuten und öffnet den Desktop wieder.",
+		restartJob: "Neustart beauftragt",
+		restarting: "Das Gerät startet neu. Sein Desktop öffnet sich hier, sobald es zurück ist.",
+		notBack: "Der Desktop ist zehn Minuten nach dem Neustart nicht zurück. Prüfen Sie die Seite des Geräts.",
 		specials: "Sondertasten",
 		keyboard: "Tastatur einblenden",
 		specialNames: {

@@ -47,6 +47,11 @@ export const en = {
 		locksOnLeaving: "Locks on leaving",
 		blockInput: "Block the device's keyboard and mouse",
 		inputBlocked: "Input blocked",
+		restart: "Restart",
+		restartNote: "This page then waits ten minutes, and opens the desktop again.",
+		restartJob: "Restart ordered",
+		restarting: "The device is restarting. Its desktop opens here when it is back.",
+		notBack: "The desktop is not back ten minutes after the restart. Check the device's page.",
 		specials: "Special keys",
 		keyboard: "Show the keyboard",
 		specialNames: {

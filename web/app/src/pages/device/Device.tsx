@@ -5,11 +5,12 @@ import { useAgentless } from "../../api/agentless";
 import { api } from "../../api/clients";
 import { problemOf } from "../../api/fault";
 import { useDescription } from "../../api/fleet";
-import { useDevices, useMine, usePeers, useWhoami } from "../../api/queries";
+import { useDevices, useMine, usePeers, useWhoami, useWindows } from "../../api/queries";
 import { prepareWorker } from "../../desk/spare";
 import { Revoke } from "../../device/Revoke";
 import { FilePanel } from "../../files/Panel";
 import { OpenPage } from "../../forward/OpenPage";
+import { RdpButton } from "../../forward/RdpButton";
 import type { Device as DeviceRow, Path } from "../../gen/local_pb";
 import Act, { Menu } from "../../jobs/Act";
 import { useAct } from "../../lib/act";
@@ -121,6 +122,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 	const mine = places?.find((p) => p.device === d.id);
 	const may = (...verbs: string[]): boolean => allows(mine?.verbs, ...verbs);
 	const [shell, screen] = [may("shell"), may("view", "control")];
+	const windows = useWindows([d.id]);
 	const state = stateOf(d);
 	const near = works && remote && !d.revoked && d.online;
 	useEffect(() => {
@@ -171,6 +173,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 									{t.webPage.open}
 								</Button>
 							)}
+							{remote && windows && d.ownership !== "byod" && <RdpButton device={d} disabled={!d.online || !may("forward")} />}
 							{!client && d.ownership !== "byod" && <Act devices={[d.id]} />}
 							{managesDevice(who, d) && (
 								<Menu items={[{ label: t.edit.open, act: () => setEditing(true) }, ...(self ? [] : [{ label: t.device.revoke, act: () => setRevoking(true) }])]}>

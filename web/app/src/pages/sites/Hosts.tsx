@@ -1,5 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { OpenPage } from "../../forward/OpenPage";
+import { RdpButton } from "../../forward/RdpButton";
 import type { Host, Site } from "../../gen/site_pb";
 import { words } from "../../lib/edit";
 import { go, href, useRoute } from "../../lib/router";
@@ -94,6 +95,7 @@ function Actions({ site, host, open }: { site: Site; host: Host; open: (action: 
 			{allows(host.verbs, "shell") && button("terminal", t.device.terminal, () => openTerminal(name, name))}
 			{allows(host.verbs, "forward") && button("globe", w.page, () => open("page"))}
 			{allows(host.verbs, "view", "control") && button("devices", t.desk.title, () => go(desktop))}
+			{allows(host.verbs, "forward") && <RdpButton slim device={{ id: name, name }} disabled={down} />}
 			<EditButton icon="trash" label={t.sites.removeIt(host.name)} onClick={() => open("remove")} />
 		</div>
 	);
