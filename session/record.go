@@ -65,4 +65,6 @@ type Recorder interface {
 	SeekPoint()
 	// Cut says that the rest of the session is left out.
 	Cut()
+	// OmitInput counts bytes of standard input that no terminal echoes, and that so leave no trace.
+	OmitInput(bytes int)
 }

@@ -38,6 +38,8 @@ type recordingJSON struct {
 	TakenFrom  string      `json:"taken_from,omitempty"`
 	Bytes      int64       `json:"bytes"`
 	Matches    []matchJSON `json:"matches,omitempty"`
+	// OmittedInput is in bytes.
+	OmittedInput uint64 `json:"omitted_input"`
 }
 
 type matchJSON struct {
@@ -51,7 +53,7 @@ func recordingJSONOf(r *recordingv1.Recording) recordingJSON {
 		Started: fine(millis(r.GetStarted())), Seconds: float64(r.GetMillis()) / 1000, Complete: r.GetState() == "complete",
 		State: r.GetState(), Locked: r.GetLocked(), Recording: r.GetId(), Customer: r.GetCustomer(),
 		OSUser: r.GetOsUser(), Reason: r.GetReason(), Resumes: r.GetResumes(), Bytes: r.GetBytes(),
-		Watches: r.GetWatches(), TakenFrom: r.GetTakenFrom(),
+		Watches: r.GetWatches(), TakenFrom: r.GetTakenFrom(), OmittedInput: r.GetOmittedInput(),
 	}
 	for _, m := range r.GetMatches() {
 		out.Matches = append(out.Matches, matchJSON{Seconds: float64(m.GetMillis()) / 1000, Line: m.GetLine()})
@@ -89,6 +91,20 @@ func explainState(state string) string {
 		"no-room":    "it was deleted to make room for newer ones",
 		"locked":     "it is older than your admin right; the machine of an earlier admin passes the key on when it is online",
 	}[state]
+}
+
+// sayOmittedInput names the recordings that lack what their command was sent.
+func (a *app) sayOmittedInput(list []*recordingv1.Recording) {
+	var names []string
+	for _, r := range list {
+		if r.GetOmittedInput() > 0 {
+			names = append(names, short(r.GetSession()))
+		}
+	}
+	if len(names) > 0 {
+		a.say("Standard input may hold commands, and is neither recorded nor searched. It is missing from %s: %s.",
+			count(uint64(len(names)), "recording"), printable(fault.FirstNames(names)))
+	}
 }
 
 // playTime is a time within a recording: 1:05, or 2:01:05.
@@ -158,12 +174,17 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 	out := []recordingJSON{}
 	var rows [][]string
 	states := map[string]bool{}
+	anyLacksInput := slices.ContainsFunc(list, func(r *recordingv1.Recording) bool { return r.GetOmittedInput() > 0 })
 	for _, r := range list {
 		out = append(out, recordingJSONOf(r))
 		states[recordingState(r)] = true
 		row := []string{short(r.GetSession()), clock(millis(r.GetStarted())), whoIsRecorded(r), r.GetDevice()}
 		if req.GetSearch() == "" {
-			rows = append(rows, append(row, r.GetKind(), playTime(r.GetMillis()), recordingState(r), r.GetReason()))
+			row = append(row, r.GetKind(), playTime(r.GetMillis()), recordingState(r), r.GetReason())
+			if anyLacksInput {
+				row = append(row, onlyIf(r.GetOmittedInput() > 0, count(r.GetOmittedInput(), "byte")+" of standard input"))
+			}
+			rows = append(rows, row)
 		}
 		for _, m := range r.GetMatches() {
 			rows = append(rows, append(slices.Clip(row), recordingState(r), playTime(m.GetMillis()), m.GetLine()))
@@ -181,6 +202,8 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 		return nil
 	case req.GetSearch() != "":
 		heading = []string{"ID", "STARTED", "WHO", "ON", "STATE", "AT", "LINE"}
+	case anyLacksInput:
+		heading = append(heading, "LACKS")
 	}
 	err := a.table(heading, dashed(rows))
 	for _, state := range slices.Sorted(maps.Keys(states)) {
@@ -195,11 +218,14 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 func (a *app) sayUnread(all *recordingv1.ListRecordingsResponse) {
 	byState := map[string][]string{}
 	for _, r := range all.GetUnsearched() {
-		byState[recordingState(r)] = append(byState[recordingState(r)], short(r.GetSession()))
+		if state := recordingState(r); state != "complete" {
+			byState[state] = append(byState[state], short(r.GetSession()))
+		}
 	}
 	for _, state := range slices.Sorted(maps.Keys(byState)) {
 		a.say("Not searched in full (%s): %s.", state, printable(fault.FirstNames(byState[state])))
 	}
+	a.sayOmittedInput(slices.Concat(all.GetRecordings(), all.GetUnsearched()))
 	if silent := slices.Compact(slices.Sorted(slices.Values(all.GetSilent()))); len(silent) > 0 {
 		a.say("These controllers did not answer, and may have more: %s.", printable(strings.Join(silent, ", ")))
 	}
@@ -209,10 +235,11 @@ func newSessionsExport(a *app) *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
 		Use:   "export ID --out FILE",
-		Short: "Save a recorded terminal as asciicast v2",
+		Short: "Save a recording as a file that plays without warren",
 		Long: `Save the recording of a terminal or a command as asciicast v2, which asciinema
-plays. The beginning of the ID is enough. Every part is checked, and no file is
-written of a recording that was altered.
+plays, or that of a desktop as an HTML page, which a browser plays. The beginning
+of the ID is enough. Every part is checked, and no file is written of a recording
+that was altered.
 
 The file is not encrypted, and only you can read it.`,
 		Example: "  warren sessions export 1a2b3c4d --out session.cast\n  warren sessions export 1a2b3c4d --out - | asciinema play -",
@@ -229,7 +256,7 @@ The file is not encrypted, and only you can read it.`,
 		}),
 	}
 	cmd.Flags().StringVar(&path, "out", "", "the file to write, or - for standard output")
-	_ = cmd.MarkFlagFilename("out", "cast") // the flag is there
+	_ = cmd.MarkFlagFilename("out", "cast", "html") // the flag is there
 	return cmd
 }
 
@@ -247,6 +274,11 @@ func (a *app) exportRecording(ctx context.Context, c *client.Local, word, path s
 	if why := explainState(r.GetState()); why != "" {
 		a.say("The recording is not complete: %s.", why)
 	}
+	a.sayOmittedInput([]*recordingv1.Recording{r})
+	if r.GetKind() == "desktop" && !strings.HasSuffix(path, ".html") {
+		a.say("A desktop is saved as a web page. A browser plays it if its name ends with .html.")
+	}
+
 	switch {
 	case path == "-":
 	case a.json:

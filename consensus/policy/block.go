@@ -5,7 +5,7 @@ package policy
 func (p *Policy) HasBlock() bool { return p != nil && p.blocking }
 
 // canBlock reports whether the keyboard and mouse of this kind of target may ever be blocked.
-func (k kind) canBlock() bool { return k != kindBYOD && k != kindLAN }
+func (k targetKind) canBlock() bool { return k != kindBYOD && k != kindLAN }
 
 // describeBlock returns the end of a decision's reason, if a grant lets the technician block input.
 func (c *Compiled) describeBlock(technician, device int, verb Verb) string {

@@ -38,6 +38,9 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 	deadline := time.Now().Add(searchTime)
 	for i, copies := range p.recordings {
 		v := s.verify(copies)
+		if v.confirmed.NoPicture {
+			continue
+		}
 		if len(s.keys.lacking(v)) > 0 {
 			s.keys.wake()
 		}
@@ -86,7 +89,7 @@ func search(ctx context.Context, v *verified, described *recordingv1.Recording, 
 	switch {
 	case len(described.GetMatches()) > 0:
 		out.Recordings = append(out.Recordings, described)
-	case err != nil || described.GetState() == missing:
+	case err != nil || described.GetState() == missing || described.GetState() == cut || described.GetOmittedInput() > 0:
 		out.Unsearched = append(out.Unsearched, described)
 	}
 }

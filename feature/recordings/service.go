@@ -52,6 +52,9 @@ func (s service) named(ctx context.Context, word string) (*verified, error) {
 		return nil, fault.New(fault.Unavailable, "the recording %.40q was not found, and %s did not answer", word, fault.FirstNames(p.silent)).Try("warren status")
 	case len(p.recordings) == 1:
 		v := s.verify(p.recordings[0])
+		if v.confirmed.NoPicture {
+			return nil, fault.New(fault.NotFound, "the session %.40q showed no picture, so it has no recording", word).Try("warren audit, which says why")
+		}
 		// A controller could answer with another recording.
 		if strings.HasPrefix(v.id, prefix) || v.header == nil || strings.HasPrefix(v.header.GetSession(), prefix) {
 			return v, nil
@@ -140,11 +143,12 @@ func (s service) Export(ctx context.Context, req *recordingv1.GetRecordingReques
 		return err
 	}
 	described := r.describe(s.host.Machine.Trust())
-	if described.GetKind() == session.DesktopRecording {
-		return fault.New(fault.Invalid, "this is the recording of a desktop, and only terminals and commands can be exported").
-			Try("warren console, whose page Recordings plays it")
-	}
 	out := bufio.NewWriterSize(exportStream{stream}, exportBytes)
+	if described.GetKind() == session.DesktopRecording {
+		r.correct(described)
+		return exportDesktop(ctx, out, r, described)
+	}
+
 	title := fmt.Sprintf("%s as %s on %s", described.GetTechnician(), described.GetOsUser(), described.GetDevice())
 	cast := recording.NewCast(out, title, recording.Started(r.id))
 	var unsent error

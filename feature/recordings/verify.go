@@ -152,7 +152,7 @@ func (v *verified) stateIfWhole() string {
 // describe is the recording as lists show it. Without a header, the names of the device and the
 // technician come from the trust log as it is now.
 func (v *verified) describe(log *trust.Log) *recordingv1.Recording {
-	out := &recordingv1.Recording{Id: v.id, Started: recording.Started(v.id).UnixMilli(), State: v.state()}
+	out := &recordingv1.Recording{Id: v.id, Started: recording.Started(v.id).UnixMilli(), State: v.state(), OmittedInput: v.confirmed.OmittedInput}
 	if len(v.playable) > 0 {
 		out.Millis = v.playable[0].GetMillis()
 		out.Bytes = v.playable[0].GetBytes()

@@ -14,9 +14,11 @@ import (
 const MarkWord = " recording "
 
 const (
-	customerWords = "of customer "
-	chainFormat   = "has %d chunks with the hash %s"
-	cutWords      = " and is cut short"
+	customerWords  = "of customer "
+	chainFormat    = "has %d chunks with the hash %s"
+	cutWords       = " and is cut short"
+	inputFormat    = "; %d bytes of standard input are not recorded"
+	noPictureWords = "; no picture was shown"
 )
 
 // Mark is a device's entry in the audit log about a recording. It either announces the recording,
@@ -25,6 +27,8 @@ const (
 //
 //	terminal recording ID of customer CODE
 //	terminal recording ID has 12 chunks with the hash HASH and is cut short
+//
+// One remark may follow the hash, behind a semicolon, where older releases ignore it.
 type Mark struct {
 	Kind, ID string // Kind is "terminal", "command" or "desktop"
 	// Customer is only in the mark that opens a recording.
@@ -35,6 +39,10 @@ type Mark struct {
 	Chunks uint64
 	// Cut is true if the rest of the session was not recorded.
 	Cut bool
+	// OmittedInput is how many bytes a command without a terminal was sent on standard input.
+	OmittedInput uint64
+	// NoPicture is true for a desktop that ended before it showed anything.
+	NoPicture bool
 }
 
 // Confirms reports whether the mark has a hash.
@@ -48,10 +56,32 @@ func (m Mark) String() string {
 		if m.Cut {
 			text += cutWords
 		}
+		text += m.remark()
 	case m.Customer != "":
 		text += " " + customerWords + m.Customer
 	}
 	return text
+}
+
+func (m Mark) remark() string {
+	switch {
+	case m.NoPicture:
+		return noPictureWords
+	case m.OmittedInput > 0:
+		return fmt.Sprintf(inputFormat, m.OmittedInput)
+	}
+	return ""
+}
+
+// withRemark returns m with the remark that text begins with, if it does.
+func (m Mark) withRemark(text string) Mark {
+	remarked := m
+	remarked.NoPicture = strings.HasPrefix(text, noPictureWords)
+	_, _ = fmt.Sscanf(text, inputFormat, &remarked.OmittedInput) // the comparison below decides
+	if m.Confirms() && strings.HasPrefix(text, remarked.remark()) {
+		return remarked
+	}
+	return m
 }
 
 // ParseMark reads the mark that a note's text begins with, if it has one.
@@ -74,5 +104,5 @@ func ParseMark(note string) (m Mark, ok bool) {
 		m.Customer = strings.TrimPrefix(rest, customerWords)
 	}
 
-	return m, m.String() == text
+	return m.withRemark(note[len(text):]), m.String() == text
 }

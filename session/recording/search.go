@@ -30,6 +30,7 @@ type Search struct {
 
 // NewSearch returns a search for text, which has at most MaxSearch bytes.
 func NewSearch(text string) *Search {
+	text = strings.ReplaceAll(text, "\t", " ") // as vt.Lines does with the output
 	s := &Search{text: bytes.ToLower([]byte(text))}
 	s.lines.Line = s.searchLine
 	return s

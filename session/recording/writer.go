@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -64,6 +65,9 @@ type Writer struct {
 	spare     []byte       // the buffer of a stored chunk, for reuse
 	truncated bool         // the rest of the session is not recorded
 	stopped   bool
+	hasEvents bool
+
+	omittedInput atomic.Uint64 // bytes
 }
 
 // plainChunk is a chunk before it is compressed and encrypted.
@@ -136,6 +140,7 @@ func (w *Writer) Add(kind session.EventKind, data []byte) {
 		return
 	}
 
+	w.hasEvents = true
 	now := time.Since(w.started).Milliseconds()
 	if len(w.current.events) == 0 {
 		w.current.From = now
@@ -161,6 +166,9 @@ func (w *Writer) Cut() {
 	defer w.mu.Unlock()
 	w.truncated = true
 }
+
+// OmitInput counts standard input that is not recorded.
+func (w *Writer) OmitInput(bytes int) { w.omittedInput.Add(uint64(bytes)) }
 
 // endChunk hands the open chunk to Run, unless it is empty. The caller holds w.mu.
 func (w *Writer) endChunk() {
@@ -189,6 +197,7 @@ func (w *Writer) Run(ctx context.Context, note func(string)) error {
 	w.waiting = nil
 	w.auditEntry.Head = w.head
 	w.auditEntry.Cut = w.truncated || err != nil
+	w.auditEntry.NoPicture = w.auditEntry.Kind == session.DesktopRecording && !w.hasEvents && err == nil
 	return err
 }
 
@@ -259,4 +268,8 @@ func (w *Writer) storeWaiting() error {
 }
 
 // Mark returns the audit log's text about the recording so far.
-func (w *Writer) Mark() string { return w.auditEntry.String() }
+func (w *Writer) Mark() string {
+	mark := w.auditEntry
+	mark.OmittedInput = w.omittedInput.Load()
+	return mark.String()
+}

@@ -51,3 +51,6 @@ func (r *Recorder) Events() (events []Recorded, cut bool) {
 	defer r.mu.Unlock()
 	return slices.Clone(r.events), r.cut
 }
+
+// OmitInput implements session.Recorder.
+func (*Recorder) OmitInput(int) {}

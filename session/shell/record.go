@@ -121,6 +121,10 @@ func (r *recordedStream) Receive(ctx context.Context) ([]byte, error) {
 	}
 
 	f, err := decodeFrame(message)
+	if err == nil && f.kind == frameStdin && !r.terminal {
+		r.recorder.OmitInput(len(f.data))
+	}
+
 	isResize := err == nil && f.kind == frameResize
 	hasSize := f.columns > 0 && f.rows > 0
 	setsOwnSize := r.terminal && !r.watching

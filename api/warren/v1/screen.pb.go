@@ -130,6 +130,8 @@ type ScreenEvent struct {
 	//	*ScreenEvent_Displays
 	//	*ScreenEvent_Ended
 	//	*ScreenEvent_PasswordWanted
+	//	*ScreenEvent_LocksOnLeaving
+	//	*ScreenEvent_InputBlocked
 	Event         isScreenEvent_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -271,6 +273,24 @@ func (x *ScreenEvent) GetPasswordWanted() *ScreenPasswordWanted {
 	return nil
 }
 
+func (x *ScreenEvent) GetLocksOnLeaving() bool {
+	if x != nil {
+		if x, ok := x.Event.(*ScreenEvent_LocksOnLeaving); ok {
+			return x.LocksOnLeaving
+		}
+	}
+	return false
+}
+
+func (x *ScreenEvent) GetInputBlocked() bool {
+	if x != nil {
+		if x, ok := x.Event.(*ScreenEvent_InputBlocked); ok {
+			return x.InputBlocked
+		}
+	}
+	return false
+}
+
 type isScreenEvent_Event interface {
 	isScreenEvent_Event()
 }
@@ -325,6 +345,16 @@ type ScreenEvent_PasswordWanted struct {
 	PasswordWanted *ScreenPasswordWanted `protobuf:"bytes,11,opt,name=password_wanted,json=passwordWanted,proto3,oneof"`
 }
 
+type ScreenEvent_LocksOnLeaving struct {
+	// The device confirms whether it will lock the screen when the session ends.
+	LocksOnLeaving bool `protobuf:"varint,12,opt,name=locks_on_leaving,json=locksOnLeaving,proto3,oneof"`
+}
+
+type ScreenEvent_InputBlocked struct {
+	// The keyboard and mouse at the device are now blocked, or no longer.
+	InputBlocked bool `protobuf:"varint,13,opt,name=input_blocked,json=inputBlocked,proto3,oneof"`
+}
+
 func (*ScreenEvent_Ready) isScreenEvent_Event() {}
 
 func (*ScreenEvent_Cursor) isScreenEvent_Event() {}
@@ -346,6 +376,10 @@ func (*ScreenEvent_Displays) isScreenEvent_Event() {}
 func (*ScreenEvent_Ended) isScreenEvent_Event() {}
 
 func (*ScreenEvent_PasswordWanted) isScreenEvent_Event() {}
+
+func (*ScreenEvent_LocksOnLeaving) isScreenEvent_Event() {}
+
+func (*ScreenEvent_InputBlocked) isScreenEvent_Event() {}
 
 // ScreenPasswordWanted: a LAN host's VNC server asks for its password.
 type ScreenPasswordWanted struct {
@@ -416,7 +450,10 @@ type ScreenReady struct {
 	// Those of limits, one by one.
 	Said []*Said `protobuf:"bytes,12,rep,name=said,proto3" json:"said,omitempty"`
 	// The device records the session.
-	Recorded      bool `protobuf:"varint,13,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	Recorded bool `protobuf:"varint,13,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	// The viewer may offer lock_on_leaving, and block_input.
+	CanLock       bool `protobuf:"varint,14,opt,name=can_lock,json=canLock,proto3" json:"can_lock,omitempty"`
+	CanBlock      bool `protobuf:"varint,15,opt,name=can_block,json=canBlock,proto3" json:"can_block,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -538,6 +575,20 @@ func (x *ScreenReady) GetSaid() []*Said {
 func (x *ScreenReady) GetRecorded() bool {
 	if x != nil {
 		return x.Recorded
+	}
+	return false
+}
+
+func (x *ScreenReady) GetCanLock() bool {
+	if x != nil {
+		return x.CanLock
+	}
+	return false
+}
+
+func (x *ScreenReady) GetCanBlock() bool {
+	if x != nil {
+		return x.CanBlock
 	}
 	return false
 }
@@ -1210,6 +1261,8 @@ type ScreenInput struct {
 	//	*ScreenInput_Special
 	//	*ScreenInput_Held
 	//	*ScreenInput_Password
+	//	*ScreenInput_LockOnLeaving
+	//	*ScreenInput_BlockInput
 	Input         isScreenInput_Input `protobuf_oneof:"input"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1360,6 +1413,24 @@ func (x *ScreenInput) GetPassword() string {
 	return ""
 }
 
+func (x *ScreenInput) GetLockOnLeaving() bool {
+	if x != nil {
+		if x, ok := x.Input.(*ScreenInput_LockOnLeaving); ok {
+			return x.LockOnLeaving
+		}
+	}
+	return false
+}
+
+func (x *ScreenInput) GetBlockInput() bool {
+	if x != nil {
+		if x, ok := x.Input.(*ScreenInput_BlockInput); ok {
+			return x.BlockInput
+		}
+	}
+	return false
+}
+
 type isScreenInput_Input interface {
 	isScreenInput_Input()
 }
@@ -1416,6 +1487,15 @@ type ScreenInput_Password struct {
 	Password string `protobuf:"bytes,12,opt,name=password,proto3,oneof"`
 }
 
+type ScreenInput_LockOnLeaving struct {
+	// Each of these is confirmed by an event, or refused by a note.
+	LockOnLeaving bool `protobuf:"varint,13,opt,name=lock_on_leaving,json=lockOnLeaving,proto3,oneof"`
+}
+
+type ScreenInput_BlockInput struct {
+	BlockInput bool `protobuf:"varint,14,opt,name=block_input,json=blockInput,proto3,oneof"`
+}
+
 func (*ScreenInput_Ack) isScreenInput_Input() {}
 
 func (*ScreenInput_Key) isScreenInput_Input() {}
@@ -1439,6 +1519,10 @@ func (*ScreenInput_Special) isScreenInput_Input() {}
 func (*ScreenInput_Held) isScreenInput_Input() {}
 
 func (*ScreenInput_Password) isScreenInput_Input() {}
+
+func (*ScreenInput_LockOnLeaving) isScreenInput_Input() {}
+
+func (*ScreenInput_BlockInput) isScreenInput_Input() {}
 
 // ScreenAck: all frames up to number are painted.
 type ScreenAck struct {
@@ -1492,7 +1576,10 @@ type ScreenKey struct {
 	Key   string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Down  bool                   `protobuf:"varint,3,opt,name=down,proto3" json:"down,omitempty"`
 	// Bit 0 shift, 1 ctrl, 2 alt, 3 meta, 4 altgr, 5 caps lock, 6 num lock.
-	Modifiers     uint32 `protobuf:"varint,4,opt,name=modifiers,proto3" json:"modifiers,omitempty"`
+	Modifiers uint32 `protobuf:"varint,4,opt,name=modifiers,proto3" json:"modifiers,omitempty"`
+	// The key pastes what the viewer has copied last, so it is dropped if the
+	// device has refused that copy.
+	Pastes        bool `protobuf:"varint,5,opt,name=pastes,proto3" json:"pastes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1553,6 +1640,13 @@ func (x *ScreenKey) GetModifiers() uint32 {
 		return x.Modifiers
 	}
 	return 0
+}
+
+func (x *ScreenKey) GetPastes() bool {
+	if x != nil {
+		return x.Pastes
+	}
+	return false
 }
 
 type ScreenPointer struct {
@@ -1894,7 +1988,7 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\n" +
 	"max_height\x18\x04 \x01(\rR\tmaxHeight\x12\x16\n" +
 	"\x06resize\x18\x05 \x01(\bR\x06resize\x12\x18\n" +
-	"\avirtual\x18\x06 \x01(\bR\avirtual\"\xe3\x04\n" +
+	"\avirtual\x18\x06 \x01(\bR\avirtual\"\xb6\x05\n" +
 	"\vScreenEvent\x12.\n" +
 	"\x05ready\x18\x01 \x01(\v2\x16.warren.v1.ScreenReadyH\x00R\x05ready\x121\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x17.warren.v1.ScreenCursorH\x00R\x06cursor\x122\n" +
@@ -1907,10 +2001,12 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\bdisplays\x18\t \x01(\v2\x19.warren.v1.ScreenDisplaysH\x00R\bdisplays\x12'\n" +
 	"\x05ended\x18\n" +
 	" \x01(\v2\x0f.warren.v1.SaidH\x00R\x05ended\x12J\n" +
-	"\x0fpassword_wanted\x18\v \x01(\v2\x1f.warren.v1.ScreenPasswordWantedH\x00R\x0epasswordWantedB\a\n" +
+	"\x0fpassword_wanted\x18\v \x01(\v2\x1f.warren.v1.ScreenPasswordWantedH\x00R\x0epasswordWanted\x12*\n" +
+	"\x10locks_on_leaving\x18\f \x01(\bH\x00R\x0elocksOnLeaving\x12%\n" +
+	"\rinput_blocked\x18\r \x01(\bH\x00R\finputBlockedB\a\n" +
 	"\x05event\",\n" +
 	"\x14ScreenPasswordWanted\x12\x14\n" +
-	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\xac\x03\n" +
+	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\xe4\x03\n" +
 	"\vScreenReady\x12\x18\n" +
 	"\adisplay\x18\x01 \x01(\tR\adisplay\x12\x14\n" +
 	"\x05width\x18\x02 \x01(\rR\x05width\x12\x16\n" +
@@ -1925,7 +2021,9 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	" \x01(\tR\x05owner\x124\n" +
 	"\bdisplays\x18\v \x03(\v2\x18.warren.v1.ScreenDisplayR\bdisplays\x12#\n" +
 	"\x04said\x18\f \x03(\v2\x0f.warren.v1.SaidR\x04said\x12\x1a\n" +
-	"\brecorded\x18\r \x01(\bR\brecorded\"F\n" +
+	"\brecorded\x18\r \x01(\bR\brecorded\x12\x19\n" +
+	"\bcan_lock\x18\x0e \x01(\bR\acanLock\x12\x1b\n" +
+	"\tcan_block\x18\x0f \x01(\bR\bcanBlock\"F\n" +
 	"\x0eScreenDisplays\x124\n" +
 	"\bdisplays\x18\x01 \x03(\v2\x18.warren.v1.ScreenDisplayR\bdisplays\"9\n" +
 	"\rScreenDisplay\x12\x12\n" +
@@ -1970,7 +2068,7 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\n" +
 	"ScreenNote\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12#\n" +
-	"\x04said\x18\x02 \x01(\v2\x0f.warren.v1.SaidR\x04said\"\xa1\x04\n" +
+	"\x04said\x18\x02 \x01(\v2\x0f.warren.v1.SaidR\x04said\"\xee\x04\n" +
 	"\vScreenInput\x12(\n" +
 	"\x03ack\x18\x01 \x01(\v2\x14.warren.v1.ScreenAckH\x00R\x03ack\x12(\n" +
 	"\x03key\x18\x02 \x01(\v2\x14.warren.v1.ScreenKeyH\x00R\x03key\x12\x14\n" +
@@ -1984,15 +2082,19 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\aspecial\x18\n" +
 	" \x01(\tH\x00R\aspecial\x12+\n" +
 	"\x04held\x18\v \x01(\v2\x15.warren.v1.ScreenHeldH\x00R\x04held\x12\x1c\n" +
-	"\bpassword\x18\f \x01(\tH\x00R\bpasswordB\a\n" +
+	"\bpassword\x18\f \x01(\tH\x00R\bpassword\x12(\n" +
+	"\x0flock_on_leaving\x18\r \x01(\bH\x00R\rlockOnLeaving\x12!\n" +
+	"\vblock_input\x18\x0e \x01(\bH\x00R\n" +
+	"blockInputB\a\n" +
 	"\x05input\"#\n" +
 	"\tScreenAck\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\rR\x06number\"c\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\"{\n" +
 	"\tScreenKey\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
 	"\x04down\x18\x03 \x01(\bR\x04down\x12\x1c\n" +
-	"\tmodifiers\x18\x04 \x01(\rR\tmodifiers\"E\n" +
+	"\tmodifiers\x18\x04 \x01(\rR\tmodifiers\x12\x16\n" +
+	"\x06pastes\x18\x05 \x01(\bR\x06pastes\"E\n" +
 	"\rScreenPointer\x12\f\n" +
 	"\x01x\x18\x01 \x01(\x11R\x01x\x12\f\n" +
 	"\x01y\x18\x02 \x01(\x11R\x01y\x12\x18\n" +
@@ -2106,6 +2208,8 @@ func file_warren_v1_screen_proto_init() {
 		(*ScreenEvent_Displays)(nil),
 		(*ScreenEvent_Ended)(nil),
 		(*ScreenEvent_PasswordWanted)(nil),
+		(*ScreenEvent_LocksOnLeaving)(nil),
+		(*ScreenEvent_InputBlocked)(nil),
 	}
 	file_warren_v1_screen_proto_msgTypes[14].OneofWrappers = []any{
 		(*ScreenInput_Ack)(nil),
@@ -2120,6 +2224,8 @@ func file_warren_v1_screen_proto_init() {
 		(*ScreenInput_Special)(nil),
 		(*ScreenInput_Held)(nil),
 		(*ScreenInput_Password)(nil),
+		(*ScreenInput_LockOnLeaving)(nil),
+		(*ScreenInput_BlockInput)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

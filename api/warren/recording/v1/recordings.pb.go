@@ -1105,8 +1105,10 @@ type Recording struct {
 	// Of a search: the first lines that match.
 	Matches []*Match `protobuf:"bytes,16,rep,name=matches,proto3" json:"matches,omitempty"`
 	// As in Header.
-	Watches       string `protobuf:"bytes,17,opt,name=watches,proto3" json:"watches,omitempty"`
-	TakenFrom     string `protobuf:"bytes,18,opt,name=taken_from,json=takenFrom,proto3" json:"taken_from,omitempty"`
+	Watches   string `protobuf:"bytes,17,opt,name=watches,proto3" json:"watches,omitempty"`
+	TakenFrom string `protobuf:"bytes,18,opt,name=taken_from,json=takenFrom,proto3" json:"taken_from,omitempty"`
+	// The bytes of standard input that a command without a terminal was sent. They are not recorded.
+	OmittedInput  uint64 `protobuf:"varint,19,opt,name=omitted_input,json=omittedInput,proto3" json:"omitted_input,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1265,6 +1267,13 @@ func (x *Recording) GetTakenFrom() string {
 		return x.TakenFrom
 	}
 	return ""
+}
+
+func (x *Recording) GetOmittedInput() uint64 {
+	if x != nil {
+		return x.OmittedInput
+	}
+	return 0
 }
 
 type Match struct {
@@ -1710,7 +1719,7 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\x06silent\x18\x04 \x03(\tR\x06silent\x12>\n" +
 	"\n" +
 	"unsearched\x18\x05 \x03(\v2\x1e.warren.recording.v1.RecordingR\n" +
-	"unsearched\"\xf8\x03\n" +
+	"unsearched\"\x9d\x04\n" +
 	"\tRecording\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
@@ -1733,7 +1742,8 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\amatches\x18\x10 \x03(\v2\x1a.warren.recording.v1.MatchR\amatches\x12\x18\n" +
 	"\awatches\x18\x11 \x01(\tR\awatches\x12\x1d\n" +
 	"\n" +
-	"taken_from\x18\x12 \x01(\tR\ttakenFrom\"3\n" +
+	"taken_from\x18\x12 \x01(\tR\ttakenFrom\x12#\n" +
+	"\romitted_input\x18\x13 \x01(\x04R\fomittedInput\"3\n" +
 	"\x05Match\x12\x16\n" +
 	"\x06millis\x18\x01 \x01(\x03R\x06millis\x12\x12\n" +
 	"\x04line\x18\x02 \x01(\tR\x04line\"%\n" +

@@ -270,7 +270,7 @@ type RecordingServiceClient interface {
 	Get(context.Context, *v1.GetRecordingRequest) (*v1.Recording, error)
 	// Read gives one page of a recording's events.
 	Read(context.Context, *v1.ReadRecordingRequest) (*v1.ReadRecordingResponse, error)
-	// Export gives a terminal or a command as asciicast v2.
+	// Export gives a terminal or a command as asciicast v2, and a desktop as an HTML page that plays it.
 	Export(context.Context, *v1.GetRecordingRequest) (RecordingServiceExportClientStream, error)
 }
 
@@ -309,7 +309,7 @@ type RecordingServiceHandler interface {
 	Get(context.Context, *v1.GetRecordingRequest) (*v1.Recording, error)
 	// Read gives one page of a recording's events.
 	Read(context.Context, *v1.ReadRecordingRequest) (*v1.ReadRecordingResponse, error)
-	// Export gives a terminal or a command as asciicast v2.
+	// Export gives a terminal or a command as asciicast v2, and a desktop as an HTML page that plays it.
 	Export(context.Context, *v1.GetRecordingRequest, RecordingServiceExportServerStream) error
 }
 

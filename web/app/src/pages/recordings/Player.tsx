@@ -48,6 +48,7 @@ function Verdict({ recording, playable }: { recording: Recording; playable: bool
 	return (
 		<Note tone={toneOf(recording)}>
 			{word(w.why, stateOf(recording))} {unconfirmed && w.unconfirmed(lasted(Number(recording.confirmedMillis)))}
+			{recording.omittedInput > 0n && <div>{w.omittedInput(Number(recording.omittedInput))}</div>}
 		</Note>
 	);
 }
@@ -141,11 +142,11 @@ function About({ recording: r, playable }: { recording: Recording; playable: boo
 		for await (const { text } of recordingService.export({ id: r.id })) {
 			pieces.push(text);
 		}
-		download(`${r.session.slice(0, 8)}.cast`, joined(pieces));
+		download(`${r.session.slice(0, 8)}.${r.kind === "desktop" ? "html" : "cast"}`, joined(pieces));
 	};
-	const actions = playable && r.kind !== "desktop" && (
+	const actions = playable && (
 		<Button icon="save" disabled={busy} onClick={() => void run(save)}>
-			{w.save}
+			{r.kind === "desktop" ? w.savePage : w.save}
 		</Button>
 	);
 	return (

@@ -71,7 +71,7 @@ function Found({ search }: { search: string }): ReactElement {
 	const pages = data?.pages ?? [];
 	const rows = pages.flatMap((p) => p.recordings);
 	const left = pages.at(-1)?.left ?? 0;
-	const goesOn = search !== "" && hasNextPage && rows.length < enoughFound && error === null;
+	const goesOn = hasNextPage && rows.length < (search === "" ? 1 : enoughFound) && error === null;
 	useEffect(() => {
 		if (goesOn && !isFetching) {
 			void fetchNextPage();
@@ -89,7 +89,7 @@ function Found({ search }: { search: string }): ReactElement {
 			)}
 			{searching && <p role="status">{w.searching(left)}</p>}
 			{search === "" && data === undefined && error === null && <Loading />}
-			{rows.length === 0 && data !== undefined && !searching && error === null && (
+			{rows.length === 0 && data !== undefined && !searching && !goesOn && error === null && (
 				<Card>
 					<Empty icon={page.icon} title={search === "" ? w.empty : w.notFound}>
 						{search === "" ? w.emptyHint : w.notFoundHint}

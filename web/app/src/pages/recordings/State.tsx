@@ -12,7 +12,7 @@ export function toneOf(r: Recording): "ok" | "warn" | "bad" {
 	if (r.state === "altered") {
 		return "bad";
 	}
-	return stateOf(r) === "complete" ? "ok" : "warn";
+	return stateOf(r) === "complete" && r.omittedInput === 0n ? "ok" : "warn";
 }
 
 /** Names the technician, and the colleague whose work they were shown. */
@@ -26,5 +26,11 @@ export function whoOf(r: Recording, w: Words["recordings"]): string {
 /** A list has not read the recording, so it shows none in green. */
 export function State({ recording }: { recording: Recording }): ReactElement {
 	const tone = toneOf(recording);
-	return <Badge tone={tone === "ok" ? undefined : tone}>{word(useText().recordings.states, stateOf(recording))}</Badge>;
+	const w = useText().recordings;
+	return (
+		<>
+			<Badge tone={tone === "ok" ? undefined : tone}>{word(w.states, stateOf(recording))}</Badge>
+			{recording.omittedInput > 0n && <div className="small dim">{w.withoutInput}</div>}
+		</>
+	);
 }

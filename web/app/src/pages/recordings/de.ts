@@ -60,6 +60,9 @@ export const de: Words = {
 		skipPauses: "Pausen überspringen",
 		screen: "Der aufgezeichnete Bildschirm",
 		noVideo: "Dieser Browser kann die bewegten Teile des Bildes nicht abspielen. Versuchen Sie ein aktuelles Chromium oder Firefox.",
+		savePage: "Als Webseite speichern",
+		withoutInput: "ohne Eingabe",
+		omittedInput: (n) => `Der Befehl bekam ${n} Byte auf der Standardeingabe, die weitere Befehle enthalten haben können. Diese Eingabe wird nicht aufgezeichnet.`,
 		save: "Als asciicast speichern",
 	},
 };

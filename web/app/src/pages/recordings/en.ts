@@ -60,6 +60,9 @@ export const en = {
 		skipPauses: "Skip pauses",
 		screen: "The recorded screen",
 		noVideo: "This browser cannot play the moving parts of the picture. Try a current Chromium or Firefox.",
+		savePage: "Save as a web page",
+		withoutInput: "without its input",
+		omittedInput: (n: number) => `The command was sent ${n} byte${s(n)} on standard input, which may have held further commands. That input is not recorded.`,
 		save: "Save as asciicast",
 	},
 };
