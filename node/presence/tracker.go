@@ -86,13 +86,6 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	t.roundMu.Lock()
 	defer t.roundMu.Unlock()
 
-	t.mu.Lock()
-	if time.Since(t.roundAt) < pingCacheTime {
-		defer t.mu.Unlock()
-		return t.roundPaths
-	}
-	t.mu.Unlock()
-
 	currentPlan := t.cfg.Plan()
 	peers := currentPlan.Mesh.Peers
 	neverUp := currentPlan.Silent // permitted peers that have announced no tunnel keys yet
@@ -106,6 +99,10 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 		}
 		peers = slices.DeleteFunc(slices.Clone(peers), func(p mesh.Peer) bool { return hidden(p.ID) })
 		neverUp = slices.DeleteFunc(slices.Clone(neverUp), hidden)
+	}
+
+	if recent, ok := t.recentRound(peers, neverUp); ok {
+		return recent
 	}
 
 	paths := make([]Path, len(peers)+len(neverUp))
@@ -134,6 +131,18 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	t.roundAt = time.Now()
 	t.roundPaths = paths
 	return paths
+}
+
+// recentRound returns the last round of pings, if it is fresh and was of the same machines.
+func (t *Tracker) recentRound(peers []mesh.Peer, neverUp []identity.NodeID) ([]Path, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if time.Since(t.roundAt) >= pingCacheTime || len(t.roundPaths) != len(peers)+len(neverUp) {
+		return nil, false
+	}
+
+	wasPinged := func(path Path, peer mesh.Peer) bool { return path.ID == peer.ID && path.Said.Code != fault.NotUp }
+	return t.roundPaths, slices.EqualFunc(t.roundPaths[:len(peers)], peers, wasPinged)
 }
 
 // pingFilter returns a function that reports whether Look should ping a peer. A ping opens a
