@@ -58,6 +58,7 @@ for package in "${missing[@]}"; do
 	nginx | prometheus | victoria-metrics | smartmontools) systemctl -q disable "$package.service" || true ;;
 	snmpd | lldpd | mosquitto | minidlna | openipmi | prometheus-*-exporter) systemctl -q disable "$package.service" || true ;;
 	avahi-daemon) systemctl -q disable avahi-daemon.service avahi-daemon.socket || true ;;
+	xrdp) systemctl -q disable xrdp.service xrdp-sesman.service || true ;;
 	dnf) systemctl -q disable dnf-makecache.timer || true ;;
 	clamav) systemctl -q disable clamav-freshclam.service || true ;;
 	esac

@@ -39,7 +39,7 @@ type recordingJSON struct {
 	Bytes      int64       `json:"bytes"`
 	Matches    []matchJSON `json:"matches,omitempty"`
 	// OmittedInput is in bytes.
-	OmittedInput uint64 `json:"omitted_input"`
+	OmittedInput uint64 `json:"omitted_input,omitempty"`
 }
 
 type matchJSON struct {

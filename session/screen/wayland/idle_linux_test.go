@@ -66,7 +66,7 @@ func TestTheNoticeFollowsSwaysMonitor(t *testing.T) {
 
 			red := 0
 			for x := range step.size.X {
-				if w.picture.NRGBAAt(x, 11) == color.NRGBA(notice.Alarm()) {
+				if w.picture.NRGBAAt(x, 28) == color.NRGBA(notice.Alarm()) {
 					red++
 				}
 			}

@@ -57,6 +57,8 @@ import { tickets } from "./stories/tickets.mjs";
 import { vms } from "./stories/vms.mjs";
 import { watching } from "./stories/watching.mjs";
 import { rescue } from "./stories/rescue.mjs";
+import { typing } from "./stories/typing.mjs";
+import { unattended } from "./stories/unattended.mjs";
 import { wayland } from "./stories/wayland.mjs";
 import { week } from "./stories/week.mjs";
 import { notepad } from "./stories/windows.mjs";
@@ -66,7 +68,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...lines, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...lines, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.

@@ -151,6 +151,7 @@ async function assist(s) {
 	await pointAndChat(pages);
 	await exchangeFiles(s, pages);
 	await s.show(technician, "assist-technician");
+	await guest.evaluate(() => sessionStorage.clear()); // as a new tab has it
 	await guest.reload();
 	await visible(technician, "The guest is sharing no picture");
 	await share(guest, technician);

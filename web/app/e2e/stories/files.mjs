@@ -1,6 +1,7 @@
 // The file panel. The demo's devices share this machine's disk, so the story sees what arrives.
 import { randomBytes } from "node:crypto";
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { display, opened, watched } from "../screen.mjs";
 import { assert, terminal, until, visible } from "../story.mjs";
@@ -185,23 +186,24 @@ async function outage({ s, page, here, there }) {
 async function dropsElsewhere({ s, page, here, there }) {
 	const x = await display(s);
 	await watched(s, x, "till-files");
-	const pages = {
-		terminal: () => terminal(s, page),
-		desktop: () => s.go(page, `#/devices/till-files/desktop?display=${x.name}`).then(() => opened(page)),
-	};
-	for (const [name, open] of Object.entries(pages)) {
-		await open();
-		await drop(s, page, [put(here, `${name}.txt`, name)], `files-drop-${name}`);
-		await page.getByLabel("Folder on the device").fill(there);
-		await s.picture(page, `files-onto-${name}`);
-		await page.keyboard.press("Enter");
-		await holds(join(there, `${name}.txt`), name);
-		if (name === "terminal") {
-			await page.locator(".xterm-helper-textarea:focus").waitFor({ state: "attached" });
-			await page.keyboard.type("exit 3\n");
-			await page.locator(".term-over").getByText("exit 3").waitFor();
-		}
-	}
+	await terminal(s, page);
+	await drop(s, page, [put(here, "terminal.txt", "terminal")], "files-drop-terminal");
+	await page.getByLabel("Folder on the device").fill(there);
+	await s.picture(page, "files-onto-terminal");
+	await page.keyboard.press("Enter");
+	await holds(join(there, "terminal.txt"), "terminal");
+	await page.locator(".xterm-helper-textarea:focus").waitFor({ state: "attached" });
+	await page.keyboard.type("exit 3\n");
+	await page.locator(".term-over").getByText("exit 3").waitFor();
+
+	// The display belongs to whoever runs this test.
+	const name = `warren-e2e-${randomBytes(6).toString("hex")}`;
+	const arrives = join(userInfo().homedir, "Downloads", name);
+	s.folders.push(arrives);
+	await s.go(page, `#/devices/till-files/desktop?display=${x.name}`);
+	await opened(page);
+	await drop(s, page, [put(here, name, "desktop")], "files-drop-desktop");
+	await holds(arrives, "desktop");
 }
 
 export const files = {

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { countFilm, desk, display, filmOn, keys, opened, same, terminalOn, watched } from "../screen.mjs";
-import { assert, navigate, rows, terminal, until, visible } from "../story.mjs";
+import { assert, navigate, patience, rows, terminal, until, visible } from "../story.mjs";
 
 const canvas = ".replay-stage canvas";
 
@@ -42,6 +42,23 @@ function seek(page, second) {
 }
 
 const pause = (page) => page.getByRole("button", { name: "Pause", exact: true }).click();
+
+/** Plays a desktop's export in a browser without a network. */
+async function exportEndsWith(s, recording, picture) {
+	const file = `${s.folder()}.html`;
+	s.warren("sessions", "export", recording, "--out", file);
+	const page = await (await s.context({ offline: true })).newPage();
+	await page.goto(`file://${file}`);
+	const isAtEnd = async () => (await page.locator("canvas").evaluate((c) => c.toDataURL())) === picture;
+
+	await page.getByLabel("Speed").selectOption("8");
+	await until("the export plays to its end", isAtEnd, patience + 1000 * seconds);
+	await page.getByRole("button", { name: "Play" }).waitFor();
+	await page.getByLabel("Position").fill("3");
+	await until("a seek leads back", async () => !(await isAtEnd()));
+	assert((await page.getByRole("alert", { includeHidden: true }).textContent()) === "", "the exported player complains");
+	await s.picture(page, "recording-export");
+}
 
 export const recordings = {
 	async recordings(s) {
@@ -115,6 +132,9 @@ export const recordings = {
 		const scroll = `until [ -e ${stop} ]; do i=$((i+1)); echo "$i $(date +%N) the quick brown fox jumps over $((i*i)) lazy dogs"; sleep 0.02; done`;
 		terminalOn(s, x, `${scroll}; touch ${stopped}; sleep 6000`, "200x56+0+0");
 		await recorded(s, x, "till-31");
+		const refused = await desk(s, "till-31", { name: ":299" });
+		await visible(refused, "no display :299");
+		await refused.close();
 		const live = await desk(s, "till-31", x, {}, "", countFilm);
 		await opened(live);
 		await live.locator(".desk-bar").getByText("recorded").waitFor();
@@ -150,6 +170,8 @@ export const recordings = {
 		assert((await page.locator(canvas).evaluate((c) => c.toDataURL())) === last, "the replay ends with another picture than the session");
 		assert((await page.getByText("cannot play").count()) + (await page.getByRole("alert").count()) === 0, "the player complains");
 		await s.show(page, "recording-desktop");
+		assert(listed(s, "till-31").filter((r) => r.kind === "desktop").length === 1, "a session without a picture is listed");
+		await exportEndsWith(s, recording, last);
 		times.sort((a, b) => a - b);
 		s.measure("seeks", `${times[12]} ms, at most ${times.at(-1)} ms, in ${length.toFixed(0)} s of ${(bytes / 1e6).toFixed(1)} MB`);
 	},

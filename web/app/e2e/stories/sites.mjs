@@ -6,6 +6,7 @@ import { fakeSites, hostile } from "../fake.mjs";
 import { bytesOf, joined, opened, place } from "../screen.mjs";
 import { assert, navigate, rows, until, visible } from "../story.mjs";
 import { onlyEnglish } from "../words.mjs";
+import { opensRdp } from "../rdp.mjs";
 import { look } from "./german.mjs";
 
 const nas = "127.0.11.5";
@@ -124,6 +125,7 @@ async function hosts(s, page) {
 		s.measure("SSH", "left out, as sshd needs root to check a password");
 		return;
 	}
+	await opensRdp(s, page, row(page, nas), nas);
 	const fingerprint = sshServer(s, port);
 	await button(row(page, nas), "Terminal").click();
 	for (const [prompt, answer] of [["User on", "storage"], [fingerprint, "yes"], ["Password of", password], ["$", "echo $USER-$((6*7)); exit"]]) {

@@ -9,7 +9,7 @@ import { assert, patience, until, visible } from "../story.mjs";
 const nobody = 65_534;
 
 /** A user's runtime folder, and programs that run in it. sway refuses root, so they are then nobody's. */
-function login(s, env) {
+export function login(s, env) {
 	const dir = mkdtempSync(join(tmpdir(), "warren-e2e-wayland-"));
 	s.folders.push(dir);
 	const user = process.getuid() === 0 ? { uid: nobody, gid: nobody } : {};
@@ -29,7 +29,7 @@ function login(s, env) {
 }
 
 /** Opens the desktop of a new machine whose node was started on a compositor, without naming a display. */
-async function shown(s, name, socket) {
+export async function shown(s, name, socket) {
 	await joined(s, name, "", [], [], { WAYLAND_DISPLAY: socket });
 	await until("the device is there", () => JSON.parse(s.warren("ping", name, "--json")).ok, 60_000);
 	const page = await (await s.context()).newPage();

@@ -1,0 +1,95 @@
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { contentOf, maxClip } from "../src/desk/clip";
+import { Exchange } from "../src/desk/exchange";
+import { type Input, type Key, Keyboard, shortcutLetter } from "../src/desk/keyboard";
+import { Retries } from "../src/desk/retries";
+import { downloadsIn } from "../src/files/downloads";
+
+function key(code: string, name: string, held: Partial<Key>): Key {
+	return { code, key: name, shiftKey: false, ctrlKey: false, altKey: false, metaKey: false, isComposing: false, getModifierState: () => false, ...held };
+}
+
+function typedOnMac(commandIsControl: boolean, ...keys: Key[]): unknown[] {
+	const said: Input[] = [];
+	const keyboard = new Keyboard(
+		(input) => said.push(input),
+		true,
+		() => commandIsControl,
+	);
+	for (const k of keys) {
+		keyboard.keydown(k);
+	}
+	return said.map((input) => input.value);
+}
+
+describe("a Mac's keys", () => {
+	const option = key("AltLeft", "Alt", { altKey: true });
+
+	it("sends Cmd as Ctrl, unless that is switched off", () => {
+		const paste = [key("MetaLeft", "Meta", { metaKey: true }), key("KeyV", "v", { metaKey: true })];
+		expect(typedOnMac(true, ...paste)).toMatchObject([{ key: "Control" }, { key: "v", modifiers: 2 }]);
+		expect(typedOnMac(false, ...paste)).toMatchObject([{ key: "Meta" }, { key: "v", modifiers: 8 }]);
+	});
+
+	it("types a character that Option makes, without a tap of Alt", () => {
+		expect(typedOnMac(true, option, key("KeyL", "@", { altKey: true }))).toEqual(["@"]);
+		const both = { altKey: true, shiftKey: true };
+		expect(typedOnMac(true, option, key("ShiftLeft", "Shift", both), key("Digit7", "\\", both))).toMatchObject([{ key: "Shift", modifiers: 1 }, "\\"]);
+	});
+
+	it("sends Option as Alt with other keys", () => {
+		expect(typedOnMac(true, option, key("F4", "F4", { altKey: true }))).toMatchObject([{ key: "Alt" }, { key: "F4", modifiers: 4 }]);
+	});
+});
+
+it("knows a shortcut by its Latin letter, or else by its key", () => {
+	expect(shortcutLetter({ code: "KeyV", key: "м" })).toBe("v");
+	expect(shortcutLetter({ code: "KeyV", key: "K" })).toBe("k");
+});
+
+it("sends a refused copy again, and pastes nothing that is too large", () => {
+	const say = vi.fn<(input: Input) => void>();
+	const clips = new Exchange(say, () => undefined);
+	expect([clips.pasted(contentOf("a")), clips.pasted(contentOf("a"))]).toEqual(["given", "given"]);
+	expect(say).toHaveBeenCalledTimes(1);
+
+	clips.noted("too-many-copies");
+	clips.pasted(contentOf("a"));
+	expect(clips.pasted(contentOf("a".repeat(maxClip + 1)))).toBe("too-large");
+	expect(say).toHaveBeenCalledTimes(2);
+});
+
+describe("a desktop that was lost", () => {
+	afterEach(() => void vi.useRealTimers());
+
+	/** The seconds until the page gives up on a device that answers after 100 s, without its display. */
+	function patience(restart: boolean): number {
+		vi.useFakeTimers({ now: 0 });
+		const retries = new Retries();
+		if (restart) {
+			retries.expectRestart();
+		}
+		while (retries.goOnAfter(Date.now() < 100_000 ? "offline" : "gone")) {
+			vi.advanceTimersByTime(retries.nextWait());
+		}
+		return Date.now() / 1000;
+	}
+
+	it("is tried for a minute from the device's answer", () => {
+		expect(patience(false)).toBeGreaterThanOrEqual(160);
+		expect(patience(false)).toBeLessThan(190);
+	});
+
+	it("is tried for ten minutes after a restart", () => {
+		expect(Math.floor(patience(true) / 10)).toBe(60);
+	});
+});
+
+it.each([
+	["", "/home/zoe/Downloads"],
+	['# XDG_DOWNLOAD_DIR="$HOME/x"\nXDG_DOWNLOAD_DIR="$HOME/Téléchargements"\r\n', "/home/zoe/Téléchargements"],
+	['XDG_DOWNLOAD_DIR="/data/100% \\$"', "/data/100%25 $"],
+	['XDG_DOWNLOAD_DIR="$HOME/"', "/home/zoe/Downloads"],
+])("finds the download folder in %j", (userDirs, folder) => {
+	expect(downloadsIn(userDirs, "/home/zoe")).toBe(folder);
+});
