@@ -35,3 +35,18 @@ func TestKeycodesLiftShiftAndNameWhatIsMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestAKeysymGivesItsCharacterBack(t *testing.T) {
+	for _, r := range "a~öЖ€ーい色🐺" {
+		for _, s := range []Keysym{keysymOf(r), oldestKeysymOf(r)} {
+			if got := s.Character(); got != r {
+				t.Errorf("%#x gives %q, not %q", s, got, r)
+			}
+		}
+	}
+	for _, s := range []Keysym{noSymbol, returnKey, shiftL, keypadFirst, isoLevel3, 0x1008ff26} {
+		if got := s.Character(); got != 0 {
+			t.Errorf("%#x gives %q", s, got)
+		}
+	}
+}

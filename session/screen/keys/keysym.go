@@ -74,3 +74,18 @@ func allKeysymsOf(r rune) []Keysym {
 	}
 	return out
 }
+
+// Character returns the visible character that s types, or 0 for a function key or a modifier.
+func (s Keysym) Character() rune {
+	r := rune(s &^ unicodeFirst)
+	if unicode.IsGraphic(r) && keysymOf(r) == s {
+		return r
+	}
+
+	for _, p := range legacyKeysyms() {
+		if runes := []rune(p.runes); s >= p.first && s < p.first+Keysym(len(runes)) && runes[s-p.first] != ' ' {
+			return runes[s-p.first]
+		}
+	}
+	return 0
+}

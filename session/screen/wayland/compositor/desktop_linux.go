@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"image"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 
@@ -29,7 +30,7 @@ type Options struct {
 	Size image.Point
 	// Control adds a keyboard and a pointer.
 	Control bool
-	// Wake accepts a screen that is asleep. It is woken by the time that Control is set.
+	// Wake allows opening a sleeping screen. GNOME is woken at once, and wlroots once Control is set.
 	Wake bool
 	// CopyOut reports what is copied on the desktop to Sink.Copied.
 	CopyOut bool
@@ -141,6 +142,23 @@ func variableOf(pid int32, name string) string {
 		}
 	}
 	return ""
+}
+
+// userFolder returns the folder that a compositor's variable names, or else its usual place in the
+// home folder.
+func userFolder(pid int32, variable, inHome string) (string, error) {
+	if folder := variableOf(pid, variable); folder != "" {
+		return folder, nil
+	}
+	if home := variableOf(pid, "HOME"); home != "" {
+		return filepath.Join(home, inHome), nil
+	}
+
+	owner, err := user.LookupId(fmt.Sprint(os.Geteuid()))
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(owner.HomeDir, inHome), nil
 }
 
 // sessionBus returns the address of the compositor's session bus.

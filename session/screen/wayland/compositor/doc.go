@@ -2,7 +2,7 @@
 // none of which opens a dialog.
 //
 //	           picture                        input and clipboard
-//	GNOME      Mutter's ScreenCast, PipeWire  Mutter's RemoteDesktop, on D-Bus
+//	GNOME      Mutter's ScreenCast, PipeWire  Mutter's RemoteDesktop and IBus, on D-Bus
 //	KDE        zkde_screencast, PipeWire      KWin's fake input, data control
 //	wlroots    wlr-screencopy                 virtual keyboard and pointer, data control
 //

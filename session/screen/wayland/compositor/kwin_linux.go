@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 	"time"
@@ -122,15 +121,11 @@ func writeDesktopFile(compositorPID int32) error {
 		return err
 	}
 
-	home := variableOf(compositorPID, "HOME")
-	if home == "" {
-		owner, err := user.LookupId(fmt.Sprint(os.Geteuid()))
-		if err != nil {
-			return err
-		}
-		home = owner.HomeDir
+	data, err := userFolder(compositorPID, "XDG_DATA_HOME", ".local/share")
+	if err != nil {
+		return err
 	}
-	folder := filepath.Join(cmp.Or(variableOf(compositorPID, "XDG_DATA_HOME"), filepath.Join(home, ".local/share")), "applications")
+	folder := filepath.Join(data, "applications")
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
 	}

@@ -7,13 +7,11 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"warren/session/screen/copies"
-	"warren/session/screen/keys"
 	"warren/session/screen/wayland/internal/fdconn"
-	"warren/session/screen/words"
 )
 
-// This file passes a remote technician's keyboard, pointer and clipboard to GNOME, through D-Bus
-// calls on a Mutter remote desktop session.
+// This file passes a remote technician's pointer and clipboard to GNOME, through D-Bus calls on
+// a Mutter remote desktop session.
 
 // setUpInput enables the clipboard, and makes Mutter, GNOME's compositor, create the virtual
 // keyboard and pointer. Mutter creates each at its first event, which programs miss on a machine
@@ -29,73 +27,6 @@ func (m *mutter) setUpInput(ctx context.Context) error {
 		return err
 	}
 	return m.tapShift(ctx)
-}
-
-func (m *mutter) tapShift(ctx context.Context) error {
-	const press, release = true, false
-	if err := m.sendKeysym(ctx, symShift, press); err != nil {
-		return err
-	}
-	return m.sendKeysym(ctx, symShift, release)
-}
-
-func (m *mutter) sendKeysym(ctx context.Context, symbol keys.Keysym, down bool) error {
-	return m.callSession(ctx, "NotifyKeyboardKeysym", uint32(symbol), down).Err
-}
-
-// Strike presses and releases keysyms, and releases Shift around characters. Mutter adds the
-// modifiers that a character needs in the desktop's layout, but does not remove the modifiers that
-// it needed in the technician's layout.
-func (m *mutter) Strike(ctx context.Context, strokes []keys.Stroke) error {
-	const press, release = true, false
-	for _, s := range strokes {
-		down := s.Op == keys.Press
-		if s.Keycode != 0 {
-			if err := m.callSession(ctx, "NotifyKeyboardKeycode", uint32(s.Keycode)-xkbOffset, down).Err; err != nil {
-				return err
-			}
-			continue
-		}
-
-		releaseShift := m.shiftHeld && isCharacter(s.Keysym)
-		if releaseShift && down {
-			if err := m.sendKeysym(ctx, symShift, release); err != nil {
-				return err
-			}
-		}
-		if err := m.sendKeysym(ctx, s.Keysym, down); err != nil {
-			return err
-		}
-		if releaseShift && !down {
-			if err := m.sendKeysym(ctx, symShift, press); err != nil {
-				return err
-			}
-		}
-
-		if s.Keysym == symShift {
-			m.shiftHeld = down
-		}
-
-		// At the first non-ASCII character, warn that only the layout's characters can be typed.
-		if isCharacter(s.Keysym) && s.Keysym > '~' && !m.warnedOfLayout {
-			m.warnedOfLayout = true
-			m.sink.Note(words.LayoutOnly.Say())
-		}
-	}
-	return nil
-}
-
-// isCharacter reports whether s is a visible character, and not a space, function key or modifier.
-func isCharacter(s keys.Keysym) bool {
-	const (
-		firstFunction = 0xfe00
-		lastFunction  = 0xffff
-		firstVendors  = 0x10000000
-	)
-
-	belowFunctions := s > ' ' && s < firstFunction
-	aboveFunctions := s > lastFunction && s < firstVendors
-	return belowFunctions || aboveFunctions
 }
 
 func (m *mutter) Move(ctx context.Context, monitor int, at image.Point) error {

@@ -16,6 +16,8 @@ import (
 
 	"warren/session/screen"
 	"warren/session/screen/copies"
+	"warren/session/screen/keys"
+	"warren/session/screen/wayland/ibus"
 	"warren/session/screen/words"
 )
 
@@ -45,7 +47,8 @@ type mutter struct {
 	virtual  bool              // the only monitor is a virtual one that this session creates
 	streams  []dbus.ObjectPath // one for each monitor
 
-	shiftHeld      bool
+	held           map[keys.Keysym]bool           // the modifiers that are down
+	inputMethod    *ibus.Engine                   // nil without control, or if IBus does not run
 	warnedOfLayout bool                           // the technician was told that some characters cannot be typed
 	offered        atomic.Pointer[copies.Content] // the technician's clipboard content
 	// clipboardSince is the bus message that enabled the clipboard. Earlier copies are not
@@ -59,7 +62,7 @@ func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Deskto
 	if err != nil {
 		return nil, errUnknownCompositor
 	}
-	m := &mutter{bus: bus, signals: make(chan *dbus.Signal), options: o, sink: sink}
+	m := &mutter{bus: bus, signals: make(chan *dbus.Signal), options: o, sink: sink, held: map[keys.Keysym]bool{}}
 
 	// The user may have another desktop on the same bus.
 	var servicePID uint32
@@ -79,6 +82,10 @@ func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Deskto
 	if err != nil {
 		m.Close()
 		return nil, err
+	}
+
+	if o.Control {
+		m.connectInputMethod(ctx, pid)
 	}
 	return m, nil
 }
@@ -166,11 +173,18 @@ func (m *mutter) addStreams(ctx context.Context, cast dbus.BusObject) error {
 
 func (*mutter) Name() string          { return "GNOME" }
 func (m *mutter) Monitors() []Monitor { return m.monitors }
-func (m *mutter) Close()              { m.bus.Close() }
 
-// Limits returns the warning that only the characters of the desktop's layout can be typed.
+func (m *mutter) Close() {
+	if m.inputMethod != nil {
+		m.inputMethod.Close()
+	}
+	m.bus.Close()
+}
+
+// Limits returns the warning that only the characters of the desktop's layout can be typed,
+// unless IBus types the others.
 func (m *mutter) Limits() []words.Sentence {
-	if !m.options.Control {
+	if !m.options.Control || m.inputMethod != nil {
 		return nil
 	}
 	return []words.Sentence{words.LayoutOnly.Say()}

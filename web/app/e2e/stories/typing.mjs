@@ -3,9 +3,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ask, bytesOf, desk, display, keys, on, opened, watched } from "../screen.mjs";
 import { assert, rows, terminal, until, visible } from "../story.mjs";
-import { login, shown } from "./wayland.mjs";
+import { login, shown, startGnome } from "./wayland.mjs";
 
 const pangrams = [
+	"ABC DeF?!",
 	"Grüße aus Köln: Zwölf Boxkämpfer jagen Viktor quer über den großen Sylter Deich.",
 	"Съешь же ещё этих мягких французских булок, да выпей чаю.",
 	"いろはにほへとちりぬるをわかよたれそつねならむうゐのおくやまけふこえてあさきゆめみしゑひもせす。色は匂へど散りぬるを我が世誰ぞ常ならむ",
@@ -59,6 +60,30 @@ export const typing = {
 			title: () => focusedTitle(JSON.parse(user.run("swaymsg", "-t", "get_tree").stdout.toString())),
 			chromiumFlags: ["--ozone-platform=wayland"],
 		});
+	},
+
+	// A nested GNOME would borrow keys of its outer X server, which a real one cannot.
+	async pangramsOnGnome(s) {
+		const { user, shell } = await startGnome(s, ["--headless", "--virtual-monitor", "800x600"], { NO_AT_BRIDGE: "1" });
+		const engine = () => user.run("env", "WAYLAND_DISPLAY=wayland-0", "ibus", "engine").stdout.toString().trim();
+		await until("IBus has a layout", () => engine() === "xkb:us::eng");
+		shell("Main.overview.hide()");
+
+		const title = () => /^\(true, '"(.*)"'\)$/m.exec(shell("Main.inputMethod.currentFocus && global.display.focus_window?.title"))?.[1] ?? "";
+		const page = await shown(s, "till-45", join(user.dir, "wayland-0"));
+		await typesIntoBoth(page, {
+			dir: user.dir,
+			start: (...command) => user.start("env", "WAYLAND_DISPLAY=wayland-0", ...command),
+			title,
+			chromiumFlags: ["--ozone-platform=wayland"],
+		});
+
+		// Now the layout lacks the Latin letters.
+		shell("new imports.gi.Gio.Settings({ schema_id: 'org.gnome.desktop.input-sources' }).set_value('sources', new imports.gi.GLib.Variant('a(ss)', [['xkb', 'ru']]))");
+		await until("the layout is Russian", () => shell("imports.ui.status.keyboard.getInputSourceManager().currentSource.id").includes('"ru"'));
+		await page.keyboard.type(" Latin");
+		await until("the Latin letters arrive", () => title().endsWith(" Latin"));
+		await until("IBus has its own engine back", () => engine() === "xkb:us::eng");
 	},
 
 	async pangramsOnX11(s) {

@@ -62,6 +62,33 @@ Gio.DBus.system.own_name("org.gnome.DisplayManager", 0, () => GLib.file_set_cont
 new GLib.MainLoop(null, false).run();
 `;
 
+/** Starts GNOME Shell with its services. shell evaluates JavaScript in it. */
+export async function startGnome(s, flags, env) {
+	const user = login(s, (dir) => ({
+		...env,
+		DBUS_SESSION_BUS_ADDRESS: `unix:path=${dir}/bus`,
+		DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${dir}/bus`,
+		GSETTINGS_BACKEND: "memory",
+		LIBGL_ALWAYS_SOFTWARE: "1",
+	}));
+	// The bus starts no services, and WirePlumber's Bluetooth part would need logind.
+	const allowed = '<allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/>';
+	writeFileSync(join(user.dir, "bus.conf"), `<busconfig><listen>unix:path=${user.dir}/bus</listen><policy context="default">${allowed}</policy></busconfig>`);
+	user.run("sh", "-c", "mkdir -p .config/wireplumber/bluetooth.lua.d && touch .config/wireplumber/bluetooth.lua.d/90-enable-all.lua");
+	user.start("dbus-daemon", "--nofork", "--config-file=bus.conf");
+	await user.has("bus");
+	user.start("pipewire");
+	await user.has("pipewire-0");
+	user.start("wireplumber");
+	user.start("gjs", "-c", fakeGDM);
+	await user.has("gdm-ready");
+	user.start("gnome-shell", ...flags, "--wayland", "--no-x11", "--unsafe-mode");
+	const shell = (script) => user.run("gdbus", "call", "-e", "-d", "org.gnome.Shell", "-o", "/org/gnome/Shell", "-m", "org.gnome.Shell.Eval", script).stdout.toString();
+	await until("the shell has started", () => shell("Main.layoutManager._startingUp").includes("(true, 'false')"), 60_000);
+	shell("Main.welcomeDialog?.close()");
+	return { user, shell };
+}
+
 export const wayland = {
 	async sway(s) {
 		const user = login(s, () => ({ WLR_BACKENDS: "headless", WLR_RENDERER: "pixman", WLR_LIBINPUT_NO_DEVICES: "1" }));
@@ -87,28 +114,7 @@ export const wayland = {
 	async gnome(s) {
 		// The shell runs inside an X display, since a headless one lets a locked screen be seen.
 		const outer = await display(s, "800x600");
-		const user = login(s, (dir) => ({
-			DISPLAY: outer.name,
-			DBUS_SESSION_BUS_ADDRESS: `unix:path=${dir}/bus`,
-			DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${dir}/bus`,
-			GSETTINGS_BACKEND: "memory",
-			LIBGL_ALWAYS_SOFTWARE: "1",
-		}));
-		// The bus starts no services, and WirePlumber's Bluetooth part would need logind.
-		const allowed = '<allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/>';
-		writeFileSync(join(user.dir, "bus.conf"), `<busconfig><listen>unix:path=${user.dir}/bus</listen><policy context="default">${allowed}</policy></busconfig>`);
-		user.run("sh", "-c", "mkdir -p .config/wireplumber/bluetooth.lua.d && touch .config/wireplumber/bluetooth.lua.d/90-enable-all.lua");
-		user.start("dbus-daemon", "--nofork", "--config-file=bus.conf");
-		await user.has("bus");
-		user.start("pipewire");
-		await user.has("pipewire-0");
-		user.start("wireplumber");
-		user.start("gjs", "-c", fakeGDM);
-		await user.has("gdm-ready");
-		user.start("gnome-shell", "--nested", "--wayland", "--no-x11", "--unsafe-mode");
-		const shell = (script) => user.run("gdbus", "call", "-e", "-d", "org.gnome.Shell", "-o", "/org/gnome/Shell", "-m", "org.gnome.Shell.Eval", script).stdout.toString();
-		await until("the shell has started", () => shell("Main.layoutManager._startingUp").includes("(true, 'false')"), 60_000);
-		shell("Main.welcomeDialog?.close()");
+		const { user, shell } = await startGnome(s, ["--nested"], { DISPLAY: outer.name });
 
 		const lock = "Main.screenShield.lock(false)";
 		const unlock = "Main.screenShield.deactivate(false)";

@@ -1,0 +1,113 @@
+package compositor
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"unicode"
+
+	"warren/session/screen/keys"
+	"warren/session/screen/wayland/ibus"
+	"warren/session/screen/words"
+)
+
+// Mutter takes keysyms, and drops those that the desktop's layout lacks without telling its caller.
+// Where a text field has the focus, package ibus notices that, and types them.
+
+const press, release = true, false
+
+// connectInputMethod leaves inputMethod nil if IBus does not run.
+func (m *mutter) connectInputMethod(ctx context.Context, shellPID int32) {
+	if config, err := userFolder(shellPID, "XDG_CONFIG_HOME", ".config"); err == nil {
+		m.inputMethod, _ = ibus.Connect(ctx, config, filepath.Base(m.options.Socket))
+	}
+}
+
+// Strike implements Desktop. Only modifiers stay down, so any other key is tapped at its press.
+func (m *mutter) Strike(ctx context.Context, strokes []keys.Stroke) (err error) {
+	for _, s := range strokes {
+		down := s.Op == keys.Press
+		switch {
+		case s.Keysym == symShift || s.Keysym == symControl || s.Keysym == symAlt || s.Keysym == symSuper:
+			m.held[s.Keysym] = down
+			err = m.sendKeysym(ctx, s.Keysym, down)
+		case down:
+			err = m.typeKey(ctx, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// typeKey taps a key, or has IBus type its character.
+func (m *mutter) typeKey(ctx context.Context, s keys.Stroke) error {
+	var keystroke *ibus.Keystroke
+	if m.inputMethod != nil {
+		keystroke = m.inputMethod.Follow(ctx)
+	}
+	character := s.Keysym.Character()
+	isShortcut := m.held[symControl] || m.held[symAlt] || m.held[symSuper]
+	typeAsText := func() bool {
+		return keystroke != nil && character != 0 && !isShortcut && keystroke.TypeInstead(string(character), func() error {
+			return errors.Join(m.sendKeycode(ctx, ibus.MarkerKey, press), m.sendKeycode(ctx, ibus.MarkerKey, release))
+		})
+	}
+
+	// These are not tried as keys first, because Mutter writes each missing keysym to its log.
+	if character > unicode.MaxASCII && s.Keycode == 0 {
+		if typeAsText() {
+			return nil
+		}
+		m.warnOfLayout()
+		keystroke = nil
+	}
+
+	if err := m.sendKey(ctx, s, press); err != nil {
+		return err
+	}
+	mayBeMissing := keystroke != nil && !keystroke.Await(ctx)
+	if err := m.sendKey(ctx, s, release); err != nil {
+		return err
+	}
+	if mayBeMissing {
+		typeAsText()
+	}
+	return nil
+}
+
+func (m *mutter) warnOfLayout() {
+	if !m.warnedOfLayout {
+		m.warnedOfLayout = true
+		m.sink.Note(words.LayoutOnly.Say())
+	}
+}
+
+// sendKey releases Shift around a character. Mutter adds the modifiers that a character needs in
+// the desktop's layout, but does not remove those that it needed in the technician's layout.
+func (m *mutter) sendKey(ctx context.Context, s keys.Stroke, down bool) error {
+	switch {
+	case s.Keycode != 0:
+		return m.sendKeycode(ctx, uint32(s.Keycode)-xkbOffset, down)
+	case !m.held[symShift] || s.Keysym.Character() <= ' ':
+		return m.sendKeysym(ctx, s.Keysym, down)
+	case down:
+		return errors.Join(m.sendKeysym(ctx, symShift, release), m.sendKeysym(ctx, s.Keysym, press))
+	default:
+		return errors.Join(m.sendKeysym(ctx, s.Keysym, release), m.sendKeysym(ctx, symShift, press))
+	}
+}
+
+func (m *mutter) tapShift(ctx context.Context) error {
+	return errors.Join(m.sendKeysym(ctx, symShift, press), m.sendKeysym(ctx, symShift, release))
+}
+
+func (m *mutter) sendKeysym(ctx context.Context, symbol keys.Keysym, down bool) error {
+	return m.callSession(ctx, "NotifyKeyboardKeysym", uint32(symbol), down).Err
+}
+
+// sendKeycode takes a code of Linux's input events.
+func (m *mutter) sendKeycode(ctx context.Context, code uint32, down bool) error {
+	return m.callSession(ctx, "NotifyKeyboardKeycode", code, down).Err
+}
