@@ -16,6 +16,9 @@ import (
 // A screen has lockTimeout to report that it is locked, and is asked every lockPollInterval.
 const lockTimeout, lockPollInterval = 3 * time.Second, 100 * time.Millisecond
 
+// pauseAfterEscape keeps technicians from blocking again right after the person has ended a block.
+const pauseAfterEscape = 2 * time.Minute
+
 // Locker is implemented by a Display whose screen can be locked. Its methods work until Close, even
 // after the context of Open has ended.
 type Locker interface {
@@ -131,8 +134,8 @@ func (v *viewer) beginBlock(ctx context.Context) {
 		v.queueNote(words.NoBlock.Say())
 		return
 	}
-	if ended := v.kind.viewers.personEndedBlock.Load(); ended != nil && time.Since(*ended) < blockDuration {
-		v.queueNote(words.BlockEnded.Say()) // or the person's key would be of no use
+	if ended := v.kind.viewers.personEndedBlock.Load(); ended != nil && time.Since(*ended) < pauseAfterEscape {
+		v.queueNote(words.BlockEnded.Say())
 		return
 	}
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/windows"
 
@@ -27,6 +28,8 @@ type inputBlock struct {
 
 	callbacks map[uintptr]uintptr // by the type of hook
 	hooks     []uintptr
+
+	hiddenChecks int // in a row
 }
 
 // blockInput blocks until ctx ends or the user presses Esc.
@@ -53,8 +56,9 @@ func (b *inputBlock) refreshWindow(w *window, opened bool) {
 	switch {
 	case opened:
 		b.removeHooks()
-	case !windows.IsWindowVisible(windows.HWND(w.handle)) || !w.bounds.In(w.workArea):
+	case b.staysHidden():
 		w.finishWith(errors.New("the notice is not in full view"))
+	case b.hiddenChecks > 0:
 	case len(b.hooks) == 0:
 		if err := b.installHooks(); err != nil {
 			w.finishWith(err)
@@ -62,6 +66,21 @@ func (b *inputBlock) refreshWindow(w *window, opened bool) {
 		}
 		b.began()
 	}
+}
+
+// staysHidden reports whether the notice has been out of view for a second, although each refresh
+// raises it.
+func (b *inputBlock) staysHidden() bool {
+	w := b.window
+	centre := w.bounds.Min.Add(w.bounds.Size().Div(2))
+	onTop := callProc(windowFromPoint, uintptr(uint32(centre.X))|uintptr(uint32(centre.Y))<<32) // a POINT by value
+	if onTop == w.handle && w.bounds.In(w.workArea) {
+		b.hiddenChecks = 0
+		return false
+	}
+
+	b.hiddenChecks++
+	return b.hiddenChecks > int(time.Second/refreshInterval)
 }
 
 // handleMessage ignores the pointer, so that the technician cannot drag this banner aside.

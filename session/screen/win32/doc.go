@@ -9,6 +9,7 @@
 //	        <--pixels, shared memory-  /
 //	seat    ---requests, by a pipe-->  injector: SendInput; clipboard
 //	Ask, Tell ---------------------->  window: the consent dialog, the banner
+//	Block, Lock -------------------->  hooks under a second banner; LockWorkStation
 //
 // The pipes and the shared memory are unnamed. The helper's threads follow the input desktop, so a
 // helper that runs as SYSTEM shows the log-in screen, the lock screen and UAC prompts.

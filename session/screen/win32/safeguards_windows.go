@@ -20,7 +20,7 @@ func (d *display) IsLocked(context.Context) (bool, error) {
 
 // Lock implements screen.Locker.
 func (d *display) Lock(ctx context.Context) error {
-	// A login ends the display of the login screen, and must not lock what it has just opened.
+	// Do not lock if this display was the login screen: a login ends it, and would be locked at once.
 	if locked, err := d.IsLocked(ctx); err != nil || locked {
 		return err
 	}

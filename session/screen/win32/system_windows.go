@@ -70,6 +70,7 @@ var (
 	unregisterClass               = user32.NewProc("UnregisterClassW")
 	validateRect                  = user32.NewProc("ValidateRect")
 	vkKeyScanEx                   = user32.NewProc("VkKeyScanExW")
+	windowFromPoint               = user32.NewProc("WindowFromPoint")
 
 	bitBlt             = gdi32.NewProc("BitBlt")
 	createCompatibleDC = gdi32.NewProc("CreateCompatibleDC")

@@ -5,7 +5,11 @@ package x11
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,21 +24,24 @@ const (
 	escapeKeycode = 9
 	// blockCheckInterval is how often a block checks its notice, and looks for new devices.
 	blockCheckInterval = 100 * time.Millisecond
-	// blockPatience is for how many checks in a row the notice may be covered, or a key be held.
-	blockPatience = 10
+	// maxFailedChecks is for how many checks in a row the notice may be covered, or a key be held.
+	maxFailedChecks = 10
 )
 
 // inputBlock grabs the physical devices for the window of its notice. So the server itself gives
 // them back when that window or this process goes.
 type inputBlock struct {
 	*window
-	isVisible bool
-	grabbed   int // how many devices
-	failures  int // checks in a row
+	grabbed  int // how many devices
+	failures int // checks in a row
 }
 
 // Block implements screen.Blocker.
 func (d *Display) Block(ctx context.Context, w screen.Watching, began func()) error {
+	if crashesAfterGrab(d.PID) {
+		return errors.New("that would crash Xephyr, unless it is started with -sw-cursor")
+	}
+
 	row, freeRow := d.bannerRows.Take(d.Name())
 	defer freeRow()
 	content, err := notice.NewBlockBanner(w)
@@ -60,6 +67,14 @@ func (d *Display) Block(ctx context.Context, w screen.Watching, began func()) er
 	return (&inputBlock{window: win}).run(ctx, sync.OnceFunc(began))
 }
 
+// crashesAfterGrab recognises a Xephyr that uses its host's cursor. It forgets the screen of a
+// grabbed keyboard, and crashes when the grab ends (ephyrWarpCursor in xorg-server 21.1).
+func crashesAfterGrab(serverPID int32) bool {
+	commandLine, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", serverPID))
+	args := strings.Split(string(commandLine), "\x00")
+	return filepath.Base(args[0]) == "Xephyr" && !slices.Contains(args, "-sw-cursor")
+}
+
 func (b *inputBlock) run(ctx context.Context, began func()) error {
 	ticker := time.NewTicker(blockCheckInterval)
 	defer ticker.Stop()
@@ -70,9 +85,6 @@ func (b *inputBlock) run(ctx context.Context, began func()) error {
 		}
 
 		if !isCheckDue {
-			if v, ok := e.Event.(xproto.VisibilityNotifyEvent); ok {
-				b.isVisible = v.State == xproto.VisibilityUnobscured
-			}
 			if err := b.keepVisible(e); err != nil {
 				return err
 			}
@@ -83,7 +95,7 @@ func (b *inputBlock) run(ctx context.Context, began func()) error {
 		case err == nil:
 			b.failures = 0
 			began()
-		case b.failures == blockPatience:
+		case b.failures == maxFailedChecks:
 			return err
 		default:
 			b.failures++
@@ -93,8 +105,9 @@ func (b *inputBlock) run(ctx context.Context, began func()) error {
 
 // grabDevices takes the devices that are still attached, provided that the notice can be read.
 func (b *inputBlock) grabDevices() error {
-	b.restorePlacement() // under a compositing manager, no event says that it is covered
-	if !b.isVisible || !slices.ContainsFunc(b.monitors, b.bounds.In) {
+	isInView := slices.ContainsFunc(b.monitors, b.bounds.In) && b.showsOnScreen()
+	b.restorePlacement()
+	if !isInView {
 		return errors.New("the notice is not in full view")
 	}
 	if b.grabbed == 0 {
@@ -115,9 +128,30 @@ func (b *inputBlock) grabDevices() error {
 	}
 
 	if b.grabbed == 0 {
-		return errors.New("the display has none, or another session blocks them")
+		return errors.New("the display has no physical keyboard or mouse, or another session already blocks them")
 	}
 	return nil
+}
+
+// showsOnScreen compares a line through the notice's text with the screen. No event would say that a
+// compositing manager hides or covers the window. One may also dim it, or round its corners.
+func (b *inputBlock) showsOnScreen() bool {
+	const allPlanes, tolerance = 1<<32 - 1, 48
+	middle := b.size.Y / 2
+	painted := b.pixels[4*b.size.X*middle:][:4*b.size.X]
+	shown, err := xproto.GetImage(b.Conn, xproto.ImageFormatZPixmap, xproto.Drawable(b.screen.Root),
+		int16(b.bounds.Min.X), int16(b.bounds.Min.Y+middle), uint16(b.size.X), 1, allPlanes).Reply()
+	if err != nil || len(shown.Data) != len(painted) {
+		return false
+	}
+
+	different := 0
+	for green := 1; green < len(painted); green += 4 {
+		if max(painted[green], shown.Data[green])-min(painted[green], shown.Data[green]) > tolerance {
+			different++
+		}
+	}
+	return different <= b.size.X/20
 }
 
 // checkNothingHeld keeps a block from beginning while a key or a button is down, because programs

@@ -50,6 +50,11 @@ func (s *server) copies(t *testing.T, rights session.Rights) *copier {
 			c.audit = append(c.audit, what)
 		}},
 		Emit: c.event,
+		Say: func(note words.Sentence) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.notes = append(c.notes, note.String())
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -333,6 +338,10 @@ func TestCopiesWithoutEnd(t *testing.T) {
 	if n := len(asked); n > 0 {
 		t.Errorf("%d were asked for", n)
 	}
+	waittest.Until(t, "the technician is told", func() bool {
+		_, notes, _ := c.seen()
+		return slices.Contains(notes, words.CopyNotFetched.Say("12").String())
+	})
 }
 
 // TestClipboardBounds: what is too large, too often or not what it says.

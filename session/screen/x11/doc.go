@@ -22,7 +22,8 @@
 //
 // Each seat (a technician's input) and each window shown to the local user has its own connection.
 // input_*.go press the keys that package keys chooses, clipboard*.go own and read the CLIPBOARD
-// selection, and notice_*.go show the consent dialog and the session banner.
+// selection, and notice_*.go show the consent dialog and the session banner. block.go takes the
+// physical keyboard and mouse away while a banner of its own is in view.
 //
 // The keys and buttons that seats hold down are recorded in a file. If the node is killed, a helper
 // process of the same binary reads the file and releases them (input_record.go, release.go,

@@ -83,7 +83,7 @@ func (l *link) grabDevice(id uint16, window xproto.Window) error {
 		Mask             uint32
 	}{Window: window, Device: id, Mode: xproto.GrabModeAsync, PairedMode: xproto.GrabModeAsync, MaskWords: 1, Mask: 1 << xiKeyRelease})
 	if err == nil && reply[8] != xproto.GrabStatusSuccess {
-		return errors.New("another program holds one of them")
+		return errors.New("another program has grabbed the keyboard or the mouse")
 	}
 	return err
 }

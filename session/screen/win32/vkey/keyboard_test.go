@@ -62,6 +62,7 @@ func TestKeys(t *testing.T) {
 			down("KeyQ", "@", keys.FlagAltGr|keys.FlagControl|keys.FlagAlt), up("KeyQ", "@"),
 		}, "+ctrl -ctrl +u40 -u40"},
 		{"a Cyrillic Ctrl-C", german{}, []keys.Event{down("KeyC", "с", keys.FlagControl), up("KeyC", "с")}, "+ctrl +43 -43"},
+		{"a digit's shortcut goes by its key", german{}, []keys.Event{down("Digit8", "/", keys.FlagControl), up("Digit8", "/")}, "+ctrl +38 -38"},
 		{"a modifier whose end was lost", german{}, []keys.Event{down("AltLeft", "Alt", keys.FlagAlt), down("KeyA", "a", 0)}, "+alt -alt +41"},
 		{"dead keys and locks", german{}, []keys.Event{down("Equal", "Dead", 0), down("CapsLock", "CapsLock", 0), down("", "", 0)}, ""},
 		{"the keypad", german{}, []keys.Event{down("Numpad5", "5", 0), down("NumpadEnter", "Enter", 0), down("Numpad4", "ArrowLeft", 0)}, "+65 +10d +125"},

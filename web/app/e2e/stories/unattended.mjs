@@ -67,15 +67,11 @@ export const unattended = {
 		// The input of the outer display is the inner one's own keyboard and mouse.
 		const outer = await display(s, "1024x640");
 		const x = { name: `${outer.name}0`, dir: outer.dir };
-		on(s, outer, "Xephyr", [x.name, "-screen", "1024x640", "-nolisten", "tcp", "-noreset"]);
+		on(s, outer, "Xephyr", [x.name, "-sw-cursor", "-screen", "1024x640", "-nolisten", "tcp", "-noreset"]);
 		await until("the inner display", () => ask(x, "xdotool", "getmouselocation") !== "");
 		const person = (...does) => ask(outer, "xdotool", ...does);
 		const typed = await bytesOf(s, x);
-		const reads = (text) =>
-			until(`the terminal has read ${text}`, () => {
-				assert(typed.read() === text, `it has read ${typed.read()}, with the pointer at ${ask(x, "xdotool", "getmouselocation")}`);
-				return true;
-			}, 8000);
+		const reads = (text) => until(`the terminal has read ${text}`, () => typed.read() === text);
 
 		const env = await privateLogind(s, x.dir);
 		on(s, x, "xss-lock", ["--", "i3lock", "--nofork"], env);
