@@ -38,7 +38,7 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 	deadline := time.Now().Add(searchTime)
 	for i, copies := range p.recordings {
 		v := s.verify(copies)
-		if v.confirmed.NoPicture {
+		if v.isEmpty() {
 			continue
 		}
 		if len(s.keys.lacking(v)) > 0 {

@@ -52,7 +52,7 @@ func (s service) named(ctx context.Context, word string) (*verified, error) {
 		return nil, fault.New(fault.Unavailable, "the recording %.40q was not found, and %s did not answer", word, fault.FirstNames(p.silent)).Try("warren status")
 	case len(p.recordings) == 1:
 		v := s.verify(p.recordings[0])
-		if v.confirmed.NoPicture {
+		if v.isEmpty() {
 			return nil, fault.New(fault.NotFound, "the session %.40q showed no picture, so it has no recording", word).Try("warren audit, which says why")
 		}
 		// A controller could answer with another recording.

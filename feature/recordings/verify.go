@@ -120,6 +120,13 @@ func (v *verified) fits(c copyOn) bool {
 	return c.GetChunks() == v.confirmed.Chunks && bytes.Equal(c.GetHead(), v.confirmed.Head[:])
 }
 
+// isEmpty reports whether this is a desktop that never showed a picture, and so has only its last,
+// empty chunk. The device's word alone does not count, or it could hide what controllers hold.
+func (v *verified) isEmpty() bool {
+	holdsMore := slices.ContainsFunc(v.playable, func(c copyOn) bool { return c.GetChunks() > 1 })
+	return v.confirmed.NoPicture && v.confirmed.Chunks <= 1 && !holdsMore
+}
+
 // state goes by what the controllers claim to have. A reader checks that.
 func (v *verified) state() string {
 	if len(v.playable) == 0 {

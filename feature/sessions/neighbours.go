@@ -91,7 +91,7 @@ func (ss *Sessions) likelyNeighbours(device trust.Device) (out []trust.Device) {
 		}
 
 		stated, _ := facts.Endpoints(d.ID)
-		score := nearness(ofDevice.Addresses, stated.Addresses)
+		score := sharedLANScore(ofDevice.Addresses, stated.Addresses)
 		if d.Site != "" && d.Site == device.Site {
 			score += sameSite
 		}
@@ -114,8 +114,8 @@ const (
 	sameUsualSubnet
 )
 
-// nearness returns the sum of the signs that two machines' endpoints show.
-func nearness(these, those []netip.AddrPort) (signs int) {
+// sharedLANScore returns the sum of the signs that two machines' endpoints show.
+func sharedLANScore(these, those []netip.AddrPort) (signs int) {
 	for _, this := range these {
 		a := this.Addr()
 		usual, wide := netip.PrefixFrom(a, 24), netip.PrefixFrom(a, 16)
@@ -125,7 +125,7 @@ func nearness(these, those []netip.AddrPort) (signs int) {
 
 		for _, that := range those {
 			switch b := that.Addr(); {
-			case a.IsLoopback(), a == b && a.IsPrivate(): // each machine has that network to itself
+			case a.IsLoopback(), a == b && a.IsPrivate(): // such as a container bridge, which is no shared LAN
 			case a == b:
 				signs |= samePublicAddress
 			case usual.Contains(b):

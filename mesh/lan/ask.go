@@ -67,7 +67,11 @@ func (b *Beacon) unicastTo(to netip.Addr) func([]byte) {
 // punchHoles keeps this host's firewall open for its neighbours' queries and forwarded packets,
 // while it reaches no controller. A neighbour's own firewall opens when that neighbour sends.
 func (b *Beacon) punchHoles(ctx context.Context) error {
-	for pause := time.Second; b.cfg.Neighbours != nil && retry.Pause(ctx, pause); pause = punchInterval {
+	if b.cfg.Neighbours == nil {
+		return nil
+	}
+
+	for pause := time.Second; retry.Pause(ctx, pause); pause = punchInterval {
 		if !b.cfg.Missing() {
 			continue
 		}

@@ -104,5 +104,6 @@ func ParseMark(note string) (m Mark, ok bool) {
 		m.Customer = strings.TrimPrefix(rest, customerWords)
 	}
 
-	return m.withRemark(note[len(text):]), m.String() == text
+	ok = m.String() == text
+	return m.withRemark(note[len(text):]), ok
 }

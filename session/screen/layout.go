@@ -144,7 +144,7 @@ func (v *viewer) lastFrameNumber() uint32 {
 func (v *viewer) readyEvent() *warrenv1.ScreenReady {
 	out := &warrenv1.ScreenReady{
 		Display: v.display.Name(), Width: uint32(v.region.Dx()), Height: uint32(v.region.Dy()),
-		Monitor: v.monitor, Owner: v.display.Owner(), Recorded: v.request.Recorder != nil,
+		Monitor: v.monitor, Owner: v.display.Owner(), Recorded: v.request.Recorder != nil, Virtual: v.layout.Virtual,
 	}
 
 	// Each limitation is listed twice: in English (Limits), and in translatable form (Said).

@@ -154,6 +154,10 @@ func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error
 	// on-screen keyboards type by hovering, and the person's own click lands where the pointer is.
 	isHeartbeat := in.GetHeld() != nil // says only that the technician still holds a key or button
 	if v.kind.viewers.isPrompting() && !isHeartbeat {
+		if in.GetClipboard() != nil {
+			v.copyRefused = true
+			v.queueNote(words.NotCopied.Say("the person there is being asked for consent"))
+		}
 		return nil
 	}
 

@@ -76,7 +76,8 @@ type Want struct {
 	// Password asks the technician for the host's password, and may take minutes. wrong
 	// says that the last one was refused.
 	Password func(ctx context.Context, wrong bool) (string, error)
-	// Wake allows waking a screen that is asleep. It is set for a session with control.
+	// Wake allows waking a screen that is asleep. It is set for a session with control, and holds
+	// until the first Layout.
 	Wake bool
 }
 
@@ -143,6 +144,8 @@ type Layout struct {
 	Displays []Named
 	// Limits explain what is not possible on this display, and why.
 	Limits []words.Sentence
+	// Virtual is true for a display that warren has started for its viewers.
+	Virtual bool
 }
 
 // Named identifies a display that a session can request.

@@ -147,9 +147,10 @@ func (v *viewer) wake() {
 // run shows the display until ctx ends, or the display does.
 func (v *viewer) run(ctx context.Context) (err error) {
 	size := image.Pt(int(v.options.GetMaxWidth()), int(v.options.GetMaxHeight()))
+	wasJustRefused := v.kind.viewers.checkNotBlocked(v.request.Technician) != nil
 	v.display, err = v.kind.viewers.cfg.Backend.Open(ctx, Want{
 		Display: v.options.GetDisplay(), Virtual: v.options.GetVirtual(), Size: size, Host: v.request.Host, Password: v.askPassword,
-		Consent: v.request.Rights.Consent, Wake: v.kind.verb == Control,
+		Consent: v.request.Rights.Consent, Wake: v.kind.verb == Control && !wasJustRefused,
 	})
 	if err != nil {
 		return err

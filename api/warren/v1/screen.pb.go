@@ -452,8 +452,10 @@ type ScreenReady struct {
 	// The device records the session.
 	Recorded bool `protobuf:"varint,13,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	// The viewer may offer lock_on_leaving, and block_input.
-	CanLock       bool `protobuf:"varint,14,opt,name=can_lock,json=canLock,proto3" json:"can_lock,omitempty"`
-	CanBlock      bool `protobuf:"varint,15,opt,name=can_block,json=canBlock,proto3" json:"can_block,omitempty"`
+	CanLock  bool `protobuf:"varint,14,opt,name=can_lock,json=canLock,proto3" json:"can_lock,omitempty"`
+	CanBlock bool `protobuf:"varint,15,opt,name=can_block,json=canBlock,proto3" json:"can_block,omitempty"`
+	// warren has started this display for its viewers.
+	Virtual       bool `protobuf:"varint,16,opt,name=virtual,proto3" json:"virtual,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -589,6 +591,13 @@ func (x *ScreenReady) GetCanLock() bool {
 func (x *ScreenReady) GetCanBlock() bool {
 	if x != nil {
 		return x.CanBlock
+	}
+	return false
+}
+
+func (x *ScreenReady) GetVirtual() bool {
+	if x != nil {
+		return x.Virtual
 	}
 	return false
 }
@@ -2006,7 +2015,7 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\rinput_blocked\x18\r \x01(\bH\x00R\finputBlockedB\a\n" +
 	"\x05event\",\n" +
 	"\x14ScreenPasswordWanted\x12\x14\n" +
-	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\xe4\x03\n" +
+	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\xfe\x03\n" +
 	"\vScreenReady\x12\x18\n" +
 	"\adisplay\x18\x01 \x01(\tR\adisplay\x12\x14\n" +
 	"\x05width\x18\x02 \x01(\rR\x05width\x12\x16\n" +
@@ -2023,7 +2032,8 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\x04said\x18\f \x03(\v2\x0f.warren.v1.SaidR\x04said\x12\x1a\n" +
 	"\brecorded\x18\r \x01(\bR\brecorded\x12\x19\n" +
 	"\bcan_lock\x18\x0e \x01(\bR\acanLock\x12\x1b\n" +
-	"\tcan_block\x18\x0f \x01(\bR\bcanBlock\"F\n" +
+	"\tcan_block\x18\x0f \x01(\bR\bcanBlock\x12\x18\n" +
+	"\avirtual\x18\x10 \x01(\bR\avirtual\"F\n" +
 	"\x0eScreenDisplays\x124\n" +
 	"\bdisplays\x18\x01 \x03(\v2\x18.warren.v1.ScreenDisplayR\bdisplays\"9\n" +
 	"\rScreenDisplay\x12\x12\n" +

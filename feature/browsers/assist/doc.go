@@ -9,6 +9,6 @@
 //	waiting --the guest presses a button--> open --either stops or stays away--> ended
 //	   \--------------the link expires, or is withdrawn---------------------------^
 //
-// A link's four words admit one guest. That guest's tab then has a key of its own, with which it
+// A link's four words admit one guest. That guest's browser then has its own key, with which it
 // can return. Rooms exist only in memory, and end with the node.
 package assist

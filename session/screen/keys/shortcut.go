@@ -16,7 +16,9 @@ func (e Event) IsDigitShortcut() bool {
 	return e.isShortcut() && strings.HasPrefix(e.Code, "Digit")
 }
 
-// isForeignShortcut reports whether the event is a shortcut such as Ctrl+C on a Cyrillic keyboard.
+// isForeignShortcut reports whether the event is a shortcut with a character beyond ASCII, such as
+// Ctrl+C or Alt+F on a Cyrillic keyboard.
 func (e Event) isForeignShortcut() bool {
-	return e.isShortcut() && strings.HasPrefix(e.Code, "Key") && singleRune(e.Key) > unicode.MaxASCII
+	hasAlt := e.Flags&(FlagAlt|FlagAltGr) == FlagAlt
+	return (e.isShortcut() || hasAlt) && singleRune(e.Key) > unicode.MaxASCII
 }

@@ -77,10 +77,10 @@ func symbolOf(e Event) Keysym {
 	}
 
 	r := singleRune(e.Key)
-	if e.isForeignShortcut() {
-		r = singleRune(strings.TrimPrefix(e.Code, "Key"))
+	if letter, ok := strings.CutPrefix(e.Code, "Key"); ok && e.isForeignShortcut() {
+		r = singleRune(letter)
 	}
-	if e.isShortcut() { // the server takes Shift from the case, which Caps Lock or a Mac may have changed
+	if e.isShortcut() || e.isForeignShortcut() { // the server takes Shift from the case, which Caps Lock or a Mac may have changed
 		r = unicode.ToLower(r)
 		if e.Flags&FlagShift != 0 {
 			r = unicode.ToUpper(r)

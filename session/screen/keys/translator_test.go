@@ -93,6 +93,7 @@ func TestShortcutsAndNamedKeys(t *testing.T) {
 		{"copy", "us", []string{"+ControlLeft Control", "+KeyC c", "-KeyC c", "-ControlLeft Control"}, "C-c"},
 		{"the letter decides, of French fingers", "us", []string{"+ControlLeft Control", "+KeyQ a", "-KeyQ a", "-ControlLeft Control"}, "C-a"},
 		{"the place where no key has the letter", "us", []string{"+ControlLeft Control", "+KeyC с", "-KeyC с", "-ControlLeft Control"}, "C-c"},
+		{"a digit, of French fingers", "us", []string{"+ControlLeft Control", "+Digit1 &", "-Digit1 &", "-ControlLeft Control"}, "C-1"},
 		{"zoom in, from a keyboard with plus on Shift", "de", []string{"+ControlLeft Control", "+ShiftLeft Shift", "+Equal +", "-Equal +", "-ShiftLeft Shift", "-ControlLeft Control"}, "C-+"},
 		{"switch to a console", "de", []string{"+ControlLeft Control", "+AltLeft Alt", "+F2 F2", "-F2 F2", "-AltLeft Alt", "-ControlLeft Control"}, "C-A-<1008fe02>"},
 		{"the three", "de", []string{"+ControlLeft Control", "+AltLeft Alt", "+Delete Delete", "-Delete Delete", "-AltLeft Alt", "-ControlLeft Control"}, "C-A-<ffff>"},

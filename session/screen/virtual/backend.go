@@ -255,6 +255,12 @@ type leasedDisplay struct {
 }
 
 // Close implements screen.Display.
+func (d *leasedDisplay) Layout() (screen.Layout, error) {
+	layout, err := d.Display.Layout()
+	layout.Virtual = true
+	return layout, err
+}
+
 func (d *leasedDisplay) Close() error {
 	err := d.Display.Close()
 	d.release()

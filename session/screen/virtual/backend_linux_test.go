@@ -89,8 +89,8 @@ func TestDisplayOnDemand(t *testing.T) {
 	}
 	first := open(t, k, screen.Want{Virtual: true, Size: image.Pt(801, 603)})
 	l, err := first.Layout()
-	if err != nil || l.Size != image.Pt(801, 603) {
-		t.Fatalf("%v, %v", l.Size, err)
+	if err != nil || l.Size != image.Pt(801, 603) || !l.Virtual {
+		t.Fatalf("%+v, %v", l, err)
 	}
 	if colours := coloursOf(t, first, l.Size); len(colours) < 3 {
 		t.Errorf("the empty desktop has %d colours, and says nothing", len(colours))

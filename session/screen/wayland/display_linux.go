@@ -198,6 +198,9 @@ func (d *display) Layout() (screen.Layout, error) {
 		return screen.Layout{}, d.backend.unavailableError(context.Background(), d.endpoint, err)
 	}
 
+	// Waking again after each change would keep the desktop from ever locking itself.
+	d.options.Wake = false
+
 	l := *response.Layout
 	d.picture = raster.Picture{Pix: d.helper.pixels, Stride: 4 * l.Size.X, Size: l.Size}
 	l.Displays, _ = d.Displays()

@@ -3,6 +3,7 @@ package wayland
 import (
 	"image"
 	"image/color"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
+	"warren/session/screen/internal/logind"
 	"warren/session/screen/internal/logind/logindtest"
 	"warren/session/screen/notice"
 	"warren/session/screen/words"
@@ -84,11 +86,16 @@ func TestABlankGNOMEIsWokenButNeverUnlocked(t *testing.T) {
 	first := g.timeControl("asleep")
 	second := g.timeControl("awake")
 
-	// The running sessions try to capture again at the very moment of the lock.
+	// A session that is left open must not keep the screen awake, or it would never lock.
+	g.evaluate("Main.screenShield.activate(false)")
+	first.endsWith(words.Asleep)
+	second.endsWith(words.Asleep)
+	first = g.control()
+
+	// The running session tries to capture again at the very moment of the lock.
 	g.evaluate("Main.screenShield.connect('locked-changed', shield => { global.wasUnlocked ||= !shield.locked })")
 	g.evaluate("Main.screenShield.lock(false)")
 	first.endsWith(words.Locked)
-	second.endsWith(words.Locked)
 	g.connect(control, session.Rights{}).endsWith(words.Locked)
 	if g.evaluate("global.wasUnlocked") != "false" {
 		t.Error("the screen was unlocked")
@@ -100,4 +107,20 @@ func TestABlankGNOMEIsWokenButNeverUnlocked(t *testing.T) {
 	g.must(err)
 	g.evaluate("Main.screenShield.activate(false)")
 	g.connect(control, session.Rights{}).endsWith(words.Locked) // without logind, blank and locked look alike
+}
+
+func TestALogindThatIsYoungerThanGNOMEIsNotBelieved(t *testing.T) {
+	g := newServices(t, "GNOME")
+	logindtest.StartFake(t, g.bus)
+	logins, err := logind.Connect("unix:path=" + filepath.Join(g.folder, "bus"))
+	g.must(err)
+	defer logins.Close()
+
+	// The fake runs in this process, which is younger than process 1 and older than PipeWire.
+	if _, err := logins.WatchLock(t.Context(), int32(g.pipewire.cmd.Process.Pid), ""); err != nil {
+		t.Errorf("an older logind gives %v", err)
+	}
+	if _, err := logins.WatchLock(t.Context(), 1, ""); err == nil {
+		t.Error("a logind that may have forgotten a lock is believed")
+	}
 }

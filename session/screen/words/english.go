@@ -153,7 +153,7 @@ func (c Code) englishFormat() string {
 	case TooManyCopies:
 		return "more than %s copies in a minute; try again in a moment"
 	case CopyNotFetched:
-		return "what was copied on the device stays there, after %s copies in a minute; try again in a moment"
+		return "the copy was not fetched from the device, because the limit is %s a minute; try again in a moment"
 	case CopyStaysThere:
 		return "what was copied on the device is larger than %s MiB and stays there"
 	case LetGoOfKey:

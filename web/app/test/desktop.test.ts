@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { contentOf, maxClip } from "../src/desk/clip";
 import { Exchange } from "../src/desk/exchange";
-import { type Input, type Key, Keyboard, shortcutLetter } from "../src/desk/keyboard";
+import { type Input, type Key, Keyboard, type MacKeys, shortcutLetter } from "../src/desk/keyboard";
 import { Retries } from "../src/desk/retries";
 import { downloadsIn } from "../src/files/downloads";
 
@@ -9,12 +9,12 @@ function key(code: string, name: string, held: Partial<Key>): Key {
 	return { code, key: name, shiftKey: false, ctrlKey: false, altKey: false, metaKey: false, isComposing: false, getModifierState: () => false, ...held };
 }
 
-function typedOnMac(commandIsControl: boolean, ...keys: Key[]): unknown[] {
+function typedOnMac(switches: Partial<MacKeys>, ...keys: Key[]): unknown[] {
 	const said: Input[] = [];
 	const keyboard = new Keyboard(
 		(input) => said.push(input),
 		true,
-		() => commandIsControl,
+		() => ({ commandIsControl: true, optionIsAlt: false, ...switches }),
 	);
 	for (const k of keys) {
 		keyboard.keydown(k);
@@ -27,18 +27,22 @@ describe("a Mac's keys", () => {
 
 	it("sends Cmd as Ctrl, unless that is switched off", () => {
 		const paste = [key("MetaLeft", "Meta", { metaKey: true }), key("KeyV", "v", { metaKey: true })];
-		expect(typedOnMac(true, ...paste)).toMatchObject([{ key: "Control" }, { key: "v", modifiers: 2 }]);
-		expect(typedOnMac(false, ...paste)).toMatchObject([{ key: "Meta" }, { key: "v", modifiers: 8 }]);
+		expect(typedOnMac({}, ...paste)).toMatchObject([{ key: "Control" }, { key: "v", modifiers: 2 }]);
+		expect(typedOnMac({ commandIsControl: false }, ...paste)).toMatchObject([{ key: "Meta" }, { key: "v", modifiers: 8 }]);
 	});
 
 	it("types a character that Option makes, without a tap of Alt", () => {
-		expect(typedOnMac(true, option, key("KeyL", "@", { altKey: true }))).toEqual(["@"]);
+		expect(typedOnMac({}, option, key("KeyL", "@", { altKey: true }))).toEqual(["@"]);
 		const both = { altKey: true, shiftKey: true };
-		expect(typedOnMac(true, option, key("ShiftLeft", "Shift", both), key("Digit7", "\\", both))).toMatchObject([{ key: "Shift", modifiers: 1 }, "\\"]);
+		expect(typedOnMac({}, option, key("ShiftLeft", "Shift", both), key("Digit7", "\\", both))).toMatchObject([{ key: "Shift", modifiers: 1 }, "\\"]);
+	});
+
+	it("sends Option as Alt with a letter, if that is switched on", () => {
+		expect(typedOnMac({ optionIsAlt: true }, option, key("KeyF", "ƒ", { altKey: true }))).toMatchObject([{ key: "Alt" }, { code: "KeyF", modifiers: 4 }]);
 	});
 
 	it("sends Option as Alt with other keys", () => {
-		expect(typedOnMac(true, option, key("F4", "F4", { altKey: true }))).toMatchObject([{ key: "Alt" }, { key: "F4", modifiers: 4 }]);
+		expect(typedOnMac({}, option, key("F4", "F4", { altKey: true }))).toMatchObject([{ key: "Alt" }, { key: "F4", modifiers: 4 }]);
 	});
 });
 
@@ -78,6 +82,15 @@ describe("a desktop that was lost", () => {
 	it("is tried for a minute from the device's answer", () => {
 		expect(patience(false)).toBeGreaterThanOrEqual(160);
 		expect(patience(false)).toBeLessThan(190);
+	});
+
+	it("may have a new name only once the device has been down", () => {
+		const retries = new Retries();
+		retries.expectRestart();
+		retries.goOnAfter("gone");
+		expect(retries.hasRestarted).toBe(false);
+		retries.goOnAfter("offline");
+		expect(retries.hasRestarted).toBe(true);
 	});
 
 	it("is tried for ten minutes after a restart", () => {

@@ -19,7 +19,8 @@ import (
 const (
 	screenSaver = "org.gnome.ScreenSaver"
 	// hintDelay is the time that a hint gets on its way from GNOME Shell through logind.
-	hintDelay = 400 * time.Millisecond
+	hintDelay        = 400 * time.Millisecond
+	hintPollInterval = 20 * time.Millisecond
 )
 
 func isShielded(err error) bool {
@@ -48,13 +49,15 @@ func (m *mutter) liftShield(ctx context.Context, shellPID int32) error {
 	}
 
 	shield := m.bus.Object("org.gnome.Shell", "/org/gnome/ScreenSaver")
-	if err := shield.CallWithContext(ctx, screenSaver+".SetActive", 0, false).Err; err != nil {
-		return errLocked
-	}
-	retry.Pause(ctx, hintDelay)
-	if mayBeLocked() { // it was locked in the instant before the call
-		shield.Call(screenSaver+".Lock", dbus.FlagNoReplyExpected)
-		return errLocked
+	shield.CallWithContext(ctx, screenSaver+".SetActive", 0, false) // a call that fails may still take effect
+
+	// If the screen was locked in the instant before that call, lock it again.
+	for range hintDelay / hintPollInterval {
+		retry.Pause(ctx, hintPollInterval)
+		if mayBeLocked() {
+			shield.Call(screenSaver+".Lock", dbus.FlagNoReplyExpected)
+			return errLocked
+		}
 	}
 
 	if err := m.createSession(ctx); !isShielded(err) {

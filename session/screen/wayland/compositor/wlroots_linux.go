@@ -34,22 +34,28 @@ func (w *wlroots) setUp(ctx context.Context, o Options) error {
 		return err
 	}
 	// This comes first, because sway 1.10 can abort if a monitor wakes under a virtual pointer.
-	if err := w.wakeMonitors(ctx, o); err != nil || !o.Control {
+	if err := w.wakeMonitors(ctx, o); err != nil {
 		return err
 	}
+	if !o.Control {
+		return nil
+	}
 
-	// A movement tells a program such as swayidle to undo what it has done, and to count anew.
 	w.setUpInput()
+	if !o.Wake {
+		return nil
+	}
+	// A pointer movement makes swayidle run its resume commands and restart its timers.
 	return w.sendPointerEvent(ctx, pointerMotion, eventTime(), 0, 0)
 }
 
-// wakeMonitors switches on the monitors that are off, if the session has control. It refuses a
-// session that only views while all of them are off.
+// wakeMonitors switches on the monitors that are off, if the session may wake them and has control.
+// It refuses a session that may not while all of them are off.
 func (w *wlroots) wakeMonitors(ctx context.Context, o Options) error {
 	const (
 		getOutputPower   = 0
 		setMode, destroy = 0, 1
-		onMode           = 0
+		eventMode        = 0
 		modeOff, modeOn  = 0, 1
 	)
 	manager := w.conn.BindFirst("zwlr_output_power_manager_v1", 1)
@@ -61,7 +67,7 @@ func (w *wlroots) wakeMonitors(ctx context.Context, o Options) error {
 	for _, out := range w.outputs {
 		var isOff atomic.Bool
 		power := w.conn.Create(manager, getOutputPower, func(e *wire.Event) {
-			isOff.Store(e.Opcode == onMode && e.Uint() == modeOff)
+			isOff.Store(e.Opcode == eventMode && e.Uint() == modeOff)
 		}, wire.NewID{}, out.object)
 		if err := w.conn.Sync(ctx); err != nil {
 			return err
@@ -69,7 +75,7 @@ func (w *wlroots) wakeMonitors(ctx context.Context, o Options) error {
 
 		if !isOff.Load() {
 			anyOn = true
-		} else if o.Control {
+		} else if o.Wake && o.Control {
 			w.conn.Send(power, setMode, modeOn)
 		}
 		w.conn.Send(power, destroy) // only one program at a time may have it

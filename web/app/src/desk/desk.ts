@@ -67,6 +67,8 @@ export interface Shown {
 	copied: Copied | undefined;
 	/** A Mac's Cmd key arrives as Ctrl. */
 	commandIsControl: boolean;
+	/** A Mac's Option key is Alt with letters too, and makes no characters. */
+	optionIsAlt: boolean;
 	/** Both are set only by the device's confirmation, for the open session. */
 	locksOnLeaving: boolean;
 	inputBlocked: boolean;
@@ -142,6 +144,7 @@ export class Desk {
 			monitor: 0,
 			copied: undefined,
 			commandIsControl: false,
+			optionIsAlt: kept("option-key") === "alt",
 			locksOnLeaving: false,
 			inputBlocked: false,
 			restartJob: undefined,
@@ -161,7 +164,7 @@ export class Desk {
 			live: () => this.controls(),
 			clipboardIn: () => this.controls() && this.shown.get().ready?.clipboardIn === true,
 			tooLarge: () => this.change({ note: { text: "", said: { code: "copy-too-large", args: [String(maxClip >> 20)] } } }),
-			commandIsControl: () => this.shown.get().commandIsControl,
+			macKeys: () => this.shown.get(),
 			clips: this.clips,
 		});
 		this.cursor = new Cursor(this.host, this.canvas);
@@ -238,12 +241,18 @@ export class Desk {
 			maxWidth: px(box.width),
 			maxHeight: px(box.height),
 			resize: false,
-			virtual: true,
+			// A virtual display must not take the place of a desktop that is still starting.
+			virtual: !this.retries.awaitsRestart || s.ready?.virtual === true,
 			reason: s.reason ?? "",
 		});
 	}
 
 	private heard(m: Word): void {
+		const { phase, restartJob } = this.shown.get();
+		if (phase === "open" && restartJob !== undefined && !this.retries.awaitsRestart) {
+			this.change({ restartJob: undefined }); // the device has not restarted
+		}
+
 		if ("paint" in m) {
 			this.painted(m.paint);
 		} else if ("opened" in m) {
@@ -278,7 +287,7 @@ export class Desk {
 
 	private failed(problem: Problem): void {
 		this.hands.letGo();
-		const { displays, display } = this.shown.get();
+		const { displays, display, verb } = this.shown.get();
 		const gone = this.told && problem.kind === "unavailable" && !displays.some((d) => d.name === display);
 		this.change({ phase: "ended", problem, gone });
 		afterUnlock(problem, () => this.connect());
@@ -286,10 +295,16 @@ export class Desk {
 			// Where it is the bearer that has ended, this shows it.
 			void cache.invalidateQueries({ queryKey: ["whoami"] });
 		}
+
+		const code = problem.said?.code ?? "";
+		if (code === "screen-asleep" && verb === "control") {
+			return; // a new session would wake it, and a forgotten page would keep it from ever locking
+		}
+		const mayComeBack = problem.kind === "unavailable" || (this.retries.awaitsRestart && passingRefusals.includes(code));
 		if (awaitsPerson(problem)) {
 			this.again();
-		} else if (this.everOpen && (problem.kind === "unavailable" || (this.retries.awaitsRestart && passingRefusals.includes(problem.said?.code ?? "")))) {
-			if (gone && (displays.length === 0 || this.retries.awaitsRestart)) {
+		} else if (this.everOpen && mayComeBack) {
+			if (gone && (displays.length === 0 || this.retries.hasRestarted)) {
 				// There is none to take this one for, or it has a new name, so it may be any.
 				this.change({ display: this.first });
 			}
@@ -317,7 +332,7 @@ export class Desk {
 		switch (e.case) {
 			case "ready":
 				this.everOpen = true;
-				if (this.shown.get().phase !== "open") {
+				if (this.retries.isRetrying) {
 					this.retries.reset();
 					this.change({ restartJob: undefined });
 				}
@@ -455,6 +470,11 @@ export class Desk {
 
 	mapCommand(commandIsControl: boolean): void {
 		this.change({ commandIsControl });
+	}
+
+	mapOption(optionIsAlt: boolean): void {
+		keep("option-key", optionIsAlt ? "alt" : "text");
+		this.change({ optionIsAlt });
 	}
 
 	/** The note was read. */

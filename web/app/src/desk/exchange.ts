@@ -6,7 +6,7 @@ const reach = 3000;
 
 const refusals = ["no-copy-in", "copy-too-large", "too-many-copies", "not-copied", "vnc-text-only"];
 
-/** What a key would paste: what was given from here, what the device had, or the wrong thing. */
+/** given: the content was sent from this page. there: the device's own clipboard is meant. too-large: nothing was sent. */
 export type Pasted = "given" | "there" | "too-large";
 
 /** What the device copied last, and whether this machine's clipboard took it. */

@@ -1,7 +1,7 @@
 import { pastedContent } from "./clip";
 import type { Exchange } from "./exchange";
 import { Grip } from "./grip";
-import { isWayOut, Keyboard, type Say, shortcutLetter } from "./keyboard";
+import { isWayOut, Keyboard, type MacKeys, type Say, shortcutLetter } from "./keyboard";
 import { Pointer, type Place } from "./pointer";
 
 /** What the hands need of the desktop they are on. */
@@ -14,7 +14,7 @@ export interface Held {
 	clipboardIn(): boolean;
 	/** A paste was dropped for its size. */
 	tooLarge(): void;
-	commandIsControl(): boolean;
+	macKeys(): MacKeys;
 	clips: Pick<Exchange, "hand" | "elsewhere" | "pasted">;
 }
 
@@ -49,7 +49,7 @@ export class Hands {
 			held.say(input);
 			this.grip.changed();
 		};
-		this.keyboard = new Keyboard(say, mac, () => held.commandIsControl());
+		this.keyboard = new Keyboard(say, mac, () => held.macKeys());
 		this.pointer = new Pointer(say, (dx, dy) => this.pan(dx, dy));
 		this.grip = new Grip(held.say, () => this.keyboard.holds() || this.pointer.holds());
 		this.listen();

@@ -19,6 +19,12 @@ export interface Key {
 	getModifierState(name: string): boolean;
 }
 
+/** What a Mac's modifiers mean on the device. */
+export interface MacKeys {
+	commandIsControl: boolean;
+	optionIsAlt: boolean;
+}
+
 const shift = 1;
 const ctrl = 2;
 const alt = 4;
@@ -81,7 +87,7 @@ export class Keyboard {
 	constructor(
 		private readonly say: Say,
 		private readonly mac: boolean,
-		private readonly commandIsControl: () => boolean = () => false,
+		private readonly macKeys: () => MacKeys = () => ({ commandIsControl: false, optionIsAlt: false }),
 	) {}
 
 	/** Tells whether the key went to the device, so that the browser does nothing. */
@@ -97,7 +103,7 @@ export class Keyboard {
 		const isOptionAlone = this.mac && e.altKey && !e.ctrlKey && !e.metaKey;
 		if (isOptionAlone && e.key === "Alt") {
 			this.option = e;
-		} else if (isOptionAlone && /^.$/u.test(e.key)) {
+		} else if (isOptionAlone && !this.macKeys().optionIsAlt && /^.$/u.test(e.key)) {
 			this.type(e.key);
 		} else {
 			if (e.key !== "Shift") {
@@ -127,7 +133,10 @@ export class Keyboard {
 		if (this.option !== undefined) {
 			value.modifiers &= ~(alt | altGr);
 		}
-		if (this.mac && this.commandIsControl()) {
+		if (this.mac && this.macKeys().optionIsAlt) {
+			value.modifiers &= ~altGr; // Firefox reports Option as both
+		}
+		if (this.mac && this.macKeys().commandIsControl) {
 			if (value.key === "Meta") {
 				value.key = "Control";
 				value.code = "ControlRight";

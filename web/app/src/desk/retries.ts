@@ -11,16 +11,28 @@ export class Retries {
 	/** Since when the device has answered without its display. */
 	private goneSince: number | undefined;
 	private restartEnds: number | undefined;
+	private wasOffline = false;
 
 	expectRestart(): void {
 		this.restartEnds = Date.now() + restartMs;
+		this.wasOffline = false;
+	}
+
+	/** The device has been down since it was told to restart, so its displays may have new names. */
+	get hasRestarted(): boolean {
+		return this.awaitsRestart && this.wasOffline;
+	}
+
+	/** The session was lost, and not ended by the technician for another one. */
+	get isRetrying(): boolean {
+		return this.attempts > 0;
 	}
 
 	get awaitsRestart(): boolean {
 		return this.restartEnds !== undefined && Date.now() < this.restartEnds;
 	}
 
-	/** A new session has its picture. */
+	/** The picture is back. */
 	reset(): void {
 		this.attempts = 0;
 		this.goneSince = undefined;
@@ -31,6 +43,7 @@ export class Retries {
 	goOnAfter(outcome: "gone" | "offline"): boolean {
 		if (outcome === "offline") {
 			this.goneSince = undefined;
+			this.wasOffline = true;
 			return true;
 		}
 		if (this.goneSince === undefined) {

@@ -80,7 +80,7 @@ export const said: Said = {
 	"no-monitors": ["Der Desktop des Geräts hat keinen Monitor.", "Schließen Sie einen an, oder fügen Sie dem Compositor einen virtuellen Ausgang hinzu."],
 	"no-picture": ["Der Desktop des Geräts sendet kein Bild.", "Lassen Sie die Monitore dort aufwecken. Prüfen Sie unter GNOME oder KDE, ob PipeWire und WirePlumber laufen."],
 	"screen-asleep": ["Der Bildschirm des Geräts ist im Ruhezustand.", "Das Bild kommt, sobald er aufwacht. Eine Sitzung mit Steuerung weckt ihn."],
-	"copy-not-fetched": (n) => [`Was auf dem Gerät kopiert wurde, bleibt nach ${n} Kopien in einer Minute dort.`, "Kopieren Sie es gleich noch einmal."],
+	"copy-not-fetched": (n) => [`Die Kopie wurde nicht vom Gerät geholt, weil nur ${n} pro Minute erlaubt sind.`, "Kopieren Sie es gleich noch einmal."],
 	"no-lock": ["Dieser Bildschirm lässt sich von hier aus nicht sperren.", "Sperren Sie ihn vor dem Verlassen über das Menü des Desktops."],
 	"no-block": ['Tastatur und Maus lassen sich nur unter X11 und Windows blockieren, mit einer Regel mit "block".'],
 	"not-blocked": (why) => [`Tastatur und Maus sind nicht blockiert: ${why}.`, "Versuchen Sie es gleich noch einmal."],

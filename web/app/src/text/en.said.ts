@@ -84,7 +84,7 @@ export const said = {
 	"no-monitors": ["The device's desktop has no monitor.", "Connect one, or add a headless output to its compositor."],
 	"no-picture": ["The device's desktop sends no picture.", "Have somebody wake its monitors. On GNOME or KDE, check that PipeWire and WirePlumber run."],
 	"screen-asleep": ["The device's screen is asleep.", "The picture comes when it wakes. A session with control wakes it."],
-	"copy-not-fetched": (n) => [`What was copied on the device stays there, after ${n} copies in a minute.`, "Copy it again in a moment."],
+	"copy-not-fetched": (n) => [`The copy was not fetched from the device, because the limit is ${n} a minute.`, "Copy it again in a moment."],
 	"no-lock": ["This screen cannot be locked from here.", "Lock it with the desktop's own menu before you leave."],
 	"no-block": ['The keyboard and mouse can be blocked only on X11 and Windows, under a grant with "block".'],
 	"not-blocked": (why) => [`The keyboard and mouse are not blocked: ${why}.`, "Try again in a moment."],

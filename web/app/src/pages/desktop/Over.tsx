@@ -35,7 +35,12 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 		</div>
 	);
 	if (shown.restartJob !== undefined && awaited === undefined && (shown.phase === "lost" || shown.phase === "connecting")) {
-		return <Say>{desk.retries.awaitsRestart ? t.desk.restarting : t.desk.notBack}</Say>;
+		return (
+			<Say>
+				<div>{desk.retries.awaitsRestart ? t.desk.restarting : t.desk.notBack}</div>
+				{ended && instead}
+			</Say>
+		);
 	}
 	switch (shown.phase) {
 		case "reason":

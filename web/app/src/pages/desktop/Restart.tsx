@@ -1,5 +1,5 @@
 import { type ReactElement, useState } from "react";
-import { useRunnable } from "../../api/jobs";
+import { useMine } from "../../api/queries";
 import type { Desk, Shown } from "../../desk/desk";
 import { JobDialog } from "../../jobs/JobDialog";
 import { href } from "../../lib/router";
@@ -10,7 +10,8 @@ import { useText } from "./text";
 export default function Restart({ desk, shown, device }: { desk: Desk; shown: Shown; device: string }): ReactElement | null {
 	const t = useText();
 	const [asking, setAsking] = useState(false);
-	if (useRunnable()?.has(device) !== true) {
+	const place = useMine().data?.places.find((p) => p.device === device);
+	if (!place?.verbs.includes("run") || !place.users.includes("root")) {
 		return null;
 	}
 

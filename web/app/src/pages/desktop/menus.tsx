@@ -82,6 +82,7 @@ export function Specials({ desk, shown }: { desk: Desk; shown: Shown }): ReactEl
 						</DropdownMenu.Item>
 					))}
 					{mac && <Switch label={t.desk.commandIsControl} on={shown.commandIsControl} set={mapCommand} />}
+					{mac && <Switch label={t.desk.optionIsAlt} on={shown.optionIsAlt} set={(on) => desk.mapOption(on)} />}
 				</DropdownMenu.Content>
 			</DropdownMenu.Portal>
 		</DropdownMenu.Root>
