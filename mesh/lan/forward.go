@@ -132,9 +132,13 @@ func (flow *Flow) Close() {
 // of its paper), or is one of the encrypted pings by which the tunnel tests a path.
 func isTunnelPacket(packet []byte) bool {
 	const (
-		initiation, response, cookieReply, transportData = 1, 2, 3, 4
-		minSize                                          = 32
-		discoMagic                                       = "TS\U0001F4AC"
+		initiation    = 1
+		response      = 2
+		cookieReply   = 3
+		transportData = 4
+
+		minSize    = 32
+		discoMagic = "TS\U0001F4AC"
 	)
 	if len(packet) < minSize || len(packet) > MaxPacket {
 		return false

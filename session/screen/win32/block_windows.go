@@ -121,7 +121,8 @@ func newHook(swallows func(message uintptr, event []byte) bool) uintptr {
 
 // swallowsKey passes only injected keys, and the release of a key that was down before the block.
 func (b *inputBlock) swallowsKey(_ uintptr, event []byte) bool {
-	const escape, injected, released = 0x1b, 0x10, 0x80
+	const escape = 0x1b
+	const injected, released = 0x10, 0x80
 	key := uintptr(binary.LittleEndian.Uint32(event))
 	flags := binary.LittleEndian.Uint32(event[8:])
 	switch {
