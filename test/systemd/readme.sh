@@ -200,3 +200,10 @@ readme anna 'warren console pair my-phone' 'https://anna.help.example.org' my-ph
 until_true nsenter -t "$first" -n curl -fsS -m 20 --noproxy '*' --cacert "$work/anna/root/root/cert.pem" \
 	--resolve anna.help.example.org:443:192.0.2.10 https://anna.help.example.org/
 echo "ok  the guest's page comes through the ingress"
+
+echo "systemd: a rescue"
+on web-1 sh -c 'for number in 10 13 14; do ip route add unreachable 192.0.2.$number; done' # hq, nas-1 and anna
+eventually says 'web-2 still hears it' on anna sh -c 'warren shell web-1 -- true 2>&1'
+keys='echo "on $(hostname)"; exit'
+readme anna 'warren shell web-1 --via web-2' 'on web-1'
+unset keys

@@ -11,11 +11,12 @@ import (
 
 func TestABlockSwallowsOnlyThePersonsKeysUntilEscape(t *testing.T) {
 	editor := startEditor(t)
-	technician := newMachine().control(t, session.Rights{})
-	person(t, "key a")
+	m := newMachine()
+	technician := m.control(t, session.Rights{})
+	person(t, click(middle(editor.bounds))+" key a") // without a window manager, keys go where the pointer is
 	editor.says(t, "a")
 
-	shown, err := newMachine().Open(t.Context(), screen.Want{})
+	shown, err := m.Open(t.Context(), screen.Want{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,11 +29,10 @@ func TestABlockSwallowsOnlyThePersonsKeysUntilEscape(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	person(t, "key x")
 	technician.send(t, text("b"))
 	editor.says(t, "ab")
 
-	person(t, "key Escape")
+	person(t, "key x Escape")
 	if err := waittest.Next(t, "the end of the block", outcome); !errors.Is(err, screen.ErrStopped) {
 		t.Fatal(err)
 	}
