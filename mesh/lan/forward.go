@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 )
 
 const (
@@ -78,12 +77,11 @@ func (f *Forwarder) readPackets(conn *net.UDPConn) {
 	buf := make([]byte, 64<<10) // a truncated datagram is an error on some systems
 	for {
 		n, from, err := conn.ReadFromUDPAddrPort(buf)
-		switch {
-		case errors.Is(err, net.ErrClosed):
+		if errors.Is(err, net.ErrClosed) {
 			return
-		case err != nil:
-			time.Sleep(10 * time.Millisecond) // do not spin if the socket has failed for good
-		case isTunnelPacket(buf[:n]):
+		}
+		// Any other error reports one datagram that could not be delivered.
+		if err == nil && isTunnelPacket(buf[:n]) {
 			f.deliver(netip.AddrPortFrom(from.Addr().Unmap(), from.Port()), buf[:n])
 		}
 	}
