@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { RecordedEventSchema } from "../src/gen/recordings_pb";
-import { eventKinds, type From, Playback } from "../src/pages/recordings/playback";
+import { eventKinds, type From, Playback } from "../src/player/playback";
 
 /** An event whose data is one letter. Capitals are parts of snapshots. */
 function event(millis: number, letter: string) {

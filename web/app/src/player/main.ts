@@ -4,8 +4,8 @@ import { base64Decode } from "@bufbuild/protobuf/wire";
 import { element } from "../assist/dom";
 import { type ReadRecordingResponse, ReadRecordingResponseSchema } from "../gen/recordings_pb";
 import { lasted } from "../lib/time";
-import { DesktopStage } from "../pages/recordings/desktop";
-import { type From, Playback } from "../pages/recordings/playback";
+import { DesktopStage } from "./desktop";
+import { type From, Playback } from "./playback";
 
 const style = `
 	:root { color-scheme: light dark; font-family: system-ui, sans-serif }

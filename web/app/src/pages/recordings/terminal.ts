@@ -1,6 +1,6 @@
 import type { RecordedEvent } from "../../gen/recordings_pb";
+import { eventKinds, joined, type Stage } from "../../player/playback";
 import { themedTerminal } from "../../term/theme";
-import { eventKinds, joined, type Stage } from "./playback";
 
 /** A larger terminal is shown at this size, so that a recording cannot exhaust the browser. */
 const mostColumns = 1000;

@@ -1,5 +1,5 @@
-import type { Copy, Frame, Tile } from "../../desk/frame";
-import { Zstd } from "../../desk/zstd";
+import type { Copy, Frame, Tile } from "../desk/frame";
+import { Zstd } from "../desk/zstd";
 
 /**
  * A picture in memory, which takes lossless frames. A seek applies hundreds of them, and a canvas

@@ -1,5 +1,5 @@
-import type { ReadRecordingResponse, RecordedEvent } from "../../gen/recordings_pb";
-import { createStore } from "../../lib/store";
+import type { ReadRecordingResponse, RecordedEvent } from "../gen/recordings_pb";
+import { createStore } from "../lib/store";
 
 /** The numbers of session.EventKind. */
 export const eventKinds = { output: 1, size: 2, command: 3, screen: 4, snapshot: 5 };

@@ -1,10 +1,10 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { checkSize, codecPredicted, codecZstd, type Frame, FrameError, maxFrame, readFrame } from "../../desk/frame";
-import { Picture } from "../../desk/paint";
-import type { Painting } from "../../desk/unpack";
-import { Video } from "../../desk/video";
-import type { RecordedEvent } from "../../gen/recordings_pb";
-import { ScreenEventSchema } from "../../gen/screen_pb";
+import { checkSize, codecPredicted, codecZstd, type Frame, FrameError, maxFrame, readFrame } from "../desk/frame";
+import { Picture } from "../desk/paint";
+import type { Painting } from "../desk/unpack";
+import { Video } from "../desk/video";
+import type { RecordedEvent } from "../gen/recordings_pb";
+import { ScreenEventSchema } from "../gen/screen_pb";
 import { around, Framebuffer } from "./framebuffer";
 import { joined, type Stage } from "./playback";
 
