@@ -139,7 +139,8 @@ func (v *viewer) beginBlock(ctx context.Context) {
 		return
 	}
 
-	ctx, cancel := context.WithCancel(ctx)
+	// The block outlasts the session until the screen is locked.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	block := &inputBlock{cancel: cancel, done: make(chan struct{})}
 	v.block = block
 	go func() { // endBlock waits for it

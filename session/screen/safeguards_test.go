@@ -17,6 +17,7 @@ import (
 type fakeDesktop struct {
 	screen.Display
 	locked, blocked atomic.Bool
+	wasOpenToPerson atomic.Bool // the input was not blocked when the screen was locked
 	escape          chan struct{}
 }
 
@@ -28,6 +29,7 @@ func (f *fakeDesktop) Open(ctx context.Context, want screen.Want) (_ screen.Disp
 func (f *fakeDesktop) IsLocked(context.Context) (bool, error) { return f.locked.Load(), nil }
 
 func (f *fakeDesktop) Lock(ctx context.Context) error {
+	f.wasOpenToPerson.Store(!f.blocked.Load())
 	f.locked.Store(ctx.Err() == nil)
 	return ctx.Err()
 }
@@ -90,8 +92,11 @@ func TestALostSessionUnblocksAndLocks(t *testing.T) {
 	if !desktop.locked.Load() || desktop.blocked.Load() {
 		t.Error("after the session, the screen is not locked or the input is still blocked")
 	}
+	if desktop.wasOpenToPerson.Load() {
+		t.Error("the block ended before the screen was locked")
+	}
 	if err := audit.is("display :7 of kim is shown", "the keyboard and mouse at the device are blocked",
-		"the keyboard and mouse at the device work again", "the screen was locked"); err != nil {
+		"the screen was locked", "the keyboard and mouse at the device work again"); err != nil {
 		t.Error(err)
 	}
 }

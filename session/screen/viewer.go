@@ -159,9 +159,9 @@ func (v *viewer) run(ctx context.Context) (err error) {
 		if errors.Is(err, ErrGone) {
 			v.remainingDisplays, _ = v.display.Displays()
 		}
-		v.endBlock()
 		v.closeSeat()
 		v.lockIfWanted(ctx)
+		v.endBlock()
 		v.motion.close()
 		err = errors.Join(err, v.display.Close())
 		if v.encoder != nil {

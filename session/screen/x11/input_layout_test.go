@@ -5,6 +5,7 @@ package x11
 import (
 	"testing"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen/keys"
@@ -48,4 +49,30 @@ func TestLocksChangeUnderHands(t *testing.T) {
 		y.text("bC")
 	}
 	waittest.Until(t, "abCbC arrives", func() bool { return typed() == "abCbC" })
+}
+
+func TestASessionLeavesCapsLockAsItWas(t *testing.T) {
+	s := startServer(t, "-screen", "0", "800x600x24")
+	device := keyboard{s.link}
+	if err := device.openExtensions(); err != nil {
+		t.Fatal(err)
+	}
+	isOn := func() bool {
+		state, err := device.queryState()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return state.Locked&keys.Lock != 0
+	}
+
+	y := s.sit(t, session.Rights{}, nil)
+	capital := &warrenv1.ScreenKey{Code: "KeyB", Key: "B", Down: true, Modifiers: uint32(keys.FlagCapsLock)}
+	if err := y.seat.Take(t.Context(), &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Key{Key: capital}}); err != nil {
+		t.Fatal(err)
+	}
+	waittest.Until(t, "the device has the technician's Caps Lock", isOn)
+
+	if err := y.seat.Close(); err != nil || isOn() {
+		t.Errorf("after the session Caps Lock is on: %t, %v", isOn(), err)
+	}
 }

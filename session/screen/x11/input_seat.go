@@ -48,6 +48,8 @@ type seat struct {
 	mu              sync.Mutex // guards the following fields
 	translator      *keys.Translator
 	state           keys.State      // as last queried
+	locksAtStart    keys.Mods       // which locks were on before the session
+	usedLocks       keys.Mods       // the locks that the viewer's typing may have changed
 	region          image.Rectangle // the part of the display that the viewer sees
 	buttons         uint32          // a bit for each pointer button that is down
 	wheel           screen.Wheel
@@ -110,6 +112,7 @@ func (s *seat) setUp(first bool) error {
 	if err := s.refreshState(); err != nil {
 		return err
 	}
+	s.locksAtStart = s.state.Locked
 
 	clip, err := openClipboard(s)
 	if err != nil {
@@ -254,6 +257,7 @@ func (s *seat) sendTranslated(ctx context.Context, translate func(keys.State) []
 	strokes := translate(s.state)
 	keysRead := false
 	for i, stroke := range strokes {
+		s.usedLocks |= keys.Lock | stroke.Mods
 		switch stroke.Op {
 		case keys.Press, keys.Release:
 			s.setKey(stroke.Keycode, stroke.Op == keys.Press)
@@ -349,7 +353,8 @@ func (s *seat) applyWheel(w *warrenv1.ScreenWheel) error {
 	return s.keyboard.sync()
 }
 
-// Close releases all keys and buttons, removes the keycode mappings, and closes the connection.
+// Close releases all keys and buttons, restores the locks, removes the keycode mappings, and closes
+// the connection.
 func (s *seat) Close() error {
 	stop := time.AfterFunc(closeTimeout, func() { s.raw.Close() })
 	defer stop.Stop()
@@ -364,6 +369,9 @@ func (s *seat) Close() error {
 
 	err := s.runRequests(func() error {
 		s.releaseAll()
+		if err := s.keyboard.setLocks(s.usedLocks, s.locksAtStart&s.usedLocks); err != nil {
+			return err
+		}
 		if err := s.refreshLayout(); err != nil { // keycodes that another client has remapped are left alone
 			return err
 		}

@@ -27,8 +27,22 @@ describe("a Mac's keys", () => {
 
 	it("sends Cmd as Ctrl, unless that is switched off", () => {
 		const paste = [key("MetaLeft", "Meta", { metaKey: true }), key("KeyV", "v", { metaKey: true })];
-		expect(typedOnMac({}, ...paste)).toMatchObject([{ key: "Control" }, { key: "v", modifiers: 2 }]);
-		expect(typedOnMac({ commandIsControl: false }, ...paste)).toMatchObject([{ key: "Meta" }, { key: "v", modifiers: 8 }]);
+		expect(typedOnMac({}, ...paste)).toMatchObject([{ key: "Control" }, { key: "v", modifiers: 2 }, { key: "v", down: false }]);
+		expect(typedOnMac({ commandIsControl: false }, ...paste)).toMatchObject([{ key: "Meta" }, { key: "v", modifiers: 8 }, { key: "v", down: false }]);
+	});
+
+	it("releases a key under Cmd at once, so that each press counts once", () => {
+		const undo = key("KeyZ", "z", { metaKey: true });
+		expect(typedOnMac({}, undo, undo)).toMatchObject([{ down: true }, { down: false }, { down: true }, { down: false }]);
+	});
+
+	it("releases before a click the modifiers whose release the system kept from the page", () => {
+		const said: Input[] = [];
+		const keyboard = new Keyboard((input) => said.push(input), true);
+		keyboard.keydown(key("MetaLeft", "Meta", { metaKey: true }));
+		keyboard.keydown(key("ShiftLeft", "Shift", { metaKey: true, shiftKey: true }));
+		keyboard.beforePointer(key("", "", { shiftKey: true }));
+		expect(said.slice(2)).toMatchObject([{ value: { key: "Meta", down: false } }]);
 	});
 
 	it("types a character that Option makes, without a tap of Alt", () => {
@@ -39,6 +53,7 @@ describe("a Mac's keys", () => {
 
 	it("sends Option as Alt with a letter, if that is switched on", () => {
 		expect(typedOnMac({ optionIsAlt: true }, option, key("KeyF", "ƒ", { altKey: true }))).toMatchObject([{ key: "Alt" }, { code: "KeyF", modifiers: 4 }]);
+		expect(typedOnMac({ optionIsAlt: true }, option, key("KeyN", "Dead", { altKey: true, keyCode: 229 }))).toMatchObject([{ key: "Alt" }, { key: "n", modifiers: 4 }]);
 	});
 
 	it("sends Option as Alt with other keys", () => {

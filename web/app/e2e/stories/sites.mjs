@@ -246,7 +246,8 @@ async function denied(s) {
 	await s.picture(page, "site-denied");
 	s.warren("technicians", "grant", "remy", "--on", "printer", "--verb", "forward", "--yes");
 	await button(page, "Web page").waitFor();
-	assert((await page.locator("main").getByRole("button").count()) === 1, "more is offered than was granted");
+	const offered = await page.locator("main").getByRole("button").allInnerTexts();
+	assert(offered.join() === "Web page,RDP", `the right to forward offers ${offered}`);
 	await s.go(page, "#/overview");
 	await visible(page, "You have access to 1 LAN host");
 	await page.close();

@@ -118,7 +118,7 @@ export class Hands {
 		on(this.canvas, "wheel", (e) => {
 			if (this.held.live()) {
 				e.preventDefault();
-				this.keyboard.pressOption();
+				this.keyboard.beforePointer(e);
 				this.pointer.wheel(e, outerWidth / innerWidth);
 			}
 		});
@@ -166,7 +166,7 @@ export class Hands {
 			return;
 		}
 		this.held.clips.hand(false);
-		this.keyboard.pressOption();
+		this.keyboard.beforePointer(e);
 		if (e.pointerType !== "touch") {
 			this.pointer.at(at, e.buttons);
 		} else if (e.type === "pointerdown") {

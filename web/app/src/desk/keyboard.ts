@@ -45,6 +45,9 @@ export function modifiersOf(e: Key): number {
 	);
 }
 
+/** Whether each modifier is held, by its key's name. */
+const heldIn = (e: Key | MouseEvent): Record<string, boolean> => ({ Shift: e.shiftKey, Control: e.ctrlKey, Alt: e.altKey, Meta: e.metaKey });
+
 /** The letter by which a shortcut is known. On a keyboard of another script, it is that of the physical key. */
 export const shortcutLetter = (e: Pick<Key, "code" | "key">): string => (/^[ -~]+$/.test(e.key) ? e.key : e.code.replace(/^Key/, "")).toLowerCase();
 
@@ -92,6 +95,11 @@ export class Keyboard {
 
 	/** Tells whether the key went to the device, so that the browser does nothing. */
 	keydown(e: Key): boolean {
+		if (this.mac && this.macKeys().optionIsAlt && e.altKey && e.key === "Dead" && e.code.startsWith("Key")) {
+			this.pressOption();
+			this.press(e, e.code.slice("Key".length).toLowerCase());
+			return true;
+		}
 		if (e.isComposing || e.key === "Dead" || e.key === "Process" || e.key === "Unidentified" || e.keyCode === 229) {
 			return false;
 		}
@@ -114,8 +122,20 @@ export class Keyboard {
 		return true;
 	}
 
+	/** Gives a click its modifiers. A system shortcut can keep their release from the page. */
+	beforePointer(e: Key | MouseEvent): void {
+		for (const [code, key] of this.down) {
+			if (heldIn(e)[key] === false) {
+				this.up(code, 0);
+			}
+		}
+		if (e.altKey) {
+			this.pressOption();
+		}
+	}
+
 	/** Tells the device of a held Option key, as Alt. */
-	pressOption(): void {
+	private pressOption(): void {
 		const { option } = this;
 		this.option = undefined;
 		if (option !== undefined) {
@@ -123,9 +143,13 @@ export class Keyboard {
 		}
 	}
 
-	private press(e: Key): void {
-		this.down.set(e.code, e.key);
-		this.send({ code: e.code, key: e.key, down: true, modifiers: modifiersOf(e), ...(e.pastes && { pastes: true }) });
+	private press(e: Key, key = e.key): void {
+		this.down.set(e.code, key);
+		this.send({ code: e.code, key, down: true, modifiers: modifiersOf(e), ...(e.pastes && { pastes: true }) });
+		if (this.mac && e.metaKey && !(key in heldIn(e))) {
+			// A Mac will not report this key's release, and the device would repeat it.
+			this.up(e.code, modifiersOf(e));
+		}
 	}
 
 	/** Sends a key, with a Mac's modifiers as the device is to see them. */
