@@ -23,5 +23,5 @@ unshare --mount --pid --net --ipc --fork --kill-child bash -ec '
 		mount -t tmpfs none "$0/$folder"
 	done
 	mkdir -p "$0/run/systemd/users" "$0/run/systemd/seats"
-	chroot "$0" wayland.test "$@"
+	chroot "$0" wayland.test "$@" || exit # the shell stays process 1, which a test needs to be older than itself
 ' "$root" "$@"

@@ -45,6 +45,8 @@ type screencopy struct {
 	output       *output
 	index        int  // the monitor's number for the sink
 	sink         Sink // receives the frames, and messages for the remote technician
+	// provokeFrame, if it is set, is called repeatedly until the first frame comes.
+	provokeFrame func()
 
 	layout           bufferLayout
 	buffer           wire.Object
@@ -78,6 +80,7 @@ func (c *screencopy) run(ctx context.Context) error {
 		case result.ok:
 			c.deliverFrame(result)
 			c.failuresLeft = failuresWhenOff
+			c.provokeFrame = nil
 		case !retry.Pause(ctx, retryDelay): // ctx has ended during the wait after a failed copy
 			return context.Cause(ctx)
 		default:
@@ -142,9 +145,16 @@ func (c *screencopy) copyFrame(ctx context.Context) (copyResult, error) {
 	// The compositor first describes the buffer that it needs, and reports the result after the
 	// copy has been requested.
 	for {
+		var stalled <-chan time.Time
+		if c.provokeFrame != nil {
+			stalled = time.After(retryDelay)
+		}
+
 		select {
 		case <-ctx.Done():
 			return copyResult{}, context.Cause(ctx)
+		case <-stalled:
+			c.provokeFrame()
 		case <-time.After(probeInterval):
 			c.probeMonitor(finished)
 		case outcome := <-finished:

@@ -2,7 +2,8 @@ package compositor
 
 import (
 	"context"
-	"sync/atomic"
+	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -12,12 +13,16 @@ import (
 
 const screencopyInterface = "zwlr_screencopy_manager_v1"
 
+// wakeTimeout is how long a monitor is given to report that it is on.
+const wakeTimeout = time.Second
+
 // wlroots implements Desktop for compositors with the wlr protocols, such as sway, Hyprland and
 // labwc.
 type wlroots struct {
 	*client
 	pointer  wire.Object
 	keyboard virtualKeyboard
+	woken    []*output // the monitors that this session has switched on
 }
 
 func connectWlroots(ctx context.Context, c *client, o Options) (Desktop, error) {
@@ -65,18 +70,25 @@ func (w *wlroots) wakeMonitors(ctx context.Context, o Options) error {
 
 	anyOn := false
 	for _, out := range w.outputs {
-		var isOff atomic.Bool
+		notOff := make(chan struct{}, 1)
 		power := w.conn.Create(manager, getOutputPower, func(e *wire.Event) {
-			isOff.Store(e.Opcode == eventMode && e.Uint() == modeOff)
+			if e.Opcode != eventMode || e.Uint() != modeOff {
+				trySend(notOff, struct{}{})
+			}
 		}, wire.NewID{}, out.object)
 		if err := w.conn.Sync(ctx); err != nil {
 			return err
 		}
 
-		if !isOff.Load() {
+		if len(notOff) > 0 {
 			anyOn = true
 		} else if o.Wake && o.Control {
 			w.conn.Send(power, setMode, modeOn)
+			w.woken = append(w.woken, out)
+			select { // sway acts a moment after its answer to Sync
+			case <-notOff:
+			case <-time.After(wakeTimeout):
+			}
 		}
 		w.conn.Send(power, destroy) // only one program at a time may have it
 	}
@@ -94,10 +106,24 @@ func (w *wlroots) Run(ctx context.Context) error {
 
 	for i, o := range w.outputs {
 		c := &screencopy{conn: w.conn, manager: manager, shm: shm, output: o, index: i, sink: w.sink}
+		if slices.Contains(w.woken, o) {
+			c.provokeFrame = w.pointerWiggler(ctx, i)
+		}
 		g.Go(func() error { return c.run(ctx) })
 	}
 	g.Go(func() error { return w.waitForChange(ctx) })
 	return g.Wait()
+}
+
+// pointerWiggler returns a function that moves the pointer on a monitor by a pixel. sway 1.10 drops
+// the first frame of a woken monitor that has no gamma table, and draws no other until something
+// changes on it.
+func (w *wlroots) pointerWiggler(ctx context.Context, monitor int) func() {
+	place := w.Monitors()[monitor].Size.Div(2)
+	return func() {
+		place.X ^= 1
+		_ = w.Move(ctx, monitor, place) // Run reports a lost connection
+	}
 }
 
 func (w *wlroots) Close() { w.conn.Close() }

@@ -12,6 +12,8 @@ const (
 	service     = "org.freedesktop.login1"
 	userPath    = dbus.ObjectPath("/org/freedesktop/login1/user/self")
 	sessionPath = dbus.ObjectPath("/org/freedesktop/login1/session/_31")
+	// callersSessionPath is where GNOME 48 asks for its session's ID.
+	callersSessionPath = dbus.ObjectPath("/org/freedesktop/login1/session/auto")
 )
 
 // StartFake serves one session, to which every process belongs, on a private bus.
@@ -22,6 +24,7 @@ func StartFake(t *testing.T, bus *dbus.Conn) {
 		Path dbus.ObjectPath
 	}
 	_, userErr := prop.Export(bus, userPath, prop.Map{service + ".User": {"Display": {Value: reference{"1", sessionPath}}}})
+	_, callersErr := prop.Export(bus, callersSessionPath, prop.Map{service + ".Session": {"Id": {Value: "1"}}})
 	session, sessionErr := prop.Export(bus, sessionPath, prop.Map{service + ".Session": {
 		"Id": {Value: "1"}, "Active": {Value: true}, "LockedHint": {Value: false, Emit: prop.EmitTrue},
 	}})
@@ -43,7 +46,7 @@ func StartFake(t *testing.T, bus *dbus.Conn) {
 	}, sessionPath, service+".Session")
 
 	_, nameErr := bus.RequestName(service, 0)
-	if err := errors.Join(userErr, sessionErr, managerErr, methodsErr, nameErr); err != nil {
+	if err := errors.Join(userErr, callersErr, sessionErr, managerErr, methodsErr, nameErr); err != nil {
 		t.Fatal(err)
 	}
 }
