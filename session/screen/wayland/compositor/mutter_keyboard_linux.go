@@ -49,15 +49,14 @@ func (m *mutter) typeKey(ctx context.Context, s keys.Stroke) error {
 	}
 	character := s.Keysym.Character()
 	isShortcut := m.held[symControl] || m.held[symAlt] || m.held[symSuper]
-	typeAsText := func() bool {
-		return keystroke != nil && character != 0 && !isShortcut && keystroke.TypeInstead(string(character), func() error {
-			return errors.Join(m.sendKeycode(ctx, ibus.MarkerKey, press), m.sendKeycode(ctx, ibus.MarkerKey, release))
-		})
+	mayBeText := keystroke != nil && character != 0 && !isShortcut
+	tapMarker := func() error {
+		return errors.Join(m.sendKeycode(ctx, ibus.MarkerKey, press), m.sendKeycode(ctx, ibus.MarkerKey, release))
 	}
 
 	// These are not tried as keys first, because Mutter writes each missing keysym to its log.
 	if character > unicode.MaxASCII && s.Keycode == 0 {
-		if typeAsText() {
+		if mayBeText && keystroke.TypeInstead(string(character), tapMarker) {
 			return nil
 		}
 		m.warnOfLayout()
@@ -67,14 +66,29 @@ func (m *mutter) typeKey(ctx context.Context, s keys.Stroke) error {
 	if err := m.sendKey(ctx, s, press); err != nil {
 		return err
 	}
-	mayBeMissing := keystroke != nil && !keystroke.Await(ctx)
-	if err := m.sendKey(ctx, s, release); err != nil {
+	if keystroke == nil {
+		return m.sendKey(ctx, s, release)
+	}
+	if keystroke.Await(ctx) || !mayBeText {
+		m.awaitDelivery(ctx)
+		return m.sendKey(ctx, s, release)
+	}
+
+	var err error
+	keystroke.TypeInstead(string(character), func() error {
+		err = errors.Join(m.sendKey(ctx, s, release), tapMarker())
 		return err
+	})
+	return err
+}
+
+// awaitDelivery returns when GNOME Shell has delivered a key that IBus has given back to it. That
+// takes one turn of its main loop to read the answer, and another for the event.
+func (m *mutter) awaitDelivery(ctx context.Context) {
+	const turns = 2
+	for range turns {
+		m.session.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, remoteDesktop+".Session", "SessionId")
 	}
-	if mayBeMissing {
-		typeAsText()
-	}
-	return nil
 }
 
 func (m *mutter) warnOfLayout() {

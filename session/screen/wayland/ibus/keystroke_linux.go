@@ -26,7 +26,9 @@ type Keystroke struct {
 	engine       *Engine
 	keyPassed    chan struct{} // closed by the connection's reader, as is markerPassed
 	markerPassed chan struct{}
-	text         atomic.Pointer[string] // taken by whoever comes first, the marker or its timeout
+	// text is what the key is to type. It is taken by whichever comes first: a key that is late, the
+	// marker, or the marker's timeout.
+	text atomic.Pointer[string]
 }
 
 // Follow is called before a key is pressed. It returns nil if no text field has the focus, or if
@@ -41,8 +43,8 @@ func (e *Engine) Follow(ctx context.Context) *Keystroke {
 	return k
 }
 
-// Await reports whether the key has passed IBus in time. If not, the compositor may have kept it as
-// a shortcut of its own, or have found no key for it in the layout.
+// Await reports whether the key has passed IBus in time. If not, the desktop may be busy, or the
+// compositor may have kept the key as a shortcut of its own, or have found none in the layout.
 func (k *Keystroke) Await(ctx context.Context) bool {
 	select {
 	case <-k.keyPassed:
@@ -53,11 +55,12 @@ func (k *Keystroke) Await(ctx context.Context) bool {
 	}
 }
 
-// TypeInstead types text, unless the key passes after all. It reports whether either has happened.
-// tapMarker has to press and release MarkerKey on the desktop.
-func (k *Keystroke) TypeInstead(text string, tapMarker func() error) bool {
+// TypeInstead types text in place of the key, which would have lost its modifiers if it passed now.
+// It reports whether the text or the key has arrived. sendMarker has to release the key if that is
+// down, and then press and release MarkerKey on the desktop.
+func (k *Keystroke) TypeInstead(text string, sendMarker func() error) bool {
 	k.text.Store(&text)
-	if tapMarker() == nil {
+	if sendMarker() == nil {
 		select {
 		case <-k.markerPassed:
 		case <-time.After(markerTimeout):
@@ -79,13 +82,13 @@ func (e *Engine) answerCall(call *dbus.Message) {
 	case "ProcessKeyEvent":
 		var keysym, code, state uint32
 		_ = dbus.Store(call.Body, &keysym, &code, &state) // an unreadable key is passed on
-		// The marker's release is passed on. It makes Mutter deliver the text, which the next text
-		// would otherwise overwrite.
-		isSwallowed := code == MarkerKey && state&releaseMask == 0
-		e.sendAnswer(call, isSwallowed)
-		if k := e.keystroke.Load(); k != nil {
-			k.noteKey(keysym, code, state)
+		k := e.keystroke.Load()
+		if k == nil || isModifier(keysym) || state&releaseMask != 0 {
+			// A release also makes Mutter deliver a text, which the next text would otherwise overwrite.
+			e.sendAnswer(call, false)
+			return
 		}
+		k.answerPress(call, code == MarkerKey)
 	}
 }
 
@@ -97,28 +100,29 @@ func (e *Engine) sendAnswer(call *dbus.Message, answer any) {
 	call.Type = 0 // so that the library does not answer too
 }
 
-func (k *Keystroke) noteKey(keysym, code, state uint32) {
+func isModifier(keysym uint32) bool {
 	const (
 		firstModifier, lastModifier = 0xffe1, 0xffee
 		altGr                       = 0xfe03
 	)
-	isModifier := keysym == altGr || (keysym >= firstModifier && keysym <= lastModifier)
-	if isModifier || state&releaseMask != 0 {
-		return
+	return keysym == altGr || (keysym >= firstModifier && keysym <= lastModifier)
+}
+
+// answerPress passes a key on, or swallows it and types the text that is waiting.
+func (k *Keystroke) answerPress(call *dbus.Message, isMarker bool) {
+	text := k.text.Swap(nil)
+	typesText := text != nil && !isClosed(k.keyPassed)
+	k.engine.sendAnswer(call, isMarker || typesText)
+	if typesText {
+		_ = k.engine.conn.Emit(enginePath, service+".Engine.CommitText", describeText(*text)) // fails only if IBus has ended
 	}
 
-	if code != MarkerKey {
-		if !isClosed(k.keyPassed) {
-			close(k.keyPassed)
-		}
-		return
+	passed := k.keyPassed
+	if isMarker {
+		passed = k.markerPassed
 	}
-
-	if text := k.text.Swap(nil); text != nil {
-		if !isClosed(k.keyPassed) {
-			_ = k.engine.conn.Emit(enginePath, service+".Engine.CommitText", describeText(*text)) // fails only if IBus has ended
-		}
-		close(k.markerPassed)
+	if !isClosed(passed) {
+		close(passed)
 	}
 }
 

@@ -1,4 +1,6 @@
 // What is typed and pasted arrives in Chromium and in a GTK editor.
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ask, bytesOf, desk, display, keys, on, opened, watched } from "../screen.mjs";
@@ -46,6 +48,12 @@ async function typesIntoBoth(page, { dir, start, title, chromiumFlags }) {
 	await arrives(title);
 }
 
+/** The process of a program that runs in a user's folder. */
+function pidIn(dir, program) {
+	const all = spawnSync("pgrep", ["-x", program], { encoding: "utf8" }).stdout.trim().split("\n");
+	return all.find((pid) => readFileSync(`/proc/${pid}/environ`, "utf8").includes(`HOME=${dir}\0`));
+}
+
 const focusedTitle = (node) => (node.focused ? (node.name ?? "") : [...node.nodes, ...node.floating_nodes].map(focusedTitle).join(""));
 
 export const typing = {
@@ -77,6 +85,20 @@ export const typing = {
 			title,
 			chromiumFlags: ["--ozone-platform=wayland"],
 		});
+
+		// A busy desktop passes a key on after its Shift has been released.
+		const busy = " ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+		for (const program of ["ibus-daemon", "gnome-shell"]) {
+			const before = title();
+			const stutter = s.run("sh", ["-c", "trap 'kill -CONT $0; exit' TERM; while kill -STOP $0; do sleep 0.4; kill -CONT $0; sleep 0.02; done", pidIn(user.dir, program)]);
+			await page.keyboard.type(busy, { delay: 200 });
+			stutter.kill("SIGTERM");
+			await once(stutter, "exit");
+			await until(`the capitals pass a busy ${program}`, () => {
+				assert(title() === before + busy, `typed: ${title()}`);
+				return true;
+			});
+		}
 
 		// Now the layout lacks the Latin letters.
 		shell("new imports.gi.Gio.Settings({ schema_id: 'org.gnome.desktop.input-sources' }).set_value('sources', new imports.gi.GLib.Variant('a(ss)', [['xkb', 'ru']]))");
