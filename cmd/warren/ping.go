@@ -72,7 +72,11 @@ func newPing(a *app) *cobra.Command {
 				if host, _ := c.FindHost(ctx, out.Device); host != nil {
 					return fault.New(fault.Unavailable, "host %q is offline: %s", out.Device, reason).Try("warren gateway wake %s", out.Device)
 				}
-				return fault.New(fault.Unavailable, "device %q is offline: %s", out.Device, reason).Try("%s", hint)
+				offline := fault.New(fault.Unavailable, "device %q is offline: %s", out.Device, reason).Try("%s", hint)
+				if found, _ := c.Rescue.FindNeighbour(ctx, &warrenv1.FindNeighbourRequest{Device: args[0]}); found.GetNeighbour() != "" {
+					return client.WithNeighbour(offline, out.Device, found.GetNeighbour(), "")
+				}
+				return offline
 			}
 			return nil
 		}),

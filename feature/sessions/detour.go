@@ -12,6 +12,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/trust"
+	"warren/feature/sessions/rescue"
 	"warren/mesh/lan"
 	"warren/node/client"
 	"warren/node/directory"
@@ -76,6 +77,9 @@ func (ss *Sessions) prepareDetour(ctx context.Context, to destination, via strin
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	if _, err := ss.peers.ReachOnline(ctx, neighbour); err != nil {
+		if fault.Of(err).Said.Code == fault.NotMet {
+			return neighbour, rescue.NotAllowed()
+		}
 		return neighbour, err
 	}
 	_, err = ss.locateDevice(ctx, to.device, neighbour) // the tunnel may work even if it is not heard

@@ -53,8 +53,7 @@ func (ss *Sessions) withRescueHint(ctx context.Context, err error, to destinatio
 	if neighbour == "" {
 		return err
 	}
-	return fault.New(f.Kind, "%s, but its neighbour %s still hears it", f.Message, neighbour).
-		Try("warren shell %s --via %s", to.name(), neighbour).Says(f.Said.Code, f.Said.Args...)
+	return client.WithNeighbour(f, to.name(), neighbour, ask.User)
 }
 
 // findNeighbour returns the name of the first member that hears a device and would pass this

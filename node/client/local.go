@@ -44,6 +44,7 @@ type Local struct {
 	Oversight   warrenv1connect.OversightServiceClient // who is on which machine now
 	Policy      warrenv1connect.PolicyServiceClient
 	Records     warrenv1connect.RecordServiceClient // edits machines' records
+	Rescue      warrenv1connect.RescueServiceClient // finds a neighbour of an offline machine
 	Sessions    warrenv1connect.SessionServiceClient
 	Terminals   warrenv1connect.TerminalServiceClient
 	Users       warrenv1connect.UserServiceClient
@@ -143,6 +144,7 @@ func NewLocal(d platform.Dir) *Local {
 		Oversight:   warrenv1connect.NewOversightServiceClient(withRestartHint),
 		Policy:      warrenv1connect.NewPolicyServiceClient(plain),
 		Records:     warrenv1connect.NewRecordServiceClient(plain),
+		Rescue:      warrenv1connect.NewRescueServiceClient(plain),
 		Sessions:    warrenv1connect.NewSessionServiceClient(plain),
 		Terminals:   warrenv1connect.NewTerminalServiceClient(withRestartHint),
 		Users:       warrenv1connect.NewUserServiceClient(withRestartHint),

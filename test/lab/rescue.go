@@ -38,6 +38,12 @@ func (s rescueSite) breakRoute() {
 		_, err := s.t1.try("shell", "d1", "--", "true")
 		return exitCode(err) == 6 && strings.Contains(err.Error(), "n1 still hears it") && strings.Contains(err.Error(), "shell d1 --via n1")
 	}))
+	for hint, command := range map[string][]string{"--via n1 --user nobody": {"shell", "d1", "-u", "nobody", "--", "true"}, "--via n1": {"ping", "d1"}} {
+		s.until(time.Minute, command[0]+" offers the neighbour", func() bool {
+			_, err := s.t1.try(command...)
+			return exitCode(err) == 6 && strings.Contains(err.Error(), "shell d1 "+hint)
+		})
+	}
 }
 
 // opensTerminal runs a command in a terminal through the neighbour, and holds the time to its target.

@@ -62,6 +62,12 @@ func (n *Neighbour) Locate(ctx context.Context, req *warrenv1.LocateRequest) (*w
 	return &warrenv1.LocateResponse{Heard: response != nil, Statements: statements}, nil
 }
 
+// NotAllowed returns the error for a technician who lacks one of the two rights.
+func NotAllowed() *fault.Error {
+	return fault.New(fault.Denied, "a rescue needs the right to open a terminal on both the device and its neighbour").
+		Try("warren policy explain TECHNICIAN MACHINE shell, for each of the two").Because("refused")
+}
+
 // authorise returns the requested device, if the technician at a node may rescue it from here.
 func (n *Neighbour) authorise(technicianNode identity.NodeID, req *warrenv1.LocateRequest) (trust.Device, error) {
 	var id identity.NodeID
@@ -75,8 +81,7 @@ func (n *Neighbour) authorise(technicianNode identity.NodeID, req *warrenv1.Loca
 	}
 	for _, machine := range []identity.NodeID{n.machine.ID, id} {
 		if !slices.ContainsFunc(rules.Sessions(machine), grantsShell) {
-			return trust.Device{}, fault.New(fault.Denied, "a rescue needs the right to open a terminal on both the device and its neighbour").
-				Try("warren policy show").Because("refused")
+			return trust.Device{}, NotAllowed()
 		}
 	}
 

@@ -7,7 +7,7 @@ import { until, visible } from "./story.mjs";
 export async function opensRdp(s, page, element, address) {
 	const button = element.getByRole("button", { name: "RDP" });
 	await button.click();
-	await visible(page, "3389"); // nothing listens yet
+	await visible(page, "does not accept Remote Desktop");
 
 	const log = s.file("");
 	const settings = readFileSync("/etc/xrdp/xrdp.ini", "utf8").replace(/^port=3389/m, `port=tcp://${address}:3389`).replace(/^LogFile=.*/m, `LogFile=${log}`);

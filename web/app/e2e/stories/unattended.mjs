@@ -125,7 +125,7 @@ export const unattended = {
 
 		const wasCalled = await fakeJobs(page);
 		await page.getByRole("button", { name: "Restart" }).click();
-		await visible(page, "waits ten minutes");
+		await visible(page, "waits up to ten minutes");
 		assert(wasCalled("Preview"), "the fake does not see the page's calls, so signing would reboot this machine");
 		await page.getByRole("button", { name: /^Sign/ }).click();
 		await visible(page, "Restart ordered");

@@ -1,5 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../api/clients";
+import { problemOf, Told } from "../api/fault";
 import type { Device } from "../gen/local_pb";
 import { download } from "../lib/download";
 import { useText } from "../text";
@@ -21,7 +22,9 @@ export function RdpButton({ device, slim, disabled }: { device: Pick<Device, "id
 			download(`${device.name}.rdp`, new TextEncoder().encode(settings));
 			say(t.webPage.rdpReady);
 		} catch (error) {
-			complain(error);
+			const problem = problemOf(error);
+			const isOff = problem.said?.code === "port-closed";
+			complain(isOff ? new Told({ kind: problem.kind, id: problem.id, message: t.webPage.rdpOff(device.name), hint: "" }) : error);
 		} finally {
 			setBusy(false);
 		}

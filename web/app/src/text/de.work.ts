@@ -102,6 +102,7 @@ export const webPage: Text["webPage"] = {
 	what: "Der Port wird hierher weitergeleitet, bis er 30 Minuten lang ungenutzt war.",
 	https: "HTTPS verwenden",
 	ready: "Der Port ist weitergeleitet. Falls sich kein Tab geöffnet hat, nutzen Sie diesen Link:",
+	rdpOff: (name: string) => `${name} nimmt auf Port 3389 keinen Remotedesktop an. Schalten Sie ihn dort ein und versuchen Sie es erneut.`,
 	rdpReady: "Öffnen Sie die Datei mit Ihrem Remotedesktop-Programm. Sie gilt, bis sie 30 Minuten ungenutzt war.",
 	listening: "Lauscht auf",
 	openPort: (port) => `${port} öffnen`,

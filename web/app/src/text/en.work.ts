@@ -100,6 +100,7 @@ export const webPage = {
 	what: "The port is forwarded to this machine until it has been unused for 30 minutes.",
 	https: "Use HTTPS",
 	ready: "The port is forwarded. If no tab opened, use this link:",
+	rdpOff: (name: string) => `${name} does not accept Remote Desktop on port 3389. Switch it on there, and try again.`,
 	rdpReady: "Open the file with your Remote Desktop client. It works until it has been unused for 30 minutes.",
 	listening: "Listening on",
 	openPort: (port: string) => `Open ${port}`,

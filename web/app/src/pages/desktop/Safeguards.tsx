@@ -31,6 +31,7 @@ export function Safeguards({ desk, shown }: { desk: Desk; shown: Shown }): React
 						</>
 					)}
 					{canBlock && <Switch label={t.desk.blockInput} on={shown.inputBlocked} set={(on) => desk.say({ case: "blockInput", value: on })} />}
+					{!canBlock && <DropdownMenu.Label className="said">{t.desk.cannotBlock}</DropdownMenu.Label>}
 				</DropdownMenu.Content>
 			</DropdownMenu.Portal>
 		</DropdownMenu.Root>
