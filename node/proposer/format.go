@@ -30,11 +30,11 @@ func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, 
 			return revision, refusal
 		}
 
-		// Try this release's default format first. Go beyond it only if that is not enough, because
-		// the controllers then cannot go back to an older release.
+		// Try this release's default format first. Go beyond it one format at a time, because the
+		// controllers then cannot go back to an older release.
 		wanted := uint32(command.NewestWritten)
 		if inForce >= wanted {
-			wanted = command.Newest
+			wanted = min(inForce+1, command.Newest)
 		}
 		if err := c.RaiseFormat(ctx, wanted); err != nil {
 			return 0, err
