@@ -203,7 +203,7 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 	case req.GetSearch() != "":
 		heading = []string{"ID", "STARTED", "WHO", "ON", "STATE", "AT", "LINE"}
 	case anyLacksInput:
-		heading = append(heading, "LACKS")
+		heading = append(heading, "UNRECORDED INPUT")
 	}
 	err := a.table(heading, dashed(rows))
 	for _, state := range slices.Sorted(maps.Keys(states)) {

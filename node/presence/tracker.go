@@ -258,6 +258,9 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 		suffix, out.Said = explainNoRelay(mesh.Config{Relays: relays}, peer)
 		out.Said.Args = append([]string{strconv.Itoa(len(peer.Endpoints))}, out.Said.Args...)
 		out.Reason = fmt.Sprintf("no answer from its %d known addresses%s", len(peer.Endpoints), suffix)
+		if len(peer.Endpoints) == 1 {
+			out.Reason = "no answer from its only known address" + suffix
+		}
 	}
 
 	// Record the result. Since is kept for as long as the path stays the same.
