@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"time"
 	"unicode"
 
 	"warren/session/screen/keys"
@@ -15,6 +16,9 @@ import (
 // Where a text field has the focus, package ibus notices that, and types them.
 
 const press, release = true, false
+
+// longestHold is how long a key is held for its way through IBus. It would repeat after 500 ms.
+const longestHold = 250 * time.Millisecond
 
 // connectInputMethod leaves inputMethod nil if IBus does not run.
 func (m *mutter) connectInputMethod(ctx context.Context, shellPID int32) {
@@ -47,39 +51,43 @@ func (m *mutter) typeKey(ctx context.Context, s keys.Stroke) error {
 	if m.inputMethod != nil {
 		keystroke = m.inputMethod.Follow(ctx)
 	}
-	character := s.Keysym.Character()
 	isShortcut := m.held[symControl] || m.held[symAlt] || m.held[symSuper]
-	mayBeText := keystroke != nil && character != 0 && !isShortcut
-	tapMarker := func() error {
-		return errors.Join(m.sendKeycode(ctx, ibus.MarkerKey, press), m.sendKeycode(ctx, ibus.MarkerKey, release))
-	}
-
-	// These are not tried as keys first, because Mutter writes each missing keysym to its log.
-	if character > unicode.MaxASCII && s.Keycode == 0 {
-		if mayBeText && keystroke.TypeInstead(string(character), tapMarker) {
-			return nil
+	if keystroke != nil && s.Keysym.Character() != 0 && !isShortcut {
+		if done, err := m.typeCharacter(ctx, s, keystroke); done {
+			return err
 		}
-		m.warnOfLayout()
 		keystroke = nil
 	}
 
+	if s.Keysym.Character() > unicode.MaxASCII && s.Keycode == 0 {
+		m.warnOfLayout()
+	}
 	if err := m.sendKey(ctx, s, press); err != nil {
 		return err
 	}
-	if keystroke == nil {
-		return m.sendKey(ctx, s, release)
+	if keystroke != nil {
+		held, cancel := context.WithTimeout(ctx, longestHold)
+		defer cancel()
+		keystroke.Await(held)
+		m.awaitDelivery(held)
 	}
-	if keystroke.Await(ctx) || !mayBeText {
-		m.awaitDelivery(ctx)
-		return m.sendKey(ctx, s, release)
-	}
+	return m.sendKey(ctx, s, release)
+}
 
-	var err error
-	keystroke.TypeInstead(string(character), func() error {
-		err = errors.Join(m.sendKey(ctx, s, release), tapMarker())
-		return err
+// typeCharacter types into a text field, and reports whether that is done.
+func (m *mutter) typeCharacter(ctx context.Context, s keys.Stroke, keystroke *ibus.Keystroke) (done bool, err error) {
+	// Other characters are not tried as keys, because Mutter writes each missing keysym to its log.
+	character := s.Keysym.Character()
+	triesKey := character <= unicode.MaxASCII && !m.held[symShift]
+
+	typed := keystroke.Type(ctx, string(character), func() error {
+		if triesKey {
+			err = errors.Join(m.sendKey(ctx, s, press), m.sendKey(ctx, s, release))
+		}
+		return errors.Join(err, m.sendKeycode(ctx, ibus.MarkerKey, press), m.sendKeycode(ctx, ibus.MarkerKey, release))
 	})
-	return err
+	m.awaitDelivery(ctx)
+	return typed || triesKey, err
 }
 
 // awaitDelivery returns when GNOME Shell has delivered a key that IBus has given back to it. That

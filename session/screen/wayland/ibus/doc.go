@@ -5,7 +5,9 @@
 //	        text field <-- IBus <-- the key, or a character
 //
 // While a text field has the focus, each key takes this detour, but Mutter applies the modifiers at
-// once. So a key has to be awaited before they change, or it arrives with those of a later key.
+// once. So a key has to be awaited before they change, or it arrives with those of a later key. A
+// character that needs a modifier is handed over as text, since on a busy desktop its key would
+// repeat during that wait.
 //
 // A missing character is handed over when a marker key arrives. So it follows the keys that were
 // pressed before it, and it is typed only where a program takes text, never as a command.

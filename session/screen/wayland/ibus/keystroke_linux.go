@@ -11,24 +11,21 @@ import (
 // MarkerKey is KEY_UNKNOWN of Linux's input events, which means nothing in any layout.
 const MarkerKey = 240
 
-const (
-	// keyTimeout is how long a key is held for its way through IBus. It would repeat after 500 ms.
-	keyTimeout = 250 * time.Millisecond
-	// markerTimeout is how long the marker key may take.
-	markerTimeout = 2 * time.Second
-)
+// markerTimeout is how long the marker key may take.
+const markerTimeout = 2 * time.Second
 
-// releaseMask is set in the state of a key that is released.
-const releaseMask = 1 << 30
+// These are bits in the state of a key.
+const (
+	levelMask   = 1<<0 | 1<<1 | 1<<7 // Shift, Caps Lock and AltGr
+	releaseMask = 1 << 30
+)
 
 // Keystroke follows one key on its way to a text field.
 type Keystroke struct {
 	engine       *Engine
 	keyPassed    chan struct{} // closed by the connection's reader, as is markerPassed
 	markerPassed chan struct{}
-	// text is what the key is to type. It is taken by whichever comes first: a key that is late, the
-	// marker, or the marker's timeout.
-	text atomic.Pointer[string]
+	text         atomic.Pointer[string] // taken by whichever comes first: the key, the marker or its timeout
 }
 
 // Follow is called before a key is pressed. It returns nil if no text field has the focus, or if
@@ -43,28 +40,26 @@ func (e *Engine) Follow(ctx context.Context) *Keystroke {
 	return k
 }
 
-// Await reports whether the key has passed IBus in time. If not, the desktop may be busy, or the
-// compositor may have kept the key as a shortcut of its own, or have found none in the layout.
-func (k *Keystroke) Await(ctx context.Context) bool {
+// Await returns when the key has passed IBus, or ctx has ended. The compositor may have kept the key
+// as a shortcut of its own.
+func (k *Keystroke) Await(ctx context.Context) { k.awaitPassage(ctx, k.keyPassed) }
+
+func (k *Keystroke) awaitPassage(ctx context.Context, passed <-chan struct{}) {
 	select {
-	case <-k.keyPassed:
+	case <-passed:
 		k.engine.hasTextField(ctx) // after this round trip, the daemon has passed the key on
-		return true
-	case <-time.After(keyTimeout):
-		return false
+	case <-ctx.Done():
 	}
 }
 
-// TypeInstead types text in place of the key, which would have lost its modifiers if it passed now.
-// It reports whether the text or the key has arrived. sendMarker has to release the key if that is
-// down, and then press and release MarkerKey on the desktop.
-func (k *Keystroke) TypeInstead(text string, sendMarker func() error) bool {
-	k.text.Store(&text)
-	if sendMarker() == nil {
-		select {
-		case <-k.markerPassed:
-		case <-time.After(markerTimeout):
-		}
+// Type types a character, and reports whether it has arrived. tap may tap the character's key on
+// the desktop, and then has to tap MarkerKey.
+func (k *Keystroke) Type(ctx context.Context, character string, tap func() error) bool {
+	k.text.Store(&character)
+	if tap() == nil {
+		ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+		defer cancel()
+		k.awaitPassage(ctx, k.markerPassed)
 	}
 	return k.text.Swap(nil) == nil
 }
@@ -88,7 +83,7 @@ func (e *Engine) answerCall(call *dbus.Message) {
 			e.sendAnswer(call, false)
 			return
 		}
-		k.answerPress(call, code == MarkerKey)
+		k.answerPress(call, code == MarkerKey, state)
 	}
 }
 
@@ -109,9 +104,9 @@ func isModifier(keysym uint32) bool {
 }
 
 // answerPress passes a key on, or swallows it and types the text that is waiting.
-func (k *Keystroke) answerPress(call *dbus.Message, isMarker bool) {
+func (k *Keystroke) answerPress(call *dbus.Message, isMarker bool, state uint32) {
 	text := k.text.Swap(nil)
-	typesText := text != nil && !isClosed(k.keyPassed)
+	typesText := text != nil && (isMarker || state&levelMask != 0)
 	k.engine.sendAnswer(call, isMarker || typesText)
 	if typesText {
 		_ = k.engine.conn.Emit(enginePath, service+".Engine.CommitText", describeText(*text)) // fails only if IBus has ended

@@ -87,7 +87,7 @@ export const typing = {
 		});
 
 		// A busy desktop passes a key on after its Shift has been released.
-		const busy = " ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+		const busy = " AbCdEfGhIjKlMNOPQRSTUVWXYZ";
 		for (const program of ["ibus-daemon", "gnome-shell"]) {
 			const before = title();
 			const stutter = s.run("sh", ["-c", "trap 'kill -CONT $0; exit' TERM; while kill -STOP $0; do sleep 0.4; kill -CONT $0; sleep 0.02; done", pidIn(user.dir, program)]);
@@ -99,6 +99,11 @@ export const typing = {
 				return true;
 			});
 		}
+
+		await page.keyboard.press("Shift+KeyA");
+		await page.keyboard.type("xy");
+		await page.keyboard.press("Backspace");
+		await until("Shift and Backspace act", () => title().endsWith("ZAx"));
 
 		// Now the layout lacks the Latin letters.
 		shell("new imports.gi.Gio.Settings({ schema_id: 'org.gnome.desktop.input-sources' }).set_value('sources', new imports.gi.GLib.Variant('a(ss)', [['xkb', 'ru']]))");
