@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
+	"warren/fleet"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -82,13 +84,20 @@ type agreementJSON struct {
 	Timezone     string  `json:"timezone"`
 	Availability float64 `json:"availability_target"`
 	Contact      string  `json:"contact"`
+	// These are the deadlines of tickets outside a crisis.
+	AnswerHours         uint64 `json:"answer_hours"`
+	CriticalAnswerHours uint64 `json:"critical_answer_hours"`
 }
 
 // usualTarget is the availability that reports go by where none was agreed, in percent.
 const usualTarget = 99.5
 
 func agreementOf(p *customerv1.Profile) agreementJSON {
-	return agreementJSON{cmp.Or(p.GetLanguage(), "en"), p.GetTimezone(), cmp.Or(p.GetAvailabilityTarget(), usualTarget), p.GetContact()}
+	return agreementJSON{
+		Language: cmp.Or(p.GetLanguage(), "en"), Timezone: p.GetTimezone(), Availability: cmp.Or(p.GetAvailabilityTarget(), usualTarget), Contact: p.GetContact(),
+		AnswerHours:         uint64(fleet.AnswerTime(p, false, false).Hours()),
+		CriticalAnswerHours: uint64(fleet.AnswerTime(p, true, false).Hours()),
+	}
 }
 
 func newCustomersShow(a *app) *cobra.Command {
@@ -132,6 +141,7 @@ func (a *app) showCustomer(ctx context.Context, c *client.Local, args []string) 
 		{"language", profile.Language},
 		{"time zone", dash(profile.Timezone)},
 		{"availability target", fmt.Sprintf("%v %%", profile.Availability)},
+		{"tickets", fmt.Sprintf("answered within %s, critical ones within %s", count(profile.AnswerHours, "hour"), count(profile.CriticalAnswerHours, "hour"))},
 	}, columns(a.out)))
 }
 
@@ -142,6 +152,8 @@ func (a *app) profileFlags(cmd *cobra.Command) *customerv1.Profile {
 	f.StringVar(&p.Language, "language", "", "language of reports: en or de")
 	f.StringVar(&p.Timezone, "timezone", "", "time zone of reports, such as Europe/Berlin")
 	f.Float64Var(&p.AvailabilityTarget, "availability", 0, "availability that you have promised, in percent (default 99.5)")
+	f.Uint32Var(&p.AnswerHours, "answer-hours", 0, "answer a ticket within so many `hours`; 0 is the default of 24")
+	f.Uint32Var(&p.CriticalAnswerHours, "critical-answer-hours", 0, "answer a critical ticket within so many `hours`; 0 is the default of 4")
 	a.completeFlag(cmd, "language", oneOf("en", "de"))
 	return p
 }
@@ -149,8 +161,8 @@ func (a *app) profileFlags(cmd *cobra.Command) *customerv1.Profile {
 func newCustomersSet(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "set CODE",
-		Short:             "Change a customer's name, contact or reports",
-		Example:           "  warren customers set acme --language de --availability 99.9",
+		Short:             "Change a customer's name, contact, reports or deadlines",
+		Example:           "  warren customers set acme --language de --availability 99.9\n  warren customers set acme --answer-hours 8 --critical-answer-hours 2",
 		Args:              exactArgs("CODE"),
 		ValidArgsFunction: a.completeCustomer,
 	}
@@ -168,7 +180,14 @@ func newCustomersSet(a *app) *cobra.Command {
 		}
 		if cmd.Flags().Changed("availability") {
 			req.AvailabilityTarget = &p.AvailabilityTarget
-		} else if cmp.Or(req.Name, req.Contact, req.Language, req.Timezone) == nil {
+		}
+		if cmd.Flags().Changed("answer-hours") {
+			req.AnswerHours = &p.AnswerHours
+		}
+		if cmd.Flags().Changed("critical-answer-hours") {
+			req.CriticalAnswerHours = &p.CriticalAnswerHours
+		}
+		if proto.Equal(req, &customerv1.SetCustomerRequest{Customer: req.GetCustomer()}) {
 			return fault.New(fault.Invalid, "there is nothing to change").Try("warren customers set --help")
 		}
 		if _, err := c.Customers.Set(ctx, req); err != nil {

@@ -24,13 +24,20 @@ the critical ones ahead, each by its deadline. The desk needs one controller.
 
 Anybody at a machine can use ask, mine and reply. The rest is for technicians.
 A session or job appears in a ticket if its --reason has the ticket's id.`,
-		Example: "  warren tickets --customer acme\n  warren tickets ask",
+		Example: "  warren tickets --customer acme --overdue\n  warren tickets --all --search printer\n  warren tickets ask",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			req.Customer, req.Assignee = validText(req.GetCustomer()), validText(req.GetAssignee())
+			for _, text := range []*string{&req.Customer, &req.Assignee, &req.Search, &req.Device} {
+				*text = validText(*text)
+			}
+
 			list, err := c.Desk.List(ctx, &req)
 			if err != nil {
 				return ifDenied(err, "warren tickets mine for your own tickets")
+			}
+			needsFilter := req.GetSearch() != "" || req.GetDevice() != "" || req.GetOverdue()
+			if needsFilter && !list.GetFiltered() {
+				return fault.New(fault.Unavailable, "the node on this machine is too old for --search, --device and --overdue").Try("restart it with this version of warren")
 			}
 			return a.printQueue(list)
 		}),
@@ -38,10 +45,14 @@ A session or job appears in a ticket if its --reason has the ticket's id.`,
 	f := cmd.Flags()
 	f.StringVar(&req.Customer, "customer", "", "only this customer's")
 	f.StringVar(&req.Assignee, "assignee", "", "only this technician's")
+	f.StringVar(&req.Device, "device", "", "only those about this machine or device")
+	f.StringVar(&req.Search, "search", "", "only those with these `words` in the title, or whose id begins so")
+	f.BoolVar(&req.Overdue, "overdue", false, "only those whose answer is late")
 	f.BoolVar(&req.All, "all", false, "closed tickets too")
 	f.Uint32Var(&req.Limit, "limit", 500, "list at most so many, up to 20000")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
 	a.completeFlag(cmd, "assignee", technicians)
+	a.completeFlag(cmd, "device", devices)
 	cmd.AddCommand(newTicketsShow(a), newTicketsOpen(a), newTicketsAsk(a), newTicketsMine(a), newTicketsReply(a),
 		a.ticketChange("answer", "answer ID TEXT", "Answer the requester", "'Please restart the printer.'"),
 		a.ticketChange("note", "note ID TEXT", "Add a note that only technicians see", "'The toner is ordered.'"),
@@ -159,6 +170,7 @@ type ticketJSON struct {
 	Opened    time.Time         `json:"opened"`
 	Deadline  *time.Time        `json:"deadline"`
 	Timeline  []ticketEventJSON `json:"timeline"`
+	Severity  string            `json:"severity"`
 }
 
 type ticketEventJSON struct {
@@ -177,7 +189,7 @@ func ticketOf(t *deskv1.Ticket) ticketJSON {
 	out := ticketJSON{
 		ID: t.GetId(), Title: o.GetTitle(), State: t.GetState(), Customer: o.GetCustomer(), Device: o.GetDevice(), Requester: o.GetAuthor(),
 		Mail: o.GetMail(), Alert: o.GetAlert(), Assignee: t.GetAssignee(), Critical: t.GetCritical(), Crisis: t.GetCrisis(), Unsent: t.GetUnsent(),
-		Opened: time.UnixMilli(o.GetTime()).UTC(),
+		Opened: time.UnixMilli(o.GetTime()).UTC(), Severity: t.GetSeverity(),
 		Timeline: nonNil(mapped(t.GetTimeline(), func(e *deskv1.TicketEvent) ticketEventJSON {
 			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice(), e.GetRecorded()}
 		})),
@@ -279,6 +291,7 @@ func (a *app) printTicket(from *deskv1.Ticket) error {
 		{"customer", t.Customer},
 		{"device", t.Device},
 		{"alert", t.Alert},
+		{"severity", t.Severity},
 		{"assignee", t.Assignee},
 		{"mail", t.Mail},
 	} {

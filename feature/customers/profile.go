@@ -10,6 +10,7 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	"warren/consensus/document"
+	"warren/fleet"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -19,6 +20,9 @@ const (
 	maxName    = 200
 	maxContact = 1000
 )
+
+// maxAnswerHours is the longest deadline for the answer to a ticket, which is 30 days.
+const maxAnswerHours = 720
 
 // Set implements CustomerService.
 func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*customerv1.Profile, error) {
@@ -43,6 +47,8 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	setIfGiven(&p.Language, req.Language)
 	setIfGiven(&p.Timezone, req.Timezone)
 	setIfGiven(&p.AvailabilityTarget, req.AvailabilityTarget)
+	setIfGiven(&p.AnswerHours, req.AnswerHours)
+	setIfGiven(&p.CriticalAnswerHours, req.CriticalAnswerHours)
 	if err := normalizeProfile(p); err != nil {
 		return nil, err
 	}
@@ -77,6 +83,20 @@ func normalizeProfile(p *customerv1.Profile) error {
 		return fault.New(fault.Invalid, "there is no time zone %.60q", p.GetTimezone()).Try("one like Europe/Berlin")
 	case target != 0 && !(target > 1 && target <= 100):
 		return fault.New(fault.Invalid, "the availability target is a percentage above 1 and up to 100, not %v", target).Try("--availability 99.5")
+	}
+	return checkDeadlines(p)
+}
+
+// checkDeadlines refuses deadlines for tickets that are too long, or that let critical tickets wait longest.
+func checkDeadlines(p *customerv1.Profile) error {
+	if longest := max(p.GetAnswerHours(), p.GetCriticalAnswerHours()); longest > maxAnswerHours {
+		return fault.New(fault.Invalid, "an answer can be due within at most %d hours, not %d", maxAnswerHours, longest).Try("fewer hours, or 0 for the default")
+	}
+
+	usual := uint32(fleet.AnswerTime(p, false, false).Hours())
+	if p.GetCriticalAnswerHours() > usual {
+		return fault.New(fault.Invalid, "critical tickets would have %d hours for an answer, and the others only %d", p.GetCriticalAnswerHours(), usual).
+			Try("a lower --critical-answer-hours, or a higher --answer-hours")
 	}
 	return nil
 }

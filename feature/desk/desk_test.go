@@ -41,6 +41,7 @@ type office struct {
 	outbox    []*fleetv1.Entry
 	store     http.Handler
 	documents document.Set
+	alerts    fakeAlerts
 }
 
 func (o *office) Roster() *fleet.Roster { return fleet.NewRoster(o.roster) }
@@ -61,7 +62,7 @@ func (o *office) Put(_ fleet.Lane, entry []byte) (err error) {
 }
 
 func newOffice(t testing.TB) *office {
-	o := &office{World: hosttest.New(t), t: t, critical: map[string]bool{}}
+	o := &office{World: hosttest.New(t), t: t, critical: map[string]bool{}, alerts: fakeAlerts{}}
 	o.roster = &fleetv1.Roster{
 		Machines: []*fleetv1.Machine{{Id: o.Self.String(), Name: "hub"}},
 		Readers:  []*fleetv1.Reader{{Node: o.Self.String(), Name: o.Log().Technicians()[0].Name, Admin: true, All: true}},
@@ -73,7 +74,7 @@ func newOffice(t testing.TB) *office {
 
 func (o *office) restart() {
 	o.desk = &desk{host: o.Host, asking: rate.NewLimiter(rate.Inf, 1)}
-	o.desk.requests.dir, o.desk.keeper = o.Home.Dir().Fleet("requests"), newKeeper(&o.desk.host, o)
+	o.desk.requests.dir, o.desk.keeper = o.Home.Dir().Fleet("requests"), newKeeper(&o.desk.host, o, o.alerts)
 	_, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(o.desk.keeper, controller.Options()...)
 	o.store = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set(fleet.CallerHeader, o.Self.String())

@@ -31,7 +31,7 @@ type Register interface {
 	Critical(device string) (critical, known bool)
 }
 
-// Monitoring has the notifier, which sends the notifications about tickets.
+// Monitoring has the alerts, and the notifier, which sends the notifications about tickets.
 type Monitoring interface {
 	// HTTPClient returns a client for the telemetry program on this controller, without access
 	// checks. It may be called once all features are open.
@@ -59,7 +59,7 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			d.host, d.asking = h, rate.NewLimiter(5, 20)
 			d.requests.dir = h.Machine.Files.Dir().Fleet("requests")
 			if h.Controller != nil {
-				d.keeper = newKeeper(&d.host, register)
+				d.keeper = newKeeper(&d.host, register, monitoring)
 			}
 		},
 		Parts: func() ([]host.Part, error) {

@@ -6,16 +6,19 @@ import (
 	"slices"
 	"time"
 
+	"connectrpc.com/connect/v2"
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
+	"warren/node/controller"
 	"warren/node/fault"
 )
 
@@ -158,6 +161,9 @@ func (k *keeper) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.S
 	if t, _ := log.Technician(r.Signer()); !ticket.ByTechnician(r.Body.GetKind()) || t.Revoked || t.Name != who.Name {
 		return nil, fault.New(fault.Denied, "only the technician who has signed an event may hand it in").Try("again on a technician's machine")
 	}
+	if err := k.noteSeverity(ctx, r); err != nil {
+		return nil, err
+	}
 	if err := k.takeFromTechnician(store, r, who); err != nil {
 		return nil, err
 	}
@@ -170,6 +176,8 @@ func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who re
 	e := r.Body
 	t := store.Summary(e.GetTicket())
 	assignee := reader{who.roster.ScopeOf(e.GetAssignee()), who.roster}
+	isUnderWay := t.Ticket != nil && t.GetState() != ticket.StateClosed
+	changesSeverity := r.GetSeverity() != "" && r.GetSeverity() != t.GetSeverity()
 	switch opens := e.GetKind() == ticket.Opened; {
 	case opens && !who.sees(e) && e.GetCustomer() == "" && e.GetMachine() == "":
 		return fault.New(fault.Denied, "you work for some customers only, so the ticket needs one").Try("again with a customer or a machine")
@@ -177,7 +185,7 @@ func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who re
 		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin")
 	case (!opens || t.Ticket != nil) && !who.sees(t.GetOpening()):
 		return fault.New(fault.NotFound, "there is no ticket %q", e.GetTicket()).Try("warren tickets --all")
-	case opens && t.Ticket != nil && t.GetState() != ticket.StateClosed: // the alert has its ticket
+	case opens && isUnderWay && !changesSeverity: // the alert has its ticket
 		return nil
 	case e.GetHeard() > t.GetCalls():
 		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", e.GetTicket()).Try("again in a moment")
@@ -206,9 +214,37 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 	if err != nil {
 		return nil, err
 	}
+	if err := k.noteSeverity(ctx, r); err != nil {
+		return nil, err
+	}
 	k.intake.Lock()
 	defer k.intake.Unlock()
 	return &deskv1.TicketRecords{}, k.store(store, r)
+}
+
+// noteSeverity writes an alert's present severity beside an event that opens its ticket. It asks for
+// the alert with the rights of whoever has handed the event in.
+func (k *keeper) noteSeverity(ctx context.Context, r ticket.Record) error {
+	if r.Body.GetAlert() == "" || !ticket.Opens(r.Body.GetKind()) {
+		return nil
+	}
+
+	asking, call := connect.NewClientContext(ctx)
+	if r.Body.GetKind() == ticket.Alerted {
+		call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
+	} else {
+		call.RequestHeader().Set(fleet.CallerHeader, rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
+	}
+	alerts := controller.Client(k.monitoring.HTTPClient(), fleetv1connect.NewAlertServiceClient)
+	found, err := alerts.List(asking, &fleetv1.ListAlertsRequest{Id: r.Body.GetAlert(), Limit: 1, MaxMachines: 1})
+	if err != nil {
+		return fault.New(fault.Unavailable, "the controller cannot tell the alert's severity: %w", err).Try("again in a moment")
+	}
+
+	for _, alert := range found.GetAlerts() {
+		r.Severity = alert.GetSeverity()
+	}
+	return nil
 }
 
 // Own implements TicketStoreService.

@@ -125,7 +125,7 @@ func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.Tick
 	if n.GetTicket() == nil {
 		return n
 	}
-	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), map[string]bool{}).message()
+	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), termsCache{}).message()
 	for i, r := range ordered {
 		if cmp.Or(r.GetClock(), r.GetReceived()) >= from && !ticket.Internal(r.Body.GetKind()) {
 			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())

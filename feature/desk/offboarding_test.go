@@ -41,7 +41,7 @@ func (o *office) replica() *replica {
 func (r *replica) restart() {
 	h := r.Host
 	h.Controller = r
-	r.keeper = newKeeper(&h, r)
+	r.keeper = newKeeper(&h, r, fakeAlerts{})
 	r.keeper.tickets.dir = r.dir
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	customerv1 "warren/api/warren/customer/v1"
 	deskv1 "warren/api/warren/desk/v1"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
@@ -29,6 +30,8 @@ const usualListed, maxListed = 500, 20_000
 type keeper struct {
 	host     *host.Host
 	register Register
+	// monitoring knows the severities of alerts.
+	monitoring Monitoring
 	// tickets is reached through open, which applies the erasures.
 	tickets lazyStore
 	eraser  eraser
@@ -42,8 +45,8 @@ type keeper struct {
 	senders map[string]*sender // by NodeID
 }
 
-func newKeeper(h *host.Host, register Register) *keeper {
-	k := &keeper{host: h, register: register, changed: make(chan struct{}, 1), senders: map[string]*sender{}}
+func newKeeper(h *host.Host, register Register, monitoring Monitoring) *keeper {
+	k := &keeper{host: h, register: register, monitoring: monitoring, changed: make(chan struct{}, 1), senders: map[string]*sender{}}
 	k.tickets.dir = h.Machine.Files.Dir().Tickets()
 	k.uncopied.Store(new([]string))
 	k.unsent.Store(new([]string))
@@ -86,21 +89,42 @@ type queued struct {
 	rank int
 }
 
-func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, crises map[string]bool) queued {
-	q := queued{Ticket: t}
-	customer := t.GetOpening().GetCustomer()
-	if _, known := crises[customer]; !known {
-		crises[customer] = roster.InCrisis(customer)
+// terms are what the deadlines of one customer's tickets follow from.
+type terms struct {
+	profile *customerv1.Profile
+	crisis  bool
+}
+
+// termsCache has the terms that were looked up in a roster, by the customer's code.
+type termsCache map[string]terms
+
+func (c termsCache) lookUp(roster *fleet.Roster, customer string) terms {
+	found, known := c[customer]
+	if !known {
+		found = terms{profile: &customerv1.Profile{}, crisis: roster.InCrisis(customer)}
+		roster.ReadDocument(fleet.CustomerDocument, customer, found.profile)
+		c[customer] = found
 	}
-	q.crisis = crises[customer]
-	q.critical, _ = k.register.Critical(t.GetOpening().GetMachine())
+	return found
+}
+
+// isCritical reports whether the ticket's machine or its alert is critical.
+func (k *keeper) isCritical(t *deskv1.Ticket) bool {
+	critical, _ := k.register.Critical(t.GetOpening().GetMachine())
+	return critical || t.GetSeverity() == "critical"
+}
+
+func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, cache termsCache) queued {
+	agreed := cache.lookUp(roster, t.GetOpening().GetCustomer())
+	q := queued{Ticket: t, critical: k.isCritical(t), crisis: agreed.crisis}
+
 	switch t.GetState() {
 	case ticket.StateClosed:
 		q.rank = 3
 	case ticket.StateAnswered:
 		q.rank = 2
 	default:
-		q.deadline = t.GetSince() + ticket.ResponseTime(q.critical, q.crisis).Milliseconds()
+		q.deadline = t.GetSince() + fleet.AnswerTime(agreed.profile, q.critical, q.crisis).Milliseconds()
 		if !q.critical {
 			q.rank = 1
 		}
@@ -127,33 +151,31 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 		return nil, err
 	}
 	var all []queued
-	out := &deskv1.TicketList{}
-	crises := map[string]bool{}
+	out := &deskv1.TicketList{Filtered: true}
+	cache := termsCache{}
+	wanted := newFilter(req, now)
 	store.Each(func(_ string, t ticket.Summary) {
-		switch {
-		case t.GetState() == ticket.StateClosed && !req.GetAll():
-		case req.GetCustomer() != "" && req.GetCustomer() != t.GetOpening().GetCustomer():
-		case req.GetAssignee() != "" && req.GetAssignee() != t.GetAssignee():
-		case r.sees(t.GetOpening()):
-			q := k.queued(t.Ticket, r.roster, crises)
+		if !wanted.matches(t.Ticket) || !r.sees(t.GetOpening()) {
+			return
+		}
+		q := k.queued(t.Ticket, r.roster, cache)
+		if wanted.matchesDeadline(q.deadline) {
 			all = append(all, q)
-			if q.deadline != 0 && q.deadline < now.UnixMilli() {
-				out.Overdue++
-			}
+			wanted.count(out, q.GetState(), q.deadline)
 		}
 	})
+
 	slices.SortFunc(all, func(a, b queued) int {
 		if a.rank != b.rank || a.deadline != b.deadline {
 			return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.deadline, b.deadline))
 		}
 		return cmp.Or(cmp.Compare(b.GetUpdated(), a.GetUpdated()), strings.Compare(a.GetId(), b.GetId()))
 	})
-	out.Total = uint32(len(all))
-	for _, q := range all[:min(len(all), int(min(cmp.Or(req.GetLimit(), usualListed), maxListed)))] {
+	for _, q := range all[:min(len(all), wanted.limit())] {
 		out.Tickets = append(out.Tickets, q.message())
 	}
 	if _, known := k.register.Critical(""); !known && len(all) > 0 {
-		out.Warnings = append(out.Warnings, "the controller has not read the register yet, so no ticket counts as critical")
+		out.Warnings = append(out.Warnings, "the controller has not read the register yet, so no machine counts as critical")
 	}
 	if len(*k.uncopied.Load()) > 0 {
 		out.Warnings = append(out.Warnings, "another controller does not answer, so tickets that only it has are missing")
@@ -201,7 +223,7 @@ func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.S
 	if err != nil || t == nil {
 		return nil, fault.New(fault.Unavailable, "the file of ticket %s is damaged on this controller", id).Try("again in a moment, if there is another controller to copy it from")
 	}
-	out := &deskv1.StoredTicket{Ticket: k.queued(t, r.roster, map[string]bool{}).message(), Records: messages(records)}
+	out := &deskv1.StoredTicket{Ticket: k.queued(t, r.roster, termsCache{}).message(), Records: messages(records)}
 	out.Ticket.Timeline = work(k.host.Controller.State().Snapshot().Audit(), id, r)
 	out.Ticket.NoMailServer = t.GetOpening().GetMail() != "" && !mayMail(r.roster)
 	return out, nil

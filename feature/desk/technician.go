@@ -31,10 +31,13 @@ func (s deskService) List(ctx context.Context, req *deskv1.ListTicketsRequest) (
 	if err == nil && req.GetCustomer() != "" {
 		req.Customer, err = d.host.Records.Customer(ctx, req.GetCustomer())
 	}
+	if err == nil && req.GetDevice() != "" {
+		req.Machine, _, _, err = d.findDevice(ctx, req.GetDevice())
+	}
 	if err != nil {
 		return nil, err
 	}
-	return d.controllers().Queue(ctx, req)
+	return d.askQueue(ctx, req)
 }
 
 // Get implements DeskService.

@@ -9,7 +9,7 @@
 //   - The latest assignment counts.
 //
 // Times are those at which a controller took an event, the earliest where several did. They are
-// not signed. A machine's own clock decides nothing.
+// not signed, and neither is an alert's severity. A machine's own clock decides nothing.
 //
 // A Store keeps one file for each ticket, with one line for each event. In memory it has only
 // summaries, and a journal of the tickets that have changed. It erases a customer's events up to a

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"math"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,19 +21,6 @@ const (
 
 // Unreceived is the time of an event that no controller is known to have taken.
 const Unreceived = math.MaxInt64
-
-// ResponseTime is how long an answer may take. A crisis speeds up what is critical at the cost of the rest.
-func ResponseTime(critical, crisis bool) time.Duration {
-	switch {
-	case critical && crisis:
-		return time.Hour
-	case critical:
-		return 4 * time.Hour
-	case crisis:
-		return 72 * time.Hour
-	}
-	return 24 * time.Hour
-}
 
 // Ordered returns the events of one ticket that count: the opening, and then the others by time. It
 // is empty while the opening is missing. Only the requester's replies count.
@@ -89,6 +75,7 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		if ByTechnician(e.GetKind()) {
 			tended = e.GetKind() != Closed
 		}
+		t.Severity = cmp.Or(r.GetSeverity(), t.GetSeverity())
 		t.Updated = cmp.Or(r.GetClock(), max(t.GetUpdated(), r.at()))
 		t.Unsent = t.GetUnsent() || r.GetReceived() == Unreceived
 	}

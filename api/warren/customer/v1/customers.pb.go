@@ -40,9 +40,12 @@ type Profile struct {
 	Offboarded  int64 `protobuf:"varint,7,opt,name=offboarded,proto3" json:"offboarded,omitempty"`
 	// Controllers erase the customer's tickets up to this time, in Unix milliseconds; 0 is none.
 	// It stays when the code is used again.
-	Erased        int64 `protobuf:"varint,8,opt,name=erased,proto3" json:"erased,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Erased int64 `protobuf:"varint,8,opt,name=erased,proto3" json:"erased,omitempty"`
+	// Within how many hours a ticket, and a critical ticket, is answered; 0 is the default.
+	AnswerHours         uint32 `protobuf:"varint,9,opt,name=answer_hours,json=answerHours,proto3" json:"answer_hours,omitempty"`
+	CriticalAnswerHours uint32 `protobuf:"varint,10,opt,name=critical_answer_hours,json=criticalAnswerHours,proto3" json:"critical_answer_hours,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Profile) Reset() {
@@ -127,6 +130,20 @@ func (x *Profile) GetOffboarded() int64 {
 func (x *Profile) GetErased() int64 {
 	if x != nil {
 		return x.Erased
+	}
+	return 0
+}
+
+func (x *Profile) GetAnswerHours() uint32 {
+	if x != nil {
+		return x.AnswerHours
+	}
+	return 0
+}
+
+func (x *Profile) GetCriticalAnswerHours() uint32 {
+	if x != nil {
+		return x.CriticalAnswerHours
 	}
 	return 0
 }
@@ -742,15 +759,17 @@ func (x *CutPackets) GetCustomers() []string {
 
 // SetCustomerRequest leaves what is unset as it is.
 type SetCustomerRequest struct {
-	state              protoimpl.MessageState `protogen:"open.v1"`
-	Customer           string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
-	Name               *string                `protobuf:"bytes,2,opt,name=name,proto3,oneof" json:"name,omitempty"`
-	Language           *string                `protobuf:"bytes,3,opt,name=language,proto3,oneof" json:"language,omitempty"`
-	Timezone           *string                `protobuf:"bytes,4,opt,name=timezone,proto3,oneof" json:"timezone,omitempty"`
-	AvailabilityTarget *float64               `protobuf:"fixed64,5,opt,name=availability_target,json=availabilityTarget,proto3,oneof" json:"availability_target,omitempty"`
-	Contact            *string                `protobuf:"bytes,6,opt,name=contact,proto3,oneof" json:"contact,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Customer            string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	Name                *string                `protobuf:"bytes,2,opt,name=name,proto3,oneof" json:"name,omitempty"`
+	Language            *string                `protobuf:"bytes,3,opt,name=language,proto3,oneof" json:"language,omitempty"`
+	Timezone            *string                `protobuf:"bytes,4,opt,name=timezone,proto3,oneof" json:"timezone,omitempty"`
+	AvailabilityTarget  *float64               `protobuf:"fixed64,5,opt,name=availability_target,json=availabilityTarget,proto3,oneof" json:"availability_target,omitempty"`
+	Contact             *string                `protobuf:"bytes,6,opt,name=contact,proto3,oneof" json:"contact,omitempty"`
+	AnswerHours         *uint32                `protobuf:"varint,7,opt,name=answer_hours,json=answerHours,proto3,oneof" json:"answer_hours,omitempty"`
+	CriticalAnswerHours *uint32                `protobuf:"varint,8,opt,name=critical_answer_hours,json=criticalAnswerHours,proto3,oneof" json:"critical_answer_hours,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *SetCustomerRequest) Reset() {
@@ -825,11 +844,25 @@ func (x *SetCustomerRequest) GetContact() string {
 	return ""
 }
 
+func (x *SetCustomerRequest) GetAnswerHours() uint32 {
+	if x != nil && x.AnswerHours != nil {
+		return *x.AnswerHours
+	}
+	return 0
+}
+
+func (x *SetCustomerRequest) GetCriticalAnswerHours() uint32 {
+	if x != nil && x.CriticalAnswerHours != nil {
+		return *x.CriticalAnswerHours
+	}
+	return 0
+}
+
 var File_warren_customer_v1_customers_proto protoreflect.FileDescriptor
 
 const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\n" +
-	"\"warren/customer/v1/customers.proto\x12\x12warren.customer.v1\"\xfa\x01\n" +
+	"\"warren/customer/v1/customers.proto\x12\x12warren.customer.v1\"\xd1\x02\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\blanguage\x18\x02 \x01(\tR\blanguage\x12\x1a\n" +
@@ -840,7 +873,10 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\n" +
 	"offboarded\x18\a \x01(\x03R\n" +
 	"offboarded\x12\x16\n" +
-	"\x06erased\x18\b \x01(\x03R\x06erased\"\xcb\x01\n" +
+	"\x06erased\x18\b \x01(\x03R\x06erased\x12!\n" +
+	"\fanswer_hours\x18\t \x01(\rR\vanswerHours\x122\n" +
+	"\x15critical_answer_hours\x18\n" +
+	" \x01(\rR\x13criticalAnswerHours\"\xcb\x01\n" +
 	"\bCustomer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x125\n" +
 	"\aprofile\x18\x02 \x01(\v2\x1b.warren.customer.v1.ProfileR\aprofile\x12\x1a\n" +
@@ -886,20 +922,24 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"CutPackets\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\rR\x04line\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\tR\x05grant\x12\x1c\n" +
-	"\tcustomers\x18\x03 \x03(\tR\tcustomers\"\xa7\x02\n" +
+	"\tcustomers\x18\x03 \x03(\tR\tcustomers\"\xb3\x03\n" +
 	"\x12SetCustomerRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x1f\n" +
 	"\blanguage\x18\x03 \x01(\tH\x01R\blanguage\x88\x01\x01\x12\x1f\n" +
 	"\btimezone\x18\x04 \x01(\tH\x02R\btimezone\x88\x01\x01\x124\n" +
 	"\x13availability_target\x18\x05 \x01(\x01H\x03R\x12availabilityTarget\x88\x01\x01\x12\x1d\n" +
-	"\acontact\x18\x06 \x01(\tH\x04R\acontact\x88\x01\x01B\a\n" +
+	"\acontact\x18\x06 \x01(\tH\x04R\acontact\x88\x01\x01\x12&\n" +
+	"\fanswer_hours\x18\a \x01(\rH\x05R\vanswerHours\x88\x01\x01\x127\n" +
+	"\x15critical_answer_hours\x18\b \x01(\rH\x06R\x13criticalAnswerHours\x88\x01\x01B\a\n" +
 	"\x05_nameB\v\n" +
 	"\t_languageB\v\n" +
 	"\t_timezoneB\x16\n" +
 	"\x14_availability_targetB\n" +
 	"\n" +
-	"\b_contact2\xea\x02\n" +
+	"\b_contactB\x0f\n" +
+	"\r_answer_hoursB\x18\n" +
+	"\x16_critical_answer_hours2\xea\x02\n" +
 	"\x0fCustomerService\x12[\n" +
 	"\x04List\x12(.warren.customer.v1.ListCustomersRequest\x1a).warren.customer.v1.ListCustomersResponse\x12V\n" +
 	"\x03Get\x12&.warren.customer.v1.GetCustomerRequest\x1a'.warren.customer.v1.GetCustomerResponse\x12V\n" +

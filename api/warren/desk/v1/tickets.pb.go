@@ -232,7 +232,9 @@ type Ticket struct {
 	// For the requester: no controller is known to have all that they wrote.
 	Unsent bool `protobuf:"varint,12,opt,name=unsent,proto3" json:"unsent,omitempty"`
 	// For technicians: it has a mail address, but the receivers file has no mail server.
-	NoMailServer  bool `protobuf:"varint,13,opt,name=no_mail_server,json=noMailServer,proto3" json:"no_mail_server,omitempty"`
+	NoMailServer bool `protobuf:"varint,13,opt,name=no_mail_server,json=noMailServer,proto3" json:"no_mail_server,omitempty"`
+	// That of its alert when it last fired. It is empty for other tickets, and where it is not known.
+	Severity      string `protobuf:"bytes,14,opt,name=severity,proto3" json:"severity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -358,6 +360,13 @@ func (x *Ticket) GetNoMailServer() bool {
 	return false
 }
 
+func (x *Ticket) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
 type ListTicketsRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Customer string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
@@ -365,7 +374,16 @@ type ListTicketsRequest struct {
 	// Closed tickets too.
 	All bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
 	// 0 is 500.
-	Limit         uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Every word occurs in the title, in any letter case, or the text is the beginning of the id,
+	// with or without "T-".
+	Search string `protobuf:"bytes,5,opt,name=search,proto3" json:"search,omitempty"`
+	// The ID of a machine or of a device without an agent.
+	Machine string `protobuf:"bytes,6,opt,name=machine,proto3" json:"machine,omitempty"`
+	// Only those whose answer is late.
+	Overdue bool `protobuf:"varint,7,opt,name=overdue,proto3" json:"overdue,omitempty"`
+	// A name in place of machine, which the technician's node looks up.
+	Device        string `protobuf:"bytes,8,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +446,34 @@ func (x *ListTicketsRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListTicketsRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
+}
+
+func (x *ListTicketsRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *ListTicketsRequest) GetOverdue() bool {
+	if x != nil {
+		return x.Overdue
+	}
+	return false
+}
+
+func (x *ListTicketsRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
 type TicketList struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tickets []*Ticket              `protobuf:"bytes,1,rep,name=tickets,proto3" json:"tickets,omitempty"`
@@ -435,7 +481,11 @@ type TicketList struct {
 	Total   uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	Overdue uint32 `protobuf:"varint,3,opt,name=overdue,proto3" json:"overdue,omitempty"`
 	// Why the list may be incomplete, a sentence each.
-	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// How many of total wait for an answer.
+	Open uint32 `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
+	// Whoever made the list knows search, machine, overdue and open. Older versions ignore them.
+	Filtered      bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +548,20 @@ func (x *TicketList) GetWarnings() []string {
 	return nil
 }
 
+func (x *TicketList) GetOpen() uint32 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *TicketList) GetFiltered() bool {
+	if x != nil {
+		return x.Filtered
+	}
+	return false
+}
+
 type TicketRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An id, or its beginning.
@@ -549,7 +613,10 @@ type TicketRecord struct {
 	// When the first controller took it, but after all earlier events of the ticket. It gives the order.
 	Received int64 `protobuf:"varint,2,opt,name=received,proto3" json:"received,omitempty"`
 	// What that controller's clock showed, where that is well before received.
-	Clock         int64 `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
+	Clock int64 `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Of an event that opens an alert's ticket: the alert's severity, as that controller knew it.
+	// It is not in the signed event, which older versions would then refuse.
+	Severity      string `protobuf:"bytes,4,opt,name=severity,proto3" json:"severity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -603,6 +670,13 @@ func (x *TicketRecord) GetClock() int64 {
 		return x.Clock
 	}
 	return 0
+}
+
+func (x *TicketRecord) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
 }
 
 type TicketRecords struct {
@@ -1100,7 +1174,7 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05alert\x18\x0e \x01(\tR\x05alert\x12\x12\n" +
 	"\x04mail\x18\x0f \x01(\tR\x04mail\x12\x0e\n" +
 	"\x02id\x18\x10 \x01(\tR\x02id\x12\x1a\n" +
-	"\brecorded\x18\x11 \x01(\bR\brecorded\"\x8e\x03\n" +
+	"\brecorded\x18\x11 \x01(\bR\brecorded\"\xaa\x03\n" +
 	"\x06Ticket\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\aopening\x18\x02 \x01(\v2\x1b.warren.desk.v1.TicketEventR\aopening\x12\x14\n" +
@@ -1115,24 +1189,32 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	" \x01(\bR\x06crisis\x127\n" +
 	"\btimeline\x18\v \x03(\v2\x1b.warren.desk.v1.TicketEventR\btimeline\x12\x16\n" +
 	"\x06unsent\x18\f \x01(\bR\x06unsent\x12$\n" +
-	"\x0eno_mail_server\x18\r \x01(\bR\fnoMailServer\"t\n" +
+	"\x0eno_mail_server\x18\r \x01(\bR\fnoMailServer\x12\x1a\n" +
+	"\bseverity\x18\x0e \x01(\tR\bseverity\"\xd8\x01\n" +
 	"\x12ListTicketsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x1a\n" +
 	"\bassignee\x18\x02 \x01(\tR\bassignee\x12\x10\n" +
 	"\x03all\x18\x03 \x01(\bR\x03all\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x8a\x01\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x16\n" +
+	"\x06search\x18\x05 \x01(\tR\x06search\x12\x18\n" +
+	"\amachine\x18\x06 \x01(\tR\amachine\x12\x18\n" +
+	"\aoverdue\x18\a \x01(\bR\aoverdue\x12\x16\n" +
+	"\x06device\x18\b \x01(\tR\x06device\"\xba\x01\n" +
 	"\n" +
 	"TicketList\x120\n" +
 	"\atickets\x18\x01 \x03(\v2\x16.warren.desk.v1.TicketR\atickets\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12\x18\n" +
 	"\aoverdue\x18\x03 \x01(\rR\aoverdue\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"'\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x12\n" +
+	"\x04open\x18\x05 \x01(\rR\x04open\x12\x1a\n" +
+	"\bfiltered\x18\x06 \x01(\bR\bfiltered\"'\n" +
 	"\rTicketRequest\x12\x16\n" +
-	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"l\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"\x88\x01\n" +
 	"\fTicketRecord\x12*\n" +
 	"\x05event\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05event\x12\x1a\n" +
 	"\breceived\x18\x02 \x01(\x03R\breceived\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"b\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\x12\x1a\n" +
+	"\bseverity\x18\x04 \x01(\tR\bseverity\"b\n" +
 	"\rTicketRecords\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\x12\x19\n" +
 	"\bleft_out\x18\x02 \x03(\tR\aleftOut\"v\n" +

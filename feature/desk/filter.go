@@ -1,0 +1,97 @@
+package desk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/feature/desk/ticket"
+)
+
+// filter selects the tickets that a list asks for.
+type filter struct {
+	req *deskv1.ListTicketsRequest
+	now int64
+	// words and idPrefix are the two readings of the search text. The words are in lower case.
+	words    []string
+	idPrefix string
+}
+
+func newFilter(req *deskv1.ListTicketsRequest, now time.Time) filter {
+	return filter{req: req, now: now.UnixMilli(), words: strings.Fields(strings.ToLower(req.GetSearch())), idPrefix: ticket.Typed(req.GetSearch())}
+}
+
+// matches checks all conditions but that on the deadline.
+func (f filter) matches(t *deskv1.Ticket) bool {
+	allows := func(wanted, value string) bool { return wanted == "" || wanted == value }
+	return (f.req.GetAll() || t.GetState() != ticket.StateClosed) &&
+		allows(f.req.GetCustomer(), t.GetOpening().GetCustomer()) &&
+		allows(f.req.GetMachine(), t.GetOpening().GetMachine()) &&
+		allows(f.req.GetAssignee(), t.GetAssignee()) &&
+		f.matchesSearch(t)
+}
+
+func (f filter) matchesSearch(t *deskv1.Ticket) bool {
+	if strings.HasPrefix(t.GetId(), f.idPrefix) {
+		return true
+	}
+	title := strings.ToLower(t.GetOpening().GetTitle())
+	return !slices.ContainsFunc(f.words, func(word string) bool { return !strings.Contains(title, word) })
+}
+
+func (f filter) matchesDeadline(deadline int64) bool {
+	return !f.req.GetOverdue() || f.isOverdue(deadline)
+}
+
+func (f filter) isOverdue(deadline int64) bool { return deadline != 0 && deadline < f.now }
+
+// count adds a ticket to the numbers of a list.
+func (f filter) count(list *deskv1.TicketList, state string, deadline int64) {
+	list.Total++
+	if state == ticket.StateOpen {
+		list.Open++
+	}
+	if f.isOverdue(deadline) {
+		list.Overdue++
+	}
+}
+
+func (f filter) limit() int { return int(min(cmp.Or(f.req.GetLimit(), usualListed), maxListed)) }
+
+// askQueue gets a list from a controller. An older controller ignores some filters and does not count
+// the open tickets, so this machine then does both with that controller's whole queue.
+func (d *desk) askQueue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
+	list, err := d.controllers().Queue(ctx, req)
+	if err != nil || list.GetFiltered() {
+		return list, err
+	}
+
+	if int(list.GetTotal()) > len(list.GetTickets()) {
+		whole := proto.CloneOf(req)
+		whole.Limit = maxListed
+		list, err = d.controllers().Queue(ctx, whole)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	out := &deskv1.TicketList{Filtered: true, Warnings: list.GetWarnings()}
+	if int(list.GetTotal()) > len(list.GetTickets()) {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("only the first %d tickets are searched and counted until the controller is upgraded", maxListed))
+	}
+	wanted := newFilter(req, time.Now())
+	for _, t := range list.GetTickets() {
+		if wanted.matches(t) && wanted.matchesDeadline(t.GetDeadline()) {
+			out.Tickets = append(out.Tickets, t)
+			wanted.count(out, t.GetState(), t.GetDeadline())
+		}
+	}
+	out.Tickets = out.GetTickets()[:min(len(out.GetTickets()), wanted.limit())]
+	return out, nil
+}
