@@ -22,16 +22,33 @@ func (s patchService) Pending(ctx context.Context, req *jobv1.PendingPatchesRequ
 	if err != nil {
 		return nil, err
 	}
-	search := &fleetv1.SearchRequest{Selector: req.GetSelector()}
-	if code := req.GetCustomer(); code != "" {
-		// A further word of the selector would add machines, whereas a query narrows them.
-		search.Query = "customer:" + identity.CustomerCode(code)
-	}
-	found, err := s.jobs.devices.Search(ctx, search)
+	found, err := s.findMachines(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	return patch.Overview(ctx, found, req.GetUpdates(), time.Now(), catalog.Inventory)
+}
+
+// Count implements PatchService.
+func (s patchService) Count(ctx context.Context, req *jobv1.PendingPatchesRequest) (*jobv1.PatchCounts, error) {
+	if err := s.jobs.caller.Reader(ctx); err != nil {
+		return nil, err
+	}
+
+	found, err := s.findMachines(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return patch.Count(found, time.Now())
+}
+
+func (s patchService) findMachines(ctx context.Context, req *jobv1.PendingPatchesRequest) (*fleetv1.SearchResponse, error) {
+	search := &fleetv1.SearchRequest{Selector: req.GetSelector(), WithoutMany: true}
+	if code := req.GetCustomer(); code != "" {
+		// A further word of the selector would add machines, whereas a query narrows them.
+		search.Query = "customer:" + identity.CustomerCode(code)
+	}
+	return s.jobs.devices.Search(ctx, search)
 }
 
 // Log implements PatchService. Without a selector it has revoked machines too.

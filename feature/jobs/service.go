@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"encoding/hex"
 	"errors"
 	"slices"
@@ -120,6 +121,13 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		}
 		if !own[j.GetId()] {
 			out.Jobs = append(out.Jobs, j)
+		}
+	}
+	if since := req.GetAttentionSince(); since != 0 {
+		out.Jobs = slices.DeleteFunc(out.Jobs, func(j *jobv1.Job) bool { return !job.NeedsAttention(j, j, since) })
+		// An older controller ignores the filter, so its limit may have cut off what matters.
+		if limit := int(cmp.Or(req.GetLimit(), defaultJobs)); len(stored.GetJobs()) >= limit && len(out.GetJobs()) < limit {
+			out.Warning = cmp.Or(out.GetWarning(), fmt.Sprintf("only the newest %d jobs were looked at; upgrade warren on the controllers", limit))
 		}
 	}
 	// Of a job that this node still has, controllers add only earlier versions.

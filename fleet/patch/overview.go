@@ -21,20 +21,12 @@ import (
 func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool, now time.Time,
 	read func(context.Context, *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error),
 ) (*jobv1.PendingPatches, error) {
-	if reason := found.GetNoInventory(); reason != "" {
-		return nil, rpc.Refuse(connect.CodeUnavailable, "warren controllers; warren patches apply works without them", "only controllers know which updates are waiting: %s", reason)
+	hits, noAccess, err := patchableHits(found)
+	if err != nil {
+		return nil, err
 	}
-	out := &jobv1.PendingPatches{Undecided: found.GetUndecided()}
-	var hits []*fleetv1.SearchHit
-	for _, hit := range found.GetHits() {
-		switch record := hit.GetRecord(); {
-		case record.GetRevoked(), record.GetOwnership() == "byod", hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT:
-		case hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
-			out.NoAccess++
-		default:
-			hits = append(hits, hit)
-		}
-	}
+
+	out := &jobv1.PendingPatches{Undecided: found.GetUndecided(), NoAccess: noAccess}
 	out.Machines = make([]*jobv1.MachinePatches, len(hits))
 	waiting := make([][]*fleetv1.PendingUpdate, len(hits))
 	group, ctx := errgroup.WithContext(ctx)
@@ -65,6 +57,45 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 	}
 	out.Updates = byVersion(out.GetMachines(), waiting)
 	return out, nil
+}
+
+// Count sums up what Overview would list. It needs only the summaries that the search has found.
+func Count(found *fleetv1.SearchResponse, now time.Time) (*jobv1.PatchCounts, error) {
+	hits, noAccess, err := patchableHits(found)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &jobv1.PatchCounts{Machines: uint32(len(hits)), NoAccess: noAccess}
+	for _, hit := range hits {
+		m := machinePatches(hit, hit.GetSummary().GetInventory(), now)
+		switch {
+		case m.GetSecurity() > 0 || len(m.GetHeldSecurity()) > 0:
+			out.MissingSecurity++
+		case m.GetUnknown() != "" || m.GetSecurityUnknown():
+			out.Unknown++
+		}
+	}
+	return out, nil
+}
+
+// patchableHits returns the managed machines among those found, and counts those that the caller
+// may not read.
+func patchableHits(found *fleetv1.SearchResponse) (hits []*fleetv1.SearchHit, noAccess uint32, err error) {
+	if reason := found.GetNoInventory(); reason != "" {
+		return nil, 0, rpc.Refuse(connect.CodeUnavailable, "warren controllers; warren patches apply works without them", "only controllers know which updates are waiting: %s", reason)
+	}
+
+	for _, hit := range found.GetHits() {
+		switch record := hit.GetRecord(); {
+		case record.GetRevoked(), record.GetOwnership() == "byod", hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT:
+		case hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
+			noAccess++
+		default:
+			hits = append(hits, hit)
+		}
+	}
+	return hits, noAccess, nil
 }
 
 func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Time) *jobv1.MachinePatches {

@@ -52,6 +52,14 @@ func TestOverview(t *testing.T) {
 	read := func(_ context.Context, req *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error) {
 		return &fleetv1.InventoryResponse{Inventory: inventories[req.GetNode()]}, nil
 	}
+	counts, err := Count(found, now)
+	if want := (&jobv1.PatchCounts{Machines: 7, MissingSecurity: 3, Unknown: 4, NoAccess: 1}); err != nil || !proto.Equal(counts, want) {
+		t.Errorf("the counts are %v, %v", counts, err)
+	}
+	if _, err := Count(&fleetv1.SearchResponse{NoInventory: "no controller answers"}, now); err == nil {
+		t.Error("machines are counted without a controller")
+	}
+
 	got, err := Overview(t.Context(), found, true, now, read)
 	want := &jobv1.PendingPatches{
 		NoAccess: 1,

@@ -7,6 +7,7 @@
 //	page --WebSocket--> /console/desktop: frames to the page, input to the device
 //	page --WebSocket--> /console/files: requests of the file panel
 //	browser --one-time URL from the file panel--> /console/download/SECRET, an attachment
+//	page --postMessage--> /console/viewer/, a sandboxed frame that shows a report
 //
 // The server listens on both 127.0.0.1 and ::1, or on neither: a browser may resolve localhost to
 // either address, and another program could hold the other one. Every request passes the same

@@ -40,6 +40,7 @@ type terminalRequest struct {
 		Resume  *warrenv1.ShellResume `json:"resume"` // attach to such a terminal
 		Watch   bool                  `json:"watch"`  // attach read-only
 		Via     string                `json:"via"`    // the neighbour through which the device is reached
+		Reason  string                `json:"reason"` // for the audit log, such as a ticket's id
 	} `json:"open"`
 }
 
@@ -50,7 +51,7 @@ func readTerminalRequest(text []byte) (terminalRequest, error) {
 		return m, err
 	}
 
-	if anyTooLong(m.Bearer, m.Open.Device, m.Open.User, m.Open.Term, m.Open.Via, m.Open.Resume.GetTerminal(), m.Challenge) {
+	if anyTooLong(m.Bearer, m.Open.Device, m.Open.User, m.Open.Term, m.Open.Via, m.Open.Reason, m.Open.Resume.GetTerminal(), m.Challenge) {
 		return m, errInvalidMessage
 	}
 	if m.Bearer == "" || m.Open.Device == "" {
@@ -64,6 +65,7 @@ func (m terminalRequest) toShellOpen() *warrenv1.ShellOpen {
 		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term, Hold: m.Open.Hold, Resume: m.Open.Resume,
 		Watch:    m.Open.Watch,
 		Via:      m.Open.Via,
+		Reason:   m.Open.Reason,
 		Announce: true, // the page shows who is watching
 		Window:   &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
 		// A page reads UTF-8 and has no locale. The device's own locale takes precedence over this

@@ -109,6 +109,11 @@ func (p page) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer f.Close()
+
+	// The name of an asset has the hash of its content.
+	if strings.HasPrefix(p.name, "assets/") {
+		w.Header().Set("Cache-Control", "max-age=2592000, immutable")
+	}
 	writeContent(w, r, f, p.contentType, p.size)
 }
 

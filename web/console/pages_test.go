@@ -62,3 +62,14 @@ func TestPagesAreReadWhenAskedFor(t *testing.T) {
 		t.Errorf("no pages at all: %v", err)
 	}
 }
+
+func TestOnlyAssetsAreCached(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, true)
+	for target, isCached := range map[string]bool{"/assets/a-1.js": true, "/assets/b-2.js": false, "/": false, "/index.html": false, viewerPath + "x": false} {
+		header := w.do(request{method: http.MethodGet, target: target, owner: 1}).Header().Get("Cache-Control")
+		if (header != "no-store") != isCached {
+			t.Errorf("%s has Cache-Control %q", target, header)
+		}
+	}
+}

@@ -40,6 +40,7 @@ const (
 	desktopPath  = "/console/desktop"
 	filesPath    = "/console/files"
 	downloadPath = "/console/download/" // followed by a secret
+	viewerPath   = "/console/viewer/"   // followed by any word, so that no cache has the address
 	manualPath   = "/docs/"             // a prefix
 )
 
@@ -93,7 +94,7 @@ func (s *Server) setSecurityHeaders(h http.Header, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 
 	policy := "default-src 'none'; script-src 'self'" + s.importMapHash + "; style-src 'self'; img-src 'self' data: blob:; font-src 'self'; " +
-		"connect-src 'self'"
+		"frame-src 'self'; connect-src 'self'"
 	if slices.Contains(s.hosts, r.Host) {
 		policy += " ws://" + r.Host // not all browsers include this in 'self'
 	}
@@ -114,6 +115,9 @@ func (s *Server) findRoute(r *http.Request) (serve http.HandlerFunc, method stri
 	}
 	if p, ok := s.pages[path]; ok {
 		return p.serve, http.MethodGet
+	}
+	if strings.HasPrefix(path, viewerPath) {
+		return serveViewer, http.MethodGet
 	}
 	if strings.HasPrefix(path, manualPath) {
 		return s.cfg.Manual.ServeHTTP, http.MethodGet

@@ -372,6 +372,10 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		if remediations && (ref.stored == nil || !ref.stored.isRemediation()) {
 			continue
 		}
+		since := req.GetAttentionSince()
+		if ref.stored == nil && ref.created < since { // spares reading the results of old direct jobs
+			continue
+		}
 
 		buildView := q.viewJobForList
 		q.resolveDevice(ref)
@@ -380,6 +384,9 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		}
 		v := buildView(ctx, ref)
 		if v == nil || !q.isForCustomer(v, req.GetCustomer()) {
+			continue
+		}
+		if since != 0 && !job.NeedsAttention(v.Header, v.GetProgress(), since) {
 			continue
 		}
 

@@ -1005,9 +1005,12 @@ type ListJobsRequest struct {
 	ManyDevices bool `protobuf:"varint,6,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
 	// Only those for the customer with this code. Controllers before format 9 ignore it,
 	// and a node refuses their answer.
-	Customer      string `protobuf:"bytes,7,opt,name=customer,proto3" json:"customer,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Customer string `protobuf:"bytes,7,opt,name=customer,proto3" json:"customer,omitempty"`
+	// Only those that wait for approval, and the failed ones that may have run since this time.
+	// 0 is all jobs. Older controllers ignore it, and the node filters their answer.
+	AttentionSince int64 `protobuf:"varint,8,opt,name=attention_since,json=attentionSince,proto3" json:"attention_since,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListJobsRequest) Reset() {
@@ -1087,6 +1090,13 @@ func (x *ListJobsRequest) GetCustomer() string {
 		return x.Customer
 	}
 	return ""
+}
+
+func (x *ListJobsRequest) GetAttentionSince() int64 {
+	if x != nil {
+		return x.AttentionSince
+	}
+	return 0
 }
 
 type ListJobsResponse struct {
@@ -1422,7 +1432,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x02\n" +
 	"\x0fListJobsRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x14\n" +
 	"\x05alert\x18\x02 \x01(\tR\x05alert\x12\x14\n" +
@@ -1430,7 +1440,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\fremediations\x18\x04 \x01(\bR\fremediations\x12-\n" +
 	"\x12extended_schedules\x18\x05 \x01(\bR\x11extendedSchedules\x12!\n" +
 	"\fmany_devices\x18\x06 \x01(\bR\vmanyDevices\x12\x1a\n" +
-	"\bcustomer\x18\a \x01(\tR\bcustomer\"\xb2\x01\n" +
+	"\bcustomer\x18\a \x01(\tR\bcustomer\x12'\n" +
+	"\x0fattention_since\x18\b \x01(\x03R\x0eattentionSince\"\xb2\x01\n" +
 	"\x10ListJobsResponse\x12&\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x12.warren.job.v1.JobR\x04jobs\x12/\n" +
 	"\aresults\x18\x02 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x12\x18\n" +

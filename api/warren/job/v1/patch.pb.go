@@ -160,6 +160,77 @@ func (x *PendingPatches) GetUndecided() uint32 {
 	return 0
 }
 
+// PatchCounts counts the machines of PendingPatches.
+type PatchCounts struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Machines uint32                 `protobuf:"varint,1,opt,name=machines,proto3" json:"machines,omitempty"`
+	// Those on which a security update waits or is held back.
+	MissingSecurity uint32 `protobuf:"varint,2,opt,name=missing_security,json=missingSecurity,proto3" json:"missing_security,omitempty"`
+	// Those of the others for which that is not known.
+	Unknown       uint32 `protobuf:"varint,3,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	NoAccess      uint32 `protobuf:"varint,4,opt,name=no_access,json=noAccess,proto3" json:"no_access,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PatchCounts) Reset() {
+	*x = PatchCounts{}
+	mi := &file_warren_job_v1_patch_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PatchCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PatchCounts) ProtoMessage() {}
+
+func (x *PatchCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_patch_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PatchCounts.ProtoReflect.Descriptor instead.
+func (*PatchCounts) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PatchCounts) GetMachines() uint32 {
+	if x != nil {
+		return x.Machines
+	}
+	return 0
+}
+
+func (x *PatchCounts) GetMissingSecurity() uint32 {
+	if x != nil {
+		return x.MissingSecurity
+	}
+	return 0
+}
+
+func (x *PatchCounts) GetUnknown() uint32 {
+	if x != nil {
+		return x.Unknown
+	}
+	return 0
+}
+
+func (x *PatchCounts) GetNoAccess() uint32 {
+	if x != nil {
+		return x.NoAccess
+	}
+	return 0
+}
+
 type MachinePatches struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Record *v1.DeviceRecord       `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
@@ -195,7 +266,7 @@ type MachinePatches struct {
 
 func (x *MachinePatches) Reset() {
 	*x = MachinePatches{}
-	mi := &file_warren_job_v1_patch_proto_msgTypes[2]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +278,7 @@ func (x *MachinePatches) String() string {
 func (*MachinePatches) ProtoMessage() {}
 
 func (x *MachinePatches) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_patch_proto_msgTypes[2]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +291,7 @@ func (x *MachinePatches) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachinePatches.ProtoReflect.Descriptor instead.
 func (*MachinePatches) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{2}
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MachinePatches) GetRecord() *v1.DeviceRecord {
@@ -345,7 +416,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_warren_job_v1_patch_proto_msgTypes[3]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -357,7 +428,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_patch_proto_msgTypes[3]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -370,7 +441,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{3}
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Patch) GetName() string {
@@ -428,7 +499,7 @@ type PatchLogRequest struct {
 
 func (x *PatchLogRequest) Reset() {
 	*x = PatchLogRequest{}
-	mi := &file_warren_job_v1_patch_proto_msgTypes[4]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -440,7 +511,7 @@ func (x *PatchLogRequest) String() string {
 func (*PatchLogRequest) ProtoMessage() {}
 
 func (x *PatchLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_patch_proto_msgTypes[4]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -453,7 +524,7 @@ func (x *PatchLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchLogRequest.ProtoReflect.Descriptor instead.
 func (*PatchLogRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{4}
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PatchLogRequest) GetSelector() []string {
@@ -491,7 +562,7 @@ type PatchLog struct {
 
 func (x *PatchLog) Reset() {
 	*x = PatchLog{}
-	mi := &file_warren_job_v1_patch_proto_msgTypes[5]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +574,7 @@ func (x *PatchLog) String() string {
 func (*PatchLog) ProtoMessage() {}
 
 func (x *PatchLog) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_patch_proto_msgTypes[5]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +587,7 @@ func (x *PatchLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchLog.ProtoReflect.Descriptor instead.
 func (*PatchLog) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PatchLog) GetRuns() []*PatchRun {
@@ -558,7 +629,7 @@ type PatchRun struct {
 
 func (x *PatchRun) Reset() {
 	*x = PatchRun{}
-	mi := &file_warren_job_v1_patch_proto_msgTypes[6]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +641,7 @@ func (x *PatchRun) String() string {
 func (*PatchRun) ProtoMessage() {}
 
 func (x *PatchRun) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_patch_proto_msgTypes[6]
+	mi := &file_warren_job_v1_patch_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +654,7 @@ func (x *PatchRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchRun.ProtoReflect.Descriptor instead.
 func (*PatchRun) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PatchRun) GetResult() *Result {
@@ -634,7 +705,12 @@ const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\bmachines\x18\x01 \x03(\v2\x1d.warren.job.v1.MachinePatchesR\bmachines\x12.\n" +
 	"\aupdates\x18\x02 \x03(\v2\x14.warren.job.v1.PatchR\aupdates\x12\x1b\n" +
 	"\tno_access\x18\x03 \x01(\rR\bnoAccess\x12\x1c\n" +
-	"\tundecided\x18\x04 \x01(\rR\tundecided\"\x98\x04\n" +
+	"\tundecided\x18\x04 \x01(\rR\tundecided\"\x8b\x01\n" +
+	"\vPatchCounts\x12\x1a\n" +
+	"\bmachines\x18\x01 \x01(\rR\bmachines\x12)\n" +
+	"\x10missing_security\x18\x02 \x01(\rR\x0fmissingSecurity\x12\x18\n" +
+	"\aunknown\x18\x03 \x01(\rR\aunknown\x12\x1b\n" +
+	"\tno_access\x18\x04 \x01(\rR\bnoAccess\"\x98\x04\n" +
 	"\x0eMachinePatches\x125\n" +
 	"\x06record\x18\x01 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x12\x0e\n" +
 	"\x02os\x18\x02 \x01(\tR\x02os\x12\x18\n" +
@@ -676,9 +752,10 @@ const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\vapproved_by\x18\x03 \x01(\tR\n" +
 	"approvedBy\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason2\x9e\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason2\xe9\x01\n" +
 	"\fPatchService\x12N\n" +
-	"\aPending\x12$.warren.job.v1.PendingPatchesRequest\x1a\x1d.warren.job.v1.PendingPatches\x12>\n" +
+	"\aPending\x12$.warren.job.v1.PendingPatchesRequest\x1a\x1d.warren.job.v1.PendingPatches\x12I\n" +
+	"\x05Count\x12$.warren.job.v1.PendingPatchesRequest\x1a\x1a.warren.job.v1.PatchCounts\x12>\n" +
 	"\x03Log\x12\x1e.warren.job.v1.PatchLogRequest\x1a\x17.warren.job.v1.PatchLogB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
@@ -693,30 +770,33 @@ func file_warren_job_v1_patch_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_patch_proto_rawDescData
 }
 
-var file_warren_job_v1_patch_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_warren_job_v1_patch_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_warren_job_v1_patch_proto_goTypes = []any{
 	(*PendingPatchesRequest)(nil), // 0: warren.job.v1.PendingPatchesRequest
 	(*PendingPatches)(nil),        // 1: warren.job.v1.PendingPatches
-	(*MachinePatches)(nil),        // 2: warren.job.v1.MachinePatches
-	(*Patch)(nil),                 // 3: warren.job.v1.Patch
-	(*PatchLogRequest)(nil),       // 4: warren.job.v1.PatchLogRequest
-	(*PatchLog)(nil),              // 5: warren.job.v1.PatchLog
-	(*PatchRun)(nil),              // 6: warren.job.v1.PatchRun
-	(*v1.DeviceRecord)(nil),       // 7: warren.fleet.v1.DeviceRecord
-	(*Result)(nil),                // 8: warren.job.v1.Result
+	(*PatchCounts)(nil),           // 2: warren.job.v1.PatchCounts
+	(*MachinePatches)(nil),        // 3: warren.job.v1.MachinePatches
+	(*Patch)(nil),                 // 4: warren.job.v1.Patch
+	(*PatchLogRequest)(nil),       // 5: warren.job.v1.PatchLogRequest
+	(*PatchLog)(nil),              // 6: warren.job.v1.PatchLog
+	(*PatchRun)(nil),              // 7: warren.job.v1.PatchRun
+	(*v1.DeviceRecord)(nil),       // 8: warren.fleet.v1.DeviceRecord
+	(*Result)(nil),                // 9: warren.job.v1.Result
 }
 var file_warren_job_v1_patch_proto_depIdxs = []int32{
-	2, // 0: warren.job.v1.PendingPatches.machines:type_name -> warren.job.v1.MachinePatches
-	3, // 1: warren.job.v1.PendingPatches.updates:type_name -> warren.job.v1.Patch
-	7, // 2: warren.job.v1.MachinePatches.record:type_name -> warren.fleet.v1.DeviceRecord
-	6, // 3: warren.job.v1.PatchLog.runs:type_name -> warren.job.v1.PatchRun
-	8, // 4: warren.job.v1.PatchRun.result:type_name -> warren.job.v1.Result
+	3, // 0: warren.job.v1.PendingPatches.machines:type_name -> warren.job.v1.MachinePatches
+	4, // 1: warren.job.v1.PendingPatches.updates:type_name -> warren.job.v1.Patch
+	8, // 2: warren.job.v1.MachinePatches.record:type_name -> warren.fleet.v1.DeviceRecord
+	7, // 3: warren.job.v1.PatchLog.runs:type_name -> warren.job.v1.PatchRun
+	9, // 4: warren.job.v1.PatchRun.result:type_name -> warren.job.v1.Result
 	0, // 5: warren.job.v1.PatchService.Pending:input_type -> warren.job.v1.PendingPatchesRequest
-	4, // 6: warren.job.v1.PatchService.Log:input_type -> warren.job.v1.PatchLogRequest
-	1, // 7: warren.job.v1.PatchService.Pending:output_type -> warren.job.v1.PendingPatches
-	5, // 8: warren.job.v1.PatchService.Log:output_type -> warren.job.v1.PatchLog
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
+	0, // 6: warren.job.v1.PatchService.Count:input_type -> warren.job.v1.PendingPatchesRequest
+	5, // 7: warren.job.v1.PatchService.Log:input_type -> warren.job.v1.PatchLogRequest
+	1, // 8: warren.job.v1.PatchService.Pending:output_type -> warren.job.v1.PendingPatches
+	2, // 9: warren.job.v1.PatchService.Count:output_type -> warren.job.v1.PatchCounts
+	6, // 10: warren.job.v1.PatchService.Log:output_type -> warren.job.v1.PatchLog
+	8, // [8:11] is the sub-list for method output_type
+	5, // [5:8] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name
 	5, // [5:5] is the sub-list for extension extendee
 	0, // [0:5] is the sub-list for field type_name
@@ -728,14 +808,14 @@ func file_warren_job_v1_patch_proto_init() {
 		return
 	}
 	file_warren_job_v1_device_proto_init()
-	file_warren_job_v1_patch_proto_msgTypes[2].OneofWrappers = []any{}
+	file_warren_job_v1_patch_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_patch_proto_rawDesc), len(file_warren_job_v1_patch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

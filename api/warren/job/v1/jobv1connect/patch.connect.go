@@ -28,6 +28,8 @@ const (
 const (
 	// PatchServicePendingProcedure is the procedure name of the PatchService's Pending RPC.
 	PatchServicePendingProcedure = "/warren.job.v1.PatchService/Pending"
+	// PatchServiceCountProcedure is the procedure name of the PatchService's Count RPC.
+	PatchServiceCountProcedure = "/warren.job.v1.PatchService/Count"
 	// PatchServiceLogProcedure is the procedure name of the PatchService's Log RPC.
 	PatchServiceLogProcedure = "/warren.job.v1.PatchService/Log"
 )
@@ -38,6 +40,13 @@ var (
 			StreamType: connect.StreamTypeUnary,
 			Schema:     v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods().ByName("Pending"),
 			Procedure:  PatchServicePendingProcedure,
+		}
+	})
+	patchServiceCountSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods().ByName("Count"),
+			Procedure:  PatchServiceCountProcedure,
 		}
 	})
 	patchServiceLogSpec = sync.OnceValue(func() connect.Spec {
@@ -53,6 +62,8 @@ var (
 type PatchServiceClient interface {
 	// Pending is from the machines' inventories, and needs a controller.
 	Pending(context.Context, *v1.PendingPatchesRequest) (*v1.PendingPatches, error)
+	// Count sums Pending up, without a row for each machine.
+	Count(context.Context, *v1.PendingPatchesRequest) (*v1.PatchCounts, error)
 	// Log is from the results of jobs.
 	Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error)
 }
@@ -67,6 +78,8 @@ func NewPatchServiceClient(client *connect.Client) PatchServiceClient {
 type PatchServiceHandler interface {
 	// Pending is from the machines' inventories, and needs a controller.
 	Pending(context.Context, *v1.PendingPatchesRequest) (*v1.PendingPatches, error)
+	// Count sums Pending up, without a row for each machine.
+	Count(context.Context, *v1.PendingPatchesRequest) (*v1.PatchCounts, error)
 	// Log is from the results of jobs.
 	Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error)
 }
@@ -77,6 +90,7 @@ func RegisterPatchServiceHandler(server *connect.Server, svc PatchServiceHandler
 	adapter := patchServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: patchServicePendingSpec(), Handler: adapter.pending},
+		connect.Method{Spec: patchServiceCountSpec(), Handler: adapter.count},
 		connect.Method{Spec: patchServiceLogSpec(), Handler: adapter.log},
 	)
 }
@@ -86,6 +100,10 @@ type UnimplementedPatchServiceHandler struct{}
 
 func (UnimplementedPatchServiceHandler) Pending(context.Context, *v1.PendingPatchesRequest) (*v1.PendingPatches, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.Pending is not implemented")
+}
+
+func (UnimplementedPatchServiceHandler) Count(context.Context, *v1.PendingPatchesRequest) (*v1.PatchCounts, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.Count is not implemented")
 }
 
 func (UnimplementedPatchServiceHandler) Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error) {
@@ -99,6 +117,14 @@ type patchServiceClient struct {
 func (c *patchServiceClient) Pending(ctx context.Context, req *v1.PendingPatchesRequest) (*v1.PendingPatches, error) {
 	var res v1.PendingPatches
 	if err := c.client.CallUnary(ctx, patchServicePendingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *patchServiceClient) Count(ctx context.Context, req *v1.PendingPatchesRequest) (*v1.PatchCounts, error) {
+	var res v1.PatchCounts
+	if err := c.client.CallUnary(ctx, patchServiceCountSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -120,6 +146,18 @@ func (h patchServiceHandler) pending(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	res, err := h.svc.Pending(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h patchServiceHandler) count(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PendingPatchesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Count(ctx, &req)
 	if err != nil {
 		return err
 	}

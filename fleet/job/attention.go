@@ -1,0 +1,35 @@
+package job
+
+import jobv1 "warren/api/warren/job/v1"
+
+// Timing is the part of a manifest, or of a listed job, that says when the job can run.
+type Timing interface {
+	GetCreated() int64
+	GetExpires() int64
+	GetDirect() bool
+}
+
+// NeedsAttention reports whether a job waits for approval, or has failed and may have run since a
+// time in Unix milliseconds. Cancelling a job settles its failures.
+func NeedsAttention(timing Timing, progress *jobv1.Job, since int64) bool {
+	switch progress.GetState() {
+	case jobv1.JobState_JOB_STATE_NEEDS_APPROVAL:
+		return true
+	case jobv1.JobState_JOB_STATE_CANCELLED:
+		return false
+	case jobv1.JobState_JOB_STATE_FAILED, jobv1.JobState_JOB_STATE_STOPPED:
+		return mayHaveRunSince(timing, since)
+	default:
+		hasFailedRuns := progress.GetCounts()[Word(jobv1.State_STATE_FAILED)] > 0
+		return hasFailedRuns && mayHaveRunSince(timing, since)
+	}
+}
+
+// mayHaveRunSince goes by a direct job's creation. A job that controllers hold can run until it
+// expires, and a lasting one has no expiry.
+func mayHaveRunSince(timing Timing, since int64) bool {
+	if timing.GetDirect() {
+		return timing.GetCreated() >= since
+	}
+	return timing.GetExpires() == 0 || timing.GetExpires() >= since
+}

@@ -1,0 +1,33 @@
+package dispatch_test
+
+import (
+	"testing"
+	"time"
+
+	jobv1 "warren/api/warren/job/v1"
+)
+
+func TestListFiltersForAttentionBeforeItsLimit(t *testing.T) {
+	play(t, 2, func(m *mesh) {
+		m.machines[1].disconnect()
+		began := time.Now()
+		failed := m.create(nil, nil)
+		m.wait(time.Minute)
+		m.create(nil, nil, m.machines[0])
+		m.wait(time.Minute)
+		m.want(failed, "FAILED map[done:1 offline:1]")
+
+		for since, want := range map[time.Time]int{began: 1, began.AddDate(0, 1, 0): 0} {
+			list, err := m.ask("owner").List(t.Context(), &jobv1.ListJobsRequest{AttentionSince: since.UnixMilli(), Limit: 1})
+			m.must(err)
+			if len(list.GetJobs()) != want {
+				t.Fatalf("since %v there are %d jobs, want %d", since, len(list.GetJobs()), want)
+			}
+			for _, j := range list.GetJobs() {
+				if state := j.GetProgress().GetState(); state != jobv1.JobState_JOB_STATE_FAILED {
+					t.Errorf("a job is listed that is %v", state)
+				}
+			}
+		}
+	})
+}
