@@ -229,6 +229,9 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	}
 	for _, t := range d.matches {
 		d.preview.Targets = append(d.preview.Targets, t.result())
+		if d.Work.GetAction().GetName() == "patch.apply" && d.jobs.machine.View.BeforeKernelRemoval(t.ID) {
+			d.preview.TooOldForKernels = append(d.preview.TooOldForKernels, t.Name)
+		}
 	}
 	slices.SortStableFunc(d.preview.Targets, func(a, b *jobv1.Result) int { return strings.Compare(a.GetDevice(), b.GetDevice()) })
 	// The mesh depends on its controllers and a direct job on this machine, so they

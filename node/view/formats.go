@@ -270,6 +270,12 @@ func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.readsFormat(id, c
 // BeforePools reports whether a member's reported format is too old for gossip in small pools.
 func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.readsFormat(id, command.PoolsSince) }
 
+// BeforeKernelRemoval reports whether a member's reported format is older than the first one whose
+// members all can remove old kernels.
+func (c *Cache) BeforeKernelRemoval(id identity.NodeID) bool {
+	return !c.readsFormat(id, command.SourcesSince)
+}
+
 // BeforeLateRenewals reports whether a member's reported format is too old for the renewal of an
 // expired machine.
 func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {

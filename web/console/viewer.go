@@ -7,14 +7,13 @@ import (
 	"strings"
 )
 
-// viewerScript asks the console's page for a report, and puts it into a frame that runs no script.
+// viewerScript takes a report from the console's page, and puts it into a frame that runs no script.
 const viewerScript = `
 addEventListener("message", (event) => {
 	if (event.source === parent && event.origin === location.origin) {
 		document.querySelector("iframe").srcdoc = event.data;
 	}
 });
-parent.postMessage("ready", location.origin);
 `
 
 const viewerPage = `<!doctype html>

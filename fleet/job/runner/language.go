@@ -26,12 +26,16 @@ const powerShellWrapper = `$ProgressPreference = 'SilentlyContinue'; ` +
 	`if ($?) { exit 0 }; if ($LASTEXITCODE) { exit $LASTEXITCODE }; exit 1`
 
 // powerShellCall returns PowerShell's arguments for a script, and the variables that they refer to.
-// Only the names of parameters, such as -Force, appear literally in the command.
+// Only the names of parameters, such as -Force, appear literally in the command, and with them a
+// truth value as in -Force:$false, which -File understands too.
 func powerShellCall(script string, args []string) ([]string, map[string]string) {
 	variables := map[string]string{scriptVariable: script}
 	var words strings.Builder
 	for i, arg := range args {
 		name, dashed := strings.CutPrefix(arg, "-")
+		if before, value, _ := strings.Cut(name, ":"); value == "$true" || value == "$false" {
+			name = before
+		}
 		isIdentifier := name != "" && name[0] > '9' && isAlphanumericOr(name, "_")
 		switch {
 		case arg == "": // Windows has no empty variables

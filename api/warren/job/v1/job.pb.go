@@ -434,9 +434,11 @@ type PreviewResponse struct {
 	// How many virtual machines a resize has to stop, which takes its option "stop".
 	Stops uint32 `protobuf:"varint,8,opt,name=stops,proto3" json:"stops,omitempty"`
 	// The job is for JobService.Create, since it is too large or lasts too long for Run.
-	Store         bool `protobuf:"varint,9,opt,name=store,proto3" json:"store,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Store bool `protobuf:"varint,9,opt,name=store,proto3" json:"store,omitempty"`
+	// The names of the targets whose warren may be too old for patch.apply's option remove-old-kernels.
+	TooOldForKernels []string `protobuf:"bytes,10,rep,name=too_old_for_kernels,json=tooOldForKernels,proto3" json:"too_old_for_kernels,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PreviewResponse) Reset() {
@@ -530,6 +532,13 @@ func (x *PreviewResponse) GetStore() bool {
 		return x.Store
 	}
 	return false
+}
+
+func (x *PreviewResponse) GetTooOldForKernels() []string {
+	if x != nil {
+		return x.TooOldForKernels
+	}
+	return nil
 }
 
 type RunRequest struct {
@@ -1372,7 +1381,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\tagentless\x18\t \x01(\bR\tagentless\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x02\n" +
 	"\x0fPreviewResponse\x12/\n" +
 	"\atargets\x18\x01 \x03(\v2\x15.warren.job.v1.ResultR\atargets\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x12\n" +
@@ -1384,7 +1393,9 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"everything\x18\a \x01(\bR\n" +
 	"everything\x12\x14\n" +
 	"\x05stops\x18\b \x01(\rR\x05stops\x12\x14\n" +
-	"\x05store\x18\t \x01(\bR\x05store\"M\n" +
+	"\x05store\x18\t \x01(\bR\x05store\x12-\n" +
+	"\x13too_old_for_kernels\x18\n" +
+	" \x03(\tR\x10tooOldForKernels\"M\n" +
 	"\n" +
 	"RunRequest\x12'\n" +
 	"\x04spec\x18\x01 \x01(\v2\x13.warren.job.v1.SpecR\x04spec\x12\x16\n" +

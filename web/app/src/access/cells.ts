@@ -32,9 +32,11 @@ export const timeOf = (field: string): bigint => (field === "" ? 0n : BigInt(new
 /** How many verbs a policy has. */
 const allVerbs = 7;
 
+export const hasEveryVerb = (grants: GrantLine[]): boolean => new Set(grants.flatMap((g) => g.verbs)).size === allVerbs;
+
 /** What some grants give together, in the policy's words. */
 export function givenBy(grants: GrantLine[], everyVerb: string): string {
 	const verbs = new Set(grants.flatMap((g) => g.verbs));
 	const register = ["write", "read"].find((access) => grants.some((g) => g.register === access));
-	return [...(verbs.size === allVerbs ? [everyVerb] : verbs), ...(register ? [`register:${register}`] : [])].join(", ");
+	return [...(hasEveryVerb(grants) ? [everyVerb] : verbs), ...(register ? [`register:${register}`] : [])].join(", ");
 }

@@ -42,3 +42,16 @@ export function firingByNode(alerts: Alert[]): Map<string, { count: number; seve
 	}
 	return by;
 }
+
+/** For each site or customer that has alerts firing: how many, and their colour. keyOf gives one key to all labels of a customer. */
+export function firingBy(alerts: Alert[], by: "site" | "customer", keyOf = (label: string): string => label): Map<string, { count: number; tone: "bad" | "warn" }> {
+	const groups = new Map<string, { count: number; tone: "bad" | "warn" }>();
+	for (const a of alerts.filter(isFiring)) {
+		const places = a.node === "" && a.machines.length > 0 ? a.machines : [a];
+		for (const key of new Set(places.map((place) => keyOf(place[by])))) {
+			const { count = 0, tone = "warn" } = groups.get(key) ?? {};
+			groups.set(key, { count: count + 1, tone: a.severity === "critical" ? "bad" : tone });
+		}
+	}
+	return groups;
+}

@@ -18,5 +18,5 @@ export async function writeEvent(event: Event): Promise<Ticket> {
 
 /** Opens a ticket and goes to it. An alert that has a ticket leads to that one. */
 export async function openTicket(event: Event): Promise<void> {
-	go(href("desk", (await writeEvent({ ...event, kind: "opened" })).id));
+	go(href("tickets", (await writeEvent({ ...event, kind: "opened" })).id));
 }

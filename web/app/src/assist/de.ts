@@ -10,7 +10,7 @@ export const de: Words = {
 	unknownCallers: "Machen Sie nur weiter, wenn Sie diese Person um Hilfe gebeten haben. Wurden Sie unerwartet angerufen, drücken Sie Beenden. Zeigen Sie nie Passwörter oder Ihr Online-Banking.",
 	yourName: "Ihr Name (freiwillig)",
 	screen: {
-		what: (technician) => `${technician} sieht, was Sie freigeben, und kann Ihren Computer nicht steuern. Es wird nichts installiert.`,
+		what: (technician) => `${technician} sieht, was Sie freigeben, und kann Ihr Gerät nicht steuern. Es wird nichts installiert.`,
 		share: "Bildschirm freigeben",
 		refused:
 			"Die Freigabe wurde abgebrochen oder nicht erlaubt. Ihr Link gilt weiter, drücken Sie also noch einmal die Schaltfläche. Auf einem Mac erlauben Sie diesen Browser zuerst unter Systemeinstellungen, Datenschutz & Sicherheit, Bildschirmaufnahme und starten ihn neu.",
@@ -89,16 +89,16 @@ export const de: Words = {
 		oneAtATime: "Sie wurde nicht gesendet. Warten Sie auf die vorige Datei, oder brechen Sie diese ab.",
 	},
 	invite: {
-		title: "Eine Einladung für diesen Computer",
+		title: "Eine Einladung für dieses Gerät",
 		what: (mesh) =>
-			`Mit dem Programm warren kann dieser Computer ${mesh} als privates Gerät beitreten. Sie entscheiden dann, wer ihn sehen oder steuern darf. Wenn Sie das möchten, installieren Sie warren und führen Sie innerhalb einer Stunde dies aus:`,
+			`Mit dem Programm warren kann dieses Gerät ${mesh} als privates Gerät beitreten. Sie entscheiden dann, wer ihn sehen oder steuern darf. Wenn Sie das möchten, installieren Sie warren und führen Sie innerhalb einer Stunde dies aus:`,
 		open: "Einladung öffnen",
 	},
 	device: {
 		title: "Über dieses Gerät",
 		what: (technician) => `Wenn Sie zustimmen, kann ${technician} diese Angaben mit Ihrem Namen in einer Geräteliste speichern. Niemand erhält dadurch Zugriff auf das Gerät.`,
 		kind: "Art des Geräts",
-		kinds: { phone: "Handy", tablet: "Tablet", laptop: "Laptop", desktop: "Desktop-Computer" },
+		kinds: { phone: "Handy", tablet: "Tablet", laptop: "Laptop", desktop: "Desktop-Gerät" },
 		send: "Diese Angaben senden",
 		sent: "Die Angaben wurden gesendet. Wenn Sie nichts weiter brauchen, drücken Sie Beenden.",
 		reported: "Der Gast hat die Angaben zu seinem Gerät gesendet. Speichern Sie sie unter Soforthilfe in der Konsole auf Ihrem Gerät oder mit warren assist save.",

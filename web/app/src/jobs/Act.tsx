@@ -10,20 +10,14 @@ import { WakeDialog } from "./WakeDialog";
 
 const kinds: Kind[] = ["command", "script", "service", "patch", "install", "uninstall", "reboot", "shutdown"];
 
-/** What can be done on machines, which are given by their ids. Without any, the dialogs ask for them. */
-export default function Act({ devices, slim, main }: { devices?: string[]; slim?: boolean; main?: boolean }): ReactElement {
+/** What can be done on machines, which are given by their ids. Without any, the dialogs ask for them. A reason is filled in. */
+export default function Act({ devices, reason, slim, main }: { devices?: string[]; reason?: string; slim?: boolean; main?: boolean }): ReactElement {
 	const w = useJobText();
 	const runnable = useRunnable();
 	const denied = runnable !== undefined && (devices === undefined ? runnable.size === 0 : !devices.some((id) => runnable.has(id)));
 	const [dialog, open] = useTask();
 	const [waking, setWaking] = useState(false);
-	const items = kinds.map((kind) => ({ label: w.titles[kind], act: () => open({ selector: devices, form: { kind } }) }));
-	const offer = (title: string, form: Task["form"]): number => items.push({ label: title, act: () => open({ selector: devices, title, form }) });
-	offer(w.watch.addCheck, { kind: "command", when: "check", continuous: !devices });
-	offer(w.watch.addRemediation, { kind: "service", when: "alert", alert: "ServiceFailed", continuous: !devices });
-	if (useWhoami().data?.admin) {
-		offer(w.titles.warren, { kind: "warren", whenOnline: true, canary: "1", rings: "10%", pauseMinutes: "60", stopAt: "1", infrastructureLast: true });
-	}
+	const items = useOffers(devices).map(({ label, task }) => ({ label, act: () => open({ ...task, form: { ...task.form, reason: reason ?? "" } }) }));
 	return (
 		<>
 			<Menu items={devices ? [...items, { label: w.wake.title, act: () => setWaking(true) }] : items} denied={denied ? (devices ? w.noGrantHere : w.noGrant) : undefined}>
@@ -35,6 +29,19 @@ export default function Act({ devices, slim, main }: { devices?: string[]; slim?
 			{waking && devices && <WakeDialog selector={devices} close={() => setWaking(false)} />}
 		</>
 	);
+}
+
+/** The kinds of job that the technician can begin on these machines. */
+export function useOffers(selector: string[] | undefined): { label: string; task: Task }[] {
+	const w = useJobText();
+	const offers: { label: string; task: Task }[] = kinds.map((kind) => ({ label: w.titles[kind], task: { selector, form: { kind } } }));
+	const offer = (title: string, form: Task["form"]): number => offers.push({ label: title, task: { selector, title, form } });
+	offer(w.watch.addCheck, { kind: "command", when: "check", continuous: !selector });
+	offer(w.watch.addRemediation, { kind: "service", when: "alert", alert: "ServiceFailed", continuous: !selector });
+	if (useWhoami().data?.admin) {
+		offer(w.titles.warren, { kind: "warren", whenOnline: true, canary: "1", rings: "10%", pauseMinutes: "60", stopAt: "1", infrastructureLast: true });
+	}
+	return offers;
 }
 
 /** A button's menu of items that open dialogs. denied says why none can be chosen. */

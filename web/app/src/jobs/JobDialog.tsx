@@ -32,6 +32,8 @@ import { Targets } from "./Targets";
 export interface Task {
 	/** Without it the dialog asks for machines. */
 	selector?: string[];
+	/** What selector stands for, such as "customer:acme". A recurring job begins with that, so that it also covers other machines than today's. */
+	group?: string;
 	form: Partial<Form>;
 	/** What to know before signing. */
 	note?: string;
@@ -56,19 +58,21 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 	const id = useId();
 	const customer = useCustomer();
 	const { replaces } = task;
-	const [machines, setMachines] = useState(replaces?.machines ?? customerSelector(customer).join());
+	const [machines, setMachines] = useState(replaces?.machines ?? task.group ?? customerSelector(customer).join());
 	const typed = selectorOf(useSettled(machines));
-	const windows = useSelectsWindows(task.agentless ? [] : (task.selector ?? typed));
-	// The shell follows the machines until somebody chooses one.
 	const [chosen, setChosen] = useState(task.form);
-	const form: Form = { ...blank, ...(windows && { shell: "powershell" }), ...chosen };
+	const followsGroup = task.group !== undefined && chosen.when === "repeat";
+	const fixed = followsGroup ? undefined : task.selector;
+	const windows = useSelectsWindows(task.agentless ? [] : (fixed ?? typed));
+	// The shell follows the machines until somebody chooses one.
+	const form: Form = { ...blank, ...(windows && { shell: "powershell" }), ...(followsGroup && { continuous: true }), ...chosen, ...(task.group !== undefined && !followsGroup && { continuous: false }) };
 	const set = (change: Partial<Form>): void => setChosen((old) => ({ ...old, ...change }));
 	const [shown, setShown] = useState<{ spec: Spec; preview: PreviewResponse; prepared: PreparedScript | undefined }>();
 	const [skipping, setSkipping] = useState(task.complete ?? false);
 	const { busy, error, run, forget } = useAct();
 	const outage = useOutage();
 
-	const specWith = (change: Partial<Form>): Spec => ({ ...specOf({ ...form, ...change }, task.selector ?? selectorOf(machines)), agentless: task.agentless ?? false, expires: replaces && isLasting(replaces.job) ? replaces.job.expires : 0n });
+	const specWith = (change: Partial<Form>): Spec => ({ ...specOf({ ...form, ...change }, fixed ?? selectorOf(machines)), agentless: task.agentless ?? false, expires: replaces && isLasting(replaces.job) ? replaces.job.expires : 0n });
 	const review = (): Promise<void> =>
 		run(async () => {
 			set({ stop: false });
@@ -145,6 +149,13 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 							<Terms work={replaces.work} terms={replaces.job.terms} user={replaces.job.user} scope={[]} more={[[t.devices.label, replaces.machines]]} />
 						</>
 					)}
+					{form.when === "repeat" && !form.continuous && !shown.preview.single && <Note>{w.fixedList}</Note>}
+					{form.kind === "patch" && form.removeOldKernels && shown.preview.tooOldForKernels.length > 0 && (
+						<Note tone="warn">
+							<strong>{w.tooOldForKernels}</strong>
+							<Machines names={shown.preview.tooOldForKernels} />
+						</Note>
+					)}
 					{task.note && <Note>{task.note}</Note>}
 					{form.kind === "shutdown" && !task.agentless && <Note tone="warn">{w.shutdownWarning}</Note>}
 				</>
@@ -160,7 +171,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 						void review();
 					}}
 				>
-					{task.selector === undefined && (
+					{fixed === undefined && (
 						<>
 							<SelectorField value={machines} set={setMachines} required />
 							<Check label={w.continuous} checked={form.continuous} set={(continuous) => set({ continuous })} />

@@ -1,6 +1,7 @@
 import { create, equals } from "@bufbuild/protobuf";
 import type { Job } from "../gen/job_pb";
 import { type Amount, type Work, WorkSchema } from "../gen/manifest_pb";
+import { joinArguments } from "../scripts/arguments";
 import { blank, type Form, type Kind, type Shell, shells, specOf } from "./form";
 import { amountText } from "./state";
 
@@ -12,7 +13,7 @@ function workForm({ what, parameters, secrets }: Work): Partial<Form> {
 		}
 		case "script": {
 			const variables = [...Object.entries(parameters).map(([name, value]) => ({ name, value, secret: false })), ...secrets.map((name) => ({ name, value: "", secret: true }))];
-			return { kind: "script", script: new TextDecoder().decode(what.value.text), origin: what.value, variables };
+			return { kind: "script", script: new TextDecoder().decode(what.value.text), origin: what.value, args: joinArguments(what.value.args), variables };
 		}
 		case "action": {
 			const { name, args, options: o } = what.value;

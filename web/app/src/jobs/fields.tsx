@@ -7,6 +7,7 @@ import { useJobText } from "../text/jobs";
 import { Button, Field, TextField } from "../ui/parts";
 import { SchedulePicker } from "../ui/SchedulePicker";
 import { Select } from "../ui/Select";
+import { ArgumentFields } from "./ArgumentFields";
 import { amountPattern, type Form, isAction, isWatching, type Kind, type Shell, type Variable } from "./form";
 import { ScriptEditor, Terms } from "./parts";
 import { ReleaseField } from "./Release";
@@ -78,8 +79,9 @@ export function WhatFields(props: Props & { windows: boolean }): ReactElement {
 			)}
 			{form.kind === "script" && (
 				<>
-					<LibraryChoice chosen={library} choose={(library) => set({ library, values: {} })} />
+					<LibraryChoice chosen={library} choose={(library) => set({ library, values: {}, named: {} })} />
 					{!library && <ScriptEditor text={form.script} change={(script) => set({ script })} />}
+					<ArgumentFields {...props} />
 					{library?.declared ? (
 						<ParameterFields script={library} values={form.values} set={(values) => set({ values })} />
 					) : (

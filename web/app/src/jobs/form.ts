@@ -2,6 +2,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type Spec, SpecSchema } from "../gen/job_pb";
 import type { Script, Work, WorkSchema } from "../gen/manifest_pb";
 import type { LibraryScript } from "../gen/script_pb";
+import { splitArguments } from "../scripts/arguments";
 
 export type Kind = "command" | "script" | "service" | "process" | "reboot" | "shutdown" | "on" | "patch" | "posture" | "set" | "area" | "update" | "forget" | "resize" | "tag" | "install" | "uninstall" | "warren" | "kept";
 
@@ -22,6 +23,9 @@ export const blank = {
 	shell: "sh" as Shell,
 	script: "",
 	variables: [] as Variable[],
+	/** A script's arguments as they are typed, and before them those for its param() block, by parameter. */
+	args: "",
+	named: {} as Record<string, string[]>,
 	/** In place of a typed script: a version from the library, and the values of the parameters that it declares. */
 	library: undefined as LibraryScript | undefined,
 	values: {} as Record<string, string>,
@@ -116,7 +120,7 @@ function whatOf(f: Form): MessageInitShape<typeof WorkSchema>["what"] {
 			return { case: "command", value: { argv: [...shells[f.shell], f.command.trim()] } };
 		case "script": {
 			const name = f.origin && new TextDecoder().decode(f.origin.text) === f.script ? f.origin.name : scriptName(f.script);
-			return { case: "script", value: { args: f.origin?.args ?? [], customer: f.origin?.customer ?? "", name, text: new TextEncoder().encode(f.script) } };
+			return { case: "script", value: { args: [...Object.values(f.named).flat(), ...splitArguments(f.args)], customer: f.origin?.customer ?? "", name, text: new TextEncoder().encode(f.script) } };
 		}
 		case "install":
 			return action("software.install", linesOf(f.names), Object.fromEntries(linesOf(f.properties).map((line) => line.split(/=(.*)/, 2))));

@@ -11,7 +11,7 @@ import { type Fact, Facts } from "../ui/Facts";
 import { Badge, Button, Name, Note } from "../ui/parts";
 import { Waiting } from "../ui/Waiting";
 import { visible } from "./answers";
-import { amountText, awaitsCrisis, type StateWord, toneOfJob, toneOfState } from "./state";
+import { amountText, awaitsCrisis, patchSentence, type StateWord, toneOfJob, toneOfState } from "./state";
 
 /** Says so while the technician may run jobs nowhere, and while no controller answers. */
 export function Caveats({ outage }: { outage?: string }): ReactElement {
@@ -101,7 +101,7 @@ const quoted = (words: string[]): string => visible(words.map((arg) => (/^[\w@%+
 const pairs = (values: Record<string, string>): string[] => Object.entries(values).map(([name, value]) => `${name}=${value}`);
 
 /** All of the work, as a machine gets it. */
-function workText({ what }: Work): string {
+function workText({ what }: Work, w: JobText): string {
 	switch (what.case) {
 		case "command": {
 			const [shell, flag, line, ...rest] = what.value.argv;
@@ -109,8 +109,11 @@ function workText({ what }: Work): string {
 		}
 		case "script":
 			return visible(new TextDecoder().decode(what.value.text));
-		case "action":
-			return quoted([...what.value.name.split("."), ...what.value.args, ...pairs(what.value.options)]);
+		case "action": {
+			const { name, args, options } = what.value;
+			const sentence = name === "patch.apply" ? patchSentence(args, options, w) : undefined;
+			return sentence === undefined ? quoted([...name.split("."), ...args, ...pairs(options)]) : visible(sentence);
+		}
 		default:
 			return "";
 	}
@@ -144,7 +147,7 @@ export function Terms(props: { work: Work | undefined; terms: JobTerms | undefin
 	const minutes = (seconds = 0): string | false => seconds > 0 && (seconds > 7200 && seconds % 3600 === 0 ? `${seconds / 3600} h` : seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`);
 	return (
 		<div className="stack">
-			{work && <Output text={workText(work)} label={w.work} />}
+			{work && <Output text={workText(work, w)} label={w.work} />}
 			<Facts
 				list={[
 					[w.script, script?.name],

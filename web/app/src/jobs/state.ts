@@ -32,8 +32,25 @@ export const isOver = (job: Job): boolean => job.state >= JobState.DONE;
 /** It has no end of its own: it is standing or recurring, a check or a remediation. */
 export const isLasting = (job: Job): boolean => job.scope.length > 0 || Boolean(job.terms?.schedule?.every || job.terms?.check || job.terms?.trigger);
 
+/** The action patch.apply as a sentence. It is undefined where the action has an option that the sentence would leave out. */
+export function patchSentence(names: string[], options: Record<string, string>, { patchWords: w }: Pick<JobText, "patchWords">): string | undefined {
+	const { security = "", hold = "", reboot, "remove-old-kernels": kernels = "", ...others } = options;
+	const areSwitchesPlain = [security, kernels].every((value) => value === "" || value === "true");
+	if (Object.keys(others).length > 0 || !areSwitchesPlain || (reboot !== "never" && reboot !== "auto")) {
+		return undefined;
+	}
+	return [w.install(security === "true", names.join(", ")), hold && w.hold(hold), kernels && w.kernels, w.reboots[reboot]].filter(Boolean).join(", ");
+}
+
+/** patchSentence for a job's summary, unless that is quoted or cut. */
+function patchTitle(summary: string, w: Pick<JobText, "patchWords">): string | undefined {
+	const words = /^patch apply ([\w=,+:. -]+)$/.exec(summary)?.[1]?.split(" ");
+	const options = words?.filter((word) => word.includes("=")).map((word) => word.split(/=(.*)/, 2)) ?? [];
+	return words && patchSentence(words.filter((word) => !word.includes("=")), Object.fromEntries(options), w);
+}
+
 /** A job's name, else its work; a line for the shell as it was typed. */
-export function titleOf(job: Pick<Job, "summary" | "terms">, w: Pick<JobText, "updateTo">): string {
+export function titleOf(job: Pick<Job, "summary" | "terms">, w: Pick<JobText, "updateTo" | "patchWords">): string {
 	if (job.terms?.name) {
 		return job.terms.name;
 	}
@@ -43,7 +60,7 @@ export function titleOf(job: Pick<Job, "summary" | "terms">, w: Pick<JobText, "u
 	}
 	const line = /^(?:sh -c|script(?= ")) (\S+|".*")$/.exec(job.summary)?.[1];
 	try {
-		return line?.startsWith('"') ? String(JSON.parse(line)) : (line ?? job.summary);
+		return line?.startsWith('"') ? String(JSON.parse(line)) : (line ?? patchTitle(job.summary, w) ?? job.summary);
 	} catch {
 		return job.summary; // quoted in a way that JSON does not have
 	}

@@ -9,6 +9,8 @@ export type Viewer = Pick<WhoamiResponse, "technician" | "admin" | "ownership"> 
 export interface Page {
 	title: Record<Language, string>;
 	icon: Drawing;
+	/** The everyday words by which the search finds it too, in both languages and in lower case. */
+	synonyms?: string;
 	/** args are the parts of the address after the page's name. Wrap it in later, so that its code is fetched on demand. */
 	View: ComponentType<{ args: string[] }>;
 	/** Starts to fetch its code and data, if the console opens at this page. */

@@ -7,10 +7,14 @@ export interface Route {
 	query: URLSearchParams;
 }
 
+/** Earlier addresses of pages, which bookmarks and mails still have. */
+const renamed = new Map([["desk", "tickets"]]);
+
 export function parseRoute(hash: string): Route {
 	const [path = "", query = ""] = hash.replace(/^#?\/?/, "").split("?", 2);
 	const parts = path.split("/").map(decode);
-	return { page: parts[0] || "overview", args: parts.slice(1).filter(Boolean), query: new URLSearchParams(query) };
+	const page = parts[0] || "overview";
+	return { page: renamed.get(page) ?? page, args: parts.slice(1).filter(Boolean), query: new URLSearchParams(query) };
 }
 
 /** The first page of a machine of one's own is the owner's. */
@@ -56,4 +60,12 @@ export function useRoute(): Route {
 export function hrefWith(page: string, query: Record<string, string | undefined>): string {
 	const text = String(new URLSearchParams(Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]]))));
 	return text === "" ? href(page) : `${href(page)}?${text}`;
+}
+
+/** Changes the query of the address, without a step in the browser's history. What is undefined is removed. */
+export function changeQuery(change: Record<string, string | undefined>): void {
+	const { page, args, query } = parseRoute(location.hash);
+	const [, text] = hrefWith(page, { ...Object.fromEntries(query), ...change }).split("?");
+	history.replaceState(null, "", href(page, ...args) + (text === undefined ? "" : `?${text}`));
+	dispatchEvent(new HashChangeEvent("hashchange"));
 }

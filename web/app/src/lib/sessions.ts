@@ -1,4 +1,4 @@
-import { AuditAct, type AuditRecord } from "../gen/audit_pb";
+import { AuditAct, type AuditRecord, type AuditValue } from "../gen/audit_pb";
 
 /** What the log has of one session, from its first record to its last. */
 export interface Past {
@@ -21,6 +21,10 @@ const mark = /^(?:terminal|command|desktop) recording ([0-9a-f]{32})[^;]*(?:; )?
 
 /** The ID of the recording that a record of a session names. */
 export const recordingOf = (r: AuditRecord): string | undefined => mark.exec(r.after.find((v) => v.name === "cause")?.value ?? "")?.[1];
+
+/** A value of a record for a list, with one word in place of a recording's ID and hash. */
+export const withoutMark = (value: AuditValue, word: string): AuditValue =>
+	value.name === "cause" ? { ...value, value: value.value.replace(mark, (found) => (found.endsWith("; ") ? `${word}; ` : word)) } : value;
 
 const acts = new Set([AuditAct.SESSION_OPENED, AuditAct.SESSION_ENDED, AuditAct.SESSION_REFUSED, AuditAct.SESSION_NOTED]);
 

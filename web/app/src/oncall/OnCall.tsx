@@ -9,8 +9,8 @@ import { useStore } from "../lib/store";
 import { unlocking } from "../lib/unlock";
 import { page as allAlerts } from "../pages/alerts/page";
 import { page as assist } from "../pages/assist/page";
-import { page as desk } from "../pages/desk/page";
 import { page as terminal } from "../pages/terminal/page";
+import { page as tickets } from "../pages/tickets/page";
 import { Icon, Mark } from "../ui/Icon";
 import { Await, Button, Empty, Name } from "../ui/parts";
 import { Toasts } from "../ui/toast";
@@ -20,7 +20,7 @@ import { useText } from "./text";
 
 const UnlockDialog = later(() => import("../ui/UnlockDialog"), () => null);
 
-const pages = new Map<string, Page>(Object.entries({ alerts: { ...allAlerts, View: Alerts }, desk, terminal, assist }));
+const pages = new Map<string, Page>(Object.entries({ alerts: { ...allAlerts, View: Alerts }, tickets, terminal, assist }));
 
 export function OnCall(): ReactElement {
 	const { kind } = useStore(access);

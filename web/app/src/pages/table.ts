@@ -4,18 +4,21 @@ import type { Language } from "../lib/settings";
 type Title = Record<Language, string>;
 
 /**
- * The page table: the entries of the navigation, at most eight, each with its pages. Each name is a
+ * The page table: the entries of the navigation, at most eleven, each with its pages. Each name is a
  * folder here with a page.ts, and is the first part of the page's address.
  */
 const table: { title: Title; pages: string[] }[] = [
 	{ title: { en: "Overview", de: "Übersicht" }, pages: ["owner", "overview"] },
+	{ title: { en: "Tickets", de: "Tickets" }, pages: ["tickets"] },
+	{ title: { en: "Monitoring", de: "Überwachung" }, pages: ["alerts", "compare", "reports"] },
 	{ title: { en: "Customers", de: "Kunden" }, pages: ["customers"] },
 	{ title: { en: "Devices", de: "Geräte" }, pages: ["devices", "sources", "sites", "network"] },
-	{ title: { en: "Register", de: "Register" }, pages: ["register", "due", "readiness", "loans", "savings", "backups", "continuity", "secrets"] },
-	{ title: { en: "Monitoring", de: "Überwachung" }, pages: ["alerts", "desk", "compare", "reports"] },
+	{ title: { en: "Patches", de: "Patches" }, pages: ["patches"] },
+	{ title: { en: "Backups", de: "Sicherungen" }, pages: ["backups", "continuity"] },
 	{ title: { en: "Remote access", de: "Fernzugriff" }, pages: ["terminal", "assist", "sessions", "recordings"] },
-	{ title: { en: "Automation", de: "Automatisierung" }, pages: ["jobs", "scripts", "patches"] },
-	{ title: { en: "Administration", de: "Verwaltung" }, pages: ["access", "invites", "audit", "mesh"] },
+	{ title: { en: "Automation", de: "Automatisierung" }, pages: ["jobs", "scripts"] },
+	{ title: { en: "Register", de: "Register" }, pages: ["register", "secrets", "due", "readiness", "loans", "savings"] },
+	{ title: { en: "Administration", de: "Verwaltung" }, pages: ["access", "technicians", "invites", "audit", "mesh"] },
 ];
 
 const declared = import.meta.glob<Page>("./*/page.ts", { eager: true, import: "page" });
@@ -50,4 +53,14 @@ export function entriesFor(who: Viewer): Entry[] {
 		const [first, ...others] = pages.filter((p) => p.listed?.(who) ?? who.technician !== "");
 		return first === undefined ? [] : [{ title: others.length === 0 ? first.title : title, pages: [first, ...others] }];
 	});
+}
+
+/** The pages that have, for each word of a text in lower case, a synonym or a title in any language that begins with it. */
+export function pagesKnownAs(text: string, who: Viewer): NamedPage[] {
+	const words = text.split(/\s+/);
+	const isKnown = (page: Page): boolean => {
+		const known = ` ${page.title.en} ${page.title.de} ${page.synonyms ?? ""}`.toLowerCase();
+		return words.every((word) => known.includes(` ${word}`));
+	};
+	return entriesFor(who).flatMap((e) => e.pages.filter(isKnown));
 }

@@ -91,7 +91,7 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 
 function reopen(tab: Tab, user: string): void {
 	dropTab(tab.key);
-	addTab(tab.device, tab.name, user, { via: tab.via });
+	addTab(tab.device, tab.name, user, { via: tab.via, reason: tab.reason });
 }
 
 /** Another user may be let in where this one is not. */

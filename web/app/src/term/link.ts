@@ -99,9 +99,9 @@ export class Link {
 		clearTimeout(this.retry);
 		this.retry = undefined;
 		this.socket?.close();
-		const { device, user, osUser, terminal, watch, via } = this.tab;
+		const { device, user, osUser, terminal, watch, via, reason } = this.tab;
 		const { generation, output } = this.position;
-		const which = terminal === "" ? { user, hold: true } : { user: osUser, resume: { terminal, generation, output }, watch };
+		const which = terminal === "" ? { user, reason, hold: true } : { user: osUser, resume: { terminal, generation, output }, watch };
 		const socket = new TerminalSocket({ device, via, term: "xterm-256color", ...this.screen.size(), ...which }, this.challenge, {
 			proves: (proof) => (this.proof ??= proof) === proof,
 			opened: (o) => this.opened(o),

@@ -48,6 +48,7 @@ export interface Open {
 	resume?: Pick<Attached, "terminal" | "generation" | "output">;
 	watch?: boolean;
 	via?: string;
+	reason?: string;
 }
 
 const normalClosure = 1000;

@@ -30,6 +30,8 @@ export interface Tab {
 	watch?: boolean;
 	/** The neighbour through which the device is reached. */
 	via?: string;
+	/** For the audit log, such as a ticket's id. */
+	reason?: string;
 	/** Who is on it, as the device has last announced. Missing where it announces nothing. */
 	state?: State;
 	path: Pick<Path, "kind" | "via" | "rttMs"> | undefined;
@@ -70,8 +72,8 @@ export function addTab(device: string, name: string, user: string, more?: Partia
 }
 
 /** Opens a terminal on the page of terminals. */
-export function openTerminal(device: string, name: string, user = "", via?: string): void {
-	addTab(device, name, user, { via });
+export function openTerminal(device: string, name: string, more?: Pick<Tab, "via" | "reason">): void {
+	addTab(device, name, "", more);
 	go(href("terminal"));
 }
 

@@ -13,7 +13,7 @@ import { Crises } from "./Crises";
 import { CustomerSwitch } from "./CustomerSwitch";
 import { Ending } from "./Gate";
 import { Icon, Mark } from "./Icon";
-import { Entries, Siblings } from "./Navigation";
+import { Entries } from "./Navigation";
 import { Palette, palette } from "./Palette";
 import { Button, Dot, Name } from "./parts";
 import { Settings } from "./Settings";
@@ -32,7 +32,7 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 	const full = page.fills?.(route.args);
 	return (
 		<div className="frame">
-			<a className="skip" href={location.hash} onClick={(e) => (e.preventDefault(), document.getElementById("main")?.focus())}>
+			<a className="skip" href="#main" onClick={(e) => (e.preventDefault(), document.getElementById("main")?.focus())}>
 				{t.nav.skip}
 			</a>
 			<Side who={who} />
@@ -46,12 +46,11 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 							<div className="veil" onClick={() => setDrawer(false)} />
 							<Dialog.Content className="drawer" aria-describedby={undefined}>
 								<Dialog.Title className="only-read">{t.nav.menu}</Dialog.Title>
-								<Side who={who} />
+								<Side who={who} inDrawer />
 							</Dialog.Content>
 						</Dialog.Portal>
 					</Dialog.Root>
 					<div className="where">{title}</div>
-					<Siblings who={who} here={page.name} />
 					<CustomerSwitch />
 					<button type="button" className="find" onClick={() => palette.set(true)}>
 						<Icon name="search" />
@@ -77,12 +76,12 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 	);
 }
 
-function Side({ who }: { who: WhoamiResponse }): ReactElement {
+function Side({ who, inDrawer = false }: { who: WhoamiResponse; inDrawer?: boolean }): ReactElement {
 	const t = useText();
 	const state = useStore(line);
 	const here = pageNamed(pageOf(useRoute(), who.ownership)).name;
 	return (
-		<div className="side">
+		<aside className="side">
 			<div className="brand">
 				<Mark />
 				<div>
@@ -95,7 +94,7 @@ function Side({ who }: { who: WhoamiResponse }): ReactElement {
 					</div>
 				</div>
 			</div>
-			<Entries who={who} here={here} />
+			<Entries who={who} here={here} unfolded={inDrawer} />
 			<div className="side-foot">
 				<div className="who small">
 					<Name>{who.technician || t.common.nobody}</Name>
@@ -112,6 +111,6 @@ function Side({ who }: { who: WhoamiResponse }): ReactElement {
 				</div>
 				<Settings />
 			</div>
-		</div>
+		</aside>
 	);
 }

@@ -1,60 +1,56 @@
 import type { ReactElement } from "react";
 import { type Count, rolledUp, type Viewer } from "../lib/page";
-import { useReveal } from "../lib/reveal";
 import { href } from "../lib/router";
 import { useLanguage } from "../lib/settings";
 import { type Entry, entriesFor, type NamedPage } from "../pages/table";
 import { useText } from "../text";
 import { Icon } from "./Icon";
 
-/** The entries beside the page. here is the name of the page that is shown. */
-export function Entries({ who, here }: { who: Viewer; here: string }): ReactElement {
+/**
+ * The entries beside the page. here is the name of the page that is shown, and its entry lists its pages.
+ * In a phone's drawer, which closes at each tap, all entries are unfolded.
+ */
+export function Entries({ who, here, unfolded }: { who: Viewer; here: string; unfolded: boolean }): ReactElement {
 	const t = useText();
 	return (
 		<nav className="nav" aria-label={t.nav.main}>
 			{entriesFor(who).map((entry) => (
-				<EntryLink key={entry.pages.map((p) => p.name).join()} entry={entry} here={here} />
+				<EntryLinks key={entry.pages.map((p) => p.name).join()} {...{ entry, here, unfolded }} />
 			))}
 		</nav>
 	);
 }
 
-function EntryLink({ entry: { title, pages }, here }: { entry: Entry; here: string }): ReactElement {
+function EntryLinks({ entry: { title, pages }, here, unfolded }: { entry: Entry; here: string; unfolded: boolean }): ReactElement {
 	const language = useLanguage();
-	// A link stays with the same pages, so its hooks are the same each time.
+	// An entry stays with the same pages, so its hooks are the same each time.
 	const counts = pages.map((p) => p.useCount?.() ?? { n: 0 });
 	const to = pages[counts.findIndex((c) => c.urgent && c.n > 0)] ?? pages[0];
+	const isOpen = pages.some((p) => p.name === here);
+	const listsPages = pages.length > 1 && (isOpen || unfolded);
 	return (
-		<a href={href(to.name)} title={pages.map((p) => p.title[language]).join(", ")} aria-current={pages.some((p) => p.name === here) ? "true" : undefined}>
-			<Icon name={pages[0].icon} />
-			{title[language]}
-			<Counted count={rolledUp(counts)} />
-		</a>
+		<>
+			<a href={href(to.name)} title={pages.map((p) => p.title[language]).join(", ")} aria-current={isOpen ? "true" : undefined}>
+				<Icon name={pages[0].icon} />
+				{title[language]}
+				{!listsPages && <Counted count={rolledUp(counts)} />}
+			</a>
+			{listsPages && (
+				<div className="siblings" role="group" aria-label={title[language]}>
+					{pages.map((page, i) => (
+						<PageLink key={page.name} page={page} count={counts[i]} here={here} />
+					))}
+				</div>
+			)}
+		</>
 	);
 }
 
-/** The pages of the entry that is open, above the page. */
-export function Siblings({ who, here }: { who: Viewer; here: string }): ReactElement | null {
-	const language = useLanguage();
-	const links = useReveal<HTMLElement>(here);
-	const entry = entriesFor(who).find((e) => e.pages.some((p) => p.name === here));
-	if (entry === undefined || entry.pages.length === 1) {
-		return null;
-	}
-	return (
-		<nav ref={links} className="siblings" aria-label={entry.title[language]}>
-			{entry.pages.map((page) => (
-				<PageLink key={page.name} page={page} here={here} />
-			))}
-		</nav>
-	);
-}
-
-function PageLink({ page, here }: { page: NamedPage; here: string }): ReactElement {
+function PageLink({ page, count, here }: { page: NamedPage; count: Count | undefined; here: string }): ReactElement {
 	return (
 		<a href={href(page.name)} aria-current={here === page.name ? "page" : undefined}>
 			{page.title[useLanguage()]}
-			<Counted count={page.useCount?.()} />
+			<Counted count={count} />
 		</a>
 	);
 }

@@ -10,16 +10,17 @@ import type { ListRowsResponse } from "../gen/register_pb";
 import type { Site } from "../gen/site_pb";
 import { belongsTo, useCustomer } from "../lib/customer";
 import { manages } from "../lib/manages";
-import { go, href } from "../lib/router";
+import { go, href, hrefWith } from "../lib/router";
 import { type Language, setLanguage, setTheme, useLanguage, useShownTheme } from "../lib/settings";
 import { useSettled } from "../lib/settled";
 import { stateWord, toneOf } from "../lib/state";
 import { createStore, useStore } from "../lib/store";
-import { entriesFor } from "../pages/table";
+import { entriesFor, type NamedPage, pageNamed, pagesKnownAs } from "../pages/table";
 import { allows, hostName, hostPage } from "../site/model";
 import { openTerminal } from "../term/tabs";
 import { type Text, useText } from "../text";
 import { word } from "../text/word";
+import { useTickets } from "../work/queries";
 import { type Choice, ChoiceDialog, ChoiceList } from "./Choices";
 
 /** Whether the palette is open. */
@@ -56,8 +57,25 @@ function typing(target: EventTarget | null): boolean {
 	return target instanceof Element && target.closest("input, textarea, select, [contenteditable], .editor-host") !== null;
 }
 
-function pagesOf(t: Text, language: Language, who: WhoamiResponse): Choice[] {
-	return entriesFor(who).flatMap((e) => e.pages).map((p) => ({ id: `page-${p.name}`, label: p.title[language], hint: t.palette.page, icon: p.icon, run: () => go(href(p.name)) }));
+function pageChoice(page: NamedPage, t: Text, language: Language): Choice {
+	return { id: `page-${page.name}`, label: page.title[language], hint: t.palette.page, icon: page.icon, run: () => go(href(page.name)) };
+}
+
+const mostTickets = 8;
+
+/** The tickets, closed ones too, that have a text in their title or begin with it. */
+function useTicketChoices(search: string, enabled: boolean): Choice[] {
+	const t = useText();
+	const found = useTickets({ search, customer: useCustomer(), all: true, limit: mostTickets }, { enabled }).data;
+	return useMemo(() => {
+		const { tickets = [], total = 0 } = found ?? {};
+		const { icon } = pageNamed("tickets");
+		const out = tickets.map(({ id, opening }): Choice => ({ id, label: opening?.title ?? id, hint: `${t.palette.ticket} ${id}`, icon, run: () => go(href("tickets", id)) }));
+		if (total > tickets.length) {
+			out.push({ id: "tickets", label: t.palette.moreTickets(total), hint: t.palette.page, icon: "search", run: () => go(hrefWith("tickets", { view: "all", q: search })) });
+		}
+		return out;
+	}, [found, search, t]);
 }
 
 function sitesAndHosts(sites: Site[], has: (text: string) => boolean, t: Text): Choice[] {
@@ -96,7 +114,9 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 	const customers = useCustomers().data?.customers;
 	const search = useSettled(text).trim();
 	const devices = useListedWith([], search);
-	const rows = useRows({ search, limit: 12 }, { enabled: search !== "" && search === text.trim() }).data;
+	const isSettled = search !== "" && search === text.trim();
+	const rows = useRows({ search, limit: 12 }, { enabled: isSettled }).data;
+	const tickets = useTicketChoices(search, isSettled);
 	const sites = useSitesOf(code);
 	const shells = useShells();
 	const shown = useShownTheme();
@@ -104,7 +124,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 
 	const fixed = useMemo(
 		(): Choice[] => [
-			...pagesOf(t, language, who),
+			...entriesFor(who).flatMap((e) => e.pages).map((p) => pageChoice(p, t, language)),
 			...(who.technician === "" ? [] : [{ id: "invite", label: t.palette.makeInvite, hint: t.palette.action, icon: "plus" as const, run: () => go("#/invites?make") }]),
 			...(who.admin ? [{ id: "customer", label: t.customers.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/customers?add") }] : []),
 			...(manages(who) ? [{ id: "source", label: t.agentless.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/sources?add") }] : []),
@@ -156,8 +176,12 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 				});
 			}
 		}
-		return [...out, ...sitesAndHosts(sites, has, t), ...rowsOf(rows, search, out, t, language)];
-	}, [text, search, fixed, code, customers, devices, sites, rows, shells, t, language, who.node]);
+		const bySynonym = pagesKnownAs(want, who).map((p) => pageChoice(p, t, language)).filter((c) => !has(c.label));
+		// Names come before synonyms, so that Enter opens a device that is called "vpn". Many names do not push the pages out of sight.
+		const named = [...out, ...sitesAndHosts(sites, has, t)];
+		const firstOfMany = 6;
+		return [...named.slice(0, firstOfMany), ...bySynonym, ...named.slice(firstOfMany), ...tickets, ...rowsOf(rows, search, out, t, language)];
+	}, [text, search, fixed, code, customers, devices, sites, rows, tickets, shells, t, language, who]);
 
 	return <ChoiceList title={t.palette.title} placeholder={t.palette.placeholder} close={() => palette.set(false)} {...{ text, setText, found }} />;
 }

@@ -5,6 +5,7 @@ import { Field } from "./parts";
 export function Select(props: {
 	label: string;
 	note?: string;
+	required?: boolean;
 	value: string;
 	set: (value: string) => void;
 	options: [value: string, label: string][];
@@ -12,7 +13,7 @@ export function Select(props: {
 	return (
 		<Field label={props.label} note={props.note}>
 			{(id, noteId) => (
-				<select id={id} aria-describedby={noteId} className="input" value={props.value} onChange={(e) => props.set(e.target.value)}>
+				<select id={id} aria-describedby={noteId} className="input" required={props.required} value={props.value} onChange={(e) => props.set(e.target.value)}>
 					{props.options.map(([value, label]) => (
 						<option key={value} value={value}>
 							{label}

@@ -1,20 +1,13 @@
-import {
-	type ColumnDef,
-	createSortedRowModel,
-	rowSortingFeature,
-	sortFn_alphanumeric,
-	sortFn_basic,
-	tableFeatures,
-	useTable,
-} from "@tanstack/react-table";
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { type KeyboardEvent, type ReactElement, type ReactNode, useMemo, useRef } from "react";
+import { type KeyboardEvent, type ReactElement, type ReactNode, useMemo, useRef, useState } from "react";
 import { fitTable } from "./fit";
 import { Icon } from "./Icon";
 
 export interface Column<T> {
 	id: string;
 	header: string;
+	/** What can be done with a row: the header is there to be read aloud. */
+	acts?: boolean;
 	/** What the column is sorted by; without it it is not. */
 	value?: (row: T) => string | number;
 	cell: (row: T) => ReactNode;
@@ -26,11 +19,22 @@ export interface Column<T> {
 /** The pixels of a row of one line. Rows whose text wraps are measured when they come into view. */
 const rowHeight = 40;
 
-const features = tableFeatures({
-	rowSortingFeature,
-	sortedRowModel: createSortedRowModel(),
-	sortFns: { alphanumeric: sortFn_alphanumeric, basic: sortFn_basic },
-});
+interface Order {
+	id: string;
+	desc: boolean;
+}
+
+/** Rows with equal values keep their order. */
+function sortRows<T>(rows: T[], value: Column<T>["value"], desc: boolean): T[] {
+	if (value === undefined) {
+		return rows;
+	}
+	const direction = desc ? -1 : 1;
+	return rows
+		.map((row) => ({ row, key: value(row) }))
+		.sort((a, b) => (a.key === b.key ? 0 : a.key > b.key ? direction : -direction))
+		.map(({ row }) => row);
+}
 
 /**
  * A table of any length: only the rows in view are in the document. The first
@@ -45,34 +49,24 @@ export function VirtualTable<T extends { id: string }>(props: {
 	/** Rows have no link: what scrolls them is the keyboard's too. */
 	linkless?: boolean;
 	empty: ReactNode;
-	sorted?: { id: string; desc: boolean };
+	sorted?: Order;
 	narrow: "" | "m" | "s";
 }): ReactElement {
 	const shown = useMemo(
 		() => props.columns.filter((c) => c.hide === undefined || props.narrow === "" || (props.narrow === "m" && c.hide === "s")),
 		[props.columns, props.narrow],
 	);
-	const defs = useMemo(
-		(): ColumnDef<typeof features, T>[] =>
-			shown.map((c) => ({
-				id: c.id,
-				accessorFn: (row: T) => c.value?.(row) ?? "",
-				enableSorting: c.value !== undefined,
-				sortFn: "basic" as const,
-			})),
-		[shown],
-	);
-	const table = useTable({
-		features,
-		columns: defs,
-		data: props.rows,
-		getRowId: (row: T) => row.id,
-		initialState: { sorting: props.sorted === undefined ? [] : [props.sorted] },
-		enableSortingRemoval: false,
-	});
-	const sorted = table.getRowModel().rows;
+	const [order, setOrder] = useState(props.sorted);
+	const sortValue = shown.find((c) => c.id === order?.id)?.value;
+	const sorted = useMemo(() => sortRows(props.rows, sortValue, order?.desc ?? false), [props.rows, sortValue, order?.desc]);
+	// Text begins with A, and numbers with the largest.
+	const sortBy = (c: Column<T>): void => {
+		const [first] = props.rows;
+		const isNumber = first !== undefined && typeof c.value?.(first) === "number";
+		setOrder({ id: c.id, desc: order?.id === c.id ? !order.desc : isNumber });
+	};
 	const { keep } = props;
-	const rows = useMemo(() => (keep === undefined ? sorted : sorted.filter((r) => keep(r.original))), [sorted, keep]);
+	const rows = useMemo(() => (keep === undefined ? sorted : sorted.filter(keep)), [sorted, keep]);
 	const box = useRef<HTMLDivElement>(null);
 	const virtual = useVirtualizer({
 		count: rows.length,
@@ -106,21 +100,20 @@ export function VirtualTable<T extends { id: string }>(props: {
 			<div role="rowgroup">
 				<div className="grid-head row" role="row" aria-rowindex={1}>
 					{shown.map((c) => {
-						const column = table.getColumn(c.id);
-						const order = column?.getIsSorted() ?? false;
+						const direction = order?.id !== c.id ? "none" : order.desc ? "descending" : "ascending";
 						return (
 							<div
 								key={c.id}
 								role="columnheader"
 								className={c.right ? "right" : ""}
-								aria-sort={order === "asc" ? "ascending" : order === "desc" ? "descending" : "none"}
+								aria-sort={direction}
 							>
 								{c.value === undefined ? (
-									c.header
+									<span className={c.acts ? "only-read" : undefined}>{c.header}</span>
 								) : (
-									<button type="button" onClick={column?.getToggleSortingHandler()}>
+									<button type="button" onClick={() => sortBy(c)}>
 										{c.header}
-										{order !== false && <Icon name={order === "asc" ? "up" : "down"} size={13} />}
+										{direction !== "none" && <Icon name={direction === "ascending" ? "up" : "down"} size={13} />}
 									</button>
 								)}
 							</div>
@@ -156,8 +149,8 @@ export function VirtualTable<T extends { id: string }>(props: {
 										style={{ transform: `translateY(${item.start}px)` }}
 									>
 										{shown.map((c, i) => (
-											<div key={c.id} role="cell" className={`${i === 0 ? "first" : ""} ${c.right ? "right num" : ""}`} data-label={c.header || undefined}>
-												{c.cell(row.original)}
+											<div key={c.id} role="cell" className={`${i === 0 ? "first" : ""} ${c.right ? "right num" : ""}`} data-label={c.acts ? undefined : c.header}>
+												{c.cell(row)}
 											</div>
 										))}
 									</div>

@@ -77,6 +77,8 @@ export function Time({ ms }: { ms: number }): ReactElement {
 
 export function Card(props: {
 	title?: ReactNode;
+	/** Its name for screen readers, where several cards have one title. */
+	label?: string;
 	actions?: ReactNode;
 	children: ReactNode;
 	flush?: boolean;
@@ -84,7 +86,7 @@ export function Card(props: {
 }): ReactElement {
 	const id = useId();
 	return (
-		<section className={`card ${props.className ?? ""}`} aria-labelledby={props.title === undefined ? undefined : id}>
+		<section className={`card ${props.className ?? ""}`} aria-label={props.label} aria-labelledby={props.title === undefined || props.label !== undefined ? undefined : id}>
 			{props.title !== undefined && (
 				<header>
 					<h2 id={id}>{props.title}</h2>

@@ -1,6 +1,7 @@
 import { type ReactElement, useMemo, useState } from "react";
 import { customerName, useCustomers } from "../../api/customers";
-import { useWhoami } from "../../api/queries";
+import { useTechnicians, useWhoami } from "../../api/queries";
+import type { Technician } from "../../gen/local_pb";
 import type { MatrixResponse } from "../../gen/meaning_pb";
 import { useCustomer } from "../../lib/customer";
 import { href } from "../../lib/router";
@@ -9,7 +10,7 @@ import { whenMs } from "../../lib/time";
 import { CustomerAccess } from "../../ui/CustomerAccess";
 import { More } from "../../ui/More";
 import { Await, Card, Fault, Name, PageHead, Search } from "../../ui/parts";
-import { type Cell, cellsOf, givenBy, othersOf } from "../../access/cells";
+import { type Cell, cellsOf, givenBy, hasEveryVerb, othersOf } from "../../access/cells";
 import { useMatrix } from "../../access/queries";
 import { useText } from "../../access/text";
 
@@ -43,6 +44,7 @@ function Table({ matrix }: { matrix: MatrixResponse }): ReactElement {
 	const [customerWords, setCustomerWords] = useState("");
 	const [personWords, setPersonWords] = useState("");
 	const [open, setOpen] = useState<{ customer: string; only?: string }>();
+	const technicians = useTechnicians().data;
 	const cellOf = useMemo(() => cellsOf(matrix), [matrix]);
 
 	// A customer that a cell names has a row even while the list is missing.
@@ -92,7 +94,7 @@ function Table({ matrix }: { matrix: MatrixResponse }): ReactElement {
 											{people.map((person) => (
 												<td key={person}>
 													<button type="button" onClick={() => setOpen({ customer: code, only: person })}>
-														<Rights matrix={matrix} cell={cellOf(person, code)} everywhere={cellOf(person, "")} />
+														<Rights matrix={matrix} cell={cellOf(person, code)} everywhere={cellOf(person, "")} code={code} person={technicians?.find((x) => x.name === person && !x.revoked)} />
 													</button>
 												</td>
 											))}
@@ -122,8 +124,8 @@ function Table({ matrix }: { matrix: MatrixResponse }): ReactElement {
 	);
 }
 
-/** A cell says "No access" only where no grant at all reaches it. */
-function Rights({ matrix, cell, everywhere }: { matrix: MatrixResponse; cell: Cell; everywhere: Cell }): ReactElement {
+/** A cell says "No access" only where no grant at all reaches it, and the person is neither an admin nor its manager. */
+function Rights({ matrix, cell, everywhere, code, person }: { matrix: MatrixResponse; cell: Cell; everywhere: Cell; code: string; person: Technician | undefined }): ReactElement {
 	const t = useText();
 	const language = useLanguage();
 	const others = othersOf(matrix, cell, everywhere);
@@ -131,10 +133,16 @@ function Rights({ matrix, cell, everywhere }: { matrix: MatrixResponse; cell: Ce
 	const level = t.matrix.levels[strongest.level] ?? "";
 	const rows = everywhere.register > cell.register ? everywhere : cell;
 	const grants = others.flatMap((i) => matrix.grants[i] ?? []);
+	const isAdmin = person?.admin ?? false;
+	const isManager = !isAdmin && (person?.mandates.some((m) => m.customer === code) ?? false);
+	if (isAdmin && hasEveryVerb(grants) && strongest.level === 0) {
+		return <strong>{t.matrix.adminOfAll}</strong>;
+	}
 	return (
 		<>
+			{(isAdmin || isManager) && <strong>{isAdmin ? t.matrix.admin : t.matrix.manager}</strong>}
 			{strongest.level > 0 && <strong>{strongest === cell ? level : t.matrix.inherited(level)}</strong>}
-			{strongest.level === 0 && rows.register === 0 && others.length === 0 && <span className="dim">{level}</span>}
+			{strongest.level === 0 && rows.register === 0 && others.length === 0 && !isAdmin && !isManager && <span className="dim">{level}</span>}
 			{strongest.until > 0n && <span className="small">{t.matrix.until(whenMs(Number(strongest.until), language))}</span>}
 			{rows.register > 0 && (
 				<span className="small">

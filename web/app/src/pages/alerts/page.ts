@@ -8,6 +8,7 @@ import { Waiting } from "../../ui/Waiting";
 export const page: Page = {
 	title: { en: "Alerts", de: "Alarme" },
 	icon: "alerts",
+	synonyms: "alarms warnings incidents notifications receivers thresholds maintenance silences monitoring warnungen benachrichtigungen empfänger schwellenwerte wartung",
 	View: later(() => import("./Alerts"), Waiting),
 	useCount() {
 		const firing = useAlertsOf(useCustomer()).data?.alerts.filter(isFiring) ?? [];

@@ -3,12 +3,14 @@ import { api } from "../../api/clients";
 import { auditShown, useAudit, useWhoami } from "../../api/queries";
 import type { AuditRecord, AuditValue, VerifyAuditResponse } from "../../gen/audit_pb";
 import { useAct } from "../../lib/act";
+import { csvOf } from "../../lib/csv";
 import { useCustomer } from "../../lib/customer";
+import { download } from "../../lib/download";
 import { Haystack } from "../../lib/filter";
 import { manages } from "../../lib/manages";
 import { useNarrow } from "../../lib/narrow";
 import { go, href, useRoute } from "../../lib/router";
-import { recordingOf } from "../../lib/sessions";
+import { recordingOf, withoutMark } from "../../lib/sessions";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute, whenMs } from "../../lib/time";
 import { changeOf, valueSaid, valueWord } from "../../lib/values";
@@ -70,7 +72,7 @@ function Log(): ReactElement {
 					record,
 					who: record.actors.map(partyName).filter(Boolean).join(", "),
 					target: targetName(record.target, t),
-					what: record.reason || changeOf(record.before, record.after, t),
+					what: record.reason || changeOf(record.before, record.after.map((v) => withoutMark(v, t.common.recorded)), t),
 				}))
 				.reverse(),
 		[audit.data, t],
@@ -141,9 +143,23 @@ function Log(): ReactElement {
 		],
 		[t, language, narrow],
 	);
+	const listed = all.filter(keep);
+	const save = (): void => {
+		const headings = ["#", t.audit.when, t.audit.act, t.audit.actor, t.audit.target, t.common.reason, t.audit.detail];
+		const lines = listed.map(({ id, record: r, who, target }) => [id, new Date(Number(r.time)).toISOString(), actWord(r, t), who, target, r.reason, changeOf(r.before, r.after, t)]);
+		download("audit.csv", csvOf([headings, ...lines]));
+	};
+	const actions = (
+		<>
+			<Button icon="save" disabled={listed.length === 0} onClick={save}>
+				{t.audit.export(listed.length)}
+			</Button>
+			{admin && <Verify now={route.query.has("verify")} />}
+		</>
+	);
 	return (
 		<div className="page tall">
-			<PageHead title={t.audit.title} sub={admin ? t.audit.sub : t.audit.excerpt} actions={admin && <Verify now={route.query.has("verify")} />} />
+			<PageHead title={t.audit.title} sub={admin ? t.audit.sub : t.audit.excerpt} actions={actions} />
 			<div className="bar">
 				<Search value={filter} set={setFilter} label={t.audit.filter} />
 				<select

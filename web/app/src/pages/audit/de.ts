@@ -5,6 +5,7 @@ export const de: Words = {
 		title: "Protokoll",
 		sub: "Wer wann was getan hat. Niemand kann es unbemerkt umschreiben.",
 		filter: "Ereignis, Person, Gerät, Grund…",
+		export: (n) => `${n} ${n === 1 ? "Eintrag" : "Einträge"} exportieren`,
 		verify: "Prüfen",
 		verifying: "Wird geprüft…",
 		verified: (size, by) => `Alle ${size} Einträge sind unversehrt, laut ${by} und diesem Gerät.`,

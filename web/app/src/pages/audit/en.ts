@@ -5,6 +5,7 @@ export const en = {
 		title: "Audit log",
 		sub: "Who did what, and when. Nobody can rewrite it unnoticed.",
 		filter: "Filter by event, person, machine, reason…",
+		export: (n: number) => `Export ${n} record${s(n)}`,
 		verify: "Verify",
 		verifying: "Verifying…",
 		verified: (size: number, by: string) => `All ${size} records are intact, according to ${by} and this machine.`,

@@ -1,5 +1,6 @@
 import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
+import { snapshots } from "../../api/snapshots";
 import { ancestors, baseName, display, encode, join } from "../../files/path";
 import type { Backup, Entry, Row } from "../../gen/snapshots_pb";
 import { Check } from "../../jobs/fields";
@@ -15,7 +16,7 @@ import { Await, Button, Card, Empty, Name, Note, PageHead, Search, TextField } f
 import { Select } from "../../ui/Select";
 import { isBelow, toggled, topFolder } from "./folders";
 import { MachineField } from "./MachineField";
-import { follow, snapshots } from "./service";
+import { follow } from "./service";
 import { useText } from "./text";
 import { type Task, Work } from "./Work";
 

@@ -1,12 +1,12 @@
 import type { ReactElement } from "react";
 import { refresh } from "../../api/polled";
+import { snapshots } from "../../api/snapshots";
 import type { ListResponse } from "../../gen/snapshots_pb";
 import { useAct } from "../../lib/act";
 import { figure } from "../../lib/units";
 import { Facts } from "../../ui/Facts";
 import { Badge, Button, Card, Fault, Name, Time } from "../../ui/parts";
 import { say } from "../../ui/toast";
-import { snapshots } from "./service";
 import { useText } from "./text";
 
 /** Controllers back themselves up daily, so a copy of this age means that they have missed a day. */

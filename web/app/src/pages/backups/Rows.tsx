@@ -1,5 +1,6 @@
 import { type ReactElement, type ReactNode, useState } from "react";
 import { useCustomerNames } from "../../api/customers";
+import { snapshots } from "../../api/snapshots";
 import type { Row } from "../../gen/snapshots_pb";
 import { href } from "../../lib/router";
 import { figure } from "../../lib/units";
@@ -8,8 +9,8 @@ import { type Cell, List } from "../../ui/List";
 import { Meter } from "../../ui/Meter";
 import { More } from "../../ui/More";
 import { Badge, Button, Name, Time } from "../../ui/parts";
-import { snapshots } from "./service";
-import { standing, tooSlow } from "./standing";
+import { standing, tooSlow } from "../../work/backups";
+import { useWorkText } from "../../work/text";
 import { useText } from "./text";
 import { type Task, Work } from "./Work";
 
@@ -17,6 +18,7 @@ import { type Task, Work } from "./Work";
 export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement {
 	const t = useText();
 	const w = t.backups;
+	const { backupStates, lastBackup } = useWorkText().work;
 	const customerName = useCustomerNames();
 	const [task, setTask] = useState<Task>();
 	const size = (n: bigint): string => figure(n, "bytes", t.common.decimal);
@@ -57,7 +59,7 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 							<a href={href("devices", r.node)}>
 								<Name className="whole">{r.device}</Name>
 							</a>
-							<Badge tone={tone}>{word(w.states, state)}</Badge>
+							<Badge tone={tone}>{word(backupStates, state)}</Badge>
 						</div>
 						<div className="dim small">
 							<Name className="whole">{[r.plan + (r.store && ` → ${r.store}`), r.customer && customerName(r.customer)].filter(Boolean).join(" · ")}</Name>
@@ -71,7 +73,7 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 				);
 			},
 		},
-		reading(w.lastBackup, (r) => (
+		reading(lastBackup, (r) => (
 			<>
 				{when(r, r.lastBackup)}
 				{against(r, (now - Number(r.due)) / 1000 + Number(r.maxAgeSeconds), r.maxAgeSeconds)}

@@ -1,11 +1,7 @@
-import { createClient } from "@connectrpc/connect";
-import { transport } from "../../api/clients";
 import { problemOf } from "../../api/fault";
 import { refresh } from "../../api/polled";
-import { type Progress, SnapshotService } from "../../gen/snapshots_pb";
+import type { Progress } from "../../gen/snapshots_pb";
 import { askToUnlock, isLocked } from "../../lib/unlock";
-
-export const snapshots = createClient(SnapshotService, transport);
 
 /** Reads a stream to its end. One that has met a locked key has done nothing, and is opened again once the key is unlocked. */
 export async function follow(open: () => AsyncIterable<Progress>, heard?: (p: Progress) => void): Promise<void> {

@@ -97,15 +97,25 @@ function Plan({ customer }: { customer: string }): ReactElement {
 	);
 }
 
-/** The kinds of gap that are closed on the Backups page, and not in the register. */
-const backupGaps = ["bad_backup", "shrunk_backup", "backup_on_site"];
+/** Where a gap is closed, by its kind. A gap of another kind is closed in the row that it is about. */
+const places: [place: "backups" | "secrets" | "technicians" | "jobs" | "runbooks" | "people" | "components", kinds: string[]][] = [
+	["backups", ["no_backup", "bad_backup", "shrunk_backup", "backup_on_site", "no_controller_backup", "no_drill", "old_drill"]],
+	["secrets", ["secret_locked", "secret_exposed", "no_break_glass"]],
+	["technicians", ["no_surviving_admin"]],
+	["jobs", ["update_late"]],
+	["runbooks", ["no_key_holder", "no_access"]],
+	["people", ["no_contact"]],
+	["components", ["nothing_critical", "no_update_deadline"]],
+];
 
 function GapLink({ gap }: { gap: Gap }): ReactElement | null {
 	const w = useText().continuity;
-	if (backupGaps.includes(gap.kind)) {
-		return <a href={href("backups")}>{w.backups}</a>;
+	const [place] = places.find(([, kinds]) => kinds.includes(gap.kind)) ?? [];
+	if (place === undefined) {
+		return gap.row === "" ? null : <a href={rowHref({ table: "any", id: gap.row })}>{w.row}</a>;
 	}
-	return gap.row === "" ? null : <a href={rowHref({ table: "any", id: gap.row })}>{w.row}</a>;
+	const isTable = place === "runbooks" || place === "people" || place === "components";
+	return <a href={isTable ? href("register", place) : href(place)}>{w.places[place]}</a>;
 }
 
 function Gaps({ gaps }: { gaps: Gap[] }): ReactElement {
@@ -133,11 +143,12 @@ function Gaps({ gaps }: { gaps: Gap[] }): ReactElement {
 	);
 }
 
-function Table({ section: { kind, title, headings, lines } }: { section: Section }): ReactElement {
+function Table({ section: { kind, chapter, title, headings, lines } }: { section: Section }): ReactElement {
+	const label = [title, chapter].filter(Boolean).join(", ");
 	const heading = <bdi>{title}</bdi>;
 	if (kind === "runbook") {
 		return (
-			<Card title={heading}>
+			<Card title={heading} label={label}>
 				<bdi className="lines">{lines.map((line) => line.cells[0]).join("\n")}</bdi>
 			</Card>
 		);
@@ -145,7 +156,7 @@ function Table({ section: { kind, title, headings, lines } }: { section: Section
 	const rows = lines.map((line, at) => ({ at, cells: line.cells }));
 	const columns = headings.map((header, i): Cell<(typeof rows)[number]> => ({ header, cell: (row) => <bdi className="lines">{withBreaks(row.cells[i] ?? "")}</bdi> }));
 	return (
-		<Card title={heading} flush>
+		<Card title={heading} label={label} flush>
 			<List rows={rows} id={(row) => String(row.at)} cells={columns.filter((_, i) => rows.some((row) => row.cells[i] !== ""))} />
 		</Card>
 	);

@@ -11,7 +11,7 @@ export const de: typeof en = {
 		missing: "Was fehlt",
 		remedy: "Was zu tun ist",
 		row: "Im Register öffnen",
-		backups: "Sicherungen öffnen",
+		places: { backups: "Sicherungen öffnen", secrets: "Geheimnisse öffnen", technicians: "Techniker öffnen", jobs: "Jobs öffnen", runbooks: "Anleitungen öffnen", people: "Personen öffnen", components: "Komponenten öffnen" },
 		made: (when) => `Stand: ${when}.`,
 	},
 };

@@ -9,7 +9,7 @@ export const en = {
 		missing: "What is missing",
 		remedy: "What to do",
 		row: "Open in the register",
-		backups: "Open Backups",
+		places: { backups: "Open Backups", secrets: "Open Secrets", technicians: "Open Technicians", jobs: "Open Jobs", runbooks: "Open the runbooks", people: "Open the list of people", components: "Open the components" },
 		made: (when: string) => `As of ${when}.`,
 	},
 };

@@ -1,27 +1,29 @@
 import { type MouseEvent, type ReactElement, useState } from "react";
-import { isChecked } from "../../alerts/state";
 import { customerName, useCustomerDetails, useCustomers } from "../../api/customers";
-import { useAlertsOf, useCoverageOf, useSitesOf } from "../../api/ofCustomer";
-import { usePending, useStatus, useTechnicians, useWhoami } from "../../api/queries";
+import { useRunnable } from "../../api/jobs";
+import { useSitesOf } from "../../api/ofCustomer";
+import { useStatus, useTechnicians, useWhoami } from "../../api/queries";
 import type { Customer } from "../../gen/customers_pb";
-import { belongsTo, setCustomer, shortSite } from "../../lib/customer";
+import { useTask } from "../../jobs/Act";
+import { setCustomer, shortSite } from "../../lib/customer";
 import { manages } from "../../lib/manages";
-import { go, href, hrefWith } from "../../lib/router";
+import { months } from "../../lib/months";
+import { go, href } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
-import { locale } from "../../lib/time";
 import { useJobText } from "../../text/jobs";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Facts } from "../../ui/Facts";
 import { OffboardDialog } from "../../ui/OffboardDialog";
 import { Await, Badge, Button, Card, Name, Note, PageHead } from "../../ui/parts";
-import { Tile } from "../../ui/Tile";
+import { BackupsCard, TicketsCard } from "../../work/cards";
+import { WorkTiles } from "../../work/Tiles";
 import { DueSoon } from "../due/page";
 import { Headline } from "../overview/page";
 import { Devices } from "./Devices";
-import { ChangeAccess, EditDialog } from "./dialogs";
-import { usePatches, usePostures } from "./queries";
-import { patchTally, postureTally } from "./standing";
+import { ChangeAccess, EditDialog, usualHours } from "./dialogs";
+import { usePostures } from "./queries";
+import { postureTally } from "./standing";
 import { useText } from "./text";
 
 /** Answers "how are they doing?". */
@@ -31,7 +33,10 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 	const who = useWhoami().data;
 	const declared = useCustomers().data?.boundaries;
 	const status = useStatus();
-	const waiting = usePending().data?.filter((claim) => belongsTo(c.code, claim.customer)).length ?? 0;
+	const scope = { customer: c.code };
+	const [jobDialog, openJob] = useTask();
+	const mayRun = Boolean(useRunnable()?.size);
+	const machines = `customer:${c.code}`;
 	const [dialog, setDialog] = useState<"edit" | "offboard">();
 	const close = (): void => setDialog(undefined);
 	const onboarding = href("customers", c.code, "onboarding");
@@ -55,93 +60,51 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 					</span>
 				}
 				actions={
-					manages(who, c.code) &&
-					declared && (
-						<>
+					<>
+						{manages(who, c.code) && declared && (
 							<Button look="main" icon="plus" onClick={() => go(onboarding)}>
 								{w.addMachines}
 							</Button>
-							{who?.admin && (
-								<>
-									<Button onClick={() => setDialog("edit")}>{t.edit.open}</Button>
-									<Button look="danger" onClick={() => setDialog("offboard")}>
-										{w.offboard}
-									</Button>
-								</>
-							)}
-						</>
-					)
+						)}
+						{mayRun && c.machines > 0 && <Button onClick={() => openJob({ selector: [machines], group: machines, form: { kind: "patch" } })}>{w.installUpdates}</Button>}
+						{who?.admin && declared && (
+							<>
+								<Button onClick={() => setDialog("edit")}>{t.edit.open}</Button>
+								<Button look="danger" onClick={() => setDialog("offboard")}>
+									{w.offboard}
+								</Button>
+							</>
+						)}
+					</>
 				}
 			/>
 			{c.profile?.offboarding ? <Note tone="warn">{w.leaving}</Note> : null}
-			{manages(who, c.code) && waiting > 0 && (
-				<Note>
-					<a href={onboarding}>{w.waiting(waiting)}</a>
-				</Note>
-			)}
 			<div className="customer" onClickCapture={follow}>
-				<Await query={status}>{(now) => <Headline status={now} at={status.dataUpdatedAt} customer={c.code} level="h2" />}</Await>
-				<Tiles customer={c} />
+				<Await query={status}>
+					{(now) => (
+						<Headline status={now} at={status.dataUpdatedAt} customer={c.code} level="h2">
+							<WorkTiles scope={scope} />
+						</Headline>
+					)}
+				</Await>
 				<div className="cards top-aligned">
 					<div className="stack">
-						<Devices customer={c.code} />
+						<TicketsCard scope={scope} />
+						<Devices customer={c} />
 						{c.machines > 0 && <Posture customer={c} />}
 					</div>
 					<div className="stack">
+						<Report customer={c} />
+						<BackupsCard scope={scope} />
 						<DueSoon customer={c.code} />
 						<About customer={c} />
-						<Report customer={c} />
 					</div>
 				</div>
 			</div>
+			{jobDialog}
 			{dialog === "offboard" && <OffboardDialog customer={c.code} close={close} />}
 			{dialog === "edit" && <EditDialog customer={c} close={close} />}
 		</>
-	);
-}
-
-function Tiles({ customer: c }: { customer: Customer }): ReactElement {
-	const t = useText();
-	const w = t.customers;
-	const alerts = useAlertsOf(c.code);
-	const checked = Boolean(useCoverageOf(c.code)?.readable) && isChecked(alerts);
-	const patches = usePatches(c);
-	const pending = patches.error === undefined ? patches.data : undefined;
-	const { behind, unknown } = patchTally(pending?.machines ?? []);
-	const unknownPatches = unknown + (pending?.noAccess ?? 0);
-	const postures = usePostures(c);
-	const { score, unscored } = postureTally((postures.error === undefined && postures.data) || []);
-	const offline = c.machines - c.online - c.unknown;
-	return (
-		<div className="tiles">
-			<Tile
-				to={href("devices")}
-				what={w.machinesUp}
-				big={
-					<>
-						{c.online} <small>{w.of(c.machines)}</small>
-					</>
-				}
-				more={[offline > 0 && `${offline} ${t.state.offline}`, c.unknown > 0 && `${c.unknown} ${t.state.unknown}`].filter(Boolean).join(" · ")}
-			/>
-			<Tile to={href("alerts")} what={w.alerts} big={alerts.data?.firing || (checked ? 0 : "–")} more={checked ? "" : t.state["not-asked"]} />
-			<Tile
-				to={href("patches")}
-				what={w.needPatches}
-				big={behind > 0 || (pending?.machines.length ?? 0) > unknown ? behind : "–"}
-				more={pending === undefined ? t.state.unknown : unknownPatches > 0 && w.unknownOn(unknownPatches)}
-			/>
-			<Tile
-				to={hrefWith("reports", { name: "summary", of: `customer:${c.code}`, month: new Date().toISOString().slice(0, 7) })}
-				what={w.posture}
-				big={
-					<>
-						{score ?? "–"} <small>{w.of(100)}</small>
-					</>
-				}
-				more={score === undefined ? t.state.unknown : unscored > 0 && w.unknownOn(unscored)}
-			/>
-		</div>
 	);
 }
 
@@ -150,11 +113,13 @@ const namedMachines = 3;
 function Posture({ customer }: { customer: Customer }): ReactElement {
 	const t = useText();
 	const names = useJobText().posture.names;
+	const postures = usePostures(customer);
+	const { score, unscored, failing } = postureTally(postures.data ?? []);
+	const verdict = [score !== undefined && t.customers.score(score), unscored > 0 && t.customers.unknownOn(unscored)].filter(Boolean).join(" · ");
 	return (
-		<Card title={t.customers.failing}>
-			<Answer of={usePostures(customer)} rows={2}>
-				{(devices) => {
-					const { score, failing } = postureTally(devices);
+		<Card title={t.customers.failing} actions={<strong>{verdict}</strong>}>
+			<Answer of={postures} rows={2}>
+				{() => {
 					const list = failing.map(([check, on]): [string, ReactElement] => [
 						word(names, check),
 						<span className="bar">
@@ -175,22 +140,15 @@ function Posture({ customer }: { customer: Customer }): ReactElement {
 
 function Report({ customer: c }: { customer: Customer }): ReactElement {
 	const w = useText().customers;
-	const language = useLanguage();
-	const now = new Date();
-	const link = (back: number): ReactElement => {
-		const first = new Date(Date.UTC(now.getFullYear(), now.getMonth() - back));
-		const month = first.toLocaleDateString(locale(language), { month: "long", year: "numeric", timeZone: "UTC" });
-		return (
-			<a className="btn" href={hrefWith("reports", { name: "summary", of: `customer:${c.code}`, month: first.toISOString().slice(0, 7) })}>
-				{back === 0 ? w.soFar(month) : month}
-			</a>
-		);
-	};
+	const latest = months(new Date(), useLanguage()).slice(0, 2);
 	return (
 		<Card title={w.report}>
 			<div className="bar">
-				{link(0)}
-				{link(1)}
+				{latest.map(([month, name], back) => (
+					<a key={month} className="btn" href={href("customers", c.code, "report", month)}>
+						{back === 0 ? w.soFar(name) : name}
+					</a>
+				))}
 			</div>
 		</Card>
 	);
@@ -207,7 +165,7 @@ function About({ customer: c }: { customer: Customer }): ReactElement {
 		</a>
 	));
 	const managers = useTechnicians().data?.filter((x) => x.mandates.some((m) => m.customer === c.code));
-	const { contact = "", language = "", timezone = "", availabilityTarget = 0 } = c.profile ?? {};
+	const { contact = "", language = "", timezone = "", availabilityTarget = 0, answerHours, criticalAnswerHours } = c.profile ?? {};
 	return (
 		<Card title={w.about} actions={admin && declared && <ChangeAccess customer={c.code} />}>
 			<Answer of={useCustomerDetails(c.code)}>
@@ -219,6 +177,7 @@ function About({ customer: c }: { customer: Customer }): ReactElement {
 							[t.managers.title, managers?.map((x) => x.name).join(", ")],
 							[w.contact, contact],
 							[w.target, `${String(availabilityTarget || 99.5).replace(".", t.common.decimal)}\u00a0%`],
+							[w.answerTimes, w.hours(answerHours || usualHours.answer, criticalAnswerHours || Math.min(usualHours.critical, answerHours || usualHours.answer))],
 							[w.language, language === "de" ? "Deutsch" : "English"],
 							[w.timezone, timezone],
 						]}

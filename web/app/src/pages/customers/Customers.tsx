@@ -1,6 +1,7 @@
 import { type ReactElement, useMemo, useState } from "react";
+import { firingBy } from "../../alerts/state";
 import { customerName, useCustomers } from "../../api/customers";
-import { useIsTechnician } from "../../api/fleet";
+import { useAlerts, useIsTechnician } from "../../api/fleet";
 import { useWhoami } from "../../api/queries";
 import type { Customer, ListCustomersResponse } from "../../gen/customers_pb";
 import { belongsTo, customerCode, useCustomer } from "../../lib/customer";
@@ -14,6 +15,7 @@ import { Badge, Button, Empty, Name, Note, PageHead, Search } from "../../ui/par
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 import { CustomerPage } from "./CustomerPage";
 import { AddDialog } from "./dialogs";
+import { MonthlyReport } from "./MonthlyReport";
 import { Onboarding } from "./Onboarding";
 import { page } from "./page";
 import { standingOf, standings } from "./standing";
@@ -26,7 +28,7 @@ export default function Customers({ args: [word, part] }: { args: string[] }): R
 		return <Empty icon="customers" title={t.customers.techniciansOnly} />;
 	}
 	return (
-		<div className={`page ${word === undefined ? "tall" : ""}`}>
+		<div className={`page ${word === undefined || part === "report" ? "tall" : ""}`}>
 			<Answer of={customers}>
 				{(list) => {
 					if (word === undefined) {
@@ -40,7 +42,8 @@ export default function Customers({ args: [word, part] }: { args: string[] }): R
 							</Empty>
 						);
 					}
-					const View = part === "onboarding" && list.boundaries ? Onboarding : CustomerPage;
+					const isOnboarding = part === "onboarding" && list.boundaries;
+					const View = part === "report" ? MonthlyReport : isOnboarding ? Onboarding : CustomerPage;
 					return <View key={customer.code} customer={customer} />;
 				}}
 			</Answer>
@@ -48,7 +51,7 @@ export default function Customers({ args: [word, part] }: { args: string[] }): R
 	);
 }
 
-type Row = Customer & { id: string };
+type Row = Customer & { id: string; isCritical: boolean };
 
 const words = new Haystack<Row>((c) => [c.code, c.profile?.name, c.profile?.contact].join("\n"));
 
@@ -62,8 +65,13 @@ function Overview({ list, confirmed }: { list: ListCustomersResponse; confirmed:
 	const code = useCustomer();
 	const narrow = useNarrow();
 	const [filter, setFilter] = useState("");
+	const alerts = useAlerts().data?.alerts;
 	// An old answer says nothing about alerts now.
-	const rows = useMemo(() => list.customers.filter((c) => belongsTo(code, c.code)).map((c): Row => ({ ...c, id: c.code, alerts: confirmed ? c.alerts : undefined })), [list, code, confirmed]);
+	const rows = useMemo(() => {
+		const firing = firingBy(alerts ?? [], "customer", customerCode);
+		const rowOf = (c: Customer): Row => ({ ...c, id: c.code, alerts: confirmed ? c.alerts : undefined, isCritical: firing.get(c.code)?.tone === "bad" });
+		return list.customers.filter((c) => belongsTo(code, c.code)).map(rowOf);
+	}, [list, code, confirmed, alerts]);
 	const keep = useMemo(() => words.matcher(filter), [filter]);
 	const columns = useColumns();
 	return (

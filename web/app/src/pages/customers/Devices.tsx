@@ -3,6 +3,7 @@ import { isAgentless, type Listed, listOf, type DeviceSetSource, toneOfPolled } 
 import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
 import { useDevices } from "../../api/queries";
+import type { Customer } from "../../gen/customers_pb";
 import { shortSite } from "../../lib/customer";
 import { href } from "../../lib/router";
 import { stateWord, toneOf } from "../../lib/state";
@@ -42,8 +43,8 @@ function rowOfDeviceSet(s: DeviceSetSource, t: Text): Row {
 
 const urgency = (row: Row): number => ["warn", "bad"].indexOf(row.tone);
 
-/** Lists the machines and other devices of the customer with a code, those with a fault first. */
-export function Devices({ customer }: { customer: string }): ReactElement {
+/** Lists the machines and other devices of a customer, those with a fault first. */
+export function Devices({ customer: { code: customer, online, machines } }: { customer: Customer }): ReactElement {
 	const t = useText();
 	const members = useDevices();
 	const polled = [useAgentless(), useDeviceSetSources()];
@@ -54,7 +55,7 @@ export function Devices({ customer }: { customer: string }): ReactElement {
 	const rows = [...devices.map((d) => rowOfDevice(d, t)), ...deviceSets.map((s) => rowOfDeviceSet(s, t))];
 	rows.sort((a, b) => urgency(b) - urgency(a) || a.name.localeCompare(b.name));
 	return (
-		<Card title={t.customers.devices} actions={rows.length > 0 && <a href={href("devices")}>{t.device.allDevices}</a>} flush>
+		<Card title={t.customers.devices} actions={rows.length > 0 && <a href={href("devices")}>{unanswered ? t.device.allDevices : t.customers.onlineOf(online, machines)}</a>} flush>
 			{unanswered && (
 				<div className="pad">
 					<Note tone="warn">{t.customers.devicesUnknown}</Note>

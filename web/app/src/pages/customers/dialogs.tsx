@@ -17,9 +17,17 @@ import { Managers, type MandateChoices, signMandates } from "./Managers";
 import { useText } from "./text";
 
 /** A profile as it is typed. */
-type Form = Record<"name" | "contact" | "language" | "timezone" | "target", string>;
+type Form = Record<"name" | "contact" | "language" | "timezone" | "target" | "answerHours" | "criticalAnswerHours", string>;
 
-const profileOf = ({ target, ...rest }: Form) => ({ ...rest, availabilityTarget: Number(target) });
+/** The times to answer a ticket, for a customer who has none of their own. */
+export const usualHours = { answer: 24, critical: 4 };
+
+const profileOf = ({ target, answerHours, criticalAnswerHours, ...rest }: Form) => ({
+	...rest,
+	availabilityTarget: Number(target),
+	answerHours: Number(answerHours),
+	criticalAnswerHours: Number(criticalAnswerHours),
+});
 
 function Fields({ form, set }: { form: Form; set: (form: Form) => void }): ReactElement {
 	const w = useText().customers;
@@ -31,6 +39,10 @@ function Fields({ form, set }: { form: Form; set: (form: Form) => void }): React
 			<div className="two">
 				<Select label={w.language} options={[["en", "English"], ["de", "Deutsch"]]} {...field("language")} />
 				<TextField label={w.targetField} type="number" min={1} max={100} step="any" required {...field("target")} />
+			</div>
+			<div className="two">
+				<TextField label={w.answerHours} type="number" min={1} placeholder={String(usualHours.answer)} {...field("answerHours")} />
+				<TextField label={w.criticalAnswerHours} type="number" min={1} placeholder={String(usualHours.critical)} {...field("criticalAnswerHours")} />
 			</div>
 			<TextField label={w.timezone} note={w.timezoneNote} list={zones} {...field("timezone")} />
 			<datalist id={zones}>
@@ -47,7 +59,7 @@ export function AddDialog({ close }: { close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.customers;
 	const id = useId();
-	const [form, setForm] = useState<Form>({ name: "", contact: "", language: useLanguage(), timezone: Intl.DateTimeFormat().resolvedOptions().timeZone, target: "99.5" });
+	const [form, setForm] = useState<Form>({ name: "", contact: "", language: useLanguage(), timezone: Intl.DateTimeFormat().resolvedOptions().timeZone, target: "99.5", answerHours: "", criticalAnswerHours: "" });
 	const [code, setCode] = useState("");
 	const [preview, setPreview] = useState<AddCustomerResponse>();
 	const { busy, error, run, forget } = useAct();
@@ -149,17 +161,19 @@ export function ChangeAccess({ customer }: { customer: string }): ReactElement {
 export function EditDialog({ customer: c, close }: { customer: Customer; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.customers;
-	const { contact = "", language, timezone = "", availabilityTarget } = c.profile ?? {};
-	const [before] = useState<Form>({ name: customerName(c), contact, language: language || "en", timezone, target: String(availabilityTarget || 99.5) });
+	const { contact = "", language, timezone = "", availabilityTarget, answerHours, criticalAnswerHours } = c.profile ?? {};
+	const hours = { answerHours: String(answerHours || ""), criticalAnswerHours: String(criticalAnswerHours || "") };
+	const [before] = useState<Form>({ name: customerName(c), contact, language: language || "en", timezone, target: String(availabilityTarget || 99.5), ...hours });
 	const [form, setForm] = useState(before);
 	const [mandates, setMandates] = useState<MandateChoices>(new Map());
-	const labels: Form = { name: t.common.name, contact: w.contact, language: w.language, timezone: w.timezone, target: w.target };
+	const labels: Form = { name: t.common.name, contact: w.contact, language: w.language, timezone: w.timezone, target: w.target, answerHours: w.answerHours, criticalAnswerHours: w.criticalAnswerHours };
 	const changed = (Object.keys(labels) as (keyof Form)[]).filter((key) => form[key] !== before[key]);
 	// Only what was changed is sent, so that a colleague's change to another field stays.
 	const submit = async (): Promise<void> => {
-		const { target, ...texts }: Partial<Form> = Object.fromEntries(changed.map((key) => [key, form[key]]));
+		const typed = profileOf(form);
+		const fields = changed.map((key) => (key === "target" ? "availabilityTarget" : key)).map((key) => [key, typed[key]]);
 		if (changed.length > 0) {
-			await customerClient.set({ customer: c.code, ...texts, availabilityTarget: target === undefined ? undefined : Number(target) });
+			await customerClient.set({ customer: c.code, ...Object.fromEntries(fields) });
 		}
 		await signMandates(c.code, mandates);
 		await refreshCustomers();

@@ -185,7 +185,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 				}
 			/>
 			{needsRenewal(d) && <Expired device={d} />}
-			{remote && shell && !d.online && <Rescue device={d.id} open={(via) => openTerminal(d.id, d.name, "", via)} />}
+			{remote && shell && !d.online && <Rescue device={d.id} open={(via) => openTerminal(d.id, d.name, { via })} />}
 			{works && remote && !d.revoked && state !== "expired" && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward", "run"))) && <NoAccess device={d} />}
 			{d.unconfirmed && !d.revoked && !d.removed && <Unconfirmed />}
 			{client && <Note>{t.clients.what}</Note>}

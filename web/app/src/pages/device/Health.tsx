@@ -15,6 +15,8 @@ import { Answer } from "../../ui/Answer";
 import { Facts } from "../../ui/Facts";
 import { Card, Name, Note, Time } from "../../ui/parts";
 import { Tile } from "../../ui/Tile";
+import { BackupsCard, TicketsCard } from "../../work/cards";
+import { WorkTiles } from "../../work/Tiles";
 import { RecentChanges } from "./Changes";
 import { History } from "./History";
 import { Posture } from "./Posture";
@@ -24,20 +26,32 @@ import { useText } from "./text";
 /** What is the matter with a machine: its alerts, its readings, and what changed last. */
 export function Health({ device: d }: { device: Device }): ReactElement {
 	const t = useText();
+	const scope = { customer: "", device: d };
+	const isReadable = stateOf(d) !== "no-access";
 	if (d.ownership === "byod") {
 		return (
-			<Reported id={d.id}>
-				{(inventory) => (
-					<Card title={t.inventory.shared}>
-						<Facts list={privateFacts(inventory, t)} />
-					</Card>
-				)}
-			</Reported>
+			<div className="stack">
+				<Reported id={d.id}>
+					{(inventory) => (
+						<Card title={t.inventory.shared}>
+							<Facts list={privateFacts(inventory, t)} />
+						</Card>
+					)}
+				</Reported>
+				<TicketsCard scope={scope} />
+			</div>
 		);
 	}
 	return (
 		<div className="stack">
 			<Verdict device={d} />
+			{isReadable && <WorkTiles scope={scope} />}
+			{isReadable && (
+				<div className="cards">
+					<TicketsCard scope={scope} />
+					<BackupsCard scope={scope} />
+				</div>
+			)}
 			<Reported id={d.id}>
 				{(inventory, summary) => (
 					<>
@@ -56,7 +70,7 @@ export function Health({ device: d }: { device: Device }): ReactElement {
 					</>
 				)}
 			</Reported>
-			{stateOf(d) !== "no-access" && <RecentJobs device={d.id} />}
+			{isReadable && <RecentJobs device={d.id} />}
 		</div>
 	);
 }

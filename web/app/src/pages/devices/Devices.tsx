@@ -3,31 +3,32 @@ import { devicesOf, iconOfClass, isAgentless, isOfSource, type Listed, deviceSet
 import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useSavedSearches } from "../../api/fleet";
 import { useLabelsOf, useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
-import { useDevices, useShells, useWhoami } from "../../api/queries";
+import { useDevices, useWhoami } from "../../api/queries";
 import { customerCode, useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
 import { useNarrow } from "../../lib/narrow";
-import { go, href, hrefWith } from "../../lib/router";
+import { go, hrefWith } from "../../lib/router";
 import { useSettled } from "../../lib/settled";
-import { stateOf, stateWord, toneOf } from "../../lib/state";
+import { stateOf } from "../../lib/state";
 import { among } from "../../search/query";
-import { openTerminal } from "../../term/tabs";
 import { Icon } from "../../ui/Icon";
-import { Await, Badge, Button, Dot, Empty, Loading, Note, PageHead } from "../../ui/parts";
-import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { Await, Button, Empty, Loading, Note, PageHead } from "../../ui/parts";
+import { VirtualTable } from "../../ui/VirtualTable";
 import { Waiting } from "../../ui/Waiting";
 import { type Filters, useFilters } from "./address";
-import { ColumnMenu, useChosenIds, useColumns } from "./columns";
+import { ColumnMenu } from "./columns";
 import { allOf, expressionOf, mostIds } from "./expression";
-import { type Line, useLines } from "./lines";
+import { useLines } from "./lines";
 import { type Matches, useMatches } from "./matches";
 import { useFew } from "./queries";
 import { Remarks } from "./Remarks";
 import { Saved } from "./Saved";
 import { SearchBox } from "./SearchBox";
+import { useShownColumns } from "./shownColumns";
 import { useText } from "./text";
 
 const Chosen = later(() => import("./Chosen"), ({ failed }) => failed && <Waiting failed />);
+const ActionChoices = later(() => import("../../jobs/ActionChoices"), ({ failed }) => failed && <Waiting failed />);
 const DeviceSets = later(() => import("./DeviceSets"), Waiting);
 
 export default function Devices(): ReactElement {
@@ -74,9 +75,13 @@ function Page(): ReactElement {
 	const count = wanted === undefined ? [...counts.values()].reduce((a, b) => a + b, 0) : (counts.get(wanted) ?? 0);
 	const open = matches.open || (hasDeviceSet && few.data === undefined && few.error === undefined);
 	const setClass = deviceSetClasses.find((name) => name === wanted);
+	// A phone has the room for one thing, so its filters fold. One that is set stays in sight.
+	const isPhone = useNarrow() === "s";
+	const [unfolded, setUnfolded] = useState(state !== "all" || wanted !== undefined);
+	const showsFilters = !isPhone || unfolded;
 	const choose = (name: string | undefined): void => setFilters({ ...filters, by: undefined, class: name });
 	return (
-		<div className="page tall">
+		<div className="page tall devices">
 			<PageHead
 				title={t.devices.title}
 				sub={t.devices.shown(open ? all : count, Math.max(all, count))}
@@ -90,16 +95,23 @@ function Page(): ReactElement {
 			/>
 			<div className="bar">
 				<SearchBox value={q} set={search} />
-				<div className="segments" role="group" aria-label={t.common.state}>
-					{choices.map((s) => (
-						<button key={s} type="button" aria-pressed={state === s} onClick={() => setFilters({ ...filters, state: s === "all" ? undefined : s })}>
-							{s === "all" ? t.common.all : capital(t.state[s])}
-						</button>
-					))}
-				</div>
-				{!setClass && <ColumnMenu />}
+				{isPhone && (
+					<Button icon={unfolded ? "up" : "down"} aria-expanded={unfolded} onClick={() => setUnfolded(!unfolded)}>
+						{t.devices.filters}
+					</Button>
+				)}
+				{showsFilters && (
+					<div className="segments" role="group" aria-label={t.common.state}>
+						{choices.map((s) => (
+							<button key={s} type="button" aria-pressed={state === s} onClick={() => setFilters({ ...filters, state: s === "all" ? undefined : s })}>
+								{s === "all" ? t.common.all : capital(t.state[s])}
+							</button>
+						))}
+					</div>
+				)}
+				{showsFilters && !setClass && <ColumnMenu />}
 			</div>
-			{(counts.size > 1 || wanted !== undefined) && (
+			{showsFilters && (counts.size > 1 || wanted !== undefined) && (
 				<div className="bar classes" role="group" aria-label={t.deviceSets.class}>
 					{Object.entries(t.deviceSets.classes)
 						.filter(([name]) => counts.has(name) || name === wanted)
@@ -110,7 +122,7 @@ function Page(): ReactElement {
 						))}
 				</div>
 			)}
-			{who?.technician !== "" && <Saved text={q} set={search} of={setClass} />}
+			{showsFilters && who?.technician !== "" && <Saved text={q} set={search} of={setClass} />}
 			<Remarks filters={filters} set={setFilters} matches={setClass ? { ...matches, undecided: 0 } : matches} />
 			{(matches.cut || (passing?.length ?? 0) > mostIds) && <Note tone="warn">{t.deviceSets.cut(mostIds)}</Note>}
 			{setClass ? (
@@ -152,7 +164,8 @@ function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: str
 			return next.delete(d.id) ? next : next.set(d.id, d);
 		});
 	}, []);
-	const columns = useShownColumns(who?.technician ? chosen : undefined, choose);
+	const [acting, setActing] = useState<Listed>();
+	const columns = useShownColumns(who?.technician ? chosen : undefined, choose, setActing);
 	return (
 		<>
 			{chosen.size > 0 && (
@@ -169,6 +182,7 @@ function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: str
 					</Button>
 				</div>
 			)}
+			{acting && <ActionChoices key={acting.id} device={acting} close={() => setActing(undefined)} />}
 			{unanswered && <p className="dim small">{t.devices.unanswered}</p>}
 			<section className="card fill">
 				{children}
@@ -201,48 +215,3 @@ function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: str
 }
 
 const capital = (s: string): string => s.charAt(0).toUpperCase() + s.slice(1);
-
-/** The name, the columns that are chosen, and the way to a terminal. */
-function useShownColumns(chosen: ReadonlyMap<string, Listed> | undefined, choose: (d: Listed) => void): Column<Line>[] {
-	const t = useText();
-	const self = useWhoami().data?.node;
-	const shells = useShells();
-	const others = useColumns();
-	const ids = useChosenIds();
-	return useMemo(
-		(): Column<Line>[] => [
-			{
-				id: "name",
-				header: t.common.name,
-				value: (d) => d.name.toLowerCase(),
-				cell: (d) => (
-					<span className="with-dot">
-						{chosen && <input type="checkbox" className="choose" aria-label={t.edit.select(d.name)} checked={chosen.has(d.id)} onChange={() => choose(d)} />}
-						<Dot tone={toneOf(d)} label={stateWord(d, t)} />
-						<a href={href("devices", d.id)} className="name" title={d.name}>
-							<bdi>{d.name}</bdi>
-						</a>
-					</span>
-				),
-			},
-			...others.filter((c) => ids.includes(c.id)),
-			{
-				id: "open",
-				header: "",
-				hide: "s",
-				right: true,
-				cell: (d) =>
-					d.id === self ? (
-						<Badge tone="accent">{t.devices.thisOne}</Badge>
-					) : d.agentless ? (
-						<span className="class-mark dim">
-							<Icon name={iconOfClass(d.agentless.class)} />
-						</span>
-					) : d.online && shells.has(d.id) && d.role !== "client" ? (
-						<Button slim look="plain" icon="terminal" aria-label={t.palette.openTerminal(d.name)} onClick={() => openTerminal(d.id, d.name)} />
-					) : null,
-			},
-		],
-		[t, self, shells, chosen, choose, others, ids],
-	);
-}

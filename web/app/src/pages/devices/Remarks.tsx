@@ -1,7 +1,8 @@
 import type { ReactElement } from "react";
 import { problemOf } from "../../api/fault";
 import { usageNames } from "../../search/usage";
-import { Button, Name, Note } from "../../ui/parts";
+import { Chip } from "../../ui/Chip";
+import { Note } from "../../ui/parts";
 import { detailNames, type Filters } from "./address";
 import type { Matches } from "./matches";
 import { useText } from "./text";
@@ -24,10 +25,7 @@ export function Remarks({ filters, set, matches }: { filters: Filters; set: (f: 
 			{chips.length > 0 && (
 				<div className="bar">
 					{chips.map(([key, label]) => (
-						<span key={key} className="chip">
-							<Name>{label}</Name>
-							<Button slim look="plain" icon="close" aria-label={`${t.common.clear}: ${label}`} onClick={() => set({ ...filters, [key]: undefined })} />
-						</span>
+						<Chip key={key} label={label} clear={() => set({ ...filters, [key]: undefined })} />
 					))}
 				</div>
 			)}

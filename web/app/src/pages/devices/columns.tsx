@@ -2,7 +2,7 @@ import { DropdownMenu } from "radix-ui";
 import { type ReactElement, useMemo } from "react";
 import { isAgentless } from "../../agentless/model";
 import { PolledBadge } from "../../agentless/parts";
-import { useCustomerNames } from "../../api/customers";
+import { useCustomerNames, useCustomers } from "../../api/customers";
 import { useNarrow } from "../../lib/narrow";
 import { keep, kept } from "../../lib/settings";
 import { stateWord, toneOf } from "../../lib/state";
@@ -21,7 +21,7 @@ import { mayHaveMore, type Line, systemOf, urgencyOf } from "./lines";
 import { useText } from "./text";
 
 /** The columns beside the name, by the width of the page, until somebody chooses their own. */
-const usual = { "": "customer user os health disk updates seen", m: "customer health disk updates", s: "health" };
+const usual = { "": "customer user os health disk updates seen", m: "customer health disk updates", s: "customer health" };
 
 const own = createStore(kept("columns") || undefined);
 
@@ -34,7 +34,8 @@ function choose(ids: string[] | undefined): void {
 
 export function useChosenIds(): string[] {
 	const narrow = useNarrow();
-	const text = useStore(own) ?? usual[narrow];
+	const hasCustomers = Boolean(useCustomers().data?.customers.length);
+	const text = useStore(own) ?? (narrow === "s" && !hasCustomers ? "health" : usual[narrow]);
 	return useMemo(() => text.split(" ").filter(Boolean), [text]);
 }
 

@@ -15,16 +15,15 @@ export const Desktop = later(() => import("../desktop/Desktop"), Waiting);
 export const page: Page = {
 	title: { en: "Devices", de: "Geräte" },
 	icon: "devices",
+	synonyms: "machines computers servers endpoints agents inventory pcs laptops inventar",
 	View: ({ args }) => {
 		const one = args[1] === "desktop" ? Desktop : Device;
 		return args.length === 0 ? createElement(Devices) : createElement(one, { key: args[0], args });
 	},
 	prefetch(args) {
-		if (args[1] === "desktop") {
-			void Desktop.ahead();
-			void cache.prefetchQuery(devicesQuery);
-			void cache.prefetchQuery(mineQuery);
-		}
+		void (args.length === 0 ? Devices : args[1] === "desktop" ? Desktop : Device).ahead();
+		void cache.prefetchQuery(devicesQuery);
+		void cache.prefetchQuery(mineQuery);
 	},
 	listed: () => true,
 	fills: (args) => args[1] === "desktop",

@@ -10,6 +10,7 @@ export const DueSoon = later(() => import("./DueSoon"), Waiting);
 export const page: Page = {
 	title: { en: "Due", de: "Fristen" },
 	icon: { path: "M4 6h16v14H4zM4 10.500h16M8.500 3.500v4M15.500 3.500v4M8 14.500h3" },
+	synonyms: "renewals warranties expiry deadlines calendar verlängerungen garantie kalender",
 	View: later(() => import("./Due"), Waiting),
 	useCount() {
 		const request = { customer: useCustomer(), withinDays: 30, limit: 1 };

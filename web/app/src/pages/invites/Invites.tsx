@@ -207,9 +207,8 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 										</>
 									),
 								},
-								...(list.some((i) => i.customer !== "")
-									? [{ header: t.common.customer, cell: (i: InviteInfo) => <Name>{[nameOf(i.customer), shortSite(i.site, i.customer)].filter(Boolean).join(", ") || "–"}</Name> }]
-									: []),
+								...(list.some((i) => i.customer !== "") ? [{ header: t.common.customer, cell: (i: InviteInfo) => <Name>{nameOf(i.customer) || "–"}</Name> }] : []),
+								...(list.some((i) => i.site !== "") ? [{ header: t.common.site, cell: (i: InviteInfo) => <Name>{shortSite(i.site, i.customer) || "–"}</Name> }] : []),
 								{
 									header: t.invites.uses,
 									hide: "s",

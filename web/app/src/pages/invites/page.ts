@@ -10,6 +10,7 @@ export const Pending = later(async () => ({ default: (await import("./Invites"))
 export const page: Page = {
 	title: { en: "Invites", de: "Einladungen" },
 	icon: "invites",
+	synonyms: "add device enrol enroll install agent onboarding approvals join gerät hinzufügen installieren genehmigen",
 	View: later(() => import("./Invites"), Waiting),
 	useCount() {
 		const ofCustomer = useOfCustomer();

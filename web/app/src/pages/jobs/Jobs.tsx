@@ -2,22 +2,24 @@ import { type ReactElement, useState } from "react";
 import { useCustomerLine, useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { useJobs, useOutage } from "../../api/jobs";
-import { useListedWith } from "../../api/agentless";
 import { type Job, JobState } from "../../gen/job_pb";
 import Act from "../../jobs/Act";
 import { Caveats, JobBadge, Warning, whenText } from "../../jobs/parts";
 import { isLasting, isOver, titleOf } from "../../jobs/state";
-import { useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
-import { deviceOf } from "../../lib/named";
 import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
-import { href, useRoute } from "../../lib/router";
+import { changeQuery, href, useRoute } from "../../lib/router";
 import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
+import { Chip } from "../../ui/Chip";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
+import { partJobs } from "../../work/jobs";
+import { failedJobDays, useJobsToAttend } from "../../work/queries";
+import { useScope } from "../../work/scope";
+import { useWorkText } from "../../work/text";
 import { JobPage } from "./JobPage";
 import { page } from "./page";
 import { StateBar } from "./Progress";
@@ -44,16 +46,22 @@ function All(): ReactElement {
 	const t = useText();
 	const title = useTitle(page);
 	const w = useJobText();
-	const device = useRoute().query.get("device") ?? undefined;
-	const name = deviceOf(useListedWith(device === undefined ? [] : [device]), device)?.name ?? device;
-	const chosen = useCustomer();
-	const customer = device === undefined ? chosen : "";
+	const { work } = useWorkText();
+	const scope = useScope();
+	const { customer } = scope;
+	const { id: device, name } = scope.device ?? {};
 	const nameOf = useCustomerNames();
-	const list = useJobs({ device, limit, customer });
+	// The overview's tiles lead to these two views, which also have the jobs beyond the newest.
+	const { query } = useRoute();
+	const attended = (["lately", "unapproved"] as const).find((one) => one === query.get("view"));
+	const newest = useJobs({ device, limit, customer });
+	const toAttend = useJobsToAttend(scope, attended !== undefined);
+	const list = attended === undefined ? newest : toAttend;
 	const outage = useOutage();
 	const [filter, setFilter] = useState("");
 	const [view, setView] = useState<keyof typeof views>("all");
-	const all = list.data?.jobs ?? [];
+	const { failed, unapproved } = partJobs(toAttend.data ?? { jobs: [], results: [] }, device !== undefined);
+	const all = attended === undefined ? (newest.data?.jobs ?? []) : { lately: failed, unapproved }[attended];
 	const words = new Haystack<Job>((j) => [j.id, j.terms?.name, j.summary, j.author, ...j.customers, ...j.customers.map(nameOf)].join("\n"));
 	const shown = all.filter(views[view]).filter(words.matcher(filter));
 	return (
@@ -66,6 +74,11 @@ function All(): ReactElement {
 			<Caveats outage={w.outage} />
 			{!outage && <Warning text={list.data?.warning} />}
 			{list.data?.customersUnknown && <Note>{w.customersUnknown}</Note>}
+			{attended && (
+				<div className="bar">
+					<Chip label={attended === "lately" ? `${work.failedJobs} ${work.lastDays(failedJobDays)}` : work.approvals} clear={() => changeQuery({ view: undefined })} />
+				</div>
+			)}
 			{all.length > 0 && (
 				<div className="bar">
 					<Search value={filter} set={setFilter} label={w.filter} />
@@ -83,7 +96,7 @@ function All(): ReactElement {
 					{({ warning }) =>
 						shown.length > 0 ? (
 							<Table jobs={shown} narrowed={customer !== ""} />
-						) : all.length > 0 ? (
+						) : all.length > 0 || (attended && warning === "") ? (
 							<Empty icon="search" title={t.common.noMatch} />
 						) : warning !== "" ? (
 							<Empty icon="jobs" title={w.noneKnown} />

@@ -18,7 +18,7 @@ export const de: Words = {
 	ring: (n) => `Ring ${n}`,
 	approvedBy: "Genehmigt von",
 	results: "Ergebnisse",
-	byAnswer: "Nach Antwort",
+	byAnswer: "Nach Ergebnis",
 	byMachine: "Nach Gerät",
 	filterAnswers: "Nach Gerät oder Ausgabe filtern…",
 	filterMachines: "Nach Gerät filtern…",

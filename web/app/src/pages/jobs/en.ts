@@ -17,7 +17,7 @@ export const en = {
 	ring: (n: number) => `Ring ${n}`,
 	approvedBy: "Approved by",
 	results: "Results",
-	byAnswer: "By answer",
+	byAnswer: "By result",
 	byMachine: "By device",
 	filterAnswers: "Filter by device or output…",
 	filterMachines: "Filter by device…",

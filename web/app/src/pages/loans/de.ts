@@ -36,7 +36,7 @@ export const de: typeof en = {
 		noStock: "Kein Laptop ist auf Lager. Wählen Sie eine andere Komponente, oder legen Sie unter Lager einen Laptop an.",
 		shipTitle: (name) => `An ${name} versenden`,
 		invite: "Einladung für das Gerät",
-		invites: { approval: "Tritt nach Freigabe durch einen Admin bei", direct: "Tritt ohne Freigabe bei", none: "Keine: schon Mitglied oder kein Computer" },
+		invites: { approval: "Tritt nach Freigabe durch einen Admin bei", direct: "Tritt ohne Freigabe bei", none: "Keine: schon Mitglied oder kann keines werden" },
 		linkTitle: "Richten Sie das Gerät mit diesem Link ein",
 		linkOnce: "Der Link wird nur jetzt gezeigt und gilt einmal. Sobald das Gerät beigetreten ist, gilt die Ausleihe als erhalten.",
 		linkEnds: "Er endet",

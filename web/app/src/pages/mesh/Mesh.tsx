@@ -1,21 +1,15 @@
 import { type ReactElement, useState } from "react";
-import { useCustomerDetails } from "../../api/customers";
-import { cache, useDevices, useStatus, useTechnicians, useWhoami } from "../../api/queries";
+import { cache, useDevices, useStatus, useWhoami } from "../../api/queries";
 import type { ListedController } from "../../gen/controllers_pb";
-import type { Technician } from "../../gen/local_pb";
-import { setCustomer, useCustomer } from "../../lib/customer";
-import { rankWord } from "../../lib/manages";
+import { useCustomer } from "../../lib/customer";
 import { go } from "../../lib/router";
-import { useOffboardText } from "../../text/offboard";
-import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
+import { LeftOut } from "../../ui/LeftOut";
 import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Command, Dot, Name, Note, PageHead } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
-import { OwnKey, Until, usePassphraseCells } from "./Key";
-import { controllersOf, techniciansOf } from "./narrow";
+import { controllersOf } from "./narrow";
 import { controllersService, useControllers } from "./queries";
-import { RemoveTechnician } from "./RemoveTechnician";
 import { useText } from "./text";
 
 export default function Mesh(): ReactElement {
@@ -27,8 +21,6 @@ export default function Mesh(): ReactElement {
 		<div className="page">
 			<PageHead title={t.mesh.title} sub={<Name>{who?.mesh ?? ""}</Name>} />
 			<Controllers admin={who?.admin ?? false} query={controllers} />
-			<Technicians admin={who?.admin ?? false} />
-			{who?.technician && <OwnKey admin={who.admin} />}
 			<div className="halves even">
 				<div>
 					<Card title={t.mesh.trust}>
@@ -47,27 +39,9 @@ export default function Mesh(): ReactElement {
 							<p className="dim small">{t.mesh.recoveryWhat}</p>
 						</div>
 					</Card>
-					{who?.technician !== "" && (
-						<Card title={t.mesh.keys}>
-							<p className="dim">{t.mesh.keysWhat}</p>
-						</Card>
-					)}
 				</div>
 			</div>
 		</div>
-	);
-}
-
-/** Says how many rows the customer switch has left out of a list, if any. */
-function LeftOut({ n, sentence }: { n: number; sentence: (n: number) => string }): ReactElement | null {
-	const t = useText();
-	return n === 0 ? null : (
-		<footer>
-			<span className="grow">{sentence(n)}</span>
-			<Button slim look="plain" onClick={() => setCustomer("")}>
-				{t.mesh.showAll}
-			</Button>
-		</footer>
 	);
 }
 
@@ -183,89 +157,5 @@ function Remove(props: { controller: ListedController; left: number; close: () =
 		>
 			<p>{t.mesh.removeWhat(props.left)}</p>
 		</Confirm>
-	);
-}
-
-function Technicians({ admin }: { admin: boolean }): ReactElement {
-	const t = useText();
-	const query = useTechnicians();
-	const passphrase = usePassphraseCells(admin);
-	const devices = useDevices().data;
-	const customer = useCustomer();
-	const details = useCustomerDetails(customer);
-	const { takeOver } = useOffboardText();
-	const [revoking, setRevoking] = useState<Technician>();
-	return (
-		<Card
-			title={t.mesh.technicians}
-			actions={
-				admin && (
-					<Button slim icon="plus" onClick={() => go("#/invites?make=technician")}>
-						{t.mesh.inviteTechnician}
-					</Button>
-				)
-			}
-			flush
-		>
-			<Await query={query}>
-				{(list) => {
-					const admins = list.filter((x) => x.admin && !x.revoked).length;
-					const table = (rows: Technician[]): ReactElement => (
-						<List
-							rows={rows}
-							id={(x) => x.key}
-							cells={[
-								{ header: t.common.name, cell: (x) => <Name>{x.name}</Name> },
-								{
-									header: t.common.role,
-									cell: (x) => (
-										<span className="tags">
-											{x.revoked ? (
-												<Badge tone="bad">{t.state.revoked}</Badge>
-											) : (
-												<Badge tone={x.admin ? "accent" : ""}>{rankWord(x, t)}</Badge>
-											)}
-											{x.admin && !x.revoked && admins === 1 && <Badge>{t.mesh.onlyAdminHere}</Badge>}
-											<Until of={x} />
-										</span>
-									),
-								},
-								{ header: t.mesh.node, cell: (x) => <Name>{devices?.find((d) => d.id === x.node)?.name ?? x.node}</Name> },
-								...passphrase,
-								{ header: t.mesh.key, hide: "s", look: "mono small dim", cell: (x) => `${x.key.slice(0, 16)}…` },
-								{
-									header: t.device.revoke,
-									acts: true,
-									cell: (x) =>
-										admin &&
-										(x.revoked ? !list.some((other) => other.name === x.name && !other.revoked) : !(x.admin && admins === 1)) && (
-											<Button slim look={x.revoked ? "plain" : "danger"} onClick={() => setRevoking(x)}>
-												{x.revoked ? takeOver : t.device.revoke}
-											</Button>
-										),
-								},
-							]}
-						/>
-					);
-					if (customer === "") {
-						return table(list);
-					}
-					return (
-						<Answer of={details}>
-							{({ technicians: working }) => {
-								const shown = techniciansOf(list, customer, devices ?? [], working);
-								return (
-									<>
-										{table(shown)}
-										<LeftOut n={list.length - shown.length} sentence={t.mesh.techniciansLeftOut} />
-									</>
-								);
-							}}
-						</Answer>
-					);
-				}}
-			</Await>
-			{revoking && <RemoveTechnician technician={revoking} close={() => setRevoking(undefined)} />}
-		</Card>
 	);
 }

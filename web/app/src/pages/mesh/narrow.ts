@@ -1,5 +1,5 @@
 /** What the Mesh page shows while the switch has chosen the customer with a code. */
-import type { Device, Technician } from "../../gen/local_pb";
+import type { Device } from "../../gen/local_pb";
 import { belongsTo } from "../../lib/customer";
 
 type Member = Pick<Device, "id" | "customer">;
@@ -8,10 +8,4 @@ type Member = Pick<Device, "id" | "customer">;
 export function controllersOf<T extends { id: string }>(controllers: T[], code: string, members: Member[]): T[] {
 	const atOthers = new Set(members.filter((d) => d.customer !== "" && !belongsTo(code, d.customer)).map((d) => d.id));
 	return controllers.filter((c) => !atOthers.has(c.id));
-}
-
-/** The admins, the technicians that are named as working at the customer, and those whose own machine is the customer's. */
-export function techniciansOf<T extends Pick<Technician, "name" | "node" | "admin" | "revoked">>(technicians: T[], code: string, members: Member[], working: string[]): T[] {
-	const theirs = new Set(members.filter((d) => belongsTo(code, d.customer)).map((d) => d.id));
-	return technicians.filter((x) => theirs.has(x.node) || (!x.revoked && (x.admin || working.includes(x.name))));
 }

@@ -5,5 +5,6 @@ import { Waiting } from "../../ui/Waiting";
 export const page: Page = {
 	title: { en: "Mesh", de: "Mesh" },
 	icon: "mesh",
+	synonyms: "controllers cluster settings einstellungen",
 	View: later(() => import("./Mesh"), Waiting),
 };

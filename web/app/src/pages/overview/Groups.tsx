@@ -1,5 +1,5 @@
 import type { ReactElement, ReactNode } from "react";
-import { isChecked, isFiring, nodesOf } from "../../alerts/state";
+import { firingBy, isChecked, isFiring, nodesOf } from "../../alerts/state";
 import { useCustomerNames } from "../../api/customers";
 import { useAlerts, useCoverage } from "../../api/fleet";
 import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
@@ -26,6 +26,8 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 	if (groups.length === 0) {
 		return null;
 	}
+	const keyOf = (name: string): string => (by === "customer" ? customerCode(name) : name);
+	const firingAt = firingBy(firing, by, keyOf);
 	const count = (g: Tally, n: number, query: Record<string, string>, look = ""): ReactNode =>
 		n === 0 ? (
 			<span className="amount dim">0</span>
@@ -34,6 +36,23 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 				{n}
 			</a>
 		);
+	// A site counts its devices with alerts. A customer counts alerts, since one may be about a contract.
+	const alertsCell = (g: Tally): ReactNode => {
+		const { count: alertCount = 0, tone = "warn" } = firingAt.get(keyOf(g.name)) ?? {};
+		const isCustomer = by === "customer" && g.name !== "";
+		const n = isCustomer ? alertCount : g.alerting;
+		if (n === 0 && (g.hidden > 0 || !isChecked(alerts))) {
+			return t.state.unknown;
+		}
+		if (n > 0 && isCustomer) {
+			return (
+				<a className={`amount attention ${tone}`} href={href("customers", keyOf(g.name))}>
+					{n}
+				</a>
+			);
+		}
+		return count(g, n, { alerts: "firing" }, `attention ${tone}`);
+	};
 	return (
 		<Card title={w.by[by]} className="groups" flush>
 			<More rows={groups} first={6}>
@@ -53,11 +72,8 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 							{ header: t.devices.label, hide: "s", cell: (g) => count(g, g.machines, {}) },
 							{ header: w.online, cell: (g) => count(g, g.online, { state: "online" }) },
 							{ header: w.offline, cell: (g) => count(g, g.offline, { state: "offline" }, "attention") },
-							...(groups.some((g) => g.unknown > 0) ? [{ header: w.unknown, cell: (g: Tally) => count(g, g.unknown, { state: "unknown" }, "attention") }] : []),
-							{
-								header: w.alerting,
-								cell: (g) => (g.alerting === 0 && (g.hidden > 0 || !isChecked(alerts)) ? t.state.unknown : count(g, g.alerting, { alerts: "firing" }, "attention")),
-							},
+							...(groups.some((g) => g.unknown > 0) ? [{ header: w.unknown, cell: (g: Tally) => count(g, g.unknown, { state: "unknown" }, "attention warn") }] : []),
+							{ header: by === "customer" ? w.alertCount : w.alerting, cell: alertsCell },
 						]}
 					/>
 				)}

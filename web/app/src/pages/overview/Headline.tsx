@@ -1,4 +1,4 @@
-import type { ReactElement } from "react";
+import type { ReactElement, ReactNode } from "react";
 import { devicesOf, isAgentless } from "../../agentless/model";
 import { caveatOf } from "../../alerts/coverage";
 import { isChecked } from "../../alerts/state";
@@ -25,8 +25,9 @@ function usePlace(): (f: Verdict) => string {
 	return (f) => [customerLine(f.customers ?? []), f.where].filter(Boolean).join(" · ");
 }
 
-/** The worst that was found, then the rest. The tick is green only where the mesh and the alerts of all machines were checked. customer is a code, or "" for all. */
-export function Headline({ status, at, customer, level: Heading = "h1" }: { status: StatusResponse; at: number; customer: string; level?: "h1" | "h2" }): ReactElement {
+/** The worst that was found, then the rest. The tick is green only where the mesh and the alerts of all machines were checked. customer is a code, or "" for all. children stand between the worst and the rest. */
+export function Headline(props: { status: StatusResponse; at: number; customer: string; level?: "h1" | "h2"; children?: ReactNode }): ReactElement {
+	const { status, at, customer, level: Heading = "h1" } = props;
 	const t = useText();
 	const alerts = useAlertsOf(customer);
 	const technician = useIsTechnician();
@@ -89,6 +90,7 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 					</p>
 				</div>
 			</div>
+			{props.children}
 			{findings.length > 0 && (
 				<Card title={t.overview.alsoWrong} flush>
 					<More rows={findings} first={4}>

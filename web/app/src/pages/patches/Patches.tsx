@@ -1,38 +1,38 @@
-import { createClient } from "@connectrpc/connect";
 import { Tabs } from "radix-ui";
 import { type ReactElement, type ReactNode, useMemo, useState } from "react";
-import { transport } from "../../api/clients";
 import { useCustomerLine, useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { useRunnable } from "../../api/jobs";
+import { patches } from "../../api/patches";
 import { usePolled } from "../../api/polled";
 import { useDevices } from "../../api/queries";
 import type { Result } from "../../gen/device_pb";
-import { type MachinePatches, type Patch, PatchService, type PendingPatches } from "../../gen/patch_pb";
+import type { MachinePatches, Patch, PendingPatches } from "../../gen/patch_pb";
 import { useTask } from "../../jobs/Act";
 import type { Task } from "../../jobs/JobDialog";
 import { Caveats, StateBadge, Warning } from "../../jobs/parts";
-import { stateWord } from "../../jobs/state";
+import { stateWord, titleOf } from "../../jobs/state";
 import { useAct } from "../../lib/act";
 import { distinctCustomers, useCustomer, useCustomerSelector } from "../../lib/customer";
 import { download } from "../../lib/download";
 import { Haystack } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
-import { go, href } from "../../lib/router";
+import { changeQuery, go, href, useRoute } from "../../lib/router";
 import { useText } from "../../text";
 import { useSentences } from "../../text/sentences";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
+import { Chip } from "../../ui/Chip";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Search, Time } from "../../ui/parts";
 import { TabList } from "../../ui/TabList";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { useWorkText } from "../../work/text";
+import { groupOf } from "./group";
 import { page } from "./page";
 import { useJobText } from "./text";
-
-const patches = createClient(PatchService, transport);
 
 const tabs = ["machines", "updates", "history"] as const;
 
@@ -64,16 +64,21 @@ export default function Patches({ args }: { args: string[] }): ReactElement {
 	);
 }
 
+const mayMissSecurity = (m: MachinePatches): boolean => m.security + m.heldSecurity.length > 0 || m.securityUnknown || m.unknown !== "";
+
 function Pending({ updates }: { updates: boolean }): ReactElement {
 	const w = useJobText().patches;
 	const selector = useCustomerSelector();
 	const got = usePolled(["patches", updates, selector], (call) => patches.pending({ updates, selector }, call), { every: updates ? 60_000 : 15_000 });
+	const { missingUpdates } = useWorkText().work;
+	const securityOnly = useRoute().query.get("view") === "security" && !updates;
+	const machines = useMemo(() => got.data?.machines.filter((m) => !securityOnly || mayMissSecurity(m)) ?? [], [got.data, securityOnly]);
 	return (
 		<Answer of={got}>
 			{(pending) => (
 				<>
 					{pending.noAccess > 0 && <Note>{w.noAccess(pending.noAccess)}</Note>}
-					{updates ? <ByUpdate pending={pending} /> : <ByMachine machines={pending.machines} />}
+					{updates ? <ByUpdate pending={pending} /> : <ByMachine machines={machines} chip={securityOnly && <Chip label={missingUpdates} clear={() => changeQuery({ view: undefined })} />} />}
 				</>
 			)}
 		</Answer>
@@ -89,13 +94,13 @@ interface Row {
 
 type MachineRow = MachinePatches & Row;
 
-function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
+function ByMachine({ machines, chip }: { machines: MachinePatches[]; chip: ReactNode }): ReactElement {
 	const t = useText();
 	const w = useJobText().patches;
 	const said = useSentences();
 	const rows = useMemo(() => machines.map((m) => ({ ...m, id: m.record?.id ?? "", name: m.record?.name ?? "", customers: distinctCustomers([m.record?.customer ?? ""]) })), [machines]);
 	const count = (m: MachineRow, n: number, look = ""): ReactNode => (m.unknown === "" ? <span className={n > 0 ? look : "dim"}>{n}</span> : "?");
-	const security = (m: MachineRow): ReactNode => (m.securityUnknown && m.security === 0 ? "?" : count(m, m.security, "attention"));
+	const security = (m: MachineRow): ReactNode => (m.securityUnknown && m.security === 0 ? "?" : count(m, m.security, "attention warn"));
 	const columns: Column<MachineRow>[] = useMemo(
 		() => [
 			{ id: "security", header: w.security, value: (m) => m.security * 1e6 + m.pending, right: true, cell: security },
@@ -124,6 +129,7 @@ function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 			rows={rows}
 			columns={columns}
 			sorted="security"
+			chip={chip}
 			label={w.tabs.machines}
 			link={(m) => href("devices", m.id, "inventory")}
 			words={(m) => [m.name, m.os, m.record?.site, m.record?.tags].join("\n")}
@@ -147,7 +153,7 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 	const doubtful = pending.machines.filter((m) => m.unknown !== "" || m.stale || m.securityUnknown || m.unlisted > 0).length;
 	const columns: Column<UpdateRow>[] = useMemo(
 		() => [
-			{ id: "kind", header: t.inventory.type, value: (u) => u.rank, cell: (u) => (u.security ? <Badge tone="bad">{w.security}</Badge> : "–") },
+			{ id: "kind", header: t.inventory.type, value: (u) => u.rank, cell: (u) => (u.security ? <Badge tone="warn">{w.security}</Badge> : "–") },
 			{ id: "urgency", header: w.urgency, hide: "s", cell: (u) => <Name>{word(w.urgencies, u.urgency) || "–"}</Name> },
 			{ id: "version", header: t.overview.version, hide: "m", cell: (u) => <Name>{`${u.installed.join(", ")} → ${u.available}`}</Name> },
 			{ id: "count", header: t.offer.where, value: (u) => u.devices.length, right: true, cell: (u) => u.devices.length },
@@ -186,6 +192,7 @@ function Choice<T extends Row>(props: {
 	due: (row: T) => boolean;
 	task: (chosen: T[]) => Task;
 	empty: ReactNode;
+	chip?: ReactNode;
 }): ReactElement {
 	const t = useText();
 	const w = useJobText().patches;
@@ -194,11 +201,25 @@ function Choice<T extends Row>(props: {
 	const [dialog, open] = useTask();
 	const nameOf = useCustomerNames();
 	const customerLine = useCustomerLine();
-	const hasCustomers = useCustomer() === "" && props.rows.some((r) => r.customers.length > 0);
+	const code = useCustomer();
+	const members = useDevices().data;
+	const hasCustomers = code === "" && props.rows.some((r) => r.customers.length > 0);
 	const words = useMemo(() => new Haystack<T>((r) => [props.words(r), ...r.customers, ...r.customers.map(nameOf)].join("\n")), [t, nameOf]);
 	const keep = useMemo(() => words.matcher(filter), [words, filter]);
 	const chosen = props.rows.filter((r) => ids.has(r.id));
 	const wanted = chosen.length > 0 ? chosen : props.rows.filter((r) => keep(r) && props.due(r));
+	const install = (): void => {
+		const task = props.task(wanted);
+		if (chosen.length > 0) {
+			open(task);
+			return;
+		}
+
+		// Today's updates are no limit for a later run, and without any there is only a recurring job to make.
+		const form = { ...task.form, ...(filter.trim() === "" && { names: "" }), ...(wanted.length === 0 && { when: "repeat" as const }) };
+		const group = form.names ? undefined : groupOf(filter, code, members ?? [], nameOf);
+		open({ selector: wanted.length === 0 ? undefined : task.selector, group, form });
+	};
 	const columns = useMemo((): Column<T>[] => {
 		const toggle = (id: string): void => setIds(new Set(ids.has(id) ? [...ids].filter((other) => other !== id) : [...ids, id]));
 		const cell = (r: T): ReactNode => (
@@ -217,7 +238,6 @@ function Choice<T extends Row>(props: {
 			id: "customer",
 			header: t.customers.one,
 			value: (r) => customerLine(r.customers).toLowerCase(),
-			hide: "s",
 			cell: (r) => <Name>{customerLine(r.customers) || "–"}</Name>,
 		};
 		return [{ id: "name", header: t.common.name, value: (r) => r.name, cell }, ...(hasCustomers ? [customer] : []), ...props.columns];
@@ -226,13 +246,14 @@ function Choice<T extends Row>(props: {
 		<>
 			<div className="bar">
 				<Search value={filter} set={setFilter} label={w.filter} />
+				{props.chip}
 				{chosen.length > 0 && (
 					<Button look="plain" onClick={() => setIds(new Set())}>
 						{t.edit.none}
 					</Button>
 				)}
-				<Button look="main" icon={page.icon} disabled={useRunnable()?.size === 0 || wanted.length === 0} onClick={() => open(props.task(wanted))}>
-					{chosen.length > 0 ? w.installChosen(chosen.length) : w.installAll(wanted.length)}
+				<Button look="main" icon={page.icon} disabled={useRunnable()?.size === 0} onClick={install}>
+					{chosen.length > 0 ? w.installChosen(chosen.length) : wanted.length === 0 ? w.schedule : w.installAll(wanted.length)}
 				</Button>
 			</div>
 			<section className="card fill">
@@ -291,7 +312,7 @@ function History(): ReactElement {
 												header: w.job,
 												cell: (r) => (
 													<a href={href("jobs", r.job)}>
-														<Name>{r.summary || r.job.slice(0, 12)}</Name>
+														<Name>{titleOf({ summary: r.summary }, w) || r.job.slice(0, 12)}</Name>
 													</a>
 												),
 											},

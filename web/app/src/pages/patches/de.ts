@@ -18,6 +18,7 @@ export const de: Words = {
 		stale: "seit einer Woche ungeprüft",
 		oldKernels: (n) => `${n} ${n === 1 ? "alter" : "alte"} Kernel`,
 		installAll: (n) => `Alle aktualisieren (${n})`,
+		schedule: "Updates planen",
 		installChosen: (n) => `Auswahl aktualisieren (${n})`,
 		noAccess: (n) => `${machines(n)} ohne Ihren Zugriff ${are(n)} nicht aufgeführt.`,
 		doubtful: (n) => `Es kann mehr ausstehen: Auf ${onMachines(n)} fehlt die Liste der Updates, oder sie ist alt oder unvollständig.`,

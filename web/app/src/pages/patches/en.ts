@@ -17,6 +17,7 @@ export const en = {
 		stale: "not checked for a week",
 		oldKernels: (n: number) => `${n} old kernel${n === 1 ? "" : "s"}`,
 		installAll: (n: number) => `Update all (${n})`,
+		schedule: "Schedule updates",
 		installChosen: (n: number) => `Update selected (${n})`,
 		noAccess: (n: number) => `${machines(n)} that you have no access to ${are(n)} not shown.`,
 		doubtful: (n: number) => `More may be waiting: the list of updates is missing, old or incomplete on ${machines(n)}.`,

@@ -1,10 +1,11 @@
 import { type ReactElement, useRef, useState } from "react";
 import { refresh } from "../../api/polled";
+import { reportService } from "../../api/reports";
 import type { Branding as Brand } from "../../gen/report_pb";
 import { Answer } from "../../ui/Answer";
 import { FormDialog } from "../../ui/FormDialog";
 import { Button, Card, Name, TextField } from "../../ui/parts";
-import { reportService, useBranding } from "./queries";
+import { useBranding } from "./queries";
 import { useText } from "./text";
 
 /** The controllers' limit. */

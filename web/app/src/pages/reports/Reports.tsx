@@ -1,8 +1,10 @@
 import { type ReactElement, useState } from "react";
 import { useWhoami } from "../../api/queries";
+import { reportService } from "../../api/reports";
 import { useAct } from "../../lib/act";
 import { customerSelector, useCustomer } from "../../lib/customer";
 import { download } from "../../lib/download";
+import { months } from "../../lib/months";
 import { useTitle } from "../../lib/page";
 import { useRoute } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
@@ -10,12 +12,13 @@ import { selectorOf } from "../../search/query";
 import { SelectorField } from "../../search/SelectorField";
 import { word } from "../../text/word";
 import { CustomerField } from "../../ui/CustomerField";
+import { Dialog } from "../../ui/Dialog";
 import { Button, Card, Fault, Name, PageHead } from "../../ui/parts";
+import { ReportFrame } from "../../ui/ReportFrame";
 import { Select } from "../../ui/Select";
 import { Branding } from "./Branding";
-import { months } from "./months";
 import { page } from "./page";
-import { accessReport, reportService } from "./queries";
+import { accessReport } from "./queries";
 import { ScheduleDialog } from "./ScheduleDialog";
 import { Schedules } from "./Schedules";
 import { useText } from "./text";
@@ -57,6 +60,7 @@ function Form({ chosen, query, admin }: { chosen: string; query: URLSearchParams
 	const [language, setLanguage] = useState("");
 	const [scheduling, setScheduling] = useState(false);
 	const [made, setMade] = useState<{ filename: string; summary: string }>();
+	const [shown, setShown] = useState<{ filename: string; content: Uint8Array }>();
 	const { busy, error, run } = useAct();
 	const summary = report === "summary";
 	// The node makes that one itself, of one customer or of all, and no controller can send it.
@@ -70,13 +74,13 @@ function Form({ chosen, query, admin }: { chosen: string; query: URLSearchParams
 		language: summary && customer !== "" ? language : reader,
 		timezone: summary && customer !== "" ? "" : new Intl.DateTimeFormat().resolvedOptions().timeZone,
 	};
-	const render = async (): Promise<void> => {
+	const render = async (deliver: (file: { filename: string; content: Uint8Array }) => void): Promise<void> => {
 		setMade(undefined);
 		const file = access
 			? (await accessReport.render({ customer, format, language: reader })).report
 			: await reportService.render({ ...choice, month: summary ? month : "", since: hasPeriod ? BigInt(Date.now() - Number(days) * 86_400_000) : 0n });
 		if (file) {
-			download(file.filename, file.content);
+			deliver(file);
 		}
 		setMade(file);
 	};
@@ -86,7 +90,7 @@ function Form({ chosen, query, admin }: { chosen: string; query: URLSearchParams
 				className="stack"
 				onSubmit={(e) => {
 					e.preventDefault();
-					void run(render);
+					void run(() => render((file) => download(file.filename, file.content)));
 				}}
 			>
 				<Select label={w.report} note={word(w.contents, report)} value={report} set={setReport} options={Object.entries(w.names)} />
@@ -100,6 +104,11 @@ function Form({ chosen, query, admin }: { chosen: string; query: URLSearchParams
 					<Button type="submit" look="main" icon="save" disabled={busy}>
 						{w.download}
 					</Button>
+					{format === "html" && (
+						<Button disabled={busy} onClick={() => void run(() => render(setShown))}>
+							{w.show}
+						</Button>
+					)}
 					{admin && !access && <Button onClick={() => setScheduling(true)}>{w.schedule}</Button>}
 				</div>
 				{error !== null && <Fault error={error} />}
@@ -107,6 +116,11 @@ function Form({ chosen, query, admin }: { chosen: string; query: URLSearchParams
 					{made && <Name className="whole">{`${made.filename}: ${made.summary}`}</Name>}
 				</p>
 			</form>
+			{shown && (
+				<Dialog open className="report-dialog" title={word(w.names, report)} close={() => setShown(undefined)}>
+					<ReportFrame title={shown.filename} content={shown.content} />
+				</Dialog>
+			)}
 			{scheduling && <ScheduleDialog choice={choice} customer={customer} close={() => setScheduling(false)} />}
 		</>
 	);

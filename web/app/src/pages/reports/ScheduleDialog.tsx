@@ -1,6 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { useReceivers } from "../../api/fleet";
 import { refresh } from "../../api/polled";
+import { reportService } from "../../api/reports";
 import type { ReportSchedule } from "../../gen/report_pb";
 import { href } from "../../lib/router";
 import { word } from "../../text/word";
@@ -9,7 +10,7 @@ import { Dialog } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
 import { Empty, Name, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
-import { reportService, useSchedules } from "./queries";
+import { useSchedules } from "./queries";
 import { useText } from "./text";
 
 /** Has the report that was chosen sent by mail. */

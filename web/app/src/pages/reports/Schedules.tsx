@@ -1,12 +1,13 @@
 import { type ReactElement, useState } from "react";
 import { refresh } from "../../api/polled";
+import { reportService } from "../../api/reports";
 import { belongsTo, useCustomer } from "../../lib/customer";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Button, Card, Empty, Name, Time } from "../../ui/parts";
 import { page } from "./page";
-import { reportService, useSchedules } from "./queries";
+import { useSchedules } from "./queries";
 import { useText } from "./text";
 
 /** The reports that go out by mail. */

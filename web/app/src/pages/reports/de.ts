@@ -51,6 +51,7 @@ export const de: Words = {
 			html: "HTML, zum Lesen und Drucken",
 			csv: "CSV, für die Tabellenkalkulation",
 		},
+		show: "Anzeigen",
 		download: "Herunterladen",
 		schedule: "Regelmäßig senden",
 		schedules: "Geplante Berichte",

@@ -49,6 +49,7 @@ export const en = {
 			html: "HTML, for reading and printing",
 			csv: "CSV, for spreadsheets",
 		},
+		show: "Show",
 		download: "Download",
 		schedule: "Send on a schedule",
 		schedules: "Scheduled reports",

@@ -1,10 +1,8 @@
 import { createClient } from "@connectrpc/connect";
 import { transport } from "../../api/clients";
 import { usePolled } from "../../api/polled";
+import { reportService } from "../../api/reports";
 import { AccessReportService } from "../../gen/access_report_pb";
-import { ReportService } from "../../gen/report_pb";
-
-export const reportService = createClient(ReportService, transport);
 
 export const accessReport = createClient(AccessReportService, transport);
 

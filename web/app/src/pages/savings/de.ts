@@ -13,7 +13,7 @@ export const de: Words = {
 		paidOnce: (amounts) => `${amounts} einmalig bezahlt`,
 		countedAbove: "oben gezählt",
 		findings: (n) => (n === 0 ? "nichts gefunden" : n === 1 ? "1 Befund" : `${n} Befunde`),
-		notJudged: (n) => `${n} nicht beurteilt`,
+		notJudged: (n) => `Zu wenige Daten für ${n}`,
 		whyNotJudged: "Für eine Beurteilung fehlen Messwerte oder Felder des Registers, etwa Kategorie, Plätze, Programm, Person oder Tage außer Haus.",
 		yearly: (amounts) => `${amounts} im Jahr`,
 		atLeast: (amounts) => `mindestens ${amounts} im Jahr`,

@@ -5,5 +5,6 @@ import { Waiting } from "../../ui/Waiting";
 export const page: Page = {
 	title: { en: "Sources", de: "Quellen" },
 	icon: "gateway",
+	synonyms: "snmp switches printers sensors agentless cloud virtual machines drucker sensoren",
 	View: later(() => import("./Sources"), Waiting),
 };

@@ -7,6 +7,7 @@ import { Waiting } from "../../ui/Waiting";
 export const page: Page = {
 	title: { en: "Terminal", de: "Terminal" },
 	icon: "terminal",
+	synonyms: "shell ssh console command line powershell konsole eingabeaufforderung",
 	View: later(() => import("./Terminal"), Waiting),
 	fills: () => true,
 	useCount: () => ({ n: useStore(terminals).length }),

@@ -27,6 +27,8 @@ import { CustomerLink } from "../../../ui/CustomerLink";
 import { SiteLink } from "../../../ui/SiteLink";
 import { TabList } from "../../../ui/TabList";
 import { Tile } from "../../../ui/Tile";
+import { TicketsCard } from "../../../work/cards";
+import { useQueue } from "../../../work/queries";
 import { InRegister } from "../InRegister";
 import { InventoryView } from "../InventoryView";
 import { useText } from "../text";
@@ -61,6 +63,8 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 	};
 	const tab = Object.keys(tabs).find((name) => name === wanted) ?? "health";
 	const setClass = deviceSetClasses.find((name) => name === kind && d.name !== source);
+	const scope = { customer: "", device: d };
+	const hasTickets = Boolean(useQueue(scope).data?.total);
 	const may = useMayAct(setClass && d);
 	// What the provider says of a machine that is not running is current.
 	const current = d.online || (setClass === "vm" && d.state !== "unknown");
@@ -142,6 +146,7 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 				<Tabs.Content value="health">
 					<div className="stack">
 						<Alerts device={d} />
+						{hasTickets && <TicketsCard scope={scope} />}
 						<Answer of={description}>
 							{(described) =>
 								inventory === undefined ? (

@@ -35,7 +35,7 @@ export function RemoveTechnician({ technician: { name, key, revoked }, close }: 
 		if (!gone) {
 			await api.node.revoke({ target: name, technician: true, reason });
 			setGone(true);
-			say(t.mesh.revoked(name));
+			say(t.technicians.revoked(name));
 			void cache.invalidateQueries({ queryKey: ["technicians"] });
 		}
 		const { items } = await offboarding.handOver({ technician: key, take });
@@ -55,8 +55,8 @@ export function RemoveTechnician({ technician: { name, key, revoked }, close }: 
 		);
 	}
 	return (
-		<Confirm open close={() => !stay.current && close()} title={revoked ? w.takeOverTitle(name) : t.mesh.revokeTitle(name)} verb={gone ? w.takeOver : t.device.revoke} danger={!gone} reasoned={!gone} act={remove}>
-			{!gone && <p>{t.mesh.revokeWhat}</p>}
+		<Confirm open close={() => !stay.current && close()} title={revoked ? w.takeOverTitle(name) : t.technicians.revokeTitle(name)} verb={gone ? w.takeOver : t.device.revoke} danger={!gone} reasoned={!gone} act={remove}>
+			{!gone && <p>{t.technicians.revokeWhat}</p>}
 			<Secrets title={w.atRisk(name)} secrets={atRisk} advice={w.handOver} />
 			<Secrets title={w.unreadable} secrets={unreadable.filter((s) => !atRisk.includes(s))} advice={w.reset} />
 			{data === undefined && error === undefined && <Loading rows={1} />}

@@ -1,16 +1,4 @@
-import { useMemo } from "react";
-import { type Polled, usePolled } from "../../api/polled";
-import { useWhoami } from "../../api/queries";
-import type { ListResponse, Row } from "../../gen/snapshots_pb";
-import { useOfCustomer } from "../../lib/customer";
-
-/** The node's list, and the rows of the chosen customer in it, retired ones too. */
-export function useBackups(every: number): { list: Polled<ListResponse>; rows: Row[] } {
-	const enabled = Boolean(useWhoami().data?.technician);
-	const list = usePolled(["backups", "list"], async (call) => (await import("./service")).snapshots.list({ retired: true }, call), { every, enabled });
-	const ofCustomer = useOfCustomer();
-	return { list, rows: useMemo(() => list.data?.rows.filter((r) => ofCustomer(r.customer)) ?? [], [list.data, ofCustomer]) };
-}
+import type { Row } from "../gen/snapshots_pb";
 
 /** The colours of rows, the worst first. */
 export const tones = ["bad", "warn", "ok", "off"] as const;
@@ -45,4 +33,19 @@ export function tally(rows: Row[], now: number): Record<Tone, number> {
 		counts[standing(r, now)[1]]++;
 	}
 	return counts;
+}
+
+/** What is the matter with a backup, as the overview counts it. "doubtful" ones exist, but are not known to restore. */
+export function faultOf(r: Row, now: number): "failed" | "missing" | "unknown" | "doubtful" | undefined {
+	const [state, tone] = standing(r, now);
+	if (state === "failed" || state === "partial") {
+		return "failed";
+	}
+	if (tone === "ok" || tone === "off") {
+		return undefined;
+	}
+	if (state === "overdue" || state === "never") {
+		return r.unreported ? "unknown" : "missing";
+	}
+	return tone === "warn" ? "doubtful" : "unknown";
 }

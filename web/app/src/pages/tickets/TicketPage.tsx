@@ -1,4 +1,4 @@
-import { type ReactElement, useState } from "react";
+import { type ReactElement, useEffect, useRef, useState } from "react";
 import { usePolled } from "../../api/polled";
 import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
@@ -12,7 +12,9 @@ import { CustomerLink } from "../../ui/CustomerLink";
 import { Facts } from "../../ui/Facts";
 import { Button, Card, Command, Fault, Field, Name, Note, PageHead, Time, withBreaks } from "../../ui/parts";
 import { Select } from "../../ui/Select";
-import { State } from "./State";
+import { useWorkText } from "../../work/text";
+import { TicketState } from "../../work/TicketState";
+import { Connect } from "./Connect";
 import { useText } from "./text";
 
 export function TicketPage({ id }: { id: string }): ReactElement {
@@ -20,7 +22,7 @@ export function TicketPage({ id }: { id: string }): ReactElement {
 	const answer = usePolled(["tickets", id], (call) => deskService.get({ ticket: id }, call), { every: 5000 });
 	return (
 		<div className="page">
-			<PageHead title={<Name className="whole">{answer.data?.opening?.title ?? id}</Name>} sub={<a href={href("desk")}>{w.back}</a>} />
+			<PageHead title={<Name className="whole">{answer.data?.opening?.title ?? id}</Name>} sub={<a href={href("tickets")}>{w.back}</a>} actions={answer.data && <Connect ticket={answer.data} />} />
 			<Answer of={answer}>
 				{(ticket) => (
 					<div className="ticket">
@@ -43,6 +45,7 @@ export function TicketPage({ id }: { id: string }): ReactElement {
 function About({ ticket }: { ticket: Ticket }): ReactElement {
 	const t = useText();
 	const w = t.tickets;
+	const { due } = useWorkText().work;
 	const { customer = "", machine = "", device = "", mail = "" } = ticket.opening ?? {};
 	const { error, run } = useAct();
 	const names = (useTechnicians().data ?? []).flatMap((x) => (x.revoked ? [] : x.name));
@@ -57,8 +60,8 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 			<div className="stack">
 				<Facts
 					list={[
-						[w.state, <State key="state" ticket={ticket} />],
-						[w.due, ticket.deadline > 0n && <Time ms={Number(ticket.deadline)} />],
+						[w.state, <TicketState key="state" ticket={ticket} />],
+						[due, ticket.deadline > 0n && <Time ms={Number(ticket.deadline)} />],
 						[t.customers.one, customer && <CustomerLink label={customer} />],
 						[w.device, machine && (outside ? device : link)],
 						[w.mail, mail],
@@ -101,6 +104,13 @@ function Write({ ticket }: { ticket: Ticket }): ReactElement {
 	const w = useText().tickets;
 	const [text, setText] = useState("");
 	const { busy, error, run } = useAct();
+	// The answer can be typed at once, except on a phone, whose keyboard would cover the ticket.
+	const field = useRef<HTMLTextAreaElement>(null);
+	useEffect(() => {
+		if (matchMedia("(pointer: fine)").matches) {
+			field.current?.focus({ preventScroll: true });
+		}
+	}, []);
 	// heard keeps the ticket open where a reply has come that this page does not show yet.
 	const act = (kind: keyof typeof w.acts, needsText: boolean): ReactElement => (
 		<Button
@@ -114,7 +124,7 @@ function Write({ ticket }: { ticket: Ticket }): ReactElement {
 	return (
 		<div className="stack">
 			<Field label={w.write} note={w.writeNote}>
-				{(id, noteId) => <textarea id={id} aria-describedby={noteId} className="input" rows={4} value={text} onChange={(e) => setText(e.target.value)} />}
+				{(id, noteId) => <textarea ref={field} id={id} aria-describedby={noteId} className="input" rows={4} value={text} onChange={(e) => setText(e.target.value)} />}
 			</Field>
 			{ticket.noMailServer && <Note tone="warn">{withBreaks(w.noMailServer(ticket.opening?.mail ?? ""))}</Note>}
 			{error !== null && <Fault error={error} />}

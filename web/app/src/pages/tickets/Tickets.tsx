@@ -1,14 +1,14 @@
 import { type ReactElement, useState } from "react";
-import { useCustomers } from "../../api/customers";
-import { usePolled } from "../../api/polled";
+import { useCustomerNames, useCustomers } from "../../api/customers";
 import { useWhoami } from "../../api/queries";
-import { deskService, openTicket } from "../../api/tickets";
+import { openTicket } from "../../api/tickets";
 import type { Ticket, TicketList } from "../../gen/tickets_pb";
 import { useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
-import { href } from "../../lib/router";
+import { changeQuery, href, useRoute } from "../../lib/router";
+import { useSettled } from "../../lib/settled";
 import { Answer } from "../../ui/Answer";
 import { CustomerField } from "../../ui/CustomerField";
 import { CustomerLink } from "../../ui/CustomerLink";
@@ -16,24 +16,35 @@ import { FormDialog } from "../../ui/FormDialog";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Button, Card, Empty, Field, Name, Note, PageHead, Search, TextField, Time } from "../../ui/parts";
+import { useTickets } from "../../work/queries";
+import { DeviceChip, useScope } from "../../work/scope";
+import { useWorkText } from "../../work/text";
+import { TicketState } from "../../work/TicketState";
 import { page } from "./page";
-import { State } from "./State";
 import { TicketPage } from "./TicketPage";
 import { useText } from "./text";
 import "../../styles/tickets.css";
 
-export default function Desk({ args: [id] }: { args: string[] }): ReactElement {
-	return id === undefined ? <Queue /> : <TicketPage key={id} id={id} />;
+export default function Tickets({ args: [id] }: { args: string[] }): ReactElement {
+	const search = useRoute().query.get("q");
+	return id === undefined ? <Queue key={search} /> : <TicketPage key={id} id={id} />;
 }
 
 function Queue(): ReactElement {
 	const w = useText().tickets;
 	const me = useWhoami().data?.technician;
-	const [view, setView] = useState("open");
-	const [filter, setFilter] = useState("");
+	const { query } = useRoute();
+	const view = Object.keys(w.views).find((name) => name === query.get("view")) ?? "open";
+	const [filter, setFilter] = useState(query.get("q") ?? "");
 	const [adding, setAdding] = useState(false);
-	const request = { customer: useCustomer(), all: view === "all", assignee: view === "mine" ? me : "" };
-	const list = usePolled(["tickets", request], (call) => deskService.list(request, call), { every: 10_000 });
+	const scope = useScope();
+	const question = { customer: scope.customer, machine: scope.device?.id ?? "", all: view === "all", overdue: view === "overdue", assignee: view === "mine" ? (me ?? "") : "" };
+	const queue = useTickets(question, { every: 10_000 });
+	// The filter reads more fields than the controller's search, but only of the tickets that are listed.
+	const search = useSettled(filter).trim();
+	const needsSearch = search !== "" && queue.data !== undefined && queue.data.total > queue.data.tickets.length;
+	const found = useTickets({ ...question, search }, { enabled: needsSearch });
+	const list = needsSearch ? found : queue;
 	return (
 		<div className="page">
 			<PageHead
@@ -47,26 +58,29 @@ function Queue(): ReactElement {
 			/>
 			<div className="bar">
 				<Search value={filter} set={setFilter} label={w.filter} />
-				<select className="input ticket-view" aria-label={w.shown} value={view} onChange={(e) => setView(e.target.value)}>
+				<select className="input ticket-view" aria-label={w.shown} value={view} onChange={(e) => changeQuery({ view: e.target.value })}>
 					{Object.entries(w.views).map(([value, label]) => (
 						<option key={value} value={value}>
 							{label}
 						</option>
 					))}
 				</select>
+				<DeviceChip scope={scope} />
 			</div>
-			<Answer of={list}>{(answer) => <Tickets list={answer} filter={filter} />}</Answer>
-			{adding && <NewTicket close={() => setAdding(false)} />}
+			<Answer of={list}>{(answer) => <Table list={answer} filter={needsSearch ? "" : filter} isNarrowed={needsSearch || view !== "open" || scope.device !== undefined} />}</Answer>
+			{adding && <NewTicket device={scope.device?.name ?? ""} close={() => setAdding(false)} />}
 		</div>
 	);
 }
 
-function Tickets({ list, filter }: { list: TicketList; filter: string }): ReactElement {
+function Table({ list, filter, isNarrowed }: { list: TicketList; filter: string; isNarrowed: boolean }): ReactElement {
 	const t = useText();
 	const w = t.tickets;
+	const { due } = useWorkText().work;
+	const nameOf = useCustomerNames();
 	const hasCustomers = Boolean(useCustomers().data?.customers.length);
-	const phone = useNarrow() === "s";
-	const words = ({ id, assignee, opening: o }: Ticket): string => [id, assignee, o?.title, o?.device, o?.author, o?.customer].join("\n");
+	const narrow = useNarrow();
+	const words = ({ id, assignee, opening: o }: Ticket): string => [id, assignee, o?.title, o?.device, o?.author, o?.customer, nameOf(o?.customer ?? "")].join("\n");
 	const shown = list.tickets.filter(new Haystack(words).matcher(filter));
 	const customer: Cell<Ticket> = { header: t.customers.one, hide: "m", cell: (x) => <CustomerLink label={x.opening?.customer ?? ""} /> };
 	const cells: Cell<Ticket>[] = [
@@ -74,20 +88,22 @@ function Tickets({ list, filter }: { list: TicketList; filter: string }): ReactE
 			header: w.ticket,
 			cell: (x) => (
 				<>
-					<a href={href("desk", x.id)}>
+					<a href={href("tickets", x.id)}>
 						<Name className="whole">{x.opening?.title ?? ""}</Name>
 					</a>
-					<div className="dim small">{x.id}</div>
-					{phone && x.deadline > 0n && (
+					<div className="dim small">
+						<Name className="whole">{[narrow !== "" && nameOf(x.opening?.customer ?? ""), x.id].filter(Boolean).join(" · ")}</Name>
+					</div>
+					{narrow === "s" && x.deadline > 0n && (
 						<div className="small">
-							{w.due} <Time ms={Number(x.deadline)} />
+							{due} <Time ms={Number(x.deadline)} />
 						</div>
 					)}
 				</>
 			),
 		},
-		{ header: w.state, cell: (x) => <State ticket={x} /> },
-		{ header: w.due, hide: "s", cell: (x) => x.deadline > 0n && <Time ms={Number(x.deadline)} /> },
+		{ header: w.state, cell: (x) => <TicketState ticket={x} /> },
+		{ header: due, hide: "s", cell: (x) => x.deadline > 0n && <Time ms={Number(x.deadline)} /> },
 		...(hasCustomers ? [customer] : []),
 		{ header: w.device, hide: "m", cell: (x) => <Name>{x.opening?.device ?? ""}</Name> },
 		{ header: w.assignee, hide: "s", cell: (x) => <Name>{x.assignee}</Name> },
@@ -107,6 +123,8 @@ function Tickets({ list, filter }: { list: TicketList; filter: string }): ReactE
 					</More>
 				) : list.total > 0 ? (
 					<Empty icon="search" title={t.common.noMatch} />
+				) : isNarrowed ? (
+					<Empty icon={page.icon} title={w.none} />
 				) : (
 					<Empty icon={page.icon} title={w.none} action={<code>warren tickets ask</code>}>
 						{w.noneHint}
@@ -117,9 +135,9 @@ function Tickets({ list, filter }: { list: TicketList; filter: string }): ReactE
 	);
 }
 
-function NewTicket({ close }: { close: () => void }): ReactElement {
+function NewTicket({ device, close }: { device: string; close: () => void }): ReactElement {
 	const w = useText().tickets;
-	const [form, setForm] = useState({ title: "", text: "", device: "", mail: "", customer: useCustomer() });
+	const [form, setForm] = useState({ title: "", text: "", device, mail: "", customer: useCustomer() });
 	const of = (key: keyof typeof form) => ({ value: form[key], set: (value: string) => setForm({ ...form, [key]: value }) });
 	return (
 		<FormDialog title={w.add} verb={w.open} close={close} submit={() => openTicket({ ...form, customer: form.device === "" ? form.customer : "" })}>

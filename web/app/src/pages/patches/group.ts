@@ -1,0 +1,20 @@
+import type { Device } from "../../gen/local_pb";
+import { customerCode } from "../../lib/customer";
+
+/**
+ * The selector that a list narrowed by a filter and a customer's code stands for, as the field for machines takes it.
+ * It is empty where the filter is no tag and no customer, so that the person has to say which machines they mean.
+ */
+export function groupOf(filter: string, code: string, members: Pick<Device, "tags" | "customer">[], nameOf: (label: string) => string): string {
+	const word = filter.trim().toLowerCase();
+	if (word === "") {
+		return code === "" ? "true" : `customer:${code}`;
+	}
+	if (members.some((d) => d.tags.includes(word))) {
+		return code === "" ? `tag:${word}` : `${JSON.stringify(word)} in device.tags && device.customer == ${JSON.stringify(code)}`;
+	}
+
+	const labels = [...new Set(members.map((d) => d.customer))].filter(Boolean);
+	const named = labels.find((label) => customerCode(label) === word || nameOf(label).toLowerCase() === word);
+	return named === undefined || code !== "" ? "" : `customer:${customerCode(named)}`;
+}
