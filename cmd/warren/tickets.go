@@ -146,11 +146,40 @@ func (a *app) ticketChange(kind, use, short, example string) *cobra.Command {
 				e.Text = ""
 			}
 			t, err := c.Desk.Write(ctx, e)
-			if t.GetNoMailServer() && (kind == "answer" || kind == "closed") {
+			answers := kind == "answer" || kind == "closed"
+			if answers {
+				a.sayAnsweredReplies(t)
+			}
+			if answers && t.GetNoMailServer() {
 				a.say("warning: nothing is mailed to %s, because the receivers file has no smtp section; an admin can add one", printable(t.GetOpening().GetMail()))
 			}
 			return a.printWritten(t, err)
 		}),
+	}
+}
+
+// sayAnsweredReplies shows the replies that a ticket's last answer or closing has settled, since they
+// may have come after the technician read the ticket.
+func (a *app) sayAnsweredReplies(t *deskv1.Ticket) {
+	var waiting, settled []*deskv1.TicketEvent
+	for _, e := range t.GetTimeline() {
+		switch e.GetKind() {
+		case "reply":
+			waiting = append(waiting, e)
+		case "answer", "closed":
+			settled = waiting
+			waiting = nil
+		}
+	}
+
+	for _, e := range settled {
+		a.say("This also answers the reply of %s at %s:", printable(e.GetAuthor()), time.UnixMilli(e.GetTime()).Format(ticketMinute))
+		for line := range strings.Lines(e.GetText()) {
+			a.say("    %s", printable(strings.TrimSuffix(line, "\n")))
+		}
+	}
+	if len(settled) > 0 && t.GetState() == "closed" {
+		a.say("If that needs more work: %s tickets reopen %s", a.self(), t.GetId())
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	deskv1 "warren/api/warren/desk/v1"
+	"warren/consensus/trust"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
 	"warren/internal/rpc"
@@ -140,6 +141,14 @@ func (q queued) message() *deskv1.Ticket {
 	return t
 }
 
+// dropRemovedAssignee leaves a ticket that needs work to nobody if its technician was removed. A
+// closed ticket keeps the name, and loses it when it opens again.
+func dropRemovedAssignee(t *deskv1.Ticket, log *trust.Log) {
+	if assignee, _ := log.TechnicianByName(t.GetAssignee()); assignee.Revoked && t.GetState() != ticket.StateClosed {
+		t.Assignee = ""
+	}
+}
+
 // Queue implements TicketStoreService.
 func (k *keeper) Queue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
 	return k.queue(k.readerOf(ctx), req, time.Now())
@@ -171,8 +180,11 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 		}
 		return cmp.Or(cmp.Compare(b.GetUpdated(), a.GetUpdated()), strings.Compare(a.GetId(), b.GetId()))
 	})
+	log := k.host.Machine.Trust()
 	for _, q := range all[:min(len(all), wanted.limit())] {
-		out.Tickets = append(out.Tickets, q.message())
+		t := q.message()
+		dropRemovedAssignee(t, log)
+		out.Tickets = append(out.Tickets, t)
 	}
 	if _, known := k.register.Critical(""); !known && len(all) > 0 {
 		out.Warnings = append(out.Warnings, "the controller has not read the register yet, so no machine counts as critical")

@@ -63,6 +63,7 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 	if t == nil {
 		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status")
 	}
+	dropRemovedAssignee(t, d.host.Machine.Trust())
 	t.Critical = said.GetCritical()
 	t.Crisis = said.GetCrisis()
 	t.Deadline = said.GetDeadline()

@@ -11,6 +11,7 @@ import (
 	deskv1 "warren/api/warren/desk/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/fleet"
 	"warren/fleet/job"
 	"warren/node/fault"
 	"warren/session/recording"
@@ -56,13 +57,25 @@ func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
 	return out
 }
 
-// seesWork reports whether the reader may read the machine of a session or job. Quick support is
-// noted on the technician's own machine, for which they need no grant.
+// seesWork reports whether the reader may know of a session or job. It belongs to the customer that
+// its machine had at the time. Quick support is noted on the technician's own machine, for which
+// they need no grant.
 func (r reader) seesWork(record *warrenv1.AuditRecord, note *warrenv1.Note) bool {
 	for _, actor := range record.GetActors() {
 		if note.GetVerb() == "assist" && actor.GetName() == r.Name {
 			return true
 		}
 	}
-	return r.Admin || r.Has(hex.EncodeToString(record.GetTarget().GetId()))
+
+	id := hex.EncodeToString(record.GetTarget().GetId())
+	machine := r.roster.Machine(id)
+	if machine == nil {
+		return r.Admin || r.Has(id)
+	}
+
+	// A machine that was away reports its work late, and its own clock may be wrong. So both times count.
+	seesAt := func(at int64) bool {
+		return r.sees(&deskv1.TicketEvent{Machine: id, Customer: fleet.CustomerAt(machine, at)})
+	}
+	return seesAt(note.GetTime()) && seesAt(record.GetTime())
 }
