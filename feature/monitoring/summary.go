@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -29,6 +30,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
+	"warren/session"
 )
 
 const (
@@ -176,10 +178,11 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 // patchRun matches what the audit log says of a job with the action patch.apply.
 var patchRun = regexp.MustCompile(`^job \w+ \(work \w+\): patch apply\b`)
 
-// auditedWork lists the sessions and runs of jobs that began since a time, by machine. It takes
-// neither reasons nor commands, which may speak of other customers.
+// auditedWork lists the sessions and runs of jobs that began since a time, by machine, without
+// self-tests and failed sessions. It takes neither reasons nor commands, which may speak of other customers.
 func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 	out := map[string][]report.Work{}
+	brokenOff := map[string]int64{} // when each session was broken off, by its id
 	for _, raw := range log.Before(log.Size()) {
 		var r warrenv1.AuditRecord
 		if proto.Unmarshal(raw, &r) != nil || r.GetTime() < since.UnixMilli() {
@@ -189,13 +192,24 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 		for _, v := range r.GetAfter() {
 			values[v.GetName()] = v.GetValue()
 		}
+
 		count := 1
 		what := values["cause"]
+		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_ENDED && values["verb"] != report.Job && wasBrokenOff(what) {
+			brokenOff[values["session"]] = notedAt(&r)
+		}
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && values["verb"] == report.Job {
 			count, what = audit.ParseRepeats(what)
 		} else if r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED {
 			continue
 		}
+
+		end, isBrokenOff := brokenOff[values["session"]]
+		failed := isBrokenOff && end-notedAt(&r) < failsWithin.Milliseconds()
+		if failed || r.GetReason() == report.SelfTestReason {
+			continue
+		}
+
 		w, node := report.Work{Time: r.GetTime() / 1000, Kind: values["verb"]}, hex.EncodeToString(r.GetTarget().GetId())
 		if w.Kind == report.Job && patchRun.MatchString(what) {
 			w.Kind = report.PatchJob
@@ -203,6 +217,23 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 		out[node] = append(out[node], slices.Repeat([]report.Work{w}, count)...)
 	}
 	return out
+}
+
+// failsWithin is how soon after its start a session that the machine breaks off counts as failed. It
+// covers the wait for a person's consent.
+const failsWithin = 2 * time.Minute
+
+// wasBrokenOff reports whether the note of a session's end says that the machine has ended it, for
+// example for lack of a display or of consent.
+func wasBrokenOff(note string) bool {
+	return strings.Contains(note, new(session.EndError).Error())
+}
+
+// notedAt is the time of a session's record by the machine's own clock, in Unix milliseconds.
+func notedAt(r *warrenv1.AuditRecord) int64 {
+	var note warrenv1.Note
+	_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // the controller has verified it
+	return note.GetTime()
 }
 
 // unfiltered asks this controller as one who may read everything.

@@ -52,6 +52,9 @@ type Condition struct {
 	Unplanned bool `json:"unplanned,omitempty"`
 }
 
+// SelfTestReason is the reason of the sessions and jobs of warren doctor, which are no Work.
+const SelfTestReason = "self-test by warren doctor"
+
 // Work is one thing that was done on a machine.
 type Work struct {
 	Time int64

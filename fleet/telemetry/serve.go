@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
@@ -60,12 +61,16 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 		alerts.ApplyRegister(d)
 	}
 
+	deskOf := func(controller string) summary.Desk {
+		return deskv1connect.NewTicketStoreServiceClient(rpc.Client(peers, "http://"+controller))
+	}
+
 	mux := http.NewServeMux()
 	small := rpc.CompressFrom(16 << 10)
 	mux.Handle(rpc.Service(fleetv1connect.RegisterRosterServiceHandler).Handler(&rosterService{parts: parts, register: applyRegister}, small))
 	mux.Handle(rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(alerts.Listen(series), small))
 	mux.Handle(rpc.Service(fleetv1connect.RegisterAlertServiceHandler).Handler(alerts, small))
-	mux.Handle(rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(summary.Service{History: past, Register: digest.Load}, small))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(summary.Service{History: past, Register: digest.Load, Desk: deskOf}, small))
 	past.Register(mux)
 	mux.Handle(rpc.Service(fleetv1connect.RegisterThresholdServiceHandler).Handler(alerts.Thresholds(), small))
 	alerts.Register(mux)

@@ -19,7 +19,10 @@ import (
 	"testing"
 	"time"
 
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/api/warren/desk/v1/deskv1connect"
 	"warren/internal/restictest"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 	"warren/node"
 	"warren/node/host"
@@ -151,10 +154,13 @@ func newProvider(t *testing.T) *provider {
 		read[ticket](hq, "tickets", "open", "zebra moves", "--customer", marker).ID,
 		read[ticket](hq, "tickets", "open", "ask zebra for the rent").ID,
 		read[ticket](p.callers[2], "tickets", "ask", "acme cannot print").ID,
+		read[ticket](hq, "tickets", "open", "zebra prints slowly", "--device", "moved").ID,
 	}
 	hq.prints("acme cannot print", "tickets")
 	hq.must("run", "tag:web", "--yes", "--reason", "zebra has the fault of "+tickets[3], "--", "true")
 	hq.prints("zebra-srv", "tickets", "show", tickets[3])
+	hq.must("shell", "moved", "--reason", tickets[3], "--", "true")
+	hq.prints("session on moved", "tickets", "show", tickets[3])
 	hq.prints("ZebraIsUp", "alerts")
 	hq.prints("zebra has called", "audit")
 	hq.shows("zebra-shop", "online", "")
@@ -182,6 +188,8 @@ func newProvider(t *testing.T) *provider {
 			"host":     {"printer", "zebr-nas"},
 			"count_by": {"customer", "site", "tags"},
 			"reason":   nil,
+			"search":   {"print", "zebr", "T-"},
+			"machine":  {server, id(moved)},
 
 			"expressions": {`{__name__=~"warren_up|ALERTS|zeb.+"}`},
 		},
@@ -299,6 +307,7 @@ var commands = []string{
 	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches", "crisis",
 	"audit --limit 0 --json", "audit --machine moved", "device set moved --undo --dry-run", "device set acme-srv --tag -web --dry-run", "alerts notify show",
 	"job list --device moved", "device moved", "alerts --device moved", "alerts silences",
+	"tickets --all --search print", "tickets --all --search T-", "tickets --all --device moved", "tickets --overdue",
 	"sessions recordings", "sessions recordings --search true", "sessions export 0 --out -", "__complete sessions export ",
 	"run true --dry-run -- true", "wake true --dry-run", "device set acme-srv --tag x --dry-run", "report health", "report summary customer:acme",
 	"__complete shell ", "__complete ping ", "__complete run ", "__complete devices ", "__complete script show ", "__complete job show ",
@@ -338,7 +347,7 @@ func (p *provider) checkCommands(o *daemon) {
 		"audit --customer WORD", "audit --person WORD-it", "audit --machine WORD-srv", "revoke WORD-srv --reason x --dry-run", "approve WORD-new --yes",
 		"device set acme-srv --customer WORD --dry-run", "device set acme-srv --name WORD-srv --dry-run", "alerts notify test WORD-desk",
 		"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set BackupFailed off --on customer:WORD --dry-run",
-		"report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
+		"tickets --device WORD-srv", "tickets --all --search WORD", "report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
 	} {
 		answer := func(word string) string {
 			r := o.run(strings.Fields(strings.ReplaceAll(line, "WORD", word))...)
@@ -348,6 +357,25 @@ func (p *provider) checkCommands(o *daemon) {
 			p.t.Errorf("%s: warren %s differs:\n%s\n%s", o.name, line, hidden, missing)
 		}
 	}
+}
+
+// checkTickets fails unless the desk's counts and acme's report have acme's one ticket, and nothing
+// of the time when the machine "moved" was zebra's.
+func (p *provider) checkTickets(technician *daemon) {
+	desk := deskv1connect.NewDeskServiceClient(rpc.Client(&http.Client{Transport: technician.socket()}, "http://node"))
+	list, err := desk.List(p.t.Context(), &deskv1.ListTicketsRequest{Search: "print"})
+	if err != nil || list.GetTotal() != 1 || list.GetOpen() != 1 {
+		p.t.Fatalf("the queue is %v: %v", list, err)
+	}
+
+	id := list.GetTickets()[0].GetId()
+	if shown := technician.run("tickets", "show", id); strings.Contains(shown.Stdout, "moved") {
+		p.t.Errorf("the ticket has a session of another customer: %s", shown)
+	}
+
+	month := time.UnixMilli(list.GetTickets()[0].GetOpening().GetTime()).Format("2006-01")
+	technician.prints("Tickets opened: 1, closed: 0, still open: 1.", "report", "summary", "customer:acme", "--month", month)
+	p.hq.prints("Tickets opened: 1, closed: 0, still open: 1.", "report", "summary", "acme-srv", "moved", "--month", month)
 }
 
 func TestNobodySeesAnotherCustomer(t *testing.T) {
@@ -385,6 +413,8 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	if leader := read[struct{ Leader string }](p.callers[2], "status").Leader; leader != "hq" {
 		t.Errorf("the leader is %q", leader)
 	}
+
+	p.checkTickets(anna)
 
 	before := p.counts()
 	agree(t, p.hq, anna, p.join(p.hq, "zebra-2", "--customer", marker, "--tag", "web", "--site", "Zebra Docks"), p.join(p.hq, "zebra-3", "--customer", marker, "--role", "technician"))

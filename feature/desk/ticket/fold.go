@@ -59,7 +59,7 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		e := r.Body
 		switch e.GetKind() {
 		case Requested, Alerted, Opened, Reply, Reopened:
-			calls = append(calls, r.at())
+			calls = append(calls, r.Time())
 		case Answer:
 			answered = max(answered, e.GetHeard())
 		case Closed:
@@ -76,7 +76,7 @@ func Fold(ordered []Record) *deskv1.Ticket {
 			tended = e.GetKind() != Closed
 		}
 		t.Severity = cmp.Or(r.GetSeverity(), t.GetSeverity())
-		t.Updated = cmp.Or(r.GetClock(), max(t.GetUpdated(), r.at()))
+		t.Updated = cmp.Or(r.GetClock(), max(t.GetUpdated(), r.Time()))
 		t.Unsent = t.GetUnsent() || r.GetReceived() == Unreceived
 	}
 	t.Calls = uint32(len(calls))
@@ -105,12 +105,13 @@ func WithTimeline(ordered []Record) *deskv1.Ticket {
 func (r Record) Shown() *deskv1.TicketEvent {
 	e := proto.CloneOf(r.Body)
 	e.Mesh = nil
-	e.Time = r.at()
+	e.Time = r.Time()
 	e.Id = hex.EncodeToString(r.Hash[:12])
 	return e
 }
 
-func (r Record) at() int64 {
+// Time is when a controller took the event, or else its author's time.
+func (r Record) Time() int64 {
 	if r.GetReceived() == Unreceived {
 		return r.Body.GetTime()
 	}

@@ -42,6 +42,18 @@ func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 		Selector: []string{t.device.GetId()}, User: t.userFor(ctx, "run"), Work: work,
 		Terms: &jobv1.Terms{Reason: reason, TimeoutSeconds: uint32(max(time.Until(deadline).Seconds(), 1))},
 	}
+
+	// A job that is known to be refused is not started, since it would be listed as failed.
+	preview, err := t.Node.Runs.Preview(ctx, spec)
+	if err != nil {
+		return "", err
+	}
+	for _, target := range preview.GetTargets() {
+		if target.GetState() == jobv1.State_STATE_DENIED {
+			return "", judgeRun(target)
+		}
+	}
+
 	stream, err := rpc.Open(t.Node.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec}))
 	if err != nil {
 		return "", err

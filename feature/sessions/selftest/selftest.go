@@ -11,6 +11,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/fleet/report"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -62,7 +63,7 @@ type Config struct {
 }
 
 // reason is what the device records, and shows to whoever has to agree.
-const reason = "self-test by warren doctor"
+const reason = report.SelfTestReason
 
 // tester holds what the checks share.
 type tester struct {
@@ -108,14 +109,14 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	t.described, t.describeErr = cfg.Node.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: t.device.GetId()})
 	inventory := t.described.GetInventory()
 	system := inventory.GetOs()
-	report := Report{
+	out := Report{
 		Device: t.device.GetName(), Version: inventory.GetAgentVersion(), Offline: t.device.GetState() == "offline",
 		System: strings.Join(strings.Fields(cmp.Or(system.GetPrettyName(), t.device.GetOs())+" "+system.GetKernel()+" "+system.GetArch()), " "),
 	}
 	for _, c := range t.checks() {
-		report.add(ctx, c, cfg.Trying)
+		out.add(ctx, c, cfg.Trying)
 	}
-	return report, nil
+	return out, nil
 }
 
 // add tries a check unless that is pointless, and appends its result.

@@ -1,7 +1,7 @@
 // Package summary makes the monthly report that a service provider sends to a customer, and
 // answers SummaryService.
 //
-//	history ──> month (the figures) ──> verdict ──> one HTML page, or the incidents as CSV
+//	history, help desk ──> month (the figures) ──> verdict ──> one HTML page, or the incidents as CSV
 //
 // It reads only the rows that the caller may read and that belong to the selected customers. It
 // quotes no alert's text, no reason and no command, since those may speak of other customers.

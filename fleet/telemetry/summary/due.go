@@ -37,17 +37,21 @@ func dueOf(digest *fleetv1.RegisterDigest, reader fleet.Scope, customer string) 
 	return list
 }
 
-// dated counts the dates that are known. l may be nil.
-func (l *dueList) dated() (n int) {
+// countDates counts the dates that are known. l may be nil.
+func (l *dueList) countDates() (near, past int) {
 	if l == nil {
-		return 0
+		return 0, 0
 	}
 	for _, d := range l.deadlines {
-		if d.GetKind() != fleet.UnknownDate {
-			n += max(1, int(d.GetCount()))
+		switch n := max(1, int(d.GetCount())); {
+		case d.GetKind() == fleet.UnknownDate:
+		case d.GetDays() < 0:
+			past += n
+		default:
+			near += n
 		}
 	}
-	return n
+	return near, past
 }
 
 func (m *month) dueDates(p *report.Page) {

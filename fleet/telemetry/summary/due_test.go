@@ -24,7 +24,7 @@ func TestACustomersSummaryListsWhatIsDueOfTheirsAlone(t *testing.T) {
 		{Kind: fleet.UnknownDate, Customer: "acme", Name: "Phones"},
 	}
 	page := f.november()
-	contains(t, page, "a few points are open", "near or past: 9.", "2025 (past)</td><td>Loan is due back</td><td>lt-1<",
+	contains(t, page, "a few points are open", "8 due dates are coming up. One due date has passed.", "2025 (past)</td><td>Loan is due back</td><td>lt-1<",
 		"<td>31\u00a0January\u00a02026</td><td>Last day to give notice</td><td>Fibre &lt;b&gt; %d</td>", "<td>7 more</td>", "<td>Phones</td>")
 	lacks(t, page, "Stripes", "Provider", "out of date")
 	contains(t, f.page("admin", &fleetv1.RenderReportRequest{Month: "2025-09", Language: "de"}, "acme"), "keine Aufzeichnungen", "Letzter Tag für die Kündigung")
@@ -36,7 +36,7 @@ func TestACustomersSummaryListsWhatIsDueOfTheirsAlone(t *testing.T) {
 	}
 	page = f.page("anna", month, "acme")
 	contains(t, page, "The register could not be read for lack of access")
-	lacks(t, page, "Fibre", "Stripes", "near or past")
+	lacks(t, page, "Fibre", "Stripes", "due date")
 
 	f.register.Confirmed = false
 	contains(t, f.november(), "may be out of date", "Fibre")

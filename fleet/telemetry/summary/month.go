@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	deskv1 "warren/api/warren/desk/v1"
 	"warren/fleet/report"
 	"warren/fleet/telemetry/history"
 	"warren/mesh/identity"
@@ -45,6 +46,8 @@ type month struct {
 	cut       bool
 	// due is nil unless the summary was asked for one customer.
 	due *dueList
+	// tickets is nil where the help desk has not answered.
+	tickets *deskv1.TicketCounts
 }
 
 // machine is one machine for the time in which it was one customer's.

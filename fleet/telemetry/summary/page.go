@@ -39,7 +39,9 @@ func (m *month) html(v verdict) []byte {
 		if m.hasBackups() {
 			sections = append(sections, m.backups)
 		}
-		sections = append(sections, m.updates, m.security, m.workDone, m.coverage)
+		sections = append(sections, m.updates, m.security, m.ticketList, m.workDone, m.coverage)
+	} else if m.hasTickets() || m.ticketsUnknown() {
+		sections = append(sections, m.ticketList)
 	}
 	if m.due != nil {
 		const afterPlanning = 3
@@ -269,7 +271,7 @@ func (m *month) security(p *report.Page) {
 	unjudged := m.computers(unscored)
 	paragraph(p, "",
 		when(math.IsNaN(score), m.T("There is no security score for this period.", "Für diesen Zeitraum gibt es keinen Sicherheitswert.")),
-		when(score >= 0, m.T("The computers score %.0f of 100 points on average.", "Die Computer erreichen im Mittel %.0f von 100 Punkten.", score)),
+		when(score >= 0, m.T("The computers score %.0f of 100 points on average.", "Die Geräte erreichen im Mittel %.0f von 100 Punkten.", score)),
 		when(score > before, m.T("That is up from %.0f a month before.", "Das ist besser als im Vormonat (%.0f).", before)),
 		when(score < before, m.T("That is down from %.0f a month before.", "Das ist schlechter als im Vormonat (%.0f).", before)),
 		when(score == before, m.T("That is the same as a month before.", "Das entspricht dem Vormonat.")),

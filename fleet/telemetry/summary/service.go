@@ -34,6 +34,8 @@ type Service struct {
 	History *history.History
 	// Register gives the newest digest of the register, or nil before the first.
 	Register func() *fleetv1.RegisterDigest
+	// Desk gives the help desk of the controller that has an ID.
+	Desk func(controller string) Desk
 }
 
 // Render makes a summary of what the caller may read.
@@ -57,6 +59,8 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 	if _, asked := sel.customers[m.code]; asked && m.code != "" {
 		m.due = dueOf(s.Register(), scope, m.code)
 	}
+	m.readTickets(ctx, s.Desk(roster.GetSelf()), scope.Name, req)
+
 	v := m.verdict()
 	out := &fleetv1.RenderedReport{
 		Filename: joined("-", report.Summary, m.code, cmp.Or(req.GetRequest().GetMonth(), m.from.Format(report.MonthLayout))),

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
+	deskv1 "warren/api/warren/desk/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
@@ -37,6 +38,7 @@ type fakeMesh struct {
 	each      func(name string, day time.Time, r *history.Row)
 	caller    string
 	register  *fleetv1.RegisterDigest
+	desk      fakeDesk
 }
 
 // noAlerts is an alert engine that has not evaluated its rules.
@@ -53,6 +55,7 @@ func newMesh(t testing.TB) *fakeMesh {
 		t: t, history: history.New(history.Config{Dir: t.TempDir(), Engine: noAlerts{}}),
 		roster:   &fleetv1.Roster{Mesh: "home", Readers: []*fleetv1.Reader{{Node: "admin", Name: "admin", Admin: true, All: true, AllRegisters: true}}},
 		register: &fleetv1.RegisterDigest{Confirmed: true},
+		desk:     fakeDesk{counts: &deskv1.TicketCounts{}},
 		states:   map[string][]history.Span{}, incidents: map[string][]history.Incident{}, each: func(string, time.Time, *history.Row) {},
 	}
 }
@@ -103,7 +106,8 @@ func (f *fakeMesh) fill(from, to time.Time) {
 }
 
 func (f *fakeMesh) Do(r *http.Request) (*http.Response, error) {
-	_, handler := rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(Service{f.history, func() *fleetv1.RegisterDigest { return f.register }})
+	service := Service{f.history, func() *fleetv1.RegisterDigest { return f.register }, func(string) Desk { return &f.desk }}
+	_, handler := rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(service)
 	w := httptest.NewRecorder()
 	r.Header.Set(fleet.CallerHeader, f.caller)
 	handler.ServeHTTP(w, r)

@@ -66,13 +66,6 @@ func (m *month) unrecorded() float64 {
 func (m *month) patchy() bool { return m.unrecorded() > 100-m.target }
 
 func (m *month) verdict() verdict {
-	if len(m.machines) == 0 {
-		why := m.T("None of these devices was being looked after in it.", "Keines dieser Geräte wurde in dieser Zeit betreut.")
-		if m.patchy() {
-			why = m.T("Availability, incidents and security in it are unknown.", "Verfügbarkeit, Störungen und Sicherheit in dieser Zeit sind unbekannt.")
-		}
-		return verdict{unknown, m.T("There are no records of this period.", "Für diesen Zeitraum gibt es keine Aufzeichnungen."), []string{why}}
-	}
 	var v verdict
 	var tones []string
 	say := func(holds bool, tone, sentence string) {
@@ -81,6 +74,17 @@ func (m *month) verdict() verdict {
 			v.reasons = append(v.reasons, sentence)
 		}
 	}
+
+	if len(m.machines) == 0 {
+		why := m.T("None of these devices was being looked after in it.", "Keines dieser Geräte wurde in dieser Zeit betreut.")
+		if m.patchy() {
+			why = m.T("Availability, incidents and security in it are unknown.", "Verfügbarkeit, Störungen und Sicherheit in dieser Zeit sind unbekannt.")
+		}
+		say(true, unknown, why)
+		m.judgeTickets(say)
+		return verdict{unknown, m.T("There are no records of this period.", "Für diesen Zeitraum gibt es keine Aufzeichnungen."), v.reasons}
+	}
+
 	on := func(list []*machine) string { return m.Machines(len(list), true) }
 	share := m.percent(m.total.percent())
 	target := m.percent(m.target)
@@ -120,6 +124,7 @@ func (m *month) verdict() verdict {
 	}
 
 	m.judgeBackups(say)
+	m.judgeTickets(say)
 	waiting := m.computers(unpatched)
 	blind := m.computers(updatesUnknown)
 	weak := m.computers(failing)
@@ -132,8 +137,11 @@ func (m *month) verdict() verdict {
 	say(len(partly) > 0, remarks, m.T("Some security checks gave no result on %s.", "Auf %s blieben einzelne Sicherheitsprüfungen ohne Ergebnis.", on(partly)))
 	plans := len(m.plans())
 	say(plans > 0, remarks, m.T("We recommend planning for %s.", "Wir empfehlen, %s einzuplanen.", m.Count(plans, "item", "Punkt", "Punkte")))
-	dates := m.due.dated()
-	say(dates > 0, remarks, m.T("Dates of contracts, warranties and the like that are near or past: %d.", "Nahe oder verstrichene Termine aus Verträgen, Garantien und Ähnlichem: %d.", dates))
+	near, past := m.due.countDates()
+	say(near == 1, remarks, m.T("One due date is coming up.", "Ein Termin steht an."))
+	say(near > 1, remarks, m.T("%d due dates are coming up.", "%d Termine stehen an.", near))
+	say(past == 1, remarks, m.T("One due date has passed.", "Ein Termin ist verstrichen."))
+	say(past > 1, remarks, m.T("%d due dates have passed.", "%d Termine sind verstrichen.", past))
 	say(m.withheld > 0, unknown, m.T("Left out for lack of access: %s.", "Mangels Zugriff ausgelassen: %s.", m.Machines(m.withheld, false)))
 
 	switch {

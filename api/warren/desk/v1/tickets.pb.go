@@ -562,6 +562,199 @@ func (x *TicketList) GetFiltered() bool {
 	return false
 }
 
+type CountTicketsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The technician for whom the report is made. Only what they may read counts.
+	Reader string `protobuf:"bytes,1,opt,name=reader,proto3" json:"reader,omitempty"`
+	From   int64  `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	To     int64  `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
+	// All tickets of these customers count, by code, and those about these devices, by ID, for the
+	// customer that each has now. With neither, all tickets count.
+	Customers     []string `protobuf:"bytes,4,rep,name=customers,proto3" json:"customers,omitempty"`
+	Machines      []string `protobuf:"bytes,5,rep,name=machines,proto3" json:"machines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountTicketsRequest) Reset() {
+	*x = CountTicketsRequest{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountTicketsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountTicketsRequest) ProtoMessage() {}
+
+func (x *CountTicketsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountTicketsRequest.ProtoReflect.Descriptor instead.
+func (*CountTicketsRequest) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CountTicketsRequest) GetReader() string {
+	if x != nil {
+		return x.Reader
+	}
+	return ""
+}
+
+func (x *CountTicketsRequest) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *CountTicketsRequest) GetTo() int64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *CountTicketsRequest) GetCustomers() []string {
+	if x != nil {
+		return x.Customers
+	}
+	return nil
+}
+
+func (x *CountTicketsRequest) GetMachines() []string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+type TicketCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tickets that were opened or reopened in the period, those that were closed in it and stayed
+	// so until its end, and those that were not closed at its end.
+	Opened    uint32 `protobuf:"varint,1,opt,name=opened,proto3" json:"opened,omitempty"`
+	Closed    uint32 `protobuf:"varint,2,opt,name=closed,proto3" json:"closed,omitempty"`
+	StillOpen uint32 `protobuf:"varint,3,opt,name=still_open,json=stillOpen,proto3" json:"still_open,omitempty"`
+	// How many first answers were given, and the sum of the times that they took.
+	FirstAnswers    uint32 `protobuf:"varint,4,opt,name=first_answers,json=firstAnswers,proto3" json:"first_answers,omitempty"`
+	FirstAnswerTime int64  `protobuf:"varint,5,opt,name=first_answer_time,json=firstAnswerTime,proto3" json:"first_answer_time,omitempty"`
+	// The answers that were given in time, and the deadlines that passed without one.
+	InTime uint32 `protobuf:"varint,6,opt,name=in_time,json=inTime,proto3" json:"in_time,omitempty"`
+	Late   uint32 `protobuf:"varint,7,opt,name=late,proto3" json:"late,omitempty"`
+	// It is not known which machines are critical, so in_time and late say nothing.
+	DeadlinesUnknown bool `protobuf:"varint,8,opt,name=deadlines_unknown,json=deadlinesUnknown,proto3" json:"deadlines_unknown,omitempty"`
+	// Some tickets may be missing: they are withheld, erased, damaged or only on another controller.
+	Incomplete    bool `protobuf:"varint,9,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketCounts) Reset() {
+	*x = TicketCounts{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketCounts) ProtoMessage() {}
+
+func (x *TicketCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketCounts.ProtoReflect.Descriptor instead.
+func (*TicketCounts) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TicketCounts) GetOpened() uint32 {
+	if x != nil {
+		return x.Opened
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetClosed() uint32 {
+	if x != nil {
+		return x.Closed
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetStillOpen() uint32 {
+	if x != nil {
+		return x.StillOpen
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetFirstAnswers() uint32 {
+	if x != nil {
+		return x.FirstAnswers
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetFirstAnswerTime() int64 {
+	if x != nil {
+		return x.FirstAnswerTime
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetInTime() uint32 {
+	if x != nil {
+		return x.InTime
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetLate() uint32 {
+	if x != nil {
+		return x.Late
+	}
+	return 0
+}
+
+func (x *TicketCounts) GetDeadlinesUnknown() bool {
+	if x != nil {
+		return x.DeadlinesUnknown
+	}
+	return false
+}
+
+func (x *TicketCounts) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
 type TicketRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An id, or its beginning.
@@ -572,7 +765,7 @@ type TicketRequest struct {
 
 func (x *TicketRequest) Reset() {
 	*x = TicketRequest{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[4]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +777,7 @@ func (x *TicketRequest) String() string {
 func (*TicketRequest) ProtoMessage() {}
 
 func (x *TicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[4]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +790,7 @@ func (x *TicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketRequest.ProtoReflect.Descriptor instead.
 func (*TicketRequest) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{4}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TicketRequest) GetTicket() string {
@@ -623,7 +816,7 @@ type TicketRecord struct {
 
 func (x *TicketRecord) Reset() {
 	*x = TicketRecord{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[5]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +828,7 @@ func (x *TicketRecord) String() string {
 func (*TicketRecord) ProtoMessage() {}
 
 func (x *TicketRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[5]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +841,7 @@ func (x *TicketRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketRecord.ProtoReflect.Descriptor instead.
 func (*TicketRecord) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{5}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TicketRecord) GetEvent() *v1.Statement {
@@ -690,7 +883,7 @@ type TicketRecords struct {
 
 func (x *TicketRecords) Reset() {
 	*x = TicketRecords{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[6]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -702,7 +895,7 @@ func (x *TicketRecords) String() string {
 func (*TicketRecords) ProtoMessage() {}
 
 func (x *TicketRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[6]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -715,7 +908,7 @@ func (x *TicketRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketRecords.ProtoReflect.Descriptor instead.
 func (*TicketRecords) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{6}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TicketRecords) GetRecords() []*TicketRecord {
@@ -743,7 +936,7 @@ type StoredTicket struct {
 
 func (x *StoredTicket) Reset() {
 	*x = StoredTicket{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[7]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +948,7 @@ func (x *StoredTicket) String() string {
 func (*StoredTicket) ProtoMessage() {}
 
 func (x *StoredTicket) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[7]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +961,7 @@ func (x *StoredTicket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTicket.ProtoReflect.Descriptor instead.
 func (*StoredTicket) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{7}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StoredTicket) GetTicket() *Ticket {
@@ -797,7 +990,7 @@ type ExportTicketsRequest struct {
 
 func (x *ExportTicketsRequest) Reset() {
 	*x = ExportTicketsRequest{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +1002,7 @@ func (x *ExportTicketsRequest) String() string {
 func (*ExportTicketsRequest) ProtoMessage() {}
 
 func (x *ExportTicketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +1015,7 @@ func (x *ExportTicketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTicketsRequest.ProtoReflect.Descriptor instead.
 func (*ExportTicketsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{8}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExportTicketsRequest) GetCustomer() string {
@@ -850,7 +1043,7 @@ type ExportedTickets struct {
 
 func (x *ExportedTickets) Reset() {
 	*x = ExportedTickets{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +1055,7 @@ func (x *ExportedTickets) String() string {
 func (*ExportedTickets) ProtoMessage() {}
 
 func (x *ExportedTickets) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +1068,7 @@ func (x *ExportedTickets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedTickets.ProtoReflect.Descriptor instead.
 func (*ExportedTickets) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{9}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExportedTickets) GetRecords() []*TicketRecord {
@@ -901,7 +1094,7 @@ type TicketIndexRequest struct {
 
 func (x *TicketIndexRequest) Reset() {
 	*x = TicketIndexRequest{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -913,7 +1106,7 @@ func (x *TicketIndexRequest) String() string {
 func (*TicketIndexRequest) ProtoMessage() {}
 
 func (x *TicketIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -926,7 +1119,7 @@ func (x *TicketIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketIndexRequest.ProtoReflect.Descriptor instead.
 func (*TicketIndexRequest) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TicketIndexRequest) GetAfter() *v11.CatalogCursor {
@@ -949,7 +1142,7 @@ type TicketIndex struct {
 
 func (x *TicketIndex) Reset() {
 	*x = TicketIndex{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1154,7 @@ func (x *TicketIndex) String() string {
 func (*TicketIndex) ProtoMessage() {}
 
 func (x *TicketIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1167,7 @@ func (x *TicketIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketIndex.ProtoReflect.Descriptor instead.
 func (*TicketIndex) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TicketIndex) GetTickets() map[string]uint64 {
@@ -1008,7 +1201,7 @@ type TicketDigests struct {
 
 func (x *TicketDigests) Reset() {
 	*x = TicketDigests{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1213,7 @@ func (x *TicketDigests) String() string {
 func (*TicketDigests) ProtoMessage() {}
 
 func (x *TicketDigests) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1226,7 @@ func (x *TicketDigests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketDigests.ProtoReflect.Descriptor instead.
 func (*TicketDigests) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TicketDigests) GetTickets() map[string]uint64 {
@@ -1057,7 +1250,7 @@ type TicketNotice struct {
 
 func (x *TicketNotice) Reset() {
 	*x = TicketNotice{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1262,7 @@ func (x *TicketNotice) String() string {
 func (*TicketNotice) ProtoMessage() {}
 
 func (x *TicketNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1275,7 @@ func (x *TicketNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNotice.ProtoReflect.Descriptor instead.
 func (*TicketNotice) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{13}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TicketNotice) GetTicket() *Ticket {
@@ -1116,7 +1309,7 @@ type TicketNoticeResponse struct {
 
 func (x *TicketNoticeResponse) Reset() {
 	*x = TicketNoticeResponse{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1321,7 @@ func (x *TicketNoticeResponse) String() string {
 func (*TicketNoticeResponse) ProtoMessage() {}
 
 func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1334,7 @@ func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNoticeResponse.ProtoReflect.Descriptor instead.
 func (*TicketNoticeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{14}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TicketNoticeResponse) GetDone() bool {
@@ -1207,7 +1400,26 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\aoverdue\x18\x03 \x01(\rR\aoverdue\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x12\n" +
 	"\x04open\x18\x05 \x01(\rR\x04open\x12\x1a\n" +
-	"\bfiltered\x18\x06 \x01(\bR\bfiltered\"'\n" +
+	"\bfiltered\x18\x06 \x01(\bR\bfiltered\"\x8b\x01\n" +
+	"\x13CountTicketsRequest\x12\x16\n" +
+	"\x06reader\x18\x01 \x01(\tR\x06reader\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\x03R\x02to\x12\x1c\n" +
+	"\tcustomers\x18\x04 \x03(\tR\tcustomers\x12\x1a\n" +
+	"\bmachines\x18\x05 \x03(\tR\bmachines\"\xa8\x02\n" +
+	"\fTicketCounts\x12\x16\n" +
+	"\x06opened\x18\x01 \x01(\rR\x06opened\x12\x16\n" +
+	"\x06closed\x18\x02 \x01(\rR\x06closed\x12\x1d\n" +
+	"\n" +
+	"still_open\x18\x03 \x01(\rR\tstillOpen\x12#\n" +
+	"\rfirst_answers\x18\x04 \x01(\rR\ffirstAnswers\x12*\n" +
+	"\x11first_answer_time\x18\x05 \x01(\x03R\x0ffirstAnswerTime\x12\x17\n" +
+	"\ain_time\x18\x06 \x01(\rR\x06inTime\x12\x12\n" +
+	"\x04late\x18\a \x01(\rR\x04late\x12+\n" +
+	"\x11deadlines_unknown\x18\b \x01(\bR\x10deadlinesUnknown\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\t \x01(\bR\n" +
+	"incomplete\"'\n" +
 	"\rTicketRequest\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"\x88\x01\n" +
 	"\fTicketRecord\x12*\n" +
@@ -1253,7 +1465,7 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05Write\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\x90\x01\n" +
 	"\x0eRequestService\x12A\n" +
 	"\x04Mine\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1a.warren.desk.v1.TicketList\x12;\n" +
-	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\xc9\x04\n" +
+	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\x95\x05\n" +
 	"\x12TicketStoreService\x12G\n" +
 	"\x05Queue\x12\".warren.desk.v1.ListTicketsRequest\x1a\x1a.warren.desk.v1.TicketList\x12C\n" +
 	"\x04Read\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1c.warren.desk.v1.StoredTicket\x129\n" +
@@ -1262,7 +1474,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x03Own\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12H\n" +
 	"\x05Index\x12\".warren.desk.v1.TicketIndexRequest\x1a\x1b.warren.desk.v1.TicketIndex\x12E\n" +
 	"\x05Fetch\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12C\n" +
-	"\x05Alert\x12\x1b.warren.desk.v1.TicketEvent\x1a\x1d.warren.desk.v1.TicketRecords2c\n" +
+	"\x05Alert\x12\x1b.warren.desk.v1.TicketEvent\x1a\x1d.warren.desk.v1.TicketRecords\x12J\n" +
+	"\x05Count\x12#.warren.desk.v1.CountTicketsRequest\x1a\x1c.warren.desk.v1.TicketCounts2c\n" +
 	"\x13TicketNoticeService\x12L\n" +
 	"\x06Notify\x12\x1c.warren.desk.v1.TicketNotice\x1a$.warren.desk.v1.TicketNoticeResponseB\"Z warren/api/warren/desk/v1;deskv1b\x06proto3"
 
@@ -1278,72 +1491,76 @@ func file_warren_desk_v1_tickets_proto_rawDescGZIP() []byte {
 	return file_warren_desk_v1_tickets_proto_rawDescData
 }
 
-var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*TicketEvent)(nil),          // 0: warren.desk.v1.TicketEvent
 	(*Ticket)(nil),               // 1: warren.desk.v1.Ticket
 	(*ListTicketsRequest)(nil),   // 2: warren.desk.v1.ListTicketsRequest
 	(*TicketList)(nil),           // 3: warren.desk.v1.TicketList
-	(*TicketRequest)(nil),        // 4: warren.desk.v1.TicketRequest
-	(*TicketRecord)(nil),         // 5: warren.desk.v1.TicketRecord
-	(*TicketRecords)(nil),        // 6: warren.desk.v1.TicketRecords
-	(*StoredTicket)(nil),         // 7: warren.desk.v1.StoredTicket
-	(*ExportTicketsRequest)(nil), // 8: warren.desk.v1.ExportTicketsRequest
-	(*ExportedTickets)(nil),      // 9: warren.desk.v1.ExportedTickets
-	(*TicketIndexRequest)(nil),   // 10: warren.desk.v1.TicketIndexRequest
-	(*TicketIndex)(nil),          // 11: warren.desk.v1.TicketIndex
-	(*TicketDigests)(nil),        // 12: warren.desk.v1.TicketDigests
-	(*TicketNotice)(nil),         // 13: warren.desk.v1.TicketNotice
-	(*TicketNoticeResponse)(nil), // 14: warren.desk.v1.TicketNoticeResponse
-	nil,                          // 15: warren.desk.v1.TicketIndex.TicketsEntry
-	nil,                          // 16: warren.desk.v1.TicketDigests.TicketsEntry
-	(*v1.Statement)(nil),         // 17: warren.v1.Statement
-	(*v11.CatalogCursor)(nil),    // 18: warren.fleet.v1.CatalogCursor
+	(*CountTicketsRequest)(nil),  // 4: warren.desk.v1.CountTicketsRequest
+	(*TicketCounts)(nil),         // 5: warren.desk.v1.TicketCounts
+	(*TicketRequest)(nil),        // 6: warren.desk.v1.TicketRequest
+	(*TicketRecord)(nil),         // 7: warren.desk.v1.TicketRecord
+	(*TicketRecords)(nil),        // 8: warren.desk.v1.TicketRecords
+	(*StoredTicket)(nil),         // 9: warren.desk.v1.StoredTicket
+	(*ExportTicketsRequest)(nil), // 10: warren.desk.v1.ExportTicketsRequest
+	(*ExportedTickets)(nil),      // 11: warren.desk.v1.ExportedTickets
+	(*TicketIndexRequest)(nil),   // 12: warren.desk.v1.TicketIndexRequest
+	(*TicketIndex)(nil),          // 13: warren.desk.v1.TicketIndex
+	(*TicketDigests)(nil),        // 14: warren.desk.v1.TicketDigests
+	(*TicketNotice)(nil),         // 15: warren.desk.v1.TicketNotice
+	(*TicketNoticeResponse)(nil), // 16: warren.desk.v1.TicketNoticeResponse
+	nil,                          // 17: warren.desk.v1.TicketIndex.TicketsEntry
+	nil,                          // 18: warren.desk.v1.TicketDigests.TicketsEntry
+	(*v1.Statement)(nil),         // 19: warren.v1.Statement
+	(*v11.CatalogCursor)(nil),    // 20: warren.fleet.v1.CatalogCursor
 }
 var file_warren_desk_v1_tickets_proto_depIdxs = []int32{
 	0,  // 0: warren.desk.v1.Ticket.opening:type_name -> warren.desk.v1.TicketEvent
 	0,  // 1: warren.desk.v1.Ticket.timeline:type_name -> warren.desk.v1.TicketEvent
 	1,  // 2: warren.desk.v1.TicketList.tickets:type_name -> warren.desk.v1.Ticket
-	17, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
-	5,  // 4: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
+	19, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
+	7,  // 4: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
 	1,  // 5: warren.desk.v1.StoredTicket.ticket:type_name -> warren.desk.v1.Ticket
-	5,  // 6: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
-	5,  // 7: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
-	18, // 8: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	15, // 9: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
-	18, // 10: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	16, // 11: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
+	7,  // 6: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
+	7,  // 7: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
+	20, // 8: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	17, // 9: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
+	20, // 10: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	18, // 11: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
 	1,  // 12: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
 	2,  // 13: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
-	4,  // 14: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
+	6,  // 14: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
 	0,  // 15: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
-	4,  // 16: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
+	6,  // 16: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
 	0,  // 17: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
 	2,  // 18: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
-	4,  // 19: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
-	17, // 20: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
-	8,  // 21: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
-	12, // 22: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
-	10, // 23: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
-	12, // 24: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
+	6,  // 19: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
+	19, // 20: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
+	10, // 21: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
+	14, // 22: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
+	12, // 23: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
+	14, // 24: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
 	0,  // 25: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
-	13, // 26: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
-	3,  // 27: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
-	1,  // 28: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
-	1,  // 29: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
-	3,  // 30: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
-	1,  // 31: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
-	3,  // 32: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
-	7,  // 33: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
-	7,  // 34: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
-	9,  // 35: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
-	6,  // 36: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
-	11, // 37: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
-	6,  // 38: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
-	6,  // 39: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
-	14, // 40: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
-	27, // [27:41] is the sub-list for method output_type
-	13, // [13:27] is the sub-list for method input_type
+	4,  // 26: warren.desk.v1.TicketStoreService.Count:input_type -> warren.desk.v1.CountTicketsRequest
+	15, // 27: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
+	3,  // 28: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
+	1,  // 29: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
+	1,  // 30: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
+	3,  // 31: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
+	1,  // 32: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
+	3,  // 33: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
+	9,  // 34: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
+	9,  // 35: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
+	11, // 36: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
+	8,  // 37: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
+	13, // 38: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
+	8,  // 39: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
+	8,  // 40: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
+	5,  // 41: warren.desk.v1.TicketStoreService.Count:output_type -> warren.desk.v1.TicketCounts
+	16, // 42: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
+	28, // [28:43] is the sub-list for method output_type
+	13, // [13:28] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -1360,7 +1577,7 @@ func file_warren_desk_v1_tickets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_desk_v1_tickets_proto_rawDesc), len(file_warren_desk_v1_tickets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

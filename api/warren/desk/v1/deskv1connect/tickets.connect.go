@@ -58,6 +58,8 @@ const (
 	TicketStoreServiceFetchProcedure = "/warren.desk.v1.TicketStoreService/Fetch"
 	// TicketStoreServiceAlertProcedure is the procedure name of the TicketStoreService's Alert RPC.
 	TicketStoreServiceAlertProcedure = "/warren.desk.v1.TicketStoreService/Alert"
+	// TicketStoreServiceCountProcedure is the procedure name of the TicketStoreService's Count RPC.
+	TicketStoreServiceCountProcedure = "/warren.desk.v1.TicketStoreService/Count"
 	// TicketNoticeServiceNotifyProcedure is the procedure name of the TicketNoticeService's Notify RPC.
 	TicketNoticeServiceNotifyProcedure = "/warren.desk.v1.TicketNoticeService/Notify"
 )
@@ -367,6 +369,13 @@ var (
 			Procedure:  TicketStoreServiceAlertProcedure,
 		}
 	})
+	ticketStoreServiceCountSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Count"),
+			Procedure:  TicketStoreServiceCountProcedure,
+		}
+	})
 )
 
 // TicketStoreServiceClient is a client for the warren.desk.v1.TicketStoreService service.
@@ -385,6 +394,8 @@ type TicketStoreServiceClient interface {
 	Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Alert takes an event about an alert from this controller's notifier, and signs it.
 	Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error)
+	// Count gives this controller's monthly report the figures of a period.
+	Count(context.Context, *v1.CountTicketsRequest) (*v1.TicketCounts, error)
 }
 
 // NewTicketStoreServiceClient constructs a client for the warren.desk.v1.TicketStoreService
@@ -409,6 +420,8 @@ type TicketStoreServiceHandler interface {
 	Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Alert takes an event about an alert from this controller's notifier, and signs it.
 	Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error)
+	// Count gives this controller's monthly report the figures of a period.
+	Count(context.Context, *v1.CountTicketsRequest) (*v1.TicketCounts, error)
 }
 
 // RegisterTicketStoreServiceHandler registers svc as the warren.desk.v1.TicketStoreService
@@ -424,6 +437,7 @@ func RegisterTicketStoreServiceHandler(server *connect.Server, svc TicketStoreSe
 		connect.Method{Spec: ticketStoreServiceIndexSpec(), Handler: adapter.index},
 		connect.Method{Spec: ticketStoreServiceFetchSpec(), Handler: adapter.fetch},
 		connect.Method{Spec: ticketStoreServiceAlertSpec(), Handler: adapter.alert},
+		connect.Method{Spec: ticketStoreServiceCountSpec(), Handler: adapter.count},
 	)
 }
 
@@ -460,6 +474,10 @@ func (UnimplementedTicketStoreServiceHandler) Fetch(context.Context, *v1.TicketD
 
 func (UnimplementedTicketStoreServiceHandler) Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Alert is not implemented")
+}
+
+func (UnimplementedTicketStoreServiceHandler) Count(context.Context, *v1.CountTicketsRequest) (*v1.TicketCounts, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Count is not implemented")
 }
 
 type ticketStoreServiceClient struct {
@@ -525,6 +543,14 @@ func (c *ticketStoreServiceClient) Fetch(ctx context.Context, req *v1.TicketDige
 func (c *ticketStoreServiceClient) Alert(ctx context.Context, req *v1.TicketEvent) (*v1.TicketRecords, error) {
 	var res v1.TicketRecords
 	if err := c.client.CallUnary(ctx, ticketStoreServiceAlertSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Count(ctx context.Context, req *v1.CountTicketsRequest) (*v1.TicketCounts, error) {
+	var res v1.TicketCounts
+	if err := c.client.CallUnary(ctx, ticketStoreServiceCountSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -622,6 +648,18 @@ func (h ticketStoreServiceHandler) alert(ctx context.Context, _ connect.Spec, st
 		return err
 	}
 	res, err := h.svc.Alert(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) count(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CountTicketsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Count(ctx, &req)
 	if err != nil {
 		return err
 	}
