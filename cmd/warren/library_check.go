@@ -81,6 +81,7 @@ func (a *app) scriptToTest(ctx context.Context, c *client.Local, word string) (s
 	} else {
 		s, err = getScript(ctx, c, word)
 	}
+	a.warnOfScript(s)
 	switch {
 	case err != nil:
 		return nil, false, err

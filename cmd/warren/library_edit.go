@@ -42,6 +42,7 @@ func (a *app) putScript(ctx context.Context, c *client.Local, req *jobv1.PutScri
 		return err
 	}
 	s := r.GetScript()
+	a.warnOfScript(s)
 	switch {
 	case a.json:
 		return a.printJSON(struct {
@@ -57,6 +58,12 @@ func (a *app) putScript(ctx context.Context, c *client.Local, req *jobv1.PutScri
 		a.say("Saved version %d of %s. To run it: %s run SELECTOR --library %[2]s", s.GetVersion(), s.GetName(), a.self())
 	}
 	return nil
+}
+
+func (a *app) warnOfScript(s *jobv1.LibraryScript) {
+	if s.GetWarning() != "" {
+		a.say("warning: %s: %s", cmp.Or(s.GetName(), "the script"), printable(s.GetWarning()))
+	}
 }
 
 func newScriptAdd(a *app) *cobra.Command {

@@ -68,7 +68,7 @@ The exit code is 1 if a script could not be imported.`,
 			}
 			for _, f := range files {
 				line, err := paced(ctx, notice, func() (importedJSON, error) {
-					return importFile(ctx, c, f, &jobv1.PutScriptRequest{DryRun: dry, TakeOver: takeOver, Customer: code})
+					return a.importFile(ctx, c, f, &jobv1.PutScriptRequest{DryRun: dry, TakeOver: takeOver, Customer: code})
 				})
 				if err != nil {
 					if len(report) > 0 {
@@ -109,7 +109,7 @@ func paced[T any](ctx context.Context, waiting func(), call func() (T, error)) (
 }
 
 // importFile returns an error only where the next file would fare no better.
-func importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *jobv1.PutScriptRequest) (importedJSON, error) {
+func (a *app) importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *jobv1.PutScriptRequest) (importedJSON, error) {
 	line := importedJSON{File: f.Path, Name: f.Name, Outcome: importFailed, Reason: f.Skipped}
 	if f.Skipped != "" {
 		if !f.Faulty {
@@ -123,6 +123,7 @@ func importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *
 	r, err := c.Scripts.Put(ctx, req)
 	switch kind := fault.KindOf(err); {
 	case err == nil:
+		a.warnOfScript(r.GetScript())
 		line.Outcome = r.GetOutcome()
 		line.Version = r.GetScript().GetVersion()
 	case kind == fault.Invalid, kind == fault.Conflict, kind == fault.Denied && fault.Of(err).Reason == client.OthersScript:

@@ -31,3 +31,22 @@ func TestDescriptionsOfWindowsScripts(t *testing.T) {
 		}
 	}
 }
+
+func TestANearMissOfTheHeaderGetsAWarning(t *testing.T) {
+	for line, warns := range map[string]bool{
+		"# -- warren": true, "#\u2014 Warren \u2014": true, "## --- warren": true, "# --- warren:": true, "REM --- warren": true,
+		"# --- warren": false, "# warren": false, "# - warren restarts it": false,
+	} {
+		s, err := Parse(".sh", "#!/bin/sh\n"+line+"\n# user: root\n# ---\n")
+		if err != nil || strings.HasPrefix(s.GetWarning(), "line 2 begins no header") != warns {
+			t.Errorf("%q: %q, %v", line, s.GetWarning(), err)
+		}
+	}
+}
+
+func TestDecomposedAccentsDoNotMakeANameTooLong(t *testing.T) {
+	s, err := Parse(".sh", "# --- warren\n# tests:\n#   - name: "+strings.Repeat("e\u0301", 32)+"\n# ---\n")
+	if err != nil || s.GetTests()[0].GetName() != strings.Repeat("\u00e9", 32) {
+		t.Errorf("%v, %v", s, err)
+	}
+}

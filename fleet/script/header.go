@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/text/unicode/norm"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
@@ -45,6 +47,7 @@ func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 	}
 	if s.Declared = root != nil; !s.Declared {
 		s.Description = describe(lines)
+		s.Warning = warnOfNearHeader(lines)
 		return s, nil
 	}
 	var r reader
@@ -81,6 +84,17 @@ func fence(line string) (label string, ok bool) {
 	comment, isComment := strings.CutPrefix(strings.TrimSpace(line), "#")
 	label, ok = strings.CutPrefix(strings.TrimSpace(comment), "---")
 	return strings.ToLower(strings.TrimSpace(strings.Trim(label, "-"))), isComment && ok
+}
+
+// warnOfNearHeader names a line that was probably meant to begin a header, such as one with two
+// dashes, or with the long dash that a word processor makes of three.
+func warnOfNearHeader(lines []string) string {
+	nearFence := regexp.MustCompile(`(?i)^[\s\pZ]*(#*|//|::|@?rem)[\s\pZ]*[\p{Pd}=_]+[\s\pZ]*warren[\s\pZ\p{Pd}=_:]*$`)
+	at := slices.IndexFunc(lines, nearFence.MatchString)
+	if at < 0 {
+		return ""
+	}
+	return fmt.Sprintf("line %d begins no header, so the lines after it set no user and no parameters: write it as # --- warren", at+1)
 }
 
 // header returns the YAML between the fences, with the line numbers of the file. It is
@@ -184,6 +198,7 @@ func (r *reader) texts(n *yaml.Node) (out []string) {
 func (r *reader) line(n *yaml.Node, longest int) string {
 	joiners := strings.NewReplacer("\u200c", "", "\u200d", "") // of emoji and Persian; they count as not printable
 	text := strings.Join(strings.Fields(joiners.Replace(r.text(n))), " ")
+	text = norm.NFC.String(text) // a letter with a separate accent would count as more bytes
 	if !identity.ValidText(text, longest) {
 		r.fail(n, "expected at most %d bytes of printable text", longest)
 	}

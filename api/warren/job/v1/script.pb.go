@@ -109,7 +109,9 @@ type LibraryScript struct {
 	System string `protobuf:"bytes,15,opt,name=system,proto3" json:"system,omitempty"`
 	// The code of the customer on whose machines alone it runs, or "*" where it is for every
 	// technician.
-	Customer      string `protobuf:"bytes,16,opt,name=customer,proto3" json:"customer,omitempty"`
+	Customer string `protobuf:"bytes,16,opt,name=customer,proto3" json:"customer,omitempty"`
+	// What its author may not have meant, in English; usually empty.
+	Warning       string `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +254,13 @@ func (x *LibraryScript) GetSystem() string {
 func (x *LibraryScript) GetCustomer() string {
 	if x != nil {
 		return x.Customer
+	}
+	return ""
+}
+
+func (x *LibraryScript) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -922,7 +931,7 @@ const file_warren_job_v1_script_proto_rawDesc = "" +
 	"\x1awarren/job/v1/script.proto\x12\rwarren.job.v1\x1a\x1cwarren/job/v1/manifest.proto\"@\n" +
 	"\fStoredScript\x12\x1c\n" +
 	"\textension\x18\x01 \x01(\tR\textension\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\fR\x04text\"\xe0\x03\n" +
+	"\x04text\x18\x02 \x01(\fR\x04text\"\xfa\x03\n" +
 	"\rLibraryScript\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
@@ -942,7 +951,8 @@ const file_warren_job_v1_script_proto_rawDesc = "" +
 	"\aproblem\x18\r \x01(\tR\aproblem\x12\x1a\n" +
 	"\bdeclared\x18\x0e \x01(\bR\bdeclared\x12\x16\n" +
 	"\x06system\x18\x0f \x01(\tR\x06system\x12\x1a\n" +
-	"\bcustomer\x18\x10 \x01(\tR\bcustomer\"\xba\x01\n" +
+	"\bcustomer\x18\x10 \x01(\tR\bcustomer\x12\x18\n" +
+	"\awarning\x18\x11 \x01(\tR\awarning\"\xba\x01\n" +
 	"\x0fScriptParameter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1a\n" +
