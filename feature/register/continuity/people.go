@@ -36,7 +36,7 @@ func (c *chapter) writeAccess() {
 			add(site, joinNonEmpty(", ", withPhones...), directions)
 		}
 		if len(holders) == 0 {
-			c.addGap("no_key_holder", site, nil, c.T("Nobody is named who holds keys to %s.", "Für %s ist niemand mit Schlüsseln genannt.", name),
+			c.addGap("no_key_holder", site, nil, c.T("%s has no key holder.", "Für %s fehlt ein Schlüsselinhaber.", name),
 				c.T("Name the key holders in a runbook of the site.", "Nennen Sie die Personen in einer Anleitung des Standorts."))
 		}
 		if directions == "" {

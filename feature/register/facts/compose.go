@@ -168,8 +168,26 @@ func classOf(s *fleetv1.DeviceSummary) string {
 	return cmp.Or(s.GetInventory().GetClass(), s.GetRecord().GetAgentless().GetClass())
 }
 
-// KindOf returns the kind of component that a summary describes. s may be nil.
+// KindOf returns the kind of component that a summary describes. s may be nil. The tags laptop and desk
+// overrule what a machine reports, unless it is also tagged as a server. A portable one may stand on a desk.
 func KindOf(s *fleetv1.DeviceSummary) string {
+	reported := reportedKind(s)
+	isPortable := reported == "laptop" || reported == "tablet"
+	isComputer := classOf(s) == "" || classOf(s) == "vm"
+
+	switch tags := s.GetRecord().GetTags(); {
+	case slices.Contains(tags, "server"), isPortable, !isComputer:
+		return reported
+	case slices.Contains(tags, "laptop"):
+		return "laptop"
+	case slices.Contains(tags, "desk"):
+		return "desktop"
+	}
+	return reported
+}
+
+// reportedKind is the kind by a device's class and hardware.
+func reportedKind(s *fleetv1.DeviceSummary) string {
 	hardware := s.GetInventory().GetHardware()
 	switch class := classOf(s); {
 	case class == "switch", class == "router", class == "firewall", class == "access point":

@@ -224,10 +224,10 @@ name: item name, bezeichnung, title, titel
 note: notes, comment, comments, remark, remarks, bemerkung, bemerkungen, notiz, notizen, kommentar, kommentare, anmerkung, anmerkungen, hinweis, asset notes, description, beschreibung
 reference: referenz, external id
 vendor: supplier, lieferant, anbieter, provider, reseller, händler, vendor name, supplier name, vertragspartner, dienstleister, purchased from
-manufacturer: hersteller, make, brand, marke, manufacturers, publisher, maker
+manufacturer: hersteller, make, brand, marke, manufacturers, publisher, maker, device make, device manufacturer, system manufacturer
 category: kategorie, type, typ, art
 department: abteilung, dept, team, bereich
-location: standort, locations, site, ort, default location, office, büro, physical location
+location: standort, locations, site, ort, default location, office, büro, physical location, site name, location name
 cost: purchase cost, price, purchase price, preis, kosten, kaufpreis, anschaffungskosten, anschaffungspreis, anschaffungswert, einkaufspreis, costs, amount, betrag, fee, gebühr, value?, wert?
 state: status, zustand, current status, device status, gerätestatus, status label, asset status, state name
 email: email address, mail, e-mail-adresse, mailadresse, work email, primary email, emails, user principal name, upn
@@ -243,10 +243,11 @@ func tableHeadings(table string) string {
 	switch table {
 	case book.Components:
 		return `
-name: asset name, device name, computer name, item name, hostname, bezeichnung, gerätename, computername, rechnername, display name, component, komponente, device, gerät, asset, item, computer, host, machine
+name: asset name, device name, computer name, item name, hostname, bezeichnung, gerätename, computername, rechnername, display name, component, komponente, device, gerät, asset, item, computer, host, machine, machine name, system name, agent name
 tag: asset tag, inventory number, inventarnummer, inventarnr, inventory no, inventory tag, inventory id, asset number, asset no, asset id, tag number, tag no, invnr, inv no, anlagennummer, inventar, otherserial, barcode
 serial: serial number, seriennummer, serial no, seriennr, serial nr, s/n, service tag, asset serial, device serial number, serial num
-model: modell, model name, models, asset model, device model, modellbezeichnung, model number, model no
+model: modell, model name, models, asset model, device model, modellbezeichnung, model number, model no, make model, make and model, system model
+kind: monitoring type?
 category: kategorie, asset type, asset type name, role, device role, type, typ, device type, gerätetyp, geräteart, art, types, chassis type
 holder: checked out to email, primary user email address, primary user upn, user email, assigned to email, email, email address, assigned to, checked out to, checked out, assigned user, user, primary user, primary user display name, used by, employee, benutzer, nutzer, anwender, mitarbeiter, zugewiesen an, besitzer, herausgegeben an, full name, checked out to full name, checked out to name, assigned to name, assignee, issued to, given to, allocated to, loaned to, lent to, borrower, current user, custodian, employee name, ausgegeben an, verliehen an, ausgeliehen an, genutzt von, inhaber, mitarbeitername
 first_name: checked out to first name

@@ -48,6 +48,12 @@ func TestRules(t *testing.T) {
 
 		// Columns.
 		{
+			"headings of other remote management products", "components", "hostname,site_name,make_model,Device Make,monitoring_type\na,Quay Street,Tower 5,Example,workstation\n",
+			"1 new", "name|location|model|manufacturer|kind",
+			[]string{"a|Quay Street|Tower 5|Example|desktop"},
+			nil,
+		},
+		{
 			"chosen columns", "components", "Ding,Wo,Name,Junk\na,Office,b,c\n", "1 new", "name|location|Name|Junk",
 			[]string{"a|Office|b|"},
 			mapping("ding", "name", "Wo", "Standort", "Junk", ""),

@@ -76,7 +76,7 @@ func (v *survey) document(r *registerv1.SavingsResponse) report.Document {
 	evidence := v.T("Evidence", "Begründung")
 	overview := report.Section{
 		Title: v.T("Overview", "Übersicht"), Numeric: []int{1, 2, 3, 4},
-		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not judged", "Nicht beurteilt"), saving, oneOff},
+		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not enough data", "Zu wenig Daten"), saving, oneOff},
 		Note: v.T("Only recurring costs can be saved; one-off costs are purchases that are paid. An amount counts where it first appears. What a change itself costs is not included.",
 			"Einsparen lassen sich nur laufende Kosten; einmalige Kosten sind bezahlte Käufe. Ein Betrag zählt dort, wo er zuerst vorkommt. Was eine Umstellung selbst kostet, ist nicht enthalten."),
 	}

@@ -120,7 +120,7 @@ export const continuity = {
 		for (const text of ["Kim <b>Keys</b> (+41 44 555 01 01)", "Back door, then rack 2.", "Quote line 4711.", "ledger-root", "Start the server.", "2 days after"]) {
 			await visible(page, text);
 		}
-		await visible(page.getByRole("region", { name: "Gaps" }), "Nobody is named who holds keys to Paris");
+		await visible(page.getByRole("region", { name: "Gaps" }), "Paris has no key holder");
 		await page.getByRole("row", { name: /^1 Uplink/ }).waitFor();
 		await page.getByRole("row", { name: /^2 Ledger/ }).waitFor();
 		await s.show(page, "continuity");
