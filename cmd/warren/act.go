@@ -220,7 +220,7 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 	if j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
 		a.say("Created. It starts once another admin has run: warren job approve %s", id)
 	} else {
-		a.say("Created. Follow it with: %s job show %s", a.self(), id)
+		a.say("Created the job, and did not wait for its result. To see that: %s job show %s --wait", a.self(), id)
 	}
 	_, err = fmt.Fprintln(a.out, id)
 	return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -20,6 +21,8 @@ type commandGroup struct {
 	// daily are the commands that "warren --help" shows. It has to fit 60 lines.
 	daily []*cobra.Command
 	other []*cobra.Command
+	// related names the commands of other groups that this group's own help lists too.
+	related []string
 }
 
 type commandGroups []commandGroup
@@ -58,12 +61,11 @@ func (groups commandGroups) topics() string {
 func (groups commandGroups) writeDaily(w io.Writer, root *cobra.Command) error {
 	var b strings.Builder
 	b.WriteString("Usage: warren [--state DIR] [--json] [--yes] COMMAND\n")
-	b.WriteString("\nExamples:\n" + root.Example + "\n")
+	b.WriteString("Examples:\n" + root.Example + "\n")
 	for _, g := range groups {
 		writeCommands(&b, g.title+":", g.daily)
 	}
-	b.WriteString("\n\"warren help all\" lists every command, \"warren help monitoring\" those of one\n")
-	b.WriteString("group, and \"warren COMMAND --help\" explains a command.\n")
+	b.WriteString("\nMore: warren help all, warren help GROUP, warren COMMAND --help\n")
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -92,7 +94,7 @@ func (groups commandGroups) help(root *cobra.Command, words []string) error {
 		return nil
 	}
 	unknown := fault.New(fault.Invalid, "there is no command or group %q", strings.Join(words, " "))
-	if near := nearestCommand(root, words[0]); near != "" {
+	if near := cmp.Or(otherWords()[topic], nearestCommand(root, words[0])); near != "" {
 		return unknown.Try("warren help %s", near)
 	}
 	return unknown.Try("warren help all")
@@ -100,8 +102,15 @@ func (groups commandGroups) help(root *cobra.Command, words []string) error {
 
 // write lists all commands of the group, alone or below the help of the command with the group's name.
 func (g commandGroup) write(root *cobra.Command, belowCommand bool) error {
+	commands := commandsOf(root, g.title)
+	for _, command := range root.Commands() {
+		if slices.Contains(g.related, command.Name()) {
+			commands = append(commands, command)
+		}
+	}
+
 	var b strings.Builder
-	writeCommands(&b, g.title+":", commandsOf(root, g.title))
+	writeCommands(&b, g.title+":", commands)
 	text := b.String()
 	if !belowCommand {
 		text = strings.TrimPrefix(text, "\n") + fmt.Sprintf(moreHelp, root.Name())

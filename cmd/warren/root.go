@@ -105,6 +105,14 @@ func allCommands(a *app) commandGroups {
 		daily: commands(newConsole, newStatus),
 		other: commands(newDemo),
 	}, {
+		topic: "tickets", title: "Tickets",
+		daily: commands(newTickets),
+	}, {
+		topic: "monitoring", title: "Monitoring",
+		daily:   commands(newAlerts, newReport),
+		other:   commands(newTop, newQuery, newPosture, newStorage),
+		related: []string{"tickets"},
+	}, {
 		topic: "customers", title: "Customers",
 		daily: commands(newCustomers),
 	}, {
@@ -112,21 +120,27 @@ func allCommands(a *app) commandGroups {
 		daily: commands(newDevices, newDevice, newDiscover, newSources),
 		other: commands(newSearches, newSensors, newVMs, newGateway, newPeers, newPing, newNames),
 	}, {
-		topic: "register", title: "Register",
-		daily: commands(newRegister, newDue, newSnapshots),
-		other: commands(newAssess, newLoans, newContinuity, newSecrets, newCrisis),
+		topic: "patches", title: "Patches",
+		daily: commands(newPatches),
 	}, {
-		topic: "monitoring", title: "Monitoring",
-		daily: commands(newAlerts, newTickets, newTop, newReport),
-		other: commands(newQuery, newPosture, newStorage),
+		topic: "backups", title: "Backups",
+		daily:   commands(newSnapshots),
+		other:   commands(newContinuity),
+		related: []string{"backup", "restore"},
 	}, {
 		topic: "remote-access", title: "Remote access",
 		daily: commands(newShell, newDesktop, newCp, newForward),
 		other: commands(newAssist, newSocks, newForwards, newProxy, newSSHConfig, newSessions),
 	}, {
 		topic: "automation", title: "Automation",
-		daily: commands(newRun, newJob, newPatches),
-		other: commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate),
+		daily:   commands(newRun, newJob),
+		other:   commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate),
+		related: []string{"patches"},
+	}, {
+		topic: "register", title: "Register",
+		daily:   commands(newRegister, newDue),
+		other:   commands(newAssess, newLoans, newSecrets, newCrisis),
+		related: []string{"snapshots", "continuity"},
 	}, {
 		topic: "administration", title: "Administration",
 		daily: commands(newInvite, newApprove, newPolicy),
@@ -196,7 +210,8 @@ func otherWords() map[string]string {
 		"logs": "audit", "log": "audit", "acl": "policy", "rm": "revoke", "remove": "revoke", "delete": "revoke", "accept": "approve",
 		"deny": "reject", "web": "console", "ui": "console", "logout": "leave", "add": "invite", "scp": "cp", "copy": "cp",
 		"routes": "gateway routes", "sites": "gateway sites", "adopt": "gateway adopt", "exit-node": "gateway exit", "dns": "names",
-		"upgrade": "update", "self-update": "update",
+		"upgrade": "update", "self-update": "update", "backups": "snapshots", "import": "register import", "assets": "register",
+		"desk": "tickets", "helpdesk": "tickets", "help-desk": "tickets", "updates": "patches", "passwords": "secrets",
 	}
 }
 

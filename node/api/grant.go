@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,10 +66,18 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 
 	applied, err := s.Apply(ctx, &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: revision, DryRun: req.GetDryRun()})
 	if err != nil {
-		return nil, err
+		return nil, withoutPosition(err)
 	}
 	out.Revision = applied.GetRevision()
 	return out, nil
+}
+
+// withoutPosition drops the line and column from a mistake in a policy whose text the user has not written.
+func withoutPosition(err error) error {
+	if mistake, ok := errors.AsType[*policy.Error](err); ok {
+		return fault.New(fault.Invalid, "%s", mistake.Msg).Try("warren technicians grant --help, or warren policy show")
+	}
+	return err
 }
 
 // resolveDestinations replaces customers' names in the selectors by their codes. It also returns a
