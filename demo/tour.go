@@ -125,7 +125,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 	build := inOrder(
 		t.announce("Creating the provider's mesh and two customers"),
 		t.found,
-		together(inOrder(t.addCustomers(), t.addContracts()), t.planBackup, t.setUpAlerts),
+		together(inOrder(t.addCustomers(), together(t.addContracts(), t.addPeople())), t.planBackup, t.setUpAlerts),
 		t.announce("Starting the machines, each with a week of generated readings"),
 		together(enrolments...),
 		t.startGateways,
@@ -135,7 +135,10 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 			inOrder(
 				t.awaitDevices,
 				t.announce("Doing the morning's work"),
-				together(t.addWarranties(), t.runJobs, t.recordTerminal, t.publishName, t.awaitFirstAlert),
+				together(
+					inOrder(t.addWarranties(), t.addOperations()), t.addSecrets, t.addScripts, t.askForHelp(),
+					t.runJobs, inOrder(t.recordTerminal, t.leaveTerminalOpen), t.publishName, t.awaitFirstAlert,
+				),
 				t.founder.command("technicians", "grant", tourManager, "--on", "customer:"+dental, "--manage", "--tag", "desk", "--site", "Quay Street"),
 				t.addVoters(), // last, since every change is slower with three voters
 			),
@@ -161,14 +164,22 @@ func (t *tour) addProcesses() error {
 	if err != nil {
 		return err
 	}
-	apt, err := simulateApt(filepath.Join(t.cfg.Dir, "apt"))
+	apt, err := simulateApt(filepath.Join(t.cfg.Dir, "apt"), mainSuite)
 	if err != nil {
 		return err
 	}
+	behindApt, err := simulateApt(filepath.Join(t.cfg.Dir, "apt-behind"), securitySuite)
+	if err != nil {
+		return err
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i, m := range machines {
 		p := &process{demo: t.Demo, name: m.name, role: m.role, dir: filepath.Join(t.cfg.Dir, m.name), port: ports[i], env: []string{apt}}
+		if m.tag == "desk" {
+			p.env = []string{behindApt}
+		}
 		t.members[m.name] = p
 		t.nodes = append(t.nodes, p)
 	}

@@ -38,42 +38,6 @@ func await(ctx context.Context, what string, try step) error {
 	}
 }
 
-// dateIn returns the date that lies some months and days from today.
-func dateIn(months, days int) string {
-	return time.Now().AddDate(0, months, days).Format(time.DateOnly)
-}
-
-// setRows writes rows of a customer's register. A row is the arguments of warren register set,
-// separated by "|".
-func (t *tour) setRows(customer string, rows ...string) step {
-	var steps []step
-	for _, row := range rows {
-		args := strings.Split(row+"|note=Invented for the demo.", "|")
-		steps = append(steps, t.founder.command(slices.Concat([]string{"register", "set", "--customer", customer}, args)...))
-	}
-	return inOrder(steps...)
-}
-
-// addContracts gives each customer a contract. Notice for the bakery's is due in about 19 days.
-func (t *tour) addContracts() step {
-	return together(
-		t.setRows(dental,
-			"vendors|name=Brightdent Software|phone=020 7946 0815",
-			"contracts|name=Practice software|kind=licence|vendor=Brightdent Software|cost=EUR 2340|billed=yearly|expires="+dateIn(0, 75)),
-		t.setRows(bakery,
-			"vendors|name=Citylink Fibre|phone=020 7946 0500",
-			"contracts|name=Fibre line|vendor=Citylink Fibre|start="+dateIn(-21, 20)+"|term_months=24|renews_months=12|notice=3 months|cost=EUR 89|billed=monthly"),
-	)
-}
-
-// addWarranties completes the rows that the register has of the dental practice's devices.
-func (t *tour) addWarranties() step {
-	return t.setRows(dental,
-		"components|dental-server|location=Server cupboard|bought="+dateIn(-34, 0)+"|cost=EUR 3900|warranty_ends="+dateIn(2, 0),
-		"components|"+tourSwitch+"|location=Server cupboard|bought="+dateIn(-20, 0)+"|cost=EUR 420|warranty_ends="+dateIn(40, 0),
-		"components|"+tourPrinter+"|location=Reception|bought="+dateIn(-15, 0)+"|cost=EUR 640|warranty_ends="+dateIn(9, 0))
-}
-
 // hostRules are the alert rules that a real fault of this computer would raise on every node.
 func hostRules() []string {
 	return []string{

@@ -19,10 +19,13 @@ const simulatedSources = `deb [arch=all trusted=yes] file:/simulated stable main
 deb [arch=all trusted=yes] file:/simulated stable-security main
 `
 
-// simulateApt writes a configuration and package lists with which apt finds one update, and
+// The suites from which the one update can come.
+const mainSuite, securitySuite = "stable", "stable-security"
+
+// simulateApt writes a configuration and package lists with which apt finds one update in a suite, and
 // returns the setting that leads a node to them. With this computer's real lists, every node
 // would take a processor for seconds, and report the same missing updates.
-func simulateApt(dir string) (env string, err error) {
+func simulateApt(dir, suite string) (env string, err error) {
 	if err := os.MkdirAll(filepath.Join(dir, "lists"), 0o700); err != nil {
 		return "", err
 	}
@@ -33,14 +36,18 @@ Dir::State::status "%[1]s/status";
 Dir::Cache::pkgcache "";
 Dir::Cache::srcpkgcache "";
 `, dir)
-	for name, text := range map[string]string{
-		"apt.conf":     config,
-		"sources.list": simulatedSources,
-		"status":       fmt.Sprintf(simulatedPackage, "1.0") + "Status: install ok installed\n",
+	listOf := func(suite string) string { return "lists/_simulated_dists_" + suite + "_main_binary-all_Packages" }
+	files := map[string]string{
+		"apt.conf":            config,
+		"sources.list":        simulatedSources,
+		"status":              fmt.Sprintf(simulatedPackage, "1.0") + "Status: install ok installed\n",
+		listOf(mainSuite):     "",
+		listOf(securitySuite): "",
+	}
+	files[listOf(suite)] = fmt.Sprintf(simulatedPackage, "1.1")
+	files["lists/_simulated_dists_"+securitySuite+"_Release"] = "Origin: Debian\nLabel: Debian-Security\nSuite: " + securitySuite + "\n"
 
-		"lists/_simulated_dists_stable_main_binary-all_Packages":          fmt.Sprintf(simulatedPackage, "1.1"),
-		"lists/_simulated_dists_stable-security_main_binary-all_Packages": "",
-	} {
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return "", err
 		}

@@ -234,7 +234,7 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("Ctrl-C ends the demo and deletes its files. Then run unset WARREN_STATE in the other terminal.")
 }
 
-// introduceTour prints the console's address, what is not real, and four things to try.
+// introduceTour prints the console's address, what is not real, and five things to try.
 func (a *app) introduceTour(s demo.Status) {
 	if a.json {
 		_ = a.printJSON(s)
@@ -257,7 +257,8 @@ func (a *app) introduceTour(s demo.Status) {
 	a.say("")
 	a.say("Try this:")
 	a.say("")
-	a.say("  1. Follow the alert to the printer. Its charts of 7 days show the toner run low.")
+	a.say("  1. Answer the ticket about the card terminal, or follow the alert to the")
+	a.say("     printer. Its charts of 7 days show the toner run low.")
 	a.say("  2. Under Customers, open Harbour Dental Practice and its report on last month.")
 	a.say("  3. Under Devices, open dental-server, and then a terminal on it. Replay it")
 	a.say("     afterwards under Remote access, Recordings.")

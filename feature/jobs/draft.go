@@ -17,6 +17,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/jobs/direct"
 	"warren/fleet/job"
+	"warren/fleet/patch"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/client"
@@ -229,7 +230,7 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	}
 	for _, t := range d.matches {
 		d.preview.Targets = append(d.preview.Targets, t.result())
-		if d.Work.GetAction().GetName() == "patch.apply" && d.jobs.machine.View.BeforeKernelRemoval(t.ID) {
+		if d.Work.GetAction().GetName() == patch.Apply && d.jobs.machine.View.BeforeKernelRemoval(t.ID) {
 			d.preview.TooOldForKernels = append(d.preview.TooOldForKernels, t.Name)
 		}
 	}

@@ -270,10 +270,10 @@ func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.readsFormat(id, c
 // BeforePools reports whether a member's reported format is too old for gossip in small pools.
 func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.readsFormat(id, command.PoolsSince) }
 
-// BeforeKernelRemoval reports whether a member's reported format is older than the first one whose
+// BeforeKernelRemoval reports whether a member's reported format is older than the first released one whose
 // members all can remove old kernels.
 func (c *Cache) BeforeKernelRemoval(id identity.NodeID) bool {
-	return !c.readsFormat(id, command.SourcesSince)
+	return !c.readsFormat(id, command.CustomersSince)
 }
 
 // BeforeLateRenewals reports whether a member's reported format is too old for the renewal of an

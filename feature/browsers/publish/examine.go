@@ -51,9 +51,16 @@ func (p *Publisher) Examine(ctx context.Context) []*warrenv1.Finding {
 		})
 	}
 	start("ingress", func() (string, error) { return p.checkIngress(ctx, s) })
-	start("public-name", func() (string, error) { return s.checkName(ctx) })
-	start("caa", func() (string, error) { return s.checkCAA(ctx) })
-	start("certificate", s.checkCertificate)
+	// Browsers resolve a name below localhost themselves, and no public authority certifies one (RFC 6761).
+	if strings.HasSuffix(s.Name, ".localhost") {
+		start("public-name", func() (string, error) {
+			return fmt.Sprintf("only browsers on this machine reach %s, so it needs no DNS record", s.Name), nil
+		})
+	} else {
+		start("public-name", func() (string, error) { return s.checkName(ctx) })
+		start("caa", func() (string, error) { return s.checkCAA(ctx) })
+		start("certificate", s.checkCertificate)
+	}
 	start("turn", func() (string, error) { return p.checkTURN(ctx, s) })
 	checks.Wait()
 	return findings

@@ -3,7 +3,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, it } from "vitest";
 import { RowSchema } from "../src/gen/snapshots_pb";
 import { toggled, topFolder } from "../src/pages/backups/folders";
-import { standing } from "../src/pages/backups/standing";
+import { standing } from "../src/work/backups";
 
 const of = (row: MessageInitShape<typeof RowSchema>, now = 1000): string => standing(create(RowSchema, { state: "ok", due: 2000n, restoreSeconds: 60n, ...row } as typeof row), now).join(" ");
 

@@ -8,8 +8,9 @@ import { DevicePostureSchema } from "../src/gen/posture_pb";
 import { SiteSchema } from "../src/gen/site_pb";
 import { belongsTo, customerCode, customerLine, shortSite } from "../src/lib/customer";
 import { unaccented } from "../src/lib/label";
-import { patchTally, postureTally, standingOf } from "../src/pages/customers/standing";
-import { controllersOf, techniciansOf } from "../src/pages/mesh/narrow";
+import { postureTally, standingOf } from "../src/pages/customers/standing";
+import { controllersOf } from "../src/pages/mesh/narrow";
+import { techniciansOf } from "../src/pages/technicians/narrow";
 import { problemsOf } from "../src/pages/overview/findings";
 import { customerOfSites } from "../src/site/model";
 
@@ -44,10 +45,8 @@ test("a site loses only its own customer's code", () => {
 
 test("a customer is well only where that is known", () => {
 	const c = { machines: 3, online: 3, unknown: 0, alerts: 0 };
-	const cases = [c, { ...c, alerts: undefined }, { ...c, online: 2, unknown: 1 }, { ...c, online: 2 }, { ...c, alerts: 1, unknown: 1 }, { ...c, machines: 0, online: 0 }];
-	expect(cases.map(standingOf)).toEqual(["well", "unknown", "unknown", "offline", "alerts", "empty"]);
-	const m = { security: 0, heldSecurity: [], unknown: "", stale: false, securityUnknown: false };
-	expect(patchTally([m, { ...m, stale: true }, { ...m, unknown: "no report" }, { ...m, security: 1, stale: true }, { ...m, heldSecurity: ["a"] }])).toEqual({ behind: 2, unknown: 2 });
+	const cases = [c, { ...c, alerts: undefined }, { ...c, online: 2, unknown: 1 }, { ...c, online: 2 }, { ...c, alerts: 1, unknown: 1 }, { ...c, machines: 0, online: 0 }, { ...c, alerts: 1, isCritical: true }];
+	expect(cases.map(standingOf)).toEqual(["well", "unknown", "unknown", "offline", "alerts", "empty", "critical"]);
 	const postures = (...scores: (number | undefined)[]) => postureTally(scores.map((score) => create(DevicePostureSchema, { score })));
 	expect([postures(undefined), postures(100, 99, undefined)]).toMatchObject([{ score: undefined, unscored: 1 }, { score: 99, unscored: 1 }]);
 });

@@ -2,7 +2,8 @@ import "./browser";
 import { posix } from "node:path";
 import { expect, it } from "vitest";
 import { rolledUp, type Viewer } from "../src/lib/page";
-import { entriesFor, pageNamed } from "../src/pages/table";
+import { parseRoute } from "../src/lib/router";
+import { entriesFor, pageNamed, pagesKnownAs } from "../src/pages/table";
 
 const sources = import.meta.glob<string>(["../src/**/*.{ts,tsx}", "!../src/gen/**"], { eager: true, query: "?raw", import: "default" });
 const folderOf = (path: string): string | undefined => /^\.\.\/src\/pages\/([^/]+)\//.exec(path)?.[1];
@@ -21,15 +22,15 @@ it("nobody is sent to a page that refuses them", () => {
 			.filter((g) => g !== "")
 			.join(" | ");
 	// A new page for technicians needs no entry here.
-	const all = "overview | customers | devices sites network | register | alerts compare reports | terminal sessions | jobs scripts patches | access invites audit mesh";
+	const all = "overview | tickets | alerts compare reports | customers | devices sites network | patches | backups | terminal sessions | jobs scripts | register | access technicians invites audit mesh";
 	expect(pages({ technician: "anna", admin: true, ownership: "" }, `owner ${all}`)).toBe(all);
 	expect(pages({ technician: "ines", admin: false, ownership: "" }, `owner ${all}`)).toBe(all.replace("audit ", ""));
 	expect(pages({ technician: "", admin: false, ownership: "owner" })).toBe("owner | devices network | sessions");
 	expect(pages({ technician: "", admin: false, ownership: "" })).toBe("overview | devices network | sessions");
 });
 
-it("the navigation has at most eight entries, and one with a single page has its title", () => {
-	expect(entriesFor({ technician: "anna", admin: true, ownership: "" }).length).toBeLessThanOrEqual(8);
+it("the navigation has at most eleven entries, and one with a single page has its title", () => {
+	expect(entriesFor({ technician: "anna", admin: true, ownership: "" }).length).toBeLessThanOrEqual(11);
 	expect(entriesFor({ technician: "", admin: false, ownership: "owner" }).map((e) => e.title.en)).toEqual(["This machine", "Devices", "Sessions"]);
 });
 
@@ -40,6 +41,17 @@ it("an entry counts what is urgent on its pages before anything else", () => {
 
 it("an address leads to its page, and an unknown one to the overview", () => {
 	expect(["jobs", "owner", "nowhere", "constructor"].map((name) => pageNamed(name).name)).toEqual(["jobs", "owner", "overview", "overview"]);
+});
+
+it("the earlier address of the tickets still leads to them", () => {
+	expect(parseRoute("#/desk/T-4F7K2M9QXA")).toMatchObject({ page: "tickets", args: ["T-4F7K2M9QXA"] });
+});
+
+it("pages are found by everyday words of both languages, but only by those who may open them", () => {
+	const found = (text: string, admin = true): string[] => pagesKnownAs(text, { technician: "anna", admin, ownership: "" }).map((p) => p.name);
+	const wanted = { ticket: "tickets", "help desk": "tickets", password: "secrets", restore: "backups", asset: "register", technician: "technicians", staff: "technicians", kennwort: "secrets", update: "patches" };
+	expect(Object.keys(wanted).map((text) => found(text))).toEqual(Object.values(wanted).map((name) => [name]));
+	expect([found("replay"), found("replay", false), found("store")]).toEqual([["recordings"], [], []]);
 });
 
 it("of a page's folder, other code imports only page.ts", () => {

@@ -4,10 +4,10 @@ import { texts } from "../src/text";
 import { jobTexts } from "../src/text/jobs";
 import { joined } from "../src/text/page";
 
-const english = import.meta.glob<object>("../src/{pages/*,access}/en.ts", { eager: true, import: "en" });
-const german = import.meta.glob<object>("../src/{pages/*,access}/de.ts", { eager: true, import: "de" });
+const english = import.meta.glob<object>("../src/{pages/*,access,work}/en.ts", { eager: true, import: "en" });
+const german = import.meta.glob<object>("../src/{pages/*,access,work}/de.ts", { eager: true, import: "de" });
 // Not eager: that would load them before "./browser".
-const hooks = import.meta.glob<object>("../src/{pages/*,access}/text.ts");
+const hooks = import.meta.glob<object>("../src/{pages/*,access,work}/text.ts");
 const pages = await Promise.all(
 	Object.entries(hooks).map(async ([path, load]) => ({
 		name: path.split("/").at(-2),
@@ -32,4 +32,11 @@ describe("a page's words add to the shared ones and replace none", () => {
 	it.each(pages)("$name", ({ shared, en }) => {
 		expect(shape(joined(shared, en)).sort()).toEqual([...shape(shared), ...shape(en)].sort());
 	});
+});
+
+it("German has one word for a machine", () => {
+	const sources = import.meta.glob<string>(["../src/**/*.ts", "!../src/gen/**", "!../src/**/en.ts"], { eager: true, query: "?raw", import: "default" });
+	const others = /(?<![Vv]irtuellen? (?:\$\{[^}]*)?)Maschine|Rechner|Computer/g;
+	const found = Object.entries(sources).flatMap(([path, source]) => Array.from(source.matchAll(others), ([word]) => `${path}: ${word}`));
+	expect(found).toEqual([]);
 });

@@ -14,6 +14,7 @@ import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Await, Button, Card, Empty, Name, Note, PageHead, Search, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
+import { useWorkText } from "../../work/text";
 import { isBelow, toggled, topFolder } from "./folders";
 import { MachineField } from "./MachineField";
 import { follow } from "./service";
@@ -24,6 +25,7 @@ const readable = (name: string): string => display(encode(name));
 
 /** Goes through the backups of one row, and restores from them. */
 export function Browse({ row }: { row: Row }): ReactElement {
+	const { backupStates } = useWorkText().work;
 	const t = useText();
 	const w = t.backups;
 	const language = useLanguage();
@@ -46,7 +48,7 @@ export function Browse({ row }: { row: Row }): ReactElement {
 		setBackups(query.data.backups); // they stay when a backup lacks the folder
 	}
 	const size = (n: bigint): string => figure(n, "bytes", t.common.decimal);
-	const describe = (b: Backup): string => [whenMs(Number(b.time), language), size(b.bytes), b.partial && w.states.partial].filter(Boolean).join(" · ");
+	const describe = (b: Backup): string => [whenMs(Number(b.time), language), size(b.bytes), b.partial && backupStates.partial].filter(Boolean).join(" · ");
 	const enter = (path: string): void => (setFolder(path), setFilter(""));
 	const inherited = chosen.some((p) => isBelow(`${folder}/`, p));
 	const cells: Cell<Entry>[] = [

@@ -7,6 +7,7 @@ import { figure } from "../../lib/units";
 import { Facts } from "../../ui/Facts";
 import { Badge, Button, Card, Fault, Name, Time } from "../../ui/parts";
 import { say } from "../../ui/toast";
+import { useWorkText } from "../../work/text";
 import { useText } from "./text";
 
 /** Controllers back themselves up daily, so a copy of this age means that they have missed a day. */
@@ -14,6 +15,7 @@ const tooOld = 2 * 86_400_000;
 
 /** The newest backup of the controllers, and the last proof that one opens. */
 export function Controllers({ list, admin }: { list: ListResponse; admin: boolean }): ReactElement {
+	const { backupStates } = useWorkText().work;
 	const t = useText();
 	const w = t.backups.controllers;
 	const { busy, error, run } = useAct();
@@ -26,7 +28,7 @@ export function Controllers({ list, admin }: { list: ListResponse; admin: boolea
 	};
 	const newest = copy && (
 		<>
-			<Time ms={Number(copy.time)} /> {Date.now() - Number(copy.time) > tooOld && <Badge tone="bad">{t.backups.states.overdue}</Badge>}
+			<Time ms={Number(copy.time)} /> {Date.now() - Number(copy.time) > tooOld && <Badge tone="bad">{backupStates.overdue}</Badge>}
 			<div className="dim small">
 				<Name className="whole">{`${figure(copy.bytes, "bytes", t.common.decimal)} · ${copy.store} · ${copy.storeDevice}`}</Name>
 			</div>
@@ -51,7 +53,7 @@ export function Controllers({ list, admin }: { list: ListResponse; admin: boolea
 				<p className="dim">{w.what}</p>
 				<Facts
 					list={[
-						[w.newest, newest ?? <Badge tone="warn">{t.backups.states.never}</Badge>],
+						[w.newest, newest ?? <Badge tone="warn">{backupStates.never}</Badge>],
 						[w.lastDrill, last ?? <Badge tone="warn">{list.withoutController ? t.state.unknown : t.common.never}</Badge>],
 					]}
 				/>

@@ -6,6 +6,7 @@ import { figure } from "../../lib/units";
 import { word } from "../../text/word";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Fault, Name, Note } from "../../ui/parts";
+import { useWorkText } from "../../work/text";
 import { follow } from "./service";
 import { useText } from "./text";
 
@@ -18,6 +19,7 @@ export interface Task {
 
 /** Does a task and shows its progress and result. Closing it ends the call. */
 export function Work({ task, close }: { task: Task; close: () => void }): ReactElement {
+	const { backupStates } = useWorkText().work;
 	const t = useText();
 	const w = t.backups;
 	const [last, setLast] = useState<Progress>();
@@ -44,7 +46,7 @@ export function Work({ task, close }: { task: Task; close: () => void }): ReactE
 			<div role="status">
 				{last?.state && (
 					<Note tone={last.state === "failed" ? "bad" : last.state === "ok" && last.reason === "" ? "ok" : "warn"}>
-						{last.state === "ok" ? task.done(figure(last.bytes, "bytes", t.common.decimal), Number(last.files)) : <strong>{word(w.states, last.state)}</strong>}
+						{last.state === "ok" ? task.done(figure(last.bytes, "bytes", t.common.decimal), Number(last.files)) : <strong>{word(backupStates, last.state)}</strong>}
 						{last.skipped > 0n && <div>{w.skipped(Number(last.skipped))}</div>}
 						<div>
 							<Name className="whole">{last.reason}</Name>

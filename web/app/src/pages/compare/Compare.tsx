@@ -22,13 +22,13 @@ function Page({ names }: { names: string[] }): ReactElement {
 	const t = useText().compare;
 	const [filter, setFilter] = useState("");
 	const devices = useListedWith(names.slice(0, mostLines), useSettled(filter).trim());
+	const ofCustomer = useOfCustomer();
+	const comparable = devices.filter((d) => ofCustomer(d.customer) && !d.revoked && d.ownership !== "byod" && d.role !== "client" && d.state !== "no-access");
 	const chosen = [...new Set(names.flatMap((name) => deviceOf(devices, name) ?? []))].slice(0, mostLines);
 	const choose = (list: Device[]): void => go(href("compare", ...list.map((d) => d.id)));
-	const ofCustomer = useOfCustomer();
-	const offered = devices
-		.filter((d) => ofCustomer(d.customer) && !d.revoked && d.ownership !== "byod" && d.role !== "client" && d.state !== "no-access" && !chosen.includes(d))
-		.filter((d) => d.name.toLowerCase().includes(filter.trim().toLowerCase()))
-		.slice(0, 6);
+	const offered = comparable.filter((d) => !chosen.includes(d) && d.name.toLowerCase().includes(filter.trim().toLowerCase())).slice(0, 6);
+	// Until somebody chooses, the charts have the devices that are offered.
+	const charted = chosen.length > 0 ? chosen : offered;
 	return (
 		<div className="page">
 			<PageHead title={t.title} sub={t.sub(mostLines)} />
@@ -57,8 +57,9 @@ function Page({ names }: { names: string[] }): ReactElement {
 			) : (
 				<Note>{t.full}</Note>
 			)}
-			{chosen.length > 0 ? (
-				<Charts machines={chosen} />
+			{chosen.length === 0 && offered.length > 0 && <p className="dim">{t.none}.</p>}
+			{charted.length > 0 ? (
+				<Charts machines={charted} />
 			) : (
 				<Card flush>
 					<Empty icon="compare" title={t.none} />

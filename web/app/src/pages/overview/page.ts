@@ -2,7 +2,7 @@ import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
 
-const Overview = later(() => import("./Overview"), Waiting);
+const Overview = later<{ args: string[] }>(() => import("./Overview"), Waiting);
 
 /** A customer's page begins with it too. */
 export const Headline = later(async () => ({ default: (await import("./Headline")).Headline }), Waiting);
