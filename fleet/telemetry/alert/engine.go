@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net/http"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -235,7 +234,7 @@ func (e *Engine) adopt(document *fleetv1.Document, adjustments []*fleetv1.Docume
 	for _, r := range file.Rules {
 		if r.Alert != "" {
 			set.thresholds[r] = rule.ThresholdOf(r, e.defaults)
-			set.isDefault[r.Key] = r.IsSensorLimit() || slices.ContainsFunc(e.defaults.Rules, func(d *rule.Rule) bool { return reflect.DeepEqual(d.Rule, r.Rule) })
+			set.isDefault[r.Key] = r.IsSensorLimit() || slices.ContainsFunc(e.defaults.Rules, r.IsCopyOf)
 		}
 	}
 	e.rules = set

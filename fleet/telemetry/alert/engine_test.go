@@ -15,8 +15,8 @@ const (
 	second = time.Second
 	minute = time.Minute
 
-	diskFires = "firing: / on web is 99% full"
-	diskEnds  = "resolved: / on web is 99% full"
+	diskFires = "firing: web: disk / is 99% full"
+	diskEnds  = "resolved: web: disk / is 99% full"
 )
 
 func TestADeadMachineFiresAfterTenSeconds(t *testing.T) {
@@ -56,7 +56,7 @@ func TestARenameRepeatsNothing(t *testing.T) {
 		web.Site = "berlin"
 		web.Tags = []string{"pos"}
 		c.pass(7 * minute)
-		if a := c.only(); a.Since != before.Since || a.Device != "shop" || a.Summary != "/ on shop is 94% full" || a.Thing != "/" || !a.DefaultRule {
+		if a := c.only(); a.Since != before.Since || a.Device != "shop" || a.Summary != "shop: disk / is 94% full" || a.Thing != "/" || !a.DefaultRule {
 			t.Errorf("after the rename: %v", a)
 		}
 		// Controllers of different versions have to agree on it.

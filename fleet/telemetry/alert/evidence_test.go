@@ -23,7 +23,7 @@ func (c *controller) says(samples ...fleet.Sample) {
 }
 
 func TestAShareThatStopsAnsweringStaysFull(t *testing.T) {
-	const full, hangs = "/nas on web is 99% full", "/nas on web does not answer, so its free space is unknown"
+	const full, hangs = "web: disk /nas is 99% full", "/nas on web does not answer, so its free space is unknown"
 	root, hanging := of(series.DiskUsed, "/", 0.5), of(series.MountUnreadable, "/nas", 1)
 	for reason, last := range map[string][]fleet.Sample{"": {root, of(series.DiskUsed, "/nas", 0.5)}, gone: {root, of(series.MountUnreadable, "/other", 0)}} {
 		story(t, func(t *testing.T, c *controller) {

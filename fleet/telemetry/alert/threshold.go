@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -112,7 +113,16 @@ func (l *limit) describe(a *fleetv1.Alert) {
 	if a.GetName() == "BackupMissing" { // the one summary that has its threshold in words
 		a.Summary = strings.Replace(a.GetSummary(), "over two days", "over "+fleet.Quantity(l.Value, l.Unit), 1)
 	}
-	a.Summary += fmt.Sprintf(" (threshold %s, set for %s)", fleet.Quantity(l.Value, l.Unit), where)
+
+	threshold := fmt.Sprintf("%s, set for %s", fleet.Quantity(l.Value, l.Unit), where)
+	if a.GetName() != "DiskFull" || !a.GetDefaultRule() {
+		a.Summary += " (threshold " + threshold + ")"
+		return
+	}
+	// This summary is the title of many tickets and messages, so its threshold stands apart.
+	annotations := map[string]string{"threshold": threshold}
+	maps.Copy(annotations, a.GetAnnotations())
+	a.Annotations = annotations
 }
 
 // switchedOff reports whether an instance's rule is switched off for its machine.

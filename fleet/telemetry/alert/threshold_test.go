@@ -114,15 +114,18 @@ func TestAThresholdFollowsTheMachine(t *testing.T) {
 		c.reports("db", series.DiskUsed, "/", 0.85)
 		c.pass(2 * minute)
 		c.adjust("DiskFull", "customer:acme=80")
-		c.pass(minute, "firing: / on web is 85% full (threshold 80%, set for this customer)")
+		c.pass(minute, "firing: web: disk / is 85% full")
+		if got := c.only().GetAnnotations()["threshold"]; got != "80%, set for this customer" {
+			t.Errorf("the threshold is given as %q", got)
+		}
 		c.reports("web", series.DiskUsed, "/", 0.79)
 		c.pass(3 * minute) // it does not flap
 		c.reports("web", series.DiskUsed, "/", 0.77)
-		c.pass(2*minute, "resolved: / on web is 79% full (threshold 80%, set for this customer)")
+		c.pass(2*minute, "resolved: web: disk / is 79% full")
 		c.machine("db").Customer = "acme"
-		c.pass(2*minute, "firing: / on db is 85% full (threshold 80%, set for this customer)")
+		c.pass(2*minute, "firing: db: disk / is 85% full")
 		c.adjust("DiskFull", "customer:acme=80", "device:"+idOf("db")+"=86")
-		c.pass(minute, "resolved: / on db is 85% full (threshold 80%, set for this customer)")
+		c.pass(minute, "resolved: db: disk / is 85% full")
 	})
 }
 

@@ -206,7 +206,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.mount }} on {{ $labels.device }} is {{ $value | humanizePercentage }} full'
+          summary: '{{ $labels.device }}: disk {{ $labels.mount }} is {{ $value | printf "%.2f" | humanizePercentage }} full'
           action: 'Delete files or enlarge the file system.'
 
       - alert: MountUnreadable

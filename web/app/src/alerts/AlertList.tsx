@@ -14,7 +14,7 @@ import { useLanguage } from "../lib/settings";
 import { dayAndMinute } from "../lib/time";
 import { addTab } from "../term/tabs";
 import { useText } from "../text";
-import { alertWords } from "../text/alert";
+import { alertWords, thresholdOf } from "../text/alert";
 import { word } from "../text/word";
 import { Icon } from "../ui/Icon";
 import { More } from "../ui/More";
@@ -75,6 +75,7 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 					<Badge tone={tone}>{word(w.severities, a.severity)}</Badge>
 					{outside ? <Name className="whole">{a.machines.map((m) => m.device).join(", ") || a.device}</Name> : <Subjects alert={a} here={here} />}
 					{!here && a.site + a.customer !== "" && <Name>{[shortSite(a.site, a.customer), nameOf(a.customer)].filter(Boolean).join(" · ")}</Name>}
+					{a.threshold && a.annotations.threshold && <span>{thresholdOf(a, t)}</span>}
 					<Course alert={a} />
 				</p>
 				{a.state !== "pending" && !outside && <Remediations alert={a} />}

@@ -46,8 +46,12 @@ function agentlessAdvice(a: Alert, t: Text): string | undefined {
 /** A threshold with its unit. */
 export const quantity = (value: number, unit: string, t: Text): string => `${String(value).replace(".", t.common.decimal)} ${word(t.alerts.units, unit)}`.trim();
 
-const thresholdWords = ({ threshold, thresholdUnit }: Alert, t: Text): string =>
-	threshold ? ` (${t.alerts.threshold(quantity(threshold.value ?? 0, thresholdUnit, t), word(t.alerts.setFor, threshold.on))})` : "";
+/** The adjusted threshold that an alert went by, and for what it was set. */
+export const thresholdOf = ({ threshold, thresholdUnit }: Alert, t: Text): string =>
+	threshold ? t.alerts.threshold(quantity(threshold.value ?? 0, thresholdUnit, t), word(t.alerts.setFor, threshold.on)) : "";
+
+/** An alert with the annotation shows its threshold apart from its summary. */
+const thresholdWords = (a: Alert, t: Text): string => (a.threshold && !a.annotations.threshold ? ` (${thresholdOf(a, t)})` : "");
 
 /** All devices of one source for which a rule fires. The node's words are English, and right for any rule. */
 function sourceWords(a: Alert, translated: boolean, t: Text): Told {

@@ -11,7 +11,7 @@ const sentences: Record<string, RuleSentence> = {
 	ControllerOverloaded: (device) => [`Controller ${device} ist überlastet und kann daher nicht erkennen, welche Geräte offline sind`, "Sehen Sie nach, was dort sonst läuft, oder geben Sie ihm mehr Prozessorkerne oder Arbeitsspeicher."],
 	ControllerStorageFailing: (device) => [`Controller ${device} kann keine Messwerte speichern und übersieht daher Alarme: Sein Datenträger ist voll oder defekt`, "Schaffen Sie Platz auf dem Datenträger seines Zustandsordners. Die Geräte bewahren ihre Messwerte so lange auf."],
 	PrimaryStorageFailing: (device) => [`Controller ${device} kann den primären Metrikspeicher nicht nutzen`, "Prüfen Sie diesen Speicher. Die Ursache nennt warren status auf dem Controller. Neue Messwerte bleiben so lange auf den Controllern."],
-	DiskFull: (device, mount, used) => [`${mount} auf ${device} ist zu ${round(used * 100)} % belegt`, "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."],
+	DiskFull: (device, mount, used) => [`${device}: Datenträger ${mount} ist zu ${round(used * 100)} % belegt`, "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."],
 	DiskFillingUp: (device, mount, hours) => [`${mount} auf ${device} ist in etwa ${round(hours)} Std. voll`, "Finden Sie heraus, was wächst, oder vergrößern Sie das Dateisystem."],
 	DiskFailing: (device, disk, value) =>
 		value === 2

@@ -33,7 +33,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, node: web, device: web, mount: /var}
             exp_annotations:
-              summary: '/var on web is 94% full'
+              summary: 'web: disk /var is 94% full'
               action: 'Delete files or enlarge the file system.'
 
   - name: failing disk

@@ -24,7 +24,7 @@ export const de: Words = {
 		tab: "Schwellenwerte",
 		intro: "Eine Regel lässt sich für alles, einen Kunden, einen Standort oder ein Gerät anpassen. Es gilt die nächstliegende Anpassung.",
 		filter: "Nach Regel filtern…",
-		holdsOn: "Anzeigen, was auf einem Gerät gilt",
+		holdsOn: "Schwellenwerte eines Geräts anzeigen",
 		holds: (device, what, where) => `Auf ${device}: ${what}, festgelegt für ${where}`,
 		holdsDefault: (device) => `Auf ${device}: der Standard`,
 		byDefault: "Standard",

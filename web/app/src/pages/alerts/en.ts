@@ -22,7 +22,7 @@ export const en = {
 		tab: "Thresholds",
 		intro: "A rule can be adjusted for everything, a customer, a site or one device. The nearest adjustment wins.",
 		filter: "Filter by rule…",
-		holdsOn: "Show what holds on a device",
+		holdsOn: "Show a device's thresholds",
 		holds: (device: string, what: string, where: string) => `On ${device}: ${what}, set for ${where}`,
 		holdsDefault: (device: string) => `On ${device}: the default`,
 		byDefault: "Default",
