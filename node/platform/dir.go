@@ -53,6 +53,10 @@ func (d Dir) Fleet(name ...string) string { return d.Path(append([]string{"fleet
 // Tickets is a controller's folder with a file for each of the help desk's tickets.
 func (d Dir) Tickets() string { return d.Fleet("tickets") }
 
+// Notifications is a controller's journal of the messages that it has sent. The telemetry program
+// writes it.
+func (d Dir) Notifications() string { return d.Fleet("telemetry", "notify", "notifications.jsonl") }
+
 // Catalog is a controller's folder with the inventories and events of all devices.
 func (d Dir) Catalog() string { return d.Fleet("catalog") }
 

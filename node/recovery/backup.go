@@ -14,6 +14,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/store"
 	"warren/consensus/trust"
+	"warren/internal/disk"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/statedir"
@@ -201,6 +202,11 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	}
 	if err := restoreFiles(dir.Dir().Catalog(), r.backup.GetSensors()); err != nil {
 		return err
+	}
+	if journal := r.backup.GetNotifications(); len(journal) > 0 {
+		if err := disk.Save(dir.Dir().Notifications(), journal); err != nil {
+			return err
+		}
 	}
 
 	// Rescue has the node ask the members, at its next start, for changes since the backup.

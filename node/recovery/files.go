@@ -26,6 +26,9 @@ const encryptionOverhead = 1 << 20
 // tickets, and the lists of sensors, with one file for each source (such as an MQTT broker). A file
 // that cannot be read, or that would make the backup too large to restore, is counted and left out,
 // because the keys and the trust log matter more.
+//
+// It also adds the journal of notifications, if that can be read and fits. Without it a restore loses
+// nothing, but repeats messages.
 func addFiles(b *warrenv1.Backup, dir platform.Dir) {
 	b.Tickets, b.TicketsLeftOut = ticketFiles(dir.Tickets())
 	b.Sensors, b.SensorsLeftOut = catalog.SensorFiles(dir.Catalog())
@@ -33,6 +36,10 @@ func addFiles(b *warrenv1.Backup, dir platform.Dir) {
 	excess := proto.Size(b) + encryptionOverhead - archive.MaxSize
 	b.SensorsLeftOut += dropFiles(b.GetSensors(), &excess)
 	b.TicketsLeftOut += dropFiles(b.GetTickets(), &excess)
+
+	if journal, err := os.ReadFile(dir.Notifications()); err == nil && excess+len(journal) <= 0 {
+		b.Notifications = journal
+	}
 }
 
 // ticketFiles reads the help desk's files unchecked, since the help desk skips damaged parts

@@ -52,7 +52,10 @@ type Backup struct {
 	Sensors        map[string][]byte `protobuf:"bytes,13,rep,name=sensors,proto3" json:"sensors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	SensorsLeftOut uint32            `protobuf:"varint,14,opt,name=sensors_left_out,json=sensorsLeftOut,proto3" json:"sensors_left_out,omitempty"`
 	// The formats that members had reported. Versions before format 14 wrote none.
-	Formats       []*MemberFormat `protobuf:"bytes,15,rep,name=formats,proto3" json:"formats,omitempty"`
+	Formats []*MemberFormat `protobuf:"bytes,15,rep,name=formats,proto3" json:"formats,omitempty"`
+	// The journal of the notifications that were sent or are waiting. Versions before format 16
+	// wrote none.
+	Notifications []byte `protobuf:"bytes,16,opt,name=notifications,proto3" json:"notifications,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,11 +195,18 @@ func (x *Backup) GetFormats() []*MemberFormat {
 	return nil
 }
 
+func (x *Backup) GetNotifications() []byte {
+	if x != nil {
+		return x.Notifications
+	}
+	return nil
+}
+
 var File_warren_v1_backup_proto protoreflect.FileDescriptor
 
 const file_warren_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"\xbd\x05\n" +
+	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"\xe3\x05\n" +
 	"\x06Backup\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12*\n" +
@@ -213,7 +223,8 @@ const file_warren_v1_backup_proto_rawDesc = "" +
 	"\x10tickets_left_out\x18\f \x01(\rR\x0eticketsLeftOut\x128\n" +
 	"\asensors\x18\r \x03(\v2\x1e.warren.v1.Backup.SensorsEntryR\asensors\x12(\n" +
 	"\x10sensors_left_out\x18\x0e \x01(\rR\x0esensorsLeftOut\x121\n" +
-	"\aformats\x18\x0f \x03(\v2\x17.warren.v1.MemberFormatR\aformats\x1a:\n" +
+	"\aformats\x18\x0f \x03(\v2\x17.warren.v1.MemberFormatR\aformats\x12$\n" +
+	"\rnotifications\x18\x10 \x01(\fR\rnotifications\x1a:\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a:\n" +
