@@ -3,6 +3,8 @@ package fleet
 import (
 	"strconv"
 	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
 )
 
 // What an adjustment of a rule is on begins with one of these, or is empty for everything.
@@ -33,6 +35,17 @@ func SensorLimit(rule string) (alert, value string) {
 
 // SwitchedOff is the reason of an alert that ended because its rule was switched off.
 const SwitchedOff = "switched off"
+
+// Setting describes an adjustment: "off", "on", or its threshold with a unit.
+func Setting(a *fleetv1.Adjustment, unit string) string {
+	switch {
+	case a.GetOff():
+		return "off"
+	case a.Value == nil:
+		return "on"
+	}
+	return Quantity(a.GetValue(), unit)
+}
 
 // Quantity writes a threshold with its unit.
 func Quantity(value float64, unit string) string {

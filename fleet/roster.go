@@ -115,6 +115,18 @@ func (r *Roster) OfKind(kind string) []*fleetv1.Document {
 	return out
 }
 
+// ReceiversTime is when the newest receivers file was stored, be it the mesh's or a customer's, in
+// Unix milliseconds.
+func (r *Roster) ReceiversTime() int64 {
+	var newest int64
+	for _, d := range r.GetDocuments() {
+		if d.GetKind() == ReceiversDocument || d.GetKind() == CustomerReceiversDocument {
+			newest = max(newest, d.GetTime())
+		}
+	}
+	return newest
+}
+
 // ReadDocument fills body from the document of that kind and name, and reports whether there is one.
 func (r *Roster) ReadDocument(kind, name string, body proto.Message) bool {
 	for _, d := range r.OfKind(kind) {

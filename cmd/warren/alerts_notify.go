@@ -8,23 +8,26 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/internal/outline"
 	"warren/node/client"
 	"warren/node/fault"
 )
 
 type receiverJSON struct {
-	Name        string `json:"name"`
-	Kind        string `json:"kind"`
-	OK          bool   `json:"ok"`
-	Error       string `json:"error"`
-	LastAttempt string `json:"last_attempt"`
-	LastSuccess string `json:"last_success"`
+	Name        string   `json:"name"`
+	Kind        string   `json:"kind"`
+	OK          bool     `json:"ok"`
+	Error       string   `json:"error"`
+	LastAttempt string   `json:"last_attempt"`
+	LastSuccess string   `json:"last_success"`
+	DeadRoutes  []string `json:"dead_routes"`
 }
 
 func receiverSettings(a *app) settingsFile {
 	return settingsFile{
 		app: a, kind: client.Receivers, verb: "alerts notify", what: "receivers", afterReset: "Nobody is notified of alerts after that.",
-		note: a.sayCustomersReceivers,
+		note:    a.sayCustomersReceivers,
+		outline: func(text, _ string) outline.Outline { return client.OutlineOfReceivers([]byte(text)) },
 	}
 }
 
@@ -53,10 +56,14 @@ YAML file; the smallest is:
   routes:
     - to: [desk]
 
+A receiver has a name and one of mail, webhook, teams, url and desk, and may have
+language, console and tickets. A route may have severity, site, customer, alert,
+days, hours, timezone and after. Mail needs a server, which smtp sets.
+
 Only the controllers can read its passwords and tokens. show prints placeholders
 for them, and a file that has those keeps the secrets when it is applied.`,
 		Example: "  warren alerts notify apply receivers.yaml\n  warren alerts notify test desk",
-	}, newNotifyAdd(a), newNotifyRemove(a), newNotifyTest(a), newNotifyStatus(a))
+	}, newNotifyAdd(a), newNotifyRemove(a), newNotifySMTP(a), newNotifyTest(a), newNotifyStatus(a))
 }
 
 func newNotifyTest(a *app) *cobra.Command {
@@ -110,8 +117,14 @@ func (a *app) printReceivers(r *fleetv1.ReceiverList) error {
 		if at.IsZero() {
 			result = "nothing sent yet"
 		}
-		out = append(out, receiverJSON{one.GetName(), one.GetKind(), one.GetError() == "", one.GetError(), stamp(at), stamp(millis(one.GetLastSuccess()))})
-		rows = append(rows, []string{one.GetName(), one.GetKind(), dash(clock(at)), cmp.Or(one.GetError(), result)})
+		result = cmp.Or(one.GetError(), result)
+		for _, reason := range one.GetDeadRoutes() {
+			result += "; a route can never match: " + reason
+		}
+		out = append(out, receiverJSON{
+			one.GetName(), one.GetKind(), one.GetError() == "", one.GetError(), stamp(at), stamp(millis(one.GetLastSuccess())), nonNil(one.GetDeadRoutes()),
+		})
+		rows = append(rows, []string{one.GetName(), one.GetKind(), dash(clock(at)), result})
 	}
 	if a.json {
 		return a.printJSON(out)

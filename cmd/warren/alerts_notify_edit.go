@@ -14,7 +14,7 @@ import (
 )
 
 func newNotifyAdd(a *app) *cobra.Command {
-	var secretFile, language string
+	var secretFile, language, console string
 	var dry, tickets bool
 	kinds := []string{"mail", "webhook", "teams", "url", "desk"}
 	conditions := map[string]*[]string{}
@@ -27,11 +27,13 @@ file's smtp section. The URL of the others is a secret, so it is asked for or re
 from --secret-file. Without conditions the receiver gets every alert.
 
 The kind desk takes no address: it opens a ticket of the help desk for each
-alert. A webhook with --tickets gets the desk's tickets in place of alerts.
+alert. Any other receiver with --tickets gets the desk's tickets in place of
+alerts. Mail and chat get new tickets, replies and missed deadlines from now on.
 
 A manager adds mail receivers to their customer's own file. Lists show these as
-CODE:NAME, and they get only that customer's alerts.`,
+CODE:NAME, and they get only that customer's alerts or tickets.`,
 		Example: `  warren alerts notify add mail acme-it it@acme.example --customer acme --language de
+  warren alerts notify add mail helpdesk help@example.com --tickets
   warren alerts notify add webhook tickets --secret-file url.txt --severity critical`,
 		Args: upTo(100, "KIND", "NAME"),
 		ValidArgsFunction: func(_ *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -47,8 +49,9 @@ CODE:NAME, and they get only that customer's alerts.`,
 			switch {
 			case !slices.Contains(kinds, kind):
 				return fault.New(fault.Invalid, "there are no receivers of the kind %q", kind).Try("mail, webhook, teams or url, or desk")
-			case tickets && (kind != "webhook" || len(*conditions["site"])+len(*conditions["severity"])+len(*conditions["alert"]) > 0):
-				return fault.New(fault.Invalid, "--tickets is for a webhook, and tickets are selected by customer only").Try("warren alerts notify add webhook %s --tickets", name)
+			case tickets && (kind == "desk" || len(*conditions["site"])+len(*conditions["severity"])+len(*conditions["alert"]) > 0):
+				return fault.New(fault.Invalid, "--tickets is for a webhook, mail or chat, and tickets are selected by customer only").
+					Try("warren alerts notify add mail %s ADDRESS --tickets", name)
 			case kind == "desk" && (len(to) > 0 || secretFile != ""):
 				return fault.New(fault.Invalid, "the desk has no address").Try("warren alerts notify add desk %s", name)
 			case kind == "desk":
@@ -75,7 +78,7 @@ CODE:NAME, and they get only that customer's alerts.`,
 					return fault.New(fault.Invalid, "--%s is empty", key).Try("a value, or leave it out to match all")
 				}
 			}
-			receiver := map[string]string{"name": name, kind: string(to), "language": language}
+			receiver := map[string]string{"name": name, kind: string(to), "language": language, "console": console}
 			if tickets {
 				receiver["tickets"] = "true"
 			}
@@ -91,6 +94,7 @@ CODE:NAME, and they get only that customer's alerts.`,
 	f.StringVar(&secretFile, "secret-file", "", "read the URL from this `file`, or from standard input for -")
 	f.BoolVar(&tickets, "tickets", false, "send the help desk's tickets in place of alerts")
 	f.StringVar(&language, "language", "", "of its messages: en or de (default en)")
+	f.StringVar(&console, "console", "", "link its messages to the console at this `address`, such as https://anna.help.example.org")
 	f.BoolVar(&dry, "dry-run", false, "print the file as it would be, change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
 	a.completeFlag(cmd, "severity", oneOf("critical", "warning", "info"))
@@ -125,6 +129,59 @@ func newNotifyRemove(a *app) *cobra.Command {
 	return cmd
 }
 
+func newNotifySMTP(a *app) *cobra.Command {
+	var secretFile string
+	var dry bool
+	cmd := &cobra.Command{
+		Use:   "smtp",
+		Short: "Set the mail server, and the Reply-To and footer of ticket mail",
+		Long: `Change the smtp section of the receivers file. What no flag names stays as it
+is, and an empty value removes a setting. The mail that tells a requester of an
+answer to their ticket has the Reply-To and the footer.`,
+		Example: `  warren alerts notify smtp --server mail.example.com:587 --from warren@example.com
+  warren alerts notify smtp --reply-to help@example.com --footer 'Example IT, 555 0100'`,
+		Args: noArgs,
+	}
+	usages := map[string]string{
+		"server":   "the server's host and port, such as mail.example.com:587",
+		"from":     "the sender's address",
+		"username": "log in as this user, with the password from --secret-file",
+		"reply-to": "the address to which requesters reply",
+		"footer":   "the text below each mail to a requester",
+	}
+	f := cmd.Flags()
+	for name, usage := range usages {
+		f.String(name, "", usage)
+	}
+	f.StringVar(&secretFile, "secret-file", "", "read the password from this `file`, or from standard input for -")
+	f.BoolVar(&dry, "dry-run", false, "print the file as it would be, change nothing")
+
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+		fields := map[string]string{}
+		for name := range usages {
+			if f.Changed(name) {
+				fields["smtp."+strings.ReplaceAll(name, "-", "_")] = f.Lookup(name).Value.String()
+			}
+		}
+		if username, isGiven := fields["smtp.username"]; isGiven && username == "" {
+			fields["smtp.password"] = ""
+		}
+		if secretFile != "" {
+			password, err := a.readSecret(secretFile)
+			if err != nil {
+				return err
+			}
+			fields["smtp.password"] = string(password)
+		}
+
+		if len(fields) == 0 {
+			return fault.New(fault.Invalid, "no setting is given").Try("warren alerts notify smtp --help")
+		}
+		return a.editReceivers(ctx, c, dry, "the mail settings", "set", &fleetv1.ReceiversItem{Fields: fields})
+	})
+	return cmd
+}
+
 func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what, verb string, edits ...*fleetv1.ReceiversItem) error {
 	r, err := c.Receivers.Edit(ctx, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry})
 	if err != nil {
@@ -144,6 +201,10 @@ func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what
 		_, err = fmt.Fprint(a.out, r.GetText())
 		return err
 	}
-	a.say("%s %s (revision %d).", map[string]string{"add": "Added", "remove": "Removed"}[verb], printable(what), r.GetRevision())
+	if r.GetUnchanged() {
+		a.say("Nothing changes: revision %d stays in force.", r.GetRevision())
+		return nil
+	}
+	a.say("%s %s (revision %d).", map[string]string{"add": "Added", "remove": "Removed", "set": "Set"}[verb], printable(what), r.GetRevision())
 	return nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/internal/outline"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -32,7 +34,8 @@ func newAlertsRules(a *app) *cobra.Command {
 			})
 			return text, err
 		},
-		note: func(ctx context.Context, c *client.Local) { a.sayLackingRules(ctx, c, false) },
+		outline: outlineRules,
+		note:    func(ctx context.Context, c *client.Local) { a.sayLackingRules(ctx, c, false) },
 	}
 	cmd := rules.addTo(&cobra.Command{
 		Use:   "rules",
@@ -53,6 +56,64 @@ work without one, unless the rules in force are tested.`,
 		return err
 	}
 	return cmd
+}
+
+// outlineRules lists the rules that hold under a file. An empty text stands for no file.
+func outlineRules(text, defaults string) outline.Outline {
+	own := readRules(text)
+	if text != "" && !keepsDefaults([]byte(text)) {
+		return own
+	}
+
+	rules := readRules(defaults)
+	maps.DeleteFunc(rules, func(name string, _ map[string]string) bool {
+		unnumbered, _, _ := strings.Cut(name, " (")
+		return own[unnumbered] != nil // a rule replaces all default rules of its name
+	})
+	maps.Copy(rules, own)
+	return rules
+}
+
+// readRules lists the rules of a valid file, each with the settings of its group.
+func readRules(text string) outline.Outline {
+	var file struct {
+		Groups []struct {
+			Rules    []map[string]any `yaml:"rules"`
+			Settings map[string]any   `yaml:",inline"`
+		} `yaml:"groups"`
+	}
+	_ = yaml.Unmarshal([]byte(text), &file) // a controller has checked it
+
+	rules := outline.Outline{}
+	counts := map[string]int{}
+	for _, group := range file.Groups {
+		for _, rule := range group.Rules {
+			fields := map[string]string{}
+			addFields(fields, "group.", group.Settings)
+			addFields(fields, "", rule)
+			name := "rule " + fields["alert"] + fields["record"]
+			delete(fields, "alert")
+			delete(fields, "record")
+
+			counts[name]++
+			if counts[name] > 1 {
+				name += fmt.Sprintf(" (%d)", counts[name])
+			}
+			rules[name] = fields
+		}
+	}
+	return rules
+}
+
+// addFields adds the values of a mapping to fields, and joins nested keys by dots.
+func addFields(fields map[string]string, prefix string, mapping map[string]any) {
+	for key, value := range mapping {
+		if nested, ok := value.(map[string]any); ok {
+			addFields(fields, prefix+key+".", nested)
+		} else {
+			fields[prefix+key] = fmt.Sprint(value)
+		}
+	}
 }
 
 // sayLackingRules names the newer default rules that the file in force lacks, or only those that

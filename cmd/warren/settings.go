@@ -11,6 +11,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/feature/monitoring/program"
+	"warren/internal/outline"
 	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
@@ -33,6 +34,8 @@ type settingsFile struct {
 	afterReset, question string
 	// note, if any, says what people should know of the file in force.
 	note func(context.Context, *client.Local)
+	// outline, if any, lists the things in a text, so that apply can show what changes.
+	outline func(text, defaults string) outline.Outline
 }
 
 // addTo gives cmd the shared commands and more.
@@ -203,12 +206,7 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	// Where nobody can be asked, whoever wrote the command has decided.
 	asks := s.question != "" && !keepsDefaults(req.GetBody()) && s.interactive() && !req.GetDryRun()
 	if asks {
-		checked, err := c.Check(ctx, s.kind, req.GetBody())
-		if err != nil {
-			return inFile(file, err)
-		}
-		s.sayChecked(checked)
-		if err := s.confirmAsAdmin(ctx, c, s.question); err != nil {
+		if err := s.previewAndAsk(ctx, c, file, req); err != nil {
 			return err
 		}
 	}
@@ -216,16 +214,24 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	if err != nil {
 		return inFile(file, err)
 	}
+
+	changes := s.listChanges(ctx, c, r)
 	if s.json {
 		return s.printJSON(struct {
-			OK       bool     `json:"ok"`
-			Revision uint64   `json:"revision"`
-			Notes    []string `json:"notes"`
-			DryRun   bool     `json:"dry_run"`
-		}{true, r.GetRevision(), nonNil(r.GetWarnings()), req.GetDryRun()})
+			OK        bool     `json:"ok"`
+			Revision  uint64   `json:"revision"`
+			Notes     []string `json:"notes"`
+			DryRun    bool     `json:"dry_run"`
+			Changes   []string `json:"changes"`
+			Unchanged bool     `json:"unchanged"`
+		}{true, r.GetRevision(), nonNil(r.GetWarnings()), req.GetDryRun(), nonNil(changes), r.GetUnchanged()})
 	}
 	if !asks {
-		s.sayChecked(client.Checked{Warnings: r.GetWarnings()})
+		s.sayChecked(client.Checked{Summary: changes, Warnings: r.GetWarnings()})
+	}
+	if r.GetUnchanged() {
+		s.say("Nothing changes: %s is in force (revision %d).", file, r.GetRevision())
+		return nil
 	}
 	if req.GetDryRun() {
 		s.say("%s would be in force.", file)
@@ -238,6 +244,39 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 		s.say("It replaces the defaults. To go back to them: %s %s reset", s.self(), s.verb)
 	}
 	return nil
+}
+
+// previewAndAsk shows what a file would change, and asks before that unless it changes nothing.
+func (s settingsFile) previewAndAsk(ctx context.Context, c *client.Local, file string, req *fleetv1.PutDocumentRequest) error {
+	checked, err := c.Check(ctx, s.kind, req.GetBody())
+	if err != nil {
+		return inFile(file, err)
+	}
+	r, err := c.Documents.Put(ctx, &fleetv1.PutDocumentRequest{Kind: s.kind, Body: req.GetBody(), IfRevision: req.IfRevision, DryRun: true})
+	if err != nil {
+		return inFile(file, err)
+	}
+
+	checked.Summary = append(s.listChanges(ctx, c, r), checked.Summary...)
+	s.sayChecked(checked)
+	if r.GetUnchanged() {
+		return nil
+	}
+	return s.confirmAsAdmin(ctx, c, s.question)
+}
+
+// listChanges has a line for each thing that a file adds, removes or changes.
+func (s settingsFile) listChanges(ctx context.Context, c *client.Local, r *fleetv1.PutDocumentResponse) []string {
+	if s.outline == nil {
+		return nil
+	}
+
+	defaults := ""
+	if s.defaults != nil {
+		defaults, _ = s.defaults(ctx, c) // without them, the file's own rules are still compared
+	}
+	changes := outline.Compare(s.outline(r.GetBefore(), defaults), s.outline(r.GetText(), defaults))
+	return mapped(changes, outline.Change.String)
 }
 
 func (s settingsFile) newHistory() *cobra.Command {

@@ -74,12 +74,20 @@ const (
 //	   controller that lacks some of it; an entry can replace the recovery key, or renew an
 //	   expired machine; the audit log retains people's actions
 //	15: a grant of the policy may allow blocking a desktop's keyboard and mouse
-const Newest = 15
+//	16: the audit record of a document may say which thresholds or receivers it changes; mail and
+//	   chat receivers may get tickets
+const Newest = 16
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
 // a command that requires it, because that keeps its controllers from going back to an older
 // release.
 const NewestWritten = ProvidersSince
+
+// SettingChangesSince is the first format whose audit records name thresholds and receivers.
+const SettingChangesSince = 16
+
+// TicketMessagesSince is the first format whose controllers send tickets to mail and chat receivers.
+const TicketMessagesSince = 16
 
 // BlockSince is the first format whose members read "block" in a grant.
 const BlockSince = 15

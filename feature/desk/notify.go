@@ -35,13 +35,20 @@ const (
 	stuckAfter = 2 * time.Minute
 )
 
-// progress is how far the notifications of one version of a ticket have come.
+// occasion is what the notifications of a ticket follow from.
+type occasion struct {
+	digest uint64
+	// receivers is when a receivers file last changed, and missed is the deadline that has passed, or 0.
+	receivers, missed int64
+}
+
+// progress is how far the notifications of one occasion have come.
 type progress struct {
-	digest, receivers uint64
-	done              bool
-	err               error
-	backoff           retry.Backoff
-	since, next       time.Time
+	occasion
+	done        bool
+	err         error
+	backoff     retry.Backoff
+	since, next time.Time
 }
 
 // trouble says why a ticket's notifications are not sent, and is empty while nothing is wrong.
@@ -63,8 +70,33 @@ func (k *keeper) wake() {
 	}
 }
 
-// notify shows the notifier every ticket that has changed lately, until it says that nothing is
-// left to send. Every controller does so, and their notifiers agree on which of them sends.
+// occasions lists the tickets that have changed or missed their deadline within maxLate.
+func (k *keeper) occasions(store *ticket.Store, now time.Time) map[string]occasion {
+	roster := k.host.Controller.Roster()
+	if len(roster.OfKind(fleet.ReceiversDocument)) == 0 {
+		return nil
+	}
+
+	from := now.Add(-maxLate).UnixMilli()
+	receiversTime := roster.ReceiversTime()
+	cache := termsCache{}
+	out := map[string]occasion{}
+	store.Each(func(id string, t ticket.Summary) {
+		o := occasion{digest: t.Digest, receivers: receiversTime}
+		if t.GetState() == ticket.StateOpen {
+			if deadline := k.queued(t.Ticket, roster, cache).deadline; from <= deadline && deadline <= now.UnixMilli() {
+				o.missed = deadline
+			}
+		}
+		if t.GetUpdated() >= from || o.missed != 0 {
+			out[id] = o
+		}
+	})
+	return out
+}
+
+// notify shows the notifier the ticket of every occasion, until it says that nothing is left to
+// send. Every controller does so, and their notifiers agree on which of them sends.
 func (k *keeper) notify(ctx context.Context, monitoring Monitoring) error {
 	store, err := k.open()
 	if err != nil {
@@ -74,15 +106,11 @@ func (k *keeper) notify(ctx context.Context, monitoring Monitoring) error {
 	tickets := map[string]*progress{}
 	for retry.PauseOrWake(ctx, notifyEvery, k.changed) {
 		recent, from := map[string]*progress{}, time.Now().Add(-maxLate).UnixMilli()
-		for _, file := range k.host.Controller.Roster().OfKind(fleet.ReceiversDocument) {
-			store.Each(func(id string, t ticket.Summary) {
-				if t.GetUpdated() < from {
-					return
-				}
-				if recent[id] = tickets[id]; recent[id] == nil || recent[id].digest != t.Digest || recent[id].receivers != file.GetRevision() {
-					recent[id] = &progress{digest: t.Digest, receivers: file.GetRevision(), since: time.Now(), backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
-				}
-			})
+		for id, o := range k.occasions(store, time.Now()) {
+			recent[id] = tickets[id]
+			if recent[id] == nil || recent[id].occasion != o {
+				recent[id] = &progress{occasion: o, since: time.Now(), backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
+			}
 		}
 		tickets = recent
 		var failed []string
@@ -121,7 +149,7 @@ func mayMail(roster *fleet.Roster) bool {
 func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.TicketNotice {
 	records, _ := store.Records(id) // what comes back of a damaged one changes its digest
 	ordered := ticket.Ordered(records)
-	n := &deskv1.TicketNotice{Ticket: ticket.Fold(ordered)}
+	n := &deskv1.TicketNotice{Ticket: ticket.Fold(ordered), ReceiversTime: k.host.Controller.Roster().ReceiversTime()}
 	if n.GetTicket() == nil {
 		return n
 	}

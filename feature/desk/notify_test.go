@@ -5,6 +5,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/feature/desk/ticket"
 	"warren/fleet"
 )
 
@@ -29,5 +30,23 @@ func TestAControllerThatDoesNotSendWarnsOfANotificationThatIsStuck(t *testing.T)
 	p.done = true
 	if got := p.trouble(late); got != "" {
 		t.Errorf("a notification that was sent gives the warning %q", got)
+	}
+}
+
+func TestADeadlineThatPassesIsAnOccasionHoweverOldTheTicketIs(t *testing.T) {
+	o := newOffice(t)
+	o.roster.Documents = []*fleetv1.Document{{Kind: fleet.ReceiversDocument}}
+	opened := o.write(&event{Kind: ticket.Opened, Title: "The printer jams"})
+	deadline := time.UnixMilli(opened.GetDeadline())
+	store := must(o.desk.keeper.open())
+
+	for after, want := range map[time.Duration]int64{-time.Minute: 0, time.Minute: opened.GetDeadline(), maxLate - time.Hour: opened.GetDeadline()} {
+		got, listed := o.desk.keeper.occasions(store, deadline.Add(after))[opened.GetId()]
+		if !listed || got.missed != want {
+			t.Errorf("%s after the deadline: got %v, %v", after, got, listed)
+		}
+	}
+	if got := o.desk.keeper.occasions(store, deadline.Add(maxLate+time.Hour)); len(got) > 0 {
+		t.Errorf("a deadline that the notifier may have forgotten is listed: %v", got)
 	}
 }

@@ -9,6 +9,9 @@
 // the secret's document. <hidden:file-R.N> is the Nth secret of revision R of a file that was
 // sealed whole, and a bare <hidden> is whatever the file in force has in that place.
 //
+// Before a file is signed, Respell, ResolvePlaces and DateTickets bring it into the form that
+// controllers act on.
+//
 // Edits keep comments and the keys that they do not name. The package does no I/O, and does not
 // judge whether a file is valid: the telemetry program does.
 package receivers

@@ -120,12 +120,12 @@ func scalar(text string) *yaml.Node {
 
 // Items lists the file's other keys, its receivers and its routes.
 func (f *File) Items() []*fleetv1.ReceiversItem {
-	out := []*fleetv1.ReceiversItem{{Fields: flatten(map[string]string{}, "", f.root)}}
+	out := []*fleetv1.ReceiversItem{{Fields: Fields(f.root)}}
 	for _, n := range list(get(f.root, Receivers)) {
-		out = append(out, &fleetv1.ReceiversItem{Section: Receivers, Id: value(n, "name"), Fields: flatten(map[string]string{}, "", n)})
+		out = append(out, &fleetv1.ReceiversItem{Section: Receivers, Id: value(n, "name"), Fields: Fields(n)})
 	}
 	for i, n := range list(get(f.root, Routes)) {
-		out = append(out, &fleetv1.ReceiversItem{Section: Routes, Id: strconv.Itoa(i + 1), Fields: flatten(map[string]string{}, "", n)})
+		out = append(out, &fleetv1.ReceiversItem{Section: Routes, Id: strconv.Itoa(i + 1), Fields: Fields(n)})
 	}
 	return out
 }
@@ -137,6 +137,9 @@ func (f *File) HasKey(key string) bool {
 
 // maxDepth is the nesting depth of smtp.oauth2.client_id. It also ends a loop of aliases.
 const maxDepth = 3
+
+// Fields returns the keys of a mapping in the form of ReceiversItem.
+func Fields(mapping *yaml.Node) map[string]string { return flatten(map[string]string{}, "", mapping) }
 
 func flatten(out map[string]string, prefix string, mapping *yaml.Node) map[string]string {
 	for i := 0; mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
@@ -286,7 +289,7 @@ func set(mapping *yaml.Node, key, text string) {
 		next = nil
 	case text == value(mapping, key):
 		return
-	case key == "ca": // the one value that has several lines
+	case key == "ca", key == "footer": // the values that have several lines
 	case len(lines) == 1:
 		next.Value = lines[0]
 	default:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -80,10 +81,20 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 		w.Draft.Body = []byte(checked.Shown)
 		w.Draft.Secret = text
 	}
+	stored, err := m.Documents.Read(ctx, req.GetKind(), new(""))
+	if err != nil {
+		return nil, m.Documents.Refused(err)
+	}
+	before := stored.InForce().GetBody()
+
 	w.IfRevision = req.IfRevision
 	w.DryRun = req.GetDryRun()
+	w.Known = &stored
 	v, err := w.Write(ctx)
-	return &fleetv1.PutDocumentResponse{Revision: v.GetRevision(), Warnings: checked.Warnings}, err
+	return &fleetv1.PutDocumentResponse{
+		Revision: v.GetRevision(), Warnings: checked.Warnings, Before: string(before), Text: checked.Shown,
+		Unchanged: !w.Kind.Sealed && bytes.Equal(before, text) && v.GetRevision() == stored.InForce().GetRevision(),
+	}, err
 }
 
 // Delete implements DocumentService.

@@ -11,6 +11,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/receivers"
+	"warren/internal/outline"
 	"warren/node/fault"
 )
 
@@ -23,15 +25,10 @@ const (
 )
 
 // Setting describes an adjustment of an alert rule: "off", "on", or its threshold with a unit.
-func Setting(a *fleetv1.Adjustment, unit string) string {
-	switch {
-	case a.GetOff():
-		return "off"
-	case a.Value == nil:
-		return "on"
-	}
-	return fleet.Quantity(a.GetValue(), unit)
-}
+func Setting(a *fleetv1.Adjustment, unit string) string { return fleet.Setting(a, unit) }
+
+// OutlineOfReceivers has the receivers of a file, for a comparison with another.
+func OutlineOfReceivers(text []byte) outline.Outline { return receivers.OutlineOf(text) }
 
 // NoDocument is the error reason for a document that is not in force.
 const NoDocument = "no-document"
@@ -106,5 +103,5 @@ func joinReceiverErrors(list []*fleetv1.ReceiversError) error {
 		}
 		parts = append(parts, text)
 	}
-	return fault.New(fault.Invalid, "%s", strings.Join(parts, "; "))
+	return fault.New(fault.Invalid, "%s", strings.Join(parts, "; ")).Try("warren alerts notify --help, which has an example and lists the keys")
 }

@@ -39,6 +39,9 @@ type Writer struct {
 	// Known, if set, is the history that the caller has just read. It saves the first
 	// attempt a call.
 	Known *Stored
+	// ComparesBody says that the draft repeats the version in force if it has the same body, also
+	// for a kind that has names or secrets.
+	ComparesBody bool
 
 	// sawNoVersion is true if the last attempt read an empty history.
 	sawNoVersion bool
@@ -205,16 +208,16 @@ func OtherRevision(inForce, expected uint64) error {
 	return fault.New(fault.Conflict, "revision %d is in force, not %d", inForce, expected).Try("again after looking at what has changed")
 }
 
-// isUnchanged reports whether the draft would only repeat old in the history. It compares only
-// kinds that have a single document and no secrets. The documents with the hashes of the backup
-// program and of packages count only while their author is an admin, so signing the same hashes
-// again is a change.
+// isUnchanged reports whether the draft would only repeat old in the history. Without ComparesBody it
+// compares only kinds that have a single document and no secrets. The documents with the hashes of
+// the backup program and of packages count only while their author is an admin, so signing the same
+// hashes again is a change.
 func (w *Writer) isUnchanged(old *fleetv1.DocumentVersion) bool {
 	if old == nil || w.Draft.Deleted {
 		return false
 	}
 
-	isComparable := !w.Kind.Sealed && !w.Kind.Named
+	isComparable := w.ComparesBody || !w.Kind.Sealed && !w.Kind.Named
 	dependsOnAuthor := w.Draft.Kind == document.BackupProgram || w.Draft.Kind == document.Packages
 	return isComparable && !dependsOnAuthor && bytes.Equal(old.GetBody(), w.Draft.Body)
 }

@@ -52,6 +52,21 @@ func (e *Editor) fileEditedBy(ctx context.Context, req *fleetv1.EditReceiversReq
 		if cmp.Or(fields["webhook"], fields["teams"], fields["url"], fields["desk"]) != "" {
 			return "", caller.Refusal(trust.OutsideMandate("a manager adds only mail receivers"))
 		}
+		for key := range fields {
+			if strings.HasPrefix(key, "smtp.") {
+				return "", caller.Refusal(trust.OutsideMandate("only an admin sets the mail server"))
+			}
+		}
+	}
+
+	if _, isCode := who.Mandate(label); len(who.Mandates) > 0 && label != "" && !isCode {
+		places, err := e.listPlaces(ctx, "")
+		if err != nil {
+			return "", err
+		}
+		if meant := places.Customers(label); len(meant) == 1 {
+			label = meant[0]
+		}
 	}
 	return e.fileOf(ctx, label)
 }
@@ -65,19 +80,41 @@ func (e *Editor) putFile(ctx context.Context, customer string, text []byte, ifRe
 	if err != nil {
 		return nil, err
 	}
+	file, unreadable := receivers.Parse(text)
+	if unreadable == nil {
+		if err := e.checkControllersRead(file); err != nil {
+			return nil, err
+		}
+	}
 	checker := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...))
 	checked, err := checker.CheckReceivers(ctx, &fleetv1.CheckReceiversRequest{Text: text, Customer: customer})
 	if err != nil {
 		return nil, err
 	}
-	file, err := receivers.Parse(text)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, "%w", err).Try("again after saving it as UTF-8")
+	if unreadable != nil {
+		return nil, fault.New(fault.Invalid, "%w", unreadable).Try("again after saving it as UTF-8")
 	}
+
+	old, err := e.receiversInForce(ctx, customer)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.prepareFile(ctx, file, customer, old); err != nil {
+		return nil, err
+	}
+	out := &fleetv1.ReceiversFile{Before: old.text, Items: file.Items(), Warnings: checked.Warnings}
+	if out.Text, err = file.Text(); err != nil {
+		return nil, err
+	}
+
+	w.Draft.Body = []byte(out.GetText())
 	w.IfRevision = ifRevision
 	w.DryRun = dryRun
+	w.ComparesBody = true
 	v, err := w.Write(ctx)
-	return &fleetv1.ReceiversFile{Revision: v.GetRevision(), Text: string(text), Items: file.Items(), Warnings: checked.Warnings}, err
+	out.Revision = v.GetRevision()
+	out.Unchanged = out.GetText() == old.text && out.GetRevision() == old.revision
+	return out, err
 }
 
 // managedReceivers gives a manager their customer's own file. The files of several customers follow

@@ -22,7 +22,9 @@ func (e *Editor) ReceiversKind() host.DocumentKind {
 				return nil, err
 			}
 			file, err := e.putFile(ctx, customer, text, ifRevision, dryRun)
-			return &fleetv1.PutDocumentResponse{Revision: file.GetRevision(), Warnings: file.GetWarnings()}, err
+			return &fleetv1.PutDocumentResponse{
+				Revision: file.GetRevision(), Warnings: file.GetWarnings(), Before: file.GetBefore(), Text: file.GetText(), Unchanged: file.GetUnchanged(),
+			}, err
 		},
 		Delete: e.DeleteReceivers,
 	}

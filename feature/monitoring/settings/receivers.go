@@ -53,19 +53,28 @@ func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error
 	return v, err
 }
 
-// receiversInForce returns the mesh's file as it is shown, or a customer's own, and its revision. Both
-// are empty where there is none.
-func (e *Editor) receiversInForce(ctx context.Context, customer string) (*receivers.File, uint64, error) {
+// fileInForce is a receivers file as it is shown. It is empty, with the revision 0, where there is none.
+type fileInForce struct {
+	*receivers.File
+	text     string
+	revision uint64
+	// readAt is by the controller's clock.
+	readAt time.Time
+}
+
+// receiversInForce returns the mesh's file, or a customer's own.
+func (e *Editor) receiversInForce(ctx context.Context, customer string) (fileInForce, error) {
 	kind := fleet.ReceiversDocument
 	if customer != "" {
 		kind = document.CustomerReceivers
 	}
 	stored, err := e.Read(ctx, kind, &customer)
 	if err != nil {
-		return nil, 0, e.Refused(err)
+		return fileInForce{}, e.Refused(err)
 	}
-	file, err := receivers.Parse(stored.InForce().GetBody())
-	return file, stored.InForce().GetRevision(), err
+	v := stored.InForce()
+	file, err := receivers.Parse(v.GetBody())
+	return fileInForce{file, string(v.GetBody()), v.GetRevision(), stored.Now}, err
 }
 
 // EditReceivers changes the file in force key by key.
@@ -86,10 +95,11 @@ func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 }
 
 func (e *Editor) editReceivers(ctx context.Context, customer string, ifRevision *uint64, dryRun bool, edit func(*receivers.File) (changed bool, _ error)) (*fleetv1.ReceiversFile, error) {
-	file, revision, err := e.receiversInForce(ctx, customer)
+	old, err := e.receiversInForce(ctx, customer)
 	if err != nil {
 		return nil, err
 	}
+	file, revision := old.File, old.revision
 	if ifRevision != nil && *ifRevision != revision {
 		return nil, documents.OtherRevision(revision, *ifRevision)
 	}
@@ -126,10 +136,11 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	}
 	w.IfRevision = ifRevision
 	w.DryRun = dryRun
-	old, revision, err := e.receiversInForce(ctx, "")
+	old, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return nil, err
 	}
+	revision := old.revision
 	if ifRevision != nil && *ifRevision != revision {
 		return nil, documents.OtherRevision(revision, *ifRevision)
 	}
@@ -141,19 +152,16 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		return nil, fault.New(fault.Invalid, "hidden secrets can be kept, and a language chosen, once every controller has this version of warren, but %s", fault.RunOlder(older)).
 			Because("early").Try("a file with the real secrets and no language, or upgrade the controllers")
 	}
-	if older := e.View.ControllersBefore(command.BadDaysSince); len(older) > 0 && unreadable == nil && (file.HasKey("desk") || file.HasKey("tickets")) {
-		return nil, fault.New(fault.Invalid, "receivers can have the keys desk and tickets once every controller has the help desk, but %s", fault.RunOlder(older)).
-			Because("early").Try("upgrade the controllers")
-	}
-	if older := e.View.ControllersBefore(command.RecordingsSince); len(older) > 0 && unreadable == nil && file.HasKey("console") {
-		return nil, fault.New(fault.Invalid, "receivers can have the key console once every controller has this version of warren, but %s", fault.RunOlder(older)).
-			Because("early").Try("upgrade the controllers")
+	if unreadable == nil {
+		if err := e.checkControllersRead(file); err != nil {
+			return nil, err
+		}
 	}
 	checked, err := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...)).Check(ctx, fleet.ReceiversDocument, text)
 	if err != nil {
 		return nil, e.Refused(err)
 	}
-	out := &fleetv1.ReceiversFile{Text: checked.Shown, Warnings: checked.Warnings}
+	out := &fleetv1.ReceiversFile{Before: old.text, Text: checked.Shown, Warnings: checked.Warnings}
 	put := func(secret []byte) (*fleetv1.ReceiversFile, error) {
 		w.Draft.Body = []byte(out.GetText())
 		w.Draft.Secret = secret
@@ -161,13 +169,22 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		out.Revision = v.GetRevision()
 		return out, err
 	}
-	if whole {
-		return put(text)
-	} else if unreadable != nil {
+	if unreadable != nil {
 		return nil, fault.New(fault.Invalid, "%w", unreadable).Try("again after saving it as UTF-8")
 	}
 
-	file.Inherit(old, revision)
+	if err := e.prepareFile(ctx, file, "", old); err != nil {
+		return nil, err
+	}
+	withSecrets, err := file.Text()
+	if err != nil {
+		return nil, err
+	}
+	if whole {
+		return put([]byte(withSecrets))
+	}
+
+	file.Inherit(old.File, revision)
 	keeps := file.Names()
 	if len(keeps) > 0 { // a later file may have deleted them
 		w.IfRevision = &revision
@@ -187,13 +204,18 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if len(out.GetText()) > receivers.MaxFile {
 		return nil, fault.New(fault.Invalid, "with its placeholders the file is larger than %d KiB", receivers.MaxFile>>10).Try("a shorter file")
 	}
-	if dryRun {
-		return put(nil)
+	if out.GetText() == old.text && e.areSecretsSound(ctx, file.Names()) {
+		out.Unchanged = true
+		w.IfRevision = &revision
+		w.ComparesBody = true
+	}
+	if dryRun || out.GetUnchanged() {
+		return put([]byte(out.GetText()))
 	}
 	err = e.putSecrets(ctx, secrets, slices.Contains(keeps, receivers.WholeName(revision)), revision)
 	if err != nil && fault.Of(err).Reason == "early" && len(keeps) == 0 { // the controllers have only just been upgraded
 		out.Text = checked.Shown
-		return put(text)
+		return put([]byte(withSecrets))
 	} else if err != nil {
 		return nil, err
 	}
@@ -204,6 +226,21 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		out.Warnings = append(out.Warnings, fmt.Sprintf("secrets that are no longer used stay until the next change: %v", err))
 	}
 	return out, nil
+}
+
+// areSecretsSound reports whether the file in force needs no sealing again: no former controller can
+// open it, and the controllers have all the secrets of these names.
+func (e *Editor) areSecretsSound(ctx context.Context, names []string) bool {
+	inForce, err := e.Receivers(ctx)
+	if err != nil || len(inForce.GetExposedTo()) > 0 {
+		return false
+	}
+
+	stored, err := e.List(ctx, fleet.ReceiverSecretDocument)
+	for _, secret := range stored {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == secret.GetName() })
+	}
+	return err == nil && len(names) == 0
 }
 
 func (e *Editor) putSecrets(ctx context.Context, secrets map[string][]byte, keepWhole bool, revision uint64) error {
@@ -259,7 +296,7 @@ func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error 
 	if _, err := e.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
 		return err
 	}
-	file, _, err := e.receiversInForce(ctx, "")
+	file, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -279,7 +316,7 @@ func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error 
 
 // DeleteReceivers removes the receivers file with its secrets.
 func (e *Editor) DeleteReceivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	old, _, err := e.receiversInForce(ctx, "")
+	old, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return nil, err
 	}

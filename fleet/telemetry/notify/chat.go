@@ -143,6 +143,9 @@ func (c *chat) guarded(call func() error) (err error) {
 
 // chatText is the message with nothing left in it by which a device could call a whole channel.
 func chatText(m *message) string {
+	if m.ticket != nil {
+		m = m.withoutMarkup()
+	}
 	return massMention.ReplaceAllString(m.subject()+"\n\n"+m.text(maxChatText), "@\u200b$1")
 }
 

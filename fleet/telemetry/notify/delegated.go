@@ -3,6 +3,7 @@ package notify
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -28,14 +29,19 @@ func (p *parser) customerSettings(root *yaml.Node) *settings {
 			p.fail(n.Line, `the mesh has no mail server; ask an admin to add "smtp" to its receivers file`)
 			return s
 		}
-		p.fields(n, "name", "mail", "language")
+		p.fields(n, "name", "mail", "language", "tickets", receivers.TicketsSince)
 	}
 	p.receiversAndRoutes(f, s)
+
+	isAnother := func(label string) bool {
+		isItsName := p.known.places != nil && slices.Equal(p.known.places.Customers(label), []string{code})
+		return !isItsName && !identity.SameCustomer(label, code)
+	}
 	for _, r := range s.receivers {
 		r.name = receivers.CustomerName(code, r.name)
 		r.customer = code
 		for i, to := range r.routes {
-			if slices.ContainsFunc(to.customers, func(label string) bool { return !identity.SameCustomer(label, code) }) {
+			if slices.ContainsFunc(to.customers, isAnother) {
 				p.fail(0, "a route in the file of %s cannot be for another customer", code)
 			}
 			r.routes[i].customers, r.routes[i].delegated = []string{code}, true
@@ -50,7 +56,7 @@ func (s *settings) withCustomers(files []*fleetv1.Document) (_ *settings, proble
 	all := *s
 	all.receivers = slices.DeleteFunc(slices.Clone(s.receivers), func(r *receiver) bool { return r.customer != "" })
 	for _, file := range files {
-		own, result := parse(file.GetBody(), vocabulary{customer: file.GetName(), mesh: s})
+		own, result := parse(file.GetBody(), vocabulary{customer: file.GetName(), mesh: s, stored: time.UnixMilli(file.GetTime())})
 		if own == nil {
 			problems = append(problems, fmt.Sprintf("the receivers that managers have set for %s get nothing: %s", file.GetName(), result.GetErrors()[0].GetMessage()))
 			continue

@@ -17,5 +17,8 @@
 // of one receiver: a recipient who misses a message gets a queue of their own until
 // they have caught up. Controllers' clocks need not agree.
 //
+// The help desk asks for the messages about a ticket until none is left. The journal
+// says which of them were sent, and by the same election one controller sends the rest.
+//
 // The package does not decide what fires or what is silenced; package alert does.
 package notify

@@ -28,6 +28,8 @@ func (l language) word(english string) string {
 		"Acknowledge: ": "Bestätigen: ", "Notification ": "Benachrichtigung ", "not acknowledged within ": "nicht bestätigt binnen ",
 		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst",
 		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo", "Open in the console": "In der Konsole öffnen",
+		"Threshold: ": "Schwellenwert: ", "Device: ": "Gerät: ", "Priority: ": "Priorität: ", "From: ": "Von: ", "Assigned to: ": "Zugewiesen an: ", "Answer due: ": "Antwort fällig: ",
+		newTicket: "Neues Ticket", newReply: "Neue Antwort", alertedAgain: "Erneuter Alarm", missedDeadline: "Frist verpasst",
 		"And %d more; see them all with: warren alerts":   "Und %d weitere; alle zeigt: warren alerts",
 		"This is a test sent by %s. No action is needed.": "Dies ist ein Test von %s. Es ist nichts zu tun.",
 	}[english]; known {
@@ -67,13 +69,18 @@ func (l language) notice(a *fleetv1.Alert) *notice {
 		return strings.Replace(strconv.FormatFloat(math.Round(v*10)/10, 'f', -1, 64), ".", ",", 1)
 	}
 	summary := strings.NewReplacer("{device}", device, "{thing}", a.GetThing(), "{n}", number(math.Round(a.GetValue())),
-		"{value}", number(a.GetValue()), "{percent}", number(a.GetValue()*100)+" %").Replace(words[0])
+		"{value}", number(a.GetValue()), "{percent}", number(a.GetValue()*100)+" %", "{whole percent}", number(math.Round(a.GetValue()*100))+" %").Replace(words[0])
 	if output := a.GetAnnotations()["output"]; output != "" {
 		summary += ": " + output
 	}
 	if t := a.GetThreshold(); t != nil {
 		where := map[string]string{"": "alle Geräte", "customer": "diesen Kunden", "site": "diesen Standort", "device": "dieses Gerät"}[t.GetOn()]
-		summary += fmt.Sprintf(" (Schwellenwert %s, festgelegt für %s)", strings.Replace(fleet.Quantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), where)
+		threshold := fmt.Sprintf("%s, festgelegt für %s", strings.Replace(fleet.Quantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), where)
+		if n.Annotations["threshold"] != "" {
+			n.Annotations["threshold"] = threshold
+		} else {
+			summary += " (Schwellenwert " + threshold + ")"
+		}
 	}
 	n.Annotations["summary"], n.Annotations["action"] = clip(summary, maxPairs/2), words[1]
 	return n
@@ -124,7 +131,7 @@ func germanRules() map[string][2]string {
 		"SensorHigh":             {"{thing} von {device} liegt über der Grenze", "Prüfen Sie den Ort und den Sensor."},
 		"SensorLow":              {"{thing} von {device} liegt unter der Grenze", "Prüfen Sie den Ort und den Sensor."},
 		"SensorUnusual":          {"{thing} von {device} liegt weit außerhalb des üblichen Bereichs", "Prüfen Sie den Ort und den Sensor."},
-		"DiskFull":               {"{thing} auf {device} ist zu {percent} belegt", "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."},
+		"DiskFull":               {"{device}: Datenträger {thing} ist zu {whole percent} belegt", "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."},
 		"DiskFillingUp":          {"{thing} auf {device} ist in etwa {n} Std. voll", "Finden Sie heraus, was wächst, oder vergrößern Sie das Dateisystem."},
 		"DiskFailing":            {"Datenträger {thing} von {device} droht auszufallen", "Prüfen Sie die Sicherung und seine Temperatur, und tauschen Sie ihn dann aus."},
 		"MountUnreadable":        {"{thing} auf {device} antwortet nicht, der freie Platz ist unbekannt", "Prüfen Sie den Dateiserver oder Datenträger."},

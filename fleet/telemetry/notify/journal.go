@@ -58,7 +58,9 @@ type entry struct {
 // outcome is how the last attempt to reach a receiver went.
 type outcome struct {
 	// Revision is the revision of the receivers file.
-	Revision    uint64 `json:"revision"`
+	Revision uint64 `json:"revision"`
+	// Setup is the receiver's at the time. Older controllers note none.
+	Setup       string `json:"setup,omitempty"`
 	Error       string `json:"error,omitempty"`
 	LastSuccess int64  `json:"last_success,omitempty"`
 	// Wait is how long the next attempt has to wait.

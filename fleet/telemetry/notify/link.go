@@ -53,8 +53,11 @@ func (c consoleURL) alert(id string) string {
 
 func (c consoleURL) ticket(id string) string { return c.page("desk/" + url.PathEscape(id)) }
 
-// link leads to the message's alert, or to the list if it has several.
+// link leads to the message's ticket or alert, or to the list if it has several alerts.
 func (m *message) link() string {
+	if m.ticket != nil {
+		return m.console.ticket(m.ticket.GetId())
+	}
 	if len(m.alerts) > 1 {
 		return m.console.page("alerts")
 	}

@@ -135,16 +135,21 @@ func TestATicketIsLinkedForTechniciansOnly(t *testing.T) {
 	sink := newMailSink(t, "none", "")
 	host, requests := listen(t)
 	c := alone(t, sink.settings+fmt.Sprintf(`receivers:
-- {name: linked, webhook: "http://%[1]s/", tickets: true, console: "https://anna.example"}
-- {name: plain, webhook: "http://%[1]s/", tickets: true}
+- {name: linked, webhook: "http://%[1]s/linked", tickets: true, console: "https://anna.example"}
+- {name: plain, webhook: "http://%[1]s/plain", tickets: true}
 routes: [to: [linked, plain]]`, host))
 	ticket := &deskv1.Ticket{Id: "T-1", Opening: &deskv1.TicketEvent{Mail: "bob@example.com"}, Timeline: []*deskv1.TicketEvent{{Id: "2", Kind: "answer"}}}
 	answer, err := c.tickets(t, fleet.UnfilteredHeader).Notify(t.Context(), &deskv1.TicketNotice{Ticket: ticket, Closed: []bool{false}})
 	if !answer.GetDone() {
 		t.Fatal(answer, err)
 	}
-	contains(t, (<-requests).body, `"url":"`+annasConsole+`#/desk/T-1"`)
-	contains(t, (<-requests).body, `"critical":false}`)
+	bodies := map[string]string{}
+	for range 2 {
+		r := <-requests
+		bodies[r.URL.Path] = r.body
+	}
+	contains(t, bodies["/linked"], `"url":"`+annasConsole+`#/desk/T-1"`)
+	contains(t, bodies["/plain"], `"critical":false}`)
 	if text := mailText(t, <-sink.mails); strings.Contains(text, "anna.example") {
 		t.Errorf("the requester got a link: %s", text)
 	}

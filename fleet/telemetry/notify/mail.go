@@ -26,6 +26,7 @@ type letter struct {
 	date                  time.Time
 	filename, contentType string
 	content               []byte
+	replyTo               *mail.Address // nil is none
 }
 
 const (
@@ -75,7 +76,11 @@ func (m *mailer) mail(ctx context.Context, to []string, l letter) error {
 	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent())
 	msg.FromMailAddress(m.server.from)
 	msg.ToMailAddress(m.to...)
-	msg.Subject(oneLine(l.subject, 200))
+	if l.replyTo != nil {
+		msg.ReplyToMailAddress(l.replyTo)
+	}
+	// A mail program would decode what a ticket's title has in the form of RFC 2047.
+	msg.Subject(strings.ReplaceAll(oneLine(l.subject, 200), "=?", "= ?"))
 	msg.SetDateWithValue(l.date)
 	msg.SetMessageIDWithValue(l.id + "@" + m.server.domain())
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")

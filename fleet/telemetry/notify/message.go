@@ -19,10 +19,11 @@ import (
 )
 
 // message is one notification: alerts that fire, or alerts that have ended for the
-// same reason.
+// same reason, or news of a ticket.
 type message struct {
 	id, mesh, receiver string
-	alerts             []*notice      // at least one, the most severe first
+	alerts             []*notice // the most severe first; at least one unless ticket is set
+	ticket             *ticketNews
 	zone               *time.Location // of the times in its text; nil is UTC
 	language           language
 	console            consoleURL
@@ -80,6 +81,7 @@ const (
 	maxNamed         = 20
 	maxSubject       = 160
 	recipientsAtOnce = 8
+	timeLayout       = "2006-01-02 15:04 MST"
 	// maxPairs bounds a notice's own labels, and its annotations, in bytes.
 	maxPairs = 2 << 10
 	// testAlert is the id of the alert in a test notification.
@@ -187,6 +189,10 @@ func (m *message) status() string {
 }
 
 func (m *message) subject() string {
+	if m.ticket != nil {
+		return m.ticketSubject()
+	}
+
 	what := m.alerts[0].title(m.language)
 	if len(m.alerts) > 1 {
 		var names []string
@@ -208,6 +214,10 @@ func (m *message) text(limit int) string {
 	if m.console != "" {
 		b.WriteString(m.language.linkLine(m.link()) + "\n")
 	}
+	if m.ticket != nil {
+		return b.String() + m.ticketText(limit)
+	}
+
 	linksEach := m.console != "" && len(m.alerts) > 1 && limit >= maxMailText
 	for i, a := range m.alerts {
 		paragraph := a.text(cmp.Or(m.zone, time.UTC), m.language, m.customers)
@@ -224,7 +234,6 @@ func (m *message) text(limit int) string {
 }
 
 func (n *notice) text(zone *time.Location, l language, customers customerNames) string {
-	const layout = "2006-01-02 15:04 MST"
 	var b strings.Builder
 	line := func(label, value string) {
 		if value != "" {
@@ -238,12 +247,13 @@ func (n *notice) text(zone *time.Location, l language, customers customerNames) 
 		line("Was: ", n.Annotations["summary"])
 	}
 	line("Machines: ", n.Annotations["machines"])
+	line("Threshold: ", n.Annotations["threshold"])
 	line("Affects: ", n.Annotations["operations"])
 	line("Site: ", n.Labels["site"])
 	line("Customer: ", customers.withName(n.Labels["customer"]))
-	line("Started: ", n.Start.In(zone).Format(layout))
+	line("Started: ", n.Start.In(zone).Format(timeLayout))
 	if !n.firing() {
-		line("Ended: ", n.End.In(zone).Format(layout))
+		line("Ended: ", n.End.In(zone).Format(timeLayout))
 		line("Reason: ", l.word(n.Reason))
 	} else if n.ID != testAlert {
 		line("Escalated: ", n.Annotations["escalated"])

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -120,7 +121,10 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 		}
 		return
 	}
-	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r), desk: deskv1connect.NewTicketStoreServiceClient(rpc.Client(n.client, "http://"+r.GetSelf()))})
+	s, result := parse(docs[0].GetBody(), vocabulary{
+		secrets: secretsOf(r), stored: time.UnixMilli(docs[0].GetTime()),
+		desk: deskv1connect.NewTicketStoreServiceClient(rpc.Client(n.client, "http://"+r.GetSelf())),
+	})
 	n.settings = s
 	n.revision = docs[0].GetRevision()
 	n.unreadable = ""
@@ -264,13 +268,30 @@ func (n *Notifier) state(name, kind string) *fleetv1.ReceiverState {
 	s := &fleetv1.ReceiverState{Name: name, Kind: kind}
 	if e := n.journal.get(name, outcomeSubject); e.Outcome != nil {
 		s.LastSuccess = e.Outcome.LastSuccess
-		// An attempt under an earlier file says nothing of this one.
-		if e.Outcome.Revision == n.revision {
+		if n.isCurrent(name, e.Outcome) {
 			s.LastAttempt = e.Time.UnixMilli()
 			s.Error = e.Outcome.Error
 		}
 	}
 	return s
+}
+
+// isCurrent reports whether an attempt from a queue was made with the settings in force. One with
+// others says nothing of these. It needs the mutex.
+func (n *Notifier) isCurrent(queue string, o *outcome) bool {
+	if o.Setup == "" {
+		return o.Revision == n.revision
+	}
+	return o.Setup == n.setupOf(queue)
+}
+
+// setupOf is the setup of the receiver that a queue belongs to, or empty. It needs the mutex.
+func (n *Notifier) setupOf(queue string) string {
+	name, _, _ := strings.Cut(queue, "/")
+	if n.settings == nil || n.settings.receiver(name) == nil {
+		return ""
+	}
+	return n.settings.receiver(name).setup
 }
 
 // stateOf is a receiver's state, with the recipients that it misses. It needs the mutex.

@@ -150,7 +150,7 @@ func (r *receiver) routed(a *fleetv1.Alert, now time.Time) *notice {
 			waits = append(waits, route.after)
 		}
 	}
-	if _, onlyTickets := r.sender.(ticketHook); onlyTickets || len(waits) == 0 {
+	if r.getsTickets || len(waits) == 0 {
 		return nil
 	}
 	alert := r.language.notice(narrow(a, r.routes))
@@ -310,6 +310,9 @@ func (n *Notifier) record(receiver string, revision uint64, err error) {
 	before := cmp.Or(old.Outcome, &outcome{})
 	e := n.next(old, nil, time.Now())
 	e.Outcome = &outcome{Revision: revision, LastSuccess: e.Time.UnixMilli()}
+	if revision == n.revision {
+		e.Outcome.Setup = n.setupOf(receiver)
+	}
 	if err != nil {
 		e.Outcome.Error = err.Error()
 		e.Outcome.LastSuccess = before.LastSuccess

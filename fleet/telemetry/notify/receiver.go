@@ -2,11 +2,14 @@ package notify
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"warren/fleet/receivers"
 )
 
 // receiver is a named destination, with the routes that lead to it.
@@ -20,6 +23,12 @@ type receiver struct {
 	timeout  time.Duration // of one attempt
 	language language
 	console  consoleURL
+	// getsTickets is set if it gets tickets in place of alerts. Unless it is a webhook, it gets nothing
+	// that happened before ticketsSince.
+	getsTickets  bool
+	ticketsSince time.Time
+	// setup is a digest of its keys and of its mail server's.
+	setup string
 	sender
 }
 
@@ -41,9 +50,9 @@ func (r *receiver) attempt(ctx context.Context, m *message) error {
 }
 
 func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
-	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "desk", "token", "language", "tickets", "console")
+	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "desk", "token", "language", "tickets", receivers.TicketsSince, "console")
 	name := p.require(n, f, "name")
-	r := &receiver{name: p.text(name), timeout: sendTimeout}
+	r := &receiver{name: p.text(name), timeout: sendTimeout, setup: digestKeys(n)}
 	if !plainWord.MatchString(r.name) {
 		p.fail(name.Line, "a receiver's name is up to 63 letters, digits, spaces, dots, dashes and underscores")
 	}
@@ -60,8 +69,10 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	if f["token"] != nil && r.kind != "webhook" {
 		p.fail(f["token"].Line, "only a webhook takes a token")
 	}
-	if f["tickets"] != nil && r.kind != "webhook" {
-		p.fail(f["tickets"].Line, "only a webhook can get tickets")
+	if f["tickets"] != nil {
+		p.wantTrue(f["tickets"])
+		r.getsTickets = true
+		r.ticketsSince = p.ticketsSince(f[receivers.TicketsSince])
 	}
 	value := f[r.kind]
 	switch r.kind {
@@ -69,13 +80,15 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 		e := p.endpoint(value)
 		e.token = strings.TrimSpace(p.secret(f["token"]))
 		r.sender = webhook{e}
-		if f["tickets"] != nil {
-			p.wantTrue(f["tickets"])
+		if r.getsTickets {
 			r.sender = ticketHook{e, r.console}
 		}
 	case "desk":
 		p.wantTrue(value)
 		r.sender = desk{p.known.desk}
+		if r.getsTickets {
+			p.fail(f["tickets"].Line, `the desk has the tickets already; give "tickets" to a mail, chat or webhook receiver`)
+		}
 		if r.console != "" {
 			p.warn("receiver %q opens tickets and sends no messages, so its console is not used", r.name)
 		}
@@ -84,9 +97,29 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	case "mail":
 		r.sender = p.mailer(value, server)
 		r.timeout = mailTimeout
+		if server != nil {
+			r.setup = digest(r.setup, server.setup)
+		}
 	default:
 		r.kind, r.sender = p.chat(value)
 		r.timeout = chatTimeout
 	}
 	return r
+}
+
+// digestKeys changes with the keys and values of a mapping, but not with their order or comments.
+func digestKeys(n *yaml.Node) string { return digest(fmt.Sprint(receivers.Fields(n))) }
+
+// ticketsSince reads the time that the machine which signed the file has put there. An older
+// version puts none, and the time of the file then stands in.
+func (p *parser) ticketsSince(n *yaml.Node) time.Time {
+	if n == nil {
+		return p.known.stored
+	}
+
+	since, err := time.Parse(time.RFC3339, p.text(n))
+	if err != nil {
+		p.fail(n.Line, "warren sets %s itself; remove the line", receivers.TicketsSince)
+	}
+	return since
 }

@@ -42,10 +42,6 @@ func (p *parser) route(n *yaml.Node, s *settings, zone *time.Location) {
 		sites: p.texts(f["site"]), customers: p.texts(f["customer"]),
 		days: p.days(f["days"]), until: minutesPerDay,
 	}
-	p.warnOfUnknown(f["severity"], r.severities, []string{"critical", "warning", "info"}, "no default rule has the severity %q; they use critical, warning and info")
-	p.warnOfUnknown(f["alert"], r.alerts, p.known.alerts, "no rule is named %q; warren alerts rules show prints them")
-	p.warnOfUnknown(f["site"], r.sites, p.known.sites, "no machine has the site %q")
-	p.warnOfUnknown(f["customer"], r.customers, p.known.customers, "no machine has the customer %q")
 	if f["after"] != nil {
 		r.after = p.duration(f["after"])
 	}
@@ -65,6 +61,7 @@ func (p *parser) route(n *yaml.Node, s *settings, zone *time.Location) {
 	for _, name := range p.texts(to) {
 		if receiver := s.receiver(name); receiver != nil {
 			receiver.routes = append(receiver.routes, r)
+			p.reportDoubts(f, r, receiver)
 			if f["timezone"] != nil {
 				receiver.zone = cmp.Or(receiver.zone, zone)
 			}

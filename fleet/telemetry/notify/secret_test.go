@@ -109,5 +109,5 @@ func TestGerman(t *testing.T) {
 		a.Threshold = &fleetv1.Adjustment{On: "site", Value: new(80.0)}
 		a.ThresholdUnit = "%"
 	}), time.Now())}}
-	contains(t, m.subject()+m.text(maxMailText), "AUSGELÖST: DiskFull auf web-1", "/srv auf web-1 ist zu 85,5 % belegt (Schwellenwert 80%, festgelegt für diesen Standort)", "Was zu tun ist: Löschen")
+	contains(t, m.subject()+m.text(maxMailText), "AUSGELÖST: DiskFull auf web-1", "web-1: Datenträger /srv ist zu 86 % belegt (Schwellenwert 80%, festgelegt für diesen Standort)", "Was zu tun ist: Löschen")
 }

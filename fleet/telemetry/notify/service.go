@@ -75,7 +75,9 @@ func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) 
 	s.mu.Unlock()
 	scope := s.scope(ctx)
 	known := vocabularyOf(roster, scope)
-	known.customer = req.GetCustomer()
+	if req.GetCustomer() != "" {
+		known = known.forCustomer(req.GetCustomer(), roster, scope)
+	}
 	known.mesh = mesh
 	if req.GetPlaceholders() && scope.Admin {
 		known.allowPlaceholders(roster)
@@ -89,14 +91,28 @@ func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequ
 	if scope.Name == "" && !scope.All {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the receivers")
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+
 	out := &fleetv1.ReceiverList{}
+	var shown []*receiver
+	s.mu.Lock()
+	roster := s.roster
 	if s.settings != nil {
 		for _, r := range s.settings.receivers {
 			if !scope.Confined() || r.isOnlyFor(scope) {
+				shown = append(shown, r)
 				out.Receivers = append(out.Receivers, s.stateOf(r))
 			}
+		}
+	}
+	s.mu.Unlock()
+
+	known := sync.OnceValue(func() vocabulary { return vocabularyOf(roster, scope) })
+	for i, r := range shown {
+		switch {
+		case r.customer == "" && scope.Admin:
+			out.Receivers[i].DeadRoutes = known().deadRoutes(r)
+		case scope.Admin, slices.Contains(scope.Manages, r.customer):
+			out.Receivers[i].DeadRoutes = known().forCustomer(r.customer, roster, scope).deadRoutes(r)
 		}
 	}
 	return out, nil

@@ -65,6 +65,7 @@ func parse(text []byte, known vocabulary) (*settings, *fleetv1.CheckReceiversRes
 	if known.secrets != nil {
 		p.reveal(root)
 	}
+	receivers.Of(root).Respell()
 	s := p.settings(root)
 	p.redact(root)
 	var out strings.Builder
@@ -101,8 +102,9 @@ func (p *parser) fail(line int, format string, args ...any) {
 }
 
 func (p *parser) warn(format string, args ...any) {
-	if len(p.result.GetWarnings()) < maxErrors {
-		p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(format, args...))
+	warning := fmt.Sprintf(format, args...)
+	if len(p.result.GetWarnings()) < maxErrors && !slices.Contains(p.result.GetWarnings(), warning) {
+		p.result.Warnings = append(p.result.Warnings, warning)
 	}
 }
 

@@ -71,6 +71,23 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
+func TestValuesAsPeopleTypeThem(t *testing.T) {
+	s, result := mustParse(t, `timezone: UTC
+receivers: [{name: help, desk: TRUE}]
+routes:
+  - to: help
+    after: 15 min
+    hours: 8:00 – 18:00
+    days: Mon–Wed, Fri
+    severity: warning, critical
+`)
+	r := s.receiver("help").routes[0]
+	got := fmt.Sprint(r.after, r.from, r.until, r.days, r.severities, result.GetWarnings())
+	if want := "15m0s 480 1080 [Monday Tuesday Wednesday Friday] [warning critical] []"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 const (
 	oauthFile       = "smtp:\n  server: mail.invalid:587\n  from: a@example.com\n  oauth2: {"
 	oauthClientFile = oauthFile + "client_id: a, client_secret: SECRET, token_url: 'https://login.invalid/'}"

@@ -27,6 +27,11 @@ type smtpServer struct {
 	tls                string         // "starttls", "implicit" or "none"
 	roots              *x509.CertPool // nil is the system's
 	dial               func(ctx context.Context, network, address string) (net.Conn, error)
+	// replyTo, which may be nil, and footer are for the mail to the requesters of tickets.
+	replyTo *mail.Address
+	footer  string
+	// setup is a digest of the section's keys.
+	setup string
 }
 
 // The timeouts of RFC 5321, section 4.5.3.2. The last is long because a server that
@@ -48,10 +53,11 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 	if n == nil {
 		return nil
 	}
-	f := p.fields(n, "server", "from", "username", "password", "oauth2", "tls", "ca")
+	f := p.fields(n, "server", "from", "username", "password", "oauth2", "tls", "ca", "reply_to", "footer")
 	s := &smtpServer{
 		username: p.text(f["username"]), password: p.secret(f["password"]), oauth: p.oauth(f["oauth2"]),
 		tls: p.text(f["tls"]), dial: (&net.Dialer{Timeout: sendTimeout}).DialContext,
+		footer: strings.TrimSpace(p.text(f["footer"])), setup: digestKeys(n),
 	}
 	server := p.require(n, f, "server")
 	from := p.require(n, f, "from")
@@ -64,6 +70,11 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 		p.fail(from.Line, "expected a mail address, such as warren@example.com")
 	} else if s.oauth != nil && s.username == "" {
 		s.username = s.from.Address
+	}
+	if replyTo := f["reply_to"]; replyTo != nil {
+		if s.replyTo, err = mail.ParseAddress(p.text(replyTo)); err != nil {
+			p.fail(replyTo.Line, "expected one mail address, such as help@example.com")
+		}
 	}
 	switch {
 	case s.oauth != nil && s.password != "":

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/mail"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -125,9 +127,10 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 	s.mu.Lock()
 	settings := s.settings
 	revision := s.revision
+	isBehind := s.roster.ReceiversTime() < n.GetReceiversTime()
 	s.mu.Unlock()
 	switch {
-	case settings == nil:
+	case settings == nil, isBehind:
 		return &deskv1.TicketNoticeResponse{}, nil
 	case len(s.unsent(settings, n)) == 0:
 		return &deskv1.TicketNoticeResponse{Done: true}, nil
@@ -142,30 +145,56 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 	if !due {
 		return &deskv1.TicketNoticeResponse{}, nil
 	}
-	var failed []string
-	var errs []error
+
+	byReceiver := map[string][]ticketMessage{}
 	for _, m := range s.unsent(settings, n) {
-		if slices.Contains(failed, m.to) {
-			continue
-		}
-		err := m.send(ctx)
-		s.mu.Lock()
-		if m.to != ticketsQueue { // one requester's wrong address says nothing of the others
-			s.record(m.to, revision, err)
-		}
-		if err == nil {
-			s.journal.merge(s.next(entry{Receiver: m.to, Subject: m.subject}, nil, time.Now()))
-		} else {
-			failed = append(failed, m.to)
-			errs = append(errs, err)
-		}
-		s.mu.Unlock()
+		byReceiver[m.to] = append(byReceiver[m.to], m)
 	}
+	names := slices.Sorted(maps.Keys(byReceiver))
+	errs := make([]error, len(names))
+	var wg sync.WaitGroup
+	for i, name := range names {
+		wg.Go(func() { errs[i] = s.sendInOrder(ctx, byReceiver[name], revision) })
+	}
+	wg.Wait()
+
 	s.share(ctx)
-	if len(errs) > 0 {
-		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(errors.Join(errs...).Error(), 500))
+	if err := errors.Join(errs...); err != nil {
+		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(err.Error(), 500))
 	}
 	return &deskv1.TicketNoticeResponse{Done: true}, nil
+}
+
+// sendInOrder sends the messages of one receiver, until one reaches none of its recipients.
+func (s ticketService) sendInOrder(ctx context.Context, messages []ticketMessage, revision uint64) (failure error) {
+	for _, m := range messages {
+		err := m.send(ctx)
+		if err == nil {
+			s.noteSent(m.to, m.subject)
+		} else {
+			failure = err
+		}
+
+		if m.to != ticketsQueue { // one requester's wrong address says nothing of the others
+			s.mu.Lock()
+			s.record(m.to, revision, failure)
+			s.mu.Unlock()
+		}
+		if !delivered(err) {
+			break
+		}
+	}
+	return failure
+}
+
+// noteSent writes to the journal that a message about a ticket was sent. The entry's sequence is the
+// time in Unix milliseconds, which unlike its Time is the same on all controllers.
+func (s ticketService) noteSent(to, subject string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.next(entry{Receiver: to, Subject: subject}, nil, time.Now())
+	e.Sequence = uint64(e.Time.UnixMilli())
+	s.journal.merge(e)
 }
 
 // unsent lists what the journal does not have of a notice, the requester's mail first.
@@ -179,13 +208,17 @@ func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out [
 		if canBeMailed && !sent(ticketsQueue, e) {
 			out = append(out, ticketMessage{ticketsQueue, subject(e), func(ctx context.Context) error {
 				m := &mailer{settings.server, []*mail.Address{{Address: t.GetOpening().GetMail()}}}
-				return m.mail(ctx, m.addresses(), answerLetter(t, e, report.Language(n.GetLanguage())))
+				return m.mail(ctx, m.addresses(), settings.server.answerLetter(t, e, report.Language(n.GetLanguage())))
 			}})
 		}
 	}
 	for _, r := range settings.receivers {
-		hook, ok := r.sender.(ticketHook)
-		if !ok || !slices.ContainsFunc(r.routes, func(to route) bool { return to.covers("", t.GetOpening().GetCustomer()) }) {
+		if !r.getsTickets || !slices.ContainsFunc(r.routes, func(to route) bool { return to.covers("", t.GetOpening().GetCustomer()) }) {
+			continue
+		}
+		hook, isWebhook := r.sender.(ticketHook)
+		if !isWebhook {
+			out = append(out, s.unsentNews(r, t, time.Now())...)
 			continue
 		}
 		for i, e := range t.GetTimeline() {
@@ -204,7 +237,8 @@ func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out [
 	return out
 }
 
-func answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l report.Language) letter {
+// answerLetter is the mail to a requester.
+func (s *smtpServer) answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l report.Language) letter {
 	lines := []string{l.T("%s has answered your ticket %s:", "%s hat auf Ihr Ticket %s geantwortet:", e.GetAuthor(), t.GetId())}
 	if e.GetKind() == "closed" {
 		lines[0] = l.T("%s has closed your ticket %s.", "%s hat Ihr Ticket %s geschlossen.", e.GetAuthor(), t.GetId())
@@ -212,12 +246,14 @@ func answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l report.Language) le
 	if e.GetText() != "" {
 		lines = append(lines, e.GetText())
 	}
-	footer := l.T("Replies to this mail do not reach the ticket.", "Antworten auf diese Mail erreichen das Ticket nicht.")
-	if opening := t.GetOpening(); opening.GetKind() == "requested" {
-		footer += l.T(" To reply, run this on %s: warren tickets ask", " Zum Antworten führen Sie auf %s aus: warren tickets ask", opening.GetDevice())
+	if s.replyTo == nil {
+		lines = append(lines, l.T("Replies to this mail do not reach the ticket.", "Antworten auf diese Mail erreichen das Ticket nicht."))
+	}
+	if s.footer != "" {
+		lines = append(lines, "-- \n"+s.footer)
 	}
 	return letter{
 		id: e.GetId(), subject: "[" + t.GetId() + "] " + t.GetOpening().GetTitle(), date: time.UnixMilli(e.GetTime()).UTC(),
-		text: strings.Join(append(lines, footer), "\n\n") + "\n",
+		text: strings.Join(lines, "\n\n") + "\n", replyTo: s.replyTo,
 	}
 }

@@ -81,11 +81,15 @@ routes: [{to: [acme, alerts], customer: acme}, {to: bolt, customer: bolt}]`, hos
 	}
 	text, _ := io.ReadAll(quotedprintable.NewReader(m.Body))
 	contains(t, fmt.Sprint(m.Header), "text/plain", "[T-1] <b>jam</b>", "auto-generated", "bob@example.com")
-	contains(t, string(text), "anna hat Ihr Ticket T-1 geschlossen", "<i>100%s</i>", "warren tickets ask")
+	contains(t, string(text), "anna hat Ihr Ticket T-1 geschlossen", "<i>100%s</i>", "erreichen das Ticket nicht")
+	if strings.Contains(string(text), "warren ") {
+		t.Errorf("the requester is asked to run a command:\n%s", text)
+	}
 
 	// Another controller had a reply, and before it a closing, of which the other system hears last.
 	reply, earlier := &deskv1.TicketEvent{Id: "5", Kind: "reply"}, &deskv1.TicketEvent{Id: "4", Kind: "closed"}
 	n.Ticket.State = "open"
+	n.Ticket.Deadline = time.Now().Add(-time.Minute).UnixMilli() // that it has passed is no event for a webhook
 	n.Ticket.Timeline = []*deskv1.TicketEvent{reply}
 	n.Closed = []bool{false}
 	_, _ = node.Notify(t.Context(), n)

@@ -1,12 +1,12 @@
 package notify
 
 import (
-	"fmt"
-	"maps"
 	"slices"
+	"time"
 
-	"go.yaml.in/yaml/v3"
+	"google.golang.org/protobuf/proto"
 
+	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/receivers"
@@ -15,12 +15,16 @@ import (
 	"warren/mesh/identity"
 )
 
-// vocabulary is what routes can match at present. An empty list is not known, and
-// any word passes.
+// vocabulary is what routes can match at present. Where alerts or places is nil it is not known,
+// and any word passes.
 type vocabulary struct {
 	// desk is this controller's help desk. It is nil where a file is only checked.
-	desk                     helpDesk
-	alerts, sites, customers []string
+	desk helpDesk
+	// severities are those that rules have, which may be more than the usual three.
+	alerts, severities []string
+	places             *receivers.Places
+	// stored is when the file was stored. It is zero where a file is only checked.
+	stored time.Time
 	// secrets are what placeholders stand for, by name; nil where a file may have none. A bare
 	// placeholder is looked up in inForce, which may be nil.
 	secrets map[string][]byte
@@ -59,29 +63,44 @@ func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
 		v.alerts = slices.Concat(report.BackupRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
 		for _, r := range file.Rules {
 			v.alerts = append(v.alerts, r.Alert)
+			v.severities = append(v.severities, r.Labels["severity"])
 		}
 	}
 	if roster.ReadsAll(reader) {
-		sites := map[string]bool{}
-		customers := map[string]bool{}
-		for m := range roster.Devices() {
-			sites[m.GetSite()], sites[identity.ShortSite(m.GetSite(), m.GetCustomer())] = true, true
-			customers[m.GetCustomer()], customers[identity.CustomerCode(m.GetCustomer())] = true, true
-		}
-		for _, d := range roster.OfKind(fleet.CustomerDocument) {
-			customers[d.GetName()] = true
-		}
-		v.sites, v.customers = slices.Collect(maps.Keys(sites)), slices.Collect(maps.Keys(customers))
+		v.places = placesOf(roster, "")
 	}
 	return v
 }
 
-// warnOfUnknown warns of each of n's words that matches nothing. That is no error:
-// the rule or the machine may come later.
-func (p *parser) warnOfUnknown(n *yaml.Node, words, known []string, format string) {
-	for _, word := range words {
-		if !allows(known, word) {
-			p.warn("line %d: %s", n.Line, fmt.Sprintf(format, word))
+// forCustomer returns the vocabulary of a customer's own file. It has that customer's sites, if the
+// reader may read the file.
+func (v vocabulary) forCustomer(code string, roster *fleet.Roster, reader fleet.Scope) vocabulary {
+	v.customer = code
+	v.places = nil
+	if reader.Admin || slices.Contains(reader.Manages, code) {
+		v.places = placesOf(roster, code)
+	}
+	return v
+}
+
+// placesOf returns the sites and customers of a roster, or only those of one customer. It is nil outside a mesh.
+func placesOf(roster *fleet.Roster, only string) *receivers.Places {
+	if len(roster.GetMachines()) == 0 {
+		return nil
+	}
+
+	places := receivers.NewPlaces()
+	for m := range roster.Devices() {
+		if only == "" || identity.SameCustomer(m.GetCustomer(), only) {
+			places.AddDevice(m.GetSite(), m.GetCustomer())
 		}
 	}
+	for _, d := range roster.OfKind(fleet.CustomerDocument) {
+		var profile customerv1.Profile
+		isCurrent := proto.Unmarshal(d.GetBody(), &profile) == nil && profile.GetOffboarded() == 0
+		if isCurrent && (only == "" || d.GetName() == only) {
+			places.AddCustomer(d.GetName(), profile.GetName())
+		}
+	}
+	return places
 }

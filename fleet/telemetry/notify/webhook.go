@@ -156,6 +156,10 @@ func (w webhook) send(ctx context.Context, m *message) error {
 type teams struct{ *endpoint }
 
 func (t teams) send(ctx context.Context, m *message) error {
+	if m.ticket != nil {
+		m = m.withoutMarkup()
+	}
+
 	var blocks []object
 	for line := range strings.FieldsFuncSeq(m.subject()+"\n"+m.withoutLinks().text(maxChatText), func(r rune) bool { return r == '\n' }) {
 		// A TextRun, unlike a TextBlock, is not read as Markdown.

@@ -1243,7 +1243,9 @@ type TicketNotice struct {
 	// For each of them, whether it left the ticket closed.
 	Closed []bool `protobuf:"varint,2,rep,packed,name=closed,proto3" json:"closed,omitempty"`
 	// Of the requester's mail: "en" or "de".
-	Language      string `protobuf:"bytes,3,opt,name=language,proto3" json:"language,omitempty"`
+	Language string `protobuf:"bytes,3,opt,name=language,proto3" json:"language,omitempty"`
+	// When the newest receivers file that the desk knows was stored. A notifier that lacks it waits.
+	ReceiversTime int64 `protobuf:"varint,4,opt,name=receivers_time,json=receiversTime,proto3" json:"receivers_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1297,6 +1299,13 @@ func (x *TicketNotice) GetLanguage() string {
 		return x.Language
 	}
 	return ""
+}
+
+func (x *TicketNotice) GetReceiversTime() int64 {
+	if x != nil {
+		return x.ReceiversTime
+	}
+	return 0
 }
 
 type TicketNoticeResponse struct {
@@ -1452,11 +1461,12 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\atickets\x18\x02 \x03(\v2*.warren.desk.v1.TicketDigests.TicketsEntryR\atickets\x1a:\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01J\x04\b\x01\x10\x02\"r\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01J\x04\b\x01\x10\x02\"\x99\x01\n" +
 	"\fTicketNotice\x12.\n" +
 	"\x06ticket\x18\x01 \x01(\v2\x16.warren.desk.v1.TicketR\x06ticket\x12\x16\n" +
 	"\x06closed\x18\x02 \x03(\bR\x06closed\x12\x1a\n" +
-	"\blanguage\x18\x03 \x01(\tR\blanguage\"*\n" +
+	"\blanguage\x18\x03 \x01(\tR\blanguage\x12%\n" +
+	"\x0ereceivers_time\x18\x04 \x01(\x03R\rreceiversTime\"*\n" +
 	"\x14TicketNoticeResponse\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done2\xd1\x01\n" +
 	"\vDeskService\x12F\n" +

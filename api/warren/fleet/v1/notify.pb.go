@@ -353,7 +353,9 @@ type ReceiverState struct {
 	LastAttempt int64 `protobuf:"varint,3,opt,name=last_attempt,json=lastAttempt,proto3" json:"last_attempt,omitempty"`
 	LastSuccess int64 `protobuf:"varint,4,opt,name=last_success,json=lastSuccess,proto3" json:"last_success,omitempty"`
 	// Why the last attempt failed, without secrets. Empty where it succeeded.
-	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// Why routes to it can never match, each a sentence. Only for those who may read its file.
+	DeadRoutes    []string `protobuf:"bytes,6,rep,name=dead_routes,json=deadRoutes,proto3" json:"dead_routes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -421,6 +423,13 @@ func (x *ReceiverState) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *ReceiverState) GetDeadRoutes() []string {
+	if x != nil {
+		return x.DeadRoutes
+	}
+	return nil
 }
 
 type MailReportRequest struct {
@@ -603,13 +612,15 @@ const file_warren_fleet_v1_notify_proto_rawDesc = "" +
 	"\breceiver\x18\x01 \x01(\tR\breceiver\"\x16\n" +
 	"\x14ListReceiversRequest\"L\n" +
 	"\fReceiverList\x12<\n" +
-	"\treceivers\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiverStateR\treceivers\"\x93\x01\n" +
+	"\treceivers\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiverStateR\treceivers\"\xb4\x01\n" +
 	"\rReceiverState\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
 	"\flast_attempt\x18\x03 \x01(\x03R\vlastAttempt\x12!\n" +
 	"\flast_success\x18\x04 \x01(\x03R\vlastSuccess\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"\xdf\x01\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1f\n" +
+	"\vdead_routes\x18\x06 \x03(\tR\n" +
+	"deadRoutes\"\xdf\x01\n" +
 	"\x11MailReportRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\breceiver\x18\x02 \x01(\tR\breceiver\x12\x17\n" +

@@ -63,6 +63,25 @@ async function receivers(s, page) {
 	await sign(page);
 	await page.getByRole("row").filter({ hasText: "Monday to Friday" }).waitFor();
 	await s.show(page, "routes");
+
+	await button(page, "Mail server and heartbeat").click();
+	await field(page, "Reply-To of ticket mail (optional)").fill("help@example.com");
+	await field(page, "Footer of ticket mail (optional)").fill("Example IT\nPhone 555 0100");
+	await review(page, "Phone 555 0100");
+	await sign(page);
+	await button(page, "Add a receiver").click();
+	await field(page, "Name").fill("queue");
+	await field(page, "Mail addresses").fill("help@example.com");
+	await field(page, "It gets").selectOption("true");
+	await s.show(page, "ticket-receiver-form");
+	await review(page, "tickets_since");
+	await sign(page);
+	await page.getByRole("row").filter({ hasText: "every ticket" }).waitFor();
+	s.warren("alerts", "notify", "add", "mail", "astray", "ann@example.com", "--site", "Atlantis");
+	await page.reload();
+	await item(page, "astray").getByText("A route can never match").waitFor();
+	await s.show(page, "dead-route");
+
 	await button(item(page, "office"), "Remove").click();
 	await review(page, "office");
 	await sign(page);

@@ -40,7 +40,7 @@ export function OwnReceivers({ customer }: { customer: string }): ReactElement {
 							<strong>
 								<Name>{item.id}</Name>
 							</strong>
-							<Name className="dim whole">{[valuesOf(item.fields.mail).join(", "), ...routesTo(file, item.id).map(words)].join(" · ")}</Name>
+							<Name className="dim whole">{[valuesOf(item.fields.mail).join(", "), ...routesTo(file, item.id).map((route) => words(route, file))].join(" · ")}</Name>
 							<Button slim onClick={() => setForm({ item })}>
 								{w.change}
 							</Button>
@@ -71,16 +71,19 @@ function MailDialog({ customer, file, item, close }: { customer: string; file: R
 	const w = t.told;
 	const receiver = useDraft(item?.fields);
 	const route = useDraft({});
+	const tickets = receiver.get("tickets") !== "";
 	const edits = (): Edit[] => [
 		{ section: "receivers", id: item?.id, fields: receiver.changes() },
-		...(item ? [] : [{ section: "routes" as const, fields: { ...route.changes(), to: receiver.get("name") } }]),
+		...(item ? [] : [{ section: "routes" as const, fields: { ...(tickets ? {} : route.changes()), to: receiver.get("name") } }]),
 	];
 	return (
 		<ReceiversForm title={item ? w.changeReceiver(item.id) : w.add} owner={customer} {...{ file, edits, close }}>
 			<TextField label={t.common.name} {...receiver.of("name")} required autoFocus />
 			<ListField label={w.addresses} note={w.commas} {...receiver.of("mail")} required />
+			<Choice label={w.gets} {...receiver.of("tickets")} options={w.contents} />
+			{tickets && <p className="dim small">{w.ticketsNote}</p>}
 			<Choice label={w.language} {...receiver.of("language")} options={w.languages} />
-			{!item && <Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />}
+			{!item && !tickets && <Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />}
 		</ReceiversForm>
 	);
 }

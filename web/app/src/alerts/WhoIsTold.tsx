@@ -32,7 +32,7 @@ export function WhoIsTold({ customer }: { customer: string }): ReactElement | nu
 								<strong>
 									<Name>{valuesOf(r.fields.to).join(", ")}</Name>
 								</strong>{" "}
-								<Name className="dim whole">{r.fields.customer || r.fields.site ? words(r) : `${w.everyCustomer} · ${words(r)}`}</Name>
+								<Name className="dim whole">{r.fields.customer || r.fields.site ? words(r, file) : `${w.everyCustomer} · ${words(r, file)}`}</Name>
 							</p>
 						))}
 						<div>

@@ -123,6 +123,8 @@ export function MailServer({ draft, required }: { draft: Draft; required?: boole
 			)}
 			{!required && (
 				<>
+					<TextField label={w.replyTo} note={w.replyToNote} {...draft.of("smtp.reply_to")} />
+					<Field label={w.footer}>{(id) => <textarea id={id} className="input" rows={2} value={draft.get("smtp.footer")} onChange={(e) => draft.set({ "smtp.footer": e.target.value })} />}</Field>
 					<Choice label={w.tls} {...draft.of("smtp.tls")} options={w.tlsModes} />
 					<Field label={w.ca}>{(id) => <textarea id={id} className="input mono" rows={2} value={draft.get("smtp.ca")} onChange={(e) => draft.set({ "smtp.ca": e.target.value })} />}</Field>
 				</>

@@ -27,3 +27,7 @@ export function reaches(route: ReceiversItem, code: string): boolean {
 }
 
 export const routesTo = (file: ReceiversFile | undefined, receiver: string): ReceiversItem[] => itemsOf(file, "routes").filter((r) => valuesOf(r.fields.to).includes(receiver));
+
+/** Whether all the receivers of a route get tickets in place of alerts. */
+export const isForTickets = (file: ReceiversFile | undefined, route: ReceiversItem): boolean =>
+	valuesOf(route.fields.to).every((name) => itemsOf(file, "receivers").some((r) => r.id === name && r.fields.tickets));

@@ -8,7 +8,7 @@ import { CustomerField } from "../ui/CustomerField";
 import { TextField } from "../ui/parts";
 import { Select } from "../ui/Select";
 import { Choice, ListField, MailServer, ownZone, SecretField, Several, useDraft, ZoneField } from "./fields";
-import { type Edit, itemsOf, valuesOf } from "./file";
+import { type Edit, isForTickets, itemsOf, valuesOf } from "./file";
 import { ReceiversForm } from "./ReceiversForm";
 import { useText } from "./text";
 
@@ -33,16 +33,16 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 	const [kind, setKind] = useState(kinds.find((k) => item?.fields[k]) ?? "mail");
 	const choose = (to: string): void => {
 		setKind(to as typeof kind);
-		const kept = to === "webhook" ? [to, "token", "tickets"] : [to];
-		const fields = Object.fromEntries([...kinds, "token", "tickets"].map((key) => [key, kept.includes(key) ? (receiver.before[key] ?? "") : ""]));
-		receiver.set({ ...fields, desk: to === "desk" ? "true" : "" });
+		const kept = to === "webhook" ? [to, "token"] : [to];
+		const fields = Object.fromEntries([...kinds, "token"].map((key) => [key, kept.includes(key) ? (receiver.before[key] ?? "") : ""]));
+		receiver.set({ ...fields, desk: to === "desk" ? "true" : "", tickets: to === "desk" ? "" : receiver.get("tickets") });
 	};
 	const tickets = receiver.get("tickets") !== "";
 	const needsServer = kind === "mail" && !settings.before["smtp.server"];
 	const edits = (): Edit[] => [
 		{ section: "", fields: needsServer ? settings.changes() : {} },
 		{ section: "receivers", id: item?.id, fields: { ...receiver.changes(), ...(kind === "desk" ? { console: "" } : {}) } },
-		...(item ? [] : [{ section: "routes" as const, fields: { ...route.changes(), to: receiver.get("name") } }]),
+		...(item ? [] : [{ section: "routes" as const, fields: { ...route.changes(), ...(tickets ? { severity: "" } : {}), to: receiver.get("name") } }]),
 	];
 	return (
 		<ReceiversForm title={item ? w.changeReceiver(item.id) : w.add} {...{ file, edits, close }}>
@@ -51,7 +51,8 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 			{kind === "mail" && <ListField label={w.addresses} note={w.commas} {...receiver.of("mail")} required />}
 			{kind !== "mail" && kind !== "desk" && <SecretField label={w.url} note={w.urlNotes[kind]} draft={receiver} name={kind} />}
 			{kind === "webhook" && <SecretField label={w.token} draft={receiver} name="token" optional />}
-			{kind === "webhook" && <Choice label={w.gets} {...receiver.of("tickets")} options={w.contents} />}
+			{kind !== "desk" && <Choice label={w.gets} {...receiver.of("tickets")} options={w.contents} />}
+			{tickets && kind !== "webhook" && <p className="dim small">{w.ticketsNote}</p>}
 			{needsServer && <MailServer draft={settings} required />}
 			<Choice label={w.language} {...receiver.of("language")} options={w.languages} />
 			{kind !== "desk" && <TextField label={w.console} note={w.consoleNote} {...receiver.of("console")} />}
@@ -122,11 +123,12 @@ export function RemoveDialog({ file, item, close }: { file: ReceiversFile; item:
 	);
 }
 
-/** Gives a function that says which alerts a route matches. */
-export function useRouteWords(): (route: ReceiversItem) => string {
+/** Gives a function that says which alerts or tickets a route of a file matches. */
+export function useRouteWords(): (route: ReceiversItem, file: ReceiversFile | undefined) => string {
 	const t = useText();
 	const nameOf = useCustomerNames();
-	return ({ fields: f }) =>
+	const ticketWords = ({ fields: f }: ReceiversItem): string => (f.customer ? `${valuesOf(f.customer).map(nameOf).join(", ")} · ${t.told.tickets}` : t.told.everyTicket);
+	const alertWords = ({ fields: f }: ReceiversItem): string =>
 		[
 			valuesOf(f.customer).map(nameOf),
 			valuesOf(f.site),
@@ -138,4 +140,5 @@ export function useRouteWords(): (route: ReceiversItem) => string {
 		]
 			.flatMap((list) => list.join(", ") || [])
 			.join(" · ") || t.told.everyAlert;
+	return (route, file) => (isForTickets(file, route) ? ticketWords(route) : alertWords(route));
 }

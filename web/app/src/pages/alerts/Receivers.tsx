@@ -98,7 +98,7 @@ export function Receivers(): ReactElement {
 									id={(r) => r.id}
 									cells={[
 										{ header: w.to, cell: (r) => <Name className="whole">{valuesOf(r.fields.to).join(", ")}</Name> },
-										{ header: w.when, cell: (r) => <Name className="whole">{words(r)}</Name> },
+										{ header: w.when, cell: (r) => <Name className="whole">{words(r, file)}</Name> },
 										{ header: w.change, acts: true, cell: (r) => <span className="row-acts">{acts(r)}</span> },
 									]}
 								/>
@@ -121,7 +121,8 @@ export function Receivers(): ReactElement {
 }
 
 function Item({ receiver: r, children }: { receiver: ReceiverState; children: ReactNode }): ReactElement {
-	const w = useText().receivers;
+	const t = useText();
+	const w = t.receivers;
 	const mayTest = manages(useWhoami().data, ownerOf(r.name));
 	const { busy, error, run } = useAct();
 	const test = async (): Promise<void> => {
@@ -146,6 +147,11 @@ function Item({ receiver: r, children }: { receiver: ReceiverState; children: Re
 						<Name className="whole attention">{r.error}</Name> (<Time ms={Number(r.lastAttempt)} />)
 					</p>
 				)}
+				{r.deadRoutes.map((reason) => (
+					<p key={reason} className="small">
+						<Badge tone="warn">{t.told.neverMatches}</Badge> <Name className="whole">{reason}</Name>
+					</p>
+				))}
 				{r.lastSuccess > 0n && (
 					<p className="dim small">
 						{w.delivered} <Time ms={Number(r.lastSuccess)} />

@@ -1,0 +1,84 @@
+package settings
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	customerv1 "warren/api/warren/customer/v1"
+	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/fleet/receivers"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// checkControllersRead refuses a file that some controller could not read, because that one would
+// then send no alerts at all.
+func (e *Editor) checkControllersRead(file *receivers.File) error {
+	for _, addition := range []struct {
+		isUsed bool
+		since  uint32
+		needs  string
+	}{
+		{file.HasKey("desk") || file.HasKey("tickets"), command.BadDaysSince, "receivers can have the keys desk and tickets once every controller has the help desk"},
+		{file.HasKey("console"), command.RecordingsSince, "receivers can have the key console once every controller has this version of warren"},
+		{file.HasTicketMessages(), command.TicketMessagesSince, "mail and chat can get tickets, and smtp can have reply_to and footer, once every controller has this version of warren"},
+	} {
+		if older := e.View.ControllersBefore(addition.since); addition.isUsed && len(older) > 0 {
+			return fault.New(fault.Invalid, "%s, but %s", addition.needs, fault.RunOlder(older)).Because("early").Try("upgrade the controllers")
+		}
+	}
+	return nil
+}
+
+// prepareFile brings a valid file into the form that controllers act on. customer is the code of the
+// customer whose own file it is, or empty.
+func (e *Editor) prepareFile(ctx context.Context, file *receivers.File, customer string, old fileInForce) error {
+	file.Respell()
+	if file.HasPlaces() {
+		places, err := e.listPlaces(ctx, customer)
+		if err != nil {
+			return err
+		}
+		file.ResolvePlaces(places)
+	}
+	file.DateTickets(old.File, old.readAt)
+	return nil
+}
+
+// listPlaces returns the sites and customers that the caller sees, or only those of one customer.
+func (e *Editor) listPlaces(ctx context.Context, only string) (*receivers.Places, error) {
+	visible := e.Caller.Visible(ctx)
+	isWanted := func(customer string) bool {
+		return visible.Customer(customer) && (only == "" || identity.SameCustomer(customer, only))
+	}
+
+	places := receivers.NewPlaces()
+	for d := range e.View.Now().Log.Devices() {
+		if !d.Revoked && isWanted(d.Customer) {
+			places.AddDevice(d.Site, d.Customer)
+		}
+	}
+
+	sources, err := e.ListIfSupported(ctx, document.Source)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range sources {
+		var source agentlessv1.Source
+		if proto.Unmarshal(v.GetBody(), &source) == nil && isWanted(source.GetCustomer()) {
+			places.AddDevice(source.GetSite(), source.GetCustomer())
+		}
+	}
+
+	profiles, err := e.ListIfSupported(ctx, document.Customer)
+	for _, v := range profiles {
+		var profile customerv1.Profile
+		if proto.Unmarshal(v.GetBody(), &profile) == nil && profile.GetOffboarded() == 0 && isWanted(v.GetName()) {
+			places.AddCustomer(v.GetName(), profile.GetName())
+		}
+	}
+	return places, err
+}
