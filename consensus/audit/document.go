@@ -2,6 +2,7 @@ package audit
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -34,6 +35,25 @@ func Document(log *trust.Log, h *warrenv1.DocumentHeader, s *warrenv1.Statement)
 	}
 	r.After = append(r.After, namedValues("customer", h.GetCustomer())...) // always empty before format 9
 	return r
+}
+
+// A record names at most maxSettings changed settings, and each of their texts has at most
+// maxSettingText characters. That keeps it below MaxRecord.
+const maxSettings, maxSettingText = 10, 80
+
+// AddSettings puts the settings that a document has changed before the other values of its record.
+func AddSettings(r *warrenv1.AuditRecord, changes []*warrenv1.SettingChange) {
+	shorten := func(text string) string { return fmt.Sprintf("%.*s", maxSettingText, text) }
+	var after []*warrenv1.AuditValue
+	for _, c := range changes[:min(len(changes), maxSettings)] {
+		r.Before = append(r.Before, namedValues(shorten(c.GetName()), shorten(c.GetBefore()))...)
+		after = append(after, namedValues(shorten(c.GetName()), shorten(c.GetAfter()))...)
+	}
+
+	if more := len(changes) - maxSettings; more > 0 {
+		after = append(after, namedValues("more changes", strconv.Itoa(more))...)
+	}
+	r.After = append(after, r.After...)
 }
 
 // Shown prepares a decoded record for display, in place, and returns it. A record that was encoded

@@ -5,6 +5,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/command"
 	"warren/consensus/document"
 )
 
@@ -36,7 +37,11 @@ func (tx *transaction) changeDocument(m *warrenv1.DocumentChanged) (err error) {
 	}
 
 	if version != nil {
-		tx.queueAuditRecord(audit.Document(tx.meta.log, version.DocumentHeader, m.GetDocument().GetHeader()))
+		record := audit.Document(tx.meta.log, version.DocumentHeader, m.GetDocument().GetHeader())
+		if tx.meta.commandFormat() >= command.SettingChangesSince { // all controllers must derive the same bytes
+			audit.AddSettings(record, m.GetSettings())
+		}
+		tx.queueAuditRecord(record)
 	}
 	tx.dirty = set.Sequence() != before.Sequence()
 	return err

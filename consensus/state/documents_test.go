@@ -3,6 +3,8 @@ package state_test
 import (
 	"bytes"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -64,6 +66,28 @@ func TestDocuments(t *testing.T) {
 	}
 	if r = audit.Shown(r); audit.Word(r.GetAct()) != "document changed" || r.GetTarget().GetName() != "rules" || r.GetActors()[0].GetName() != "owner" {
 		t.Errorf("shown as %v", r)
+	}
+}
+
+func TestAuditRecordsNameSettingsOnlyFromTheirFormatOn(t *testing.T) {
+	for format, want := range map[uint32]int{command.SettingChangesSince - 1: 0, command.SettingChangesSince: 10} {
+		m, s := statetest.New(t, "acme"), state.New()
+		founding := m.Founding()
+		founding.Format = format
+		change := m.Document(m.Log(), document.Set{}, document.Draft{Kind: document.Thresholds, Body: []byte("a")}, m.Key("founder"))
+		long := strings.Repeat("\U0001f4be", audit.MaxText)
+		change.Settings = slices.Repeat([]*warrenv1.SettingChange{{Name: long, Before: long, After: long}}, 100)
+		for _, body := range []proto.Message{founding, change} {
+			if r := s.Apply(s.Revision()+1, m.Command(body, time.Minute)); r.Err != nil {
+				t.Fatal(r.Err)
+			}
+		}
+
+		log := s.Snapshot().Audit()
+		r, err := audit.Decode(log.Record(log.Size() - 1))
+		if err != nil || len(r.GetBefore()) != want {
+			t.Errorf("format %d gives %d values, want %d: %v", format, len(r.GetBefore()), want, err)
+		}
 	}
 }
 

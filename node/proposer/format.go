@@ -23,6 +23,10 @@ func (c *Cluster) JustUpgraded() bool { return time.Since(c.Upgraded) <= raiseAf
 // ProposeHere is the leader's side of Propose. If the command is refused because it needs a newer
 // format (state.ErrEarly), ProposeHere raises the format and retries.
 func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
+	if change, ok := body.(*warrenv1.DocumentChanged); ok {
+		body = &warrenv1.DocumentChanged{Change: change.GetChange(), Settings: c.describeSettings(ctx, change.GetDocument())}
+	}
+
 	for {
 		inForce := c.Store.State().Snapshot().Format()
 		revision, refusal := c.Local.Propose(ctx, body)

@@ -352,7 +352,9 @@ type DocumentChanged struct {
 	//
 	//	*DocumentChanged_Document
 	//	*DocumentChanged_Key
-	Change        isDocumentChanged_Change `protobuf_oneof:"change"`
+	Change isDocumentChanged_Change `protobuf_oneof:"change"`
+	// What the document changes, for the audit log. The leader writes this, from format 16 on.
+	Settings      []*SettingChange `protobuf:"bytes,3,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -412,6 +414,13 @@ func (x *DocumentChanged) GetKey() *Statement {
 	return nil
 }
 
+func (x *DocumentChanged) GetSettings() []*SettingChange {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 type isDocumentChanged_Change interface {
 	isDocumentChanged_Change()
 }
@@ -429,6 +438,67 @@ func (*DocumentChanged_Document) isDocumentChanged_Change() {}
 
 func (*DocumentChanged_Key) isDocumentChanged_Change() {}
 
+// SettingChange is one threshold or receiver before and after a change, in words for people.
+type SettingChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Before        string                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingChange) Reset() {
+	*x = SettingChange{}
+	mi := &file_warren_v1_document_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingChange) ProtoMessage() {}
+
+func (x *SettingChange) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_document_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
+func (*SettingChange) Descriptor() ([]byte, []int) {
+	return file_warren_v1_document_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SettingChange) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SettingChange) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *SettingChange) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
 type StoredDocument struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Document *SignedDocument        `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
@@ -442,7 +512,7 @@ type StoredDocument struct {
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_warren_v1_document_proto_msgTypes[5]
+	mi := &file_warren_v1_document_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +524,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_document_proto_msgTypes[5]
+	mi := &file_warren_v1_document_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +537,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_warren_v1_document_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_document_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StoredDocument) GetDocument() *SignedDocument {
@@ -508,7 +578,7 @@ type DocumentSnapshot struct {
 
 func (x *DocumentSnapshot) Reset() {
 	*x = DocumentSnapshot{}
-	mi := &file_warren_v1_document_proto_msgTypes[6]
+	mi := &file_warren_v1_document_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +590,7 @@ func (x *DocumentSnapshot) String() string {
 func (*DocumentSnapshot) ProtoMessage() {}
 
 func (x *DocumentSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_document_proto_msgTypes[6]
+	mi := &file_warren_v1_document_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +603,7 @@ func (x *DocumentSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentSnapshot.ProtoReflect.Descriptor instead.
 func (*DocumentSnapshot) Descriptor() ([]byte, []int) {
-	return file_warren_v1_document_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_document_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DocumentSnapshot) GetVersions() []*StoredDocument {
@@ -596,11 +666,16 @@ const file_warren_v1_document_proto_rawDesc = "" +
 	"\x0eSignedDocument\x12,\n" +
 	"\x06header\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06header\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"~\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xb4\x01\n" +
 	"\x0fDocumentChanged\x127\n" +
 	"\bdocument\x18\x01 \x01(\v2\x19.warren.v1.SignedDocumentH\x00R\bdocument\x12(\n" +
-	"\x03key\x18\x02 \x01(\v2\x14.warren.v1.StatementH\x00R\x03keyB\b\n" +
-	"\x06change\"\x85\x01\n" +
+	"\x03key\x18\x02 \x01(\v2\x14.warren.v1.StatementH\x00R\x03key\x124\n" +
+	"\bsettings\x18\x03 \x03(\v2\x18.warren.v1.SettingChangeR\bsettingsB\b\n" +
+	"\x06change\"Q\n" +
+	"\rSettingChange\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\"\x85\x01\n" +
 	"\x0eStoredDocument\x125\n" +
 	"\bdocument\x18\x01 \x01(\v2\x19.warren.v1.SignedDocumentR\bdocument\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12(\n" +
@@ -626,33 +701,35 @@ func file_warren_v1_document_proto_rawDescGZIP() []byte {
 	return file_warren_v1_document_proto_rawDescData
 }
 
-var file_warren_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_warren_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_warren_v1_document_proto_goTypes = []any{
 	(*DocumentHeader)(nil),   // 0: warren.v1.DocumentHeader
 	(*SealedKey)(nil),        // 1: warren.v1.SealedKey
 	(*DocumentKey)(nil),      // 2: warren.v1.DocumentKey
 	(*SignedDocument)(nil),   // 3: warren.v1.SignedDocument
 	(*DocumentChanged)(nil),  // 4: warren.v1.DocumentChanged
-	(*StoredDocument)(nil),   // 5: warren.v1.StoredDocument
-	(*DocumentSnapshot)(nil), // 6: warren.v1.DocumentSnapshot
-	nil,                      // 7: warren.v1.DocumentSnapshot.DueEntry
-	(*Statement)(nil),        // 8: warren.v1.Statement
+	(*SettingChange)(nil),    // 5: warren.v1.SettingChange
+	(*StoredDocument)(nil),   // 6: warren.v1.StoredDocument
+	(*DocumentSnapshot)(nil), // 7: warren.v1.DocumentSnapshot
+	nil,                      // 8: warren.v1.DocumentSnapshot.DueEntry
+	(*Statement)(nil),        // 9: warren.v1.Statement
 }
 var file_warren_v1_document_proto_depIdxs = []int32{
-	1, // 0: warren.v1.DocumentHeader.keys:type_name -> warren.v1.SealedKey
-	1, // 1: warren.v1.DocumentKey.key:type_name -> warren.v1.SealedKey
-	8, // 2: warren.v1.SignedDocument.header:type_name -> warren.v1.Statement
-	3, // 3: warren.v1.DocumentChanged.document:type_name -> warren.v1.SignedDocument
-	8, // 4: warren.v1.DocumentChanged.key:type_name -> warren.v1.Statement
-	3, // 5: warren.v1.StoredDocument.document:type_name -> warren.v1.SignedDocument
-	8, // 6: warren.v1.StoredDocument.keys:type_name -> warren.v1.Statement
-	5, // 7: warren.v1.DocumentSnapshot.versions:type_name -> warren.v1.StoredDocument
-	7, // 8: warren.v1.DocumentSnapshot.due:type_name -> warren.v1.DocumentSnapshot.DueEntry
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	1,  // 0: warren.v1.DocumentHeader.keys:type_name -> warren.v1.SealedKey
+	1,  // 1: warren.v1.DocumentKey.key:type_name -> warren.v1.SealedKey
+	9,  // 2: warren.v1.SignedDocument.header:type_name -> warren.v1.Statement
+	3,  // 3: warren.v1.DocumentChanged.document:type_name -> warren.v1.SignedDocument
+	9,  // 4: warren.v1.DocumentChanged.key:type_name -> warren.v1.Statement
+	5,  // 5: warren.v1.DocumentChanged.settings:type_name -> warren.v1.SettingChange
+	3,  // 6: warren.v1.StoredDocument.document:type_name -> warren.v1.SignedDocument
+	9,  // 7: warren.v1.StoredDocument.keys:type_name -> warren.v1.Statement
+	6,  // 8: warren.v1.DocumentSnapshot.versions:type_name -> warren.v1.StoredDocument
+	8,  // 9: warren.v1.DocumentSnapshot.due:type_name -> warren.v1.DocumentSnapshot.DueEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_document_proto_init() }
@@ -671,7 +748,7 @@ func file_warren_v1_document_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_document_proto_rawDesc), len(file_warren_v1_document_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
