@@ -3,6 +3,7 @@ package demo
 import (
 	"context"
 	"os"
+	"os/user"
 	"path/filepath"
 
 	warrenv1 "warren/api/warren/v1"
@@ -51,6 +52,11 @@ func (t *tour) addScripts(ctx context.Context) error {
 // leaveTerminalOpen opens a terminal that the console can take over. It stays attached until then,
 // or until the tour ends.
 func (t *tour) leaveTerminalOpen(context.Context) error {
+	me, err := user.Current()
+	if err != nil {
+		return err
+	}
+
 	local := t.technician.client()
 	context.AfterFunc(t.ctx, func() { local.Close() })
 	stream, err := local.Sessions.Shell(t.ctx) //nolint:contextcheck // it outlives the step
@@ -59,7 +65,7 @@ func (t *tour) leaveTerminalOpen(context.Context) error {
 	}
 
 	open := &warrenv1.ShellOpen{
-		Device: "office-pc", Terminal: true, Hold: true, Term: "xterm-256color", Reason: "Setting up the new colleague's account",
+		Device: "office-pc", User: me.Username, Terminal: true, Hold: true, Term: "xterm-256color", Reason: "Setting up the new colleague's account",
 		Window: &warrenv1.WindowSize{Columns: 80, Rows: 24},
 	}
 	if err := stream.Send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_Open{Open: open}}); err != nil {

@@ -4,7 +4,7 @@
 export function layoutFaults(page) {
 	return page.evaluate(() => {
 		// People expect to swipe or scroll these sideways.
-		const scrollsSideways = "[role=tablist], .tabs, .siblings, .matrix, pre";
+		const scrollsSideways = "[role=tablist], .tabs, .matrix, pre";
 		// These lay out their own text, are only read aloud, or are copied and not read.
 		const exempt = ".only-read, .skip, .xterm, .cm-editor, .uplot, svg, select, textarea, .find, .command";
 		// Nothing may reach out of these, although they do not clip it.

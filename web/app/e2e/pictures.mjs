@@ -1,7 +1,6 @@
 // Makes the pictures of the README and the manual from warren demo --tour: `make screens`.
 // They replace all pictures in docs/screens. WARREN_SCREENS names another folder, for a trial.
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -9,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { addAuthenticator, android, button } from "./outside.mjs";
 import { root } from "./screens.mjs";
 import { assert, desktop, openBrowser, patience, until, visible } from "./story.mjs";
+import { startTour } from "./tour.mjs";
 
 const bin = join(root, "bin/warren");
 const docs = join(root, "docs");
@@ -45,11 +45,16 @@ const pictures = {
 	},
 	async "backup-list"(page) {
 		await go(page, "backups");
-		await visible(page, "known to restore");
+		await visible(page, "Verified");
 	},
 	async "ticket-queue"(page) {
-		await go(page, "desk");
+		await go(page, "tickets");
 		await visible(page, "The card terminal loses its connection");
+	},
+	async ticket(page) {
+		await go(page, "tickets");
+		await page.getByRole("link", { name: "The card terminal loses its connection" }).click();
+		await button(page, "Desktop").waitFor();
 	},
 	async recording(page) {
 		await go(page, "recordings");
@@ -62,11 +67,9 @@ const pictures = {
 		await page.locator(".topology-device").filter({ hasText: "xray-pc" }).waitFor();
 		await page.getByRole("region", { name: "Map" }).scrollIntoViewIfNeeded();
 	},
-	// Last, since it leaves the console.
-	async summary(page, warren) {
-		const file = join(tourDir, "summary.html");
-		warren("report", "summary", "customer:harbour", "--out", file);
-		await page.goto(`file://${file}`);
+	async summary(page) {
+		await go(page, "customers/harbour/report");
+		await page.frameLocator(".report-frame").frameLocator("iframe").getByRole("heading").first().waitFor();
 	},
 };
 
@@ -99,18 +102,6 @@ async function phonePictures(browser, warren) {
 
 const fileOf = (name) => `${name}-light-desktop.png`;
 
-/** Waits for what the tour prints when it is ready. */
-async function readyStatus(tour) {
-	let printed = "";
-	for await (const chunk of tour.stdout) {
-		printed += chunk;
-		if (printed.endsWith("\n}\n")) {
-			return JSON.parse(printed);
-		}
-	}
-	throw new Error("the tour ended before it was ready");
-}
-
 /** Returns the pictures as PNG, by the names of their files. */
 async function takePictures(browser, status) {
 	assert(status.tour.no_backup === "", status.tour.no_backup);
@@ -127,8 +118,6 @@ async function takePictures(browser, status) {
 	await page.goto(status.tour.console);
 	await visible(page, "Black toner of reception-printer is low");
 
-	warren("tickets", "open", "The card terminal loses its connection", "--device", "reception-pc");
-	warren("tickets", "open", "A new colleague needs an account", "--device", "office-pc");
 	console.error("Waiting until the machines have read their updates ...");
 	const updatesRead = async () => {
 		await sleep(2000);
@@ -138,7 +127,7 @@ async function takePictures(browser, status) {
 
 	const taken = new Map();
 	for (const [name, open] of Object.entries(pictures)) {
-		await open(page, warren);
+		await open(page);
 		await until(`${name} has loaded`, async () => (await page.locator(".skeleton").count()) === 0);
 		await page.mouse.move(0, 0);
 		await sleep(1500); // for the cards that load without a skeleton
@@ -156,16 +145,13 @@ function linkedFiles() {
 }
 
 const browser = await openBrowser();
-const tour = spawn(bin, ["demo", "--tour", "--json", "--dir", tourDir], { stdio: ["ignore", "pipe", "inherit"] });
-const ended = once(tour, "exit");
-process.on("exit", () => tour.kill("SIGTERM"));
+const tour = startTour(bin, tourDir);
 let taken;
 try {
-	taken = await takePictures(browser, await readyStatus(tour));
+	taken = await takePictures(browser, await tour.ready());
 } finally {
-	tour.kill("SIGTERM");
 	await browser.close();
-	await ended;
+	await tour.stop();
 }
 
 mkdirSync(folder, { recursive: true });

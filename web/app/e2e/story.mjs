@@ -164,15 +164,13 @@ export class Story {
 		}, hash);
 	}
 
-	/** axe finds nothing, at WCAG 2.2 AA. */
-	async axe(page, where) {
+	/** axe finds nothing, at WCAG 2.2 AA and by the rules with these further tags. A report's frame runs no script, axe's neither. */
+	async axe(page, where, tags = []) {
 		// By protocol, not by a script element: the policy of the pages forbids that.
 		await page.evaluate(axe);
-		const found = await page.evaluate(() =>
-			window.axe.run(document, {
-				runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"],
-				resultTypes: ["violations"],
-			}),
+		const found = await page.evaluate(
+			(runOnly) => window.axe.run(document, { runOnly, iframes: false, resultTypes: ["violations"] }),
+			["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", ...tags],
 		);
 		for (const v of found.violations) {
 			const nodes = v.nodes.slice(0, 4).map((n) => `${n.target} ${n.failureSummary?.replace(/\s+/g, " ")}`);
@@ -332,9 +330,9 @@ export async function terminal(s, page, device = "kiosk-1") {
 	await page.locator(".xterm-helper-textarea").focus();
 }
 
-/** Goes to a page as people do: by its entry in the navigation, and then by its own link above the page. */
+/** Goes to a page as people do: by its entry in the navigation, and then by its own link below that. */
 export async function navigate(page, entry, title) {
-	await page.locator(".nav").getByRole("link", { name: entry }).click();
+	await page.locator(".nav > a").filter({ hasText: entry }).click();
 	if (title !== undefined) {
 		await page.locator(".siblings").getByRole("link", { name: title }).click();
 	}

@@ -45,7 +45,7 @@ test("an answer that may lack something gives no 0, and says so beside a higher 
 		backupFigures(answered(create(ListResponseSchema, { withoutController: true })), false, now, w).missing,
 	];
 	expect(figures.map((f) => f.count)).toEqual(figures.map(() => "unknown"));
-	expect(updatesFigure(answered({ ...noUpdates, missingSecurity: 1, unknown: 2 }), false, w)).toEqual({ count: 1, tone: "warn", more: "of 3 machines · not known for 2 machines" });
+	expect(updatesFigure(answered({ ...noUpdates, missingSecurity: 1, unknown: 2 }), false, w)).toEqual({ count: 1, tone: "warn", more: "of 3 machines · not known for 2" });
 });
 
 test("failed and missing backups are counted apart", () => {

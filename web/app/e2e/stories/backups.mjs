@@ -18,7 +18,7 @@ async function ends(page, text) {
 }
 
 async function setUp(s, page, data) {
-	await navigate(page, "Register", "Backups");
+	await navigate(page, "Backups");
 	await visible(page, "No machine is backed up");
 	await s.show(page, "backups-empty");
 	await button(page, "Add a store").click();
@@ -47,7 +47,7 @@ async function setUp(s, page, data) {
 
 /** The first backup meets a locked key, and goes on once that is unlocked. */
 async function takeLocked(s, page) {
-	await s.go(page, "#/mesh");
+	await s.go(page, "#/technicians");
 	await button(page, "Set a passphrase").click();
 	await field(page, "New passphrase").fill("correct horse");
 	await field(page, "Repeat the new passphrase").fill("correct horse");
@@ -59,7 +59,7 @@ async function takeLocked(s, page) {
 	await page.getByLabel("Passphrase").fill("correct horse");
 	await page.keyboard.press("Enter");
 	await ends(page, "Backed up 2 files");
-	await s.go(page, "#/mesh");
+	await s.go(page, "#/technicians");
 	await button(page, "Remove the passphrase").click();
 	await field(page, "Present passphrase").fill("correct horse");
 	await button(page, "Save").click();
@@ -114,7 +114,7 @@ async function many(s) {
 	await page.route("**/warren.snapshot.v1.SnapshotService/List", (r) => r.fulfill({ contentType: "application/proto", body }));
 	await fakeCustomers(page, 10, 30, []);
 	await s.go(page, "#/backups");
-	await visible(page, "2995 known to restore");
+	await visible(page, "2995 verified");
 	await visible(page, "1 server without a plan");
 	await card(page, "Servers without a plan").getByText("in-the-cellar").waitFor();
 	await visible(page, "No controller answers");
@@ -131,7 +131,7 @@ async function many(s) {
 	s.measure("finding one of 3,000 rows", `${Date.now() - began} ms`);
 	await page.getByRole("searchbox").fill("");
 	await switchTo(page, "Firm 9 Ltd");
-	await visible(page, "299 known to restore");
+	await visible(page, "299 verified");
 	assert((await page.getByText("without a plan").count()) === 0, "another customer's server is counted");
 	await tab(page).getByText("1").waitFor();
 	assert((await row(page, "host-2998").count()) === 0, "another customer's machine is listed");

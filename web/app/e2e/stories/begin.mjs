@@ -103,7 +103,7 @@ export const begin = {
 		await s.show(page, "owner");
 		await s.go(page, "#/devices");
 		await page.locator(".grid-row").filter({ hasText: "annas-laptop" }).waitFor();
-		assert((await page.getByRole("button", { name: "Create invite" }).count()) === 0, "an owner is offered an invite that is refused");
+		assert((await page.getByRole("button", { name: /Create invite|Add device/ }).count()) === 0, "an owner is offered an invite that is refused");
 		await s.go(page, "#/owner");
 
 		// Somebody wants to look; whoever sits there agrees, sees who it is, and ends it.

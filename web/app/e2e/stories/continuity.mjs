@@ -38,8 +38,6 @@ async function badBackup(s, page) {
 	const link = await gap.getByRole("link").getAttribute("href");
 	assert(link === "#/backups", `the gap links to ${link}`);
 
-	const tab = await page.locator(".siblings [aria-current]").boundingBox();
-	assert(tab.x >= 0 && tab.x + tab.width <= phone.width, `the active tab is at ${tab.x}`);
 	const table = card(page, "Backups");
 	for (const word of ["kiosk-2", "failed"]) {
 		const box = await table.locator("td").getByText(word, { exact: true }).boundingBox();

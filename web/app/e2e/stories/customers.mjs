@@ -88,7 +88,7 @@ async function following(s, page) {
 	await s.show(page, "devices-customer");
 	await page.locator(".nav").getByRole("link", { name: "Monitoring 1" }).waitFor();
 	await navigate(page, "Overview");
-	await page.getByRole("link", { name: /Machines online\s*16 of 25/ }).waitFor();
+	await page.getByRole("link", { name: "16 of 25 machines" }).waitFor();
 	await visible(page, "acme-accounting-server-01 has a fault");
 	assert((await page.getByText(/acme-reception|and 2 more/).count()) === 0, "the overview has another customer's alert");
 
@@ -115,7 +115,7 @@ export const customers = {
 	async customers(s) {
 		const page = await s.enter();
 		await page.locator(".health h1").waitFor();
-		assert((await page.locator(".nav a").count()) <= 8, "the navigation has more than eight entries");
+		assert((await page.locator(".nav a").count()) <= 11, "the navigation has more than eleven entries");
 		await fakeCustomers(page, 200, 5000, names);
 		for (const part of [list, speed, findings, following]) {
 			await part(s, page);

@@ -57,10 +57,10 @@ export const everyday = {
 		openTickets(s);
 		const page = await s.enter();
 		await s.go(page, "#/backups");
-		await visible(page, "2 known to restore");
+		await visible(page, "2 verified");
 		await visible(card(page, "Stores"), "Working");
 		await s.show(page, "backup-list");
-		await s.go(page, "#/desk");
+		await s.go(page, "#/tickets");
 		await visible(page, "The receipt printer jams");
 		await s.show(page, "ticket-queue");
 		await s.go(page, "#/continuity");

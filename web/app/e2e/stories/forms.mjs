@@ -112,7 +112,7 @@ async function handOver(s, page, hq) {
 	s.warrenIn(hq, "secrets", "add", "router", "--reader", "anna", "--secret-file", password, "--customer", "acme");
 	const ticket = JSON.parse(s.warrenIn(hq, "tickets", "open", "Paper jam", "--device", "hq", "--json")).id;
 	s.warrenIn(hq, "tickets", "assign", ticket, "anna");
-	await s.go(page, "#/mesh");
+	await s.go(page, "#/technicians");
 	await button(page, "Show all customers").click(); // anna's machine is not Acme's
 	await button(page.getByRole("row").filter({ hasText: "anna" }), "Revoke").click();
 	await dialog(page).getByRole("checkbox", { name: /backup/ }).check();

@@ -178,7 +178,7 @@ async function device(s, page, german) {
 	await button(page, "Update selected (1)").click();
 	await field(page, "Security updates only").check();
 	await button(page, "Review").click();
-	await visible(page, "security=true");
+	await visible(page, "Install all security updates, remove old kernels, do not reboot");
 	await dismiss(page);
 	await page.getByRole("tab", { name: "History" }).click();
 	await visible(page, "No job has changed packages");
@@ -206,7 +206,7 @@ async function made(s, page) {
 	await button(page, "Update selected (1)").click();
 	await button(page, "Review").click();
 	await visible(page, "Runs on 2 devices");
-	await visible(page, "patch apply openssl");
+	await visible(page, "Install the updates of openssl");
 	await dismiss(page);
 
 	const [alert] = JSON.parse(s.warren("alerts", "--json"));

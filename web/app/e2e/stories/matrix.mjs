@@ -22,7 +22,7 @@ export const matrix = {
 		};
 		await s.go(page, "#/access");
 		await cell.waitFor();
-		await visible(page, "every verb");
+		await visible(page, "Admin: everything");
 
 		await choose("Support", "2001-01-01T12:00");
 		await visible(page, "has passed");

@@ -38,7 +38,7 @@ export const mesh = {
 
 	async people(s) {
 		const page = await s.enter();
-		await s.go(page, "#/mesh");
+		await s.go(page, "#/technicians");
 		await page.getByRole("button", { name: "Invite technician" }).click();
 		await page.getByRole("dialog").getByRole("button", { name: "Create invite" }).click();
 		const link = await page.locator("[data-link]").innerText();
@@ -63,7 +63,7 @@ export const mesh = {
 		writeFileSync(file, before);
 		s.warren("policy", "apply", file, "--yes");
 
-		await s.go(page, "#/mesh");
+		await s.go(page, "#/technicians");
 		const row = page.getByRole("row").filter({ hasText: "bob" });
 		await row.getByRole("button", { name: "Revoke" }).click();
 		await visible(page, "This person loses all access immediately");

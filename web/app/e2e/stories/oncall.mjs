@@ -92,7 +92,7 @@ async function oncall(s) {
 	await button(page, "Sign in with a passkey").waitFor();
 
 	const desk = await s.enter({}, anna.state);
-	await s.go(desk, "#/mesh");
+	await s.go(desk, "#/technicians");
 	await button(desk, "Set a passphrase").click();
 	await desk.getByLabel("New passphrase", { exact: true }).fill("correct horse");
 	await desk.getByLabel("Repeat the new passphrase").fill("correct horse");
@@ -122,7 +122,7 @@ async function oncall(s) {
 	await typeByTouch(s, page, devtools);
 	await pasteAndSwipe(page, devtools);
 
-	await open(page, "Desk");
+	await open(page, "Tickets");
 	await page.getByRole("link", { name: "The card terminal" }).tap();
 	await page.locator("textarea").fill("I am on it.");
 	await button(page, "Send the answer").tap();

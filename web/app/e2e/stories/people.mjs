@@ -6,7 +6,7 @@ export const people = {
 	async outsider(s) {
 		const page = await s.enter();
 		const dialog = (name) => page.getByRole("dialog", { name });
-		await s.go(page, "#/mesh");
+		await s.go(page, "#/technicians");
 		await page.getByRole("button", { name: "Set a passphrase" }).click();
 		await page.getByLabel("New passphrase", { exact: true }).fill("correct horse");
 		await page.getByLabel("Repeat the new passphrase").fill("correct horse");
@@ -31,7 +31,7 @@ export const people = {
 		await page.keyboard.press("Escape");
 		const { until } = JSON.parse(s.warren("technicians", "--json")).find((x) => x.name === "printer-firm");
 		assert(Math.round((Date.parse(until) - Date.now()) / 3_600_000) === 4, `the access ends at ${until}`);
-		await s.go(page, "#/mesh");
+		await s.go(page, "#/technicians");
 		await page.getByRole("row", { name: /printer-firm.*until.*none/ }).waitFor();
 		await s.show(page, "technicians-keys");
 
@@ -63,7 +63,7 @@ export const people = {
 		await s.show(page, "audit-person");
 
 		s.warren("revoke", "printer-firm", "--reason", "the story ends", "--yes");
-		await s.go(page, "#/mesh");
+		await s.go(page, "#/technicians");
 		await page.getByRole("button", { name: "Remove the passphrase" }).click();
 		await page.getByLabel("Present passphrase").fill("correct horse");
 		await dialog("Remove the passphrase").getByRole("button", { name: "Save" }).click();

@@ -131,7 +131,7 @@ async function jobsAndPatches(s, page, warren) {
 }
 
 /** Returns the state folder of the technician that it adds. */
-async function meshPage(s, page, warren) {
+async function techniciansPage(s, page, warren) {
 	const desk = join(s, warren, "ines-desk", "--role", "technician");
 	warren("approve", "ines-desk", "--yes");
 	const { name } = JSON.parse(warren("technicians", "--json")).find((x) => !x.admin);
@@ -141,12 +141,12 @@ async function meshPage(s, page, warren) {
 	];
 	warren("policy", "apply", s.file(JSON.stringify({ customers: { north: {}, south: {} }, grants })), "--yes");
 	const technicians = card(page, "Technicians");
-	await s.go(page, "#/mesh");
+	await s.go(page, "#/technicians");
 	await row(technicians, "ines-desk").waitFor();
 	await switchTo(page, north);
 	await technicians.getByText("Not shown: 1 technician without access to this customer.").waitFor();
-	assert((await row(technicians, "ines-desk").count()) === 0, "Mesh has a technician of another customer");
-	await s.show(page, "mesh-customer");
+	assert((await row(technicians, "ines-desk").count()) === 0, "The page has a technician of another customer");
+	await s.show(page, "technicians-customer");
 	await switchTo(page, south);
 	await row(technicians, "ines-desk").waitFor();
 	return desk;
@@ -183,7 +183,7 @@ export const provider = {
 		for (const part of [approveAll, ownAccess, move, longWindow, customerPage, jobsAndPatches]) {
 			await part(s, page, warren);
 		}
-		const desk = await meshPage(s, page, warren);
+		const desk = await techniciansPage(s, page, warren);
 		await confined(s, desk);
 	},
 };

@@ -182,7 +182,7 @@ async function down(s, page, sensors) {
 	sensors.child.kill("SIGTERM");
 	await s.go(page, "#/overview");
 	await finding(page, /plant is (down|offline)/);
-	await page.locator(".tile").filter({ hasText: /Sensors online.*40 unknown/ }).waitFor();
+	await page.locator(".pulse").getByRole("link", { name: /sensors.*40 unknown/ }).waitFor();
 	await s.go(page, "#/devices/t00004.plant");
 	await visible(page, "The status of this device is unknown");
 	await s.show(page, "sensor-unknown");
@@ -222,7 +222,7 @@ export const sensors = {
 				largest = Math.max(largest, (await r.body().catch(() => "")).length);
 			}
 		});
-		await tile(page, "Sensors online", /^100\d\d of 100\d\d$/).waitFor();
+		await page.locator(".pulse").getByRole("link", { name: /^100\d\d of 100\d\d sensors/ }).waitFor();
 		await s.show(page, "overview-sensors");
 		await s.go(page, "#/sites/paris");
 		await page.getByRole("link", { name: /^100\d\d devices$/ }).waitFor();

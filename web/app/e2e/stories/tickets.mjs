@@ -20,7 +20,7 @@ export const tickets = {
 		await visible(small, `Printer ${markup}`);
 
 		const page = await s.enter();
-		await s.go(page, "#/desk");
+		await s.go(page, "#/desk"); // its earlier address
 		await button(page, "New ticket").click();
 		await page.getByLabel("Title").fill("Replace the fax");
 		await page.getByLabel("Device", { exact: true }).fill("nowhere");
@@ -29,7 +29,7 @@ export const tickets = {
 		await page.getByLabel("Device", { exact: true }).fill("kiosk-1");
 		await page.getByLabel("Requester's mail address").fill("ann@acme.example");
 		await button(page, "Open the ticket").click();
-		await page.waitForURL(/#\/desk\/T-/);
+		await page.waitForURL(/#\/tickets\/T-/);
 		await visible(page, "Nothing is mailed to ann@acme.example");
 		await s.show(page, "desk-no-mail");
 		await page.getByRole("link", { name: "All tickets" }).click();

@@ -99,7 +99,7 @@ async function tuesday(s, page, week) {
 	await card(page, "About this customer").getByText("Managers").waitFor();
 	await navigate(junior, "Devices");
 	await junior.locator(".grid-row").filter({ hasText: acme }).waitFor();
-	for (const entry of await junior.locator(".nav a").all()) {
+	for (const entry of await junior.locator(".nav > a").all()) {
 		await entry.click();
 		await junior.locator(".nav a[aria-current]").and(entry).waitFor();
 		const pages = await junior.locator(".siblings a").all();
@@ -178,8 +178,8 @@ async function friday(s, page, week) {
 	await dialog(page).getByLabel("Contact").fill("Ms Baker, 555 0100");
 	await sign(page);
 	await card(page, "About this customer").getByText("Ms Baker, 555 0100").waitFor();
-	await page.getByRole("link", { name: /Devices online\s*1 of 1/ }).waitFor();
-	await page.getByRole("link", { name: /Security posture\s*\d+ of 100/ }).waitFor();
+	await page.getByRole("link", { name: "1 of 1 online" }).waitFor();
+	await card(page, "Security checks that fail").getByText(/^\d+ of 100/).waitFor();
 	await s.show(page, "customer");
 
 	const german = await s.enter({ locale: "de-DE" }, week.state);

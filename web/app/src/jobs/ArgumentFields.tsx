@@ -1,4 +1,4 @@
-import { type ReactElement, useEffect, useMemo } from "react";
+import { type ReactElement, useEffect, useMemo, useState } from "react";
 import { useScriptText } from "../api/scripts";
 import { argumentsPattern, splitArguments } from "../scripts/arguments";
 import { parametersOf, type PowerShellParameter } from "../scripts/powershell";
@@ -9,8 +9,10 @@ import { Select } from "../ui/Select";
 import type { Props } from "./fields";
 
 /** A field for each parameter of a PowerShell script's param() block, and one for any arguments. */
-export function ArgumentFields({ form, set }: Props): ReactElement {
+export function ArgumentFields({ form, set, hasMachines }: Props & { hasMachines: boolean }): ReactElement {
 	const w = useJobText();
+	// A dialog that opens with its script and machines has nothing else to ask first.
+	const [isScriptGiven] = useState(form.library !== undefined && hasMachines);
 	const stored = useScriptText(form.library);
 	const script = form.library === undefined ? form.script : (stored.data ?? "");
 	const parameters = useMemo(() => parametersOf(script), [script]);
@@ -41,7 +43,7 @@ export function ArgumentFields({ form, set }: Props): ReactElement {
 				</div>
 			)}
 			{opaque.length > 0 && <Note>{w.notPassable(opaque.join(", "))}</Note>}
-			<TextField label={parameters.length > 0 ? w.moreArgs : w.args} note={w.argsNote} className="mono" pattern={argumentsPattern} title={w.argsUnclosed} value={form.args} set={(args) => set({ args })} />
+			<TextField label={parameters.length > 0 ? w.moreArgs : w.args} note={w.argsNote} className="mono" pattern={argumentsPattern} title={w.argsUnclosed} autoFocus={isScriptGiven} value={form.args} set={(args) => set({ args })} />
 		</>
 	);
 }

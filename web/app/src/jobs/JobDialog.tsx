@@ -177,7 +177,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 							<Check label={w.continuous} checked={form.continuous} set={(continuous) => set({ continuous })} />
 						</>
 					)}
-					{task.agentless ? <PolledFields form={form} set={set} standing={task.standing} /> : <WhatFields form={form} set={set} windows={windows} />}
+					{task.agentless ? <PolledFields form={form} set={set} standing={task.standing} /> : <WhatFields form={form} set={set} windows={windows} hasMachines={fixed !== undefined} />}
 					{!form.onDrift && <WhenFields form={form} set={set} agentless={task.agentless} />}
 				</form>
 			)}

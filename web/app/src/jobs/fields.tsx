@@ -44,7 +44,7 @@ export function Lines({ label, note, set, ...rest }: { label: string; note: stri
 /** What a remediation usually runs. A check runs one of the first two. */
 const watchers: Kind[] = ["command", "script", "service", "reboot"];
 
-export function WhatFields(props: Props & { windows: boolean }): ReactElement {
+export function WhatFields(props: Props & { windows: boolean; hasMachines: boolean }): ReactElement {
 	const t = useText();
 	const w = useJobText();
 	const { form, set } = props;

@@ -21,7 +21,7 @@ export const de: Words = {
 		pending: (n) => `${n} unter Beobachtung`,
 		unansweredTickets: (n) => `${n} zu beantworten`,
 		ofMachines: (n) => `von ${n} ${n === 1 ? "Gerät" : "Geräten"}`,
-		unknownOn: (n) => `für ${n} Gerät${e(n)} unbekannt`,
+		unknownOn: (n) => `${n} unbekannt`,
 		unknownBackups: (n) => `für ${n} ${n === 1 ? "Sicherung" : "Sicherungen"} unbekannt`,
 		toCheck: (n) => `${n} zu prüfen`,
 		planned: (n) => (n === 0 ? "keine geplant" : `von ${n} geplanten`),

@@ -20,7 +20,7 @@ export const en = {
 		pending: (n: number) => `${n} pending`,
 		unansweredTickets: (n: number) => `${n} to answer`,
 		ofMachines: (n: number) => `of ${n} machine${s(n)}`,
-		unknownOn: (n: number) => `not known for ${n} machine${s(n)}`,
+		unknownOn: (n: number) => `not known for ${n}`,
 		unknownBackups: (n: number) => `not known for ${n} backup${s(n)}`,
 		toCheck: (n: number) => `${n} to be checked`,
 		planned: (n: number) => (n === 0 ? "none is planned" : `of ${n} planned`),
