@@ -160,7 +160,7 @@ func (p *process) client() *client.Local { return client.NewLocal(platform.Dir(p
 // addProcesses gives each machine its ports and its folder, and starts nothing.
 func (t *tour) addProcesses() error {
 	machines := tourMachines()
-	ports, err := FreePorts(len(machines) + 3)
+	ports, err := FreePorts(len(machines) + 4)
 	if err != nil {
 		return err
 	}
@@ -188,6 +188,7 @@ func (t *tour) addProcesses() error {
 	t.founder = t.nodes[0]
 	t.founder.console = ports[len(machines)]
 	t.technician.console = ports[len(machines)+1]
+	t.members["ben-laptop"].console = ports[len(machines)+3]
 	t.founder.flags = []string{"--listen-tls", strconv.Itoa(ports[len(machines)+2]), "--ingress", tourDomain}
 	t.technician.person = tourTechnician
 	return nil

@@ -149,7 +149,8 @@ async function everyPage(s, page) {
 		const tabRows = await page.locator("[role=tablist], .top nav").count();
 		const contents = await page.locator("main").locator("td, [role=cell], li, canvas, iframe, form").count();
 		const emptyParts = await page.locator("main .card .empty").allInnerTexts();
-		const isEmpty = contents === 0 || (emptyParts.length > 0 && address !== "#/invites");
+		// No machine waits to join, and no report is scheduled. Both pages have more to show.
+		const isEmpty = contents === 0 || (emptyParts.length > 0 && !["#/invites", "#/reports"].includes(address));
 		s.wrong.push(...(tabRows > 1 ? [`${address} has ${tabRows} rows of tabs`] : []), ...(isEmpty ? [`${address} is empty: ${emptyParts.join()}`] : []));
 	}
 }
@@ -161,7 +162,7 @@ async function tiles(s, page) {
 		["Open tickets", "4", ".ticket-queue tbody tr"],
 		["Missing security updates", "3", ".grid-row"],
 		["Missing backups", "4", "section:has(h2:text('Servers without a plan')) tbody tr"],
-		["Failed jobs", "4", "main tbody tr"],
+		["Failed jobs", "3", "main tbody tr"],
 	];
 	for (const [what, count, rows] of lists) {
 		await s.go(page, "#/overview");
@@ -192,7 +193,7 @@ async function tiles(s, page) {
 	await counts(page, "Failed jobs", "0");
 	await s.go(page, "#/devices/reception-pc");
 	await counts(page, "Missing security updates", "1");
-	await counts(page, "Failed jobs", "2");
+	await counts(page, "Failed jobs", "1");
 	await s.show(page, "day-device");
 	await tile(page, "Open tickets").click();
 	await until("only the device's ticket is listed", async () => (await page.locator(".ticket-queue tbody tr").count()) === 1);
@@ -265,6 +266,7 @@ async function changePlanAndDeadlines(s, page, warren) {
 	await visible(card(page, "About this customer"), "8 h, critical ones 4 h");
 	await link(card(page, "Tickets"), /The card terminal.*in [78] hr/).waitFor();
 
+	warren("shell", "dental-server", "-t", "--", "true");
 	await s.go(page, "#/audit");
 	await page.getByRole("searchbox").fill("session ended");
 	await row(page, "recorded").first().waitFor();
@@ -360,6 +362,8 @@ export const day = {
 		const admin = await doTasks(s, "anna", anna, warren);
 		const manager = await doTasks(s, "ben", ben, warren);
 
+		// Beside the two jobs of her own that the demo has refused, the admin gets one of the manager's that fails.
+		s.warrenIn(ben, "run", "xray-pc", "--name", "fails", "--yes", "--", "false");
 		await confined(s, manager);
 		await manager.close();
 		for (const part of [tiles, unknownTiles, recurringUpdates, powerShellFields, changePlanAndDeadlines, onAPhone]) {

@@ -54,7 +54,7 @@ function ParameterField({ parameter: p, required, args, set }: { parameter: Powe
 	const w = useJobText();
 	const flag = `-${p.name}`;
 	const note = [p.help, p.kind === "list" && w.oneText].filter(Boolean).join(" ") || undefined;
-	const unset: [string, string] = ["", p.defaultValue === "" ? "–" : `– (${p.defaultValue})`];
+	const unset: [string, string] = ["", p.defaultValue === "" ? "–" : w.byDefault(p.defaultValue)];
 	const common = { label: p.name, note, required };
 
 	if (p.kind === "switch" || p.kind === "bool") {

@@ -139,6 +139,7 @@ export const de: JobText = {
 	argsUnclosed: "Ein Anführungszeichen ist nicht geschlossen. Setzen Sie ein Argument mit Apostroph in doppelte Anführungszeichen.",
 	moreArgs: "Weitere Argumente",
 	notPassable: (names) => `${names} kann ein Job wegen des Typs nicht übergeben. Lassen Sie das Skript stattdessen einen geheimen Parameter lesen.`,
+	byDefault: (value) => `Vorgabe (${value})`,
 	oneText: "Das Skript erhält das als einen Text.",
 	actionsOn: (name) => `Aktionen auf ${name}`,
 	findAction: "Aktion oder Skript",

@@ -137,6 +137,7 @@ export const en = {
 	argsUnclosed: "A quote is not closed. Put an argument with an apostrophe in double quotes.",
 	moreArgs: "Further arguments",
 	notPassable: (names: string) => `A job cannot pass ${names}, because of its type. Let the script read a secret parameter instead.`,
+	byDefault: (value: string) => `Default (${value})`,
 	oneText: "The script gets this as one text.",
 	actionsOn: (name: string) => `Actions on ${name}`,
 	findAction: "Action or script",

@@ -49,7 +49,10 @@ export function WorkTiles({ scope }: { scope: Scope }): ReactElement {
 function Count({ what, figure, to }: { what: string; figure: Figure; to: string }): ReactElement {
 	const t = useWorkText();
 	const isNodeLost = useStore(line) === "lost";
-	const { count, tone, more }: Figure = isNodeLost ? { count: "unknown", more: t.work.unanswered } : figure;
+	// The node notices an outage sooner than a slow poll does.
+	const isOutage = outageIn(useStatus().data?.problems) !== undefined;
+	const isOutdated = isNodeLost || (isOutage && figure.count === 0);
+	const { count, tone, more }: Figure = isOutdated ? { count: "unknown", more: t.work.unanswered } : figure;
 	if (count === "loading") {
 		return <Tile {...{ what, to }} big={<span className="skeleton" role="img" aria-label={t.common.loading} />} />;
 	}
@@ -73,12 +76,11 @@ function useJobFigures(scope: Scope): { failed: Figure; approvals: Figure; leads
 	const isOfDevice = scope.device !== undefined;
 	const list = useJobsToAttend(scope);
 	const claims = usePending();
-	const isOutage = outageIn(useStatus().data?.problems) !== undefined;
 	const approvesMachines = manages(useWhoami().data) && !isOfDevice;
 
 	const { failed, unapproved } = partJobs(list.data ?? { jobs: [], results: [] }, isOfDevice);
 	const isCut = Boolean(list.data?.warning) || (list.data?.jobs.length ?? 0) >= mostJobs;
-	const doubt = isOutage ? w.unanswered : isCut && w.incomplete;
+	const doubt = isCut && w.incomplete;
 	const machines = approvesMachines ? (claims.data?.filter((c) => belongsTo(scope.customer, c.customer)).length ?? 0) : 0;
 	const areMachinesKnown = !approvesMachines || (claims.data !== undefined && claims.error === null);
 	const more = [machines > 0 && w.machines(machines), unapproved.length > 0 && w.jobs(unapproved.length)].filter(Boolean).join(" · ");

@@ -32,7 +32,7 @@ export function MonthlyReport({ customer: c }: { customer: Customer }): ReactEle
 				}
 				actions={
 					<>
-						<select className="input act-choice" aria-label={w.month} value={month} onChange={(e) => location.replace(href("customers", c.code, "report", e.target.value))}>
+						<select className="input month-choice" aria-label={w.month} value={month} onChange={(e) => location.replace(href("customers", c.code, "report", e.target.value))}>
 							{periods.map(([value, name], back) => (
 								<option key={value} value={value}>
 									{back === 0 ? w.soFar(name) : name}
