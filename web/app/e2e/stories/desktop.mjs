@@ -21,6 +21,17 @@ export const desktop = {
 		await until("the page shows what the X server does, to the pixel", () => same(page, x));
 		await s.show(page, "desktop", (p) => p.locator("[data-quality]").waitFor());
 
+		// A desktop that is opened from a ticket is in its timeline.
+		const ticket = s.warren("tickets", "open", "The till is slow", "--device", "till-9");
+		const helpDesk = await s.enter();
+		await s.go(helpDesk, `#/tickets/${ticket}`);
+		await helpDesk.getByRole("button", { name: "Desktop" }).click();
+		await opened(helpDesk);
+		await helpDesk.goBack();
+		await helpDesk.locator('[data-kind="session"]').getByText("control · till-9").waitFor();
+		await helpDesk.close();
+		s.warren("tickets", "close", ticket);
+
 		// Keys arrive as characters, whatever the layout; what no key has too.
 		await keys(page);
 		await page.keyboard.type("Hello, World! 123 ~#{}[]|@ äöüß€ ñé Ж\n", { delay: 15 });
