@@ -135,6 +135,18 @@ func (f *File) HasKey(key string) bool {
 	return slices.ContainsFunc(list(get(f.root, Receivers)), func(n *yaml.Node) bool { return find(n, key) >= 0 })
 }
 
+// isBloated reports whether aliases make the file far larger than a text can be. Controllers read the
+// files of managers, which must not keep them busy.
+func (f *File) isBloated() bool {
+	room := 4 * MaxFile
+	for waiting := []*yaml.Node{f.root}; len(waiting) > 0 && room >= 0; waiting = waiting[1:] {
+		n := resolve(waiting[0])
+		room -= len(n.Value) + len(n.Content)
+		waiting = append(waiting, n.Content...)
+	}
+	return room < 0
+}
+
 // maxDepth is the nesting depth of smtp.oauth2.client_id. It also ends a loop of aliases.
 const maxDepth = 3
 

@@ -12,7 +12,7 @@ import (
 // "settings". It is empty for a text that cannot be read.
 func OutlineOf(text []byte) outline.Outline {
 	f, err := Parse(text)
-	if err != nil {
+	if err != nil || f.isBloated() {
 		return nil
 	}
 
@@ -35,6 +35,7 @@ func OutlineOf(text []byte) outline.Outline {
 		delete(fields, "name")
 		delete(fields, TicketsSince)
 		slices.Sort(conditions[name])
+		conditions[name] = slices.Compact(conditions[name])
 		fields[Routes] = strings.Join(conditions[name], "; ")
 		out["receiver "+name] = fields
 	}

@@ -67,3 +67,9 @@ func TestOutlinesDifferByReceiver(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestAFileThatAliasesBloatHasNoOutline(t *testing.T) {
+	if got := OutlineOf([]byte("receivers: [&loop {name: a, mail: *loop}]")); got != nil {
+		t.Errorf("got %v", got)
+	}
+}

@@ -16,6 +16,10 @@ var (
 // Respell rewrites values as people type them, such as "15 min", in the form that controllers of
 // every version read. Lines keep their numbers.
 func (f *File) Respell() {
+	if f.isBloated() {
+		return
+	}
+
 	for _, receiver := range list(get(f.root, Receivers)) {
 		respellSwitch(get(receiver, "desk"))
 		respellSwitch(get(receiver, "tickets"))

@@ -52,7 +52,7 @@ func (r *receiver) attempt(ctx context.Context, m *message) error {
 func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "desk", "token", "language", "tickets", receivers.TicketsSince, "console")
 	name := p.require(n, f, "name")
-	r := &receiver{name: p.text(name), timeout: sendTimeout, setup: digestKeys(n)}
+	r := &receiver{name: p.text(name), timeout: sendTimeout}
 	if !plainWord.MatchString(r.name) {
 		p.fail(name.Line, "a receiver's name is up to 63 letters, digits, spaces, dots, dashes and underscores")
 	}
@@ -97,18 +97,25 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	case "mail":
 		r.sender = p.mailer(value, server)
 		r.timeout = mailTimeout
-		if server != nil {
-			r.setup = digest(r.setup, server.setup)
-		}
 	default:
 		r.kind, r.sender = p.chat(value)
 		r.timeout = chatTimeout
+	}
+
+	r.setup = p.digestKeys(n)
+	if r.kind == "mail" && server != nil {
+		r.setup = digest(r.setup, server.setup)
 	}
 	return r
 }
 
 // digestKeys changes with the keys and values of a mapping, but not with their order or comments.
-func digestKeys(n *yaml.Node) string { return digest(fmt.Sprint(receivers.Fields(n))) }
+func (p *parser) digestKeys(n *yaml.Node) string {
+	if len(p.result.GetErrors()) > 0 { // it may have any number of keys
+		return ""
+	}
+	return digest(fmt.Sprint(receivers.Fields(n)))
+}
 
 // ticketsSince reads the time that the machine which signed the file has put there. An older
 // version puts none, and the time of the file then stands in.

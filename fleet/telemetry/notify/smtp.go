@@ -57,7 +57,7 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 	s := &smtpServer{
 		username: p.text(f["username"]), password: p.secret(f["password"]), oauth: p.oauth(f["oauth2"]),
 		tls: p.text(f["tls"]), dial: (&net.Dialer{Timeout: sendTimeout}).DialContext,
-		footer: strings.TrimSpace(p.text(f["footer"])), setup: digestKeys(n),
+		footer: strings.TrimSpace(p.text(f["footer"])),
 	}
 	server := p.require(n, f, "server")
 	from := p.require(n, f, "from")
@@ -100,6 +100,7 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 	case s.tls == "none" && s.username != "" && !isLocal(s.host):
 		p.fail(f["tls"].Line, "a password or token is never sent unencrypted; use starttls or implicit")
 	}
+	s.setup = p.digestKeys(n)
 	return s
 }
 
