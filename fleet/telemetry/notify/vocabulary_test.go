@@ -30,7 +30,8 @@ routes: [{to: desk, alert: [machinedown, Hot, ControllerCutOff], site: Bern, cus
 	}{
 		"in no mesh": {nil, true, []string{noHot}},
 		"no admin":   {mesh, false, []string{noDown}},
-		"admin": {mesh, true, []string{noDown,
+		"admin": {mesh, true, []string{
+			noDown,
 			`line 2: no machine has the site "Bern" at the route's customer`, `line 2: no machine has the customer "acne"`,
 			`line 2: as it is, this route to "desk" can never match`,
 		}},
