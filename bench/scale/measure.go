@@ -80,7 +80,8 @@ func (m *mesh) measure(ctx context.Context, r *results, column string) error {
 			return timed(func() error { return harness.RunJSON(m.laptop.command(ctx, "devices"), nil) })
 		}))
 	if m.browse {
-		err = errors.Join(err, f.noteMedian("console", 1, func(int) (time.Duration, error) { return m.console(ctx) }))
+		err = errors.Join(err, f.noteMedian("console", 1, func(int) (time.Duration, error) { return m.timePage(ctx, "devices") }))
+		err = errors.Join(err, f.noteMedian("overview", 1, func(int) (time.Duration, error) { return m.timePage(ctx, "overview") }))
 	}
 	return errors.Join(err, r.note(column, f, nil))
 }
@@ -179,14 +180,14 @@ func (m *mesh) shell(ctx context.Context, device *node) (time.Duration, error) {
 	})
 }
 
-// console times the list of devices in a browser.
-func (m *mesh) console(ctx context.Context) (time.Duration, error) {
+// timePage times a page of the console in a browser.
+func (m *mesh) timePage(ctx context.Context, name string) (time.Duration, error) {
 	var page struct{ URL string }
 	if err := m.laptop.ask(ctx, &page, "console", "--no-open"); err != nil {
 		return 0, err
 	}
 	var milliseconds float64
 	rows := m.size() + len(m.controllers) + 1
-	err := harness.RunJSON(exec.CommandContext(ctx, "node", "bench/scale/list.mjs", page.URL, strconv.Itoa(rows)), &milliseconds)
+	err := harness.RunJSON(exec.CommandContext(ctx, "node", "bench/scale/console.mjs", page.URL, name, strconv.Itoa(rows)), &milliseconds)
 	return time.Duration(milliseconds * float64(time.Millisecond)), err
 }

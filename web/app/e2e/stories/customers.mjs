@@ -49,7 +49,7 @@ async function speed(s, page) {
 async function list(s, page) {
 	await navigate(page, "Devices");
 	await page.locator(".grid-row").filter({ hasText: /acme-accounting.*Firm 0 Ltd.*user-0.*Debian 12.5/ }).getByRole("img", { name: "Alerts: 1" }).waitFor();
-	const usual = "Name, Customer, User, System, Health, Disk, Updates, Last seen";
+	const usual = "Name, Customer, User, System, Health, Disk, Updates, Last seen, Actions";
 	assert((await headers(page)) === usual, `the columns are ${await headers(page)}`);
 	for (const size of [phone, desktop]) {
 		await page.setViewportSize(size);
@@ -64,7 +64,7 @@ async function list(s, page) {
 	}
 	await s.axe(page, "columns");
 	await page.reload();
-	await until("the columns are kept", async () => (await headers(page)) === `${usual.replace("User, ", "")}, Tags`);
+	await until("the columns are kept", async () => (await headers(page)) === usual.replace("User, ", "").replace("Actions", "Tags, Actions"));
 	await page.getByRole("button", { name: "Columns" }).click();
 	await page.getByRole("menuitem", { name: "Default columns" }).click();
 	await until("the usual columns are back", async () => (await headers(page)) === usual);

@@ -36,12 +36,14 @@ export function changeOf(before: Value[], after: Value[], t: Text): string {
 	const say = (v: Value | undefined): string => (v === undefined ? "–" : valueSaid(v, t));
 	const [was, is] = [values(before), values(after)];
 	const fresh = before.length === 0;
+	// Of a document, only its changed settings have an earlier value.
+	const isDocument = is.has("revision") && !was.has("revision");
 	// A long line is clipped, and would look like an addition.
 	if (after.length === 0 && (was.has("routes") || was.has("hosts"))) {
 		return `${t.audit.removed} · ${changeOf([], before, t)}`;
 	}
 	return [...new Set([...was.keys(), ...is.keys()])]
 		.filter((name) => !ids.has(name) && !(fresh && (name === "name" || is.get(name)?.value === "false")))
-		.map((name) => `${valueWord(name, t)}: ${fresh ? "" : `${say(was.get(name))} → `}${say(is.get(name))}`)
+		.map((name) => `${valueWord(name, t)}: ${fresh || (isDocument && !was.has(name)) ? "" : `${say(was.get(name))} → `}${say(is.get(name))}`)
 		.join(" · ");
 }

@@ -135,7 +135,7 @@ function Rights({ matrix, cell, everywhere, code, person }: { matrix: MatrixResp
 	const grants = others.flatMap((i) => matrix.grants[i] ?? []);
 	const isAdmin = person?.admin ?? false;
 	const isManager = !isAdmin && (person?.mandates.some((m) => m.customer === code) ?? false);
-	if (isAdmin && hasEveryVerb(grants) && strongest.level === 0) {
+	if (isAdmin && hasEveryVerb(grants) && strongest.level === 0 && rows.register === 0) {
 		return <strong>{t.matrix.adminOfAll}</strong>;
 	}
 	return (

@@ -87,7 +87,7 @@ function Plan({ customer }: { customer: string }): ReactElement {
 										<bdi>{section.chapter}</bdi>
 									</h2>
 								)}
-								<Table section={section} />
+								<Table section={section} isRepeated={sections.some((other) => other !== section && other.title === section.title)} />
 							</Fragment>
 						))}
 					</>
@@ -143,8 +143,8 @@ function Gaps({ gaps }: { gaps: Gap[] }): ReactElement {
 	);
 }
 
-function Table({ section: { kind, chapter, title, headings, lines } }: { section: Section }): ReactElement {
-	const label = [title, chapter].filter(Boolean).join(", ");
+function Table({ section: { kind, chapter, title, headings, lines }, isRepeated }: { section: Section; isRepeated: boolean }): ReactElement {
+	const label = isRepeated ? `${title}, ${chapter}` : undefined;
 	const heading = <bdi>{title}</bdi>;
 	if (kind === "runbook") {
 		return (

@@ -78,21 +78,24 @@ function ChecksVerdict(): ReactElement {
 	if (!isKnown) {
 		return (
 			<span className="with-dot">
-				<Dot tone="off" /> {hasFailed ? w.checksUnknown : w.checking}
+				<Dot tone="off" />
+				{hasFailed ? w.checksUnknown : w.checking}
 			</span>
 		);
 	}
 	if (failed.length > 0) {
 		return (
 			<span className="with-dot short">
-				<Dot tone="warn" /> {w.checksFailed(failed.length)}
+				<Dot tone="warn" />
+				{w.checksFailed(failed.length)}
 			</span>
 		);
 	}
 	const isWell = !problems.some(isWrong);
 	return (
 		<span className="with-dot">
-			<Dot tone={isWell ? "ok" : "off"} /> {isWell ? w.allChecksOk(passed) : w.otherChecksOk(passed)}
+			<Dot tone={isWell ? "ok" : "off"} />
+			{isWell ? w.allChecksOk(passed) : w.otherChecksOk(passed)}
 		</span>
 	);
 }
