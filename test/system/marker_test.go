@@ -20,11 +20,10 @@ import (
 	"time"
 
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/api/warren/desk/v1/deskv1connect"
 	"warren/internal/restictest"
-	"warren/internal/rpc"
 	"warren/internal/waittest"
 	"warren/node"
+	"warren/node/client"
 	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/platform"
@@ -188,8 +187,8 @@ func newProvider(t *testing.T) *provider {
 			"host":     {"printer", "zebr-nas"},
 			"count_by": {"customer", "site", "tags"},
 			"reason":   nil,
-			"search":   {"print", "zebr", "T-"},
-			"machine":  {server, id(moved)},
+			"search":   {"acme-srv", "moved", "tag:web", "zebr", server, "print"},
+			"machine":  {"acme-srv", "moved", "tag:web", "zebr", server, id(moved)},
 
 			"expressions": {`{__name__=~"warren_up|ALERTS|zeb.+"}`},
 		},
@@ -362,8 +361,9 @@ func (p *provider) checkCommands(o *daemon) {
 // checkTickets fails unless the desk's counts and acme's report have acme's one ticket, and nothing
 // of the time when the machine "moved" was zebra's.
 func (p *provider) checkTickets(technician *daemon) {
-	desk := deskv1connect.NewDeskServiceClient(rpc.Client(&http.Client{Transport: technician.socket()}, "http://node"))
-	list, err := desk.List(p.t.Context(), &deskv1.ListTicketsRequest{Search: "print"})
+	local := client.NewLocal(platform.Dir(technician.dir))
+	defer local.Close()
+	list, err := local.Desk.List(p.t.Context(), &deskv1.ListTicketsRequest{Search: "print"})
 	if err != nil || list.GetTotal() != 1 || list.GetOpen() != 1 {
 		p.t.Fatalf("the queue is %v: %v", list, err)
 	}
@@ -384,6 +384,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	restictest.Program(t)
 	p := newProvider(t)
 	anna, manager := p.callers[0], p.callers[5]
+	p.checkTickets(anna) // before the sweeps, which open tickets
 
 	var all sync.WaitGroup
 	for _, o := range p.callers[:5] {
@@ -413,8 +414,6 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	if leader := read[struct{ Leader string }](p.callers[2], "status").Leader; leader != "hq" {
 		t.Errorf("the leader is %q", leader)
 	}
-
-	p.checkTickets(anna)
 
 	before := p.counts()
 	agree(t, p.hq, anna, p.join(p.hq, "zebra-2", "--customer", marker, "--tag", "web", "--site", "Zebra Docks"), p.join(p.hq, "zebra-3", "--customer", marker, "--role", "technician"))

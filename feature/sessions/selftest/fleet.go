@@ -44,6 +44,9 @@ func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 	}
 
 	// A job that is known to be refused is not started, since it would be listed as failed.
+	if err := t.missingUsers[spec.GetUser()]; err != nil {
+		return "", err
+	}
 	preview, err := t.Node.Runs.Preview(ctx, spec)
 	if err != nil {
 		return "", err

@@ -72,6 +72,8 @@ type tester struct {
 	// described is nil where describeErr is not.
 	described   *fleetv1.DescribeResponse
 	describeErr error
+	// missingUsers has the refusal for each user that the device has said it lacks.
+	missingUsers map[string]error
 }
 
 type check struct {
@@ -99,7 +101,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	t := &tester{Config: cfg, device: found.GetDevice()}
+	t := &tester{Config: cfg, device: found.GetDevice(), missingUsers: map[string]error{}}
 	if t.device.GetRole() == client.RoleClient {
 		return Report{}, client.NoSessions(t.device.GetName())
 	}

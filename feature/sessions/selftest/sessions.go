@@ -16,6 +16,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/sessions/terminal"
 	"warren/node/client"
+	"warren/node/fault"
 	"warren/session"
 	"warren/session/files"
 	"warren/session/screen"
@@ -44,6 +45,9 @@ func (t *tester) terminal(ctx context.Context) (string, error) {
 	var printed output
 	link, err := terminal.Open(ctx, t.Node, open, shell.Output{Stdout: printed.add, Stderr: printed.add}, nil)
 	if err != nil {
+		if fault.Of(err).Said.Code == fault.NoUser {
+			t.missingUsers[open.GetUser()] = err
+		}
 		return "", err
 	}
 	defer link.Close()
