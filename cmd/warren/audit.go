@@ -13,7 +13,6 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/session/recording"
 )
 
 type partyJSON struct {
@@ -175,7 +174,7 @@ func changeOf(r *warrenv1.AuditRecord) string {
 	for _, v := range r.GetAfter() {
 		text := v.GetName() + " "
 		if v.GetName() == "cause" {
-			if said, isRecorded := recordingWords(v.GetValue()); isRecorded {
+			if said, isRecorded := client.RecordingWords(v.GetValue()); isRecorded {
 				out = append(out, said)
 				continue
 			}
@@ -210,16 +209,6 @@ func changeOf(r *warrenv1.AuditRecord) string {
 		out = append(out, "this device lost its records and started a new series")
 	}
 	return dash(strings.Join(out, ", "))
-}
-
-// recordingWords shortens a session's note that begins with the mark of a recording. --json has it whole.
-func recordingWords(note string) (said string, isRecorded bool) {
-	mark, isRecorded := recording.ParseMark(note)
-	said = "Recorded" + onlyIf(mark.Cut, ", but cut short")
-	if _, rest, found := strings.Cut(note, ";"); found {
-		said += ";" + rest
-	}
-	return said, isRecorded
 }
 
 // shortValue cuts hashes and ids, which --json has whole, and puts times into

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
-	"warren/fleet"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -95,8 +94,8 @@ const usualTarget = 99.5
 func agreementOf(p *customerv1.Profile) agreementJSON {
 	return agreementJSON{
 		Language: cmp.Or(p.GetLanguage(), "en"), Timezone: p.GetTimezone(), Availability: cmp.Or(p.GetAvailabilityTarget(), usualTarget), Contact: p.GetContact(),
-		AnswerHours:         uint64(fleet.AnswerTime(p, false, false).Hours()),
-		CriticalAnswerHours: uint64(fleet.AnswerTime(p, true, false).Hours()),
+		AnswerHours:         client.AnswerHours(p, false),
+		CriticalAnswerHours: client.AnswerHours(p, true),
 	}
 }
 

@@ -43,7 +43,8 @@ func (l *dueList) countDates() (near, past int) {
 		return 0, 0
 	}
 	for _, d := range l.deadlines {
-		switch n := max(1, int(d.GetCount())); {
+		n := max(1, int(d.GetCount()))
+		switch {
 		case d.GetKind() == fleet.UnknownDate:
 		case d.GetDays() < 0:
 			past += n
