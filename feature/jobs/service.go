@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 

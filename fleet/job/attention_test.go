@@ -8,7 +8,11 @@ import (
 )
 
 func TestNeedsAttention(t *testing.T) {
-	const before, since, after = 100, 200, 300
+	const (
+		before = 100
+		since  = 200
+		after  = 300
+	)
 	const failed, active = jobv1.JobState_JOB_STATE_FAILED, jobv1.JobState_JOB_STATE_ACTIVE
 	oneFailure := map[string]uint32{"done": 9, "failed": 1}
 

@@ -25,7 +25,30 @@ type Service struct {
 
 // Search implements SearchService.
 func (s Service) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return s.Devices(ctx).SearchAll(ctx, req)
+	found, err := s.Devices(ctx).SearchAll(ctx, req)
+	if req.GetBrief() {
+		for i, hit := range found.GetHits() {
+			found.Hits[i] = briefHit(hit)
+		}
+	}
+	return found, err
+}
+
+// briefHit keeps what SearchRequest.brief promises. The summary's node names the device.
+func briefHit(hit *fleetv1.SearchHit) *fleetv1.SearchHit {
+	whole := hit.GetSummary()
+	if whole == nil {
+		return &fleetv1.SearchHit{}
+	}
+
+	brief := &fleetv1.DeviceSummary{Node: hit.GetRecord().GetId(), LastSeen: whole.GetLastSeen(), Users: whole.GetUsers()}
+	if readings := whole.GetReadings(); readings != nil {
+		brief.Readings = &fleetv1.LatestReadings{Time: readings.GetTime(), FullestDisk: readings.GetFullestDisk()}
+	}
+	if inventory := whole.GetInventory(); inventory != nil {
+		brief.Inventory = &fleetv1.Inventory{Os: inventory.GetOs(), Updates: inventory.GetUpdates()}
+	}
+	return &fleetv1.SearchHit{Summary: brief}
 }
 
 // Fields implements SearchService.

@@ -95,7 +95,7 @@ export async function fakeCustomers(page, count, machines, names) {
 		hits.join().join();
 	}
 	const summaries = answer(hits);
-	const forAll = Buffer.from(new BinaryWriter().tag(9, VARINT).bool(true).finish());
+	const forAll = Buffer.from(new BinaryWriter().tag(9, VARINT).bool(true).tag(11, VARINT).bool(true).finish());
 	await page.route("**/warren.fleet.v1.SearchService/Search", (r) => (r.request().postDataBuffer()?.equals(forAll) ? summaries(r) : r.fallback()));
 
 	const alerts = new BinaryWriter().tag(2, VARINT).int64(Date.now()).tag(3, VARINT).uint32(names.length);

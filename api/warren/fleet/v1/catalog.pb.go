@@ -114,7 +114,9 @@ type SearchRequest struct {
 	// Leaves out the devices of device sets.
 	WithoutMany bool `protobuf:"varint,9,opt,name=without_many,json=withoutMany,proto3" json:"without_many,omitempty"`
 	// Leaves out all others.
-	OnlyMany      bool `protobuf:"varint,10,opt,name=only_many,json=onlyMany,proto3" json:"only_many,omitempty"`
+	OnlyMany bool `protobuf:"varint,10,opt,name=only_many,json=onlyMany,proto3" json:"only_many,omitempty"`
+	// Hits have no record, and of their summary only what the console's list of devices shows.
+	Brief         bool `protobuf:"varint,11,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +217,13 @@ func (x *SearchRequest) GetWithoutMany() bool {
 func (x *SearchRequest) GetOnlyMany() bool {
 	if x != nil {
 		return x.OnlyMany
+	}
+	return false
+}
+
+func (x *SearchRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
 	}
 	return false
 }
@@ -2654,7 +2663,7 @@ var File_warren_fleet_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"\xa4\x02\n" +
+	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"\xba\x02\n" +
 	"\rSearchRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12\x19\n" +
@@ -2666,7 +2675,8 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x06offset\x18\b \x01(\rR\x06offset\x12!\n" +
 	"\fwithout_many\x18\t \x01(\bR\vwithoutMany\x12\x1b\n" +
 	"\tonly_many\x18\n" +
-	" \x01(\bR\bonlyMany\"\xf0\x01\n" +
+	" \x01(\bR\bonlyMany\x12\x14\n" +
+	"\x05brief\x18\v \x01(\bR\x05brief\"\xf0\x01\n" +
 	"\x0eSearchResponse\x12.\n" +
 	"\x04hits\x18\x01 \x03(\v2\x1a.warren.fleet.v1.SearchHitR\x04hits\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x124\n" +

@@ -22,6 +22,20 @@ interface Options<T> {
 const nothing = { data: undefined, at: 0, error: undefined };
 const afterFailure = 5000;
 
+async function attempt<T>(queryKey: unknown[], ask: (call: CallOptions) => Promise<T>, signal: AbortSignal): Promise<Polled<T>> {
+	try {
+		return { data: await ask({ signal, timeoutMs: 30_000 }), at: Date.now(), error: undefined };
+	} catch (error) {
+		return { ...(cache.getQueryData<Polled<T>>(queryKey) ?? nothing), error };
+	}
+}
+
+/** Asks once, ahead of the usePolled that has the same key. */
+export function prefetchPolled<T>(key: unknown[], ask: (call: CallOptions) => Promise<T>): Promise<void> {
+	const queryKey = ["fleet", ...key];
+	return cache.prefetchQuery({ queryKey, queryFn: ({ signal }) => attempt(queryKey, ask, signal) });
+}
+
 /** Asks while the page is visible. Watch does not cover what controllers know of the fleet. */
 export function usePolled<T>(key: unknown[], ask: (call: CallOptions) => Promise<T>, options: Options<T>): Polled<T> {
 	const { every, enabled = true, keep } = options;
@@ -29,13 +43,7 @@ export function usePolled<T>(key: unknown[], ask: (call: CallOptions) => Promise
 	const query = useQuery<Polled<T>>({
 		queryKey,
 		enabled,
-		queryFn: async ({ signal }) => {
-			try {
-				return { data: await ask({ signal, timeoutMs: 30_000 }), at: Date.now(), error: undefined };
-			} catch (error) {
-				return { ...(cache.getQueryData<Polled<T>>(queryKey) ?? nothing), error };
-			}
-		},
+		queryFn: ({ signal }) => attempt(queryKey, ask, signal),
 		refetchInterval: ({ state: { data: last } }) => {
 			if (last?.data === undefined || last.error !== undefined) {
 				return afterFailure;

@@ -3,6 +3,7 @@ import { customerName } from "../../api/customers";
 import { usePolled } from "../../api/polled";
 import { reportService } from "../../api/reports";
 import type { Customer } from "../../gen/customers_pb";
+import { useNow } from "../../lib/clock";
 import { customerSelector } from "../../lib/customer";
 import { download } from "../../lib/download";
 import { months } from "../../lib/months";
@@ -16,7 +17,7 @@ import { useText } from "./text";
 /** A customer's report for the month that the address names, as the customer gets it. */
 export function MonthlyReport({ customer: c }: { customer: Customer }): ReactElement {
 	const w = useText().customers;
-	const periods = months(new Date(), useLanguage());
+	const periods = months(new Date(useNow(60_000)), useLanguage());
 	const month = useRoute().args[2] ?? periods[1]?.[0] ?? "";
 	const request = { report: "summary", format: "html", selector: customerSelector(c.code), month };
 	const report = usePolled(["reports", request], (call) => reportService.render(request, call), { every: 3_600_000 });

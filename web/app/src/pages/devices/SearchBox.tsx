@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type KeyboardEvent, type ReactElement, useId, useRef, useState } from "react";
 import { flushSync } from "react-dom";
 import { api } from "../../api/clients";
+import { useNarrow } from "../../lib/narrow";
 import { type Completion, completions, isExpression } from "../../search/query";
 import { Icon } from "../../ui/Icon";
 import { useText } from "./text";
@@ -11,6 +12,7 @@ const shown = 8;
 /** The search for devices. Fields complete behind a dot: arrows choose, Enter or Tab takes, Escape closes. */
 export function SearchBox({ value, set }: { value: string; set: (v: string) => void }): ReactElement {
 	const t = useText();
+	const isPhone = useNarrow() === "s";
 	const id = useId();
 	const input = useRef<HTMLInputElement>(null);
 	const [caret, setCaret] = useState<number | null>(null);
@@ -55,7 +57,7 @@ export function SearchBox({ value, set }: { value: string; set: (v: string) => v
 				}}
 				onKeyDown={onKey}
 				onBlur={() => setCaret(null)}
-				placeholder={t.devices.filter}
+				placeholder={isPhone ? t.devices.shortFilter : t.devices.filter}
 				aria-label={t.devices.filter}
 				aria-autocomplete="list"
 				aria-controls={chosen && id}

@@ -31,6 +31,7 @@ export const de: Words = {
 	},
 	devices: {
 		title: "Geräte",
+		shortFilter: "Name oder Tag…",
 		filter: "Name, Tag, Seriennummer, Ausdruck…",
 		empty: "Noch keine Geräte",
 		emptyHint: "Laden Sie ein Gerät ein. Es erscheint hier, sobald es beigetreten ist.",

@@ -30,6 +30,7 @@ export const en = {
 	},
 	devices: {
 		title: "Devices",
+		shortFilter: "Name or tag…",
 		filter: "Name, tag, serial number or expression…",
 		empty: "No devices yet",
 		emptyHint: "Invite a machine. It appears here once it has joined.",

@@ -1,12 +1,12 @@
 import { useMemo } from "react";
 import type { Listed } from "../../agentless/model";
 import { firingByNode, isChecked, toneOfSeverity } from "../../alerts/state";
-import { api } from "../../api/clients";
 import { useAlerts, useIsTechnician } from "../../api/fleet";
 import { usePolled } from "../../api/polled";
 import type { DeviceSummary } from "../../gen/catalog_pb";
 import type { Updates } from "../../gen/inventory_pb";
 import { toneOf } from "../../lib/state";
+import { askForSummaries, summariesKey } from "./summaries";
 
 /** A row of the list: a device with what controllers know of it. */
 export type Line = Listed & {
@@ -20,18 +20,10 @@ export type Line = Listed & {
 const freshFor = 5 * 60_000;
 const listsFreshFor = 7 * 86_400_000;
 
-/** The summaries of all customers' machines are one question, so that turning the switch waits for no answer. */
 export function useLines(devices: Listed[]): { lines: Line[]; unanswered: boolean } {
 	const alerts = useAlerts();
 	const checked = isChecked(alerts);
-	const { data, at, error } = usePolled(
-		["summaries"],
-		async (call) => {
-			const { hits, noInventory } = await api.search.search({ withoutMany: true }, call);
-			return { byId: new Map(hits.map((h) => [h.record?.id, h.summary])), noInventory };
-		},
-		{ every: (last) => (last.byId.size > 500 ? 60_000 : 10_000), enabled: useIsTechnician() },
-	);
+	const { data, at, error } = usePolled(summariesKey, askForSummaries, { every: (last) => (last.byId.size > 500 ? 60_000 : 10_000), enabled: useIsTechnician() });
 	const unanswered = error !== undefined || Boolean(data?.noInventory);
 	const lines = useMemo(() => {
 		const byNode = firingByNode(alerts.data?.alerts ?? []);

@@ -1,11 +1,13 @@
 import { createElement } from "react";
 import { devicesOf } from "../../agentless/model";
 import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
+import { prefetchPolled } from "../../api/polled";
 import { cache, devicesQuery, mineQuery } from "../../api/queries";
 import { useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
+import { askForSummaries, summariesKey } from "./summaries";
 
 const Devices = later(() => import("./Devices"), Waiting);
 const Device = later(() => import("../device/Device"), Waiting);
@@ -23,7 +25,7 @@ export const page: Page = {
 	prefetch(args) {
 		void (args.length === 0 ? Devices : args[1] === "desktop" ? Desktop : Device).ahead();
 		void cache.prefetchQuery(devicesQuery);
-		void cache.prefetchQuery(mineQuery);
+		void (args.length === 0 ? prefetchPolled(summariesKey, askForSummaries) : cache.prefetchQuery(mineQuery));
 	},
 	listed: () => true,
 	fills: (args) => args[1] === "desktop",

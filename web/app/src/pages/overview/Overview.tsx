@@ -81,7 +81,7 @@ function Lately(): ReactElement {
 	const t = useText();
 	return (
 		<Card title={t.overview.recent} actions={<a href={href("audit")}>{t.overview.allAudit}</a>} flush>
-			<Await query={useAudit()} of="controllers">{(a) => <AuditLines records={a.records.slice(-7).reverse()} />}</Await>
+			<Await query={useAudit({ limit: 7 })} of="controllers">{(a) => <AuditLines records={a.records.toReversed()} />}</Await>
 		</Card>
 	);
 }

@@ -94,6 +94,11 @@ function Version({ script, newest, versions }: { script: LibraryScript; newest: 
 				}
 			/>
 			<Caveats />
+			{script.warning !== "" && (
+				<Note tone="warn">
+					<bdi className="sentence">{script.warning}</bdi>
+				</Note>
+			)}
 			{script.problem !== "" && (
 				<Note tone="warn">
 					<strong>{l.cannotRun}.</strong> <bdi className="sentence">{script.problem}</bdi>
