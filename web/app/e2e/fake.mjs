@@ -87,8 +87,8 @@ export async function fakeCustomers(page, count, machines, names) {
 
 	const hits = new BinaryWriter();
 	for (let i = 0; i < machines; i++) {
-		hits.tag(1, LEN).fork().tag(1, LEN).fork().tag(1, LEN).string(idOf(i)).join();
-		hits.tag(3, LEN).fork().tag(4, VARINT).int64(Date.now() - i * 60_000).tag(10, LEN).string(`user-${i}`);
+		hits.tag(1, LEN).fork();
+		hits.tag(3, LEN).fork().tag(1, LEN).string(idOf(i)).tag(4, VARINT).int64(Date.now() - i * 60_000).tag(10, LEN).string(`user-${i}`);
 		hits.tag(2, LEN).fork().tag(3, LEN).fork().tag(1, LEN).string("debian").tag(2, LEN).string("12.5").join();
 		hits.tag(14, LEN).fork().tag(1, VARINT).uint32(i % 40).tag(2, VARINT).uint32(Number(i % 4 === 1)).tag(4, VARINT).int64(Date.now()).join().join();
 		hits.tag(5, LEN).fork().tag(1, VARINT).int64(Date.now()).tag(7, LEN).fork().tag(4, FIXED64).double((i % 100) / 100).join().join();
