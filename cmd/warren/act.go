@@ -217,9 +217,12 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 		return a.printJSON(jobOf(j))
 	}
 	id := short(j.GetId())
-	if j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
+	switch {
+	case j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL:
 		a.say("Created. It starts once another admin has run: warren job approve %s", id)
-	} else {
+	case j.GetExpires() == 0: // it has no end to wait for
+		a.say("Created the job. To see its runs: %s job show %s", a.self(), id)
+	default:
 		a.say("Created the job, and did not wait for its result. To see that: %s job show %s --wait", a.self(), id)
 	}
 	_, err = fmt.Fprintln(a.out, id)

@@ -177,7 +177,9 @@ func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who re
 	t := store.Summary(e.GetTicket())
 	assignee := reader{who.roster.ScopeOf(e.GetAssignee()), who.roster}
 	isUnderWay := t.Ticket != nil && t.GetState() != ticket.StateClosed
-	changesSeverity := r.GetSeverity() != "" && r.GetSeverity() != t.GetSeverity()
+	// The button beside an alert also leads to its ticket, so it must not reopen an answered one.
+	changesUrgency := r.GetSeverity() != "" && (r.GetSeverity() == "critical") != (t.GetSeverity() == "critical")
+	movesDeadline := changesUrgency && t.GetState() == ticket.StateOpen
 	switch opens := e.GetKind() == ticket.Opened; {
 	case opens && !who.sees(e) && e.GetCustomer() == "" && e.GetMachine() == "":
 		return fault.New(fault.Denied, "you work for some customers only, so the ticket needs one").Try("again with a customer or a machine")
@@ -185,7 +187,7 @@ func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who re
 		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin")
 	case (!opens || t.Ticket != nil) && !who.sees(t.GetOpening()):
 		return fault.New(fault.NotFound, "there is no ticket %q", e.GetTicket()).Try("warren tickets --all")
-	case opens && isUnderWay && !changesSeverity: // the alert has its ticket
+	case opens && isUnderWay && !movesDeadline: // the alert has its ticket
 		return nil
 	case e.GetHeard() > t.GetCalls():
 		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", e.GetTicket()).Try("again in a moment")

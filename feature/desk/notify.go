@@ -154,6 +154,7 @@ func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.Tick
 		return n
 	}
 	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), termsCache{}).message()
+	dropRemovedAssignee(n.GetTicket(), k.host.Machine.Trust())
 	for i, r := range ordered {
 		if cmp.Or(r.GetClock(), r.GetReceived()) >= from && !ticket.Internal(r.Body.GetKind()) {
 			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())

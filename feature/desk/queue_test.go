@@ -165,3 +165,19 @@ func TestACustomerHasDeadlinesOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAlertsButtonDoesNotReopenItsAnsweredTicket(t *testing.T) {
+	o := newOffice(t)
+	for i, severity := range []string{"warning", "critical"} {
+		o.alerts["a1"] = severity
+		e := &event{Kind: ticket.Opened, Alert: "a1", Title: "Disk full", Time: int64(i + 1), Author: o.Log().Technicians()[0].Name}
+		stored := must(o.desk.controllers().Add(t.Context(), must(ticket.Sign(e, o.Log().Mesh(), o.Owner))))
+		if i == 0 {
+			o.write(&event{Kind: ticket.Answer, Ticket: stored.GetTicket().GetId(), Text: "We are on it.", Heard: 1})
+		}
+	}
+
+	if state := o.queue().GetTickets()[0].GetState(); state != ticket.StateAnswered {
+		t.Errorf("the ticket is %s", state)
+	}
+}

@@ -81,8 +81,11 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		if req.GetCustomer() != "" && !slices.Contains(summary.GetCustomers(), identity.CustomerCode(req.GetCustomer())) {
 			continue
 		}
-		out.Jobs = append(out.Jobs, summary)
 		own[j.ID.String()] = true
+		if req.GetAttentionSince() != 0 && failsOnlyElsewhere(req.GetCustomer(), results) {
+			continue
+		}
+		out.Jobs = append(out.Jobs, summary)
 		if req.GetDevice() != "" {
 			out.Results = append(out.Results, results...)
 		}
@@ -144,6 +147,13 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	}
 	out.Results = slices.DeleteFunc(out.Results, func(r *jobv1.Result) bool { return versions[r.GetJob()] == 0 })
 	return out, nil
+}
+
+// failsOnlyElsewhere reports whether some of a direct job's results have failed, but none at the
+// customer with a code.
+func failsOnlyElsewhere(code string, results []*jobv1.Result) bool {
+	failed := slices.DeleteFunc(slices.Clone(results), func(r *jobv1.Result) bool { return !job.HasFailed(r.GetState()) })
+	return len(failed) > 0 && !anyOf(code, failed)
 }
 
 // anyOf reports whether one of a direct job's results is of the customer with a code. Every result

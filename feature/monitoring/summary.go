@@ -226,7 +226,8 @@ const failsWithin = 2 * time.Minute
 // wasBrokenOff reports whether the note of a session's end says that the machine has ended it, for
 // example for lack of a display or of consent.
 func wasBrokenOff(note string) bool {
-	return strings.Contains(note, new(session.EndError).Error())
+	beginning := (&session.EndError{}).Error() // its text up to the reason
+	return strings.Contains(note, beginning)
 }
 
 // notedAt is the time of a session's record by the machine's own clock, in Unix milliseconds.

@@ -20,9 +20,15 @@ func NeedsAttention(timing Timing, progress *jobv1.Job, since int64) bool {
 	case jobv1.JobState_JOB_STATE_FAILED, jobv1.JobState_JOB_STATE_STOPPED:
 		return mayHaveRunSince(timing, since)
 	default:
-		hasFailedRuns := progress.GetCounts()[Word(jobv1.State_STATE_FAILED)] > 0
+		counts := progress.GetCounts()
+		hasFailedRuns := counts[Word(jobv1.State_STATE_FAILED)]+counts[Word(jobv1.State_STATE_DENIED)] > 0
 		return hasFailedRuns && mayHaveRunSince(timing, since)
 	}
+}
+
+// HasFailed reports whether a run's state counts against its job.
+func HasFailed(s jobv1.State) bool {
+	return s == jobv1.State_STATE_FAILED || s == jobv1.State_STATE_DENIED || s == jobv1.State_STATE_OFFLINE
 }
 
 // mayHaveRunSince goes by a direct job's creation. A job that controllers hold can run until it

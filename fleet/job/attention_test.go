@@ -27,6 +27,7 @@ func TestNeedsAttention(t *testing.T) {
 		"signed long ago, due lately":   {&jobv1.Job{State: failed, Created: before, Expires: after}, true},
 		"stopped and expired long ago":  {&jobv1.Job{State: jobv1.JobState_JOB_STATE_STOPPED, Created: before, Expires: before}, false},
 		"recurring, its last run fails": {&jobv1.Job{State: active, Created: before, Counts: oneFailure}, true},
+		"recurring, refused":            {&jobv1.Job{State: active, Created: before, Counts: map[string]uint32{"denied": 3}}, true},
 		"recurring and well":            {&jobv1.Job{State: active, Created: before, Counts: map[string]uint32{"done": 10}}, false},
 		"cancelled after a failure":     {&jobv1.Job{State: jobv1.JobState_JOB_STATE_CANCELLED, Created: after, Counts: oneFailure}, false},
 	} {

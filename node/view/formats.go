@@ -270,8 +270,8 @@ func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.readsFormat(id, c
 // BeforePools reports whether a member's reported format is too old for gossip in small pools.
 func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.readsFormat(id, command.PoolsSince) }
 
-// BeforeKernelRemoval reports whether a member's reported format is older than the first released one whose
-// members all can remove old kernels.
+// BeforeKernelRemoval reports whether a member's reported format may be too old for removing old kernels. That
+// has no format of its own, but every member that reads CustomersSince can do it.
 func (c *Cache) BeforeKernelRemoval(id identity.NodeID) bool {
 	return !c.readsFormat(id, command.CustomersSince)
 }

@@ -386,7 +386,7 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		if v == nil || !q.isForCustomer(v, req.GetCustomer()) {
 			continue
 		}
-		if since != 0 && !job.NeedsAttention(v.Header, v.GetProgress(), since) {
+		if since != 0 && !q.needsAttention(v, req.GetCustomer(), since) {
 			continue
 		}
 

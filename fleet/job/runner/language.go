@@ -33,17 +33,22 @@ func powerShellCall(script string, args []string) ([]string, map[string]string) 
 	var words strings.Builder
 	for i, arg := range args {
 		name, dashed := strings.CutPrefix(arg, "-")
-		if before, value, _ := strings.Cut(name, ":"); value == "$true" || value == "$false" {
+		before, value, _ := strings.Cut(name, ":")
+		hasDashedValue := strings.HasPrefix(value, "-") // alone it would be taken for a name
+		if hasDashedValue || value == "$true" || value == "$false" {
 			name = before
 		}
+		variable := fmt.Sprint(argumentVariable, i+1)
 		isIdentifier := name != "" && name[0] > '9' && isAlphanumericOr(name, "_")
 		switch {
 		case arg == "": // Windows has no empty variables
 			words.WriteString(" ''")
+		case dashed && isIdentifier && hasDashedValue:
+			variables[variable] = value
+			words.WriteString(" -" + name + ":$env:" + variable)
 		case dashed && isIdentifier:
 			words.WriteString(" " + arg)
 		default:
-			variable := fmt.Sprint(argumentVariable, i+1)
 			variables[variable] = arg
 			words.WriteString(" $env:" + variable)
 		}

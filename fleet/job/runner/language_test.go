@@ -63,6 +63,7 @@ func TestThePowerShellWrapper(t *testing.T) {
 		{text: "\xff\xfe'\x00\x13\x27'\x00", want: "0 ✓\n"},
 		{text: `param([switch]$Force, $Name, [int]$N) "$Force|$Name|$($N+1)|$($args.Count)"`, args: []string{"-N", "-5", "-Name", hostile, "-Force", ""}, want: "0 True|" + hostile + "|-4|1\n"},
 		{text: `param([bool]$A, [switch]$B = $true, $C) "$A|$B|$C"`, args: []string{"-A:$true", "-B:$false", "-C", "-x;y:$true"}, want: "0 True|False|-x;y:$true\n"},
+		{text: `param($A, $B) "$A|$B"`, args: []string{"-B:-f " + hostile}, want: "0 |-f " + hostile + "\n"},
 		{text: "throw 'no'", want: "1 "},
 		{text: "if (", want: "1 "},
 		{text: "param([Parameter(Mandatory)]$Name) 'ran'", want: "1 "},

@@ -27,6 +27,8 @@ type letter struct {
 	filename, contentType string
 	content               []byte
 	replyTo               *mail.Address // nil is none
+	// thread is the same in all mails about one ticket, so that mail programs show them together.
+	thread string
 }
 
 const (
@@ -63,9 +65,11 @@ func (m *mailer) addresses() []string {
 }
 
 func (m *mailer) send(ctx context.Context, msg *message) error {
-	return m.mail(ctx, msg.among(m.addresses()), letter{
-		id: msg.id, subject: msg.subject(), text: msg.text(maxMailText), date: time.Now().In(cmp.Or(msg.zone, time.UTC)),
-	})
+	l := letter{id: msg.id, subject: msg.subject(), text: msg.text(maxMailText), date: time.Now().In(cmp.Or(msg.zone, time.UTC))}
+	if msg.ticket != nil {
+		l.thread = msg.ticket.GetId()
+	}
+	return m.mail(ctx, msg.among(m.addresses()), l)
 }
 
 // mail sends a letter to some of the addresses. Its header names them all.
@@ -83,6 +87,11 @@ func (m *mailer) mail(ctx context.Context, to []string, l letter) error {
 	msg.Subject(strings.ReplaceAll(oneLine(l.subject, 200), "=?", "= ?"))
 	msg.SetDateWithValue(l.date)
 	msg.SetMessageIDWithValue(l.id + "@" + m.server.domain())
+	if l.thread != "" {
+		root := "<" + l.thread + "@" + m.server.domain() + ">"
+		msg.SetGenHeader(gomail.HeaderReferences, root)
+		msg.SetGenHeader(gomail.HeaderInReplyTo, root)
+	}
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
 	msg.SetBodyString(gomail.TypeTextPlain, l.text)
 	if l.filename != "" {

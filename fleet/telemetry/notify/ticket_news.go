@@ -60,7 +60,7 @@ func (s ticketService) unsentNews(r *receiver, t *deskv1.Ticket, now time.Time) 
 // headingOf is empty for an event that people are not told of.
 func headingOf(t *deskv1.Ticket, e *deskv1.TicketEvent) string {
 	switch kind := e.GetKind(); {
-	case kind == "alerted" && e.GetTime() > t.GetOpening().GetTime():
+	case (kind == "alerted" || kind == "opened") && e.GetTime() > t.GetOpening().GetTime():
 		return alertedAgain
 	case kind == "requested", kind == "opened", kind == "alerted":
 		return newTicket
@@ -130,6 +130,7 @@ func (m *message) ticketText(limit int) string {
 	line("Customer: ", m.customers.withName(t.GetOpening().GetCustomer()))
 	line("Device: ", t.GetOpening().GetDevice())
 	line("From: ", t.author)
+	line("Mail: ", t.GetOpening().GetMail())
 	line("Assigned to: ", t.GetAssignee())
 	if t.GetDeadline() != 0 {
 		line("Answer due: ", time.UnixMilli(t.GetDeadline()).In(cmp.Or(m.zone, time.UTC)).Format(timeLayout))
@@ -152,6 +153,7 @@ func (m *message) withoutMarkup() *message {
 	news := *m.ticket
 	news.Ticket = proto.CloneOf(news.Ticket)
 	news.Opening.Title = defuse(oneLine(news.Opening.GetTitle(), maxTicketTitle))
+	news.Opening.Mail = defuse(news.Opening.GetMail())
 	news.author = defuse(news.author)
 	news.text = defuse(news.text)
 

@@ -43,6 +43,12 @@ func expectMails(t *testing.T, c *controller, sink *mailSink, n *deskv1.TicketNo
 			t.Fatal(err)
 		}
 		got = append(got, m.Header.Get("Envelope-To")+" "+m.Header.Get("Subject"))
+		if id, isOfTicket := strings.CutPrefix(m.Header.Get("Subject"), "[T-"); isOfTicket {
+			id, _, _ = strings.Cut(id, "]")
+			if thread := m.Header.Get("References"); !strings.HasPrefix(thread, "<T-"+id+"@") {
+				t.Errorf("a mail about the ticket T-%s has the References %q", id, thread)
+			}
+		}
 	}
 	slices.Sort(got)
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -254,6 +254,6 @@ func (s *smtpServer) answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l rep
 	}
 	return letter{
 		id: e.GetId(), subject: "[" + t.GetId() + "] " + t.GetOpening().GetTitle(), date: time.UnixMilli(e.GetTime()).UTC(),
-		text: strings.Join(lines, "\n\n") + "\n", replyTo: s.replyTo,
+		text: strings.Join(lines, "\n\n") + "\n", replyTo: s.replyTo, thread: t.GetId(),
 	}
 }

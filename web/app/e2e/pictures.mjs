@@ -67,6 +67,11 @@ const pictures = {
 		await page.locator(".topology-device").filter({ hasText: "xray-pc" }).waitFor();
 		await page.getByRole("region", { name: "Map" }).scrollIntoViewIfNeeded();
 	},
+	async desktop(page) {
+		await go(page, "devices/reception-pc/desktop");
+		await page.locator("[data-quality]").waitFor();
+		await sleep(3000); // for the programs of the virtual display
+	},
 	async summary(page) {
 		await go(page, "customers/harbour/report");
 		await page.frameLocator(".report-frame").frameLocator("iframe").getByRole("heading").first().waitFor();

@@ -40,7 +40,7 @@ Param (
     [bool]$Keep = $true,
     [string[]]$Names = @('a', "b)"),
     [PSCredential]$Login,
-    \${Days} = (Get-Date).Day + 1
+    [int]\${Days} = (Get-Date).Day + 1
 )
 function Inner { param($Hidden) }
 `;
@@ -54,7 +54,7 @@ test.each([["LF", script], ["CRLF", script.replaceAll("\n", "\r\n")]])("a param(
 		{ ...plain, name: "Keep", kind: "bool", defaultValue: "$true" },
 		{ ...plain, name: "Names", kind: "list", defaultValue: `@('a', "b)")` },
 		{ ...plain, name: "Login", kind: "opaque" },
-		{ ...plain, name: "Days", defaultValue: "(Get-Date).Day + 1" },
+		{ ...plain, name: "Days", kind: "integer", defaultValue: "(Get-Date).Day + 1" },
 	]);
 });
 

@@ -51,6 +51,7 @@ it("pages are found by everyday words of both languages, but only by those who m
 	const found = (text: string, admin = true): string[] => pagesKnownAs(text, { technician: "anna", admin, ownership: "" }).map((p) => p.name);
 	const wanted = { ticket: "tickets", "help desk": "tickets", password: "secrets", restore: "backups", asset: "register", technician: "technicians", staff: "technicians", kennwort: "secrets", update: "patches" };
 	expect(Object.keys(wanted).map((text) => found(text))).toEqual(Object.values(wanted).map((name) => [name]));
+	expect(pagesKnownAs("smtp", { technician: "anna", admin: true, ownership: "" })).toMatchObject([{ name: "alerts", tab: "receivers" }]);
 	expect([found("replay"), found("replay", false), found("store")]).toEqual([["recordings"], [], []]);
 });
 

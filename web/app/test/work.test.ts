@@ -90,8 +90,7 @@ test("a recurring update is for the customer or tag that the list shows, and nev
 	const members = [{ tags: ["till"], customer: "ACME" }];
 	const group = (filter: string, code: string): string => groupOf(filter, code, members, () => "Acme Dental");
 	expect([group("", ""), group("", "acme"), group("Till ", ""), group("acme dental", "")]).toEqual(["true", "customer:acme", "tag:till", "customer:acme"]);
-	expect(group("till", "acme")).toBe('"till" in device.tags && device.customer == "acme"');
-	expect([group("debian", ""), group("debian", "acme")]).toEqual(["", ""]);
+	expect([group("debian", ""), group("debian", "acme"), group("till", "acme")]).toEqual(["", "", ""]);
 });
 
 test("an export keeps text as text", () => {

@@ -49,10 +49,13 @@ const tasks = {
 	async "open a ticket's terminal in 3"({ page, ticket }) {
 		await entry(page, "Tickets").click();
 		await link(page, ticket.title).click();
+		await page.locator("textarea:focus").fill("A draft");
 		await button(page, "Terminal").click();
 		await page.getByRole("tab", { name: /open ?xray-pc/ }).waitFor();
 		await page.goBack();
 		await page.locator('[data-kind="session"]').getByText("shell · xray-pc").waitFor();
+		assert((await page.getByLabel("Answer or note").inputValue()) === "A draft", "the terminal has cost the draft");
+		await page.getByLabel("Answer or note").clear();
 	},
 	async "find and close a ticket in 2"({ page, ticket }) {
 		await search(page, ticket.title.toUpperCase(), ticket.id);

@@ -69,7 +69,7 @@ export const tickets = {
 		await small.getByLabel("Your reply").fill("It works, thank you.");
 		await button(small, "Reply").click();
 		await visible(page, "It works, thank you.");
-		await write("You are welcome.", "Close the ticket");
+		await write("You are welcome.", "Send and close");
 		await button(page, "Reopen").waitFor();
 
 		await page.locator('[data-kind="job"]').getByRole("link").click();

@@ -91,7 +91,7 @@ export const de: Words = {
 	invite: {
 		title: "Eine Einladung für dieses Gerät",
 		what: (mesh) =>
-			`Mit dem Programm warren kann dieses Gerät ${mesh} als privates Gerät beitreten. Sie entscheiden dann, wer ihn sehen oder steuern darf. Wenn Sie das möchten, installieren Sie warren und führen Sie innerhalb einer Stunde dies aus:`,
+			`Mit dem Programm warren kann dieses Gerät ${mesh} als privates Gerät beitreten. Sie entscheiden dann, wer es sehen oder steuern darf. Wenn Sie das möchten, installieren Sie warren und führen Sie innerhalb einer Stunde dies aus:`,
 		open: "Einladung öffnen",
 	},
 	device: {

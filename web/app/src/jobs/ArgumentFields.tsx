@@ -53,7 +53,7 @@ function ParameterField({ parameter: p, required, args, set }: { parameter: Powe
 	const t = useText();
 	const w = useJobText();
 	const flag = `-${p.name}`;
-	const note = [p.help, p.kind === "list" && w.oneText].filter(Boolean).join(" ") || undefined;
+	const note = [required && w.required, p.help, p.kind === "list" && w.oneText].filter(Boolean).join(" ") || undefined;
 	const unset: [string, string] = ["", p.defaultValue === "" ? "–" : w.byDefault(p.defaultValue)];
 	const common = { label: p.name, note, required };
 
@@ -64,9 +64,11 @@ function ParameterField({ parameter: p, required, args, set }: { parameter: Powe
 		return <Select {...common} value={args[0] ?? ""} set={(arg) => set(arg === "" ? [] : [arg])} options={[unset, yes, ...no]} />;
 	}
 
-	const field = { ...common, value: args[1] ?? "", set: (value: string) => set(value === "" ? [] : [flag, value]) };
+	// A value with a dash would be taken for a parameter's name, unless a colon joins it to its own.
+	const argsOf = (value: string): string[] => (/^-\D/.test(value) ? [`${flag}:${value}`] : [flag, value]);
+	const field = { ...common, value: args[1] ?? args[0]?.slice(flag.length + 1) ?? "", set: (value: string) => set(value === "" ? [] : argsOf(value)) };
 	if (p.choices.length > 0) {
 		return <Select {...field} options={[unset, ...[...new Set(p.choices)].filter(Boolean).map((choice): [string, string] => [choice, choice])]} />;
 	}
-	return <TextField {...field} placeholder={p.defaultValue} />;
+	return <TextField {...field} placeholder={p.defaultValue} type={p.kind === "integer" ? "number" : "text"} />;
 }

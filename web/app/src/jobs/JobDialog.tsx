@@ -64,8 +64,10 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 	const followsGroup = task.group !== undefined && chosen.when === "repeat";
 	const fixed = followsGroup ? undefined : task.selector;
 	const windows = useSelectsWindows(task.agentless ? [] : (fixed ?? typed));
+	// Unless somebody chooses otherwise, a group covers later machines too. A fixed list never does.
+	const continuous = fixed === undefined && (chosen.continuous ?? followsGroup);
 	// The shell follows the machines until somebody chooses one.
-	const form: Form = { ...blank, ...(windows && { shell: "powershell" }), ...(followsGroup && { continuous: true }), ...chosen, ...(task.group !== undefined && !followsGroup && { continuous: false }) };
+	const form: Form = { ...blank, ...(windows && { shell: "powershell" }), ...chosen, ...(task.group !== undefined && { continuous }) };
 	const set = (change: Partial<Form>): void => setChosen((old) => ({ ...old, ...change }));
 	const [shown, setShown] = useState<{ spec: Spec; preview: PreviewResponse; prepared: PreparedScript | undefined }>();
 	const [skipping, setSkipping] = useState(task.complete ?? false);

@@ -5,6 +5,7 @@ import type { Job } from "../gen/job_pb";
 import type { Terms as JobTerms, Work } from "../gen/manifest_pb";
 import { later } from "../lib/later";
 import { href } from "../lib/router";
+import { joinArguments } from "../scripts/arguments";
 import { useText } from "../text";
 import { type JobText, useJobText } from "../text/jobs";
 import { type Fact, Facts } from "../ui/Facts";
@@ -151,7 +152,7 @@ export function Terms(props: { work: Work | undefined; terms: JobTerms | undefin
 			<Facts
 				list={[
 					[w.script, script?.name],
-					[w.args, quoted(script?.args ?? [])],
+					[w.args, visible(joinArguments(script?.args ?? []))],
 					[w.parameters, pairs(work?.parameters ?? {}).map(visible).join("\n")],
 					[w.secrets, work?.secrets.join(", ")],
 					[t.sessions.user, props.user],

@@ -11,6 +11,8 @@ export interface Page {
 	icon: Drawing;
 	/** The everyday words by which the search finds it too, in both languages and in lower case. */
 	synonyms?: string;
+	/** Those that lead to one of its tabs, by the tab's address. */
+	tabSynonyms?: Record<string, string>;
 	/** args are the parts of the address after the page's name. Wrap it in later, so that its code is fetched on demand. */
 	View: ComponentType<{ args: string[] }>;
 	/** Starts to fetch its code and data, if the console opens at this page. */

@@ -22,9 +22,11 @@ const mark = /^(?:terminal|command|desktop) recording ([0-9a-f]{32})[^;]*(?:; )?
 /** The ID of the recording that a record of a session names. */
 export const recordingOf = (r: AuditRecord): string | undefined => mark.exec(r.after.find((v) => v.name === "cause")?.value ?? "")?.[1];
 
-/** A value of a record for a list, with one word in place of a recording's ID and hash. */
-export const withoutMark = (value: AuditValue, word: string): AuditValue =>
-	value.name === "cause" ? { ...value, value: value.value.replace(mark, (found) => (found.endsWith("; ") ? `${word}; ` : word)) } : value;
+/** A value of a record for a list, with a word or two in place of a recording's ID and hash. */
+export function withoutMark(value: AuditValue, words: { recorded: string; recordedInPart: string }): AuditValue {
+	const shorten = (found: string): string => (found.includes(" and is cut short") ? words.recordedInPart : words.recorded) + (found.endsWith("; ") ? "; " : "");
+	return value.name === "cause" ? { ...value, value: value.value.replace(mark, shorten) } : value;
+}
 
 const acts = new Set([AuditAct.SESSION_OPENED, AuditAct.SESSION_ENDED, AuditAct.SESSION_REFUSED, AuditAct.SESSION_NOTED]);
 

@@ -55,12 +55,17 @@ export function entriesFor(who: Viewer): Entry[] {
 	});
 }
 
-/** The pages that have, for each word of a text in lower case, a synonym or a title in any language that begins with it. */
-export function pagesKnownAs(text: string, who: Viewer): NamedPage[] {
+/** The pages that have, for each word of a text in lower case, a synonym or a title in any language that begins with it. A tab's synonyms give its address too. */
+export function pagesKnownAs(text: string, who: Viewer): (NamedPage & { tab?: string })[] {
 	const words = text.split(/\s+/);
-	const isKnown = (page: Page): boolean => {
-		const known = ` ${page.title.en} ${page.title.de} ${page.synonyms ?? ""}`.toLowerCase();
-		return words.every((word) => known.includes(` ${word}`));
-	};
-	return entriesFor(who).flatMap((e) => e.pages.filter(isKnown));
+	const matches = (known: string): boolean => words.every((word) => ` ${known}`.toLowerCase().includes(` ${word}`));
+	return entriesFor(who)
+		.flatMap((e) => e.pages)
+		.flatMap((page) => {
+			if (matches(`${page.title.en} ${page.title.de} ${page.synonyms ?? ""}`)) {
+				return [page];
+			}
+			const [tab] = Object.entries(page.tabSynonyms ?? {}).find(([, synonyms]) => matches(synonyms)) ?? [];
+			return tab === undefined ? [] : [{ ...page, tab }];
+		});
 }

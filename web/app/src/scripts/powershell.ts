@@ -3,7 +3,7 @@
 export interface PowerShellParameter {
 	name: string;
 	/** "opaque" types, such as a credential, cannot be made from an argument. A "list" gets one text. */
-	kind: "text" | "list" | "switch" | "bool" | "opaque";
+	kind: "text" | "integer" | "list" | "switch" | "bool" | "opaque";
 	/** Mandatory in every parameter set. */
 	required: boolean;
 	/** Those of ValidateSet. */
@@ -128,6 +128,9 @@ function kindOf(brackets: Token[]): PowerShellParameter["kind"] {
 	}
 	if (type === "array" || (suffix?.text === "[" && suffix.inner.length === 0)) {
 		return "list";
+	}
+	if (/^(u?int(16|32|64)?|long)$/.test(type)) {
+		return "integer";
 	}
 	return type === "bool" || type === "boolean" ? "bool" : "text";
 }

@@ -140,6 +140,7 @@ export const de: JobText = {
 	moreArgs: "Weitere Argumente",
 	notPassable: (names) => `${names} kann ein Job wegen des Typs nicht übergeben. Lassen Sie das Skript stattdessen einen geheimen Parameter lesen.`,
 	byDefault: (value) => `Vorgabe (${value})`,
+	required: "Erforderlich.",
 	oneText: "Das Skript erhält das als einen Text.",
 	actionsOn: (name) => `Aktionen auf ${name}`,
 	findAction: "Aktion oder Skript",

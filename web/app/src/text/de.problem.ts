@@ -66,7 +66,7 @@ export const problems: Problems = {
 	"access-ended": (time) => [`Der Zugang dieses Geräts endete am ${moment(time, "de-DE")}`, "Um wieder zu arbeiten, führen Sie warren leave aus, und bitten Sie einen Admin um eine neue Einladung."],
 	"left-behind": (who, time, person, machine, grant) => [
 		`Der Zugang von ${who} endete am ${moment(time, "de-DE")}`,
-		[person && "Entfernen Sie den Techniker auf der Seite „Mesh“.", machine && `Sperren Sie das Gerät ${machine}.`, grant && "Entfernen Sie die Berechtigung auf der Seite „Zugriff“."].filter(Boolean).join(" "),
+		[person && "Entfernen Sie den Techniker auf der Seite „Techniker“.", machine && `Sperren Sie das Gerät ${machine}.`, grant && "Entfernen Sie die Berechtigung auf der Seite „Zugriff“."].filter(Boolean).join(" "),
 	],
 	"clock-behind": (signed) => [`Die Uhr dieses Geräts steht vor der letzten Änderung am Mesh (${signed}), daher lehnt es jeden befristeten Zugriff ab`, "Stellen Sie die Uhr. Geht sie richtig, lassen Sie einen Admin die Richtlinie ändern; ein neuer Kommentar genügt."],
 	"record-too-early": (day) => [`Die Uhr dieses Geräts geht falsch: Seine Mitgliedschaft beginnt erst am ${day}`, "Stellen Sie die Uhr."],

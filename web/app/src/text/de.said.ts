@@ -159,7 +159,7 @@ export const said: Said = {
 	"key-locked": ["Ihr Schlüssel ist gesperrt.", "Entsperren Sie ihn mit seiner Passphrase, und versuchen Sie es dann erneut."],
 	"wrong-passphrase": ["Das ist nicht die Passphrase Ihres Schlüssels.", "Geben Sie sie noch einmal ein."],
 	"ended-by-admin": (who) => [`Die Sitzung wurde beendet von Admin ${who}.`, "Fragen Sie dort nach, bevor Sie eine neue öffnen."],
-	"not-admin": ["Das können nur Admins.", "Wer Admin ist, sehen Sie auf der Seite „Mesh“."],
+	"not-admin": ["Das können nur Admins.", "Wer Admin ist, sehen Sie auf der Seite „Techniker“."],
 
 	"no-grant": ["Die Richtlinie gibt Ihnen keinen Zugriff auf dieses Gerät.", policy],
 	"no-grant-verb": (verb) => [`Die Richtlinie erlaubt Ihnen „${verb}“ auf diesem Gerät nicht.`, policy],

@@ -109,6 +109,7 @@ export const de: Text = {
 	},
 	common: {
 		recorded: "wird aufgezeichnet",
+		recordedInPart: "aufgezeichnet, aber unvollständig",
 		playRecording: "Aufzeichnung abspielen",
 		unlock: "Entsperren",
 		close: "Schließen",

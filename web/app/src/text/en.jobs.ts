@@ -138,6 +138,7 @@ export const en = {
 	moreArgs: "Further arguments",
 	notPassable: (names: string) => `A job cannot pass ${names}, because of its type. Let the script read a secret parameter instead.`,
 	byDefault: (value: string) => `Default (${value})`,
+	required: "Required.",
 	oneText: "The script gets this as one text.",
 	actionsOn: (name: string) => `Actions on ${name}`,
 	findAction: "Action or script",

@@ -70,7 +70,7 @@ export const problems = {
 	"access-ended": (time) => [`The access of this machine ended on ${moment(time, "en-GB")}`, "To work again, run warren leave, and ask an admin for a new invite."],
 	"left-behind": (who, time, person, machine, grant) => [
 		`The access of ${who} ended on ${moment(time, "en-GB")}`,
-		[person && "Remove the technician on the Mesh page.", machine && `Revoke the machine ${machine}.`, grant && "Remove the grant on the Access page."].filter(Boolean).join(" "),
+		[person && "Remove the technician on the Technicians page.", machine && `Revoke the machine ${machine}.`, grant && "Remove the grant on the Access page."].filter(Boolean).join(" "),
 	],
 	"clock-behind": (signed) => [`This machine's clock is before the mesh's last change at ${signed}, so it refuses all access that has an end`, "Set the clock. If it is right, have an admin change the policy; a new comment is enough."],
 	"record-too-early": (day) => [`The clock of this machine is wrong: its membership only starts on ${day}`, "Set the clock."],

@@ -163,7 +163,7 @@ export const said = {
 	"key-locked": ["Your key is locked.", "Unlock it with its passphrase, then try again."],
 	"wrong-passphrase": ["That is not the passphrase of your key.", "Type it again."],
 	"ended-by-admin": (who) => [`The session was ended by admin ${who}.`, "Ask that admin before you open another."],
-	"not-admin": ["Only admins can do this.", "The Mesh page shows who is an admin."],
+	"not-admin": ["Only admins can do this.", "The Technicians page shows who is an admin."],
 
 	"no-grant": ["The policy does not give you access to this device.", policy],
 	"no-grant-verb": (verb) => [`The policy does not allow you “${verb}” on this device.`, policy],

@@ -107,6 +107,7 @@ export const en = {
 	},
 	common: {
 		recorded: "recorded",
+		recordedInPart: "recorded, but cut short",
 		playRecording: "Play the recording",
 		unlock: "Unlock",
 		close: "Close",

@@ -57,8 +57,9 @@ function typing(target: EventTarget | null): boolean {
 	return target instanceof Element && target.closest("input, textarea, select, [contenteditable], .editor-host") !== null;
 }
 
-function pageChoice(page: NamedPage, t: Text, language: Language): Choice {
-	return { id: `page-${page.name}`, label: page.title[language], hint: t.palette.page, icon: page.icon, run: () => go(href(page.name)) };
+function pageChoice(page: NamedPage & { tab?: string }, t: Text, language: Language): Choice {
+	const address = page.tab === undefined ? href(page.name) : href(page.name, page.tab);
+	return { id: `page-${page.name}`, label: page.title[language], hint: t.palette.page, icon: page.icon, run: () => go(address) };
 }
 
 const mostTickets = 8;

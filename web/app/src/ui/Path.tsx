@@ -4,7 +4,6 @@ import { millis } from "../lib/time";
 import { type Text, useText } from "../text";
 import { Badge, Name, type Tone } from "./parts";
 
-export const isDirect = (kind: string): boolean => kind === "lan" || kind.startsWith("direct");
 export const isThroughMember = (kind: string): boolean => kind.startsWith("member");
 
 const tones: Record<string, Tone> = { lan: "ok", direct: "ok", member: "warn", none: "bad", self: "" };

@@ -8,7 +8,12 @@ import { Waiting } from "../../ui/Waiting";
 export const page: Page = {
 	title: { en: "Alerts", de: "Alarme" },
 	icon: "alerts",
-	synonyms: "alarms warnings incidents notifications receivers thresholds maintenance silences monitoring warnungen benachrichtigungen empfänger schwellenwerte wartung",
+	synonyms: "alarms warnings incidents monitoring warnungen",
+	tabSynonyms: {
+		receivers: "receivers notifications mail email smtp footer chat webhook empfänger benachrichtigungen e-mail",
+		thresholds: "thresholds limits schwellenwerte grenzwerte",
+		silences: "silences maintenance mute wartung stummschalten",
+	},
 	View: later(() => import("./Alerts"), Waiting),
 	useCount() {
 		const firing = useAlertsOf(useCustomer()).data?.alerts.filter(isFiring) ?? [];

@@ -72,7 +72,7 @@ function Log(): ReactElement {
 					record,
 					who: record.actors.map(partyName).filter(Boolean).join(", "),
 					target: targetName(record.target, t),
-					what: record.reason || changeOf(record.before, record.after.map((v) => withoutMark(v, t.common.recorded)), t),
+					what: record.reason || changeOf(record.before, record.after.map((v) => withoutMark(v, t.common)), t),
 				}))
 				.reverse(),
 		[audit.data, t],

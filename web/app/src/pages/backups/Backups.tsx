@@ -101,21 +101,23 @@ function Machines({ rows, unplanned, admin, scope }: { rows: Row[]; unplanned: S
 					<DeviceChip scope={scope} />
 				</div>
 			)}
-			<Card flush className="backup-rows">
-				{shown.length > 0 ? (
-					<Rows rows={shown} now={now} />
-				) : view !== undefined && filter === "" ? (
-					<p className="pad dim">{w.noneOf[view]}</p>
-				) : listed.length > 0 ? (
-					<Empty icon="search" title={t.common.noMatch}>
-						{t.common.noMatchHint}
-					</Empty>
-				) : (
-					<Empty icon={page.icon} title={w.none}>
-						{admin ? w.noneForAdmin : w.noneForOthers}
-					</Empty>
-				)}
-			</Card>
+			{(view !== "missing" || shown.length > 0 || unplanned.length === 0) && (
+				<Card flush className="backup-rows">
+					{shown.length > 0 ? (
+						<Rows rows={shown} now={now} />
+					) : view !== undefined && filter === "" ? (
+						<p className="pad dim">{w.noneOf[view]}</p>
+					) : listed.length > 0 ? (
+						<Empty icon="search" title={t.common.noMatch}>
+							{t.common.noMatchHint}
+						</Empty>
+					) : (
+						<Empty icon={page.icon} title={w.none}>
+							{admin ? w.noneForAdmin : w.noneForOthers}
+						</Empty>
+					)}
+				</Card>
+			)}
 			{unplanned.length > 0 && view !== "failed" && <Unplanned servers={unplanned} />}
 		</>
 	);

@@ -21,7 +21,7 @@ import { WorkTiles } from "../../work/Tiles";
 import { DueSoon } from "../due/page";
 import { Headline } from "../overview/page";
 import { Devices } from "./Devices";
-import { ChangeAccess, EditDialog, usualHours } from "./dialogs";
+import { answerHoursOf, ChangeAccess, EditDialog } from "./dialogs";
 import { usePostures } from "./queries";
 import { postureTally } from "./standing";
 import { useText } from "./text";
@@ -177,7 +177,7 @@ function About({ customer: c }: { customer: Customer }): ReactElement {
 							[t.managers.title, managers?.map((x) => x.name).join(", ")],
 							[w.contact, contact],
 							[w.target, `${String(availabilityTarget || 99.5).replace(".", t.common.decimal)}\u00a0%`],
-							[w.answerTimes, w.hours(answerHours || usualHours.answer, criticalAnswerHours || Math.min(usualHours.critical, answerHours || usualHours.answer))],
+							[w.answerTimes, w.hours(...answerHoursOf(answerHours, criticalAnswerHours))],
 							[w.language, language === "de" ? "Deutsch" : "English"],
 							[w.timezone, timezone],
 						]}

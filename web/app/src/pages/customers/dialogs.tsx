@@ -19,8 +19,11 @@ import { useText } from "./text";
 /** A profile as it is typed. */
 type Form = Record<"name" | "contact" | "language" | "timezone" | "target" | "answerHours" | "criticalAnswerHours", string>;
 
-/** The times to answer a ticket, for a customer who has none of their own. */
-export const usualHours = { answer: 24, critical: 4 };
+/** The hours within which tickets are answered outside a crisis, as fleet.AnswerTime has them. 0 stands for the default. */
+export function answerHoursOf(agreed = 0, agreedCritical = 0): [usual: number, critical: number] {
+	const usual = agreed || 24;
+	return [usual, agreedCritical || Math.min(4, usual)];
+}
 
 const profileOf = ({ target, answerHours, criticalAnswerHours, ...rest }: Form) => ({
 	...rest,
@@ -32,6 +35,7 @@ const profileOf = ({ target, answerHours, criticalAnswerHours, ...rest }: Form) 
 function Fields({ form, set }: { form: Form; set: (form: Form) => void }): ReactElement {
 	const w = useText().customers;
 	const zones = useId();
+	const [usual, critical] = answerHoursOf(Number(form.answerHours));
 	const field = (key: keyof Form) => ({ value: form[key], set: (value: string) => set({ ...form, [key]: value }) });
 	return (
 		<>
@@ -41,8 +45,8 @@ function Fields({ form, set }: { form: Form; set: (form: Form) => void }): React
 				<TextField label={w.targetField} type="number" min={1} max={100} step="any" required {...field("target")} />
 			</div>
 			<div className="two">
-				<TextField label={w.answerHours} type="number" min={1} placeholder={String(usualHours.answer)} {...field("answerHours")} />
-				<TextField label={w.criticalAnswerHours} type="number" min={1} placeholder={String(usualHours.critical)} {...field("criticalAnswerHours")} />
+				<TextField label={w.answerHours} type="number" min={1} max={720} placeholder={String(usual)} {...field("answerHours")} />
+				<TextField label={w.criticalAnswerHours} type="number" min={1} max={usual} placeholder={String(critical)} {...field("criticalAnswerHours")} />
 			</div>
 			<TextField label={w.timezone} note={w.timezoneNote} list={zones} {...field("timezone")} />
 			<datalist id={zones}>

@@ -4,7 +4,7 @@ import { useIsTechnician } from "../../api/fleet";
 import { useJobs, useOutage } from "../../api/jobs";
 import { type Job, JobState } from "../../gen/job_pb";
 import Act from "../../jobs/Act";
-import { Caveats, JobBadge, Warning, whenText } from "../../jobs/parts";
+import { Caveats, JobBadge, StateBadge, Warning, whenText } from "../../jobs/parts";
 import { isLasting, isOver, titleOf } from "../../jobs/state";
 import { Haystack } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
@@ -39,7 +39,7 @@ const views = {
 	all: () => true,
 	open: (j: Job) => !isOver(j),
 	standing: (j: Job) => !isOver(j) && isLasting(j),
-	failed: (j: Job) => j.state === JobState.FAILED || j.state === JobState.STOPPED || Boolean(j.counts.failed),
+	failed: (j: Job) => j.state === JobState.FAILED || j.state === JobState.STOPPED || Boolean(j.counts.failed || j.counts.denied),
 };
 
 function All(): ReactElement {
@@ -154,7 +154,14 @@ function Table({ jobs, narrowed }: { jobs: Job[]; narrowed: boolean }): ReactEle
 							),
 						},
 						...(hasColumn ? [customerCell] : []),
-						{ header: t.common.state, cell: (j) => <JobBadge job={j} /> },
+						{
+							header: t.common.state,
+							cell: (j) => (
+								<>
+									<JobBadge job={j} /> {j.state === JobState.ACTIVE && views.failed(j) && <StateBadge state={j.counts.failed ? "failed" : "denied"} />}
+								</>
+							),
+						},
 						{
 							header: w.progress,
 							hide: "s",

@@ -70,7 +70,6 @@ function Pending({ updates }: { updates: boolean }): ReactElement {
 	const w = useJobText().patches;
 	const selector = useCustomerSelector();
 	const got = usePolled(["patches", updates, selector], (call) => patches.pending({ updates, selector }, call), { every: updates ? 60_000 : 15_000 });
-	const { missingUpdates } = useWorkText().work;
 	const securityOnly = useRoute().query.get("view") === "security" && !updates;
 	const machines = useMemo(() => got.data?.machines.filter((m) => !securityOnly || mayMissSecurity(m)) ?? [], [got.data, securityOnly]);
 	return (
@@ -78,7 +77,7 @@ function Pending({ updates }: { updates: boolean }): ReactElement {
 			{(pending) => (
 				<>
 					{pending.noAccess > 0 && <Note>{w.noAccess(pending.noAccess)}</Note>}
-					{updates ? <ByUpdate pending={pending} /> : <ByMachine machines={machines} chip={securityOnly && <Chip label={missingUpdates} clear={() => changeQuery({ view: undefined })} />} />}
+					{updates ? <ByUpdate pending={pending} /> : <ByMachine machines={machines} securityOnly={securityOnly} />}
 				</>
 			)}
 		</Answer>
@@ -94,7 +93,8 @@ interface Row {
 
 type MachineRow = MachinePatches & Row;
 
-function ByMachine({ machines, chip }: { machines: MachinePatches[]; chip: ReactNode }): ReactElement {
+function ByMachine({ machines, securityOnly }: { machines: MachinePatches[]; securityOnly: boolean }): ReactElement {
+	const { missingUpdates } = useWorkText().work;
 	const t = useText();
 	const w = useJobText().patches;
 	const said = useSentences();
@@ -129,13 +129,13 @@ function ByMachine({ machines, chip }: { machines: MachinePatches[]; chip: React
 			rows={rows}
 			columns={columns}
 			sorted="security"
-			chip={chip}
+			chip={securityOnly && <Chip label={missingUpdates} clear={() => changeQuery({ view: undefined })} />}
 			label={w.tabs.machines}
 			link={(m) => href("devices", m.id, "inventory")}
 			words={(m) => [m.name, m.os, m.record?.site, m.record?.tags].join("\n")}
 			due={(m) => m.pending > 0 || m.oldKernels > 0}
-			task={(chosen) => ({ selector: chosen.map((m) => m.id), form: { kind: "patch" } })}
-			empty={<Empty icon={page.icon} title={w.noMachines} />}
+			task={(chosen) => ({ selector: chosen.map((m) => m.id), form: { kind: "patch", securityOnly } })}
+			empty={<Empty icon={page.icon} title={securityOnly ? w.noSecurityUpdates : w.noMachines} />}
 		/>
 	);
 }
@@ -215,10 +215,14 @@ function Choice<T extends Row>(props: {
 			return;
 		}
 
-		// Today's updates are no limit for a later run, and without any there is only a recurring job to make.
-		const form = { ...task.form, ...(filter.trim() === "" && { names: "" }), ...(wanted.length === 0 && { when: "repeat" as const }) };
-		const group = form.names ? undefined : groupOf(filter, code, members ?? [], nameOf);
-		open({ selector: wanted.length === 0 ? undefined : task.selector, group, form });
+		// Without a filter, today's packages are no limit for a later run.
+		const names = filter.trim() === "" ? "" : (task.form.names ?? "");
+		const group = names === "" ? groupOf(filter, code, members ?? [], nameOf) : undefined;
+		if (wanted.length === 0) {
+			open({ group, form: { ...task.form, when: "repeat" } });
+			return;
+		}
+		open({ selector: task.selector, group, form: { ...task.form, names } });
 	};
 	const columns = useMemo((): Column<T>[] => {
 		const toggle = (id: string): void => setIds(new Set(ids.has(id) ? [...ids].filter((other) => other !== id) : [...ids, id]));

@@ -22,6 +22,7 @@ export const de: Words = {
 		installChosen: (n) => `Auswahl aktualisieren (${n})`,
 		noAccess: (n) => `${machines(n)} ohne Ihren Zugriff ${are(n)} nicht aufgeführt.`,
 		doubtful: (n) => `Es kann mehr ausstehen: Auf ${onMachines(n)} fehlt die Liste der Updates, oder sie ist alt oder unvollständig.`,
+		noSecurityUpdates: "Keinem Gerät fehlt ein Sicherheitsupdate",
 		noMachines: "Keine Geräte",
 		none: "Es stehen keine Updates aus",
 		noneKnown: "Keine Updates bekannt",

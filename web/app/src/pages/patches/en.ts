@@ -21,6 +21,7 @@ export const en = {
 		installChosen: (n: number) => `Update selected (${n})`,
 		noAccess: (n: number) => `${machines(n)} that you have no access to ${are(n)} not shown.`,
 		doubtful: (n: number) => `More may be waiting: the list of updates is missing, old or incomplete on ${machines(n)}.`,
+		noSecurityUpdates: "No machine misses a security update",
 		noMachines: "No machines to show",
 		none: "No updates are waiting",
 		noneKnown: "No updates are known",

@@ -10,11 +10,15 @@ export function groupOf(filter: string, code: string, members: Pick<Device, "tag
 	if (word === "") {
 		return code === "" ? "true" : `customer:${code}`;
 	}
+	// A signed scope has no "and", so a tag within a customer would reach other customers.
+	if (code !== "") {
+		return "";
+	}
 	if (members.some((d) => d.tags.includes(word))) {
-		return code === "" ? `tag:${word}` : `${JSON.stringify(word)} in device.tags && device.customer == ${JSON.stringify(code)}`;
+		return `tag:${word}`;
 	}
 
 	const labels = [...new Set(members.map((d) => d.customer))].filter(Boolean);
 	const named = labels.find((label) => customerCode(label) === word || nameOf(label).toLowerCase() === word);
-	return named === undefined || code !== "" ? "" : `customer:${customerCode(named)}`;
+	return named === undefined ? "" : `customer:${customerCode(named)}`;
 }

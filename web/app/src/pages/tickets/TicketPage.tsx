@@ -1,4 +1,4 @@
-import { type ReactElement, useEffect, useRef, useState } from "react";
+import { type ReactElement, useEffect, useRef } from "react";
 import { usePolled } from "../../api/polled";
 import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
@@ -6,6 +6,7 @@ import type { Ticket, TicketEvent } from "../../gen/tickets_pb";
 import { useAct } from "../../lib/act";
 import { outside } from "../../lib/outside";
 import { href, hrefWith } from "../../lib/router";
+import { createStore, useStore } from "../../lib/store";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { CustomerLink } from "../../ui/CustomerLink";
@@ -100,9 +101,13 @@ function Entry({ event: e }: { event: TicketEvent }): ReactElement {
 	);
 }
 
+/** What is typed, by ticket. It outlasts a visit to the machine's terminal or desktop. */
+const drafts = createStore<ReadonlyMap<string, string>>(new Map());
+
 function Write({ ticket }: { ticket: Ticket }): ReactElement {
 	const w = useText().tickets;
-	const [text, setText] = useState("");
+	const text = useStore(drafts).get(ticket.id) ?? "";
+	const setText = (typed: string): void => drafts.set(new Map(drafts.get()).set(ticket.id, typed));
 	const { busy, error, run } = useAct();
 	// The answer can be typed at once, except on a phone, whose keyboard would cover the ticket.
 	const field = useRef<HTMLTextAreaElement>(null);
@@ -118,7 +123,7 @@ function Write({ ticket }: { ticket: Ticket }): ReactElement {
 			disabled={busy || (needsText && text.trim() === "")}
 			onClick={() => void run(() => writeEvent({ kind, ticket: ticket.id, text, heard: ticket.calls }).then(() => setText("")))}
 		>
-			{w.acts[kind]}
+			{kind === "closed" && text.trim() !== "" ? w.sendAndClose : w.acts[kind]}
 		</Button>
 	);
 	return (

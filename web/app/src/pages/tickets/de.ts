@@ -45,6 +45,7 @@ export const de: typeof en = {
 		write: "Antwort oder Notiz",
 		noMailServer: (address) => `An ${address} wird nichts gesendet, weil kein Mailserver eingerichtet ist. Ein Admin kann ihn bei den Empfängern der Alarme eintragen.`,
 		writeNote: "Die anfragende Person sieht alles außer Notizen und Zuweisungen.",
+		sendAndClose: "Senden und schließen",
 		acts: { answer: "Antwort senden", note: "Als Notiz speichern", closed: "Ticket schließen", reopened: "Wieder öffnen" },
 	},
 };
