@@ -59,7 +59,7 @@ func (t *tour) leaveTerminalOpen(context.Context) error {
 
 	local := t.technician.client()
 	context.AfterFunc(t.ctx, local.Close)
-	stream, err := local.Sessions.Shell(t.ctx) //nolint:contextcheck // it outlives the step
+	stream, err := local.Sessions.Shell(t.ctx) // it outlives the step
 	if err != nil {
 		return err
 	}

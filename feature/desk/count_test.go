@@ -23,8 +23,8 @@ func TestAPeriodsTicketsAreCounted(t *testing.T) {
 		open := func(title, device string) string {
 			return o.write(&event{Kind: ticket.Opened, Title: title, Device: device}).GetId()
 		}
-		after := func(hours time.Duration, kind, id string) {
-			time.Sleep(hours * time.Hour)
+		after := func(hours int, kind, id string) {
+			time.Sleep(time.Duration(hours) * time.Hour)
 			o.write(&event{Kind: kind, Ticket: id, Text: "x"})
 		}
 
