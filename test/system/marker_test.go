@@ -20,6 +20,7 @@ import (
 	"time"
 
 	deskv1 "warren/api/warren/desk/v1"
+	jobv1 "warren/api/warren/job/v1"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/node"
@@ -328,7 +329,21 @@ func (p *provider) counts() string {
 		read[[]struct{ Machines int }](anna, "customers"), read[[]job](anna, "job", "list"),
 		regexp.MustCompile(`\d+ machines?`).FindAllString(anna.run("alerts").Stderr, -1),
 		read[[]struct{ Rows int }](anna, "register"), len(read[[]any](anna, "tickets", "--all")),
+		p.overviewCounts(anna),
 	)
+}
+
+// overviewCounts are the numbers behind the console's tiles that no command prints.
+func (p *provider) overviewCounts(technician *daemon) []int {
+	local := client.NewLocal(platform.Dir(technician.dir))
+	defer local.Close()
+
+	patches, patchesErr := local.Patches.Count(p.t.Context(), &jobv1.PendingPatchesRequest{})
+	jobs, jobsErr := local.Jobs.List(p.t.Context(), &jobv1.ListJobsRequest{AttentionSince: 1})
+	if patchesErr != nil || jobsErr != nil || patches.GetMachines() == 0 {
+		p.t.Fatalf("the patches are %v: %v; the jobs: %v", patches, patchesErr, jobsErr)
+	}
+	return []int{int(patches.GetMachines()), int(patches.GetNoAccess()), len(jobs.GetJobs())}
 }
 
 // checkCommands fails if a command on the machine shows the marker, or gives away that it exists.
