@@ -61,7 +61,7 @@ function Log(): ReactElement {
 	const [shown, setShown] = useState<Row>();
 	const wanted = useDeferredValue(filter);
 	const words = useMemo(
-		() => new Haystack<Row>((r) => [actWord(r.record, t), r.who, r.target, r.what, r.record.reason].join("\n")),
+		() => new Haystack<Row>((r) => [actWord(r.record, t), r.who, r.target, r.what, r.record.reason, recordingOf(r.record)].join("\n")),
 		[t],
 	);
 	const all = useMemo(
