@@ -219,7 +219,8 @@ func (t *tour) awaitFirstAlert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := t.founder.command("alerts", "thresholds", "set", "SensorHigh:temperature", "8", "--on", "cold-room."+tourBroker)(ctx); err != nil {
+	setLimit := t.founder.command("alerts", "thresholds", "set", "SensorHigh:temperature", "8", "--on", "cold-room."+tourBroker)
+	if err := await(ctx, "the founder knows the cold room's sensor", setLimit); err != nil {
 		return err
 	}
 	return await(ctx, "the printer's alert fires", func(ctx context.Context) error {
