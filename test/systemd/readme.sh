@@ -158,6 +158,14 @@ hq register set contracts Fibre end=2099-01-01 >/dev/null 2>&1
 readme hq 'warren register import contracts contracts.xlsx' '1 '
 readme hq 'warren due --within 90d' 'Fibre'
 
+echo "systemd: the help desk"
+on hq systemd-run -q -p StandardOutput=file:/root/mails python3 -u -m smtpd -n -c DebuggingServer 127.0.0.1:2525
+readme hq 'warren alerts notify smtp --server mail.example.com:587 --from warren@example.com' 'Set the mail settings' mail.example.com:587 localhost:2525
+readme hq 'warren alerts notify add mail team it@example.com --tickets' 'team'
+on web-1 runuser -u nobody -- warren tickets ask 'The printer jams' >/dev/null 2>&1
+until_true says 'New ticket: The printer jams' on hq cat /root/mails
+readme hq 'warren tickets' 'The printer jams'
+
 echo "systemd: backups"
 readme hq 'warren snapshots stores add nas --on nas-1 --dir /srv/backups' 'nas'
 readme hq 'warren snapshots plans add files tag:server --path /srv --store nas' 'files'
