@@ -37,6 +37,12 @@ type result struct {
 	Run string `json:"run"`
 }
 
+// machine is the part of Run that describes the machine. Times of different machines do not compare.
+func (r result) machine() string {
+	_, machine, _ := strings.Cut(r.Run, ", on ")
+	return machine
+}
+
 // target is a row of a table. A limit of 0 is none, and none allows nothing above 0.
 type target struct {
 	what, figure, format string
@@ -129,7 +135,8 @@ func (r *results) compared(column string) figures {
 	if ten["device.memory"] > 0 {
 		f["device.above"] = f["device.memory"] - ten["device.memory"]
 	}
-	if ten["shell"] > 0 && f["shell"] > 0 {
+	sameMachine := r.parts[column].machine() == r.parts[strconv.Itoa(baseline)].machine()
+	if sameMachine && ten["shell"] > 0 && f["shell"] > 0 {
 		f["shell.ratio"] = f["shell"] / ten["shell"]
 	}
 	return f
