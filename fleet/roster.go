@@ -21,6 +21,7 @@ const (
 	ScriptDocument    = "script"    // a script of the library; not in the Roster
 	CustomerDocument  = "customer"  // a customerv1.Profile, under the customer's code
 
+	SearchAlertDocument    = "search-alert"    // a fleetv1.SearchAlert, under the name of its saved search
 	ThresholdsDocument     = "thresholds"      // a fleetv1.Adjustments
 	ReceiverSecretDocument = "receiver-secret" // what a placeholder in the receivers file stands for
 

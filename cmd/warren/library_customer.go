@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -83,33 +82,5 @@ runs only on that customer's machines.`,
 		return a.putScript(ctx, c, req)
 	})
 	cmd.Flags().BoolVar(&req.TakeOver, "take-over", false, takeOverUsage)
-	return cmd
-}
-
-func newSearchesSet(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:               "set NAME --customer CODE | --shared",
-		Short:             "Give a saved search to a customer, or share it",
-		Example:           "  warren searches set low-disk --shared",
-		Args:              exactArgs("NAME"),
-		ValidArgsFunction: a.completing(savedSearchNames),
-	}
-	customer := a.customerFlags(cmd)
-	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		code, err := requiredCustomer(customer)
-		if err != nil {
-			return err
-		}
-		all, err := c.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
-		if err != nil {
-			return err
-		}
-		for _, s := range all.GetSearches() {
-			if s.GetName() == args[0] {
-				return a.saveSearch(ctx, c, &fleetv1.SaveSearchRequest{Name: s.GetName(), Query: s.GetQuery(), Customer: code})
-			}
-		}
-		return fault.New(fault.NotFound, "there is no search %.70q", args[0]).Try("warren searches")
-	})
 	return cmd
 }

@@ -76,7 +76,9 @@ const (
 //	15: a grant of the policy may allow blocking a desktop's keyboard and mouse
 //	16: the audit record of a document may say which thresholds or receivers it changes; mail and
 //	   chat receivers may get tickets
-const Newest = 16
+//	17: a document may make a saved search alert, turn on the feeds of advisories, or accept a
+//	   vulnerability
+const Newest = 17
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
 // a command that requires it, because that keeps its controllers from going back to an older

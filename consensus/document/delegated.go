@@ -15,8 +15,8 @@ import (
 
 // Some kinds of document that only admins write are delegable: a manager may write them too. A
 // manager is a technician with a mandate, an admin's signed permission to look after one customer.
-// These kinds are that customer's alert settings, and its sources: the switches, brokers and other
-// things that warren polls.
+// These kinds are that customer's alert settings, its accepted vulnerabilities, and its sources: the
+// switches, brokers and other things that warren polls.
 
 // The kinds that hold a customer's own alert settings, under the customer's code.
 const (
@@ -41,11 +41,17 @@ func (v *Version) DelegatedTo(t trust.Technician) bool {
 }
 
 // coveredBy reports whether a mandate covers the version. It must be of a delegable kind, belong to
-// the mandate's customer, and never expire.
+// the mandate's customer, and never expire unless it is an acceptance.
 func (v *Version) coveredBy(m trust.Mandate) bool {
 	switch {
-	case !v.kind.Delegable || v.Customer != m.Customer || v.Expires != 0:
+	case !v.kind.Delegable || v.Customer != m.Customer:
 		return false
+	case v.Kind == Acceptance:
+		return true
+	case v.Expires != 0:
+		return false
+	case v.Kind == SearchAlert: // controllers evaluate it only for the customer's devices
+		return true
 	case v.Kind != Source: // alert settings are named by the customer's code
 		return v.Name == m.Customer
 	case v.Deleted: // a deletion has no body to check

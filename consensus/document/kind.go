@@ -111,6 +111,16 @@ const (
 	Drill = "drill"
 )
 
+// The kinds for security monitoring.
+const (
+	// SearchAlert makes the saved search of the same name raise alerts.
+	SearchAlert = "search-alert"
+	// Feeds says whether and where controllers fetch security advisories.
+	Feeds = "feeds"
+	// Acceptance accepts the risk of one vulnerability on some machines of one customer, until it expires.
+	Acceptance = "acceptance"
+)
+
 // Packages is the kind with the hashes of the warren packages that controllers offer to new
 // machines.
 const Packages = "packages"
@@ -131,6 +141,8 @@ const (
 	MaxScriptBytes = 32 << 20
 	// MaxSources bounds the sources, and MaxProfiles the SNMP profiles.
 	MaxSources, MaxProfiles = 10_000, 100
+	// MaxSearchAlerts bounds the saved searches that raise alerts, and MaxAcceptances the accepted risks.
+	MaxSearchAlerts, MaxAcceptances = 2000, 5000
 	// MaxCustomers bounds the customers, former ones included.
 	MaxCustomers = 2000
 
@@ -140,6 +152,7 @@ const (
 	customersSince   = 9
 	emergenciesSince = 10
 	providersSince   = 13
+	securitySince    = 17
 )
 
 // KindOf returns the rules for a kind, and whether the kind is known.
@@ -191,6 +204,18 @@ func KindOf(kind string) (Kind, bool) {
 		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, Readers: OfCustomer, InRoster: true, Since: emergenciesSince, quota: quota{2 << 20, 2 << 20, MaxCustomers + 1}}, true
 	case Packages:
 		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Since: providersSince}, true
+	case SearchAlert:
+		return Kind{
+			MaxBody: 8 << 10, History: 1, Named: true, Admin: true, Delegable: true, Readers: OfCustomer, InRoster: true, Since: securitySince,
+			quota: quota{4 << 20, 4 << 20, MaxSearchAlerts},
+		}, true
+	case Feeds:
+		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Readers: Admins, InRoster: true, Since: securitySince}, true
+	case Acceptance:
+		return Kind{
+			MaxBody: 512 << 10, History: 1, Named: true, Admin: true, Delegable: true, Readers: Admins, InRoster: true, Since: securitySince,
+			quota: quota{8 << 20, 8 << 20, MaxAcceptances},
+		}, true
 	case Job:
 		return Kind{MaxBody: 960 << 10, History: 1, Named: true, Since: jobsSince, Job: true, quota: quota{MaxJobBytes / 2, MaxJobBytes, MaxJobs}}, true
 	case JobApproval:

@@ -23,7 +23,7 @@ func (m *monitor) openStorage() {
 	dir := m.machine.Files.Dir()
 	log := m.machine.Log
 	m.catalog = catalog.New(catalog.Config{Dir: dir.Catalog(), Peers: &http.Client{Transport: m.controllers}, Log: log, Clock: m.machine.Retention})
-	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.backups.Alerts, log)
+	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.judges(), log)
 }
 
 func (m *monitor) controllerParts() []host.Part {

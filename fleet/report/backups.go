@@ -1,8 +1,11 @@
 package report
 
-// BackupAlertsPath is where the telemetry program takes all BackupAlerts, as a JSON array. Only
-// its own node can reach it.
-const BackupAlertsPath = "/alerts/backups"
+import (
+	"fmt"
+	"time"
+
+	"warren/fleet"
+)
 
 // The alerts about backup plans, which no rule file has or replaces.
 const (
@@ -19,13 +22,59 @@ func BackupRules() []string {
 	return []string{BackupFailed, BackupOverdue, BackupNever, BackupPartial, BackupShrunk, BackupUnverified}
 }
 
+// JudgedRules lists the names of all judged alerts but those of saved searches.
+func JudgedRules() []string {
+	return append(BackupRules(), fleet.SupportEnded)
+}
+
+// UnverifiedFor gives a store the time to verify a first backup that has come late.
+const UnverifiedFor = time.Hour
+
 // BackupAlert is an alert that holds for one plan on one machine.
 type BackupAlert struct {
 	Node, Plan, Rule string
 	// Reason is foreign text, and may be empty.
-	Reason string `json:",omitempty"`
+	Reason string
 	// Unknown tells that the alert neither begins nor ends now. Without a Rule, that goes for all.
-	Unknown bool `json:",omitempty"`
+	Unknown bool
+}
+
+// Judged returns the alerts that a stands for. device is the name of its machine.
+func (a BackupAlert) Judged(device string) []fleet.JudgedAlert {
+	if a.Rule == "" {
+		var all []fleet.JudgedAlert
+		for _, rule := range BackupRules() {
+			all = append(all, fleet.JudgedAlert{Rule: rule, Node: a.Node, Thing: a.Plan, Unknown: true})
+		}
+		return all
+	}
+
+	what, action := backupWords(a.Rule)
+	judged := fleet.JudgedAlert{
+		Rule: a.Rule, Node: a.Node, Thing: a.Plan, Unknown: a.Unknown, Severity: "warning", Labels: map[string]string{"plan": a.Plan},
+		Summary: fmt.Sprintf("The backup %s of %s %s", a.Plan, device, what), Action: fmt.Sprintf(action, device), Quote: a.Reason,
+	}
+	if a.Rule == BackupUnverified {
+		judged.Wait = UnverifiedFor
+	}
+	return []fleet.JudgedAlert{judged}
+}
+
+// backupWords returns the end of an alert's summary, and its action with %s for the machine's name.
+func backupWords(rule string) (what, action string) {
+	switch rule {
+	case BackupFailed:
+		return "has failed", "Remove the cause, and then run: warren snapshots take %s"
+	case BackupOverdue:
+		return "is overdue", "Check that the machine and its store are switched on, and then run: warren snapshots take %s"
+	case BackupNever:
+		return "has never been made", "Check that the machine is switched on and up to date, and then run: warren snapshots take %s"
+	case BackupPartial:
+		return "is incomplete", "Make what is missing readable or take it out of the plan, and then run: warren snapshots take %s"
+	case BackupShrunk:
+		return "is suddenly less than half its size", "Find out whether data was lost: warren snapshots files %s --times"
+	}
+	return "has not been verified for too long", "Check its store, and then run: warren snapshots verify %s"
 }
 
 // Backup is how one plan stood on a machine. It is part of the history's files.

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"warren/fleet"
 	"warren/internal/rpc"
 )
 
@@ -156,6 +157,7 @@ var ruleTitles = [...][3]string{
 	{BackupPartial, "Backup incomplete", "Datensicherung unvollständig"},
 	{BackupShrunk, "Backup suddenly much smaller", "Datensicherung plötzlich viel kleiner"},
 	{BackupUnverified, "Backup not verified for too long", "Datensicherung zu lange ungeprüft"},
+	{fleet.SupportEnded, "System without security updates", "System ohne Sicherheitsupdates"},
 	{"UnusualLoad", "Unusual load", "Ungewöhnliche Last"},
 	{"UnusualTraffic", "Unusual network traffic", "Ungewöhnlicher Netzwerkverkehr"},
 	{"UnusualLogins", "Unusually many logins", "Ungewöhnlich viele Anmeldungen"},

@@ -10,6 +10,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet/posture"
+	"warren/fleet/support"
 )
 
 // NotesPath is where the telemetry program takes Notes, as JSON. Only its own node can reach it.
@@ -39,6 +40,8 @@ type Condition struct {
 	OS      string `json:"os,omitempty"`
 	Version string `json:"version,omitempty"`
 	System  string `json:"system,omitempty"`
+	// ImportedSupportEnd is as in a DeviceSummary, in Unix milliseconds.
+	ImportedSupportEnd int64 `json:"imported_support_end,omitempty"`
 	// Mount is the fullest file system, and Used how full it is, from 0 to 1.
 	Mount string  `json:"mount,omitempty"`
 	Used  float64 `json:"used,omitempty"`
@@ -50,6 +53,11 @@ type Condition struct {
 	Backups []Backup `json:"backups,omitempty"`
 	// Unplanned marks a server that no backup plan covers, in a mesh that has a store.
 	Unplanned bool `json:"unplanned,omitempty"`
+}
+
+// Release returns the release of the machine's operating system.
+func (c *Condition) Release() support.Release {
+	return support.Of(&fleetv1.OperatingSystem{Name: c.OS, Version: c.Version, PrettyName: c.System}, c.ImportedSupportEnd)
 }
 
 // SelfTestReason is the reason of the sessions and jobs of warren doctor, which are no Work.
@@ -107,7 +115,7 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 	disk := s.GetReadings().GetFullestDisk()
 	updates := inv.GetUpdates()
 	c := &Condition{
-		Time: now.Unix(), OS: os.GetName(), Version: os.GetVersion(), System: os.GetPrettyName(),
+		Time: now.Unix(), OS: os.GetName(), Version: os.GetVersion(), System: os.GetPrettyName(), ImportedSupportEnd: s.GetImportedSupportEnd(),
 		Mount: disk.GetMount(), Used: float64(int(disk.GetUsed()*1e4)) / 1e4,
 		Pending: updates.GetPending(), Security: updates.GetSecurity(), Held: len(updates.GetHeldSecurity()) > 0,
 	}

@@ -9,6 +9,7 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/support"
 )
 
 // Device is what is known of a machine. Summary and Inventory may be nil.
@@ -233,7 +234,23 @@ func summaryFields() []field {
 		{"ips", "IP addresses of its interfaces", managed.list((*summary).GetIps)},
 		{"macs", "MAC addresses of its interfaces", managed.list((*summary).GetMacs)},
 		{"users", "who is logged in", managed.list((*summary).GetUsers)},
+		{"os.support", "supported, ending (within a year), ended or unknown", sum.value("string", supportState(time.Now()))},
+		{"os.support_ends", "last day on which the system gets security updates", sum.instant(supportEnd)},
 	}
+}
+
+func supportState(now time.Time) func(*fleetv1.DeviceSummary) ref.Val {
+	return func(s *fleetv1.DeviceSummary) ref.Val {
+		if s.GetInventory().GetOs() == nil {
+			return nil
+		}
+		return types.String(support.OfSummary(s).State(now))
+	}
+}
+
+// supportEnd returns Unix milliseconds, or 0 where the end is unknown.
+func supportEnd(s *fleetv1.DeviceSummary) int64 {
+	return max(support.OfSummary(s).End.UnixMilli(), 0)
 }
 
 func nonZero[V interface {

@@ -178,6 +178,14 @@ func (f *Finder) Known() []search.Device {
 	return out
 }
 
+// Records returns the records of the machines that Known returns.
+func (dir *Devices) Records() (records []*fleetv1.DeviceRecord) {
+	for _, d := range (&Finder{devices: dir}).Known() {
+		records = append(records, d.Record)
+	}
+	return records
+}
+
 func searchRecord(log trust.Shown, d trust.Device, onlineStates presence.Sight) *fleetv1.DeviceRecord {
 	return client.DeviceRecord(Describe(log, d, onlineStates))
 }

@@ -2,15 +2,11 @@ package directory
 
 import (
 	"context"
-	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/consensus/document"
-	"warren/fleet"
 	"warren/fleet/search"
 	"warren/mesh/identity"
 	"warren/node/client"
-	"warren/node/fault"
 )
 
 // Service implements SearchService for this node's CLI and web console. It finds and describes
@@ -113,81 +109,4 @@ func (s Service) Events(ctx context.Context, req *fleetv1.EventsRequest) (out *f
 		return err
 	})
 	return out, finder.controllerErr
-}
-
-// SavedSearches implements SearchService.
-func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequest) (*fleetv1.SavedSearchesResponse, error) {
-	versions, err := s.Devices(ctx).Documents.List(ctx, fleet.SearchDocument)
-	out := &fleetv1.SavedSearchesResponse{}
-	for _, v := range versions {
-		out.Searches = append(out.Searches, savedSearch(v))
-	}
-	return out, err
-}
-
-// SaveSearch implements SearchService. It runs the query first, since a mistyped
-// field shows only then.
-func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest) (*fleetv1.SavedSearch, error) {
-	dir := s.Devices(ctx)
-	finder := dir.Finder(ctx)
-	name := req.GetName()
-	query := strings.TrimSpace(req.GetQuery())
-
-	// Users type searches' names in place of devices, so no device or source may have the name.
-	switch _, lookupErr := finder.devices.Live(name); {
-	case !isSearchName(name):
-		return nil, fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)
-	case lookupErr == nil:
-		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
-	case query == "":
-		return nil, fault.New(fault.Invalid, "the search is empty").Try("true, to match every machine")
-	}
-
-	all, _ := finder.WithAgentless(ctx, finder.All(ctx))
-	if _, ok := finder.agentlessByName(name, all); ok {
-		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
-	}
-	if source, _ := finder.findSource(name, finder.Sources(ctx)); source != nil {
-		return nil, fault.New(fault.Invalid, "%q is a source", name).Try("another name for the search")
-	}
-
-	// Try the query here, and on a controller for the devices that only controllers know.
-	if _, err := finder.matchQuery(ctx, query, all); err != nil {
-		return nil, err
-	}
-	if len(finder.Sources(ctx)) > 0 {
-		if _, err := finder.findOnController(ctx, &fleetv1.FindRequest{Query: query, RecordsOnly: true, Limit: 1}); err != nil {
-			return nil, err
-		}
-	}
-
-	// Store it. Unless the request names a customer, an existing search keeps its own.
-	stored, err := dir.Documents.Read(ctx, fleet.SearchDocument, &name)
-	if err != nil {
-		return nil, dir.Documents.Refused(err)
-	}
-	draft := document.Draft{Kind: fleet.SearchDocument, Name: name, Body: []byte(query)}
-	if draft.Customer, err = dir.Documents.CustomerFor(ctx, req.Customer, stored.InForce()); err != nil {
-		return nil, err
-	}
-
-	v, err := dir.Documents.Write(ctx, draft)
-	return savedSearch(v), err
-}
-
-// RemoveSearch implements SearchService.
-func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequest) (*fleetv1.SavedSearch, error) {
-	dir := s.Devices(ctx)
-	v, err := dir.Documents.Get(ctx, fleet.SearchDocument, req.GetName())
-	switch {
-	case fault.KindOf(err) == fault.NotFound:
-		err = fault.Of(err).Try("warren searches")
-	case err == nil && !req.GetDryRun():
-		_, err = dir.Documents.Delete(ctx, fleet.SearchDocument, req.GetName())
-	}
-	return savedSearch(v), err
-}
-
-func savedSearch(v *fleetv1.DocumentVersion) *fleetv1.SavedSearch {
-	return &fleetv1.SavedSearch{Name: v.GetName(), Query: string(v.GetBody()), Author: v.GetAuthor(), Time: v.GetTime(), Customer: v.GetCustomer()}
 }

@@ -48,7 +48,7 @@ func isHiddenFrom(v *document.Version, reader fleet.Scope) bool {
 	switch kind, _ := document.KindOf(v.Kind); {
 	case kind.Of != "": // an attachment is visible if the job that it belongs to is
 		return false
-	case kind.Delegable && reader.Name != "" && !reader.Admin:
+	case kind.Delegable && kind.Readers == document.Admins && reader.Name != "" && !reader.Admin:
 		// Of the kinds that admins delegate, a manager sees only the managed customers' documents.
 		return !slices.Contains(reader.Manages, v.Customer)
 	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer:

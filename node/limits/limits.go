@@ -117,6 +117,10 @@ func documentLimit(kind string) problem.Limit {
 		return problem.Limit{Word: "plans", Of: "the backup plans and stores", Hint: "warren snapshots plans remove; one plan can cover many machines"}
 	case "silence", "search", "report":
 		return problem.Limit{Word: "settings", Of: "the silences, saved searches and report schedules", Hint: "warren alerts silences end, or warren searches remove"}
+	case document.SearchAlert:
+		return problem.Limit{Word: "search-alerts", Of: "the saved searches that alert", Hint: "warren searches set NAME --alert off"}
+	case document.Acceptance:
+		return problem.Limit{Word: "acceptances", Of: "the accepted vulnerabilities", Hint: "warren patches accept CVE --on SELECTOR --remove"}
 	case document.ReceiverSecret, document.CustomerReceivers, document.CustomerThresholds:
 		return problem.Limit{Word: "receivers", Of: "the settings of alerts", Hint: "warren alerts notify remove"}
 	}

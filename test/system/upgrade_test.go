@@ -69,6 +69,7 @@ func upgradeChecks() []upgradeCheck {
 		{"a source", (*upgrade).addsSource},
 		{"backups", (*upgrade).addsBackups},
 		{"published packages", (*upgrade).publishesPackages},
+		{"a search that alerts", (*upgrade).savesAlertingSearch},
 	}
 }
 

@@ -70,9 +70,10 @@ type Records interface {
 	Change(context.Context, *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error)
 }
 
-// Search is the part of SearchService that reads devices, inventories and saved searches.
+// Search is the part of SearchService that reads devices, inventories and saved searches, and removes these.
 type Search interface {
 	Search(context.Context, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error)
 	Describe(context.Context, *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error)
 	SavedSearches(context.Context, *fleetv1.SavedSearchesRequest) (*fleetv1.SavedSearchesResponse, error)
+	RemoveSearch(context.Context, *fleetv1.RemoveSearchRequest) (*fleetv1.SavedSearch, error)
 }

@@ -192,16 +192,25 @@ func (c *customer) planReports(ctx context.Context, p *plan) error {
 
 // planLibrary deletes the customer's scripts and saved searches.
 func (c *customer) planLibrary(ctx context.Context, p *plan) error {
-	for _, kind := range []string{fleet.ScriptDocument, fleet.SearchDocument} {
-		versions, err := c.ownDocuments(ctx, kind)
-		if err != nil {
-			return err
-		}
-		for _, v := range versions {
-			p.add(&item{Kind: kind, Name: v.GetName()}, c.documents.Deleting(v))
-		}
+	scripts, err := c.ownDocuments(ctx, fleet.ScriptDocument)
+	if err != nil {
+		return err
 	}
-	return nil
+	for _, v := range scripts {
+		p.add(&item{Kind: fleet.ScriptDocument, Name: v.GetName()}, c.documents.Deleting(v))
+	}
+
+	saved, err := c.needs.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
+	for _, search := range saved.GetSearches() {
+		if search.GetCustomer() != c.code {
+			continue
+		}
+		p.add(&item{Kind: fleet.SearchDocument, Name: search.GetName()}, func(ctx context.Context) error {
+			_, err := c.needs.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: search.GetName()}) // which ends its alert too
+			return err
+		})
+	}
+	return err
 }
 
 // planSources removes the customer's sources.

@@ -13,7 +13,6 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/feature/internal/embedded"
 	"warren/fleet"
-	"warren/fleet/report"
 	"warren/internal/retry"
 	"warren/internal/rpc"
 	"warren/node/controller"
@@ -36,7 +35,7 @@ type Supervisor struct {
 	samples  fleetv1connect.DeliveryServiceClient
 	roster   atomic.Pointer[fleet.Roster]
 	register atomic.Pointer[fleetv1.RegisterDigest]
-	backups  func(now time.Time) []report.BackupAlert
+	judges   []Judge
 	// wake asks that the program be told the roster.
 	wake chan struct{}
 
@@ -49,9 +48,9 @@ type Supervisor struct {
 func NewImage() *embedded.Image { return embedded.NewImage(name, built) }
 
 // NewSupervisor starts nothing. dir is the program's folder, and peers reaches the other
-// controllers for it. backups lists the alerts about backups.
-func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, backups func(now time.Time) []report.BackupAlert, log *slog.Logger) *Supervisor {
-	s := &Supervisor{backups: backups, wake: make(chan struct{}, 1), changed: make(chan struct{})}
+// controllers for it.
+func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, judges []Judge, log *slog.Logger) *Supervisor {
+	s := &Supervisor{judges: judges, wake: make(chan struct{}, 1), changed: make(chan struct{})}
 	s.program = embedded.Program{Image: image, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
 	s.samples = fleetv1connect.NewDeliveryServiceClient(rpc.Client(s, controller.URL))
 	s.roster.Store(fleet.NewRoster(nil))
@@ -124,28 +123,50 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		}
 	}
 	s.set(programState{})
-	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
-		backups := &backupsTold{way: way, list: s.backups}
-		runReceipts := &receipts{latest: map[sender]receipt{}}
-		for to := recipientAt(way); ; {
-			roster := s.roster.Load()
-			wait := askEvery
-			if problems, err := to.tell(ctx, roster, s.register.Load()); err == nil {
-				s.set(programState{way: way, told: roster, receipts: runReceipts, problems: append(problems, backups.tell(ctx, time.Now())...)})
-			} else { // it may be reading a long log
-				s.set(programState{receipts: runReceipts, problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
-				wait = time.Second
-			}
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-s.wake:
-			case <-time.After(wait):
-			}
-		}
-	})
+	err := s.program.Run(ctx, s.attend)
 	s.set(programState{ended: err})
 	return err
+}
+
+// attend keeps the roster and the judged alerts of one run of the program current, until ctx ends.
+func (s *Supervisor) attend(ctx context.Context, way http.RoundTripper) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	var judgings []*judging
+	startJudging := sync.OnceFunc(func() {
+		for _, judge := range s.judges {
+			j := &judging{Judge: judge, way: way}
+			judgings = append(judgings, j)
+			running.Go(func() { j.run(ctx) })
+		}
+	})
+
+	runReceipts := &receipts{latest: map[sender]receipt{}}
+	for to := recipientAt(way); ; {
+		roster := s.roster.Load()
+		wait := askEvery
+		if problems, err := to.tell(ctx, roster, s.register.Load()); err == nil {
+			if len(roster.GetMachines()) > 0 { // an empty roster would end every alert
+				startJudging()
+			}
+			for _, j := range judgings {
+				if problem := j.problem.Load(); problem != nil {
+					problems = append(problems, *problem)
+				}
+			}
+			s.set(programState{way: way, told: roster, receipts: runReceipts, problems: problems})
+		} else { // it may be reading a long log
+			s.set(programState{receipts: runReceipts, problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
+			wait = time.Second
+		}
+
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.wake:
+		case <-time.After(wait):
+		}
+	}
 }
 
 // Do sends a request to the program, once that has the current roster.

@@ -1,10 +1,6 @@
 package alert
 
 import (
-	"bytes"
-	"encoding/json"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -16,9 +12,11 @@ import (
 )
 
 func (c *controller) backups(all ...report.BackupAlert) {
-	mux := http.NewServeMux()
-	c.engine.Register(mux)
-	mux.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, report.BackupAlertsPath, bytes.NewReader(must(json.Marshal(all)))))
+	var judged []fleet.JudgedAlert
+	for _, a := range all {
+		judged = append(judged, a.Judged(fleet.NewRoster(c.roster).Machine(a.Node).GetName())...)
+	}
+	c.judge(fleet.BackupAlerts, judged...)
 }
 
 func backupAlert(device, rule string) report.BackupAlert {
@@ -75,7 +73,7 @@ func TestAnUnverifiedBackupAlertsAfterAnHour(t *testing.T) {
 	story(t, func(_ *testing.T, c *controller) {
 		c.rules(`{alert: Own, expr: "vector(0) > 1"}`)
 		c.backups(backupAlert("web", report.BackupUnverified))
-		c.pass(unverifiedFor - time.Minute)
+		c.pass(report.UnverifiedFor - time.Minute)
 		c.pass(2*time.Minute, "firing: The backup files of web has not been verified for too long")
 	})
 }

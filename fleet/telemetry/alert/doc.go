@@ -22,7 +22,8 @@
 // (topology.go), and so are the devices that have lost their pollers (unpolled.go).
 //
 // The register's deadlines raise alerts without a rule, and its critical components make their
-// devices' alerts more severe (register.go). The node lists the alerts about backups (backups.go).
+// devices' alerts more severe (register.go). The node judges the alerts about backups,
+// saved searches, ends of support and vulnerabilities (judged.go).
 //
 // People's thresholds, and rules that they have switched off, apply on top of the rules in force
 // (threshold.go).

@@ -77,7 +77,7 @@ type Engine struct {
 	mesh        *mesh
 	rules       *ruleSet // nil before the first roster
 	state       state
-	backups     map[string]report.BackupAlert // by id; nil until the node has sent them
+	judged      map[string]map[string]fleet.JudgedAlert // by group and id; a group is missing until the node has sent it
 	evaluatedAt time.Time
 	lastBlind   time.Time // when it last stored nothing, or was cut off
 	rulesErr    error     // why the applied file is not in force
@@ -135,7 +135,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "alerts"),
 		defaults: defaults, wake: make(signal, 1), testing: make(chan struct{}, 1),
-		mesh: &mesh{Roster: fleet.NewRoster(nil), devices: &devices{}}, started: time.Now(),
+		mesh: &mesh{Roster: fleet.NewRoster(nil), devices: &devices{}}, started: time.Now(), judged: map[string]map[string]fleet.JudgedAlert{},
 	}
 	e.defaultNames = namesOf(defaults)
 	e.published.Store(&snapshot{})
@@ -149,7 +149,7 @@ func New(cfg Config) (*Engine, error) {
 
 func namesOf(file *rule.File) map[string]bool {
 	names := map[string]bool{rule.Due: true, rule.DueUnknown: true}
-	for _, name := range report.BackupRules() {
+	for _, name := range report.JudgedRules() {
 		names[name] = true
 	}
 	for _, r := range file.Rules {
@@ -309,7 +309,9 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	e.state.watchStorage(e.mesh, storing, now)
 	e.state.watchPrimary(e.mesh, primaryFails, now)
 	e.state.watchRegister(e.mesh, e.rules, now)
-	e.state.watchBackups(e.mesh, e.rules, e.backups, now)
+	for group, listed := range e.judged {
+		e.state.watchJudged(e.mesh, e.rules, group, listed, now)
+	}
 	if !storing || e.state.CutOff != nil || e.mesh.GetOverloaded() {
 		e.lastBlind = now
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet/report"
+	"warren/fleet"
 	"warren/fleet/telemetry/internal/peers"
 	"warren/internal/retry"
 )
@@ -64,7 +64,8 @@ func (s *state) occurrences(yield func(string, occurrence) bool) {
 // Register adds what the node and other controllers call to mux.
 func (e *Engine) Register(mux *http.ServeMux) {
 	mux.HandleFunc(http.MethodPost+" "+stalePath, e.serveStale)
-	mux.HandleFunc(http.MethodPost+" "+report.BackupAlertsPath, e.takeBackups)
+	mux.HandleFunc(http.MethodPost+" "+fleet.JudgedAlertsPath+"{group}", e.takeJudged)
+	mux.HandleFunc(http.MethodGet+" "+fleet.JudgedAlertsPath+"{group}", e.serveJudged)
 	mux.HandleFunc(http.MethodPost+" "+onsetsPath, func(w http.ResponseWriter, r *http.Request) {
 		var ids []string
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxOnsets)).Decode(&ids); err != nil {

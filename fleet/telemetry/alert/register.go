@@ -20,7 +20,7 @@ import (
 
 const (
 	// registerKey stands where other instances have their rule's key, which begins with its name.
-	registerKey = "\x00register"
+	registerKey = ruleless + "register"
 	// rowRole is the role of the Machine that stands for a register row when silences are looked up.
 	rowRole = "row"
 	// grouped is the reason with which the alert of a row ends when another counts it.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -113,7 +114,9 @@ func (s *state) instances(yield func(*instance) bool) {
 func (s *state) prune(m *mesh, rules *ruleSet, now time.Time) {
 	for in := range s.instances {
 		machine := m.Machine(in.Node)
-		if _, inForce := rules.isDefault[in.Rule]; !inForce && in.Rule != registerKey && in.Rule != backupsKey || in.Node != "" && (machine == nil || machine.GetPrivate()) {
+		_, inForce := rules.isDefault[in.Rule]
+		lostRule := !inForce && !strings.HasPrefix(in.Rule, ruleless)
+		if lostRule || in.Node != "" && (machine == nil || machine.GetPrivate()) {
 			in.removed = in.DefaultRule && in.Node != "" && machine == nil
 			s.end(m, in, now)
 		} else if rules.switchedOff(m, in) {

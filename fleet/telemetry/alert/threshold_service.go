@@ -43,7 +43,7 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 		return nil, rpc.Refuse(connect.CodeNotFound, "warren devices", "that is no device whose alerts you may read")
 	}
 	rules := map[string]*fleetv1.RuleThreshold{rule.Due: {Rule: rule.Due}, rule.DueUnknown: {Rule: rule.DueUnknown}}
-	for _, name := range report.BackupRules() {
+	for _, name := range report.JudgedRules() {
 		rules[name] = &fleetv1.RuleThreshold{Rule: name}
 	}
 	for _, name := range []string{fleet.SensorHigh, fleet.SensorLow} {

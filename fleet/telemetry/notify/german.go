@@ -48,6 +48,10 @@ func (l language) notice(a *fleetv1.Alert) *notice {
 		n.Annotations["summary"], n.Annotations["action"] = germanDeadline(a)
 	}
 	words, known := germanRules()[a.GetName()]
+	if search := a.GetLabels()["search"]; search != "" {
+		words = [2]string{"{device} passt zur Suche " + search, "Die Geräte zeigt: warren devices " + search}
+		known = true
+	}
 	if l != german || !a.GetDefaultRule() || !known {
 		return n
 	}
@@ -165,6 +169,7 @@ func germanRules() map[string][2]string {
 		"BackupPartial":          {"Die Sicherung {thing} von {device} ist unvollständig", "Machen Sie das Fehlende lesbar, oder nehmen Sie es aus dem Plan."},
 		"BackupShrunk":           {"Die Sicherung {thing} von {device} ist plötzlich weniger als halb so groß", "Klären Sie, ob Daten verloren gegangen sind."},
 		"BackupUnverified":       {"Die Sicherung {thing} von {device} wurde zu lange nicht geprüft", "Sehen Sie nach dem Sicherungsspeicher, und starten Sie dann die Prüfung."},
+		"SupportEnded":           {"{thing} auf {device} erhält keine Sicherheitsupdates mehr", "Aktualisieren Sie das System, oder ersetzen Sie das Gerät."},
 		"UnusualLoad":            {"Die Last auf {device} ist weit höher als üblich", look},
 		"UnusualTraffic":         {"Der Netzwerkverkehr von {device} ist weit höher als üblich", look},
 		"UnusualLogins":          {"Auf {device} gab es {n} Anmeldungen in einer Stunde, weit mehr als üblich", "Sehen Sie nach, wer angemeldet ist."},

@@ -60,7 +60,10 @@ func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
 		text = applied[0].GetBody()
 	}
 	if file, err := rule.Parse(text); err == nil && (!reader.Confined() || reader.Name == "") {
-		v.alerts = slices.Concat(report.BackupRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
+		v.alerts = slices.Concat(report.JudgedRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
+		for _, search := range roster.OfKind(fleet.SearchAlertDocument) {
+			v.alerts = append(v.alerts, search.GetName())
+		}
 		for _, r := range file.Rules {
 			v.alerts = append(v.alerts, r.Alert)
 			v.severities = append(v.severities, r.Labels["severity"])

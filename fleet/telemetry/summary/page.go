@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"warren/fleet/report"
+	"warren/fleet/support"
 	"warren/fleet/telemetry/history"
 )
 
@@ -320,9 +321,12 @@ func (m *month) planning(p *report.Page) {
 	}
 	m.table(p, []string{m.T("Machine", "Gerät"), m.T("Finding", "Befund")}, rows, 2, maxPlans)
 	blind := m.computers(func(c *report.Condition) bool { return c == nil })
+	undated := m.withSupport(support.Unknown)
 	paragraph(p, "",
-		when(len(rows) == 0, m.T("We know of no disk that is filling or failing, no watched certificate that expires soon, and no system near its end of support.",
-			"Uns ist kein volllaufender oder defekter Datenträger, kein bald ablaufendes überwachtes Zertifikat und kein System kurz vor dem Supportende bekannt.")),
+		when(len(rows) == 0, m.T("We know of no disk that is filling or failing, and no watched certificate that expires soon.",
+			"Uns ist kein volllaufender oder defekter Datenträger und kein bald ablaufendes überwachtes Zertifikat bekannt.")),
+		when(len(rows)+len(undated)+len(blind) == 0, m.T("No system is near its end of support.", "Kein System steht kurz vor dem Supportende.")),
+		when(len(undated) > 0, m.T("The end of support is unknown for the systems of: %s.", "Das Supportende ist unbekannt für die Systeme von: %s.", m.list(names(undated), maxRows))),
 		when(len(blind) > 0, m.T("Nothing is known of: %s.", "Keine Angaben gibt es zu: %s.", m.list(names(blind), maxRows))))
 }
 

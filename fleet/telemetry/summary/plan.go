@@ -3,10 +3,10 @@ package summary
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"warren/fleet/report"
+	"warren/fleet/support"
 )
 
 const (
@@ -14,8 +14,6 @@ const (
 	fullFrom = 0.9
 	// minGrowth is how long a disk has to be watched before its growth is projected.
 	minGrowth = 7 * day
-	// supportNotice is how long before its end the support of a system is mentioned.
-	supportNotice = 365 * day
 )
 
 // plan is something that the customer should decide or budget for.
@@ -55,12 +53,13 @@ func (m *month) plans() (out []plan) {
 				add(end, m.T("The certificate %s expires on %s.", "Das Zertifikat %s läuft am %s ab.", name, m.date(end)))
 			}
 		}
-		switch system, end := endOfSupport(c); {
-		case system == "":
-		case end.Before(m.to):
-			add(end, m.T("Regular security updates for %s ended in %s. Upgrade or replace.", "Für %s gibt es seit %s keine regulären Sicherheitsupdates mehr. Bitte aktualisieren oder ersetzen.", system, m.monthName(end)))
-		case end.Sub(m.to) < supportNotice:
-			add(end, m.T("Regular security updates for %s end in %s.", "Die regulären Sicherheitsupdates für %s enden im %s.", system, m.monthName(end)))
+		release := c.Release()
+		end := release.End
+		switch release.State(m.to) {
+		case support.Ended:
+			add(end, m.T("Regular security updates for %s ended in %s. Upgrade or replace.", "Für %s gibt es seit %s keine regulären Sicherheitsupdates mehr. Bitte aktualisieren oder ersetzen.", release.Name, m.monthName(end)))
+		case support.Ending:
+			add(end, m.T("Regular security updates for %s end in %s.", "Die regulären Sicherheitsupdates für %s enden im %s.", release.Name, m.monthName(end)))
 		}
 	}
 	slices.SortStableFunc(out, func(a, b plan) int { return a.due.Compare(b.due) })
@@ -78,48 +77,17 @@ func (d *machine) untilFull() time.Duration {
 	return time.Duration(min(float64(report.Horizon), float64(watched)*(1-d.last.Used)/grown))
 }
 
-// endOfSupport is when a system's maker stops publishing security updates without a special
-// contract. system is empty for one that the table lacks.
-func endOfSupport(c *report.Condition) (system string, end time.Time) {
-	major, _, _ := strings.Cut(c.Version, ".")
-	switch c.OS {
-	case "debian":
-		system = "Debian " + major
-	case "ubuntu":
-		system = "Ubuntu " + c.Version
-	case "rhel", "rocky", "almalinux":
-		system = "Enterprise Linux " + major
-	case "windows":
-		if !strings.Contains(c.System, "LTS") { // the long-term editions have dates of their own
-			system = strings.TrimPrefix(c.System, "Microsoft ")
-		}
-	}
-	for _, row := range [...][2]string{
-		{"Debian 10", "2024-06-30"},
-		{"Debian 11", "2026-08-31"},
-		{"Debian 12", "2028-06-30"},
-		{"Debian 13", "2030-06-30"},
-		{"Ubuntu 18.04", "2023-05-31"},
-		{"Ubuntu 20.04", "2025-05-29"},
-		{"Ubuntu 22.04", "2027-06-01"},
-		{"Ubuntu 24.04", "2029-05-31"},
-		{"Ubuntu 24.10", "2025-07-10"},
-		{"Ubuntu 25.04", "2026-01-15"},
-		{"Ubuntu 25.10", "2026-07-09"},
-		{"Ubuntu 26.04", "2031-05-29"},
-		{"Enterprise Linux 8", "2029-05-31"},
-		{"Enterprise Linux 9", "2032-05-31"},
-		{"Enterprise Linux 10", "2035-05-31"},
-		{"Windows 10", "2025-10-14"},
-		{"Windows Server 2012", "2023-10-10"},
-		{"Windows Server 2016", "2027-01-12"},
-		{"Windows Server 2019", "2029-01-09"},
-		{"Windows Server 2022", "2031-10-14"},
-	} {
-		if strings.HasPrefix(system+" ", row[0]+" ") {
-			end, _ = time.Parse(time.DateOnly, row[1]) // the table has only dates
-			return row[0], end
-		}
-	}
-	return "", end
+// withSupport returns the computers whose system is in a state of support at the end of the period.
+func (m *month) withSupport(state string) []*machine {
+	return m.computers(func(c *report.Condition) bool { return c != nil && c.Release().State(m.to) == state })
+}
+
+// judgeSupport adds to the reasons of a verdict.
+func (m *month) judgeSupport(say func(holds bool, tone, sentence string)) {
+	ended := len(m.withSupport(support.Ended))
+	say(ended > 0, remarks, m.T("The system of %s no longer gets security updates.", "Das System von %s erhält keine Sicherheitsupdates mehr.", m.Machines(ended, true)))
+
+	undated := len(m.withSupport(support.Unknown))
+	say(undated > 0, remarks, m.T("For %s it is unknown how long the system gets security updates.",
+		"Bei %s ist unbekannt, wie lange das System Sicherheitsupdates erhält.", m.Machines(undated, true)))
 }

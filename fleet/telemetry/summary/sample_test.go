@@ -51,12 +51,14 @@ func sample(t *testing.T) *fakeMesh {
 			c.Certificates = map[string]int64{"mail.mueller.example": at(41, 12, 0).Unix()}
 		case "dc1":
 			c.OS = "windows"
+			c.Version = "10.0.14393"
 			c.System = "Windows Server 2016 Standard"
 			c.Pending = 3
 			c.Security = 2
 			c.Failed = []string{posture.SecurityUpdates, posture.Reboot}
 		case "desk-2", "desk-7":
 			c.OS = "windows"
+			c.Version = "10.0.19045"
 			c.System = "Windows 10 Pro 22H2"
 			c.Score = new(uint32(70))
 			c.Failed = []string{posture.DiskEncryption, posture.ScreenLock}
@@ -87,7 +89,7 @@ func TestAnOfficesMonthInBothLanguages(t *testing.T) {
 			"acknowledged 4 of 5, after 28\u00a0min on average", "does not count as downtime: 14 Nov, 22:00 (3\u00a0h).",
 			"Updates installed: 420.", "Waiting at the end of the period: 3, of which 2 for security.", "That is up from 88 a month before.",
 			"The disk /srv is 87% full. At the present rate it will be full in about 8 weeks.", "mail.mueller.example expires on 11 December 2025",
-			"<td>desk-2, desk-7</td><td>Regular security updates for Windows 10 ended in October 2025.",
+			"<td>desk-2, desk-7</td><td>Regular security updates for Windows 10 Pro 22H2 ended in October 2025.",
 			"Update jobs, counted for each machine</td><td class=\"number\">60<",
 		},
 	} {

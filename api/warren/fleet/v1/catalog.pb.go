@@ -10,11 +10,12 @@
 package fleetv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -740,9 +741,12 @@ type DeviceSummary struct {
 	// Of the sections that posture is judged by. Older controllers leave their causes out.
 	Unread []*UnreadSection `protobuf:"bytes,12,rep,name=unread,proto3" json:"unread,omitempty"`
 	// Of a device without an agent, which the trust log does not list.
-	Record        *DeviceRecord `protobuf:"bytes,13,opt,name=record,proto3" json:"record,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Record *DeviceRecord `protobuf:"bytes,13,opt,name=record,proto3" json:"record,omitempty"`
+	// The last day of its system's support by the dates that an admin has imported; 0 where these lack
+	// the release.
+	ImportedSupportEnd int64 `protobuf:"varint,14,opt,name=imported_support_end,json=importedSupportEnd,proto3" json:"imported_support_end,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *DeviceSummary) Reset() {
@@ -864,6 +868,13 @@ func (x *DeviceSummary) GetRecord() *DeviceRecord {
 		return x.Record
 	}
 	return nil
+}
+
+func (x *DeviceSummary) GetImportedSupportEnd() int64 {
+	if x != nil {
+		return x.ImportedSupportEnd
+	}
+	return 0
 }
 
 // LatestReadings are from the newest sample. Ratios run from 0 to 1.
@@ -1608,7 +1619,12 @@ type SavedSearch struct {
 	Author string                 `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	Time   int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
 	// As in DocumentVersion.
-	Customer      string `protobuf:"bytes,5,opt,name=customer,proto3" json:"customer,omitempty"`
+	Customer string `protobuf:"bytes,5,opt,name=customer,proto3" json:"customer,omitempty"`
+	// The severity of the alert that it raises for each matching device; empty if it raises none.
+	Alert string `protobuf:"bytes,6,opt,name=alert,proto3" json:"alert,omitempty"`
+	// The query that the alert goes by, where that differs from query. It does after an older version
+	// of warren has changed the search.
+	AlertQuery    string `protobuf:"bytes,7,opt,name=alert_query,json=alertQuery,proto3" json:"alert_query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1678,6 +1694,76 @@ func (x *SavedSearch) GetCustomer() string {
 	return ""
 }
 
+func (x *SavedSearch) GetAlert() string {
+	if x != nil {
+		return x.Alert
+	}
+	return ""
+}
+
+func (x *SavedSearch) GetAlertQuery() string {
+	if x != nil {
+		return x.AlertQuery
+	}
+	return ""
+}
+
+// SearchAlert is the body of a document of the kind "search-alert", which has the name and the
+// customer of a saved search. It repeats the query, since any technician may sign a search, and only
+// admins and managers may decide what alerts.
+type SearchAlert struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Query string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	// "critical", "warning" or "info".
+	Severity      string `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchAlert) Reset() {
+	*x = SearchAlert{}
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchAlert) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchAlert) ProtoMessage() {}
+
+func (x *SearchAlert) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchAlert.ProtoReflect.Descriptor instead.
+func (*SearchAlert) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SearchAlert) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *SearchAlert) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
 type SavedSearchesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1686,7 +1772,7 @@ type SavedSearchesRequest struct {
 
 func (x *SavedSearchesRequest) Reset() {
 	*x = SavedSearchesRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1784,7 @@ func (x *SavedSearchesRequest) String() string {
 func (*SavedSearchesRequest) ProtoMessage() {}
 
 func (x *SavedSearchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1797,7 @@ func (x *SavedSearchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearchesRequest.ProtoReflect.Descriptor instead.
 func (*SavedSearchesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 type SavedSearchesResponse struct {
@@ -1724,7 +1810,7 @@ type SavedSearchesResponse struct {
 
 func (x *SavedSearchesResponse) Reset() {
 	*x = SavedSearchesResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1822,7 @@ func (x *SavedSearchesResponse) String() string {
 func (*SavedSearchesResponse) ProtoMessage() {}
 
 func (x *SavedSearchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1835,7 @@ func (x *SavedSearchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearchesResponse.ProtoReflect.Descriptor instead.
 func (*SavedSearchesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SavedSearchesResponse) GetSearches() []*SavedSearch {
@@ -1765,14 +1851,16 @@ type SaveSearchRequest struct {
 	// A CEL expression or free text.
 	Query string `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
 	// Unset keeps it, and gives a new search to its author's only customer.
-	Customer      *string `protobuf:"bytes,3,opt,name=customer,proto3,oneof" json:"customer,omitempty"`
+	Customer *string `protobuf:"bytes,3,opt,name=customer,proto3,oneof" json:"customer,omitempty"`
+	// As in SavedSearch, and for admins and managers. Unset keeps it.
+	Alert         *string `protobuf:"bytes,4,opt,name=alert,proto3,oneof" json:"alert,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SaveSearchRequest) Reset() {
 	*x = SaveSearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1872,7 @@ func (x *SaveSearchRequest) String() string {
 func (*SaveSearchRequest) ProtoMessage() {}
 
 func (x *SaveSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1885,7 @@ func (x *SaveSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSearchRequest.ProtoReflect.Descriptor instead.
 func (*SaveSearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SaveSearchRequest) GetName() string {
@@ -1821,6 +1909,13 @@ func (x *SaveSearchRequest) GetCustomer() string {
 	return ""
 }
 
+func (x *SaveSearchRequest) GetAlert() string {
+	if x != nil && x.Alert != nil {
+		return *x.Alert
+	}
+	return ""
+}
+
 type RemoveSearchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1831,7 +1926,7 @@ type RemoveSearchRequest struct {
 
 func (x *RemoveSearchRequest) Reset() {
 	*x = RemoveSearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1938,7 @@ func (x *RemoveSearchRequest) String() string {
 func (*RemoveSearchRequest) ProtoMessage() {}
 
 func (x *RemoveSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1951,7 @@ func (x *RemoveSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSearchRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveSearchRequest) GetName() string {
@@ -1886,7 +1981,7 @@ type CatalogCursor struct {
 
 func (x *CatalogCursor) Reset() {
 	*x = CatalogCursor{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1993,7 @@ func (x *CatalogCursor) String() string {
 func (*CatalogCursor) ProtoMessage() {}
 
 func (x *CatalogCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2006,7 @@ func (x *CatalogCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCursor.ProtoReflect.Descriptor instead.
 func (*CatalogCursor) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogCursor) GetEpoch() uint64 {
@@ -1939,7 +2034,7 @@ type SummariesRequest struct {
 
 func (x *SummariesRequest) Reset() {
 	*x = SummariesRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2046,7 @@ func (x *SummariesRequest) String() string {
 func (*SummariesRequest) ProtoMessage() {}
 
 func (x *SummariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2059,7 @@ func (x *SummariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummariesRequest.ProtoReflect.Descriptor instead.
 func (*SummariesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SummariesRequest) GetAfter() *CatalogCursor {
@@ -2000,7 +2095,7 @@ type SummariesResponse struct {
 
 func (x *SummariesResponse) Reset() {
 	*x = SummariesResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2107,7 @@ func (x *SummariesResponse) String() string {
 func (*SummariesResponse) ProtoMessage() {}
 
 func (x *SummariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2120,7 @@ func (x *SummariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummariesResponse.ProtoReflect.Descriptor instead.
 func (*SummariesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SummariesResponse) GetSummaries() []*DeviceSummary {
@@ -2081,7 +2176,7 @@ type InventoryRequest struct {
 
 func (x *InventoryRequest) Reset() {
 	*x = InventoryRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2188,7 @@ func (x *InventoryRequest) String() string {
 func (*InventoryRequest) ProtoMessage() {}
 
 func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2201,7 @@ func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryRequest.ProtoReflect.Descriptor instead.
 func (*InventoryRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *InventoryRequest) GetNode() string {
@@ -2136,7 +2231,7 @@ type InventoryResponse struct {
 
 func (x *InventoryResponse) Reset() {
 	*x = InventoryResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2243,7 @@ func (x *InventoryResponse) String() string {
 func (*InventoryResponse) ProtoMessage() {}
 
 func (x *InventoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2256,7 @@ func (x *InventoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryResponse.ProtoReflect.Descriptor instead.
 func (*InventoryResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InventoryResponse) GetSummary() *DeviceSummary {
@@ -2211,7 +2306,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2318,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2331,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FindRequest) GetNames() []string {
@@ -2321,7 +2416,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2333,7 +2428,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2346,7 +2441,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FindResponse) GetDevices() []*DeviceSummary {
@@ -2402,7 +2497,7 @@ type MatchRequest struct {
 
 func (x *MatchRequest) Reset() {
 	*x = MatchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2414,7 +2509,7 @@ func (x *MatchRequest) String() string {
 func (*MatchRequest) ProtoMessage() {}
 
 func (x *MatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2427,7 +2522,7 @@ func (x *MatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchRequest.ProtoReflect.Descriptor instead.
 func (*MatchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MatchRequest) GetExpression() string {
@@ -2454,7 +2549,7 @@ type MatchResponse struct {
 
 func (x *MatchResponse) Reset() {
 	*x = MatchResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2466,7 +2561,7 @@ func (x *MatchResponse) String() string {
 func (*MatchResponse) ProtoMessage() {}
 
 func (x *MatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2479,7 +2574,7 @@ func (x *MatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchResponse.ProtoReflect.Descriptor instead.
 func (*MatchResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MatchResponse) GetMatching() []string {
@@ -2510,7 +2605,7 @@ type InstalledRequest struct {
 
 func (x *InstalledRequest) Reset() {
 	*x = InstalledRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2617,7 @@ func (x *InstalledRequest) String() string {
 func (*InstalledRequest) ProtoMessage() {}
 
 func (x *InstalledRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2630,7 @@ func (x *InstalledRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledRequest.ProtoReflect.Descriptor instead.
 func (*InstalledRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *InstalledRequest) GetNodes() []string {
@@ -2562,7 +2657,7 @@ type InstalledResponse struct {
 
 func (x *InstalledResponse) Reset() {
 	*x = InstalledResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2669,7 @@ func (x *InstalledResponse) String() string {
 func (*InstalledResponse) ProtoMessage() {}
 
 func (x *InstalledResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2682,7 @@ func (x *InstalledResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledResponse.ProtoReflect.Descriptor instead.
 func (*InstalledResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *InstalledResponse) GetMachines() []*InstalledOn {
@@ -2610,7 +2705,7 @@ type InstalledOn struct {
 
 func (x *InstalledOn) Reset() {
 	*x = InstalledOn{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2717,7 @@ func (x *InstalledOn) String() string {
 func (*InstalledOn) ProtoMessage() {}
 
 func (x *InstalledOn) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2730,7 @@ func (x *InstalledOn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledOn.ProtoReflect.Descriptor instead.
 func (*InstalledOn) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *InstalledOn) GetNode() string {
@@ -2721,7 +2816,7 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x05class\x18\x06 \x01(\tR\x05class\x12\x18\n" +
 	"\aactions\x18\a \x03(\tR\aactions\x12\x18\n" +
 	"\astopped\x18\b \x01(\bR\astopped\x12\x16\n" +
-	"\x06member\x18\t \x01(\tR\x06member\"\xbb\x04\n" +
+	"\x06member\x18\t \x01(\tR\x06member\"\xed\x04\n" +
 	"\rDeviceSummary\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x128\n" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x12\x1a\n" +
@@ -2736,7 +2831,8 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	" \x03(\tR\x05users\x12*\n" +
 	"\x0evirus_findings\x18\v \x01(\rH\x02R\rvirusFindings\x88\x01\x01\x126\n" +
 	"\x06unread\x18\f \x03(\v2\x1e.warren.fleet.v1.UnreadSectionR\x06unread\x125\n" +
-	"\x06record\x18\r \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06recordB\x12\n" +
+	"\x06record\x18\r \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x120\n" +
+	"\x14imported_support_end\x18\x0e \x01(\x03R\x12importedSupportEndB\x12\n" +
 	"\x10_services_failedB\x10\n" +
 	"\x0e_disks_failingB\x11\n" +
 	"\x0f_virus_findings\"\x8c\x04\n" +
@@ -2801,21 +2897,29 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12,\n" +
-	"\x05event\x18\x04 \x01(\v2\x16.warren.fleet.v1.EventR\x05event\"\x7f\n" +
+	"\x05event\x18\x04 \x01(\v2\x16.warren.fleet.v1.EventR\x05event\"\xb6\x01\n" +
 	"\vSavedSearch\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x16\n" +
 	"\x06author\x18\x03 \x01(\tR\x06author\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x1a\n" +
-	"\bcustomer\x18\x05 \x01(\tR\bcustomer\"\x16\n" +
+	"\bcustomer\x18\x05 \x01(\tR\bcustomer\x12\x14\n" +
+	"\x05alert\x18\x06 \x01(\tR\x05alert\x12\x1f\n" +
+	"\valert_query\x18\a \x01(\tR\n" +
+	"alertQuery\"?\n" +
+	"\vSearchAlert\x12\x14\n" +
+	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
+	"\bseverity\x18\x02 \x01(\tR\bseverity\"\x16\n" +
 	"\x14SavedSearchesRequest\"Q\n" +
 	"\x15SavedSearchesResponse\x128\n" +
-	"\bsearches\x18\x01 \x03(\v2\x1c.warren.fleet.v1.SavedSearchR\bsearches\"k\n" +
+	"\bsearches\x18\x01 \x03(\v2\x1c.warren.fleet.v1.SavedSearchR\bsearches\"\x90\x01\n" +
 	"\x11SaveSearchRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x1f\n" +
-	"\bcustomer\x18\x03 \x01(\tH\x00R\bcustomer\x88\x01\x01B\v\n" +
-	"\t_customer\"B\n" +
+	"\bcustomer\x18\x03 \x01(\tH\x00R\bcustomer\x88\x01\x01\x12\x19\n" +
+	"\x05alert\x18\x04 \x01(\tH\x01R\x05alert\x88\x01\x01B\v\n" +
+	"\t_customerB\b\n" +
+	"\x06_alert\"B\n" +
 	"\x13RemoveSearchRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"?\n" +
@@ -2911,49 +3015,53 @@ func file_warren_fleet_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_catalog_proto_rawDescData
 }
 
-var file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
-var file_warren_fleet_v1_catalog_proto_goTypes = []any{
-	(InventoryState)(0),           // 0: warren.fleet.v1.InventoryState
-	(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
-	(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
-	(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
-	(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
-	(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
-	(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
-	(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
-	(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
-	(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
-	(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
-	(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
-	(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
-	(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
-	(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
-	(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
-	(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
-	(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
-	(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
-	(*SavedSearchesRequest)(nil),  // 19: warren.fleet.v1.SavedSearchesRequest
-	(*SavedSearchesResponse)(nil), // 20: warren.fleet.v1.SavedSearchesResponse
-	(*SaveSearchRequest)(nil),     // 21: warren.fleet.v1.SaveSearchRequest
-	(*RemoveSearchRequest)(nil),   // 22: warren.fleet.v1.RemoveSearchRequest
-	(*CatalogCursor)(nil),         // 23: warren.fleet.v1.CatalogCursor
-	(*SummariesRequest)(nil),      // 24: warren.fleet.v1.SummariesRequest
-	(*SummariesResponse)(nil),     // 25: warren.fleet.v1.SummariesResponse
-	(*InventoryRequest)(nil),      // 26: warren.fleet.v1.InventoryRequest
-	(*InventoryResponse)(nil),     // 27: warren.fleet.v1.InventoryResponse
-	(*FindRequest)(nil),           // 28: warren.fleet.v1.FindRequest
-	(*FindResponse)(nil),          // 29: warren.fleet.v1.FindResponse
-	(*MatchRequest)(nil),          // 30: warren.fleet.v1.MatchRequest
-	(*MatchResponse)(nil),         // 31: warren.fleet.v1.MatchResponse
-	(*InstalledRequest)(nil),      // 32: warren.fleet.v1.InstalledRequest
-	(*InstalledResponse)(nil),     // 33: warren.fleet.v1.InstalledResponse
-	(*InstalledOn)(nil),           // 34: warren.fleet.v1.InstalledOn
-	nil,                           // 35: warren.fleet.v1.LatestReadings.ValuesEntry
-	(*Inventory)(nil),             // 36: warren.fleet.v1.Inventory
-	(*UnreadSection)(nil),         // 37: warren.fleet.v1.UnreadSection
-	(*Event)(nil),                 // 38: warren.fleet.v1.Event
-}
+var (
+	file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_warren_fleet_v1_catalog_proto_msgTypes  = make([]protoimpl.MessageInfo, 36)
+	file_warren_fleet_v1_catalog_proto_goTypes   = []any{
+		InventoryState(0),             // 0: warren.fleet.v1.InventoryState
+		(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
+		(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
+		(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
+		(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
+		(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
+		(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
+		(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
+		(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
+		(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
+		(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
+		(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
+		(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
+		(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
+		(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
+		(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
+		(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
+		(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
+		(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
+		(*SearchAlert)(nil),           // 19: warren.fleet.v1.SearchAlert
+		(*SavedSearchesRequest)(nil),  // 20: warren.fleet.v1.SavedSearchesRequest
+		(*SavedSearchesResponse)(nil), // 21: warren.fleet.v1.SavedSearchesResponse
+		(*SaveSearchRequest)(nil),     // 22: warren.fleet.v1.SaveSearchRequest
+		(*RemoveSearchRequest)(nil),   // 23: warren.fleet.v1.RemoveSearchRequest
+		(*CatalogCursor)(nil),         // 24: warren.fleet.v1.CatalogCursor
+		(*SummariesRequest)(nil),      // 25: warren.fleet.v1.SummariesRequest
+		(*SummariesResponse)(nil),     // 26: warren.fleet.v1.SummariesResponse
+		(*InventoryRequest)(nil),      // 27: warren.fleet.v1.InventoryRequest
+		(*InventoryResponse)(nil),     // 28: warren.fleet.v1.InventoryResponse
+		(*FindRequest)(nil),           // 29: warren.fleet.v1.FindRequest
+		(*FindResponse)(nil),          // 30: warren.fleet.v1.FindResponse
+		(*MatchRequest)(nil),          // 31: warren.fleet.v1.MatchRequest
+		(*MatchResponse)(nil),         // 32: warren.fleet.v1.MatchResponse
+		(*InstalledRequest)(nil),      // 33: warren.fleet.v1.InstalledRequest
+		(*InstalledResponse)(nil),     // 34: warren.fleet.v1.InstalledResponse
+		(*InstalledOn)(nil),           // 35: warren.fleet.v1.InstalledOn
+		nil,                           // 36: warren.fleet.v1.LatestReadings.ValuesEntry
+		(*Inventory)(nil),             // 37: warren.fleet.v1.Inventory
+		(*UnreadSection)(nil),         // 38: warren.fleet.v1.UnreadSection
+		(*Event)(nil),                 // 39: warren.fleet.v1.Event
+	}
+)
+
 var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
 	9,  // 1: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount
@@ -2961,57 +3069,57 @@ var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	0,  // 3: warren.fleet.v1.SearchHit.inventory_state:type_name -> warren.fleet.v1.InventoryState
 	6,  // 4: warren.fleet.v1.SearchHit.summary:type_name -> warren.fleet.v1.DeviceSummary
 	5,  // 5: warren.fleet.v1.DeviceRecord.agentless:type_name -> warren.fleet.v1.AgentlessRecord
-	36, // 6: warren.fleet.v1.DeviceSummary.inventory:type_name -> warren.fleet.v1.Inventory
+	37, // 6: warren.fleet.v1.DeviceSummary.inventory:type_name -> warren.fleet.v1.Inventory
 	7,  // 7: warren.fleet.v1.DeviceSummary.readings:type_name -> warren.fleet.v1.LatestReadings
-	37, // 8: warren.fleet.v1.DeviceSummary.unread:type_name -> warren.fleet.v1.UnreadSection
+	38, // 8: warren.fleet.v1.DeviceSummary.unread:type_name -> warren.fleet.v1.UnreadSection
 	4,  // 9: warren.fleet.v1.DeviceSummary.record:type_name -> warren.fleet.v1.DeviceRecord
 	8,  // 10: warren.fleet.v1.LatestReadings.disk:type_name -> warren.fleet.v1.DiskReading
 	8,  // 11: warren.fleet.v1.LatestReadings.fullest_disk:type_name -> warren.fleet.v1.DiskReading
-	35, // 12: warren.fleet.v1.LatestReadings.values:type_name -> warren.fleet.v1.LatestReadings.ValuesEntry
+	36, // 12: warren.fleet.v1.LatestReadings.values:type_name -> warren.fleet.v1.LatestReadings.ValuesEntry
 	12, // 13: warren.fleet.v1.SearchFieldsResponse.fields:type_name -> warren.fleet.v1.SearchField
 	3,  // 14: warren.fleet.v1.DescribeResponse.hit:type_name -> warren.fleet.v1.SearchHit
-	36, // 15: warren.fleet.v1.DescribeResponse.inventory:type_name -> warren.fleet.v1.Inventory
+	37, // 15: warren.fleet.v1.DescribeResponse.inventory:type_name -> warren.fleet.v1.Inventory
 	4,  // 16: warren.fleet.v1.DescribeResponse.linked:type_name -> warren.fleet.v1.DeviceRecord
 	17, // 17: warren.fleet.v1.EventsResponse.events:type_name -> warren.fleet.v1.DeviceEvent
-	38, // 18: warren.fleet.v1.DeviceEvent.event:type_name -> warren.fleet.v1.Event
+	39, // 18: warren.fleet.v1.DeviceEvent.event:type_name -> warren.fleet.v1.Event
 	18, // 19: warren.fleet.v1.SavedSearchesResponse.searches:type_name -> warren.fleet.v1.SavedSearch
-	23, // 20: warren.fleet.v1.SummariesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	24, // 20: warren.fleet.v1.SummariesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
 	6,  // 21: warren.fleet.v1.SummariesResponse.summaries:type_name -> warren.fleet.v1.DeviceSummary
-	23, // 22: warren.fleet.v1.SummariesResponse.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	24, // 22: warren.fleet.v1.SummariesResponse.cursor:type_name -> warren.fleet.v1.CatalogCursor
 	4,  // 23: warren.fleet.v1.SummariesResponse.sources:type_name -> warren.fleet.v1.DeviceRecord
 	6,  // 24: warren.fleet.v1.InventoryResponse.summary:type_name -> warren.fleet.v1.DeviceSummary
-	36, // 25: warren.fleet.v1.InventoryResponse.inventory:type_name -> warren.fleet.v1.Inventory
+	37, // 25: warren.fleet.v1.InventoryResponse.inventory:type_name -> warren.fleet.v1.Inventory
 	4,  // 26: warren.fleet.v1.InventoryResponse.host:type_name -> warren.fleet.v1.DeviceRecord
 	6,  // 27: warren.fleet.v1.FindResponse.devices:type_name -> warren.fleet.v1.DeviceSummary
 	9,  // 28: warren.fleet.v1.FindResponse.counts:type_name -> warren.fleet.v1.SearchCount
 	4,  // 29: warren.fleet.v1.MatchRequest.records:type_name -> warren.fleet.v1.DeviceRecord
-	34, // 30: warren.fleet.v1.InstalledResponse.machines:type_name -> warren.fleet.v1.InstalledOn
+	35, // 30: warren.fleet.v1.InstalledResponse.machines:type_name -> warren.fleet.v1.InstalledOn
 	1,  // 31: warren.fleet.v1.SearchService.Search:input_type -> warren.fleet.v1.SearchRequest
 	10, // 32: warren.fleet.v1.SearchService.Fields:input_type -> warren.fleet.v1.SearchFieldsRequest
 	13, // 33: warren.fleet.v1.SearchService.Describe:input_type -> warren.fleet.v1.DescribeRequest
 	15, // 34: warren.fleet.v1.SearchService.Events:input_type -> warren.fleet.v1.EventsRequest
-	19, // 35: warren.fleet.v1.SearchService.SavedSearches:input_type -> warren.fleet.v1.SavedSearchesRequest
-	21, // 36: warren.fleet.v1.SearchService.SaveSearch:input_type -> warren.fleet.v1.SaveSearchRequest
-	22, // 37: warren.fleet.v1.SearchService.RemoveSearch:input_type -> warren.fleet.v1.RemoveSearchRequest
-	24, // 38: warren.fleet.v1.CatalogService.Summaries:input_type -> warren.fleet.v1.SummariesRequest
-	26, // 39: warren.fleet.v1.CatalogService.Inventory:input_type -> warren.fleet.v1.InventoryRequest
+	20, // 35: warren.fleet.v1.SearchService.SavedSearches:input_type -> warren.fleet.v1.SavedSearchesRequest
+	22, // 36: warren.fleet.v1.SearchService.SaveSearch:input_type -> warren.fleet.v1.SaveSearchRequest
+	23, // 37: warren.fleet.v1.SearchService.RemoveSearch:input_type -> warren.fleet.v1.RemoveSearchRequest
+	25, // 38: warren.fleet.v1.CatalogService.Summaries:input_type -> warren.fleet.v1.SummariesRequest
+	27, // 39: warren.fleet.v1.CatalogService.Inventory:input_type -> warren.fleet.v1.InventoryRequest
 	15, // 40: warren.fleet.v1.CatalogService.Events:input_type -> warren.fleet.v1.EventsRequest
-	30, // 41: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
-	28, // 42: warren.fleet.v1.CatalogService.Find:input_type -> warren.fleet.v1.FindRequest
-	32, // 43: warren.fleet.v1.CatalogService.Installed:input_type -> warren.fleet.v1.InstalledRequest
+	31, // 41: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
+	29, // 42: warren.fleet.v1.CatalogService.Find:input_type -> warren.fleet.v1.FindRequest
+	33, // 43: warren.fleet.v1.CatalogService.Installed:input_type -> warren.fleet.v1.InstalledRequest
 	2,  // 44: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
 	11, // 45: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
 	14, // 46: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
 	16, // 47: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
-	20, // 48: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
+	21, // 48: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
 	18, // 49: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
 	18, // 50: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
-	25, // 51: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
-	27, // 52: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
+	26, // 51: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
+	28, // 52: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
 	16, // 53: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
-	31, // 54: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
-	29, // 55: warren.fleet.v1.CatalogService.Find:output_type -> warren.fleet.v1.FindResponse
-	33, // 56: warren.fleet.v1.CatalogService.Installed:output_type -> warren.fleet.v1.InstalledResponse
+	32, // 54: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
+	30, // 55: warren.fleet.v1.CatalogService.Find:output_type -> warren.fleet.v1.FindResponse
+	34, // 56: warren.fleet.v1.CatalogService.Installed:output_type -> warren.fleet.v1.InstalledResponse
 	44, // [44:57] is the sub-list for method output_type
 	31, // [31:44] is the sub-list for method input_type
 	31, // [31:31] is the sub-list for extension type_name
@@ -3027,14 +3135,14 @@ func file_warren_fleet_v1_catalog_proto_init() {
 	file_warren_fleet_v1_inventory_proto_init()
 	file_warren_fleet_v1_catalog_proto_msgTypes[5].OneofWrappers = []any{}
 	file_warren_fleet_v1_catalog_proto_msgTypes[6].OneofWrappers = []any{}
-	file_warren_fleet_v1_catalog_proto_msgTypes[20].OneofWrappers = []any{}
+	file_warren_fleet_v1_catalog_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_catalog_proto_rawDesc), len(file_warren_fleet_v1_catalog_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

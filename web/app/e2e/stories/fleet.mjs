@@ -130,6 +130,16 @@ async function search(s, page) {
 	await button(page, "bakery-tills").waitFor();
 	assert(JSON.parse(s.warren("devices", "bakery-tills", "--json")).length === 2, "the command line has another list");
 
+	const alerting = page.getByRole("switch", { name: "Alert for each match" });
+	const savedAlert = () => JSON.parse(s.warren("searches", "--json")).find((search) => search.name === "bakery-tills").alert;
+	await alerting.check();
+	await visible(page, "Each device that matches bakery-tills raises an alert");
+	assert(savedAlert() === "warning", `the switch has saved the alert "${savedAlert()}"`);
+	await s.show(page, "search-alert");
+	await alerting.uncheck();
+	await visible(page, "bakery-tills no longer raises alerts");
+	assert(savedAlert() === "", "the alert is still on");
+
 	// Only the inventory knows the distribution.
 	await box.fill("debian kiosk-3");
 	await listed(page, "kiosk-3");

@@ -20,6 +20,9 @@ export function alertWords(a: Alert, t: Text): Told {
 }
 
 function ruleWords(a: Alert, t: Text): Told {
+	if (a.defaultRule && a.labels.search) {
+		return t.alerts.matchesSearch(plain(a.device), plain(a.labels.search));
+	}
 	const sentence = a.defaultRule || a.name === "ControllerStorageFailing" ? t.rule(a.name) : undefined;
 	if (a.cause === "source") {
 		return sourceWords(a, sentence !== undefined, t);

@@ -68,6 +68,7 @@ export const alerts: Text["alerts"] = {
 	stale: "kein aktueller Messwert",
 	gone: "nicht mehr vorhanden",
 	grouped: "jetzt mit anderen zusammengefasst",
+	matchesSearch: (device, search) => [`${device} passt zur Suche ${search}`, "Wonach diese gespeicherte Suche sucht, zeigt die Seite „Geräte“."],
 	affects: (operations) => `betrifft ${operations || "eine kritische Komponente"}`,
 	ticket: "Ticket",
 	openRow: "Im Register öffnen",

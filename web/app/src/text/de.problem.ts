@@ -18,6 +18,8 @@ const limits: Record<string, [string, string?] | undefined> = {
 	profiles: ["SNMP-Profile"],
 	plans: ["Sicherungspläne und Speicher"],
 	settings: ["Stummschaltungen, gespeicherte Suchen und Berichtspläne"],
+	"search-alerts": ["gespeicherte Suchen mit Alarm"],
+	acceptances: ["akzeptierte Schwachstellen"],
 	receivers: ["Alarm-Einstellungen"],
 	customers: ["Kunden und Techniker", "Legen Sie für neue Kunden ein zweites Netz an."],
 	backup: ["die Sicherung eines Controllers", "Sie lässt dann Tickets aus. Kopieren Sie zu jeder Sicherung fleet/tickets aus dem Datenordner des Controllers."],

@@ -51,6 +51,7 @@ const sentences: Record<string, RuleSentence> = {
 	BackupPartial: (device, plan) => [`Die Sicherung ${plan} von ${device} ist unvollständig`, "Machen Sie das Fehlende lesbar, oder nehmen Sie es aus dem Plan."],
 	BackupShrunk: (device, plan) => [`Die Sicherung ${plan} von ${device} ist plötzlich weniger als halb so groß`, "Klären Sie, ob Daten verloren gegangen sind."],
 	BackupUnverified: (device, plan) => [`Die Sicherung ${plan} von ${device} wurde zu lange nicht geprüft`, "Sehen Sie nach dem Sicherungsspeicher, und starten Sie dann die Prüfung."],
+	SupportEnded: (device, system) => [`${system} auf ${device} erhält keine Sicherheitsupdates mehr`, "Aktualisieren Sie das System, oder ersetzen Sie das Gerät. Verlängert ein Vertrag den Support, schalten Sie diesen Alarm dafür ab."],
 	UnusualLoad: (device) => [`Die Last auf ${device} ist weit höher als üblich`, look],
 	UnusualTraffic: (device) => [`Der Netzwerkverkehr von ${device} ist weit höher als üblich`, look],
 	DeviceDown: (device) => [`${device} ist offline`, "Prüfen Sie Stromversorgung und Netzwerkverbindung, und testen Sie dann seine Quelle."],

@@ -68,6 +68,7 @@ export const alerts = {
 	stale: "no fresh reading",
 	gone: "no longer present",
 	grouped: "now counted with others",
+	matchesSearch: (device: string, search: string): [string, string] => [`${device} matches the search ${search}`, "The page Devices shows what this saved search looks for."],
 	affects: (operations: string) => `affects ${operations || "a critical component"}`,
 	ticket: "Ticket",
 	openRow: "Open in the register",

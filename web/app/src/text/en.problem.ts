@@ -21,6 +21,8 @@ const limits: Record<string, [string, string?] | undefined> = {
 	profiles: ["SNMP profiles"],
 	plans: ["backup plans and stores"],
 	settings: ["silences, saved searches and report schedules"],
+	"search-alerts": ["saved searches that alert"],
+	acceptances: ["accepted vulnerabilities"],
 	receivers: ["the settings of alerts"],
 	customers: ["customers and technicians", "Create a second mesh for new customers."],
 	backup: ["a controller's backup", "It will leave tickets out. Copy fleet/tickets from the controller's state folder along with each backup."],

@@ -112,6 +112,7 @@ export const de: Words = {
 			ServiceFailed: "Dienst fehlgeschlagen",
 			SourceDown: "Quelle offline",
 			SupplyLow: "Toner oder Material geht zur Neige",
+			SupportEnded: "System ohne Sicherheitsupdates",
 			UnusualLoad: "Ungewöhnliche Last",
 			UnusualLogins: "Ungewöhnlich viele Anmeldungen",
 			UnusualTraffic: "Ungewöhnlicher Netzwerkverkehr",

@@ -110,6 +110,7 @@ export const en = {
 			ServiceFailed: "Service failed",
 			SourceDown: "Source offline",
 			SupplyLow: "Toner or supply low",
+			SupportEnded: "System without security updates",
 			UnusualLoad: "Unusual load",
 			UnusualLogins: "Unusually many logins",
 			UnusualTraffic: "Unusual traffic",

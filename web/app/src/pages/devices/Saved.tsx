@@ -10,6 +10,7 @@ import { Confirm } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
 import { Button, Name, TextField } from "../../ui/parts";
 import { say } from "../../ui/toast";
+import { SearchAlert } from "./SearchAlert";
 import { useText } from "./text";
 
 const examples = { all: "device.disk.free < 10 * GB", sensor: 'device.firmware != "1.4.2"', vm: '"tcp/22" in device.vm.open_ports' };
@@ -42,7 +43,7 @@ export function Saved({ text, set, of }: { text: string; set: (v: string) => voi
 	return (
 		<div className="bar saved-searches" role="group" aria-label={w.title}>
 			{saved.filter(forCustomer).map((s) => (
-				<Button key={s.name} slim icon="search" aria-pressed={s === current} onClick={() => set(s === current ? "" : s.query)}>
+				<Button key={s.name} slim icon={s.alert === "" ? "search" : "alerts"} aria-pressed={s === current} onClick={() => set(s === current ? "" : s.query)}>
 					<Name>{s.name}</Name>
 				</Button>
 			))}
@@ -61,6 +62,7 @@ export function Saved({ text, set, of }: { text: string; set: (v: string) => voi
 					{t.reports.create}
 				</a>
 			)}
+			{current && <SearchAlert search={current} />}
 			{current && (who?.admin || who?.technician === current.author) && (
 				<Button slim look="plain" icon="trash" onClick={() => setDialog("delete")}>
 					{w.delete}

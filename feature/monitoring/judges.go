@@ -1,0 +1,51 @@
+package monitoring
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"warren/feature/monitoring/program"
+	"warren/fleet"
+	"warren/fleet/support"
+)
+
+// judges returns what works out the alerts that need more than time series.
+func (m *monitor) judges() []program.Judge {
+	return []program.Judge{
+		{Group: fleet.BackupAlerts, List: m.listBackupAlerts},
+		{Group: fleet.SearchAlerts, List: m.listSearchAlerts},
+		{Group: fleet.SupportAlerts, List: m.listSupportAlerts},
+	}
+}
+
+func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, _ []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+	roster := m.controller.Roster()
+	for _, a := range m.backups.Alerts(now) {
+		alerts = append(alerts, a.Judged(roster.Machine(a.Node).GetName())...)
+	}
+	return alerts, nil
+}
+
+// listSupportAlerts names the release as each alert's thing, so that an upgrade ends the alert even
+// if the new release's dates are unknown.
+func (m *monitor) listSupportAlerts(_ context.Context, now time.Time, held []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+	for _, a := range held {
+		if m.catalog.Summary(a.Node).GetInventory().GetOs() == nil && m.controller.Roster().Machine(a.Node) != nil {
+			alerts = append(alerts, a.AsUnknown())
+		}
+	}
+
+	for _, machine := range m.controller.Roster().GetMachines() {
+		release := support.OfSummary(m.catalog.Summary(machine.GetId()))
+		if release.State(now) != support.Ended {
+			continue
+		}
+		alerts = append(alerts, fleet.JudgedAlert{
+			Rule: fleet.SupportEnded, Node: machine.GetId(), Thing: release.Name, Severity: "warning",
+			Summary: fmt.Sprintf("%s on %s has had no regular security updates since %s", release.Name, machine.GetName(), release.End.Format(time.DateOnly)),
+			Action:  "Upgrade the system, or replace the machine. If a contract extends its support, switch this alert off for it.",
+		})
+	}
+	return alerts, nil
+}

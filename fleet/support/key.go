@@ -1,0 +1,116 @@
+package support
+
+import (
+	"cmp"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// A key is a product and a release cycle as endoflife.date names them: "debian 12". For Windows the
+// cycle is the build number, followed by the edition where editions end on different days:
+//
+//	-w        Home and Pro
+//	-e        Enterprise and Education
+//	-e-lts    Enterprise LTSC
+//	-iot-lts  IoT Enterprise LTSC
+//	-sac      a server of the semi-annual or annual channel
+
+// Key returns the key of a row of endoflife.date. latest is the row's newest version, which for
+// Windows has the build number.
+func Key(product, cycle, latest string) string {
+	switch product {
+	case "windows":
+		key := "windows " + buildOf(latest)
+		if parts := strings.SplitN(cycle, "-", 3); len(parts) == 3 { // as in "11-24h2-e-lts"
+			key += "-" + parts[2]
+		}
+		return key
+	case "windows-server":
+		key := "windows-server " + buildOf(latest)
+		if strings.HasSuffix(cycle, "-sac") || strings.HasSuffix(cycle, "-ac") {
+			key += "-sac"
+		}
+		return key
+	}
+	return product + " " + cycle
+}
+
+// identify returns the name of a system's release, and its keys with the most exact one first.
+func identify(system *fleetv1.OperatingSystem) (name string, keys []string) {
+	major, rest, _ := strings.Cut(system.GetVersion(), ".")
+	minor, _, _ := strings.Cut(rest, ".")
+	majorMinor := major + "." + cmp.Or(minor, "0")
+	release := func(title, product, cycle string) (string, []string) {
+		return title + " " + cycle, []string{product + " " + cycle}
+	}
+
+	fullName := cmp.Or(system.GetPrettyName(), system.GetName())
+	if major == "" { // a rolling release, or Debian's testing
+		return fullName, nil
+	}
+
+	switch system.GetName() {
+	case "debian":
+		return release("Debian", "debian", major)
+	case "ubuntu":
+		return release("Ubuntu", "ubuntu", majorMinor)
+	case "almalinux":
+		return release("AlmaLinux", "almalinux", major)
+	case "rocky":
+		return release("Rocky Linux", "rocky-linux", major)
+	case "rhel":
+		return release("Red Hat Enterprise Linux", "rhel", major)
+	case "centos":
+		if strings.Contains(fullName, "Stream") {
+			return release("CentOS Stream", "centos-stream", major)
+		}
+		return release("CentOS", "centos", major)
+	case "fedora":
+		return release("Fedora", "fedora", major)
+	case "alpine":
+		return release("Alpine Linux", "alpine-linux", majorMinor)
+	case "opensuse-leap":
+		return release("openSUSE Leap", "opensuse", majorMinor)
+	case "sles":
+		return release("SUSE Linux Enterprise Server", "sles", majorMinor)
+	case "macos":
+		if major == "10" {
+			return release("macOS", "macos", majorMinor)
+		}
+		return release("macOS", "macos", major)
+	case "windows":
+		return strings.TrimPrefix(fullName, "Microsoft "), windowsKeys(fullName, buildOf(system.GetVersion()))
+	}
+	return fullName, nil
+}
+
+// windowsKeys takes a name such as "Windows 11 Pro 24H2". Windows' registry has it in English.
+func windowsKeys(name, build string) []string {
+	has := func(word string) bool { return strings.Contains(name, word) }
+	client := "windows " + build
+	server := "windows-server " + build
+	switch {
+	case has("Server 20"):
+		return []string{server, server + "-sac"}
+	case has("Server"):
+		return []string{server + "-sac"}
+	case has("LTS") && has("IoT"):
+		return []string{client + "-iot-lts", client + "-e-lts"}
+	case has("LTS"):
+		return []string{client + "-e-lts"}
+	case has(" Pro"), has(" Home"): // Pro Education ends with Pro
+		return []string{client + "-w", client}
+	case has(" Enterprise"), has(" Education"):
+		return []string{client + "-e", client}
+	}
+	return []string{client}
+}
+
+// buildOf returns the build number in a version such as "10.0.26100".
+func buildOf(version string) string {
+	if parts := strings.Split(version, "."); len(parts) >= 3 {
+		return parts[2]
+	}
+	return ""
+}
