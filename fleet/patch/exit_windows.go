@@ -1,7 +1,5 @@
 package patch
 
-import "fmt"
-
 // Exit codes of Windows Installer, which other installers and Chocolatey share, and
 // those of winget, from its AppInstallerErrors.h.
 const (
@@ -17,14 +15,6 @@ const (
 	wingetRestartNeeded       = 0x8A150109
 	wingetRestartBegun        = 0x8A15010B
 )
-
-// codeText writes an exit code as its documentation does.
-func codeText(code uint32) string {
-	if code > 0xffff {
-		return fmt.Sprintf("exit code 0x%08X", code)
-	}
-	return fmt.Sprint("exit code ", code)
-}
 
 // explain says what the exit code of a failure means, and what to do.
 func explain(code uint32) string {

@@ -1,7 +1,6 @@
 package patch
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"os"
@@ -10,6 +9,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"warren/fleet/internal/winpkg"
 	"warren/fleet/internal/wua"
 )
 
@@ -23,10 +23,7 @@ func thisHost() host {
 }
 
 func usualSources() sources {
-	// Without them the paths are on no drive, and are not trusted.
-	data, _ := windows.KnownFolderPath(windows.FOLDERID_ProgramData, 0)
-	programs, _ := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, 0)
-	return sources{web: &http.Client{}, chocolatey: cmp.Or(os.Getenv("ChocolateyInstall"), data+`\chocolatey`), apps: programs + `\WindowsApps`}
+	return sources{web: &http.Client{}, Folders: winpkg.UsualFolders()}
 }
 
 func newAgent() updateAgent { return &wua.Agent{} }

@@ -4,63 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"warren/fleet/internal/winpkg"
 )
-
-// choco gives Chocolatey's program; empty where the machine has none.
-func (from sources) choco() (string, error) {
-	return optionalProgram(filepath.Join(from.chocolatey, "choco.exe"))
-}
-
-// winget returns the newest App Installer's program, empty where the machine has none, and
-// the variables that it needs. The command winget is an alias that each user gets at
-// login, so SYSTEM lacks it. Started as a file, it finds its C++ runtime only by PATH.
-func (from sources) winget() (path string, env []string, err error) {
-	path, architecture := from.newestApp("Microsoft.DesktopAppInstaller", "", "winget.exe")
-	if path == "" {
-		return "", nil, nil
-	}
-	if library, _ := from.newestApp("Microsoft.VCLibs.140.00.UWPDesktop", architecture, "vcruntime140.dll"); library != "" {
-		if library, err = trustedProgram(library); err != nil {
-			return "", nil, err
-		}
-		env = []string{"PATH=" + filepath.Dir(library) + ";" + os.Getenv("PATH")}
-	}
-	path, err = trustedProgram(path)
-	return path, env, err
-}
-
-// newestApp finds a file in the newest version of one of Microsoft's packages, for one
-// architecture or, if that is empty, for any. path is empty where there is none.
-func (from sources) newestApp(name, only, file string) (path, architecture string) {
-	entries, _ := os.ReadDir(from.apps) // a server may have no such folder
-	var newest string
-	for _, e := range entries {
-		// NAME_VERSION_ARCHITECTURE_RESOURCE_PUBLISHER, of which the last is Microsoft's.
-		f := strings.Split(e.Name(), "_")
-		if len(f) != 5 || f[0] != name || only != "" && f[2] != only || f[4] != "8wekyb3d8bbwe" || compareDotted(f[1], newest) <= 0 {
-			continue
-		}
-		candidate := filepath.Join(from.apps, e.Name(), file)
-		if _, err := os.Stat(candidate); err == nil {
-			path = candidate
-			newest = f[1]
-			architecture = f[2]
-		}
-	}
-	return path, architecture
-}
-
-func optionalProgram(path string) (string, error) {
-	if _, err := os.Stat(path); err != nil {
-		return "", nil
-	}
-	return trustedProgram(path)
-}
 
 // installPackage never tries the second manager after the first: the same name may be
 // somebody else's program there.
@@ -79,13 +29,13 @@ func (s *setup) installPackage(ctx context.Context, p spec) (err error) {
 	}
 	var path string
 	if !forWinget {
-		if path, err = s.choco(); path != "" {
+		if path, err = s.Choco(); path != "" {
 			return s.chocoInstall(ctx, path, p)
 		}
 	}
 	if err == nil && !forChoco {
 		var env []string
-		if path, env, err = s.winget(); path != "" {
+		if path, env, err = s.Winget(); path != "" {
 			return s.wingetInstall(ctx, path, env, p)
 		}
 	}
@@ -119,7 +69,7 @@ func chocoVersion(ctx context.Context, path, name string) (string, error) {
 		code, err = execute(ctx, &out, path, args)
 	}
 	if err == nil && code != 0 {
-		err = fmt.Errorf("choco cannot list its packages (%s): %.300s", codeText(code), printable(out.String()))
+		err = fmt.Errorf("choco cannot list its packages (%s): %.300s", winpkg.CodeText(code), printable(out.String()))
 	}
 	for line := range strings.Lines(out.String()) {
 		if id, version, ok := strings.Cut(strings.TrimSpace(line), "|"); ok && strings.EqualFold(id, name) {
@@ -146,7 +96,7 @@ func (s *setup) chocoInstall(ctx context.Context, path string, p spec) error {
 		args += " --version " + p.version + " --allow-downgrade"
 	}
 	after, err := s.chocoChange(ctx, path, args, p.name, before)
-	if err == nil && (after == "" || p.version != "" && compareDotted(after, p.version) != 0) {
+	if err == nil && (after == "" || p.version != "" && winpkg.CompareDotted(after, p.version) != 0) {
 		return errors.New("choco did not install it: its output says why")
 	}
 	return err
@@ -158,7 +108,7 @@ func (s *setup) removePackage(ctx context.Context, name string) (its bool, _ err
 	if !isPackageID(name) {
 		return false, nil
 	}
-	path, err := s.choco()
+	path, err := s.Choco()
 	if path == "" {
 		return false, err
 	}
@@ -235,7 +185,7 @@ func declaresNoScope(ctx context.Context, path string, env []string, which strin
 // wingetLists reports whether id names an installed program. winget is not asked to remove one:
 // where there is no silent way, it starts one that waits for a person.
 func (s *setup) wingetLists(ctx context.Context, id string) bool {
-	path, env, _ := s.winget()
+	path, env, _ := s.Winget()
 	if path == "" || !isPackageID(id) || !strings.Contains(id, ".") {
 		return false
 	}

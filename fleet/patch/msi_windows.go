@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/fleet/internal/textfile"
+	"warren/fleet/internal/winpkg"
 	"warren/fleet/internal/winsys"
 	"warren/internal/disk"
 )
@@ -55,7 +56,7 @@ func (s *setup) installMSI(ctx context.Context, i installer) (err error) {
 	properties := map[string]string{}
 	switch have := installedVersion(p.code); {
 	case have == "":
-	case compareDotted(have, p.version) > 0:
+	case winpkg.CompareDotted(have, p.version) > 0:
 		return fmt.Errorf("it has %s %s, and %s is installed: remove that first", p.name, p.version, have)
 	default: // a minor upgrade, which keeps the product code
 		properties = map[string]string{"REINSTALL": "ALL", "REINSTALLMODE": "vomus"}
@@ -75,7 +76,7 @@ func (s *setup) installMSI(ctx context.Context, i installer) (err error) {
 // present says so if the product is installed in this version.
 func (s *setup) present(p product) bool {
 	have := installedVersion(p.code)
-	if have == "" || compareDotted(have, p.version) != 0 {
+	if have == "" || winpkg.CompareDotted(have, p.version) != 0 {
 		return false
 	}
 	s.say("%s %s is already installed.", p.name, p.version)
@@ -102,14 +103,14 @@ func (s *setup) recall(i installer) product {
 // repair, which any user may ask for, also after the file is gone.
 func (s *setup) obtain(ctx context.Context, i installer) (string, error) {
 	if i.sum == "" {
-		path, err := trustedFile(i.location, false)
-		switch _, exposed := errors.AsType[*exposedError](err); {
+		path, err := winpkg.TrustedFile(i.location, false)
+		switch _, exposed := errors.AsType[*winpkg.ExposedError](err); {
 		case exposed:
 			err = fmt.Errorf(`%w: add %sHASH to the path, or copy the file into C:\Windows\Temp as root`, err, pinMark)
 		case errors.Is(err, os.ErrNotExist):
 			err = errors.New("this machine has no such file: copy it there with warren cp")
 		}
-		if err != nil || onlyAdministrators(filepath.Dir(path), mayWrite) == nil {
+		if err != nil || winpkg.OnlyAdministrators(filepath.Dir(path), winpkg.MayWrite) == nil {
 			return path, err
 		}
 		i.location = path
@@ -130,26 +131,11 @@ func (s *setup) obtain(ctx context.Context, i installer) (string, error) {
 	return filepath.Join(dir, name), i.copyTo(ctx, s.web, filepath.Join(dir, name))
 }
 
-// systemTemp returns the temporary folder that newer versions of Windows keep for SYSTEM,
-// and makes it on older ones. Unlike Temp beside it, it is closed to users, and unlike
-// SYSTEM's profile it is outside System32, which 32-bit programs would not find.
-func systemTemp() (string, error) {
-	dir := winsys.SystemFile(`..\SystemTemp`)
-	access, err := winsys.Private("")
-	if err == nil {
-		err = windows.CreateDirectory(windows.StringToUTF16Ptr(dir), access)
-	}
-	if err != nil && !errors.Is(err, os.ErrExist) {
-		return "", &os.PathError{Op: "mkdir", Path: dir, Err: err}
-	}
-	return dir, nil
-}
-
 func (s *setup) scratchDir() (string, error) {
 	if s.scratch != "" {
 		return s.scratch, nil
 	}
-	temp, err := systemTemp()
+	temp, err := winpkg.SystemTemp()
 	if err == nil {
 		s.scratch, err = os.MkdirTemp(temp, "warren-software-")
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -133,17 +132,4 @@ func splitCommand(line string) (path, args string) {
 		}
 	}
 	return path, args
-}
-
-// compareDotted orders versions such as 1.10.2. Missing numbers count as 0.
-func compareDotted(a, b string) (order int) {
-	for order == 0 && a+b != "" {
-		var x, y string
-		x, a, _ = strings.Cut(a, ".")
-		y, b, _ = strings.Cut(b, ".")
-		m, _ := strconv.Atoi(x)
-		n, _ := strconv.Atoi(y)
-		order = cmp.Compare(m, n)
-	}
-	return order
 }

@@ -82,9 +82,6 @@ func TestHowAProgramIsRemoved(t *testing.T) {
 	if got := versions(all); got["Twin"] != "1, 2" || got["Loud"] != "-" {
 		t.Errorf("versions: %v", got)
 	}
-	if compareDotted("1.10", "1.9.9") <= 0 || compareDotted("1.2", "1.2.0") != 0 {
-		t.Error("versions are compared as text")
-	}
 }
 
 func TestADownloadHasToHaveItsHash(t *testing.T) {

@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
-	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/registry"
 
+	"warren/fleet/internal/winpkg"
 	"warren/fleet/internal/winsys"
 	"warren/fleet/inventory"
 	"warren/internal/retry"
@@ -24,8 +23,7 @@ import (
 // sources are where a Windows machine gets software from.
 type sources struct {
 	web *http.Client
-	// chocolatey is Chocolatey's folder, and apps that of the Store's apps.
-	chocolatey, apps string
+	winpkg.Folders
 }
 
 // setup is a run that installs or removes programs on Windows.
@@ -125,7 +123,7 @@ func (s *setup) runUninstaller(ctx context.Context, path, args string) error {
 	if filepath.Base(path) == path {
 		path = winsys.SystemFile(strings.TrimSuffix(strings.ToLower(path), ".exe") + ".exe")
 	}
-	path, err := trustedProgram(path)
+	path, err := winpkg.TrustedProgram(path)
 	if err == nil {
 		err = trustedArguments(args)
 	}
@@ -189,7 +187,7 @@ func (s *setup) transact(ctx context.Context, path, args string, env ...string) 
 				return ""
 			}
 		}
-		return "another installation is in progress (" + codeText(anotherInstallation) + ")"
+		return "another installation is in progress (" + winpkg.CodeText(anotherInstallation) + ")"
 	})
 	if waited != nil {
 		return code, orStopped(ctx, waited)
@@ -204,31 +202,23 @@ func (s *setup) judge(path string, code uint32, err error) error {
 	case err != nil, code == 0:
 		return err
 	case code == restartNeeded, code == wingetRestartNeeded:
-		s.say("%s has succeeded, and needs a restart to finish (%s): warren reboot does that.", name, codeText(code))
+		s.say("%s has succeeded, and needs a restart to finish (%s): warren reboot does that.", name, winpkg.CodeText(code))
 	case code == restartBegun, code == wingetRestartBegun:
-		s.say("%s has succeeded, and is restarting the machine of its own accord (%s).", name, codeText(code))
+		s.say("%s has succeeded, and is restarting the machine of its own accord (%s).", name, winpkg.CodeText(code))
 	default:
-		return fmt.Errorf("%s ended with %s: %s", name, codeText(code), explain(code))
+		return fmt.Errorf("%s ended with %s: %s", name, winpkg.CodeText(code), explain(code))
 	}
 	s.needsRestart = true
 	return nil
 }
 
-// execute passes args on as they are, since installers have their own rules for quotes.
-// The program starts in System32, where no user can have put a DLL. Chocolatey and many
-// uninstallers run files from a fixed path below TEMP, so no user can write there either.
+// execute runs a program as winpkg.Command prepares it, and returns its exit code.
 func execute(ctx context.Context, out io.Writer, path, args string, env ...string) (code uint32, _ error) {
-	temp, err := systemTemp()
+	cmd, err := winpkg.Command(ctx, out, path, args, env...)
 	if err != nil {
 		return 0, err
 	}
-	cmd := exec.CommandContext(ctx, path)
-	cmd.Env = slices.Concat(cmd.Environ(), env, []string{"TEMP=" + temp, "TMP=" + temp})
-	cmd.SysProcAttr = &windows.SysProcAttr{CmdLine: `"` + path + `" ` + args}
-	cmd.Dir = winsys.SystemFile("")
-	cmd.Stdout = out
-	cmd.Stderr = out
-	cmd.WaitDelay = 10 * time.Second
+
 	err = cmd.Run()
 	if cmd.ProcessState == nil || ctx.Err() != nil {
 		return 0, orStopped(ctx, fmt.Errorf("start %s: %w", path, err))

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/windows/registry"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/internal/winpkg"
 	"warren/fleet/inventory"
 	"warren/fleet/job"
 )
@@ -39,7 +40,7 @@ func newDesk(t *testing.T) *desk {
 		t.Skip("it installs programs, so it runs in a Wine prefix only")
 	}
 	dir := t.TempDir()
-	return &desk{t: t, dir: dir, wait: time.Minute, checkpoint: func([]byte) {}, sources: sources{chocolatey: dir + `\choco`, apps: dir + `\apps`}}
+	return &desk{t: t, dir: dir, wait: time.Minute, checkpoint: func([]byte) {}, sources: sources{Folders: winpkg.Folders{Chocolatey: dir + `\choco`, Apps: dir + `\apps`}}}
 }
 
 // want does an action. Its output and error together must have these words.
@@ -60,7 +61,7 @@ func (d *desk) want(name, arg, changes string, words ...string) {
 	if strings.Join(got, ", ") != changes || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(said.String(), w) }) {
 		d.t.Errorf("%s %s: changes %q, want %q; want %q in:\n%s", name, arg, got, changes, words, &said)
 	}
-	if left, _ := filepath.Glob(must(systemTemp()) + `\warren-software-*`); len(left) > 0 {
+	if left, _ := filepath.Glob(must(winpkg.SystemTemp()) + `\warren-software-*`); len(left) > 0 {
 		d.t.Errorf("%s is left", left)
 	}
 }
@@ -145,7 +146,7 @@ func TestInstallersStayOutOfTheCommonTemp(t *testing.T) {
 	}
 	d.want(Remove, "Copied", "Copied 2.0.0>", noError)
 
-	fake := newFakeProgram(d.chocolatey + `\choco.exe`)
+	fake := newFakeProgram(d.Chocolatey + `\choco.exe`)
 	d.want(Install, "7zip", "choco:7zip >2.0", noError)
 	if got := string(must(os.ReadFile(fake.file("temp")))); !strings.EqualFold(got, closed+" "+closed) {
 		t.Errorf("TEMP and TMP are %s", got)
@@ -206,7 +207,7 @@ func TestChangesAreReportedAfterAnInstallerHasRestartedTheMachine(t *testing.T) 
 
 func TestPackagesOfAFakeChocolatey(t *testing.T) {
 	d := newDesk(t)
-	fake := newFakeProgram(d.chocolatey + `\choco.exe`)
+	fake := newFakeProgram(d.Chocolatey + `\choco.exe`)
 	d.want(Install, "7zip", "choco:7zip >2.0", noError)
 	d.want(Install, "choco:7Zip|all|winget:A.B", "", "7Zip 2.0 is already installed", "install all: it is not the name", "has no winget")
 	d.want(Install, "7zip=1.5", "choco:7zip 2.0>1.5", noError)
@@ -216,7 +217,7 @@ func TestPackagesOfAFakeChocolatey(t *testing.T) {
 	d.want(Install, "nothing", "", "choco.exe ended with exit code 1")
 	const rest = " --yes --no-progress"
 	fake.wantCalls(t, "install 7zip"+rest, "upgrade 7zip --version 1.5 --allow-downgrade"+rest, "uninstall 7zip"+rest, "install nothing"+rest)
-	openToAll(d.chocolatey)
+	openToAll(d.Chocolatey)
 	d.want(Install, "7zip", "", "so SYSTEM does not run it")
 	fake.wantCalls(t)
 }
@@ -224,7 +225,7 @@ func TestPackagesOfAFakeChocolatey(t *testing.T) {
 func TestPackagesOfAFakeWinget(t *testing.T) {
 	d := newDesk(t)
 	at := func(version, publisher string) fakeProgram {
-		return newFakeProgram(d.apps + `\Microsoft.DesktopAppInstaller_` + version + "_x64__" + publisher + `\winget.exe`)
+		return newFakeProgram(d.Apps + `\Microsoft.DesktopAppInstaller_` + version + "_x64__" + publisher + `\winget.exe`)
 	}
 	at("1.9.0.0", "8wekyb3d8bbwe")
 	at("9.0.0.0", "stranger")
@@ -271,9 +272,9 @@ func TestFilesInAnUninstallersArgumentsAreChecked(t *testing.T) {
 
 func TestWingetFindsItsRuntimeLibraries(t *testing.T) {
 	d := newDesk(t)
-	fake := newFakeProgram(d.apps + `\Microsoft.DesktopAppInstaller_1.24.0.0_x64__8wekyb3d8bbwe\winget.exe`)
+	fake := newFakeProgram(d.Apps + `\Microsoft.DesktopAppInstaller_1.24.0.0_x64__8wekyb3d8bbwe\winget.exe`)
 	libraries := func(rest string) string {
-		dir := d.apps + `\Microsoft.VCLibs.140.00.UWPDesktop_` + rest
+		dir := d.Apps + `\Microsoft.VCLibs.140.00.UWPDesktop_` + rest
 		check(os.MkdirAll(dir, 0o700))
 		check(os.WriteFile(dir+`\vcruntime140.dll`, nil, 0o600))
 		return dir
@@ -294,7 +295,7 @@ func TestWingetFindsItsRuntimeLibraries(t *testing.T) {
 
 func TestWingetInstallsAPackageThatDeclaresNoScope(t *testing.T) {
 	d := newDesk(t)
-	fake := newFakeProgram(d.apps + `\Microsoft.DesktopAppInstaller_1.24.0.0_x64__8wekyb3d8bbwe\winget.exe`)
+	fake := newFakeProgram(d.Apps + `\Microsoft.DesktopAppInstaller_1.24.0.0_x64__8wekyb3d8bbwe\winget.exe`)
 	const which, rest = " --id A.B" + wingetQuery + " --version 2", " --silent --accept-package-agreements"
 	calls := []string{"install" + which + " --scope machine" + rest, "show" + which, "show" + which + " --scope user", "install" + which + rest}
 	for _, c := range []struct {

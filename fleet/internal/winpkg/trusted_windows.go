@@ -1,101 +1,48 @@
-package patch
+package winpkg
 
 import (
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
-	"golang.org/x/sys/windows/registry"
-
-	"warren/fleet/internal/winsys"
 )
 
 // Rights on files and folders.
 const (
 	// mayReplace lets somebody put another in its place, or in that of one inside it.
 	mayReplace = windows.DELETE | windows.WRITE_DAC | windows.WRITE_OWNER | windows.GENERIC_ALL | 0x40 // FILE_DELETE_CHILD
-	// mayWrite is to change a file, or to add to a folder.
-	mayWrite = windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.GENERIC_WRITE
+	// MayWrite is to change a file, or to add to a folder.
+	MayWrite = windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.GENERIC_WRITE
 
 	trustedInstaller = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464"
 )
 
-// exposedError is about a file through which a user could make SYSTEM run their code.
-type exposedError struct{ path, who string }
+// ExposedError is about a file through which a user could make SYSTEM run their code.
+type ExposedError struct{ Path, Who string }
 
-func (e *exposedError) Error() string {
-	return fmt.Sprintf("%s can change %s, so SYSTEM does not run it", e.who, e.path)
+func (e *ExposedError) Error() string {
+	return fmt.Sprintf("%s can change %s, so SYSTEM does not run it", e.Who, e.Path)
 }
 
-// trustedProgram is trustedFile for a program.
-func trustedProgram(path string) (string, error) {
-	path, err := trustedFile(path, true)
-	if _, exposed := errors.AsType[*exposedError](err); exposed {
+// TrustedProgram is TrustedFile for a program.
+func TrustedProgram(path string) (string, error) {
+	path, err := TrustedFile(path, true)
+	if _, exposed := errors.AsType[*ExposedError](err); exposed {
 		err = fmt.Errorf("%w: check the program, and close its folder to users or start it with warren run", err)
 	}
 	return path, err
 }
 
-// trustedArguments fails if a user can change or create what a program's arguments name,
-// such as the script of cmd or the library of rundll32. Variables count as cmd and
-// PowerShell would expand them.
-func trustedArguments(args string) error {
-	args, err := registry.ExpandString(regexp.MustCompile(`(?i)\$env:(\w+)|\$\{env:([^}]+)\}`).ReplaceAllString(args, "%${1}${2}%"))
-	if err != nil {
-		return fmt.Errorf("expand the variables in its arguments: %w", err)
-	}
-	for _, readings := range namedPaths(args) {
-		if err := trustedPath(readings); err != nil {
-			return fmt.Errorf("its uninstaller's arguments name a path that is not safe: %w: check it, and close it to users or start the uninstaller with warren run", err)
-		}
-	}
-	return nil
-}
-
-// trustedPath checks each reading of a path that exists. If the longest leads further
-// than those, it checks the folder in which what is missing could be created.
-func trustedPath(readings []string) error {
-	var path, found string
-	for _, path = range readings {
-		system := winsys.SystemFile("") // where the program starts
-		switch {
-		case strings.HasPrefix(path, `\\`):
-			return &exposedError{readings[len(readings)-1], "another machine"}
-		case path[0] == '\\':
-			path = filepath.VolumeName(system) + path
-		case path[0] == '.':
-			path = filepath.Join(system, path)
-		}
-		if info, err := os.Stat(path); err == nil {
-			if _, err := trustedFile(path, !info.IsDir()); err != nil {
-				return err
-			}
-			found = path
-		}
-	}
-	for path = filepath.Clean(path); len(path) > len(found); path = filepath.Dir(path) {
-		if _, err := os.Lstat(path); err == nil {
-			_, err = trustedFile(path, false)
-			return err
-		}
-		if path == filepath.Dir(path) {
-			return &exposedError{path, "whoever connects a drive"}
-		}
-	}
-	return nil
-}
-
-// trustedFile returns the path without links, if only administrators can change the file or
+// TrustedFile returns the path without links, if only administrators can change the file or
 // put another in its place. A program also loads what is beside it, so nobody else may
 // add to its folder.
-func trustedFile(path string, program bool) (string, error) {
+func TrustedFile(path string, program bool) (string, error) {
 	if len(filepath.VolumeName(path)) != len("C:") || !filepath.IsAbs(path) {
-		return "", &exposedError{path, "another machine or user"}
+		return "", &ExposedError{path, "another machine or user"}
 	}
 	final, err := finalPath(path)
 	if err != nil {
@@ -107,12 +54,12 @@ func trustedFile(path string, program bool) (string, error) {
 			rights := windows.ACCESS_MASK(mayReplace)
 			isRoot := at == filepath.Dir(at)
 			if depth == 0 || depth == 1 && program {
-				rights |= mayWrite
+				rights |= MayWrite
 			}
 			if isRoot {
 				rights &^= windows.DELETE // a drive cannot be renamed
 			}
-			if err := onlyAdministrators(at, rights); err != nil {
+			if err := OnlyAdministrators(at, rights); err != nil {
 				return "", err
 			}
 			if isRoot {
@@ -135,13 +82,13 @@ func finalPath(path string) (string, error) {
 	}
 	final := strings.TrimPrefix(windows.UTF16ToString(name), `\\?\`)
 	if len(filepath.VolumeName(final)) != len("C:") {
-		return "", &exposedError{path, "another machine"}
+		return "", &ExposedError{path, "another machine"}
 	}
 	return final, nil
 }
 
-// onlyAdministrators fails if anybody else owns a file or has one of the rights on it.
-func onlyAdministrators(path string, rights windows.ACCESS_MASK) error {
+// OnlyAdministrators fails if anybody else owns a file or has one of the rights on it.
+func OnlyAdministrators(path string, rights windows.ACCESS_MASK) error {
 	sd, err := windows.GetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
 		return &os.PathError{Op: "read the access list of", Path: path, Err: err}
@@ -149,7 +96,7 @@ func onlyAdministrators(path string, rights windows.ACCESS_MASK) error {
 	owner, _, _ := sd.Owner()
 	entries, _, _ := sd.DACL()
 	if owner == nil || entries == nil { // as on FAT
-		return &exposedError{path, "everybody"}
+		return &ExposedError{path, "everybody"}
 	}
 	holders := []*windows.SID{owner}
 	for i := range uint32(entries.AceCount) {
@@ -171,7 +118,7 @@ func onlyAdministrators(path string, rights windows.ACCESS_MASK) error {
 		if err != nil {
 			who = sid.String()
 		}
-		return &exposedError{path, who}
+		return &ExposedError{path, who}
 	}
 	return nil
 }

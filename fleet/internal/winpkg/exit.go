@@ -1,0 +1,11 @@
+package winpkg
+
+import "fmt"
+
+// CodeText writes an exit code as its documentation does.
+func CodeText(code uint32) string {
+	if code > 0xffff {
+		return fmt.Sprintf("exit code 0x%08X", code)
+	}
+	return fmt.Sprint("exit code ", code)
+}
