@@ -90,9 +90,14 @@ func customerCell(codes []string) string {
 
 // tableWithCustomers is table with the column of appendCustomerColumn, if the view has it.
 func (a *app) tableWithCustomers(view customerView, heading []string, rows, codes [][]string) error {
-	if !view.column {
-		return a.table(heading, rows)
-	}
-	table := appendCustomerColumn(heading, rows, codes)
+	table := view.withCustomers(heading, rows, codes)
 	return a.table(table[0], table[1:])
+}
+
+// withCustomers returns the heading and the rows of tableWithCustomers.
+func (v customerView) withCustomers(heading []string, rows, codes [][]string) [][]string {
+	if !v.column {
+		return append([][]string{heading}, rows...)
+	}
+	return appendCustomerColumn(heading, rows, codes)
 }

@@ -64,7 +64,7 @@ func TestUpdateHasTheCustomersOfItsMachines(t *testing.T) {
 	for name, label := range map[string]string{"web": "ACME", "shop": "globex", "hq": ""} {
 		pending.Machines = append(pending.Machines, &jobv1.MachinePatches{Record: &fleetv1.DeviceRecord{Name: name, Customer: label}})
 	}
-	if got := fmt.Sprint(customersByUpdate(pending)); got != "[[acme globex] []]" {
+	if got := fmt.Sprint(customersByUpdate(pending, pending.GetUpdates())); got != "[[acme globex] []]" {
 		t.Errorf("the customers are %s", got)
 	}
 }

@@ -18,6 +18,7 @@ type patchesJSON struct {
 	Updates   []patchJSON          `json:"updates"`
 	NoAccess  uint32               `json:"no_access"`
 	Undecided uint32               `json:"undecided"`
+	Programs  []programJSON        `json:"programs"`
 }
 
 // machinePatchesJSON has null for what is unknown.
@@ -39,6 +40,8 @@ type machinePatchesJSON struct {
 	OldKernels     uint32   `json:"old_kernels"`
 	HeldSecurity   []string `json:"held_security"`
 	Customer       string   `json:"customer,omitempty"`
+
+	Programs *machineProgramsJSON `json:"programs,omitempty"`
 }
 
 type patchJSON struct {
@@ -60,7 +63,8 @@ func newPatches(a *app) *cobra.Command {
 		Long: `Show which updates are waiting on which machines. The figures come from each
 machine's own package lists; CHECKED says when it last fetched the stalest of
 them. On Windows they come from the last search of Windows Update. A ? is
-unknown, and NOTE says why.
+unknown, and NOTE says why. PROGRAMS counts the outdated programs that winget and
+Chocolatey find on a Windows machine, and --by update lists them.
 
 SELECTOR is a device, tag:T, site:S, customer:C, a saved search or an expression.
 Without one, every machine that you have access to is shown. --customer narrows
@@ -89,9 +93,9 @@ either to one customer's machines.`,
 				return a.printJSON(patchesOf(r))
 			case len(r.GetMachines()) == 0:
 			case by == "machine":
-				err = a.tableWithCustomers(view, []string{"NAME", "STATE", "SECURITY", "OTHER", "CHECKED", "NOTE"}, dashed(machinePatchRows(r)), customersByMachine(r))
-			case len(r.GetUpdates()) > 0:
-				err = a.tableWithCustomers(view, []string{"PACKAGE", "INSTALLED", "AVAILABLE", "SECURITY", "URGENCY", "MACHINES"}, dashed(patchRows(r)), customersByUpdate(r))
+				err = a.printPatchesByMachine(view, r)
+			case len(r.GetUpdates())+len(r.GetPrograms()) > 0:
+				err = a.printPatchesByUpdate(view, r)
 			}
 			a.sumUpPatches(r)
 			return err
@@ -105,13 +109,13 @@ either to one customer's machines.`,
 }
 
 func patchesOf(r *jobv1.PendingPatches) patchesJSON {
-	out := patchesJSON{Machines: []machinePatchesJSON{}, Updates: []patchJSON{}, NoAccess: r.GetNoAccess(), Undecided: r.GetUndecided()}
+	out := patchesJSON{Machines: []machinePatchesJSON{}, Updates: []patchJSON{}, NoAccess: r.GetNoAccess(), Undecided: r.GetUndecided(), Programs: programsOf(r)}
 	for _, m := range r.GetMachines() {
 		j := machinePatchesJSON{
 			Device: m.GetRecord().GetName(), ID: m.GetRecord().GetId(), State: m.GetRecord().GetState(), OS: m.GetOs(), Unknown: m.GetUnknown(),
 			Checked: stamp(millis(m.GetListsTime())), Stale: m.GetStale(), RebootRequired: m.RebootRequired, LastSeen: stamp(millis(m.GetLastSeen())),
 			Unlisted: m.GetUnlisted(), SecurityReason: m.GetSecurityReason(), StalestSource: m.GetStalestSource(), OldKernels: m.GetOldKernels(),
-			HeldSecurity: nonNil(m.GetHeldSecurity()), Customer: m.GetRecord().GetCustomer(),
+			HeldSecurity: nonNil(m.GetHeldSecurity()), Customer: m.GetRecord().GetCustomer(), Programs: machineProgramsOf(m.GetPrograms()),
 		}
 		if m.GetUnknown() == "" {
 			j.Pending = new(m.GetPending())
@@ -121,7 +125,7 @@ func patchesOf(r *jobv1.PendingPatches) patchesJSON {
 		}
 		out.Machines = append(out.Machines, j)
 	}
-	customers := customersByUpdate(r)
+	customers := customersByUpdate(r, r.GetUpdates())
 	for i, p := range r.GetUpdates() {
 		out.Updates = append(out.Updates, patchJSON{p.GetName(), p.GetAvailable(), p.GetSecurity(), p.GetUrgency(), nonNil(p.GetInstalled()), nonNil(p.GetDevices()), customers[i]})
 	}
@@ -134,12 +138,12 @@ func customersByMachine(r *jobv1.PendingPatches) [][]string {
 }
 
 // customersByUpdate returns, for each update, the codes of the customers on whose machines it waits.
-func customersByUpdate(r *jobv1.PendingPatches) [][]string {
+func customersByUpdate(r *jobv1.PendingPatches, updates []*jobv1.Patch) [][]string {
 	labelByName := map[string]string{}
 	for _, m := range r.GetMachines() {
 		labelByName[m.GetRecord().GetName()] = m.GetRecord().GetCustomer()
 	}
-	return mapped(r.GetUpdates(), func(p *jobv1.Patch) []string {
+	return mapped(updates, func(p *jobv1.Patch) []string {
 		return customerCodes(mapped(p.GetDevices(), func(name string) string { return labelByName[name] })...)
 	})
 }
@@ -159,9 +163,9 @@ func machinePatchRows(r *jobv1.PendingPatches) (rows [][]string) {
 	return rows
 }
 
-func patchRows(r *jobv1.PendingPatches) (rows [][]string) {
+func patchRows(updates []*jobv1.Patch) (rows [][]string) {
 	const named = 3
-	for _, p := range r.GetUpdates() {
+	for _, p := range updates {
 		machines := strings.Join(p.GetDevices(), ", ")
 		if n := len(p.GetDevices()); n > named {
 			machines = fmt.Sprintf("%s and %d more", strings.Join(p.GetDevices()[:named], ", "), n-named)
@@ -199,6 +203,8 @@ func (a *app) sumUpPatches(r *jobv1.PendingPatches) {
 	tell("The package lists of %s are more than a week old, so more may be waiting.", machine.GetStale)
 	tell("The security updates of %s are unknown.", machine.GetSecurityUnknown)
 	tell("Old kernels pile up on %s; try: warren patches apply SELECTOR --remove-old-kernels", func(m machine) bool { return m.GetOldKernels() > 0 })
+	tell("Programs are outdated on %s; try: warren patches apply SELECTOR --programs", func(m machine) bool { return m.GetPrograms().GetOutdated() > 0 })
+	tell("The outdated programs of %s are unknown.", func(m machine) bool { return m.GetPrograms().GetUnknown() != "" })
 	tell("Only the first 500 updates of %s are listed.", func(m machine) bool { return m.GetUnlisted() > 0 })
 	if n := r.GetNoAccess(); n > 0 {
 		a.say("Left out for lack of access: %s.", count(uint64(n), "machine"))

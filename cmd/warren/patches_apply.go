@@ -55,7 +55,7 @@ func (f *patchFlags) work(cmd *cobra.Command, action *jobv1.Action) (*jobv1.Work
 
 func newPatchesApply(a *app) *cobra.Command {
 	var flags patchFlags
-	var security, removeOldKernels bool
+	var security, removeOldKernels, programs bool
 	var packages, hold []string
 	cmd := &cobra.Command{
 		Use:   "apply SELECTOR...",
@@ -65,9 +65,14 @@ a question, and configuration files that were changed are kept.
 
 With --every the job is a standing rule, and with --window, --canary and --rings
 it keeps to a maintenance window and goes in stages. With --reboot auto, a
-machine that needs a reboot is done only once it is back.`,
+machine that needs a reboot is done only once it is back.
+
+With --programs, Windows machines also update the programs that winget and
+Chocolatey find outdated. --package and --hold then take their IDs too, and
+--security narrows only the system's own updates.`,
 		Example: `  warren patches apply web-1
   warren patches apply web-1 --remove-old-kernels
+  warren patches apply tag:desk --programs --hold '*firefox*'
   warren patches apply tag:server --package openssl --canary 1
   warren patches apply tag:server --security --hold 'postgresql*' --reboot auto \
     --continuous --every '0 3 * * sun' --rings 10%,50% --stop-at 1 --name security`,
@@ -80,6 +85,9 @@ machine that needs a reboot is done only once it is back.`,
 			}
 			if removeOldKernels {
 				action.Options["remove-old-kernels"] = "true"
+			}
+			if programs {
+				action.Options["programs"] = "true"
 			}
 			if len(hold) > 0 {
 				action.Options["hold"] = strings.Join(hold, ",")
@@ -95,6 +103,7 @@ machine that needs a reboot is done only once it is back.`,
 	f := cmd.Flags()
 	f.BoolVar(&security, "security", false, "only security updates")
 	f.BoolVar(&removeOldKernels, "remove-old-kernels", false, "also remove the kernels that apt marks as removable, never the running one")
+	f.BoolVar(&programs, "programs", false, "on Windows, also update the outdated programs of winget and Chocolatey")
 	f.StringSliceVar(&packages, "package", nil, "only this `package`, as NAME or NAME=VERSION; repeatable")
 	f.StringSliceVar(&hold, "hold", nil, "leave packages that match this `pattern` as they are; repeatable")
 	a.completeFlag(cmd, "reboot", oneOf("auto", "never"))

@@ -85,6 +85,9 @@ const Newest = 17
 // release.
 const NewestWritten = ProvidersSince
 
+// ProgramUpdatesSince is the first format whose members take the option programs of patch.apply.
+const ProgramUpdatesSince = 17
+
 // SettingChangesSince is the first format whose audit records name thresholds and receivers.
 const SettingChangesSince = 16
 

@@ -233,6 +233,9 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 		if d.Work.GetAction().GetName() == patch.Apply && d.jobs.machine.View.BeforeKernelRemoval(t.ID) {
 			d.preview.TooOldForKernels = append(d.preview.TooOldForKernels, t.Name)
 		}
+		if patch.UpdatesPrograms(d.Work.GetAction()) && d.jobs.machine.View.BeforeProgramUpdates(t.ID) {
+			d.preview.TooOldForPrograms = append(d.preview.TooOldForPrograms, t.Name)
+		}
 	}
 	slices.SortStableFunc(d.preview.Targets, func(a, b *jobv1.Result) int { return strings.Compare(a.GetDevice(), b.GetDevice()) })
 	// The mesh depends on its controllers and a direct job on this machine, so they

@@ -25,6 +25,8 @@
 // Certificates are parsed with encoding/asn1, because crypto/x509 refuses serial
 // numbers, curves and extensions that servers use.
 //
-// The package changes nothing on the machine, and uses no network beyond having
-// Windows name the accounts of its domain.
+// The package changes nothing on the machine, and uses no network, with two exceptions on
+// Windows. Windows names the accounts of its domain. And every two days winget and
+// Chocolatey are asked for outdated programs, for at most four minutes each; they contact
+// their sources, and write their own caches and logs.
 package inventory

@@ -19,8 +19,8 @@ import (
 	"warren/fleet/inventory/internal/winfacts"
 )
 
-// windowsMachine answers from the registry, the system's libraries and WMI. It starts
-// no program, and reads none of the files of Linux, whose folders any user could make.
+// windowsMachine answers from the registry, the system's libraries and WMI. It starts no program
+// but winget and Chocolatey, and reads none of the files of Linux, whose folders any user could make.
 type windowsMachine struct {
 	// askingBitLocker tells that a private machine's question is still open.
 	askingBitLocker atomic.Bool
@@ -42,6 +42,7 @@ func (w *windowsMachine) ownSources(cfg Config) []*source {
 		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true},
 		{section: "packages", read: windowsPackages, every: 5 * time.Minute},
 		windowsUpdates(),
+		windowsPrograms(),
 		{section: "services", read: windowsServices, every: time.Minute, minor: true},
 		{section: "listeners", read: windowsListeners, every: time.Minute, minor: true},
 		{section: "accounts", read: windowsAccounts, every: time.Minute},

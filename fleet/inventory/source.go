@@ -21,6 +21,8 @@ type source struct {
 	// A costly source waits until the node has settled, and rests for a minute
 	// between readings. The changes of a minor one may be sent late.
 	costly, minor bool
+	// neverPending keeps the other sections' series and alerts from waiting for its first reading.
+	neverPending bool
 	// merge adds its part to the inventory; nil is proto.Merge.
 	merge func(inv, part *fleetv1.Inventory)
 
@@ -84,7 +86,9 @@ func (m machine) sources(cfg Config) []*source {
 	all := append(m.platform().ownSources(cfg), expiry,
 		&source{section: "backups", read: cfg.readOnHost(backups(cfg.Backups)), every: 5 * time.Minute, minor: true})
 	for _, s := range all {
-		s.unread = &fleetv1.UnreadSection{Section: s.section, Cause: pending, Reason: "the node has just started"}
+		if !s.neverPending {
+			s.unread = &fleetv1.UnreadSection{Section: s.section, Cause: pending, Reason: "the node has just started"}
+		}
 	}
 	return all
 }

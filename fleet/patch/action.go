@@ -112,8 +112,11 @@ var errInterrupted = errors.New("the job was interrupted, as by a loss of power:
 // withManager does work with the machine's package manager.
 func (r *run) withManager(ctx context.Context, work func(*run, context.Context) error) error {
 	const onlyWindows = `%s is for Windows: select only Windows machines, with 'device.os.name == "windows"'`
+	if r.request.updatePrograms && !r.leaveOutPrograms() {
+		return nil
+	}
 	for _, p := range r.request.packages {
-		if strings.HasPrefix(p.name, chocoPrefix) || strings.HasPrefix(p.name, wingetPrefix) {
+		if namesManager(p) {
 			return fmt.Errorf(onlyWindows, p.name)
 		}
 	}
@@ -187,19 +190,25 @@ func (r *run) compare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read what has changed: %w", err)
 	}
-	r.reportDifference(after)
+	r.reportAll(r.changesTo(after))
 	return nil
 }
 
-func (r *run) reportDifference(after map[string]string) {
+// changesTo returns what differs from the beginning of the run.
+func (r *run) changesTo(after map[string]string) (changes []change) {
 	all := maps.Clone(after)
 	maps.Copy(all, r.before)
-	var changes []change
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if c := (change{Name: name, Before: r.before[name], After: after[name]}); c.Before != c.After {
 			changes = append(changes, c)
-			r.report(c)
 		}
+	}
+	return changes
+}
+
+func (r *run) reportAll(changes []change) {
+	for _, c := range changes {
+		r.report(c)
 	}
 	r.keep(changes)
 }

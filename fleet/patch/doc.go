@@ -13,7 +13,8 @@
 // On Windows they drive the Windows Update Agent, and its word on each update is the
 // change. Software comes from MSIs, Chocolatey or winget there, and is removed by the
 // silent uninstaller that it has registered. A file runs only if its SHA-256 was
-// signed, or if only administrators can change it.
+// signed, or if only administrators can change it. With the option programs, patch.apply
+// goes on to update the programs that Chocolatey and winget list as outdated.
 //
 // Names and versions are checked against a short alphabet and passed as arguments,
 // which no shell interprets. The name of a program on Windows is only looked up.

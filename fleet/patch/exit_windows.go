@@ -37,6 +37,10 @@ func explain(code uint32) string {
 		return "it has no installer for all users of this machine; install its MSI"
 	case wingetNotFound:
 		return "winget has no package of this ID; IDs such as Mozilla.Firefox are case-sensitive"
+	case wingetNoUpgrade, 0x8A15008E, 0x8A150114:
+		return "winget's newer version does not fit the installed one; remove and install the program, or leave it out with --hold"
+	case 0x8A150011:
+		return "the download does not have the hash that winget knows; try again in a few days"
 	case 0x8A150101, 0x8A150103, 0x8A150111:
 		return "the program is in use; run the job again when it is closed"
 	case 0xC0000135:

@@ -41,6 +41,12 @@ func TestMain(m *testing.M) {
 	write("codes", rest)
 	code, _ := strconv.ParseUint(first, 0, 32)
 	switch {
+	case args[0] == "outdated", args[0] == "upgrade" && args[1] == "--source": // the file outdated has the outputs, between form feeds
+		output, later, hasLater := strings.Cut(read("outdated"), "\f")
+		fmt.Print(output)
+		if hasLater {
+			write("outdated", later)
+		}
 	case code != 0 && code != restartNeeded:
 	case isChoco && args[0] == "uninstall":
 		write("installed", "")

@@ -27,6 +27,8 @@ type host struct {
 	job string
 	// programs installs and removes software on Windows, and is nil elsewhere.
 	programs func(context.Context, *run) error
+	// withPrograms does patch.apply with the option programs on Windows, and is nil elsewhere.
+	withPrograms func(context.Context, *windowsUpdate) error
 }
 
 func (h host) path(name string) string { return filepath.Join(h.root, name) }

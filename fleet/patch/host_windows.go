@@ -17,9 +17,11 @@ import (
 const journalDir = ""
 
 func thisHost() host {
-	return host{root: wua.Folder(), privileged: windows.GetCurrentProcessToken().IsElevated(), programs: func(ctx context.Context, r *run) error {
-		return usualSources().change(ctx, r)
-	}}
+	return host{
+		root: wua.Folder(), privileged: windows.GetCurrentProcessToken().IsElevated(),
+		programs:     func(ctx context.Context, r *run) error { return usualSources().change(ctx, r) },
+		withPrograms: func(ctx context.Context, w *windowsUpdate) error { return usualSources().applyWithPrograms(ctx, w) },
+	}
 }
 
 func usualSources() sources {

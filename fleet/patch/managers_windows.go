@@ -139,21 +139,22 @@ func (s *setup) chocoChange(ctx context.Context, path, args, name, before string
 	return after, errors.Join(s.judge(path, code, err), unread)
 }
 
-// wingetQuery leaves out the Store, which needs a user's account.
-const wingetQuery = " --exact --source winget --accept-source-agreements --disable-interactivity"
+const (
+	wingetQuery    = " --exact" + winpkg.WingetSource
+	wingetSilently = " --silent --accept-package-agreements"
+)
 
 func (s *setup) wingetInstall(ctx context.Context, path string, env []string, p spec) error {
-	const silently = " --silent --accept-package-agreements"
 	which := " --id " + p.name + wingetQuery
 	keep := " --no-upgrade"
 	if p.version != "" {
 		which = which + " --version " + p.version
 		keep = ""
 	}
-	code, err := s.transact(ctx, path, "install"+which+keep+" --scope machine"+silently, env...)
+	code, err := s.transact(ctx, path, "install"+which+keep+" --scope machine"+wingetSilently, env...)
 	if err == nil && code == wingetNoInstaller && declaresNoScope(ctx, path, env, which) {
 		s.say("%s does not declare whether it installs for all users, so its installer decides.", p.name)
-		code, err = s.transact(ctx, path, "install"+which+keep+silently, env...)
+		code, err = s.transact(ctx, path, "install"+which+keep+wingetSilently, env...)
 	}
 	switch {
 	case err == nil && code == wingetInstalled:

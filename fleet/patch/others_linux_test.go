@@ -83,6 +83,22 @@ func TestApkWithAFake(t *testing.T) {
 	p.fails("software.remove vim(x64)", "does not run Windows")
 }
 
+func TestTheOptionProgramsLeavesOutOnlyProgramsOnLinux(t *testing.T) {
+	p := newPrivateRoot(t)
+	p.write("/lib/apk/db/installed", "P:musl\nV:1.2-r0\n\n")
+	p.programs["apk"] = `case "$*" in
+		*update) mkdir -p var/cache/apk; touch var/cache/apk/APKINDEX.1.tar.gz ;;
+		version*) printf 'Installed:   Available:\nmusl-1.2-r0   < 1.2-r1 \n' ;;
+		*--simulate) ;;
+		*upgrade*) sed -i s/1.2-r0/1.2-r1/ lib/apk/db/installed ;;
+		esac` // a fake
+
+	p.fails("patch.apply winget:Git.Git", "is for Windows")
+	p.ok("patch.apply winget:Git.Git choco:jq --programs=true")
+	p.says("does not run Windows")
+	p.ok("patch.apply --programs=true", "musl 1.2-r0>1.2-r1")
+}
+
 func TestTransactionsGetAScope(t *testing.T) {
 	p := newPrivateRoot(t)
 	p.write("/lib/apk/db/installed", "P:musl\nV:1-r0\n\n")
@@ -101,6 +117,7 @@ func TestCheck(t *testing.T) {
 		"patch.apply --reboot=always":        "auto or never",
 		"patch.apply --security=yes":         "true or false",
 		"patch.apply --remove-old-kernels=1": "true or false",
+		"patch.apply --programs=yes":         "true or false",
 		"patch.apply --notice=-1":            "24 hours",
 		"patch.apply --notice=90000":         "24 hours",
 		"patch.apply --hold=a,,b":            "not a package to hold",

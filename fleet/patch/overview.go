@@ -29,6 +29,7 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 	out := &jobv1.PendingPatches{Undecided: found.GetUndecided(), NoAccess: noAccess}
 	out.Machines = make([]*jobv1.MachinePatches, len(hits))
 	waiting := make([][]*fleetv1.PendingUpdate, len(hits))
+	outdated := make([][]*fleetv1.OutdatedProgram, len(hits))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i, hit := range hits {
@@ -36,7 +37,8 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 			inv := hit.GetSummary().GetInventory()
 			// A summary has neither the updates nor the reason why they are unknown, and only
 			// the first of those that are held back.
-			if u := inv.GetUpdates(); inv != nil && (u == nil || len(u.GetHeldSecurity()) > posture.MaxHeldNamed || byUpdate && u.GetPending() > 0) {
+			needsLists := byUpdate && (inv.GetUpdates().GetPending() > 0 || hasOutdatedPrograms(inv))
+			if u := inv.GetUpdates(); inv != nil && (u == nil || len(u.GetHeldSecurity()) > posture.MaxHeldNamed || needsLists) {
 				whole, err := read(ctx, &fleetv1.InventoryRequest{Node: hit.GetRecord().GetId(), WithoutPackages: true})
 				if err != nil {
 					return err
@@ -47,6 +49,7 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 			if byUpdate {
 				u := inv.GetUpdates()
 				waiting[i] = u.GetPackages()
+				outdated[i] = inv.GetPrograms().GetPrograms()
 				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(waiting[i])))
 			}
 			return nil
@@ -56,6 +59,7 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 		return nil, err
 	}
 	out.Updates = byVersion(out.GetMachines(), waiting)
+	out.Programs = programsByVersion(out.GetMachines(), outdated)
 	return out, nil
 }
 
@@ -105,6 +109,7 @@ func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Tim
 		return m
 	}
 	m.RebootRequired = inv.RebootRequired
+	m.Programs = countPrograms(inv, now)
 	u := inv.GetUpdates()
 	if u == nil {
 		m.Unknown = "it has not reported its updates"

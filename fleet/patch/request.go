@@ -31,6 +31,7 @@ type request struct {
 
 	security         bool
 	removeOldKernels bool
+	updatePrograms   bool
 	// hold are patterns of path.Match.
 	hold   []string
 	reboot bool
@@ -80,7 +81,7 @@ func names(packages []spec) (out []string) {
 }
 
 func parseApply(a *jobv1.Action) (r request, err error) {
-	if r, err = parseOptions(a, "security", "remove-old-kernels", "hold", "reboot", "notice"); err == nil {
+	if r, err = parseOptions(a, "security", "remove-old-kernels", "programs", "hold", "reboot", "notice"); err == nil {
 		r.packages, err = parsePackages(a.GetArgs())
 	}
 	return r, err
@@ -178,12 +179,13 @@ func parseOptions(a *jobv1.Action, known ...string) (request, error) {
 		}
 		value := a.GetOptions()[key]
 		switch key {
-		case "security", "remove-old-kernels":
+		case "security", "remove-old-kernels", "programs":
 			if value != "true" && value != "false" {
 				return r, fmt.Errorf("%s is true or false, not %.40q", key, value)
 			}
 			r.security = a.GetOptions()["security"] == "true"
 			r.removeOldKernels = a.GetOptions()["remove-old-kernels"] == "true"
+			r.updatePrograms = UpdatesPrograms(a)
 		case "reboot":
 			if r.reboot = value == "auto"; !r.reboot && value != "never" {
 				return r, fmt.Errorf("reboot is auto or never, not %.40q", value)

@@ -32,7 +32,7 @@ type setup struct {
 	sources
 	// scratch is a folder for administrators only, made on first use.
 	scratch string
-	// unlisted are changes to Chocolatey's own list, whose packages need not be programs.
+	// unlisted are changes to the managers' own lists, whose packages need not be programs.
 	unlisted     []change
 	needsRestart bool
 }
@@ -61,16 +61,30 @@ func (from sources) change(ctx context.Context, r *run) error {
 		default:
 			err = each(ctx, slices.Concat(names(r.request.packages), r.request.programs), s.uninstall)
 		}
-		after, unread := installedPrograms()
+		changes, unread := s.findChanges()
 		if unread == nil {
-			now := versions(after)
-			for _, c := range s.unlisted {
-				r.before[c.Name], now[c.Name] = c.Before, c.After
-			}
-			r.reportDifference(now)
+			r.reportAll(changes)
+		}
+		if len(changes) > 0 {
+			s.askForReading()
 		}
 		return s.needsRestart, errors.Join(err, unread)
 	})
+}
+
+// findChanges compares the installed programs with those before the run, and adds the unlisted changes.
+func (s *setup) findChanges() ([]change, error) {
+	after, err := installedPrograms()
+	if err != nil {
+		return nil, err
+	}
+
+	now := versions(after)
+	for _, c := range s.unlisted {
+		s.before[c.Name] = c.Before
+		now[c.Name] = c.After
+	}
+	return s.changesTo(now), nil
 }
 
 func each[T any](ctx context.Context, all []T, do func(context.Context, T) error) (err error) {

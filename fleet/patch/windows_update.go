@@ -31,6 +31,8 @@ type windowsUpdate struct {
 	*run
 	agent   updateAgent
 	changes []change
+	// programNeedsRestart tells that the installer of a program has asked for a restart.
+	programNeedsRestart bool
 }
 
 // onWindows does what an action's name says.
@@ -38,6 +40,8 @@ func (r *run) onWindows(ctx context.Context, agent updateAgent) error {
 	w := &windowsUpdate{run: r, agent: agent}
 	work := w.apply
 	switch name := r.call.GetName(); {
+	case r.request.updatePrograms:
+		work = func(ctx context.Context) error { return r.withPrograms(ctx, w) }
 	case r.call.Resumed != nil:
 		work = w.resume
 	case name == Undo:
@@ -51,12 +55,9 @@ func (r *run) onWindows(ctx context.Context, agent updateAgent) error {
 		defer release()
 		if err = w.awaitAgent(ctx); err == nil {
 			err = work(ctx)
-			for _, c := range w.changes { // at the end, since a run that is resumed tells them all
-				r.report(c)
-			}
-			r.keep(w.changes)
+			r.reportAll(w.changes) // at the end, since a run that is resumed tells them all
 		}
-		return agent.RebootRequired(), err
+		return agent.RebootRequired() || w.programNeedsRestart, err
 	})
 }
 
@@ -168,6 +169,9 @@ func (w *windowsUpdate) choose(missing []wua.Update) (chosen []wua.Update, err e
 			w.say("%s does not wait here.", p.name)
 		}
 	}
+	if slices.ContainsFunc(w.request.packages, namesManager) {
+		w.say("Programs are updated only with --programs.")
+	}
 	if len(held) > 0 {
 		w.say("Held back: %s.", list(held))
 	}
@@ -238,7 +242,12 @@ func (w *windowsUpdate) undo(ctx context.Context) (err error) {
 		return fmt.Errorf("job %.8s changed programs, whose installers Windows does not keep: use warren software install or remove", e.Job)
 	}
 	var removable []wua.Update
+	var programs []string
 	for _, c := range slices.Backward(e.Changes) {
+		if c.Update == "" {
+			programs = append(programs, c.Name)
+			continue
+		}
 		switch found, failed := w.agent.Installed(ctx, c.Update); {
 		case failed != nil:
 			return orStopped(ctx, failed)
@@ -254,6 +263,9 @@ func (w *windowsUpdate) undo(ctx context.Context) (err error) {
 		default:
 			removable = append(removable, found[0])
 		}
+	}
+	if len(programs) > 0 {
+		err = errors.Join(err, fmt.Errorf("programs are not undone (%s): install the versions that warren patches log lists with warren software install", list(programs)))
 	}
 	return errors.Join(err, w.transact(ctx, removable, true))
 }

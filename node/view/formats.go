@@ -276,6 +276,12 @@ func (c *Cache) BeforeKernelRemoval(id identity.NodeID) bool {
 	return !c.readsFormat(id, command.CustomersSince)
 }
 
+// BeforeProgramUpdates reports whether a member's reported format is too old for a job that updates
+// Windows programs.
+func (c *Cache) BeforeProgramUpdates(id identity.NodeID) bool {
+	return !c.readsFormat(id, command.ProgramUpdatesSince)
+}
+
 // BeforeLateRenewals reports whether a member's reported format is too old for the renewal of an
 // expired machine.
 func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {

@@ -32,6 +32,12 @@ it("shows the event log of Windows, and no shells", () => {
 	expect(accounts?.headers).not.toContain("Shell");
 });
 
+it("lists outdated programs apart from the updates", () => {
+	const git = { manager: "choco", id: "git", name: "<b>Git</b>", installed: "1", available: "2", pinned: true };
+	const sections = sectionsOf(create(InventorySchema, { programs: { programs: [git] } }), "", de, "de");
+	expect(sections.map((s) => [s.name, s.rows[0]?.cells])).toEqual([["programs", ["<b>Git</b>\nchoco:git", "1 → 2", "fixiert"]]]);
+});
+
 it("has a label for each section that a machine reads", () => {
 	const folder = new URL("../../../fleet/inventory/", import.meta.url);
 	const source = readdirSync(folder)

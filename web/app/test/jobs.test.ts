@@ -53,6 +53,7 @@ it.each<[Partial<Form>, object]>([
 	[{ kind: "service", names: "nginx, cron", serviceVerb: "disable" }, { name: "service.disable", args: ["nginx", "cron"] }],
 	[{ kind: "process", names: "812:Web Content" }, { name: "process.kill", args: ["812:Web Content"], options: { signal: "TERM" } }],
 	[{ kind: "patch", hold: "linux-* php" }, { name: "patch.apply", options: { "remove-old-kernels": "true", hold: "linux-*,php", reboot: "never" } }],
+	[{ kind: "patch", removeOldKernels: false, programs: true, names: "winget:Git.Git" }, { name: "patch.apply", args: ["winget:Git.Git"], options: { programs: "true", reboot: "never" } }],
 	[{ kind: "patch", removeOldKernels: false }, { name: "patch.apply", options: { reboot: "never" } }],
 ])("makes an action of %j", (form, action) => {
 	expect(spec(form).work?.what.value).toEqual({ $typeName: "warren.job.v1.Action", args: [], options: {}, ...action });

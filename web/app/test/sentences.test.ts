@@ -26,7 +26,7 @@ it("has German for each verdict of posture, each reason of an inventory and each
 });
 
 it("translates only what a node says", () => {
-	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "node/diagnostics", "feature/customers");
+	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "feature/customers");
 	const counted = /^(1|%d) [a-z ]+$/;
 	expect(Object.keys(sentences).filter((format) => !counted.test(format) && !format.split(verbs).every((part) => source.includes(part)))).toEqual([]);
 });

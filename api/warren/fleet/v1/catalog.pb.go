@@ -10,12 +10,11 @@
 package fleetv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -3015,53 +3014,50 @@ func file_warren_fleet_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_catalog_proto_rawDescData
 }
 
-var (
-	file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_warren_fleet_v1_catalog_proto_msgTypes  = make([]protoimpl.MessageInfo, 36)
-	file_warren_fleet_v1_catalog_proto_goTypes   = []any{
-		InventoryState(0),             // 0: warren.fleet.v1.InventoryState
-		(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
-		(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
-		(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
-		(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
-		(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
-		(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
-		(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
-		(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
-		(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
-		(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
-		(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
-		(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
-		(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
-		(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
-		(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
-		(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
-		(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
-		(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
-		(*SearchAlert)(nil),           // 19: warren.fleet.v1.SearchAlert
-		(*SavedSearchesRequest)(nil),  // 20: warren.fleet.v1.SavedSearchesRequest
-		(*SavedSearchesResponse)(nil), // 21: warren.fleet.v1.SavedSearchesResponse
-		(*SaveSearchRequest)(nil),     // 22: warren.fleet.v1.SaveSearchRequest
-		(*RemoveSearchRequest)(nil),   // 23: warren.fleet.v1.RemoveSearchRequest
-		(*CatalogCursor)(nil),         // 24: warren.fleet.v1.CatalogCursor
-		(*SummariesRequest)(nil),      // 25: warren.fleet.v1.SummariesRequest
-		(*SummariesResponse)(nil),     // 26: warren.fleet.v1.SummariesResponse
-		(*InventoryRequest)(nil),      // 27: warren.fleet.v1.InventoryRequest
-		(*InventoryResponse)(nil),     // 28: warren.fleet.v1.InventoryResponse
-		(*FindRequest)(nil),           // 29: warren.fleet.v1.FindRequest
-		(*FindResponse)(nil),          // 30: warren.fleet.v1.FindResponse
-		(*MatchRequest)(nil),          // 31: warren.fleet.v1.MatchRequest
-		(*MatchResponse)(nil),         // 32: warren.fleet.v1.MatchResponse
-		(*InstalledRequest)(nil),      // 33: warren.fleet.v1.InstalledRequest
-		(*InstalledResponse)(nil),     // 34: warren.fleet.v1.InstalledResponse
-		(*InstalledOn)(nil),           // 35: warren.fleet.v1.InstalledOn
-		nil,                           // 36: warren.fleet.v1.LatestReadings.ValuesEntry
-		(*Inventory)(nil),             // 37: warren.fleet.v1.Inventory
-		(*UnreadSection)(nil),         // 38: warren.fleet.v1.UnreadSection
-		(*Event)(nil),                 // 39: warren.fleet.v1.Event
-	}
-)
-
+var file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_warren_fleet_v1_catalog_proto_goTypes = []any{
+	(InventoryState)(0),           // 0: warren.fleet.v1.InventoryState
+	(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
+	(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
+	(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
+	(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
+	(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
+	(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
+	(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
+	(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
+	(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
+	(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
+	(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
+	(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
+	(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
+	(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
+	(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
+	(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
+	(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
+	(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
+	(*SearchAlert)(nil),           // 19: warren.fleet.v1.SearchAlert
+	(*SavedSearchesRequest)(nil),  // 20: warren.fleet.v1.SavedSearchesRequest
+	(*SavedSearchesResponse)(nil), // 21: warren.fleet.v1.SavedSearchesResponse
+	(*SaveSearchRequest)(nil),     // 22: warren.fleet.v1.SaveSearchRequest
+	(*RemoveSearchRequest)(nil),   // 23: warren.fleet.v1.RemoveSearchRequest
+	(*CatalogCursor)(nil),         // 24: warren.fleet.v1.CatalogCursor
+	(*SummariesRequest)(nil),      // 25: warren.fleet.v1.SummariesRequest
+	(*SummariesResponse)(nil),     // 26: warren.fleet.v1.SummariesResponse
+	(*InventoryRequest)(nil),      // 27: warren.fleet.v1.InventoryRequest
+	(*InventoryResponse)(nil),     // 28: warren.fleet.v1.InventoryResponse
+	(*FindRequest)(nil),           // 29: warren.fleet.v1.FindRequest
+	(*FindResponse)(nil),          // 30: warren.fleet.v1.FindResponse
+	(*MatchRequest)(nil),          // 31: warren.fleet.v1.MatchRequest
+	(*MatchResponse)(nil),         // 32: warren.fleet.v1.MatchResponse
+	(*InstalledRequest)(nil),      // 33: warren.fleet.v1.InstalledRequest
+	(*InstalledResponse)(nil),     // 34: warren.fleet.v1.InstalledResponse
+	(*InstalledOn)(nil),           // 35: warren.fleet.v1.InstalledOn
+	nil,                           // 36: warren.fleet.v1.LatestReadings.ValuesEntry
+	(*Inventory)(nil),             // 37: warren.fleet.v1.Inventory
+	(*UnreadSection)(nil),         // 38: warren.fleet.v1.UnreadSection
+	(*Event)(nil),                 // 39: warren.fleet.v1.Event
+}
 var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
 	9,  // 1: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount

@@ -132,9 +132,11 @@ type Inventory struct {
 	// Of a device in a device set.
 	Origin *Origin `protobuf:"bytes,30,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Where a sensor is: what a person has set, or else what it reports. It grants nothing.
-	Area          string          `protobuf:"bytes,31,opt,name=area,proto3" json:"area,omitempty"`
-	Sensor        *Sensor         `protobuf:"bytes,32,opt,name=sensor,proto3" json:"sensor,omitempty"`
-	Vm            *VirtualMachine `protobuf:"bytes,33,opt,name=vm,proto3" json:"vm,omitempty"`
+	Area   string          `protobuf:"bytes,31,opt,name=area,proto3" json:"area,omitempty"`
+	Sensor *Sensor         `protobuf:"bytes,32,opt,name=sensor,proto3" json:"sensor,omitempty"`
+	Vm     *VirtualMachine `protobuf:"bytes,33,opt,name=vm,proto3" json:"vm,omitempty"`
+	// Windows only; absent until they have been read. They are no part of updates.
+	Programs      *OutdatedPrograms `protobuf:"bytes,40,opt,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +398,13 @@ func (x *Inventory) GetSensor() *Sensor {
 func (x *Inventory) GetVm() *VirtualMachine {
 	if x != nil {
 		return x.Vm
+	}
+	return nil
+}
+
+func (x *Inventory) GetPrograms() *OutdatedPrograms {
+	if x != nil {
+		return x.Programs
 	}
 	return nil
 }
@@ -2197,6 +2206,174 @@ func (x *PendingUpdate) GetUrgency() string {
 	return ""
 }
 
+// OutdatedPrograms are the programs of which winget or Chocolatey has a newer version.
+type OutdatedPrograms struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 200.
+	Programs []*OutdatedProgram `protobuf:"bytes,1,rep,name=programs,proto3" json:"programs,omitempty"`
+	// How many are not pinned, and how many are.
+	Outdated uint32 `protobuf:"varint,2,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	Pinned   uint32 `protobuf:"varint,3,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	// When the managers were asked.
+	Time int64 `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
+	// Why more programs may be outdated, in English; empty where the list is complete.
+	Unknown       string `protobuf:"bytes,5,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutdatedPrograms) Reset() {
+	*x = OutdatedPrograms{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutdatedPrograms) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutdatedPrograms) ProtoMessage() {}
+
+func (x *OutdatedPrograms) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutdatedPrograms.ProtoReflect.Descriptor instead.
+func (*OutdatedPrograms) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *OutdatedPrograms) GetPrograms() []*OutdatedProgram {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
+}
+
+func (x *OutdatedPrograms) GetOutdated() uint32 {
+	if x != nil {
+		return x.Outdated
+	}
+	return 0
+}
+
+func (x *OutdatedPrograms) GetPinned() uint32 {
+	if x != nil {
+		return x.Pinned
+	}
+	return 0
+}
+
+func (x *OutdatedPrograms) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *OutdatedPrograms) GetUnknown() string {
+	if x != nil {
+		return x.Unknown
+	}
+	return ""
+}
+
+type OutdatedProgram struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "winget" or "choco".
+	Manager string `protobuf:"bytes,1,opt,name=manager,proto3" json:"manager,omitempty"`
+	// "Mozilla.Firefox". It ends with "…" where winget has cut it, as can the next three.
+	Id        string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Installed string `protobuf:"bytes,4,opt,name=installed,proto3" json:"installed,omitempty"`
+	Available string `protobuf:"bytes,5,opt,name=available,proto3" json:"available,omitempty"`
+	// Its manager leaves it out when it upgrades all programs.
+	Pinned        bool `protobuf:"varint,6,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutdatedProgram) Reset() {
+	*x = OutdatedProgram{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutdatedProgram) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutdatedProgram) ProtoMessage() {}
+
+func (x *OutdatedProgram) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutdatedProgram.ProtoReflect.Descriptor instead.
+func (*OutdatedProgram) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *OutdatedProgram) GetManager() string {
+	if x != nil {
+		return x.Manager
+	}
+	return ""
+}
+
+func (x *OutdatedProgram) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OutdatedProgram) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *OutdatedProgram) GetInstalled() string {
+	if x != nil {
+		return x.Installed
+	}
+	return ""
+}
+
+func (x *OutdatedProgram) GetAvailable() string {
+	if x != nil {
+		return x.Available
+	}
+	return ""
+}
+
+func (x *OutdatedProgram) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
 type SystemService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without ".service".
@@ -2210,7 +2387,7 @@ type SystemService struct {
 
 func (x *SystemService) Reset() {
 	*x = SystemService{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2399,7 @@ func (x *SystemService) String() string {
 func (*SystemService) ProtoMessage() {}
 
 func (x *SystemService) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2412,7 @@ func (x *SystemService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemService.ProtoReflect.Descriptor instead.
 func (*SystemService) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SystemService) GetName() string {
@@ -2268,7 +2445,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2457,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2470,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Listener) GetProtocol() string {
@@ -2343,7 +2520,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2532,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2545,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{24}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Account) GetName() string {
@@ -2412,7 +2589,7 @@ type Login struct {
 
 func (x *Login) Reset() {
 	*x = Login{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2601,7 @@ func (x *Login) String() string {
 func (*Login) ProtoMessage() {}
 
 func (x *Login) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2614,7 @@ func (x *Login) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Login.ProtoReflect.Descriptor instead.
 func (*Login) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{25}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Login) GetUser() string {
@@ -2486,7 +2663,7 @@ type Firewall struct {
 
 func (x *Firewall) Reset() {
 	*x = Firewall{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2675,7 @@ func (x *Firewall) String() string {
 func (*Firewall) ProtoMessage() {}
 
 func (x *Firewall) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2688,7 @@ func (x *Firewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Firewall.ProtoReflect.Descriptor instead.
 func (*Firewall) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{26}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Firewall) GetName() string {
@@ -2561,7 +2738,7 @@ type PasswordRules struct {
 
 func (x *PasswordRules) Reset() {
 	*x = PasswordRules{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2750,7 @@ func (x *PasswordRules) String() string {
 func (*PasswordRules) ProtoMessage() {}
 
 func (x *PasswordRules) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2763,7 @@ func (x *PasswordRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordRules.ProtoReflect.Descriptor instead.
 func (*PasswordRules) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{27}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PasswordRules) GetMinLength() uint32 {
@@ -2618,7 +2795,7 @@ type ScreenLockRules struct {
 
 func (x *ScreenLockRules) Reset() {
 	*x = ScreenLockRules{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2807,7 @@ func (x *ScreenLockRules) String() string {
 func (*ScreenLockRules) ProtoMessage() {}
 
 func (x *ScreenLockRules) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2820,7 @@ func (x *ScreenLockRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenLockRules.ProtoReflect.Descriptor instead.
 func (*ScreenLockRules) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{28}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ScreenLockRules) GetDesktop() string {
@@ -2686,7 +2863,7 @@ type Antivirus struct {
 
 func (x *Antivirus) Reset() {
 	*x = Antivirus{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2698,7 +2875,7 @@ func (x *Antivirus) String() string {
 func (*Antivirus) ProtoMessage() {}
 
 func (x *Antivirus) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2711,7 +2888,7 @@ func (x *Antivirus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Antivirus.ProtoReflect.Descriptor instead.
 func (*Antivirus) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{29}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Antivirus) GetName() string {
@@ -2778,7 +2955,7 @@ type LoggedEvent struct {
 
 func (x *LoggedEvent) Reset() {
 	*x = LoggedEvent{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2967,7 @@ func (x *LoggedEvent) String() string {
 func (*LoggedEvent) ProtoMessage() {}
 
 func (x *LoggedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2980,7 @@ func (x *LoggedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedEvent.ProtoReflect.Descriptor instead.
 func (*LoggedEvent) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{30}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LoggedEvent) GetTime() int64 {
@@ -2867,7 +3044,7 @@ type VirusFinding struct {
 
 func (x *VirusFinding) Reset() {
 	*x = VirusFinding{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +3056,7 @@ func (x *VirusFinding) String() string {
 func (*VirusFinding) ProtoMessage() {}
 
 func (x *VirusFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +3069,7 @@ func (x *VirusFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirusFinding.ProtoReflect.Descriptor instead.
 func (*VirusFinding) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{31}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VirusFinding) GetPath() string {
@@ -2927,7 +3104,7 @@ type WatchedCertificate struct {
 
 func (x *WatchedCertificate) Reset() {
 	*x = WatchedCertificate{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2939,7 +3116,7 @@ func (x *WatchedCertificate) String() string {
 func (*WatchedCertificate) ProtoMessage() {}
 
 func (x *WatchedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2952,7 +3129,7 @@ func (x *WatchedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchedCertificate.ProtoReflect.Descriptor instead.
 func (*WatchedCertificate) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{32}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchedCertificate) GetPath() string {
@@ -2987,7 +3164,7 @@ type WatchedBackup struct {
 
 func (x *WatchedBackup) Reset() {
 	*x = WatchedBackup{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2999,7 +3176,7 @@ func (x *WatchedBackup) String() string {
 func (*WatchedBackup) ProtoMessage() {}
 
 func (x *WatchedBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3012,7 +3189,7 @@ func (x *WatchedBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchedBackup.ProtoReflect.Descriptor instead.
 func (*WatchedBackup) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{33}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchedBackup) GetPath() string {
@@ -3052,7 +3229,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +3241,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3254,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{34}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Event) GetKind() string {
@@ -3130,7 +3307,7 @@ type GetSharingRequest struct {
 
 func (x *GetSharingRequest) Reset() {
 	*x = GetSharingRequest{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3142,7 +3319,7 @@ func (x *GetSharingRequest) String() string {
 func (*GetSharingRequest) ProtoMessage() {}
 
 func (x *GetSharingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3332,7 @@ func (x *GetSharingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSharingRequest.ProtoReflect.Descriptor instead.
 func (*GetSharingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{35}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{37}
 }
 
 type SetSharingRequest struct {
@@ -3167,7 +3344,7 @@ type SetSharingRequest struct {
 
 func (x *SetSharingRequest) Reset() {
 	*x = SetSharingRequest{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3356,7 @@ func (x *SetSharingRequest) String() string {
 func (*SetSharingRequest) ProtoMessage() {}
 
 func (x *SetSharingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3369,7 @@ func (x *SetSharingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharingRequest.ProtoReflect.Descriptor instead.
 func (*SetSharingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{36}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetSharingRequest) GetOn() bool {
@@ -3218,7 +3395,7 @@ type SharingStatus struct {
 
 func (x *SharingStatus) Reset() {
 	*x = SharingStatus{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3407,7 @@ func (x *SharingStatus) String() string {
 func (*SharingStatus) ProtoMessage() {}
 
 func (x *SharingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3420,7 @@ func (x *SharingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharingStatus.ProtoReflect.Descriptor instead.
 func (*SharingStatus) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{37}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SharingStatus) GetSharing() Sharing {
@@ -3285,7 +3462,7 @@ type SentInventory struct {
 
 func (x *SentInventory) Reset() {
 	*x = SentInventory{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3297,7 +3474,7 @@ func (x *SentInventory) String() string {
 func (*SentInventory) ProtoMessage() {}
 
 func (x *SentInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3310,7 +3487,7 @@ func (x *SentInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SentInventory.ProtoReflect.Descriptor instead.
 func (*SentInventory) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{38}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SentInventory) GetTime() int64 {
@@ -3331,7 +3508,7 @@ var File_warren_fleet_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\xd2\r\n" +
+	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\x91\x0e\n" +
 	"\tInventory\x122\n" +
 	"\asharing\x18\x01 \x01(\x0e2\x18.warren.fleet.v1.SharingR\asharing\x12#\n" +
 	"\ragent_version\x18\x02 \x01(\tR\fagentVersion\x120\n" +
@@ -3369,7 +3546,8 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x06origin\x18\x1e \x01(\v2\x17.warren.fleet.v1.OriginR\x06origin\x12\x12\n" +
 	"\x04area\x18\x1f \x01(\tR\x04area\x12/\n" +
 	"\x06sensor\x18  \x01(\v2\x17.warren.fleet.v1.SensorR\x06sensor\x12/\n" +
-	"\x02vm\x18! \x01(\v2\x1f.warren.fleet.v1.VirtualMachineR\x02vmB\x11\n" +
+	"\x02vm\x18! \x01(\v2\x1f.warren.fleet.v1.VirtualMachineR\x02vm\x12=\n" +
+	"\bprograms\x18( \x01(\v2!.warren.fleet.v1.OutdatedProgramsR\bprogramsB\x11\n" +
 	"\x0f_disk_encryptedB\x0e\n" +
 	"\f_screen_lockB\x12\n" +
 	"\x10_reboot_required\".\n" +
@@ -3548,7 +3726,20 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\tinstalled\x18\x02 \x01(\tR\tinstalled\x12\x1c\n" +
 	"\tavailable\x18\x03 \x01(\tR\tavailable\x12\x1a\n" +
 	"\bsecurity\x18\x04 \x01(\bR\bsecurity\x12\x18\n" +
-	"\aurgency\x18\x05 \x01(\tR\aurgency\"9\n" +
+	"\aurgency\x18\x05 \x01(\tR\aurgency\"\xb2\x01\n" +
+	"\x10OutdatedPrograms\x12<\n" +
+	"\bprograms\x18\x01 \x03(\v2 .warren.fleet.v1.OutdatedProgramR\bprograms\x12\x1a\n" +
+	"\boutdated\x18\x02 \x01(\rR\boutdated\x12\x16\n" +
+	"\x06pinned\x18\x03 \x01(\rR\x06pinned\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x18\n" +
+	"\aunknown\x18\x05 \x01(\tR\aunknown\"\xa3\x01\n" +
+	"\x0fOutdatedProgram\x12\x18\n" +
+	"\amanager\x18\x01 \x01(\tR\amanager\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n" +
+	"\tinstalled\x18\x04 \x01(\tR\tinstalled\x12\x1c\n" +
+	"\tavailable\x18\x05 \x01(\tR\tavailable\x12\x16\n" +
+	"\x06pinned\x18\x06 \x01(\bR\x06pinned\"9\n" +
 	"\rSystemService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\"\x8a\x01\n" +
@@ -3653,7 +3844,7 @@ func file_warren_fleet_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_warren_fleet_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_warren_fleet_v1_inventory_proto_goTypes = []any{
 	(Sharing)(0),               // 0: warren.fleet.v1.Sharing
 	(*Inventory)(nil),          // 1: warren.fleet.v1.Inventory
@@ -3678,26 +3869,28 @@ var file_warren_fleet_v1_inventory_proto_goTypes = []any{
 	(*InstalledPackage)(nil),   // 20: warren.fleet.v1.InstalledPackage
 	(*Updates)(nil),            // 21: warren.fleet.v1.Updates
 	(*PendingUpdate)(nil),      // 22: warren.fleet.v1.PendingUpdate
-	(*SystemService)(nil),      // 23: warren.fleet.v1.SystemService
-	(*Listener)(nil),           // 24: warren.fleet.v1.Listener
-	(*Account)(nil),            // 25: warren.fleet.v1.Account
-	(*Login)(nil),              // 26: warren.fleet.v1.Login
-	(*Firewall)(nil),           // 27: warren.fleet.v1.Firewall
-	(*PasswordRules)(nil),      // 28: warren.fleet.v1.PasswordRules
-	(*ScreenLockRules)(nil),    // 29: warren.fleet.v1.ScreenLockRules
-	(*Antivirus)(nil),          // 30: warren.fleet.v1.Antivirus
-	(*LoggedEvent)(nil),        // 31: warren.fleet.v1.LoggedEvent
-	(*VirusFinding)(nil),       // 32: warren.fleet.v1.VirusFinding
-	(*WatchedCertificate)(nil), // 33: warren.fleet.v1.WatchedCertificate
-	(*WatchedBackup)(nil),      // 34: warren.fleet.v1.WatchedBackup
-	(*Event)(nil),              // 35: warren.fleet.v1.Event
-	(*GetSharingRequest)(nil),  // 36: warren.fleet.v1.GetSharingRequest
-	(*SetSharingRequest)(nil),  // 37: warren.fleet.v1.SetSharingRequest
-	(*SharingStatus)(nil),      // 38: warren.fleet.v1.SharingStatus
-	(*SentInventory)(nil),      // 39: warren.fleet.v1.SentInventory
-	nil,                        // 40: warren.fleet.v1.Sensor.UnitsEntry
-	nil,                        // 41: warren.fleet.v1.Sensor.UsualEntry
-	nil,                        // 42: warren.fleet.v1.VirtualMachine.TagsEntry
+	(*OutdatedPrograms)(nil),   // 23: warren.fleet.v1.OutdatedPrograms
+	(*OutdatedProgram)(nil),    // 24: warren.fleet.v1.OutdatedProgram
+	(*SystemService)(nil),      // 25: warren.fleet.v1.SystemService
+	(*Listener)(nil),           // 26: warren.fleet.v1.Listener
+	(*Account)(nil),            // 27: warren.fleet.v1.Account
+	(*Login)(nil),              // 28: warren.fleet.v1.Login
+	(*Firewall)(nil),           // 29: warren.fleet.v1.Firewall
+	(*PasswordRules)(nil),      // 30: warren.fleet.v1.PasswordRules
+	(*ScreenLockRules)(nil),    // 31: warren.fleet.v1.ScreenLockRules
+	(*Antivirus)(nil),          // 32: warren.fleet.v1.Antivirus
+	(*LoggedEvent)(nil),        // 33: warren.fleet.v1.LoggedEvent
+	(*VirusFinding)(nil),       // 34: warren.fleet.v1.VirusFinding
+	(*WatchedCertificate)(nil), // 35: warren.fleet.v1.WatchedCertificate
+	(*WatchedBackup)(nil),      // 36: warren.fleet.v1.WatchedBackup
+	(*Event)(nil),              // 37: warren.fleet.v1.Event
+	(*GetSharingRequest)(nil),  // 38: warren.fleet.v1.GetSharingRequest
+	(*SetSharingRequest)(nil),  // 39: warren.fleet.v1.SetSharingRequest
+	(*SharingStatus)(nil),      // 40: warren.fleet.v1.SharingStatus
+	(*SentInventory)(nil),      // 41: warren.fleet.v1.SentInventory
+	nil,                        // 42: warren.fleet.v1.Sensor.UnitsEntry
+	nil,                        // 43: warren.fleet.v1.Sensor.UsualEntry
+	nil,                        // 44: warren.fleet.v1.VirtualMachine.TagsEntry
 }
 var file_warren_fleet_v1_inventory_proto_depIdxs = []int32{
 	0,  // 0: warren.fleet.v1.Inventory.sharing:type_name -> warren.fleet.v1.Sharing
@@ -3708,48 +3901,50 @@ var file_warren_fleet_v1_inventory_proto_depIdxs = []int32{
 	18, // 5: warren.fleet.v1.Inventory.interfaces:type_name -> warren.fleet.v1.NetworkInterface
 	20, // 6: warren.fleet.v1.Inventory.packages:type_name -> warren.fleet.v1.InstalledPackage
 	21, // 7: warren.fleet.v1.Inventory.updates:type_name -> warren.fleet.v1.Updates
-	23, // 8: warren.fleet.v1.Inventory.services:type_name -> warren.fleet.v1.SystemService
-	24, // 9: warren.fleet.v1.Inventory.listeners:type_name -> warren.fleet.v1.Listener
-	25, // 10: warren.fleet.v1.Inventory.accounts:type_name -> warren.fleet.v1.Account
-	26, // 11: warren.fleet.v1.Inventory.logins:type_name -> warren.fleet.v1.Login
-	27, // 12: warren.fleet.v1.Inventory.firewall:type_name -> warren.fleet.v1.Firewall
-	30, // 13: warren.fleet.v1.Inventory.antivirus:type_name -> warren.fleet.v1.Antivirus
-	33, // 14: warren.fleet.v1.Inventory.certificates:type_name -> warren.fleet.v1.WatchedCertificate
-	34, // 15: warren.fleet.v1.Inventory.backups:type_name -> warren.fleet.v1.WatchedBackup
+	25, // 8: warren.fleet.v1.Inventory.services:type_name -> warren.fleet.v1.SystemService
+	26, // 9: warren.fleet.v1.Inventory.listeners:type_name -> warren.fleet.v1.Listener
+	27, // 10: warren.fleet.v1.Inventory.accounts:type_name -> warren.fleet.v1.Account
+	28, // 11: warren.fleet.v1.Inventory.logins:type_name -> warren.fleet.v1.Login
+	29, // 12: warren.fleet.v1.Inventory.firewall:type_name -> warren.fleet.v1.Firewall
+	32, // 13: warren.fleet.v1.Inventory.antivirus:type_name -> warren.fleet.v1.Antivirus
+	35, // 14: warren.fleet.v1.Inventory.certificates:type_name -> warren.fleet.v1.WatchedCertificate
+	36, // 15: warren.fleet.v1.Inventory.backups:type_name -> warren.fleet.v1.WatchedBackup
 	12, // 16: warren.fleet.v1.Inventory.unread:type_name -> warren.fleet.v1.UnreadSection
-	28, // 17: warren.fleet.v1.Inventory.password_rules:type_name -> warren.fleet.v1.PasswordRules
-	29, // 18: warren.fleet.v1.Inventory.screen_lock_rules:type_name -> warren.fleet.v1.ScreenLockRules
-	31, // 19: warren.fleet.v1.Inventory.event_log:type_name -> warren.fleet.v1.LoggedEvent
+	30, // 17: warren.fleet.v1.Inventory.password_rules:type_name -> warren.fleet.v1.PasswordRules
+	31, // 18: warren.fleet.v1.Inventory.screen_lock_rules:type_name -> warren.fleet.v1.ScreenLockRules
+	33, // 19: warren.fleet.v1.Inventory.event_log:type_name -> warren.fleet.v1.LoggedEvent
 	7,  // 20: warren.fleet.v1.Inventory.equipment:type_name -> warren.fleet.v1.Equipment
 	2,  // 21: warren.fleet.v1.Inventory.origin:type_name -> warren.fleet.v1.Origin
 	3,  // 22: warren.fleet.v1.Inventory.sensor:type_name -> warren.fleet.v1.Sensor
 	6,  // 23: warren.fleet.v1.Inventory.vm:type_name -> warren.fleet.v1.VirtualMachine
-	5,  // 24: warren.fleet.v1.Sensor.settings:type_name -> warren.fleet.v1.Setting
-	40, // 25: warren.fleet.v1.Sensor.units:type_name -> warren.fleet.v1.Sensor.UnitsEntry
-	41, // 26: warren.fleet.v1.Sensor.usual:type_name -> warren.fleet.v1.Sensor.UsualEntry
-	42, // 27: warren.fleet.v1.VirtualMachine.tags:type_name -> warren.fleet.v1.VirtualMachine.TagsEntry
-	8,  // 28: warren.fleet.v1.Equipment.ports:type_name -> warren.fleet.v1.Port
-	9,  // 29: warren.fleet.v1.Equipment.neighbours:type_name -> warren.fleet.v1.Neighbour
-	10, // 30: warren.fleet.v1.Equipment.supplies:type_name -> warren.fleet.v1.Supply
-	11, // 31: warren.fleet.v1.Equipment.components:type_name -> warren.fleet.v1.Component
-	15, // 32: warren.fleet.v1.Hardware.memory_modules:type_name -> warren.fleet.v1.MemoryModule
-	20, // 33: warren.fleet.v1.PackageList.packages:type_name -> warren.fleet.v1.InstalledPackage
-	22, // 34: warren.fleet.v1.Updates.packages:type_name -> warren.fleet.v1.PendingUpdate
-	32, // 35: warren.fleet.v1.Antivirus.findings:type_name -> warren.fleet.v1.VirusFinding
-	0,  // 36: warren.fleet.v1.SharingStatus.sharing:type_name -> warren.fleet.v1.Sharing
-	1,  // 37: warren.fleet.v1.SharingStatus.preview:type_name -> warren.fleet.v1.Inventory
-	39, // 38: warren.fleet.v1.SharingStatus.sent:type_name -> warren.fleet.v1.SentInventory
-	1,  // 39: warren.fleet.v1.SentInventory.inventory:type_name -> warren.fleet.v1.Inventory
-	4,  // 40: warren.fleet.v1.Sensor.UsualEntry.value:type_name -> warren.fleet.v1.UsualRange
-	36, // 41: warren.fleet.v1.SharingService.GetSharing:input_type -> warren.fleet.v1.GetSharingRequest
-	37, // 42: warren.fleet.v1.SharingService.SetSharing:input_type -> warren.fleet.v1.SetSharingRequest
-	38, // 43: warren.fleet.v1.SharingService.GetSharing:output_type -> warren.fleet.v1.SharingStatus
-	38, // 44: warren.fleet.v1.SharingService.SetSharing:output_type -> warren.fleet.v1.SharingStatus
-	43, // [43:45] is the sub-list for method output_type
-	41, // [41:43] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	23, // 24: warren.fleet.v1.Inventory.programs:type_name -> warren.fleet.v1.OutdatedPrograms
+	5,  // 25: warren.fleet.v1.Sensor.settings:type_name -> warren.fleet.v1.Setting
+	42, // 26: warren.fleet.v1.Sensor.units:type_name -> warren.fleet.v1.Sensor.UnitsEntry
+	43, // 27: warren.fleet.v1.Sensor.usual:type_name -> warren.fleet.v1.Sensor.UsualEntry
+	44, // 28: warren.fleet.v1.VirtualMachine.tags:type_name -> warren.fleet.v1.VirtualMachine.TagsEntry
+	8,  // 29: warren.fleet.v1.Equipment.ports:type_name -> warren.fleet.v1.Port
+	9,  // 30: warren.fleet.v1.Equipment.neighbours:type_name -> warren.fleet.v1.Neighbour
+	10, // 31: warren.fleet.v1.Equipment.supplies:type_name -> warren.fleet.v1.Supply
+	11, // 32: warren.fleet.v1.Equipment.components:type_name -> warren.fleet.v1.Component
+	15, // 33: warren.fleet.v1.Hardware.memory_modules:type_name -> warren.fleet.v1.MemoryModule
+	20, // 34: warren.fleet.v1.PackageList.packages:type_name -> warren.fleet.v1.InstalledPackage
+	22, // 35: warren.fleet.v1.Updates.packages:type_name -> warren.fleet.v1.PendingUpdate
+	24, // 36: warren.fleet.v1.OutdatedPrograms.programs:type_name -> warren.fleet.v1.OutdatedProgram
+	34, // 37: warren.fleet.v1.Antivirus.findings:type_name -> warren.fleet.v1.VirusFinding
+	0,  // 38: warren.fleet.v1.SharingStatus.sharing:type_name -> warren.fleet.v1.Sharing
+	1,  // 39: warren.fleet.v1.SharingStatus.preview:type_name -> warren.fleet.v1.Inventory
+	41, // 40: warren.fleet.v1.SharingStatus.sent:type_name -> warren.fleet.v1.SentInventory
+	1,  // 41: warren.fleet.v1.SentInventory.inventory:type_name -> warren.fleet.v1.Inventory
+	4,  // 42: warren.fleet.v1.Sensor.UsualEntry.value:type_name -> warren.fleet.v1.UsualRange
+	38, // 43: warren.fleet.v1.SharingService.GetSharing:input_type -> warren.fleet.v1.GetSharingRequest
+	39, // 44: warren.fleet.v1.SharingService.SetSharing:input_type -> warren.fleet.v1.SetSharingRequest
+	40, // 45: warren.fleet.v1.SharingService.GetSharing:output_type -> warren.fleet.v1.SharingStatus
+	40, // 46: warren.fleet.v1.SharingService.SetSharing:output_type -> warren.fleet.v1.SharingStatus
+	45, // [45:47] is the sub-list for method output_type
+	43, // [43:45] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_inventory_proto_init() }
@@ -3760,15 +3955,15 @@ func file_warren_fleet_v1_inventory_proto_init() {
 	file_warren_fleet_v1_inventory_proto_msgTypes[0].OneofWrappers = []any{}
 	file_warren_fleet_v1_inventory_proto_msgTypes[4].OneofWrappers = []any{}
 	file_warren_fleet_v1_inventory_proto_msgTypes[9].OneofWrappers = []any{}
-	file_warren_fleet_v1_inventory_proto_msgTypes[27].OneofWrappers = []any{}
 	file_warren_fleet_v1_inventory_proto_msgTypes[29].OneofWrappers = []any{}
+	file_warren_fleet_v1_inventory_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_inventory_proto_rawDesc), len(file_warren_fleet_v1_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -437,8 +437,10 @@ type PreviewResponse struct {
 	Store bool `protobuf:"varint,9,opt,name=store,proto3" json:"store,omitempty"`
 	// The names of the targets whose warren may be too old for patch.apply's option remove-old-kernels.
 	TooOldForKernels []string `protobuf:"bytes,10,rep,name=too_old_for_kernels,json=tooOldForKernels,proto3" json:"too_old_for_kernels,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The names of the targets whose warren is too old for the option programs, if the job has it.
+	TooOldForPrograms []string `protobuf:"bytes,11,rep,name=too_old_for_programs,json=tooOldForPrograms,proto3" json:"too_old_for_programs,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *PreviewResponse) Reset() {
@@ -537,6 +539,13 @@ func (x *PreviewResponse) GetStore() bool {
 func (x *PreviewResponse) GetTooOldForKernels() []string {
 	if x != nil {
 		return x.TooOldForKernels
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetTooOldForPrograms() []string {
+	if x != nil {
+		return x.TooOldForPrograms
 	}
 	return nil
 }
@@ -1381,7 +1390,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\tagentless\x18\t \x01(\bR\tagentless\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf4\x02\n" +
 	"\x0fPreviewResponse\x12/\n" +
 	"\atargets\x18\x01 \x03(\v2\x15.warren.job.v1.ResultR\atargets\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x12\n" +
@@ -1395,7 +1404,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x05stops\x18\b \x01(\rR\x05stops\x12\x14\n" +
 	"\x05store\x18\t \x01(\bR\x05store\x12-\n" +
 	"\x13too_old_for_kernels\x18\n" +
-	" \x03(\tR\x10tooOldForKernels\"M\n" +
+	" \x03(\tR\x10tooOldForKernels\x12/\n" +
+	"\x14too_old_for_programs\x18\v \x03(\tR\x11tooOldForPrograms\"M\n" +
 	"\n" +
 	"RunRequest\x12'\n" +
 	"\x04spec\x18\x01 \x01(\v2\x13.warren.job.v1.SpecR\x04spec\x12\x16\n" +

@@ -96,8 +96,10 @@ type PendingPatches struct {
 	Updates []*Patch `protobuf:"bytes,2,rep,name=updates,proto3" json:"updates,omitempty"`
 	// Machines that are left out because the caller may not read them, and because a
 	// field of a search is unknown for them.
-	NoAccess      uint32 `protobuf:"varint,3,opt,name=no_access,json=noAccess,proto3" json:"no_access,omitempty"`
-	Undecided     uint32 `protobuf:"varint,4,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	NoAccess  uint32 `protobuf:"varint,3,opt,name=no_access,json=noAccess,proto3" json:"no_access,omitempty"`
+	Undecided uint32 `protobuf:"varint,4,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	// The outdated programs of Windows machines, by name and version. They are filled in with updates.
+	Programs      []*Patch `protobuf:"bytes,5,rep,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *PendingPatches) GetUndecided() uint32 {
 		return x.Undecided
 	}
 	return 0
+}
+
+func (x *PendingPatches) GetPrograms() []*Patch {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
 }
 
 // PatchCounts counts the machines of PendingPatches.
@@ -259,7 +268,9 @@ type MachinePatches struct {
 	// Kernels that patch.apply would remove with the option remove-old-kernels.
 	OldKernels uint32 `protobuf:"varint,14,opt,name=old_kernels,json=oldKernels,proto3" json:"old_kernels,omitempty"`
 	// Packages with a security update that the machine holds back, and does not count.
-	HeldSecurity  []string `protobuf:"bytes,15,rep,name=held_security,json=heldSecurity,proto3" json:"held_security,omitempty"`
+	HeldSecurity []string `protobuf:"bytes,15,rep,name=held_security,json=heldSecurity,proto3" json:"held_security,omitempty"`
+	// Without their list; absent unless the machine runs Windows. They are in no other count.
+	Programs      *v1.OutdatedPrograms `protobuf:"bytes,16,opt,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,6 +410,13 @@ func (x *MachinePatches) GetHeldSecurity() []string {
 	return nil
 }
 
+func (x *MachinePatches) GetPrograms() *v1.OutdatedPrograms {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
+}
+
 // Patch is one version of a package that machines wait for.
 type Patch struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -408,8 +426,11 @@ type Patch struct {
 	// "critical", "high", "medium", "low", or empty where unknown.
 	Urgency string `protobuf:"bytes,4,opt,name=urgency,proto3" json:"urgency,omitempty"`
 	// The versions that it replaces, and the names of the machines; both sorted.
-	Installed     []string `protobuf:"bytes,5,rep,name=installed,proto3" json:"installed,omitempty"`
-	Devices       []string `protobuf:"bytes,6,rep,name=devices,proto3" json:"devices,omitempty"`
+	Installed []string `protobuf:"bytes,5,rep,name=installed,proto3" json:"installed,omitempty"`
+	Devices   []string `protobuf:"bytes,6,rep,name=devices,proto3" json:"devices,omitempty"`
+	// What people call a program of Windows, whose name is "winget:ID" or "choco:NAME".
+	Program       string `protobuf:"bytes,7,opt,name=program,proto3" json:"program,omitempty"`
+	Pinned        bool   `protobuf:"varint,8,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +505,20 @@ func (x *Patch) GetDevices() []string {
 		return x.Devices
 	}
 	return nil
+}
+
+func (x *Patch) GetProgram() string {
+	if x != nil {
+		return x.Program
+	}
+	return ""
+}
+
+func (x *Patch) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
 }
 
 type PatchLogRequest struct {
@@ -696,21 +731,22 @@ var File_warren_job_v1_patch_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/job/v1/patch.proto\x12\rwarren.job.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x1awarren/job/v1/device.proto\"i\n" +
+	"\x19warren/job/v1/patch.proto\x12\rwarren.job.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x1fwarren/fleet/v1/inventory.proto\x1a\x1awarren/job/v1/device.proto\"i\n" +
 	"\x15PendingPatchesRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x18\n" +
 	"\aupdates\x18\x02 \x01(\bR\aupdates\x12\x1a\n" +
-	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"\xb6\x01\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"\xe8\x01\n" +
 	"\x0ePendingPatches\x129\n" +
 	"\bmachines\x18\x01 \x03(\v2\x1d.warren.job.v1.MachinePatchesR\bmachines\x12.\n" +
 	"\aupdates\x18\x02 \x03(\v2\x14.warren.job.v1.PatchR\aupdates\x12\x1b\n" +
 	"\tno_access\x18\x03 \x01(\rR\bnoAccess\x12\x1c\n" +
-	"\tundecided\x18\x04 \x01(\rR\tundecided\"\x8b\x01\n" +
+	"\tundecided\x18\x04 \x01(\rR\tundecided\x120\n" +
+	"\bprograms\x18\x05 \x03(\v2\x14.warren.job.v1.PatchR\bprograms\"\x8b\x01\n" +
 	"\vPatchCounts\x12\x1a\n" +
 	"\bmachines\x18\x01 \x01(\rR\bmachines\x12)\n" +
 	"\x10missing_security\x18\x02 \x01(\rR\x0fmissingSecurity\x12\x18\n" +
 	"\aunknown\x18\x03 \x01(\rR\aunknown\x12\x1b\n" +
-	"\tno_access\x18\x04 \x01(\rR\bnoAccess\"\x98\x04\n" +
+	"\tno_access\x18\x04 \x01(\rR\bnoAccess\"\xd7\x04\n" +
 	"\x0eMachinePatches\x125\n" +
 	"\x06record\x18\x01 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x12\x0e\n" +
 	"\x02os\x18\x02 \x01(\tR\x02os\x12\x18\n" +
@@ -729,15 +765,18 @@ const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\x0estalest_source\x18\r \x01(\tR\rstalestSource\x12\x1f\n" +
 	"\vold_kernels\x18\x0e \x01(\rR\n" +
 	"oldKernels\x12#\n" +
-	"\rheld_security\x18\x0f \x03(\tR\fheldSecurityB\x12\n" +
-	"\x10_reboot_required\"\xa7\x01\n" +
+	"\rheld_security\x18\x0f \x03(\tR\fheldSecurity\x12=\n" +
+	"\bprograms\x18\x10 \x01(\v2!.warren.fleet.v1.OutdatedProgramsR\bprogramsB\x12\n" +
+	"\x10_reboot_required\"\xd9\x01\n" +
 	"\x05Patch\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tavailable\x18\x02 \x01(\tR\tavailable\x12\x1a\n" +
 	"\bsecurity\x18\x03 \x01(\bR\bsecurity\x12\x18\n" +
 	"\aurgency\x18\x04 \x01(\tR\aurgency\x12\x1c\n" +
 	"\tinstalled\x18\x05 \x03(\tR\tinstalled\x12\x18\n" +
-	"\adevices\x18\x06 \x03(\tR\adevices\"U\n" +
+	"\adevices\x18\x06 \x03(\tR\adevices\x12\x18\n" +
+	"\aprogram\x18\a \x01(\tR\aprogram\x12\x16\n" +
+	"\x06pinned\x18\b \x01(\bR\x06pinned\"U\n" +
 	"\x0fPatchLogRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x10\n" +
@@ -781,25 +820,28 @@ var file_warren_job_v1_patch_proto_goTypes = []any{
 	(*PatchLog)(nil),              // 6: warren.job.v1.PatchLog
 	(*PatchRun)(nil),              // 7: warren.job.v1.PatchRun
 	(*v1.DeviceRecord)(nil),       // 8: warren.fleet.v1.DeviceRecord
-	(*Result)(nil),                // 9: warren.job.v1.Result
+	(*v1.OutdatedPrograms)(nil),   // 9: warren.fleet.v1.OutdatedPrograms
+	(*Result)(nil),                // 10: warren.job.v1.Result
 }
 var file_warren_job_v1_patch_proto_depIdxs = []int32{
-	3, // 0: warren.job.v1.PendingPatches.machines:type_name -> warren.job.v1.MachinePatches
-	4, // 1: warren.job.v1.PendingPatches.updates:type_name -> warren.job.v1.Patch
-	8, // 2: warren.job.v1.MachinePatches.record:type_name -> warren.fleet.v1.DeviceRecord
-	7, // 3: warren.job.v1.PatchLog.runs:type_name -> warren.job.v1.PatchRun
-	9, // 4: warren.job.v1.PatchRun.result:type_name -> warren.job.v1.Result
-	0, // 5: warren.job.v1.PatchService.Pending:input_type -> warren.job.v1.PendingPatchesRequest
-	0, // 6: warren.job.v1.PatchService.Count:input_type -> warren.job.v1.PendingPatchesRequest
-	5, // 7: warren.job.v1.PatchService.Log:input_type -> warren.job.v1.PatchLogRequest
-	1, // 8: warren.job.v1.PatchService.Pending:output_type -> warren.job.v1.PendingPatches
-	2, // 9: warren.job.v1.PatchService.Count:output_type -> warren.job.v1.PatchCounts
-	6, // 10: warren.job.v1.PatchService.Log:output_type -> warren.job.v1.PatchLog
-	8, // [8:11] is the sub-list for method output_type
-	5, // [5:8] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3,  // 0: warren.job.v1.PendingPatches.machines:type_name -> warren.job.v1.MachinePatches
+	4,  // 1: warren.job.v1.PendingPatches.updates:type_name -> warren.job.v1.Patch
+	4,  // 2: warren.job.v1.PendingPatches.programs:type_name -> warren.job.v1.Patch
+	8,  // 3: warren.job.v1.MachinePatches.record:type_name -> warren.fleet.v1.DeviceRecord
+	9,  // 4: warren.job.v1.MachinePatches.programs:type_name -> warren.fleet.v1.OutdatedPrograms
+	7,  // 5: warren.job.v1.PatchLog.runs:type_name -> warren.job.v1.PatchRun
+	10, // 6: warren.job.v1.PatchRun.result:type_name -> warren.job.v1.Result
+	0,  // 7: warren.job.v1.PatchService.Pending:input_type -> warren.job.v1.PendingPatchesRequest
+	0,  // 8: warren.job.v1.PatchService.Count:input_type -> warren.job.v1.PendingPatchesRequest
+	5,  // 9: warren.job.v1.PatchService.Log:input_type -> warren.job.v1.PatchLogRequest
+	1,  // 10: warren.job.v1.PatchService.Pending:output_type -> warren.job.v1.PendingPatches
+	2,  // 11: warren.job.v1.PatchService.Count:output_type -> warren.job.v1.PatchCounts
+	6,  // 12: warren.job.v1.PatchService.Log:output_type -> warren.job.v1.PatchLog
+	10, // [10:13] is the sub-list for method output_type
+	7,  // [7:10] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_patch_proto_init() }

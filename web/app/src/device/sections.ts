@@ -61,6 +61,7 @@ export function sectionsOf(i: Inventory, filter: string, t: Text, language: Lang
 			(u) => [u.name, u.installed === "" ? u.available : `${u.installed} → ${u.available}`, u.security ? w.security : ""],
 			(u) => u.security,
 		),
+		section("programs", [name, t.overview.version, state], i.programs?.programs, (p) => [`${p.name}\n${p.manager}:${p.id}`, `${p.installed} → ${p.available}`, p.pinned ? w.pinned : ""]),
 		section(
 			"event_log",
 			[w.message, w.latest, w.type],

@@ -158,6 +158,12 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 							<Machines names={shown.preview.tooOldForKernels} />
 						</Note>
 					)}
+					{shown.preview.tooOldForPrograms.length > 0 && (
+						<Note tone="warn">
+							<strong>{w.tooOldForPrograms}</strong>
+							<Machines names={shown.preview.tooOldForPrograms} />
+						</Note>
+					)}
 					{task.note && <Note>{task.note}</Note>}
 					{form.kind === "shutdown" && !task.agentless && <Note tone="warn">{w.shutdownWarning}</Note>}
 				</>

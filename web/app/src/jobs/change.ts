@@ -26,6 +26,7 @@ function workForm({ what, parameters, secrets }: Work): Partial<Form> {
 				properties: group === "software" ? Object.entries(o).map(([key, value]) => `${key}=${value}`).join("\n") : "",
 				securityOnly: o.security === "true",
 				removeOldKernels: o["remove-old-kernels"] === "true",
+				programs: o.programs === "true",
 				hold: o.hold ?? "",
 				reboot: o.reboot === "auto",
 				delayMinutes: o.delay === undefined ? "" : String(Number(o.delay) / 60),

@@ -116,6 +116,7 @@ export function WhatFields(props: Props & { windows: boolean; hasMachines: boole
 					</div>
 					<Check label={w.securityOnly} checked={form.securityOnly} set={(securityOnly) => set({ securityOnly })} />
 					<Check label={w.removeOldKernels} checked={form.removeOldKernels} set={(removeOldKernels) => set({ removeOldKernels })} />
+					<Check label={w.updatePrograms} checked={form.programs} set={(programs) => set({ programs })} />
 					<Check label={w.rebootIfNeeded} checked={form.reboot} set={(reboot) => set({ reboot })} />
 				</>
 			)}

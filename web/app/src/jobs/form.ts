@@ -47,6 +47,8 @@ export const blank = {
 	force: false,
 	securityOnly: false,
 	removeOldKernels: true,
+	/** Of patches: winget and Chocolatey update their programs too. */
+	programs: false,
 	hold: "",
 	reboot: false,
 	/** A sensor's settings, or a virtual machine's tags. */
@@ -145,6 +147,7 @@ function whatOf(f: Form): MessageInitShape<typeof WorkSchema>["what"] {
 			return action("patch.apply", wordsOf(f.names), {
 				security: f.securityOnly && "true",
 				"remove-old-kernels": f.removeOldKernels && "true",
+				programs: f.programs && "true",
 				hold: wordsOf(f.hold).join(),
 				reboot: f.reboot ? "auto" : "never",
 			});

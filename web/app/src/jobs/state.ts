@@ -34,12 +34,12 @@ export const isLasting = (job: Job): boolean => job.scope.length > 0 || Boolean(
 
 /** The action patch.apply as a sentence. It is undefined where the action has an option that the sentence would leave out. */
 export function patchSentence(names: string[], options: Record<string, string>, { patchWords: w }: Pick<JobText, "patchWords">): string | undefined {
-	const { security = "", hold = "", reboot, "remove-old-kernels": kernels = "", ...others } = options;
-	const areSwitchesPlain = [security, kernels].every((value) => value === "" || value === "true");
+	const { security = "", hold = "", reboot, "remove-old-kernels": kernels = "", programs = "", ...others } = options;
+	const areSwitchesPlain = [security, kernels, programs].every((value) => value === "" || value === "true");
 	if (Object.keys(others).length > 0 || !areSwitchesPlain || (reboot !== "never" && reboot !== "auto")) {
 		return undefined;
 	}
-	return [w.install(security === "true", names.join(", ")), hold && w.hold(hold), kernels && w.kernels, w.reboots[reboot]].filter(Boolean).join(", ");
+	return [w.install(security === "true", names.join(", ")), hold && w.hold(hold), kernels && w.kernels, programs && w.programs, w.reboots[reboot]].filter(Boolean).join(", ");
 }
 
 /** patchSentence for a job's summary, unless that is quoted or cut. */

@@ -134,6 +134,17 @@ const inventory = {
 	"%s has more than %d files; watch a file that each backup writes": "$1 hat mehr als $2 Dateien. Überwachen Sie eine Datei, die jede Sicherung schreibt",
 	"it has not reported yet": "Das Gerät hat noch nichts gemeldet",
 	"it has not reported its updates": "Das Gerät hat seine Updates nicht gemeldet",
+	"not reported yet; if that lasts, upgrade warren on the machine and on the controllers": "Noch nicht gemeldet. Bleibt das so, aktualisieren Sie warren auf dem Gerät und den Controllern",
+	"the last check is more than a week old; see whether the machine is online": "Die letzte Prüfung ist über eine Woche her. Prüfen Sie, ob das Gerät online ist",
+	"only the service can check programs; run warren install --now": "Nur der Dienst kann Programme prüfen. Führen Sie warren install --now aus",
+	"neither winget nor Chocolatey is installed; install one of them": "Weder winget noch Chocolatey ist installiert. Installieren Sie eines davon",
+	"only Chocolatey's packages are checked; install winget for the other programs": "Nur die Pakete von Chocolatey werden geprüft. Installieren Sie winget für die übrigen Programme",
+	"Chocolatey's sources lack %.120s; check them with choco source list": "In den Quellen von Chocolatey fehlt $1. Prüfen Sie sie mit choco source list",
+	"choco's list may be incomplete; run choco outdated on the machine. It says: %.120s": "Die Liste von choco ist vielleicht unvollständig. Führen Sie choco outdated auf dem Gerät aus. Die Meldung: $1",
+	"winget cannot use its source; check the machine's network and proxy. It says: %.120s": "winget kann seine Quelle nicht nutzen. Prüfen Sie Netzwerk und Proxy des Geräts. Die Meldung: $1",
+	"winget's list is incomplete or not understood; run winget upgrade on the machine, and update winget or warren":
+		"Die Liste von winget ist unvollständig oder unverständlich. Führen Sie winget upgrade auf dem Gerät aus, und aktualisieren Sie winget oder warren",
+	"%s cannot list the outdated programs (%s); run it on the machine as root to see why": "$1 kann die veralteten Programme nicht auflisten ($2). Führen Sie es auf dem Gerät als root aus, um den Grund zu sehen",
 };
 
 /** Health checks that fail. Of node/diagnostics. */

@@ -1,7 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { useRunnable } from "../../api/jobs";
 import { hardwareFacts, systemFacts } from "../../device/facts";
-import { type Row, type Section, sectionsOf } from "../../device/sections";
+import { isWindows, type Row, type Section, sectionsOf } from "../../device/sections";
 import type { Inventory } from "../../gen/inventory_pb";
 import { useTask } from "../../jobs/Act";
 import { useLanguage } from "../../lib/settings";
@@ -27,6 +27,13 @@ export function InventoryView({ device, inventory, reported }: { device: string;
 	const serviceMenu = (service: string): ReactElement => <ServiceMenu device={device} service={service} open={open} />;
 	const whole = filter.trim() === "";
 	const lists = Number(inventory.updates?.listsTime ?? 0);
+	const { programs } = inventory;
+	const programCount = programs?.unknown === "" ? String(programs.outdated) : [t.state.unknown, inLanguage(programs?.unknown ?? "")].filter(Boolean).join(": ");
+	const programState = (
+		<span>
+			<Name className="whole">{programCount}</Name> {Number(programs?.time) > 0 && <>(<Time ms={Number(programs?.time)} />)</>}
+		</span>
+	);
 	return (
 		<div className="stack">
 			<div className="bar">
@@ -39,7 +46,7 @@ export function InventoryView({ device, inventory, reported }: { device: string;
 				{whole && (
 					<>
 						<Card title={t.common.system}>
-							<Facts list={[...systemFacts(inventory, t), [w.lists, lists > 0 && <Time ms={lists} />]]} />
+							<Facts list={[...systemFacts(inventory, t), [w.lists, lists > 0 && <Time ms={lists} />], [w.sections.programs, isWindows(inventory) && programState]]} />
 						</Card>
 						<Card title={w.sections.hardware}>
 							<Facts list={hardwareFacts(inventory, t)} />

@@ -1,22 +1,17 @@
 import { Tabs } from "radix-ui";
-import { type ReactElement, type ReactNode, useMemo, useState } from "react";
-import { useCustomerLine, useCustomerNames } from "../../api/customers";
+import { type ReactElement, type ReactNode, useMemo } from "react";
+import { useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
-import { useRunnable } from "../../api/jobs";
 import { patches } from "../../api/patches";
 import { usePolled } from "../../api/polled";
 import { useDevices } from "../../api/queries";
 import type { Result } from "../../gen/device_pb";
 import type { MachinePatches, Patch, PendingPatches } from "../../gen/patch_pb";
-import { useTask } from "../../jobs/Act";
-import type { Task } from "../../jobs/JobDialog";
 import { Caveats, StateBadge, Warning } from "../../jobs/parts";
 import { stateWord, titleOf } from "../../jobs/state";
 import { useAct } from "../../lib/act";
 import { distinctCustomers, useCustomer, useCustomerSelector } from "../../lib/customer";
 import { download } from "../../lib/download";
-import { Haystack } from "../../lib/filter";
-import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
 import { changeQuery, go, href, useRoute } from "../../lib/router";
 import { useText } from "../../text";
@@ -26,15 +21,16 @@ import { Answer } from "../../ui/Answer";
 import { Chip } from "../../ui/Chip";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
-import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Search, Time } from "../../ui/parts";
+import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Time } from "../../ui/parts";
 import { TabList } from "../../ui/TabList";
-import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import type { Column } from "../../ui/VirtualTable";
 import { useWorkText } from "../../work/text";
-import { groupOf } from "./group";
+import { Choice, type Row } from "./Choice";
+import { ByProgram, ProgramCount } from "./Programs";
 import { page } from "./page";
 import { useJobText } from "./text";
 
-const tabs = ["machines", "updates", "history"] as const;
+const tabs = ["machines", "updates", "programs", "history"] as const;
 
 export default function Patches({ args }: { args: string[] }): ReactElement {
 	const title = useTitle(page);
@@ -57,7 +53,7 @@ export default function Patches({ args }: { args: string[] }): ReactElement {
 					))}
 				</TabList>
 				<Tabs.Content value={tab} className="stack grow-col">
-					{tab === "history" ? <History /> : <Pending key={customer} updates={tab === "updates"} />}
+					{tab === "history" ? <History /> : <Pending key={customer} tab={tab} />}
 				</Tabs.Content>
 			</Tabs.Root>
 		</div>
@@ -66,7 +62,8 @@ export default function Patches({ args }: { args: string[] }): ReactElement {
 
 const mayMissSecurity = (m: MachinePatches): boolean => m.security + m.heldSecurity.length > 0 || m.securityUnknown || m.unknown !== "";
 
-function Pending({ updates }: { updates: boolean }): ReactElement {
+function Pending({ tab }: { tab: string }): ReactElement {
+	const updates = tab !== "machines";
 	const w = useJobText().patches;
 	const selector = useCustomerSelector();
 	const got = usePolled(["patches", updates, selector], (call) => patches.pending({ updates, selector }, call), { every: updates ? 60_000 : 15_000 });
@@ -77,18 +74,13 @@ function Pending({ updates }: { updates: boolean }): ReactElement {
 			{(pending) => (
 				<>
 					{pending.noAccess > 0 && <Note>{w.noAccess(pending.noAccess)}</Note>}
-					{updates ? <ByUpdate pending={pending} /> : <ByMachine machines={machines} securityOnly={securityOnly} />}
+					{tab === "machines" && <ByMachine machines={machines} securityOnly={securityOnly} />}
+					{tab === "updates" && <ByUpdate pending={pending} />}
+					{tab === "programs" && <ByProgram pending={pending} />}
 				</>
 			)}
 		</Answer>
 	);
-}
-
-/** What both tables have of a row. customers are labels. */
-interface Row {
-	id: string;
-	name: string;
-	customers: string[];
 }
 
 type MachineRow = MachinePatches & Row;
@@ -101,6 +93,8 @@ function ByMachine({ machines, securityOnly }: { machines: MachinePatches[]; sec
 	const rows = useMemo(() => machines.map((m) => ({ ...m, id: m.record?.id ?? "", name: m.record?.name ?? "", customers: distinctCustomers([m.record?.customer ?? ""]) })), [machines]);
 	const count = (m: MachineRow, n: number, look = ""): ReactNode => (m.unknown === "" ? <span className={n > 0 ? look : "dim"}>{n}</span> : "?");
 	const security = (m: MachineRow): ReactNode => (m.securityUnknown && m.security === 0 ? "?" : count(m, m.security, "attention warn"));
+	const hasWindows = machines.some((m) => m.programs);
+	const programs: Column<MachineRow> = { id: "programs", header: w.tabs.programs, value: (m) => m.programs?.outdated ?? -1, right: true, hide: "s", cell: (m) => <ProgramCount of={m} /> };
 	const columns: Column<MachineRow>[] = useMemo(
 		() => [
 			{ id: "security", header: w.security, value: (m) => m.security * 1e6 + m.pending, right: true, cell: security },
@@ -121,8 +115,9 @@ function ByMachine({ machines, securityOnly }: { machines: MachinePatches[]; sec
 			},
 			{ id: "os", header: t.common.system, value: (m) => m.os, hide: "m", cell: (m) => <Name>{m.os || "–"}</Name> },
 			{ id: "lists", header: w.lists, value: (m) => Number(m.listsTime), hide: "m", cell: (m) => <Time ms={Number(m.listsTime)} /> },
+			...(hasWindows ? [programs] : []),
 		],
-		[t, w],
+		[t, w, hasWindows],
 	);
 	return (
 		<Choice
@@ -177,101 +172,6 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 				})}
 				empty={<Empty icon={page.icon} title={doubtful > 0 || pending.machines.length === 0 ? w.noneKnown : w.none} />}
 			/>
-		</>
-	);
-}
-
-/** A table in which to select, and then to install. Without a selection, that is all rows that match the filter and are due. */
-function Choice<T extends Row>(props: {
-	rows: T[];
-	columns: Column<T>[];
-	sorted: string;
-	label: string;
-	link?: (row: T) => string;
-	words: (row: T) => string;
-	due: (row: T) => boolean;
-	task: (chosen: T[]) => Task;
-	empty: ReactNode;
-	chip?: ReactNode;
-}): ReactElement {
-	const t = useText();
-	const w = useJobText().patches;
-	const [filter, setFilter] = useState("");
-	const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
-	const [dialog, open] = useTask();
-	const nameOf = useCustomerNames();
-	const customerLine = useCustomerLine();
-	const code = useCustomer();
-	const members = useDevices().data;
-	const hasCustomers = code === "" && props.rows.some((r) => r.customers.length > 0);
-	const words = useMemo(() => new Haystack<T>((r) => [props.words(r), ...r.customers, ...r.customers.map(nameOf)].join("\n")), [t, nameOf]);
-	const keep = useMemo(() => words.matcher(filter), [words, filter]);
-	const chosen = props.rows.filter((r) => ids.has(r.id));
-	const wanted = chosen.length > 0 ? chosen : props.rows.filter((r) => keep(r) && props.due(r));
-	const install = (): void => {
-		const task = props.task(wanted);
-		if (chosen.length > 0) {
-			open(task);
-			return;
-		}
-
-		// Without a filter, today's packages are no limit for a later run.
-		const names = filter.trim() === "" ? "" : (task.form.names ?? "");
-		const group = names === "" ? groupOf(filter, code, members ?? [], nameOf) : undefined;
-		if (wanted.length === 0) {
-			open({ group, form: { ...task.form, when: "repeat" } });
-			return;
-		}
-		open({ selector: task.selector, group, form: { ...task.form, names } });
-	};
-	const columns = useMemo((): Column<T>[] => {
-		const toggle = (id: string): void => setIds(new Set(ids.has(id) ? [...ids].filter((other) => other !== id) : [...ids, id]));
-		const cell = (r: T): ReactNode => (
-			<span className="with-dot">
-				<input type="checkbox" className="choose" aria-label={t.edit.select(r.name)} checked={ids.has(r.id)} onChange={() => toggle(r.id)} />
-				{props.link ? (
-					<a className="name" href={props.link(r)}>
-						<Name>{r.name}</Name>
-					</a>
-				) : (
-					<Name>{r.name}</Name>
-				)}
-			</span>
-		);
-		const customer: Column<T> = {
-			id: "customer",
-			header: t.customers.one,
-			value: (r) => customerLine(r.customers).toLowerCase(),
-			cell: (r) => <Name>{customerLine(r.customers) || "–"}</Name>,
-		};
-		return [{ id: "name", header: t.common.name, value: (r) => r.name, cell }, ...(hasCustomers ? [customer] : []), ...props.columns];
-	}, [t, ids, props.columns, hasCustomers, customerLine]);
-	return (
-		<>
-			<div className="bar">
-				<Search value={filter} set={setFilter} label={w.filter} />
-				{props.chip}
-				{chosen.length > 0 && (
-					<Button look="plain" onClick={() => setIds(new Set())}>
-						{t.edit.none}
-					</Button>
-				)}
-				<Button look="main" icon={page.icon} disabled={useRunnable()?.size === 0} onClick={install}>
-					{chosen.length > 0 ? w.installChosen(chosen.length) : wanted.length === 0 ? w.schedule : w.installAll(wanted.length)}
-				</Button>
-			</div>
-			<section className="card fill">
-				<VirtualTable
-					rows={props.rows}
-					keep={keep}
-					columns={columns}
-					label={props.label}
-					narrow={useNarrow()}
-					sorted={{ id: props.sorted, desc: true }}
-					empty={props.rows.length === 0 ? props.empty : <Empty icon="search" title={t.common.noMatch} />}
-				/>
-			</section>
-			{dialog}
 		</>
 	);
 }

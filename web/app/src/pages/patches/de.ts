@@ -7,7 +7,7 @@ const onMachines = (n: number): string => `${n} ${n === 1 ? "Gerät" : "Geräten
 export const de: Words = {
 	patches: {
 		sub: "Welche Updates wo ausstehen und was installiert wurde.",
-		tabs: { machines: "Nach Gerät", updates: "Nach Update", history: "Verlauf" },
+		tabs: { machines: "Nach Gerät", updates: "Nach Update", programs: "Programme", history: "Verlauf" },
 		filter: "Filtern…",
 		security: "Sicherheit",
 		urgency: "Dringlichkeit",
@@ -26,6 +26,10 @@ export const de: Words = {
 		noMachines: "Keine Geräte",
 		none: "Es stehen keine Updates aus",
 		noneKnown: "Keine Updates bekannt",
+		programsUnknown: (n) => `Auf ${onMachines(n)} können weitere Programme veraltet sein.`,
+		oldestCheck: "Älteste Prüfung:",
+		noPrograms: "Kein Programm ist veraltet",
+		noWindows: "Nur Windows-Geräte melden Programme",
 		lastDays: "Die letzten 30 Tage",
 		noHistory: "In dieser Zeit hat kein Job Pakete geändert",
 	},

@@ -6,7 +6,7 @@ const machines = (n: number): string => `${n} machine${s(n)}`;
 export const en = {
 	patches: {
 		sub: "Which updates are waiting where, and what has been installed.",
-		tabs: { machines: "By machine", updates: "By update", history: "History" },
+		tabs: { machines: "By machine", updates: "By update", programs: "Programs", history: "History" },
 		filter: "Filter…",
 		security: "Security",
 		urgency: "Urgency",
@@ -25,6 +25,10 @@ export const en = {
 		noMachines: "No machines to show",
 		none: "No updates are waiting",
 		noneKnown: "No updates are known",
+		programsUnknown: (n: number) => `More programs may be outdated on ${machines(n)}.`,
+		oldestCheck: "Oldest check:",
+		noPrograms: "No program is outdated",
+		noWindows: "Only Windows machines report programs",
 		lastDays: "The last 30 days",
 		noHistory: "No job has changed packages in this time",
 	},

@@ -1,0 +1,31 @@
+package patch
+
+import (
+	"slices"
+	"strings"
+
+	jobv1 "warren/api/warren/job/v1"
+)
+
+// UpdatesPrograms reports whether an action is patch.apply with the option programs.
+func UpdatesPrograms(a *jobv1.Action) bool {
+	return a.GetName() == Apply && a.GetOptions()["programs"] == "true"
+}
+
+// namesManager reports whether a package is written as choco:NAME or winget:ID.
+func namesManager(p spec) bool {
+	return strings.HasPrefix(p.name, chocoPrefix) || strings.HasPrefix(p.name, wingetPrefix)
+}
+
+// leaveOutPrograms prepares a run with the option programs on a machine that does not run Windows.
+// It reports whether anything is left to do.
+func (r *run) leaveOutPrograms() (hasWork bool) {
+	r.say("This machine does not run Windows, so it has no programs of winget or Chocolatey.")
+	if len(r.request.packages) == 0 {
+		return true
+	}
+
+	// An empty list would mean all updates.
+	r.request.packages = slices.DeleteFunc(r.request.packages, namesManager)
+	return len(r.request.packages) > 0
+}
