@@ -225,3 +225,11 @@ func TestFirmwareAndDisks(t *testing.T) {
 	health, detail := nvmeReport(page).health()
 	equal(t, health+": "+detail, "failing: its reliability is degraded; media errors: 2; 91% of its rated life is used")
 }
+
+func TestOutdatedProgramsHoldUpNoOtherSection(t *testing.T) {
+	c := New(Config{Dir: t.TempDir(), Outbox: newestEntries{}})
+	c.sources = slices.DeleteFunc(c.sources, func(s *source) bool { return s.section != "programs" })
+	if len(c.sources) != 1 || !c.settled() || len(c.inventory().GetUnread()) > 0 {
+		t.Errorf("before the first reading, the inventory is %v", c.inventory())
+	}
+}
