@@ -184,6 +184,41 @@ async function device(s, page, german) {
 	await visible(page, "No job has changed packages");
 }
 
+/** The outdated programs of Windows machines, which a demo does not have. */
+async function programs(s, page) {
+	const time = BigInt(Date.now());
+	const unknown = "neither winget nor Chocolatey is installed; install one of them";
+	const machine = (name, programs) => ({ record: { id: name, name }, os: "Windows 11", listsTime: time, programs });
+	const program = (name, program, pinned) => ({ name, program, pinned, installed: ["2.43.0"], available: "2.47.1", devices: ["kiosk-1"] });
+	await fake(page, "patch", "PatchService/Pending", "PendingPatchesSchema", {
+		machines: [machine("kiosk-1", { time, outdated: 1, pinned: 1 }), machine("kiosk-2", { time, unknown })],
+		programs: [program("winget:Git.Git", "Git", false), program("choco:jq", hostile[2], true)],
+	});
+	await s.go(page, "#/patches/machines");
+	await page.reload();
+	await page.getByTitle(unknown).waitFor();
+	await s.show(page, "patches-windows");
+
+	await page.getByRole("tab", { name: "Programs" }).click();
+	await visible(page, `kiosk-2: ${unknown}`);
+	await s.show(page, "patches-programs");
+	await button(page, "Update all (1)").click();
+	await button(page, "Review").click();
+	await visible(page, "Install the updates of winget:Git.Git, include Windows programs, do not reboot");
+	await dismiss(page);
+
+	await fake(page, "catalog", "SearchService/Describe", "DescribeResponseSchema", (described) => {
+		const git = { $typeName: "warren.fleet.v1.OutdatedProgram", manager: "winget", id: "Git.Git", name: "Git", installed: "2.43.0", available: "2.47.1", pinned: false };
+		described.inventory.os.name = "windows";
+		described.inventory.programs = { $typeName: "warren.fleet.v1.OutdatedPrograms", programs: [git], outdated: 1, pinned: 0, time, unknown: "" };
+		return described;
+	});
+	await s.go(page, "#/devices/kiosk-1/inventory");
+	await visible(page, "winget:Git.Git");
+	await s.show(page, "device-programs");
+	await page.unroute("**/*.SearchService/Describe");
+}
+
 /** What a demo is too small or too tidy for. */
 async function made(s, page) {
 	await fake(page, "catalog", "SearchService/Describe", "DescribeResponseSchema", (described) => {
@@ -208,6 +243,8 @@ async function made(s, page) {
 	await visible(page, "Runs on 2 devices");
 	await visible(page, "Install the updates of openssl");
 	await dismiss(page);
+
+	await programs(s, page);
 
 	const [alert] = JSON.parse(s.warren("alerts", "--json"));
 	const remedy = { id: "e".repeat(32), summary: "script renew-certificate" };
