@@ -11,6 +11,11 @@ func Pause(ctx context.Context, d time.Duration) bool { return PauseOrWake(ctx, 
 
 // PauseOrWake is Pause, which also ends when it can receive from wake.
 func PauseOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	// A timer that is already due crashes Go 1.26 in a synctest bubble under the race detector.
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+
 	select {
 	case <-ctx.Done():
 	case <-wake:
