@@ -190,7 +190,8 @@ func TestTheHandshakeSurvivesLossWithoutWaiting(t *testing.T) {
 	link := linktest.Bad()
 	onLink(t, link, 1, func(t *testing.T, p shapedPair) {
 		var times []time.Duration
-		for range 30 {
+		// Of fewer handshakes, a tenth can lose two packets by chance.
+		for range 200 {
 			began := time.Now()
 			c := dial(t, p.Pair, "echo")
 			times = append(times, time.Since(began))
