@@ -67,7 +67,9 @@ require (
 require (
 	github.com/aws/smithy-go/aws-http-auth v1.2.2
 	github.com/eclipse/paho.mqtt.golang v1.5.2
+	github.com/knqyf263/go-rpm-version v0.0.0-20260811110310-1815e1f1b790
 	github.com/mochi-mqtt/server/v2 v2.7.9
+	github.com/pandatix/go-cvss v0.6.4
 )
 
 require (

@@ -32,6 +32,7 @@ import (
 	"warren/feature/sessions"
 	"warren/feature/sites"
 	"warren/feature/snapshots"
+	"warren/feature/vulnerabilities"
 	"warren/node/host"
 )
 
@@ -107,6 +108,7 @@ func All() host.Features {
 			images.Feature(f.jobs.Packages()),
 			crisis.Feature(&f.jobs),
 			monitoringFeature,
+			vulnerabilities.Feature(storage),
 			customers.Feature(),
 			keys.Feature(),
 			browsersFeature,

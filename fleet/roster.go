@@ -22,6 +22,8 @@ const (
 	CustomerDocument  = "customer"  // a customerv1.Profile, under the customer's code
 
 	SearchAlertDocument    = "search-alert"    // a fleetv1.SearchAlert, under the name of its saved search
+	FeedsDocument          = "feeds"           // a fleetv1.FeedSettings
+	AcceptanceDocument     = "acceptance"      // a fleetv1.Acceptance
 	ThresholdsDocument     = "thresholds"      // a fleetv1.Adjustments
 	ReceiverSecretDocument = "receiver-secret" // what a placeholder in the receivers file stands for
 

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -55,8 +57,6 @@ type patchJSON struct {
 }
 
 func newPatches(a *app) *cobra.Command {
-	var by string
-	var customer *customerFilter
 	cmd := &cobra.Command{
 		Use:   "patches [SELECTOR...]",
 		Short: "Show which updates are waiting, and apply them",
@@ -72,40 +72,76 @@ either to one customer's machines.`,
 		Example: `  warren patches
   warren patches tag:server --by update
   warren patches tag:server --customer acme
-  warren patches apply tag:server --security`,
+  warren patches apply tag:server --security
+  warren patches vulnerabilities --exploited`,
 		ValidArgsFunction: a.completeSelector,
 		Args:              cobra.ArbitraryArgs,
-		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			if by != "machine" && by != "update" {
-				return fault.New(fault.Invalid, "updates cannot be listed by %q", by).Try("--by machine, or --by update")
-			}
-			view, err := customer.resolve(ctx, c)
-			if err != nil {
-				return err
-			}
-			r, err := c.Patches.Pending(ctx, &jobv1.PendingPatchesRequest{Selector: args, Updates: by == "update", Customer: view.code})
-			if err != nil {
-				return err
-			}
-			a.warnOfQueries(args...)
-			switch {
-			case a.json:
-				return a.printJSON(patchesOf(r))
-			case len(r.GetMachines()) == 0:
-			case by == "machine":
-				err = a.printPatchesByMachine(view, r)
-			case len(r.GetUpdates())+len(r.GetPrograms()) > 0:
-				err = a.printPatchesByUpdate(view, r)
-			}
-			a.sumUpPatches(r)
-			return err
-		}),
 	}
-	cmd.Flags().StringVar(&by, "by", "machine", "one row for each machine, or for each update")
+	flags := a.addPendingFlags(cmd)
 	a.completeFlag(cmd, "by", oneOf("machine", "update"))
-	customer = a.addCustomerFilter(cmd, "machines")
-	cmd.AddCommand(newPatchesApply(a), newPatchesUndo(a), newPatchesLog(a))
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		return a.listPending(ctx, c, args, flags)
+	})
+	cmd.AddCommand(newPatchesApply(a), newPatchesUndo(a), newPatchesLog(a), newPatchesVulnerabilities(a), newPatchesAccept(a), newPatchesFeeds(a))
 	return cmd
+}
+
+// pendingFlags holds the flags of warren patches.
+type pendingFlags struct {
+	by       string
+	customer *customerFilter
+}
+
+func (a *app) addPendingFlags(cmd *cobra.Command) *pendingFlags {
+	flags := &pendingFlags{customer: a.addCustomerFilter(cmd, "machines")}
+	cmd.Flags().StringVar(&flags.by, "by", "machine", "one row for each machine, or for each update")
+	return flags
+}
+
+func (a *app) listPending(ctx context.Context, c *client.Local, args []string, flags *pendingFlags) error {
+	by := flags.by
+	if by != "machine" && by != "update" {
+		return fault.New(fault.Invalid, "updates cannot be listed by %q", by).Try("--by machine, or --by update")
+	}
+	view, err := flags.customer.resolve(ctx, c)
+	if err != nil {
+		return err
+	}
+	r, err := c.Patches.Pending(ctx, &jobv1.PendingPatchesRequest{Selector: args, Updates: by == "update", Customer: view.code})
+	if err != nil {
+		return err
+	}
+	a.warnOfQueries(args...)
+	switch {
+	case a.json:
+		return a.printJSON(patchesOf(r))
+	case len(r.GetMachines()) == 0:
+	case by == "machine":
+		err = a.printPatchesByMachine(view, r)
+	case len(r.GetUpdates())+len(r.GetPrograms()) > 0:
+		err = a.printPatchesByUpdate(view, r)
+	}
+	a.sumUpPatches(r)
+	return err
+}
+
+// listIfSelector runs warren patches in place of one of its newer subcommands, and reports that it did, if a
+// device or a saved search has the subcommand's name and the command line is one of warren patches. So such a
+// name selects what it did before there was the subcommand. instead says how to reach the subcommand.
+func (a *app) listIfSelector(ctx context.Context, c *client.Local, cmd *cobra.Command, args []string, flags *pendingFlags, instead string) (bool, error) {
+	hasOwnFlag := flags.by == "cve"
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		hasOwnFlag = hasOwnFlag || f.Changed && f.Name != "by" && f.Name != "customer"
+	})
+	if hasOwnFlag {
+		return false, nil
+	}
+	if _, err := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: []string{cmd.Name()}, RecordsOnly: true, MembersOnly: true}); err != nil {
+		return false, nil // nothing has the name, or the subcommand meets the same error
+	}
+
+	a.say("A device or a saved search is called %s, so these are its updates. For the subcommand: %s patches %s", cmd.Name(), a.self(), instead)
+	return true, a.listPending(ctx, c, append([]string{cmd.Name()}, args...), flags)
 }
 
 func patchesOf(r *jobv1.PendingPatches) patchesJSON {
@@ -164,13 +200,8 @@ func machinePatchRows(r *jobv1.PendingPatches) (rows [][]string) {
 }
 
 func patchRows(updates []*jobv1.Patch) (rows [][]string) {
-	const named = 3
 	for _, p := range updates {
-		machines := strings.Join(p.GetDevices(), ", ")
-		if n := len(p.GetDevices()); n > named {
-			machines = fmt.Sprintf("%s and %d more", strings.Join(p.GetDevices()[:named], ", "), n-named)
-		}
-		rows = append(rows, []string{p.GetName(), strings.Join(p.GetInstalled(), ", "), p.GetAvailable(), onlyIf(p.GetSecurity(), "yes"), p.GetUrgency(), machines})
+		rows = append(rows, []string{p.GetName(), strings.Join(p.GetInstalled(), ", "), p.GetAvailable(), onlyIf(p.GetSecurity(), "yes"), p.GetUrgency(), firstNames(p.GetDevices())})
 	}
 	return rows
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -57,6 +58,7 @@ func newPatchesApply(a *app) *cobra.Command {
 	var flags patchFlags
 	var security, removeOldKernels, programs bool
 	var packages, hold []string
+	var findings *fleetv1.VulnerabilityFilter
 	cmd := &cobra.Command{
 		Use:   "apply SELECTOR...",
 		Short: "Install the updates that are waiting",
@@ -69,11 +71,15 @@ machine that needs a reboot is done only once it is back.
 
 With --programs, Windows machines also update the programs that winget and
 Chocolatey find outdated. --package and --hold then take their IDs too, and
---security narrows only the system's own updates.`,
+--security narrows only the system's own updates.
+
+--cve and --exploited narrow the job to the machines and packages that have such
+a vulnerability now. Windows gets a job of its own, with --security.`,
 		Example: `  warren patches apply web-1
   warren patches apply web-1 --remove-old-kernels
   warren patches apply tag:desk --programs --hold '*firefox*'
   warren patches apply tag:server --package openssl --canary 1
+  warren patches apply customer:acme --exploited
   warren patches apply tag:server --security --hold 'postgresql*' --reboot auto \
     --continuous --every '0 3 * * sun' --rings 10%,50% --stop-at 1 --name security`,
 		ValidArgsFunction: a.completeSelector,
@@ -96,10 +102,14 @@ Chocolatey find outdated. --package and --hold then take their IDs too, and
 			if err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("cve") || findings.GetExploited() {
+				return a.fixVulnerabilities(cmd, args, findings, work, &flags.actFlags)
+			}
 			return a.act(cmd, args, work, &flags.actFlags)
 		},
 	}
 	flags.add(cmd)
+	findings = a.addFixFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&security, "security", false, "only security updates")
 	f.BoolVar(&removeOldKernels, "remove-old-kernels", false, "also remove the kernels that apt marks as removable, never the running one")

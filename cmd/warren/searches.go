@@ -92,7 +92,7 @@ func (a *app) alertFlag(cmd *cobra.Command) func() (*string, error) {
 	return func() (*string, error) {
 		switch {
 		case !cmd.Flags().Changed("alert"):
-			return nil, nil //nolint:nilnil // nil keeps the alert as it is
+			return nil, nil
 		case !slices.Contains(words, *word):
 			return nil, badFlag("alert", *word, "critical, warning, info or off").Try("--alert warning")
 		case *word == "off":

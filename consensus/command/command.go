@@ -85,6 +85,9 @@ const Newest = 17
 // release.
 const NewestWritten = ProvidersSince
 
+// SecuritySince is the first format whose controllers know vulnerabilities and searches that alert.
+const SecuritySince = 17
+
 // ProgramUpdatesSince is the first format whose members take the option programs of patch.apply.
 const ProgramUpdatesSince = 17
 

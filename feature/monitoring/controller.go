@@ -10,6 +10,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/feature/monitoring/program"
 	"warren/fleet/catalog"
+	"warren/fleet/feed"
 	"warren/fleet/report"
 	"warren/internal/disk"
 	"warren/internal/retry"
@@ -23,6 +24,9 @@ func (m *monitor) openStorage() {
 	dir := m.machine.Files.Dir()
 	log := m.machine.Log
 	m.catalog = catalog.New(catalog.Config{Dir: dir.Catalog(), Peers: &http.Client{Transport: m.controllers}, Log: log, Clock: m.machine.Retention})
+	m.feeds = feed.Open(feed.Config{
+		Dir: dir.Fleet("feeds"), Roster: m.controller.Roster, Peers: &http.Client{Transport: m.controllers}, Changed: m.catalog.ApplyFeeds, Log: log,
+	})
 	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.judges(), log)
 }
 

@@ -14,6 +14,7 @@ import (
 	"warren/feature/monitoring/settings"
 	"warren/fleet"
 	"warren/fleet/catalog"
+	"warren/fleet/feed"
 	"warren/fleet/inventory"
 	"warren/fleet/metrics"
 	"warren/fleet/outbox"
@@ -70,6 +71,7 @@ type monitor struct {
 	// These are nil but on controllers.
 	controller host.Controller
 	catalog    *catalog.Catalog
+	feeds      *feed.Store
 	telemetry  *program.Supervisor
 	register   atomic.Pointer[fleetv1.RegisterDigest]
 }
@@ -79,6 +81,9 @@ type Storage struct{ m *monitor }
 
 // Catalog has the inventories and events.
 func (s Storage) Catalog() *catalog.Catalog { return s.m.catalog }
+
+// Feeds has the indexes of security advisories.
+func (s Storage) Feeds() *feed.Store { return s.m.feeds }
 
 // HTTPClient returns a client for the routes of the catalogue and of the telemetry program on this
 // controller. Its requests skip the access checks, and say in fleet's headers for whom they ask.

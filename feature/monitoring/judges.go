@@ -16,6 +16,7 @@ func (m *monitor) judges() []program.Judge {
 		{Group: fleet.BackupAlerts, List: m.listBackupAlerts},
 		{Group: fleet.SearchAlerts, List: m.listSearchAlerts},
 		{Group: fleet.SupportAlerts, List: m.listSupportAlerts},
+		{Group: fleet.AdvisoryAlerts, List: m.listAdvisoryAlerts},
 	}
 }
 

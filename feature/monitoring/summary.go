@@ -168,6 +168,9 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 				c.Unplanned = unplanned[node]
 			}
 		}
+		if err := m.noteVulnerabilities(ctx, notes, nodes, since); err != nil {
+			return err
+		}
 		if err := program.Post(ctx, m.telemetry.Do, report.NotesPath, notes); err != nil {
 			return err
 		}

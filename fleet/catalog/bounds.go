@@ -40,6 +40,8 @@ func decodeInventory(lane fleet.Lane, body []byte) (*fleetv1.Inventory, error) {
 		return nil, err
 	}
 	inv.Packages = list.GetPackages()
+	inv.HasPackageSources = list.GetHasSources()
+	inv.RunningKernel = list.GetKernel()
 	// Only pollers report these fields.
 	inv.Origin = nil
 	inv.Area = ""

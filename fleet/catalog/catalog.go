@@ -14,6 +14,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/fleet/support"
+	"warren/fleet/vulnerability"
 	"warren/internal/steady"
 )
 
@@ -53,6 +55,7 @@ type Catalog struct {
 	setIndex   search.Index
 	setVersion atomic.Uint64
 	epoch      uint64
+	accepted   atomic.Pointer[acceptanceIndex]
 
 	mu       sync.Mutex
 	roster   *fleet.Roster
@@ -60,6 +63,9 @@ type Catalog struct {
 	sets     map[setKey]*deviceSet
 	version  uint64
 	swept    int64 // when all machines of the roster were last looked at
+	// supportEnds are those that feeds has.
+	feeds       *vulnerability.Feeds
+	supportEnds support.Table
 	// inventories counts those that were stored.
 	inventories uint64
 	diskErr     error // of the last write, or before any, of reading the directory
@@ -71,6 +77,9 @@ type machine struct {
 	salt uint64
 	// files is held while one of its files is read, changed and replaced.
 	files sync.Mutex
+	// assessed is nil until its vulnerabilities are first needed. recorded belongs to RecordFindings.
+	assessed atomic.Pointer[assessed]
+	recorded *vulnerability.Assessment
 
 	// Catalog.mu guards the rest. Summary and marks are replaced, never changed.
 	summary *fleetv1.DeviceSummary
@@ -87,6 +96,7 @@ func New(cfg Config) *Catalog {
 		dir: cfg.Dir, clock: cfg.Clock, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
 		wake: make(chan struct{}, 1), scans: make(chan struct{}, 2),
 		roster: fleet.NewRoster(nil), machines: map[string]*machine{}, sets: map[setKey]*deviceSet{}, epoch: rand.Uint64(),
+		feeds: vulnerability.NewFeeds(nil, nil),
 	}
 	c.diskErr = c.load()
 	return c

@@ -37,8 +37,8 @@ func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt
 
 	m.files.Lock()
 	defer m.files.Unlock()
-	mark := &fleetv1.CatalogMark{Stream: b.GetStream()}
-	if held := c.mark(m, lane); held.GetStream() == b.GetStream() {
+	mark := &fleetv1.CatalogMark{Stream: b.GetStream(), KeepsSources: lane == fleet.Packages}
+	if held := c.mark(m, lane); held.GetStream() == b.GetStream() && held.GetKeepsSources() == mark.GetKeepsSources() {
 		mark.Sequence = held.GetSequence()
 	}
 	var fresh []*fleetv1.Entry

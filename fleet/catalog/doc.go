@@ -29,6 +29,9 @@
 // other controllers go through one merge, in which a removal outweighs all that is older. A
 // device keeps an inventory of up to 64 KiB and its last 100 events.
 //
+// Members' packages are compared with the feeds of advisories when either has changed, and the
+// results are kept in memory. DIR/NODE/findings has since when each finding is known, and is not copied.
+//
 // The node proves who delivers and who asks, and lets only controllers reach
 // /peer/catalog.
 package catalog

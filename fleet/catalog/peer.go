@@ -116,7 +116,8 @@ func (p *peer) local(t int64) int64 {
 // ahead reports whether the peer's lane has come further than the one here.
 func (p *peer) ahead(theirs, ours *fleetv1.CatalogMark) bool {
 	if theirs.GetStream() == ours.GetStream() {
-		return theirs.GetSequence() > ours.GetSequence()
+		isFuller := theirs.GetSequence() == ours.GetSequence() && theirs.GetKeepsSources() && !ours.GetKeepsSources()
+		return theirs.GetSequence() > ours.GetSequence() || isFuller
 	}
 	return p.local(theirs.GetTime()) > ours.GetTime()
 }

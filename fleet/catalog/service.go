@@ -138,12 +138,15 @@ func (c *Catalog) device(id string, depth search.Depth) (d search.Device, err er
 		return d, nil
 	}
 	d.Summary = c.describedSummary(id)
+	d.OpenCVEs = func() ([]string, bool) { return c.openCVEs(id) }
 	held, err := c.read(id, fleet.Inventory)
 	if d.Inventory = held.GetInventory(); d.Inventory == nil || depth < search.Packages {
 		return d, err
 	}
 	held, err = c.read(id, fleet.Packages)
 	d.Inventory.Packages = held.GetInventory().GetPackages()
+	d.Inventory.HasPackageSources = held.GetInventory().GetHasPackageSources()
+	d.Inventory.RunningKernel = held.GetInventory().GetRunningKernel()
 	d.Inventory.Unread = append(d.Inventory.Unread, held.GetInventory().GetUnread()...)
 	return d, err
 }

@@ -114,6 +114,7 @@ func (c *Catalog) index(m *machine, lane fleet.Lane, held *fleetv1.CatalogLane) 
 	if lane == fleet.Inventory && held.GetInventory() != nil {
 		c.inventories++
 		summarise(s, held.GetInventory(), held.GetMark().GetTime())
+		s.ImportedSupportEnd = c.supportEnds.End(held.GetInventory().GetOs())
 	}
 }
 

@@ -29,44 +29,6 @@ func (apt) lists() []string {
 	return []string{aptLists, aptLists + "/*Release", "/etc/apt/sources.list", "/etc/apt/preferences", "/etc/apt/*.d/*", "/var/lib/apt/extended_states"}
 }
 
-// installed counts packages that are only unpacked, or every upgrade would look
-// like a removal.
-func (a apt) installed(context.Context) (all []*fleetv1.InstalledPackage, err error) {
-	var name, version, arch, native string
-	var present bool
-	endStanza := func() {
-		if present && name != "" {
-			all = append(all, &fleetv1.InstalledPackage{Name: name + ":" + arch, Version: version})
-		}
-		if name == "dpkg" {
-			native = arch
-		}
-		name = ""
-		version = ""
-		arch = ""
-		present = false
-	}
-	err = a.parseFile(dpkgStatus, lines(func(line []byte) {
-		switch key, value, _ := bytes.Cut(line, []byte(": ")); string(key) {
-		case "":
-			endStanza()
-		case "Package":
-			name = string(value)
-		case "Version":
-			version = string(value)
-		case "Architecture":
-			arch = string(value)
-		case "Status":
-			present = !bytes.HasSuffix(value, []byte("not-installed")) && !bytes.HasSuffix(value, []byte("config-files"))
-		}
-	}))
-	endStanza()
-	for _, p := range all {
-		p.Name = strings.TrimSuffix(strings.TrimSuffix(p.Name, ":all"), ":"+native)
-	}
-	return all, err
-}
-
 func (a apt) pending(ctx context.Context) (*fleetv1.Updates, error) {
 	lists := a.listsFolder(ctx)
 	if !hasAptIndex(lists) {

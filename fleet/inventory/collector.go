@@ -235,7 +235,7 @@ func (c *Collector) takePackages(list *fleetv1.PackageList) (events []*fleetv1.E
 	var last fleetv1.PackageList
 	if c.store.message(packagesFile, &last) {
 		events = compare("package", versions(&last), versions(list))
-		if len(events) == 0 && c.packagesQueued {
+		if c.packagesQueued && proto.Equal(&last, list) {
 			return nil
 		}
 	}

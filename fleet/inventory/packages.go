@@ -25,6 +25,12 @@ type packageManager interface {
 	pending(context.Context) (*fleetv1.Updates, error)
 }
 
+// sourceReader is a packageManager whose packages name their sources, as comparing them with advisories needs.
+type sourceReader interface {
+	// completeList adds the running kernel, and what else only the inventory needs.
+	completeList(context.Context, *fleetv1.PackageList)
+}
+
 func (m machine) packageManager() packageManager {
 	// Each may be installed as a mere tool, with an empty database.
 	filled := func(name string) bool {
@@ -105,7 +111,13 @@ func packages(manager packageManager) reader {
 		if err != nil {
 			return reading{}, err
 		}
-		return packagesReading(all), nil
+
+		r := packagesReading(all)
+		if sources, ok := manager.(sourceReader); ok {
+			sources.completeList(ctx, r.packages)
+			r.packages.HasSources = true
+		}
+		return r, nil
 	}
 }
 

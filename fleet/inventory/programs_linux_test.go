@@ -73,6 +73,7 @@ func TestUpdatesWithRealDnf(t *testing.T) {
 	f.start()
 	equal(t, f.unread("updates"), "")
 	equal(t, f.inventory().GetPackageCount(), 2)
+	equal(t, f.packageList().GetPackages(), []*fleetv1.InstalledPackage{{Name: "nginx", Version: "1-1"}, {Name: "nginx-doc", Version: "1-1", Source: "nginx"}})
 	equal(t, f.inventory().GetUpdates().GetPackages(), []*fleetv1.PendingUpdate{
 		{Name: "nginx", Installed: "1-1", Available: "2-1", Security: true, Urgency: "medium"}, {Name: "nginx-doc", Installed: "1-1", Available: "2-1"},
 	})

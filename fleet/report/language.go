@@ -158,6 +158,8 @@ var ruleTitles = [...][3]string{
 	{BackupShrunk, "Backup suddenly much smaller", "Datensicherung plötzlich viel kleiner"},
 	{BackupUnverified, "Backup not verified for too long", "Datensicherung zu lange ungeprüft"},
 	{fleet.SupportEnded, "System without security updates", "System ohne Sicherheitsupdates"},
+	{fleet.VulnerabilityExploited, "Vulnerability that attackers exploit", "Von Angreifern ausgenutzte Schwachstelle"},
+	{fleet.VulnerabilityFeedOld, "Security advisories out of date", "Sicherheitshinweise veraltet"},
 	{"UnusualLoad", "Unusual load", "Ungewöhnliche Last"},
 	{"UnusualTraffic", "Unusual network traffic", "Ungewöhnlicher Netzwerkverkehr"},
 	{"UnusualLogins", "Unusually many logins", "Ungewöhnlich viele Anmeldungen"},

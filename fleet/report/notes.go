@@ -53,6 +53,8 @@ type Condition struct {
 	Backups []Backup `json:"backups,omitempty"`
 	// Unplanned marks a server that no backup plan covers, in a mesh that has a store.
 	Unplanned bool `json:"unplanned,omitempty"`
+	// Vulnerabilities is nil if the mesh had no feed of advisories.
+	Vulnerabilities *Vulnerabilities `json:"vulnerabilities,omitempty"`
 }
 
 // Release returns the release of the machine's operating system.
@@ -67,6 +69,8 @@ const SelfTestReason = "self-test by warren doctor"
 type Work struct {
 	Time int64
 	Kind string
+	// Count is how many times it was done at once. 0 stands for 1.
+	Count int `json:",omitempty"`
 }
 
 // The kinds of Work, besides the verbs of sessions.
@@ -103,7 +107,7 @@ func TakeNotes(ctx context.Context, catalog fleetv1connect.CatalogServiceClient,
 		}
 		for _, e := range events.GetEvents() {
 			if kind := e.GetEvent().GetKind(); kind == "package.changed" || kind == "kernel.changed" && c.OS == "windows" {
-				notes.Work[node] = append(notes.Work[node], Work{e.GetTime() / 1000, Updated})
+				notes.Work[node] = append(notes.Work[node], Work{Time: e.GetTime() / 1000, Kind: Updated})
 			}
 		}
 	}

@@ -18,6 +18,9 @@ type Device struct {
 	Summary *fleetv1.DeviceSummary
 	// Inventory is the whole one, with its lists.
 	Inventory *fleetv1.Inventory
+	// OpenCVEs returns the machine's open vulnerabilities, sorted, and whether it is known to have no
+	// others. It is set together with Inventory.
+	OpenCVEs func() (cves []string, isComplete bool)
 	// own is set for a device of an Index, whose other parts are its cohort's.
 	own *entry
 }
@@ -58,7 +61,7 @@ func Fields() []*fleetv1.SearchField {
 func (f field) countable() bool { return f.depth <= Summary && f.kind != "timestamp" }
 
 func fields() []field {
-	return withEntries(slices.Concat(recordFields(), summaryFields(), listFields(), agentlessFields(), sensorFields(), vmFields()))
+	return withEntries(slices.Concat(recordFields(), summaryFields(), listFields(), agentlessFields(), sensorFields(), vmFields(), []field{cvesField()}))
 }
 
 func recordFields() []field {

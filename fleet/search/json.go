@@ -14,7 +14,7 @@ type Encoder struct{ members, agentless []field }
 
 // NewEncoder writes the fields beyond the record, down to depth.
 func NewEncoder(depth Depth) Encoder {
-	others := func(f field) bool { return f.depth == Record || f.depth > depth }
+	others := func(f field) bool { return f.depth == Record || f.depth > depth || f.path == cvesPath }
 	return Encoder{slices.DeleteFunc(slices.Concat(summaryFields(), listFields()), others), slices.DeleteFunc(fields(), others)}
 }
 

@@ -273,7 +273,8 @@ func TestJSONHasEveryFieldUnderItsPath(t *testing.T) {
 	for _, f := range fields() {
 		in, key := branch(root, f.path)
 		got, there := in[key]
-		if value, given := want[f.path]; there != (f.depth > Record) || given && !cmp.Equal(got, value) {
+		isWritten := f.depth > Record && f.path != cvesPath // warren patches vulnerabilities lists those
+		if value, given := want[f.path]; there != isWritten || given && !cmp.Equal(got, value) {
 			t.Errorf("%s: %v, %v", f.path, got, there)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 //	-iot-lts  IoT Enterprise LTSC
 //	-sac      a server of the semi-annual or annual channel
 
-// Key returns the key of a row of endoflife.date. latest is the row's newest version, which for
-// Windows has the build number.
+// Key returns the key of a row of endoflife.date, or "" if its product is no system that warren knows.
+// latest is the row's newest version, which for Windows has the build number.
 func Key(product, cycle, latest string) string {
 	switch product {
 	case "windows":
@@ -32,8 +32,10 @@ func Key(product, cycle, latest string) string {
 			key += "-sac"
 		}
 		return key
+	case "debian", "ubuntu", "almalinux", "rocky-linux", "rhel", "centos", "centos-stream", "fedora", "alpine-linux", "opensuse", "sles", "macos":
+		return product + " " + cycle
 	}
-	return product + " " + cycle
+	return ""
 }
 
 // identify returns the name of a system's release, and its keys with the most exact one first.

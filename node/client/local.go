@@ -50,15 +50,17 @@ type Local struct {
 	Users       warrenv1connect.UserServiceClient
 
 	// Monitoring and inventory.
-	Documents  fleetv1connect.DocumentServiceClient
-	Live       fleetv1connect.LiveServiceClient    // what a machine is doing now
-	Posture    fleetv1connect.PostureServiceClient // how well machines are secured
-	Receivers  fleetv1connect.ReceiverServiceClient
-	Reports    fleetv1connect.ReportServiceClient
-	Search     fleetv1connect.SearchServiceClient
-	Sharing    fleetv1connect.SharingServiceClient
-	Silences   fleetv1connect.SilenceServiceClient
-	Thresholds fleetv1connect.ThresholdServiceClient
+	Acceptances fleetv1connect.AcceptanceServiceClient // accepted vulnerabilities
+	Feeds       fleetv1connect.FeedServiceClient       // feeds of security advisories
+	Documents   fleetv1connect.DocumentServiceClient
+	Live        fleetv1connect.LiveServiceClient    // what a machine is doing now
+	Posture     fleetv1connect.PostureServiceClient // how well machines are secured
+	Receivers   fleetv1connect.ReceiverServiceClient
+	Reports     fleetv1connect.ReportServiceClient
+	Search      fleetv1connect.SearchServiceClient
+	Sharing     fleetv1connect.SharingServiceClient
+	Silences    fleetv1connect.SilenceServiceClient
+	Thresholds  fleetv1connect.ThresholdServiceClient
 
 	// Gateways, with their LANs and stock WireGuard clients.
 	Clients gatewayv1connect.ClientServiceClient
@@ -149,15 +151,17 @@ func NewLocal(d platform.Dir) *Local {
 		Terminals:   warrenv1connect.NewTerminalServiceClient(withRestartHint),
 		Users:       warrenv1connect.NewUserServiceClient(withRestartHint),
 
-		Documents:  fleetv1connect.NewDocumentServiceClient(plain),
-		Live:       fleetv1connect.NewLiveServiceClient(plain),
-		Posture:    fleetv1connect.NewPostureServiceClient(withRestartHint),
-		Receivers:  fleetv1connect.NewReceiverServiceClient(withRestartHint),
-		Reports:    fleetv1connect.NewReportServiceClient(plain),
-		Search:     newSearchClient(plain),
-		Sharing:    fleetv1connect.NewSharingServiceClient(plain),
-		Silences:   fleetv1connect.NewSilenceServiceClient(plain),
-		Thresholds: fleetv1connect.NewThresholdServiceClient(withRestartHint),
+		Acceptances: fleetv1connect.NewAcceptanceServiceClient(withRestartHint),
+		Feeds:       fleetv1connect.NewFeedServiceClient(withRestartHint),
+		Documents:   fleetv1connect.NewDocumentServiceClient(plain),
+		Live:        fleetv1connect.NewLiveServiceClient(plain),
+		Posture:     fleetv1connect.NewPostureServiceClient(withRestartHint),
+		Receivers:   fleetv1connect.NewReceiverServiceClient(withRestartHint),
+		Reports:     fleetv1connect.NewReportServiceClient(plain),
+		Search:      newSearchClient(plain),
+		Sharing:     fleetv1connect.NewSharingServiceClient(plain),
+		Silences:    fleetv1connect.NewSilenceServiceClient(plain),
+		Thresholds:  fleetv1connect.NewThresholdServiceClient(withRestartHint),
 
 		Clients: gatewayv1connect.NewClientServiceClient(withRestartHint),
 		Hosts:   gatewayv1connect.NewHostServiceClient(withRestartHint),

@@ -160,7 +160,7 @@ func (dir *Devices) readSearch(ctx context.Context, name string) (search, alert 
 // the severity is empty. old is the alert in force, or nil. The writer is nil if there is nothing to write.
 func (dir *Devices) newAlertWriter(ctx context.Context, search document.Draft, old *fleetv1.DocumentVersion, severity string) (*documents.Writer, error) {
 	if old == nil && severity == "" {
-		return nil, nil //nolint:nilnil // there is nothing to write
+		return nil, nil
 	}
 
 	person, err := dir.Caller.Who(ctx)

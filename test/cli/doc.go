@@ -24,6 +24,7 @@
 //	sensor NAME HOW ...     changes or looks at simulated sensors; see changeSensor
 //	proxmox [WANT]          starts the stand-in for Proxmox VE; see proxmoxStandIn
 //	bucket                  starts an S3 server; see startBucket
+//	feed HOW ...            writes or serves made-up advisories; see writeFeed
 //	oldernode               starts a fake of a node from before an upgrade
 //	json PATH OP ...        looks at what was printed; see look
 //	take NAME PATTERN       puts the first match in what was printed, or said, in $NAME

@@ -9,6 +9,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -60,7 +61,7 @@ func TestScripts(t *testing.T) {
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,
 			"json": look, "take": take, "bend": bend, "fetch": fetchPackage, "occupy": occupy, "corrupt": corrupt,
-			"broker": startBroker, "sensor": changeSensor, "proxmox": proxmoxStandIn, "bucket": startBucket,
+			"broker": startBroker, "sensor": changeSensor, "proxmox": proxmoxStandIn, "bucket": startBucket, "feed": writeFeed,
 			"pipe": pipe, "same": same, "secretless": secretless, "types": types, "answers": answers, "cuts": cuts, "window": window,
 		},
 	})
@@ -140,6 +141,9 @@ func condition(word string) (bool, error) {
 		return err == nil, nil
 	case "loginuser":
 		return loginName() != "", nil
+	case "bookworm":
+		release, err := os.ReadFile("/etc/os-release")
+		return err == nil && strings.Contains(string(release), "VERSION_CODENAME=bookworm"), nil
 	}
 	return false, fmt.Errorf("unknown condition %q", word)
 }

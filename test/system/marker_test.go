@@ -21,6 +21,7 @@ import (
 
 	deskv1 "warren/api/warren/desk/v1"
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/fakefeed"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/node"
@@ -135,6 +136,11 @@ func newProvider(t *testing.T) *provider {
 	theirs[0].must("script", "add", m.file("theirs.sh", "echo zebra"))
 	theirs[0].must("searches", "save", "theirs", `device.customer == "zebra"`)
 	hq.must("searches", "save", "zebra-servers", `"zebra-tag" in device.tags`)
+	hq.must("searches", "save", "zebra-web", "tag:web", "--customer", marker, "--alert", "info")
+	hq.must("patches", "feeds", "import",
+		m.file("debian.zip", string(fakefeed.Zip(time.Now(), fakefeed.Debian12("CVE-2030-0001", "glibc", "99")))),
+		m.file("kev.json", string(fakefeed.KEV(time.Now(), "CVE-2030-0001"))))
+	hq.must("patches", "accept", "CVE-2030-0001", "--on", "zebra-srv", "--until", "9d", "--reason", "zebra knows of it")
 
 	job := func(by *daemon, args ...string) string {
 		return read[struct{ ID string }](by, slices.Concat([]string{"job", "create", "--yes", "--when-online"}, args, []string{"--", "true"})...).ID
@@ -306,6 +312,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 var commands = []string{
 	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches", "crisis",
 	"audit --limit 0 --json", "audit --machine moved", "device set moved --undo --dry-run", "device set acme-srv --tag -web --dry-run", "alerts notify show",
+	"searches", "patches feeds", "patches vulnerabilities --all --json", "patches vulnerabilities --by cve --all --format csv", "patches apply true --exploited --dry-run",
 	"job list --device moved", "device moved", "alerts --device moved", "alerts silences",
 	"tickets --all --search print", "tickets --all --search T-", "tickets --all --device moved", "tickets --overdue",
 	"sessions recordings", "sessions recordings --search true", "sessions export 0 --out -", "__complete sessions export ",
@@ -361,6 +368,7 @@ func (p *provider) checkCommands(o *daemon) {
 		"audit --customer WORD", "audit --person WORD-it", "audit --machine WORD-srv", "revoke WORD-srv --reason x --dry-run", "approve WORD-new --yes",
 		"device set acme-srv --customer WORD --dry-run", "device set acme-srv --name WORD-srv --dry-run", "alerts notify test WORD-desk",
 		"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set BackupFailed off --on customer:WORD --dry-run",
+		"patches vulnerabilities WORD-srv", "patches vulnerabilities --customer WORD", "patches accept CVE-2030-0001 --on WORD-srv --remove", "searches set WORD-web --alert off",
 		"tickets --device WORD-srv", "tickets --all --search WORD", "report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
 	} {
 		answer := func(word string) string {

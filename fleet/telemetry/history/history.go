@@ -240,7 +240,7 @@ func (h *History) Note(notes report.Notes) error {
 				if r.Work[w.Kind] == nil {
 					r.Work[w.Kind] = map[int64]int{}
 				}
-				r.Work[w.Kind][w.Time-w.Time%quarter]++
+				r.Work[w.Kind][w.Time-w.Time%quarter] += max(w.Count, 1)
 			}
 		}
 		h.mu.Lock()

@@ -170,6 +170,8 @@ func germanRules() map[string][2]string {
 		"BackupShrunk":           {"Die Sicherung {thing} von {device} ist plötzlich weniger als halb so groß", "Klären Sie, ob Daten verloren gegangen sind."},
 		"BackupUnverified":       {"Die Sicherung {thing} von {device} wurde zu lange nicht geprüft", "Sehen Sie nach dem Sicherungsspeicher, und starten Sie dann die Prüfung."},
 		"SupportEnded":           {"{thing} auf {device} erhält keine Sicherheitsupdates mehr", "Aktualisieren Sie das System, oder ersetzen Sie das Gerät."},
+		"VulnerabilityExploited": {"{device} hat Schwachstellen, die Angreifer ausnutzen", "Installieren Sie die Korrektur: warren patches apply GERÄT --exploited"},
+		"VulnerabilityFeedOld":   {"Der Feed {thing} ist veraltet oder fehlt, neue Schwachstellen bleiben daher unbemerkt", "Den Grund nennt: warren patches feeds"},
 		"UnusualLoad":            {"Die Last auf {device} ist weit höher als üblich", look},
 		"UnusualTraffic":         {"Der Netzwerkverkehr von {device} ist weit höher als üblich", look},
 		"UnusualLogins":          {"Auf {device} gab es {n} Anmeldungen in einer Stunde, weit mehr als üblich", "Sehen Sie nach, wer angemeldet ist."},

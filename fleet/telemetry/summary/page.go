@@ -40,7 +40,11 @@ func (m *month) html(v verdict) []byte {
 		if m.hasBackups() {
 			sections = append(sections, m.backups)
 		}
-		sections = append(sections, m.updates, m.security, m.ticketList, m.workDone, m.coverage)
+		sections = append(sections, m.updates)
+		if m.checksVulnerabilities() {
+			sections = append(sections, m.vulnerabilities)
+		}
+		sections = append(sections, m.security, m.ticketList, m.workDone, m.coverage)
 	} else if m.hasTickets() || m.ticketsUnknown() {
 		sections = append(sections, m.ticketList)
 	}
@@ -255,7 +259,8 @@ func (m *month) updates(p *report.Page) {
 		m.T("Updates installed: %d.", "Installierte Updates: %d.", m.work[report.Updated]), m.atLeast(),
 		when(all > 0, m.T("Waiting at the end of the period: %d, of which %d for security.", "Am Ende des Zeitraums noch ausstehend: %d, davon %d für die Sicherheit.", all, security)),
 		when(all == 0 && len(known) > 0, m.T("No update was waiting on %s.", "Auf %s stand kein Update aus.", m.Machines(len(known), true))),
-		when(len(blind) > 0, m.T("It is unknown whether updates are missing on: %s.", "Ob Updates fehlen, ist unbekannt bei: %s.", m.list(names(blind), maxRows))))
+		when(len(blind) > 0, m.T("It is unknown whether updates are missing on: %s.", "Ob Updates fehlen, ist unbekannt bei: %s.", m.list(names(blind), maxRows))),
+		when(!m.checksVulnerabilities(), m.T("The machines were not checked for known vulnerabilities.", "Die Geräte wurden nicht auf bekannte Schwachstellen geprüft.")))
 	behind := m.computers(unpatched)
 	slices.SortStableFunc(behind, func(a, b *machine) int { return cmp.Compare(b.last.Security, a.last.Security) })
 	var rows [][]string

@@ -135,6 +135,7 @@ func (m *month) verdict() verdict {
 	say(len(unjudged) > 0, unknown, m.T("The security of %s is unknown.", "Die Sicherheit von %s ist unbekannt.", on(unjudged)))
 	partly := m.computers(func(c *report.Condition) bool { return unchecked(c) && !unscored(c) })
 	say(len(partly) > 0, remarks, m.T("Some security checks gave no result on %s.", "Auf %s blieben einzelne Sicherheitsprüfungen ohne Ergebnis.", on(partly)))
+	m.judgeVulnerabilities(say)
 	m.judgeSupport(say)
 	plans := len(m.plans())
 	say(plans > 0, remarks, m.T("We recommend planning for %s.", "Wir empfehlen, %s einzuplanen.", m.Count(plans, "item", "Punkt", "Punkte")))

@@ -2757,7 +2757,7 @@ var File_warren_fleet_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"\xba\x02\n" +
+	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\x1a#warren/fleet/v1/vulnerability.proto\"\xba\x02\n" +
 	"\rSearchRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12\x19\n" +
@@ -2993,14 +2993,15 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\rSavedSearches\x12%.warren.fleet.v1.SavedSearchesRequest\x1a&.warren.fleet.v1.SavedSearchesResponse\x12N\n" +
 	"\n" +
 	"SaveSearch\x12\".warren.fleet.v1.SaveSearchRequest\x1a\x1c.warren.fleet.v1.SavedSearch\x12R\n" +
-	"\fRemoveSearch\x12$.warren.fleet.v1.RemoveSearchRequest\x1a\x1c.warren.fleet.v1.SavedSearch2\xe4\x03\n" +
+	"\fRemoveSearch\x12$.warren.fleet.v1.RemoveSearchRequest\x1a\x1c.warren.fleet.v1.SavedSearch2\xc6\x04\n" +
 	"\x0eCatalogService\x12R\n" +
 	"\tSummaries\x12!.warren.fleet.v1.SummariesRequest\x1a\".warren.fleet.v1.SummariesResponse\x12R\n" +
 	"\tInventory\x12!.warren.fleet.v1.InventoryRequest\x1a\".warren.fleet.v1.InventoryResponse\x12I\n" +
 	"\x06Events\x12\x1e.warren.fleet.v1.EventsRequest\x1a\x1f.warren.fleet.v1.EventsResponse\x12F\n" +
 	"\x05Match\x12\x1d.warren.fleet.v1.MatchRequest\x1a\x1e.warren.fleet.v1.MatchResponse\x12C\n" +
 	"\x04Find\x12\x1c.warren.fleet.v1.FindRequest\x1a\x1d.warren.fleet.v1.FindResponse\x12R\n" +
-	"\tInstalled\x12!.warren.fleet.v1.InstalledRequest\x1a\".warren.fleet.v1.InstalledResponseB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
+	"\tInstalled\x12!.warren.fleet.v1.InstalledRequest\x1a\".warren.fleet.v1.InstalledResponse\x12`\n" +
+	"\x0fVulnerabilities\x12'.warren.fleet.v1.VulnerabilitiesRequest\x1a$.warren.fleet.v1.VulnerabilityReportB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
 
 var (
 	file_warren_fleet_v1_catalog_proto_rawDescOnce sync.Once
@@ -3017,46 +3018,48 @@ func file_warren_fleet_v1_catalog_proto_rawDescGZIP() []byte {
 var file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_warren_fleet_v1_catalog_proto_goTypes = []any{
-	(InventoryState)(0),           // 0: warren.fleet.v1.InventoryState
-	(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
-	(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
-	(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
-	(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
-	(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
-	(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
-	(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
-	(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
-	(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
-	(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
-	(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
-	(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
-	(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
-	(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
-	(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
-	(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
-	(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
-	(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
-	(*SearchAlert)(nil),           // 19: warren.fleet.v1.SearchAlert
-	(*SavedSearchesRequest)(nil),  // 20: warren.fleet.v1.SavedSearchesRequest
-	(*SavedSearchesResponse)(nil), // 21: warren.fleet.v1.SavedSearchesResponse
-	(*SaveSearchRequest)(nil),     // 22: warren.fleet.v1.SaveSearchRequest
-	(*RemoveSearchRequest)(nil),   // 23: warren.fleet.v1.RemoveSearchRequest
-	(*CatalogCursor)(nil),         // 24: warren.fleet.v1.CatalogCursor
-	(*SummariesRequest)(nil),      // 25: warren.fleet.v1.SummariesRequest
-	(*SummariesResponse)(nil),     // 26: warren.fleet.v1.SummariesResponse
-	(*InventoryRequest)(nil),      // 27: warren.fleet.v1.InventoryRequest
-	(*InventoryResponse)(nil),     // 28: warren.fleet.v1.InventoryResponse
-	(*FindRequest)(nil),           // 29: warren.fleet.v1.FindRequest
-	(*FindResponse)(nil),          // 30: warren.fleet.v1.FindResponse
-	(*MatchRequest)(nil),          // 31: warren.fleet.v1.MatchRequest
-	(*MatchResponse)(nil),         // 32: warren.fleet.v1.MatchResponse
-	(*InstalledRequest)(nil),      // 33: warren.fleet.v1.InstalledRequest
-	(*InstalledResponse)(nil),     // 34: warren.fleet.v1.InstalledResponse
-	(*InstalledOn)(nil),           // 35: warren.fleet.v1.InstalledOn
-	nil,                           // 36: warren.fleet.v1.LatestReadings.ValuesEntry
-	(*Inventory)(nil),             // 37: warren.fleet.v1.Inventory
-	(*UnreadSection)(nil),         // 38: warren.fleet.v1.UnreadSection
-	(*Event)(nil),                 // 39: warren.fleet.v1.Event
+	(InventoryState)(0),            // 0: warren.fleet.v1.InventoryState
+	(*SearchRequest)(nil),          // 1: warren.fleet.v1.SearchRequest
+	(*SearchResponse)(nil),         // 2: warren.fleet.v1.SearchResponse
+	(*SearchHit)(nil),              // 3: warren.fleet.v1.SearchHit
+	(*DeviceRecord)(nil),           // 4: warren.fleet.v1.DeviceRecord
+	(*AgentlessRecord)(nil),        // 5: warren.fleet.v1.AgentlessRecord
+	(*DeviceSummary)(nil),          // 6: warren.fleet.v1.DeviceSummary
+	(*LatestReadings)(nil),         // 7: warren.fleet.v1.LatestReadings
+	(*DiskReading)(nil),            // 8: warren.fleet.v1.DiskReading
+	(*SearchCount)(nil),            // 9: warren.fleet.v1.SearchCount
+	(*SearchFieldsRequest)(nil),    // 10: warren.fleet.v1.SearchFieldsRequest
+	(*SearchFieldsResponse)(nil),   // 11: warren.fleet.v1.SearchFieldsResponse
+	(*SearchField)(nil),            // 12: warren.fleet.v1.SearchField
+	(*DescribeRequest)(nil),        // 13: warren.fleet.v1.DescribeRequest
+	(*DescribeResponse)(nil),       // 14: warren.fleet.v1.DescribeResponse
+	(*EventsRequest)(nil),          // 15: warren.fleet.v1.EventsRequest
+	(*EventsResponse)(nil),         // 16: warren.fleet.v1.EventsResponse
+	(*DeviceEvent)(nil),            // 17: warren.fleet.v1.DeviceEvent
+	(*SavedSearch)(nil),            // 18: warren.fleet.v1.SavedSearch
+	(*SearchAlert)(nil),            // 19: warren.fleet.v1.SearchAlert
+	(*SavedSearchesRequest)(nil),   // 20: warren.fleet.v1.SavedSearchesRequest
+	(*SavedSearchesResponse)(nil),  // 21: warren.fleet.v1.SavedSearchesResponse
+	(*SaveSearchRequest)(nil),      // 22: warren.fleet.v1.SaveSearchRequest
+	(*RemoveSearchRequest)(nil),    // 23: warren.fleet.v1.RemoveSearchRequest
+	(*CatalogCursor)(nil),          // 24: warren.fleet.v1.CatalogCursor
+	(*SummariesRequest)(nil),       // 25: warren.fleet.v1.SummariesRequest
+	(*SummariesResponse)(nil),      // 26: warren.fleet.v1.SummariesResponse
+	(*InventoryRequest)(nil),       // 27: warren.fleet.v1.InventoryRequest
+	(*InventoryResponse)(nil),      // 28: warren.fleet.v1.InventoryResponse
+	(*FindRequest)(nil),            // 29: warren.fleet.v1.FindRequest
+	(*FindResponse)(nil),           // 30: warren.fleet.v1.FindResponse
+	(*MatchRequest)(nil),           // 31: warren.fleet.v1.MatchRequest
+	(*MatchResponse)(nil),          // 32: warren.fleet.v1.MatchResponse
+	(*InstalledRequest)(nil),       // 33: warren.fleet.v1.InstalledRequest
+	(*InstalledResponse)(nil),      // 34: warren.fleet.v1.InstalledResponse
+	(*InstalledOn)(nil),            // 35: warren.fleet.v1.InstalledOn
+	nil,                            // 36: warren.fleet.v1.LatestReadings.ValuesEntry
+	(*Inventory)(nil),              // 37: warren.fleet.v1.Inventory
+	(*UnreadSection)(nil),          // 38: warren.fleet.v1.UnreadSection
+	(*Event)(nil),                  // 39: warren.fleet.v1.Event
+	(*VulnerabilitiesRequest)(nil), // 40: warren.fleet.v1.VulnerabilitiesRequest
+	(*VulnerabilityReport)(nil),    // 41: warren.fleet.v1.VulnerabilityReport
 }
 var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
@@ -3103,21 +3106,23 @@ var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	31, // 41: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
 	29, // 42: warren.fleet.v1.CatalogService.Find:input_type -> warren.fleet.v1.FindRequest
 	33, // 43: warren.fleet.v1.CatalogService.Installed:input_type -> warren.fleet.v1.InstalledRequest
-	2,  // 44: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
-	11, // 45: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
-	14, // 46: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
-	16, // 47: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
-	21, // 48: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
-	18, // 49: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
-	18, // 50: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
-	26, // 51: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
-	28, // 52: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
-	16, // 53: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
-	32, // 54: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
-	30, // 55: warren.fleet.v1.CatalogService.Find:output_type -> warren.fleet.v1.FindResponse
-	34, // 56: warren.fleet.v1.CatalogService.Installed:output_type -> warren.fleet.v1.InstalledResponse
-	44, // [44:57] is the sub-list for method output_type
-	31, // [31:44] is the sub-list for method input_type
+	40, // 44: warren.fleet.v1.CatalogService.Vulnerabilities:input_type -> warren.fleet.v1.VulnerabilitiesRequest
+	2,  // 45: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
+	11, // 46: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
+	14, // 47: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
+	16, // 48: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
+	21, // 49: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
+	18, // 50: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
+	18, // 51: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
+	26, // 52: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
+	28, // 53: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
+	16, // 54: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
+	32, // 55: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
+	30, // 56: warren.fleet.v1.CatalogService.Find:output_type -> warren.fleet.v1.FindResponse
+	34, // 57: warren.fleet.v1.CatalogService.Installed:output_type -> warren.fleet.v1.InstalledResponse
+	41, // 58: warren.fleet.v1.CatalogService.Vulnerabilities:output_type -> warren.fleet.v1.VulnerabilityReport
+	45, // [45:59] is the sub-list for method output_type
+	31, // [31:45] is the sub-list for method input_type
 	31, // [31:31] is the sub-list for extension type_name
 	31, // [31:31] is the sub-list for extension extendee
 	0,  // [0:31] is the sub-list for field type_name
@@ -3129,6 +3134,7 @@ func file_warren_fleet_v1_catalog_proto_init() {
 		return
 	}
 	file_warren_fleet_v1_inventory_proto_init()
+	file_warren_fleet_v1_vulnerability_proto_init()
 	file_warren_fleet_v1_catalog_proto_msgTypes[5].OneofWrappers = []any{}
 	file_warren_fleet_v1_catalog_proto_msgTypes[6].OneofWrappers = []any{}
 	file_warren_fleet_v1_catalog_proto_msgTypes[21].OneofWrappers = []any{}

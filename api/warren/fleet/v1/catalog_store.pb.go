@@ -213,7 +213,10 @@ type CatalogMark struct {
 	// Of the newest entry.
 	Time int64 `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
 	// Of the set of events that are held.
-	Digest        uint64 `protobuf:"fixed64,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest uint64 `protobuf:"fixed64,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Of packages: the controller that took the entry knew their sources. An older one drops these, so
+	// its entry is asked for again.
+	KeepsSources  bool `protobuf:"varint,5,opt,name=keeps_sources,json=keepsSources,proto3" json:"keeps_sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +279,13 @@ func (x *CatalogMark) GetDigest() uint64 {
 	return 0
 }
 
+func (x *CatalogMark) GetKeepsSources() bool {
+	if x != nil {
+		return x.KeepsSources
+	}
+	return false
+}
+
 type CatalogLaneRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -332,7 +342,7 @@ func (x *CatalogLaneRequest) GetLane() string {
 type CatalogLane struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Mark  *CatalogMark           `protobuf:"bytes,1,opt,name=mark,proto3" json:"mark,omitempty"`
-	// In the lane "packages" it has packages only.
+	// In the lane "packages" it has only what a PackageList has.
 	Inventory *Inventory `protobuf:"bytes,2,opt,name=inventory,proto3" json:"inventory,omitempty"`
 	// The oldest first.
 	Events        []*CatalogEvent `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"`
@@ -713,6 +723,218 @@ func (x *CatalogDevice) GetDesired() *Inventory {
 	return nil
 }
 
+// FindingHistory is the file NODE/findings, which each controller writes for itself.
+type FindingHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The vulnerabilities that have a fix or are exploited.
+	Open []*OpenFinding `protobuf:"bytes,1,rep,name=open,proto3" json:"open,omitempty"`
+	// Those of the last days, the oldest first.
+	Closed []*ClosedFindings `protobuf:"bytes,2,rep,name=closed,proto3" json:"closed,omitempty"`
+	// Tells whether the machine's software has changed since open was written.
+	Software      string `protobuf:"bytes,3,opt,name=software,proto3" json:"software,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindingHistory) Reset() {
+	*x = FindingHistory{}
+	mi := &file_warren_fleet_v1_catalog_store_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindingHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindingHistory) ProtoMessage() {}
+
+func (x *FindingHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_store_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindingHistory.ProtoReflect.Descriptor instead.
+func (*FindingHistory) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_store_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FindingHistory) GetOpen() []*OpenFinding {
+	if x != nil {
+		return x.Open
+	}
+	return nil
+}
+
+func (x *FindingHistory) GetClosed() []*ClosedFindings {
+	if x != nil {
+		return x.Closed
+	}
+	return nil
+}
+
+func (x *FindingHistory) GetSoftware() string {
+	if x != nil {
+		return x.Software
+	}
+	return ""
+}
+
+type OpenFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Cve   string                 `protobuf:"bytes,1,opt,name=cve,proto3" json:"cve,omitempty"`
+	// When this controller first found it.
+	Since         int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	Exploited     bool  `protobuf:"varint,3,opt,name=exploited,proto3" json:"exploited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenFinding) Reset() {
+	*x = OpenFinding{}
+	mi := &file_warren_fleet_v1_catalog_store_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenFinding) ProtoMessage() {}
+
+func (x *OpenFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_store_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenFinding.ProtoReflect.Descriptor instead.
+func (*OpenFinding) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_store_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *OpenFinding) GetCve() string {
+	if x != nil {
+		return x.Cve
+	}
+	return ""
+}
+
+func (x *OpenFinding) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *OpenFinding) GetExploited() bool {
+	if x != nil {
+		return x.Exploited
+	}
+	return false
+}
+
+// ClosedFindings are the findings that one new inventory has closed.
+type ClosedFindings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Time  int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	Count uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	// How many of them had been open for more than a day, a week and 30 days.
+	AfterDay   uint32 `protobuf:"varint,3,opt,name=after_day,json=afterDay,proto3" json:"after_day,omitempty"`
+	AfterWeek  uint32 `protobuf:"varint,4,opt,name=after_week,json=afterWeek,proto3" json:"after_week,omitempty"`
+	AfterMonth uint32 `protobuf:"varint,5,opt,name=after_month,json=afterMonth,proto3" json:"after_month,omitempty"`
+	// The CVEs of those that are exploited.
+	Exploited     []string `protobuf:"bytes,6,rep,name=exploited,proto3" json:"exploited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClosedFindings) Reset() {
+	*x = ClosedFindings{}
+	mi := &file_warren_fleet_v1_catalog_store_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClosedFindings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClosedFindings) ProtoMessage() {}
+
+func (x *ClosedFindings) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_store_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClosedFindings.ProtoReflect.Descriptor instead.
+func (*ClosedFindings) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_store_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ClosedFindings) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *ClosedFindings) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ClosedFindings) GetAfterDay() uint32 {
+	if x != nil {
+		return x.AfterDay
+	}
+	return 0
+}
+
+func (x *ClosedFindings) GetAfterWeek() uint32 {
+	if x != nil {
+		return x.AfterWeek
+	}
+	return 0
+}
+
+func (x *ClosedFindings) GetAfterMonth() uint32 {
+	if x != nil {
+		return x.AfterMonth
+	}
+	return 0
+}
+
+func (x *ClosedFindings) GetExploited() []string {
+	if x != nil {
+		return x.Exploited
+	}
+	return nil
+}
+
 var File_warren_fleet_v1_catalog_store_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
@@ -733,12 +955,13 @@ const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
 	"\n" +
 	"LanesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.warren.fleet.v1.CatalogMarkR\x05value:\x028\x01\"m\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.warren.fleet.v1.CatalogMarkR\x05value:\x028\x01\"\x92\x01\n" +
 	"\vCatalogMark\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x16\n" +
-	"\x06digest\x18\x04 \x01(\x06R\x06digest\"<\n" +
+	"\x06digest\x18\x04 \x01(\x06R\x06digest\x12#\n" +
+	"\rkeeps_sources\x18\x05 \x01(\bR\fkeepsSources\"<\n" +
 	"\x12CatalogLaneRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\"\xb0\x01\n" +
@@ -771,7 +994,24 @@ const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
 	"\x03key\x18\t \x01(\tR\x03key\x12\x12\n" +
 	"\x04left\x18\n" +
 	" \x01(\bR\x04left\x124\n" +
-	"\adesired\x18\v \x01(\v2\x1a.warren.fleet.v1.InventoryR\adesired2\x81\x02\n" +
+	"\adesired\x18\v \x01(\v2\x1a.warren.fleet.v1.InventoryR\adesired\"\x97\x01\n" +
+	"\x0eFindingHistory\x120\n" +
+	"\x04open\x18\x01 \x03(\v2\x1c.warren.fleet.v1.OpenFindingR\x04open\x127\n" +
+	"\x06closed\x18\x02 \x03(\v2\x1f.warren.fleet.v1.ClosedFindingsR\x06closed\x12\x1a\n" +
+	"\bsoftware\x18\x03 \x01(\tR\bsoftware\"S\n" +
+	"\vOpenFinding\x12\x10\n" +
+	"\x03cve\x18\x01 \x01(\tR\x03cve\x12\x14\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x1c\n" +
+	"\texploited\x18\x03 \x01(\bR\texploited\"\xb5\x01\n" +
+	"\x0eClosedFindings\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1b\n" +
+	"\tafter_day\x18\x03 \x01(\rR\bafterDay\x12\x1d\n" +
+	"\n" +
+	"after_week\x18\x04 \x01(\rR\tafterWeek\x12\x1f\n" +
+	"\vafter_month\x18\x05 \x01(\rR\n" +
+	"afterMonth\x12\x1c\n" +
+	"\texploited\x18\x06 \x03(\tR\texploited2\x81\x02\n" +
 	"\x12CatalogPeerService\x12L\n" +
 	"\x05Index\x12$.warren.fleet.v1.CatalogIndexRequest\x1a\x1d.warren.fleet.v1.CatalogIndex\x12I\n" +
 	"\x04Lane\x12#.warren.fleet.v1.CatalogLaneRequest\x1a\x1c.warren.fleet.v1.CatalogLane\x12R\n" +
@@ -789,7 +1029,7 @@ func file_warren_fleet_v1_catalog_store_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_catalog_store_proto_rawDescData
 }
 
-var file_warren_fleet_v1_catalog_store_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_warren_fleet_v1_catalog_store_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_warren_fleet_v1_catalog_store_proto_goTypes = []any{
 	(*CatalogIndexRequest)(nil),   // 0: warren.fleet.v1.CatalogIndexRequest
 	(*CatalogIndex)(nil),          // 1: warren.fleet.v1.CatalogIndex
@@ -801,42 +1041,47 @@ var file_warren_fleet_v1_catalog_store_proto_goTypes = []any{
 	(*CatalogDevicesRequest)(nil), // 7: warren.fleet.v1.CatalogDevicesRequest
 	(*CatalogDevices)(nil),        // 8: warren.fleet.v1.CatalogDevices
 	(*CatalogDevice)(nil),         // 9: warren.fleet.v1.CatalogDevice
-	nil,                           // 10: warren.fleet.v1.CatalogIndexEntry.LanesEntry
-	(*CatalogCursor)(nil),         // 11: warren.fleet.v1.CatalogCursor
-	(*LatestReadings)(nil),        // 12: warren.fleet.v1.LatestReadings
-	(*Inventory)(nil),             // 13: warren.fleet.v1.Inventory
-	(*Event)(nil),                 // 14: warren.fleet.v1.Event
+	(*FindingHistory)(nil),        // 10: warren.fleet.v1.FindingHistory
+	(*OpenFinding)(nil),           // 11: warren.fleet.v1.OpenFinding
+	(*ClosedFindings)(nil),        // 12: warren.fleet.v1.ClosedFindings
+	nil,                           // 13: warren.fleet.v1.CatalogIndexEntry.LanesEntry
+	(*CatalogCursor)(nil),         // 14: warren.fleet.v1.CatalogCursor
+	(*LatestReadings)(nil),        // 15: warren.fleet.v1.LatestReadings
+	(*Inventory)(nil),             // 16: warren.fleet.v1.Inventory
+	(*Event)(nil),                 // 17: warren.fleet.v1.Event
 }
 var file_warren_fleet_v1_catalog_store_proto_depIdxs = []int32{
-	11, // 0: warren.fleet.v1.CatalogIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	14, // 0: warren.fleet.v1.CatalogIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
 	2,  // 1: warren.fleet.v1.CatalogIndex.machines:type_name -> warren.fleet.v1.CatalogIndexEntry
-	11, // 2: warren.fleet.v1.CatalogIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	12, // 3: warren.fleet.v1.CatalogIndexEntry.readings:type_name -> warren.fleet.v1.LatestReadings
-	10, // 4: warren.fleet.v1.CatalogIndexEntry.lanes:type_name -> warren.fleet.v1.CatalogIndexEntry.LanesEntry
+	14, // 2: warren.fleet.v1.CatalogIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	15, // 3: warren.fleet.v1.CatalogIndexEntry.readings:type_name -> warren.fleet.v1.LatestReadings
+	13, // 4: warren.fleet.v1.CatalogIndexEntry.lanes:type_name -> warren.fleet.v1.CatalogIndexEntry.LanesEntry
 	3,  // 5: warren.fleet.v1.CatalogLane.mark:type_name -> warren.fleet.v1.CatalogMark
-	13, // 6: warren.fleet.v1.CatalogLane.inventory:type_name -> warren.fleet.v1.Inventory
+	16, // 6: warren.fleet.v1.CatalogLane.inventory:type_name -> warren.fleet.v1.Inventory
 	6,  // 7: warren.fleet.v1.CatalogLane.events:type_name -> warren.fleet.v1.CatalogEvent
-	14, // 8: warren.fleet.v1.CatalogEvent.event:type_name -> warren.fleet.v1.Event
-	11, // 9: warren.fleet.v1.CatalogDevicesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	17, // 8: warren.fleet.v1.CatalogEvent.event:type_name -> warren.fleet.v1.Event
+	14, // 9: warren.fleet.v1.CatalogDevicesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
 	9,  // 10: warren.fleet.v1.CatalogDevices.devices:type_name -> warren.fleet.v1.CatalogDevice
-	11, // 11: warren.fleet.v1.CatalogDevices.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	13, // 12: warren.fleet.v1.CatalogDevice.inventory:type_name -> warren.fleet.v1.Inventory
+	14, // 11: warren.fleet.v1.CatalogDevices.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	16, // 12: warren.fleet.v1.CatalogDevice.inventory:type_name -> warren.fleet.v1.Inventory
 	3,  // 13: warren.fleet.v1.CatalogDevice.mark:type_name -> warren.fleet.v1.CatalogMark
 	3,  // 14: warren.fleet.v1.CatalogDevice.removed:type_name -> warren.fleet.v1.CatalogMark
 	6,  // 15: warren.fleet.v1.CatalogDevice.events:type_name -> warren.fleet.v1.CatalogEvent
-	13, // 16: warren.fleet.v1.CatalogDevice.desired:type_name -> warren.fleet.v1.Inventory
-	3,  // 17: warren.fleet.v1.CatalogIndexEntry.LanesEntry.value:type_name -> warren.fleet.v1.CatalogMark
-	0,  // 18: warren.fleet.v1.CatalogPeerService.Index:input_type -> warren.fleet.v1.CatalogIndexRequest
-	4,  // 19: warren.fleet.v1.CatalogPeerService.Lane:input_type -> warren.fleet.v1.CatalogLaneRequest
-	7,  // 20: warren.fleet.v1.CatalogPeerService.Devices:input_type -> warren.fleet.v1.CatalogDevicesRequest
-	1,  // 21: warren.fleet.v1.CatalogPeerService.Index:output_type -> warren.fleet.v1.CatalogIndex
-	5,  // 22: warren.fleet.v1.CatalogPeerService.Lane:output_type -> warren.fleet.v1.CatalogLane
-	8,  // 23: warren.fleet.v1.CatalogPeerService.Devices:output_type -> warren.fleet.v1.CatalogDevices
-	21, // [21:24] is the sub-list for method output_type
-	18, // [18:21] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	16, // 16: warren.fleet.v1.CatalogDevice.desired:type_name -> warren.fleet.v1.Inventory
+	11, // 17: warren.fleet.v1.FindingHistory.open:type_name -> warren.fleet.v1.OpenFinding
+	12, // 18: warren.fleet.v1.FindingHistory.closed:type_name -> warren.fleet.v1.ClosedFindings
+	3,  // 19: warren.fleet.v1.CatalogIndexEntry.LanesEntry.value:type_name -> warren.fleet.v1.CatalogMark
+	0,  // 20: warren.fleet.v1.CatalogPeerService.Index:input_type -> warren.fleet.v1.CatalogIndexRequest
+	4,  // 21: warren.fleet.v1.CatalogPeerService.Lane:input_type -> warren.fleet.v1.CatalogLaneRequest
+	7,  // 22: warren.fleet.v1.CatalogPeerService.Devices:input_type -> warren.fleet.v1.CatalogDevicesRequest
+	1,  // 23: warren.fleet.v1.CatalogPeerService.Index:output_type -> warren.fleet.v1.CatalogIndex
+	5,  // 24: warren.fleet.v1.CatalogPeerService.Lane:output_type -> warren.fleet.v1.CatalogLane
+	8,  // 25: warren.fleet.v1.CatalogPeerService.Devices:output_type -> warren.fleet.v1.CatalogDevices
+	23, // [23:26] is the sub-list for method output_type
+	20, // [20:23] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_catalog_store_proto_init() }
@@ -852,7 +1097,7 @@ func file_warren_fleet_v1_catalog_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_catalog_store_proto_rawDesc), len(file_warren_fleet_v1_catalog_store_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

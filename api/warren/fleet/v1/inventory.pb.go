@@ -135,6 +135,9 @@ type Inventory struct {
 	Area   string          `protobuf:"bytes,31,opt,name=area,proto3" json:"area,omitempty"`
 	Sensor *Sensor         `protobuf:"bytes,32,opt,name=sensor,proto3" json:"sensor,omitempty"`
 	Vm     *VirtualMachine `protobuf:"bytes,33,opt,name=vm,proto3" json:"vm,omitempty"`
+	// Controllers fill these two from the PackageList, as they do packages.
+	HasPackageSources bool           `protobuf:"varint,34,opt,name=has_package_sources,json=hasPackageSources,proto3" json:"has_package_sources,omitempty"`
+	RunningKernel     *RunningKernel `protobuf:"bytes,35,opt,name=running_kernel,json=runningKernel,proto3" json:"running_kernel,omitempty"`
 	// Windows only; absent until they have been read. They are no part of updates.
 	Programs      *OutdatedPrograms `protobuf:"bytes,40,opt,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -398,6 +401,20 @@ func (x *Inventory) GetSensor() *Sensor {
 func (x *Inventory) GetVm() *VirtualMachine {
 	if x != nil {
 		return x.Vm
+	}
+	return nil
+}
+
+func (x *Inventory) GetHasPackageSources() bool {
+	if x != nil {
+		return x.HasPackageSources
+	}
+	return false
+}
+
+func (x *Inventory) GetRunningKernel() *RunningKernel {
+	if x != nil {
+		return x.RunningKernel
 	}
 	return nil
 }
@@ -1905,7 +1922,11 @@ func (x *NetworkInterface) GetAddresses() []string {
 type PackageList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name.
-	Packages      []*InstalledPackage `protobuf:"bytes,1,rep,name=packages,proto3" json:"packages,omitempty"`
+	Packages []*InstalledPackage `protobuf:"bytes,1,rep,name=packages,proto3" json:"packages,omitempty"`
+	// The packages' sources and the running kernel have been read. Older versions of warren read
+	// neither, and only dpkg and rpm tell them.
+	HasSources    bool           `protobuf:"varint,2,opt,name=has_sources,json=hasSources,proto3" json:"has_sources,omitempty"`
+	Kernel        *RunningKernel `protobuf:"bytes,3,opt,name=kernel,proto3" json:"kernel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1947,6 +1968,101 @@ func (x *PackageList) GetPackages() []*InstalledPackage {
 	return nil
 }
 
+func (x *PackageList) GetHasSources() bool {
+	if x != nil {
+		return x.HasSources
+	}
+	return false
+}
+
+func (x *PackageList) GetKernel() *RunningKernel {
+	if x != nil {
+		return x.Kernel
+	}
+	return nil
+}
+
+// RunningKernel says which package the running kernel comes from.
+type RunningKernel struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As uname -r prints it.
+	Release string `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
+	// The others are empty if no installed package has this kernel.
+	Package string `protobuf:"bytes,2,opt,name=package,proto3" json:"package,omitempty"`
+	// The source that advisories name, such as "linux", and the version of it that runs.
+	Source        string `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	SourceVersion string `protobuf:"bytes,4,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
+	// As in InstalledPackage.
+	Foreign       bool `protobuf:"varint,5,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunningKernel) Reset() {
+	*x = RunningKernel{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunningKernel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunningKernel) ProtoMessage() {}
+
+func (x *RunningKernel) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunningKernel.ProtoReflect.Descriptor instead.
+func (*RunningKernel) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *RunningKernel) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *RunningKernel) GetPackage() string {
+	if x != nil {
+		return x.Package
+	}
+	return ""
+}
+
+func (x *RunningKernel) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *RunningKernel) GetSourceVersion() string {
+	if x != nil {
+		return x.SourceVersion
+	}
+	return ""
+}
+
+func (x *RunningKernel) GetForeign() bool {
+	if x != nil {
+		return x.Foreign
+	}
+	return false
+}
+
 type InstalledPackage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique in a list. With ":arch" for a foreign architecture.
@@ -1955,14 +2071,24 @@ type InstalledPackage struct {
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// On macOS, the application's file name without ".app", if that differs from
 	// name, which macOS translates.
-	Bundle        string `protobuf:"bytes,3,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	Bundle string `protobuf:"bytes,3,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	// The source package and its version. Each is empty where it equals the package's own. For a
+	// signed kernel it is the source that the kernel was built from.
+	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
+	SourceVersion string `protobuf:"bytes,5,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
+	// The stream of a modular rpm, such as "nodejs:18".
+	Module string `protobuf:"bytes,6,opt,name=module,proto3" json:"module,omitempty"`
+	// It is a backport or somebody else's build, to which the distribution's advisories do not apply.
+	Foreign bool `protobuf:"varint,7,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	// dpkg holds it at its version.
+	Held          bool `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstalledPackage) Reset() {
 	*x = InstalledPackage{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1974,7 +2100,7 @@ func (x *InstalledPackage) String() string {
 func (*InstalledPackage) ProtoMessage() {}
 
 func (x *InstalledPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1987,7 +2113,7 @@ func (x *InstalledPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledPackage.ProtoReflect.Descriptor instead.
 func (*InstalledPackage) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *InstalledPackage) GetName() string {
@@ -2009,6 +2135,41 @@ func (x *InstalledPackage) GetBundle() string {
 		return x.Bundle
 	}
 	return ""
+}
+
+func (x *InstalledPackage) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *InstalledPackage) GetSourceVersion() string {
+	if x != nil {
+		return x.SourceVersion
+	}
+	return ""
+}
+
+func (x *InstalledPackage) GetModule() string {
+	if x != nil {
+		return x.Module
+	}
+	return ""
+}
+
+func (x *InstalledPackage) GetForeign() bool {
+	if x != nil {
+		return x.Foreign
+	}
+	return false
+}
+
+func (x *InstalledPackage) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 type Updates struct {
@@ -2038,7 +2199,7 @@ type Updates struct {
 
 func (x *Updates) Reset() {
 	*x = Updates{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2211,7 @@ func (x *Updates) String() string {
 func (*Updates) ProtoMessage() {}
 
 func (x *Updates) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2224,7 @@ func (x *Updates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Updates.ProtoReflect.Descriptor instead.
 func (*Updates) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Updates) GetPending() uint32 {
@@ -2143,7 +2304,7 @@ type PendingUpdate struct {
 
 func (x *PendingUpdate) Reset() {
 	*x = PendingUpdate{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2316,7 @@ func (x *PendingUpdate) String() string {
 func (*PendingUpdate) ProtoMessage() {}
 
 func (x *PendingUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2329,7 @@ func (x *PendingUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingUpdate.ProtoReflect.Descriptor instead.
 func (*PendingUpdate) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PendingUpdate) GetName() string {
@@ -2224,7 +2385,7 @@ type OutdatedPrograms struct {
 
 func (x *OutdatedPrograms) Reset() {
 	*x = OutdatedPrograms{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2397,7 @@ func (x *OutdatedPrograms) String() string {
 func (*OutdatedPrograms) ProtoMessage() {}
 
 func (x *OutdatedPrograms) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2410,7 @@ func (x *OutdatedPrograms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutdatedPrograms.ProtoReflect.Descriptor instead.
 func (*OutdatedPrograms) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OutdatedPrograms) GetPrograms() []*OutdatedProgram {
@@ -2304,7 +2465,7 @@ type OutdatedProgram struct {
 
 func (x *OutdatedProgram) Reset() {
 	*x = OutdatedProgram{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2477,7 @@ func (x *OutdatedProgram) String() string {
 func (*OutdatedProgram) ProtoMessage() {}
 
 func (x *OutdatedProgram) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2490,7 @@ func (x *OutdatedProgram) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutdatedProgram.ProtoReflect.Descriptor instead.
 func (*OutdatedProgram) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OutdatedProgram) GetManager() string {
@@ -2387,7 +2548,7 @@ type SystemService struct {
 
 func (x *SystemService) Reset() {
 	*x = SystemService{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2560,7 @@ func (x *SystemService) String() string {
 func (*SystemService) ProtoMessage() {}
 
 func (x *SystemService) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2573,7 @@ func (x *SystemService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemService.ProtoReflect.Descriptor instead.
 func (*SystemService) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{24}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SystemService) GetName() string {
@@ -2445,7 +2606,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2618,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2631,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{25}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Listener) GetProtocol() string {
@@ -2520,7 +2681,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2693,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2706,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{26}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Account) GetName() string {
@@ -2589,7 +2750,7 @@ type Login struct {
 
 func (x *Login) Reset() {
 	*x = Login{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2762,7 @@ func (x *Login) String() string {
 func (*Login) ProtoMessage() {}
 
 func (x *Login) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2775,7 @@ func (x *Login) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Login.ProtoReflect.Descriptor instead.
 func (*Login) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{27}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Login) GetUser() string {
@@ -2663,7 +2824,7 @@ type Firewall struct {
 
 func (x *Firewall) Reset() {
 	*x = Firewall{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2836,7 @@ func (x *Firewall) String() string {
 func (*Firewall) ProtoMessage() {}
 
 func (x *Firewall) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2849,7 @@ func (x *Firewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Firewall.ProtoReflect.Descriptor instead.
 func (*Firewall) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{28}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Firewall) GetName() string {
@@ -2738,7 +2899,7 @@ type PasswordRules struct {
 
 func (x *PasswordRules) Reset() {
 	*x = PasswordRules{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2911,7 @@ func (x *PasswordRules) String() string {
 func (*PasswordRules) ProtoMessage() {}
 
 func (x *PasswordRules) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2924,7 @@ func (x *PasswordRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordRules.ProtoReflect.Descriptor instead.
 func (*PasswordRules) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{29}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PasswordRules) GetMinLength() uint32 {
@@ -2795,7 +2956,7 @@ type ScreenLockRules struct {
 
 func (x *ScreenLockRules) Reset() {
 	*x = ScreenLockRules{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2968,7 @@ func (x *ScreenLockRules) String() string {
 func (*ScreenLockRules) ProtoMessage() {}
 
 func (x *ScreenLockRules) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2981,7 @@ func (x *ScreenLockRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenLockRules.ProtoReflect.Descriptor instead.
 func (*ScreenLockRules) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{30}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ScreenLockRules) GetDesktop() string {
@@ -2863,7 +3024,7 @@ type Antivirus struct {
 
 func (x *Antivirus) Reset() {
 	*x = Antivirus{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3036,7 @@ func (x *Antivirus) String() string {
 func (*Antivirus) ProtoMessage() {}
 
 func (x *Antivirus) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3049,7 @@ func (x *Antivirus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Antivirus.ProtoReflect.Descriptor instead.
 func (*Antivirus) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{31}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Antivirus) GetName() string {
@@ -2955,7 +3116,7 @@ type LoggedEvent struct {
 
 func (x *LoggedEvent) Reset() {
 	*x = LoggedEvent{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3128,7 @@ func (x *LoggedEvent) String() string {
 func (*LoggedEvent) ProtoMessage() {}
 
 func (x *LoggedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3141,7 @@ func (x *LoggedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedEvent.ProtoReflect.Descriptor instead.
 func (*LoggedEvent) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{32}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LoggedEvent) GetTime() int64 {
@@ -3044,7 +3205,7 @@ type VirusFinding struct {
 
 func (x *VirusFinding) Reset() {
 	*x = VirusFinding{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3217,7 @@ func (x *VirusFinding) String() string {
 func (*VirusFinding) ProtoMessage() {}
 
 func (x *VirusFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3230,7 @@ func (x *VirusFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirusFinding.ProtoReflect.Descriptor instead.
 func (*VirusFinding) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{33}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *VirusFinding) GetPath() string {
@@ -3104,7 +3265,7 @@ type WatchedCertificate struct {
 
 func (x *WatchedCertificate) Reset() {
 	*x = WatchedCertificate{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3116,7 +3277,7 @@ func (x *WatchedCertificate) String() string {
 func (*WatchedCertificate) ProtoMessage() {}
 
 func (x *WatchedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[34]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3129,7 +3290,7 @@ func (x *WatchedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchedCertificate.ProtoReflect.Descriptor instead.
 func (*WatchedCertificate) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{34}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchedCertificate) GetPath() string {
@@ -3164,7 +3325,7 @@ type WatchedBackup struct {
 
 func (x *WatchedBackup) Reset() {
 	*x = WatchedBackup{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3176,7 +3337,7 @@ func (x *WatchedBackup) String() string {
 func (*WatchedBackup) ProtoMessage() {}
 
 func (x *WatchedBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[35]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3189,7 +3350,7 @@ func (x *WatchedBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchedBackup.ProtoReflect.Descriptor instead.
 func (*WatchedBackup) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{35}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchedBackup) GetPath() string {
@@ -3229,7 +3390,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3241,7 +3402,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[36]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3254,7 +3415,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{36}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Event) GetKind() string {
@@ -3307,7 +3468,7 @@ type GetSharingRequest struct {
 
 func (x *GetSharingRequest) Reset() {
 	*x = GetSharingRequest{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3319,7 +3480,7 @@ func (x *GetSharingRequest) String() string {
 func (*GetSharingRequest) ProtoMessage() {}
 
 func (x *GetSharingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[37]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3332,7 +3493,7 @@ func (x *GetSharingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSharingRequest.ProtoReflect.Descriptor instead.
 func (*GetSharingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{37}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{38}
 }
 
 type SetSharingRequest struct {
@@ -3344,7 +3505,7 @@ type SetSharingRequest struct {
 
 func (x *SetSharingRequest) Reset() {
 	*x = SetSharingRequest{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3517,7 @@ func (x *SetSharingRequest) String() string {
 func (*SetSharingRequest) ProtoMessage() {}
 
 func (x *SetSharingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[38]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3530,7 @@ func (x *SetSharingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharingRequest.ProtoReflect.Descriptor instead.
 func (*SetSharingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{38}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetSharingRequest) GetOn() bool {
@@ -3395,7 +3556,7 @@ type SharingStatus struct {
 
 func (x *SharingStatus) Reset() {
 	*x = SharingStatus{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[39]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3407,7 +3568,7 @@ func (x *SharingStatus) String() string {
 func (*SharingStatus) ProtoMessage() {}
 
 func (x *SharingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[39]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3420,7 +3581,7 @@ func (x *SharingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharingStatus.ProtoReflect.Descriptor instead.
 func (*SharingStatus) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{39}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SharingStatus) GetSharing() Sharing {
@@ -3462,7 +3623,7 @@ type SentInventory struct {
 
 func (x *SentInventory) Reset() {
 	*x = SentInventory{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[40]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3635,7 @@ func (x *SentInventory) String() string {
 func (*SentInventory) ProtoMessage() {}
 
 func (x *SentInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[40]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3648,7 @@ func (x *SentInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SentInventory.ProtoReflect.Descriptor instead.
 func (*SentInventory) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{40}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SentInventory) GetTime() int64 {
@@ -3508,7 +3669,7 @@ var File_warren_fleet_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\x91\x0e\n" +
+	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\x88\x0f\n" +
 	"\tInventory\x122\n" +
 	"\asharing\x18\x01 \x01(\x0e2\x18.warren.fleet.v1.SharingR\asharing\x12#\n" +
 	"\ragent_version\x18\x02 \x01(\tR\fagentVersion\x120\n" +
@@ -3546,7 +3707,9 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x06origin\x18\x1e \x01(\v2\x17.warren.fleet.v1.OriginR\x06origin\x12\x12\n" +
 	"\x04area\x18\x1f \x01(\tR\x04area\x12/\n" +
 	"\x06sensor\x18  \x01(\v2\x17.warren.fleet.v1.SensorR\x06sensor\x12/\n" +
-	"\x02vm\x18! \x01(\v2\x1f.warren.fleet.v1.VirtualMachineR\x02vm\x12=\n" +
+	"\x02vm\x18! \x01(\v2\x1f.warren.fleet.v1.VirtualMachineR\x02vm\x12.\n" +
+	"\x13has_package_sources\x18\" \x01(\bR\x11hasPackageSources\x12E\n" +
+	"\x0erunning_kernel\x18# \x01(\v2\x1e.warren.fleet.v1.RunningKernelR\rrunningKernel\x12=\n" +
 	"\bprograms\x18( \x01(\v2!.warren.fleet.v1.OutdatedProgramsR\bprogramsB\x11\n" +
 	"\x0f_disk_encryptedB\x0e\n" +
 	"\f_screen_lockB\x12\n" +
@@ -3702,13 +3865,27 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\tR\x03mac\x12\x0e\n" +
 	"\x02up\x18\x03 \x01(\bR\x02up\x12\x1c\n" +
-	"\taddresses\x18\x04 \x03(\tR\taddresses\"L\n" +
+	"\taddresses\x18\x04 \x03(\tR\taddresses\"\xa5\x01\n" +
 	"\vPackageList\x12=\n" +
-	"\bpackages\x18\x01 \x03(\v2!.warren.fleet.v1.InstalledPackageR\bpackages\"X\n" +
+	"\bpackages\x18\x01 \x03(\v2!.warren.fleet.v1.InstalledPackageR\bpackages\x12\x1f\n" +
+	"\vhas_sources\x18\x02 \x01(\bR\n" +
+	"hasSources\x126\n" +
+	"\x06kernel\x18\x03 \x01(\v2\x1e.warren.fleet.v1.RunningKernelR\x06kernel\"\x9c\x01\n" +
+	"\rRunningKernel\x12\x18\n" +
+	"\arelease\x18\x01 \x01(\tR\arelease\x12\x18\n" +
+	"\apackage\x18\x02 \x01(\tR\apackage\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\x12%\n" +
+	"\x0esource_version\x18\x04 \x01(\tR\rsourceVersion\x12\x18\n" +
+	"\aforeign\x18\x05 \x01(\bR\aforeign\"\xdd\x01\n" +
 	"\x10InstalledPackage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
-	"\x06bundle\x18\x03 \x01(\tR\x06bundle\"\xdb\x02\n" +
+	"\x06bundle\x18\x03 \x01(\tR\x06bundle\x12\x16\n" +
+	"\x06source\x18\x04 \x01(\tR\x06source\x12%\n" +
+	"\x0esource_version\x18\x05 \x01(\tR\rsourceVersion\x12\x16\n" +
+	"\x06module\x18\x06 \x01(\tR\x06module\x12\x18\n" +
+	"\aforeign\x18\a \x01(\bR\aforeign\x12\x12\n" +
+	"\x04held\x18\b \x01(\bR\x04held\"\xdb\x02\n" +
 	"\aUpdates\x12\x18\n" +
 	"\apending\x18\x01 \x01(\rR\apending\x12\x1a\n" +
 	"\bsecurity\x18\x02 \x01(\rR\bsecurity\x12:\n" +
@@ -3844,7 +4021,7 @@ func file_warren_fleet_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_warren_fleet_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_warren_fleet_v1_inventory_proto_goTypes = []any{
 	(Sharing)(0),               // 0: warren.fleet.v1.Sharing
 	(*Inventory)(nil),          // 1: warren.fleet.v1.Inventory
@@ -3866,31 +4043,32 @@ var file_warren_fleet_v1_inventory_proto_goTypes = []any{
 	(*Filesystem)(nil),         // 17: warren.fleet.v1.Filesystem
 	(*NetworkInterface)(nil),   // 18: warren.fleet.v1.NetworkInterface
 	(*PackageList)(nil),        // 19: warren.fleet.v1.PackageList
-	(*InstalledPackage)(nil),   // 20: warren.fleet.v1.InstalledPackage
-	(*Updates)(nil),            // 21: warren.fleet.v1.Updates
-	(*PendingUpdate)(nil),      // 22: warren.fleet.v1.PendingUpdate
-	(*OutdatedPrograms)(nil),   // 23: warren.fleet.v1.OutdatedPrograms
-	(*OutdatedProgram)(nil),    // 24: warren.fleet.v1.OutdatedProgram
-	(*SystemService)(nil),      // 25: warren.fleet.v1.SystemService
-	(*Listener)(nil),           // 26: warren.fleet.v1.Listener
-	(*Account)(nil),            // 27: warren.fleet.v1.Account
-	(*Login)(nil),              // 28: warren.fleet.v1.Login
-	(*Firewall)(nil),           // 29: warren.fleet.v1.Firewall
-	(*PasswordRules)(nil),      // 30: warren.fleet.v1.PasswordRules
-	(*ScreenLockRules)(nil),    // 31: warren.fleet.v1.ScreenLockRules
-	(*Antivirus)(nil),          // 32: warren.fleet.v1.Antivirus
-	(*LoggedEvent)(nil),        // 33: warren.fleet.v1.LoggedEvent
-	(*VirusFinding)(nil),       // 34: warren.fleet.v1.VirusFinding
-	(*WatchedCertificate)(nil), // 35: warren.fleet.v1.WatchedCertificate
-	(*WatchedBackup)(nil),      // 36: warren.fleet.v1.WatchedBackup
-	(*Event)(nil),              // 37: warren.fleet.v1.Event
-	(*GetSharingRequest)(nil),  // 38: warren.fleet.v1.GetSharingRequest
-	(*SetSharingRequest)(nil),  // 39: warren.fleet.v1.SetSharingRequest
-	(*SharingStatus)(nil),      // 40: warren.fleet.v1.SharingStatus
-	(*SentInventory)(nil),      // 41: warren.fleet.v1.SentInventory
-	nil,                        // 42: warren.fleet.v1.Sensor.UnitsEntry
-	nil,                        // 43: warren.fleet.v1.Sensor.UsualEntry
-	nil,                        // 44: warren.fleet.v1.VirtualMachine.TagsEntry
+	(*RunningKernel)(nil),      // 20: warren.fleet.v1.RunningKernel
+	(*InstalledPackage)(nil),   // 21: warren.fleet.v1.InstalledPackage
+	(*Updates)(nil),            // 22: warren.fleet.v1.Updates
+	(*PendingUpdate)(nil),      // 23: warren.fleet.v1.PendingUpdate
+	(*OutdatedPrograms)(nil),   // 24: warren.fleet.v1.OutdatedPrograms
+	(*OutdatedProgram)(nil),    // 25: warren.fleet.v1.OutdatedProgram
+	(*SystemService)(nil),      // 26: warren.fleet.v1.SystemService
+	(*Listener)(nil),           // 27: warren.fleet.v1.Listener
+	(*Account)(nil),            // 28: warren.fleet.v1.Account
+	(*Login)(nil),              // 29: warren.fleet.v1.Login
+	(*Firewall)(nil),           // 30: warren.fleet.v1.Firewall
+	(*PasswordRules)(nil),      // 31: warren.fleet.v1.PasswordRules
+	(*ScreenLockRules)(nil),    // 32: warren.fleet.v1.ScreenLockRules
+	(*Antivirus)(nil),          // 33: warren.fleet.v1.Antivirus
+	(*LoggedEvent)(nil),        // 34: warren.fleet.v1.LoggedEvent
+	(*VirusFinding)(nil),       // 35: warren.fleet.v1.VirusFinding
+	(*WatchedCertificate)(nil), // 36: warren.fleet.v1.WatchedCertificate
+	(*WatchedBackup)(nil),      // 37: warren.fleet.v1.WatchedBackup
+	(*Event)(nil),              // 38: warren.fleet.v1.Event
+	(*GetSharingRequest)(nil),  // 39: warren.fleet.v1.GetSharingRequest
+	(*SetSharingRequest)(nil),  // 40: warren.fleet.v1.SetSharingRequest
+	(*SharingStatus)(nil),      // 41: warren.fleet.v1.SharingStatus
+	(*SentInventory)(nil),      // 42: warren.fleet.v1.SentInventory
+	nil,                        // 43: warren.fleet.v1.Sensor.UnitsEntry
+	nil,                        // 44: warren.fleet.v1.Sensor.UsualEntry
+	nil,                        // 45: warren.fleet.v1.VirtualMachine.TagsEntry
 }
 var file_warren_fleet_v1_inventory_proto_depIdxs = []int32{
 	0,  // 0: warren.fleet.v1.Inventory.sharing:type_name -> warren.fleet.v1.Sharing
@@ -3899,52 +4077,54 @@ var file_warren_fleet_v1_inventory_proto_depIdxs = []int32{
 	16, // 3: warren.fleet.v1.Inventory.disks:type_name -> warren.fleet.v1.Disk
 	17, // 4: warren.fleet.v1.Inventory.filesystems:type_name -> warren.fleet.v1.Filesystem
 	18, // 5: warren.fleet.v1.Inventory.interfaces:type_name -> warren.fleet.v1.NetworkInterface
-	20, // 6: warren.fleet.v1.Inventory.packages:type_name -> warren.fleet.v1.InstalledPackage
-	21, // 7: warren.fleet.v1.Inventory.updates:type_name -> warren.fleet.v1.Updates
-	25, // 8: warren.fleet.v1.Inventory.services:type_name -> warren.fleet.v1.SystemService
-	26, // 9: warren.fleet.v1.Inventory.listeners:type_name -> warren.fleet.v1.Listener
-	27, // 10: warren.fleet.v1.Inventory.accounts:type_name -> warren.fleet.v1.Account
-	28, // 11: warren.fleet.v1.Inventory.logins:type_name -> warren.fleet.v1.Login
-	29, // 12: warren.fleet.v1.Inventory.firewall:type_name -> warren.fleet.v1.Firewall
-	32, // 13: warren.fleet.v1.Inventory.antivirus:type_name -> warren.fleet.v1.Antivirus
-	35, // 14: warren.fleet.v1.Inventory.certificates:type_name -> warren.fleet.v1.WatchedCertificate
-	36, // 15: warren.fleet.v1.Inventory.backups:type_name -> warren.fleet.v1.WatchedBackup
+	21, // 6: warren.fleet.v1.Inventory.packages:type_name -> warren.fleet.v1.InstalledPackage
+	22, // 7: warren.fleet.v1.Inventory.updates:type_name -> warren.fleet.v1.Updates
+	26, // 8: warren.fleet.v1.Inventory.services:type_name -> warren.fleet.v1.SystemService
+	27, // 9: warren.fleet.v1.Inventory.listeners:type_name -> warren.fleet.v1.Listener
+	28, // 10: warren.fleet.v1.Inventory.accounts:type_name -> warren.fleet.v1.Account
+	29, // 11: warren.fleet.v1.Inventory.logins:type_name -> warren.fleet.v1.Login
+	30, // 12: warren.fleet.v1.Inventory.firewall:type_name -> warren.fleet.v1.Firewall
+	33, // 13: warren.fleet.v1.Inventory.antivirus:type_name -> warren.fleet.v1.Antivirus
+	36, // 14: warren.fleet.v1.Inventory.certificates:type_name -> warren.fleet.v1.WatchedCertificate
+	37, // 15: warren.fleet.v1.Inventory.backups:type_name -> warren.fleet.v1.WatchedBackup
 	12, // 16: warren.fleet.v1.Inventory.unread:type_name -> warren.fleet.v1.UnreadSection
-	30, // 17: warren.fleet.v1.Inventory.password_rules:type_name -> warren.fleet.v1.PasswordRules
-	31, // 18: warren.fleet.v1.Inventory.screen_lock_rules:type_name -> warren.fleet.v1.ScreenLockRules
-	33, // 19: warren.fleet.v1.Inventory.event_log:type_name -> warren.fleet.v1.LoggedEvent
+	31, // 17: warren.fleet.v1.Inventory.password_rules:type_name -> warren.fleet.v1.PasswordRules
+	32, // 18: warren.fleet.v1.Inventory.screen_lock_rules:type_name -> warren.fleet.v1.ScreenLockRules
+	34, // 19: warren.fleet.v1.Inventory.event_log:type_name -> warren.fleet.v1.LoggedEvent
 	7,  // 20: warren.fleet.v1.Inventory.equipment:type_name -> warren.fleet.v1.Equipment
 	2,  // 21: warren.fleet.v1.Inventory.origin:type_name -> warren.fleet.v1.Origin
 	3,  // 22: warren.fleet.v1.Inventory.sensor:type_name -> warren.fleet.v1.Sensor
 	6,  // 23: warren.fleet.v1.Inventory.vm:type_name -> warren.fleet.v1.VirtualMachine
-	23, // 24: warren.fleet.v1.Inventory.programs:type_name -> warren.fleet.v1.OutdatedPrograms
-	5,  // 25: warren.fleet.v1.Sensor.settings:type_name -> warren.fleet.v1.Setting
-	42, // 26: warren.fleet.v1.Sensor.units:type_name -> warren.fleet.v1.Sensor.UnitsEntry
-	43, // 27: warren.fleet.v1.Sensor.usual:type_name -> warren.fleet.v1.Sensor.UsualEntry
-	44, // 28: warren.fleet.v1.VirtualMachine.tags:type_name -> warren.fleet.v1.VirtualMachine.TagsEntry
-	8,  // 29: warren.fleet.v1.Equipment.ports:type_name -> warren.fleet.v1.Port
-	9,  // 30: warren.fleet.v1.Equipment.neighbours:type_name -> warren.fleet.v1.Neighbour
-	10, // 31: warren.fleet.v1.Equipment.supplies:type_name -> warren.fleet.v1.Supply
-	11, // 32: warren.fleet.v1.Equipment.components:type_name -> warren.fleet.v1.Component
-	15, // 33: warren.fleet.v1.Hardware.memory_modules:type_name -> warren.fleet.v1.MemoryModule
-	20, // 34: warren.fleet.v1.PackageList.packages:type_name -> warren.fleet.v1.InstalledPackage
-	22, // 35: warren.fleet.v1.Updates.packages:type_name -> warren.fleet.v1.PendingUpdate
-	24, // 36: warren.fleet.v1.OutdatedPrograms.programs:type_name -> warren.fleet.v1.OutdatedProgram
-	34, // 37: warren.fleet.v1.Antivirus.findings:type_name -> warren.fleet.v1.VirusFinding
-	0,  // 38: warren.fleet.v1.SharingStatus.sharing:type_name -> warren.fleet.v1.Sharing
-	1,  // 39: warren.fleet.v1.SharingStatus.preview:type_name -> warren.fleet.v1.Inventory
-	41, // 40: warren.fleet.v1.SharingStatus.sent:type_name -> warren.fleet.v1.SentInventory
-	1,  // 41: warren.fleet.v1.SentInventory.inventory:type_name -> warren.fleet.v1.Inventory
-	4,  // 42: warren.fleet.v1.Sensor.UsualEntry.value:type_name -> warren.fleet.v1.UsualRange
-	38, // 43: warren.fleet.v1.SharingService.GetSharing:input_type -> warren.fleet.v1.GetSharingRequest
-	39, // 44: warren.fleet.v1.SharingService.SetSharing:input_type -> warren.fleet.v1.SetSharingRequest
-	40, // 45: warren.fleet.v1.SharingService.GetSharing:output_type -> warren.fleet.v1.SharingStatus
-	40, // 46: warren.fleet.v1.SharingService.SetSharing:output_type -> warren.fleet.v1.SharingStatus
-	45, // [45:47] is the sub-list for method output_type
-	43, // [43:45] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	20, // 24: warren.fleet.v1.Inventory.running_kernel:type_name -> warren.fleet.v1.RunningKernel
+	24, // 25: warren.fleet.v1.Inventory.programs:type_name -> warren.fleet.v1.OutdatedPrograms
+	5,  // 26: warren.fleet.v1.Sensor.settings:type_name -> warren.fleet.v1.Setting
+	43, // 27: warren.fleet.v1.Sensor.units:type_name -> warren.fleet.v1.Sensor.UnitsEntry
+	44, // 28: warren.fleet.v1.Sensor.usual:type_name -> warren.fleet.v1.Sensor.UsualEntry
+	45, // 29: warren.fleet.v1.VirtualMachine.tags:type_name -> warren.fleet.v1.VirtualMachine.TagsEntry
+	8,  // 30: warren.fleet.v1.Equipment.ports:type_name -> warren.fleet.v1.Port
+	9,  // 31: warren.fleet.v1.Equipment.neighbours:type_name -> warren.fleet.v1.Neighbour
+	10, // 32: warren.fleet.v1.Equipment.supplies:type_name -> warren.fleet.v1.Supply
+	11, // 33: warren.fleet.v1.Equipment.components:type_name -> warren.fleet.v1.Component
+	15, // 34: warren.fleet.v1.Hardware.memory_modules:type_name -> warren.fleet.v1.MemoryModule
+	21, // 35: warren.fleet.v1.PackageList.packages:type_name -> warren.fleet.v1.InstalledPackage
+	20, // 36: warren.fleet.v1.PackageList.kernel:type_name -> warren.fleet.v1.RunningKernel
+	23, // 37: warren.fleet.v1.Updates.packages:type_name -> warren.fleet.v1.PendingUpdate
+	25, // 38: warren.fleet.v1.OutdatedPrograms.programs:type_name -> warren.fleet.v1.OutdatedProgram
+	35, // 39: warren.fleet.v1.Antivirus.findings:type_name -> warren.fleet.v1.VirusFinding
+	0,  // 40: warren.fleet.v1.SharingStatus.sharing:type_name -> warren.fleet.v1.Sharing
+	1,  // 41: warren.fleet.v1.SharingStatus.preview:type_name -> warren.fleet.v1.Inventory
+	42, // 42: warren.fleet.v1.SharingStatus.sent:type_name -> warren.fleet.v1.SentInventory
+	1,  // 43: warren.fleet.v1.SentInventory.inventory:type_name -> warren.fleet.v1.Inventory
+	4,  // 44: warren.fleet.v1.Sensor.UsualEntry.value:type_name -> warren.fleet.v1.UsualRange
+	39, // 45: warren.fleet.v1.SharingService.GetSharing:input_type -> warren.fleet.v1.GetSharingRequest
+	40, // 46: warren.fleet.v1.SharingService.SetSharing:input_type -> warren.fleet.v1.SetSharingRequest
+	41, // 47: warren.fleet.v1.SharingService.GetSharing:output_type -> warren.fleet.v1.SharingStatus
+	41, // 48: warren.fleet.v1.SharingService.SetSharing:output_type -> warren.fleet.v1.SharingStatus
+	47, // [47:49] is the sub-list for method output_type
+	45, // [45:47] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_inventory_proto_init() }
@@ -3955,15 +4135,15 @@ func file_warren_fleet_v1_inventory_proto_init() {
 	file_warren_fleet_v1_inventory_proto_msgTypes[0].OneofWrappers = []any{}
 	file_warren_fleet_v1_inventory_proto_msgTypes[4].OneofWrappers = []any{}
 	file_warren_fleet_v1_inventory_proto_msgTypes[9].OneofWrappers = []any{}
-	file_warren_fleet_v1_inventory_proto_msgTypes[29].OneofWrappers = []any{}
-	file_warren_fleet_v1_inventory_proto_msgTypes[31].OneofWrappers = []any{}
+	file_warren_fleet_v1_inventory_proto_msgTypes[30].OneofWrappers = []any{}
+	file_warren_fleet_v1_inventory_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_inventory_proto_rawDesc), len(file_warren_fleet_v1_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -727,11 +727,346 @@ func (x *PatchRun) GetReason() string {
 	return ""
 }
 
+type VulnerabilityQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Both are as in PendingPatchesRequest.
+	Selector []string                `protobuf:"bytes,1,rep,name=selector,proto3" json:"selector,omitempty"`
+	Customer string                  `protobuf:"bytes,2,opt,name=customer,proto3" json:"customer,omitempty"`
+	Filter   *v1.VulnerabilityFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// "machine" or "cve" asks for csv, with a row for each machine or for each finding on each machine.
+	CsvBy         string `protobuf:"bytes,4,opt,name=csv_by,json=csvBy,proto3" json:"csv_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VulnerabilityQuery) Reset() {
+	*x = VulnerabilityQuery{}
+	mi := &file_warren_job_v1_patch_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VulnerabilityQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VulnerabilityQuery) ProtoMessage() {}
+
+func (x *VulnerabilityQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_patch_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VulnerabilityQuery.ProtoReflect.Descriptor instead.
+func (*VulnerabilityQuery) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *VulnerabilityQuery) GetSelector() []string {
+	if x != nil {
+		return x.Selector
+	}
+	return nil
+}
+
+func (x *VulnerabilityQuery) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *VulnerabilityQuery) GetFilter() *v1.VulnerabilityFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *VulnerabilityQuery) GetCsvBy() string {
+	if x != nil {
+		return x.CsvBy
+	}
+	return ""
+}
+
+type KnownVulnerabilities struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its machines are by name. WireGuard clients and private machines are left out.
+	Report *v1.VulnerabilityReport `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	// Both are as in PendingPatches.
+	NoAccess      uint32 `protobuf:"varint,2,opt,name=no_access,json=noAccess,proto3" json:"no_access,omitempty"`
+	Undecided     uint32 `protobuf:"varint,3,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	Csv           []byte `protobuf:"bytes,4,opt,name=csv,proto3" json:"csv,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnownVulnerabilities) Reset() {
+	*x = KnownVulnerabilities{}
+	mi := &file_warren_job_v1_patch_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnownVulnerabilities) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnownVulnerabilities) ProtoMessage() {}
+
+func (x *KnownVulnerabilities) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_patch_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnownVulnerabilities.ProtoReflect.Descriptor instead.
+func (*KnownVulnerabilities) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *KnownVulnerabilities) GetReport() *v1.VulnerabilityReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *KnownVulnerabilities) GetNoAccess() uint32 {
+	if x != nil {
+		return x.NoAccess
+	}
+	return 0
+}
+
+func (x *KnownVulnerabilities) GetUndecided() uint32 {
+	if x != nil {
+		return x.Undecided
+	}
+	return 0
+}
+
+func (x *KnownVulnerabilities) GetCsv() []byte {
+	if x != nil {
+		return x.Csv
+	}
+	return nil
+}
+
+type FixPlan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most one for Linux and one for Windows.
+	Jobs []*FixJob `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	// The machines on which the jobs leave a finding open, or whose findings are unknown.
+	Unfixed  []*UnfixedMachines `protobuf:"bytes,2,rep,name=unfixed,proto3" json:"unfixed,omitempty"`
+	NoAccess uint32             `protobuf:"varint,3,opt,name=no_access,json=noAccess,proto3" json:"no_access,omitempty"`
+	// As in VulnerabilityReport.
+	CveUnlisted   bool `protobuf:"varint,4,opt,name=cve_unlisted,json=cveUnlisted,proto3" json:"cve_unlisted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FixPlan) Reset() {
+	*x = FixPlan{}
+	mi := &file_warren_job_v1_patch_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FixPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FixPlan) ProtoMessage() {}
+
+func (x *FixPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_patch_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FixPlan.ProtoReflect.Descriptor instead.
+func (*FixPlan) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FixPlan) GetJobs() []*FixJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *FixPlan) GetUnfixed() []*UnfixedMachines {
+	if x != nil {
+		return x.Unfixed
+	}
+	return nil
+}
+
+func (x *FixPlan) GetNoAccess() uint32 {
+	if x != nil {
+		return x.NoAccess
+	}
+	return 0
+}
+
+func (x *FixPlan) GetCveUnlisted() bool {
+	if x != nil {
+		return x.CveUnlisted
+	}
+	return false
+}
+
+type FixJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A selector for exactly the affected machines, and their names.
+	Selector []string `protobuf:"bytes,1,rep,name=selector,proto3" json:"selector,omitempty"`
+	Devices  []string `protobuf:"bytes,2,rep,name=devices,proto3" json:"devices,omitempty"`
+	// An ordinary patch.apply: with packages on Linux, and with the option "security" on Windows.
+	Action *Action `protobuf:"bytes,3,opt,name=action,proto3" json:"action,omitempty"`
+	// The CVEs that it is meant to close, sorted.
+	Cves          []string `protobuf:"bytes,4,rep,name=cves,proto3" json:"cves,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FixJob) Reset() {
+	*x = FixJob{}
+	mi := &file_warren_job_v1_patch_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FixJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FixJob) ProtoMessage() {}
+
+func (x *FixJob) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_patch_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FixJob.ProtoReflect.Descriptor instead.
+func (*FixJob) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *FixJob) GetSelector() []string {
+	if x != nil {
+		return x.Selector
+	}
+	return nil
+}
+
+func (x *FixJob) GetDevices() []string {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+func (x *FixJob) GetAction() *Action {
+	if x != nil {
+		return x.Action
+	}
+	return nil
+}
+
+func (x *FixJob) GetCves() []string {
+	if x != nil {
+		return x.Cves
+	}
+	return nil
+}
+
+type UnfixedMachines struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A finding's state, "no-metapackage" for a kernel that no package would replace, or "unknown".
+	Why           string   `protobuf:"bytes,1,opt,name=why,proto3" json:"why,omitempty"`
+	Devices       []string `protobuf:"bytes,2,rep,name=devices,proto3" json:"devices,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnfixedMachines) Reset() {
+	*x = UnfixedMachines{}
+	mi := &file_warren_job_v1_patch_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnfixedMachines) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnfixedMachines) ProtoMessage() {}
+
+func (x *UnfixedMachines) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_patch_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnfixedMachines.ProtoReflect.Descriptor instead.
+func (*UnfixedMachines) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_patch_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *UnfixedMachines) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *UnfixedMachines) GetDevices() []string {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
 var File_warren_job_v1_patch_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/job/v1/patch.proto\x12\rwarren.job.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x1fwarren/fleet/v1/inventory.proto\x1a\x1awarren/job/v1/device.proto\"i\n" +
+	"\x19warren/job/v1/patch.proto\x12\rwarren.job.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x1fwarren/fleet/v1/inventory.proto\x1a#warren/fleet/v1/vulnerability.proto\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"i\n" +
 	"\x15PendingPatchesRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x18\n" +
 	"\aupdates\x18\x02 \x01(\bR\aupdates\x12\x1a\n" +
@@ -791,11 +1126,36 @@ const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\vapproved_by\x18\x03 \x01(\tR\n" +
 	"approvedBy\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason2\xe9\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xa1\x01\n" +
+	"\x12VulnerabilityQuery\x12\x1a\n" +
+	"\bselector\x18\x01 \x03(\tR\bselector\x12\x1a\n" +
+	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12<\n" +
+	"\x06filter\x18\x03 \x01(\v2$.warren.fleet.v1.VulnerabilityFilterR\x06filter\x12\x15\n" +
+	"\x06csv_by\x18\x04 \x01(\tR\x05csvBy\"\xa1\x01\n" +
+	"\x14KnownVulnerabilities\x12<\n" +
+	"\x06report\x18\x01 \x01(\v2$.warren.fleet.v1.VulnerabilityReportR\x06report\x12\x1b\n" +
+	"\tno_access\x18\x02 \x01(\rR\bnoAccess\x12\x1c\n" +
+	"\tundecided\x18\x03 \x01(\rR\tundecided\x12\x10\n" +
+	"\x03csv\x18\x04 \x01(\fR\x03csv\"\xae\x01\n" +
+	"\aFixPlan\x12)\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x15.warren.job.v1.FixJobR\x04jobs\x128\n" +
+	"\aunfixed\x18\x02 \x03(\v2\x1e.warren.job.v1.UnfixedMachinesR\aunfixed\x12\x1b\n" +
+	"\tno_access\x18\x03 \x01(\rR\bnoAccess\x12!\n" +
+	"\fcve_unlisted\x18\x04 \x01(\bR\vcveUnlisted\"\x81\x01\n" +
+	"\x06FixJob\x12\x1a\n" +
+	"\bselector\x18\x01 \x03(\tR\bselector\x12\x18\n" +
+	"\adevices\x18\x02 \x03(\tR\adevices\x12-\n" +
+	"\x06action\x18\x03 \x01(\v2\x15.warren.job.v1.ActionR\x06action\x12\x12\n" +
+	"\x04cves\x18\x04 \x03(\tR\x04cves\"=\n" +
+	"\x0fUnfixedMachines\x12\x10\n" +
+	"\x03why\x18\x01 \x01(\tR\x03why\x12\x18\n" +
+	"\adevices\x18\x02 \x03(\tR\adevices2\x8a\x03\n" +
 	"\fPatchService\x12N\n" +
 	"\aPending\x12$.warren.job.v1.PendingPatchesRequest\x1a\x1d.warren.job.v1.PendingPatches\x12I\n" +
 	"\x05Count\x12$.warren.job.v1.PendingPatchesRequest\x1a\x1a.warren.job.v1.PatchCounts\x12>\n" +
-	"\x03Log\x12\x1e.warren.job.v1.PatchLogRequest\x1a\x17.warren.job.v1.PatchLogB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
+	"\x03Log\x12\x1e.warren.job.v1.PatchLogRequest\x1a\x17.warren.job.v1.PatchLog\x12Y\n" +
+	"\x0fVulnerabilities\x12!.warren.job.v1.VulnerabilityQuery\x1a#.warren.job.v1.KnownVulnerabilities\x12D\n" +
+	"\aPlanFix\x12!.warren.job.v1.VulnerabilityQuery\x1a\x16.warren.job.v1.FixPlanB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
 	file_warren_job_v1_patch_proto_rawDescOnce sync.Once
@@ -809,39 +1169,56 @@ func file_warren_job_v1_patch_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_patch_proto_rawDescData
 }
 
-var file_warren_job_v1_patch_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_warren_job_v1_patch_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_job_v1_patch_proto_goTypes = []any{
-	(*PendingPatchesRequest)(nil), // 0: warren.job.v1.PendingPatchesRequest
-	(*PendingPatches)(nil),        // 1: warren.job.v1.PendingPatches
-	(*PatchCounts)(nil),           // 2: warren.job.v1.PatchCounts
-	(*MachinePatches)(nil),        // 3: warren.job.v1.MachinePatches
-	(*Patch)(nil),                 // 4: warren.job.v1.Patch
-	(*PatchLogRequest)(nil),       // 5: warren.job.v1.PatchLogRequest
-	(*PatchLog)(nil),              // 6: warren.job.v1.PatchLog
-	(*PatchRun)(nil),              // 7: warren.job.v1.PatchRun
-	(*v1.DeviceRecord)(nil),       // 8: warren.fleet.v1.DeviceRecord
-	(*v1.OutdatedPrograms)(nil),   // 9: warren.fleet.v1.OutdatedPrograms
-	(*Result)(nil),                // 10: warren.job.v1.Result
+	(*PendingPatchesRequest)(nil),  // 0: warren.job.v1.PendingPatchesRequest
+	(*PendingPatches)(nil),         // 1: warren.job.v1.PendingPatches
+	(*PatchCounts)(nil),            // 2: warren.job.v1.PatchCounts
+	(*MachinePatches)(nil),         // 3: warren.job.v1.MachinePatches
+	(*Patch)(nil),                  // 4: warren.job.v1.Patch
+	(*PatchLogRequest)(nil),        // 5: warren.job.v1.PatchLogRequest
+	(*PatchLog)(nil),               // 6: warren.job.v1.PatchLog
+	(*PatchRun)(nil),               // 7: warren.job.v1.PatchRun
+	(*VulnerabilityQuery)(nil),     // 8: warren.job.v1.VulnerabilityQuery
+	(*KnownVulnerabilities)(nil),   // 9: warren.job.v1.KnownVulnerabilities
+	(*FixPlan)(nil),                // 10: warren.job.v1.FixPlan
+	(*FixJob)(nil),                 // 11: warren.job.v1.FixJob
+	(*UnfixedMachines)(nil),        // 12: warren.job.v1.UnfixedMachines
+	(*v1.DeviceRecord)(nil),        // 13: warren.fleet.v1.DeviceRecord
+	(*v1.OutdatedPrograms)(nil),    // 14: warren.fleet.v1.OutdatedPrograms
+	(*Result)(nil),                 // 15: warren.job.v1.Result
+	(*v1.VulnerabilityFilter)(nil), // 16: warren.fleet.v1.VulnerabilityFilter
+	(*v1.VulnerabilityReport)(nil), // 17: warren.fleet.v1.VulnerabilityReport
+	(*Action)(nil),                 // 18: warren.job.v1.Action
 }
 var file_warren_job_v1_patch_proto_depIdxs = []int32{
 	3,  // 0: warren.job.v1.PendingPatches.machines:type_name -> warren.job.v1.MachinePatches
 	4,  // 1: warren.job.v1.PendingPatches.updates:type_name -> warren.job.v1.Patch
 	4,  // 2: warren.job.v1.PendingPatches.programs:type_name -> warren.job.v1.Patch
-	8,  // 3: warren.job.v1.MachinePatches.record:type_name -> warren.fleet.v1.DeviceRecord
-	9,  // 4: warren.job.v1.MachinePatches.programs:type_name -> warren.fleet.v1.OutdatedPrograms
+	13, // 3: warren.job.v1.MachinePatches.record:type_name -> warren.fleet.v1.DeviceRecord
+	14, // 4: warren.job.v1.MachinePatches.programs:type_name -> warren.fleet.v1.OutdatedPrograms
 	7,  // 5: warren.job.v1.PatchLog.runs:type_name -> warren.job.v1.PatchRun
-	10, // 6: warren.job.v1.PatchRun.result:type_name -> warren.job.v1.Result
-	0,  // 7: warren.job.v1.PatchService.Pending:input_type -> warren.job.v1.PendingPatchesRequest
-	0,  // 8: warren.job.v1.PatchService.Count:input_type -> warren.job.v1.PendingPatchesRequest
-	5,  // 9: warren.job.v1.PatchService.Log:input_type -> warren.job.v1.PatchLogRequest
-	1,  // 10: warren.job.v1.PatchService.Pending:output_type -> warren.job.v1.PendingPatches
-	2,  // 11: warren.job.v1.PatchService.Count:output_type -> warren.job.v1.PatchCounts
-	6,  // 12: warren.job.v1.PatchService.Log:output_type -> warren.job.v1.PatchLog
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	15, // 6: warren.job.v1.PatchRun.result:type_name -> warren.job.v1.Result
+	16, // 7: warren.job.v1.VulnerabilityQuery.filter:type_name -> warren.fleet.v1.VulnerabilityFilter
+	17, // 8: warren.job.v1.KnownVulnerabilities.report:type_name -> warren.fleet.v1.VulnerabilityReport
+	11, // 9: warren.job.v1.FixPlan.jobs:type_name -> warren.job.v1.FixJob
+	12, // 10: warren.job.v1.FixPlan.unfixed:type_name -> warren.job.v1.UnfixedMachines
+	18, // 11: warren.job.v1.FixJob.action:type_name -> warren.job.v1.Action
+	0,  // 12: warren.job.v1.PatchService.Pending:input_type -> warren.job.v1.PendingPatchesRequest
+	0,  // 13: warren.job.v1.PatchService.Count:input_type -> warren.job.v1.PendingPatchesRequest
+	5,  // 14: warren.job.v1.PatchService.Log:input_type -> warren.job.v1.PatchLogRequest
+	8,  // 15: warren.job.v1.PatchService.Vulnerabilities:input_type -> warren.job.v1.VulnerabilityQuery
+	8,  // 16: warren.job.v1.PatchService.PlanFix:input_type -> warren.job.v1.VulnerabilityQuery
+	1,  // 17: warren.job.v1.PatchService.Pending:output_type -> warren.job.v1.PendingPatches
+	2,  // 18: warren.job.v1.PatchService.Count:output_type -> warren.job.v1.PatchCounts
+	6,  // 19: warren.job.v1.PatchService.Log:output_type -> warren.job.v1.PatchLog
+	9,  // 20: warren.job.v1.PatchService.Vulnerabilities:output_type -> warren.job.v1.KnownVulnerabilities
+	10, // 21: warren.job.v1.PatchService.PlanFix:output_type -> warren.job.v1.FixPlan
+	17, // [17:22] is the sub-list for method output_type
+	12, // [12:17] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_patch_proto_init() }
@@ -850,6 +1227,7 @@ func file_warren_job_v1_patch_proto_init() {
 		return
 	}
 	file_warren_job_v1_device_proto_init()
+	file_warren_job_v1_manifest_proto_init()
 	file_warren_job_v1_patch_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -857,7 +1235,7 @@ func file_warren_job_v1_patch_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_patch_proto_rawDesc), len(file_warren_job_v1_patch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -55,6 +55,9 @@ const (
 	CatalogServiceFindProcedure = "/warren.fleet.v1.CatalogService/Find"
 	// CatalogServiceInstalledProcedure is the procedure name of the CatalogService's Installed RPC.
 	CatalogServiceInstalledProcedure = "/warren.fleet.v1.CatalogService/Installed"
+	// CatalogServiceVulnerabilitiesProcedure is the procedure name of the CatalogService's
+	// Vulnerabilities RPC.
+	CatalogServiceVulnerabilitiesProcedure = "/warren.fleet.v1.CatalogService/Vulnerabilities"
 )
 
 var (
@@ -380,6 +383,13 @@ var (
 			Procedure:  CatalogServiceInstalledProcedure,
 		}
 	})
+	catalogServiceVulnerabilitiesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Vulnerabilities"),
+			Procedure:  CatalogServiceVulnerabilitiesProcedure,
+		}
+	})
 )
 
 // CatalogServiceClient is a client for the warren.fleet.v1.CatalogService service.
@@ -394,6 +404,8 @@ type CatalogServiceClient interface {
 	Find(context.Context, *v1.FindRequest) (*v1.FindResponse, error)
 	// Installed says which of many programs each machine has.
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
+	// Vulnerabilities compares machines' packages with the feeds of advisories.
+	Vulnerabilities(context.Context, *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error)
 }
 
 // NewCatalogServiceClient constructs a client for the warren.fleet.v1.CatalogService service.
@@ -414,6 +426,8 @@ type CatalogServiceHandler interface {
 	Find(context.Context, *v1.FindRequest) (*v1.FindResponse, error)
 	// Installed says which of many programs each machine has.
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
+	// Vulnerabilities compares machines' packages with the feeds of advisories.
+	Vulnerabilities(context.Context, *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error)
 }
 
 // RegisterCatalogServiceHandler registers svc as the warren.fleet.v1.CatalogService implementation
@@ -427,6 +441,7 @@ func RegisterCatalogServiceHandler(server *connect.Server, svc CatalogServiceHan
 		connect.Method{Spec: catalogServiceMatchSpec(), Handler: adapter.match},
 		connect.Method{Spec: catalogServiceFindSpec(), Handler: adapter.find},
 		connect.Method{Spec: catalogServiceInstalledSpec(), Handler: adapter.installed},
+		connect.Method{Spec: catalogServiceVulnerabilitiesSpec(), Handler: adapter.vulnerabilities},
 	)
 }
 
@@ -455,6 +470,10 @@ func (UnimplementedCatalogServiceHandler) Find(context.Context, *v1.FindRequest)
 
 func (UnimplementedCatalogServiceHandler) Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Installed is not implemented")
+}
+
+func (UnimplementedCatalogServiceHandler) Vulnerabilities(context.Context, *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Vulnerabilities is not implemented")
 }
 
 type catalogServiceClient struct {
@@ -504,6 +523,14 @@ func (c *catalogServiceClient) Find(ctx context.Context, req *v1.FindRequest) (*
 func (c *catalogServiceClient) Installed(ctx context.Context, req *v1.InstalledRequest) (*v1.InstalledResponse, error) {
 	var res v1.InstalledResponse
 	if err := c.client.CallUnary(ctx, catalogServiceInstalledSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Vulnerabilities(ctx context.Context, req *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error) {
+	var res v1.VulnerabilityReport
+	if err := c.client.CallUnary(ctx, catalogServiceVulnerabilitiesSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -577,6 +604,18 @@ func (h catalogServiceHandler) installed(ctx context.Context, _ connect.Spec, st
 		return err
 	}
 	res, err := h.svc.Installed(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) vulnerabilities(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.VulnerabilitiesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Vulnerabilities(ctx, &req)
 	if err != nil {
 		return err
 	}

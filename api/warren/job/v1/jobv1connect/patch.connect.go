@@ -32,6 +32,11 @@ const (
 	PatchServiceCountProcedure = "/warren.job.v1.PatchService/Count"
 	// PatchServiceLogProcedure is the procedure name of the PatchService's Log RPC.
 	PatchServiceLogProcedure = "/warren.job.v1.PatchService/Log"
+	// PatchServiceVulnerabilitiesProcedure is the procedure name of the PatchService's Vulnerabilities
+	// RPC.
+	PatchServiceVulnerabilitiesProcedure = "/warren.job.v1.PatchService/Vulnerabilities"
+	// PatchServicePlanFixProcedure is the procedure name of the PatchService's PlanFix RPC.
+	PatchServicePlanFixProcedure = "/warren.job.v1.PatchService/PlanFix"
 )
 
 var (
@@ -56,6 +61,20 @@ var (
 			Procedure:  PatchServiceLogProcedure,
 		}
 	})
+	patchServiceVulnerabilitiesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods().ByName("Vulnerabilities"),
+			Procedure:  PatchServiceVulnerabilitiesProcedure,
+		}
+	})
+	patchServicePlanFixSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods().ByName("PlanFix"),
+			Procedure:  PatchServicePlanFixProcedure,
+		}
+	})
 )
 
 // PatchServiceClient is a client for the warren.job.v1.PatchService service.
@@ -66,6 +85,10 @@ type PatchServiceClient interface {
 	Count(context.Context, *v1.PendingPatchesRequest) (*v1.PatchCounts, error)
 	// Log is from the results of jobs.
 	Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error)
+	// Vulnerabilities is from the machines' inventories and the feeds of advisories.
+	Vulnerabilities(context.Context, *v1.VulnerabilityQuery) (*v1.KnownVulnerabilities, error)
+	// PlanFix returns the jobs that would close the findings of a query. It starts none.
+	PlanFix(context.Context, *v1.VulnerabilityQuery) (*v1.FixPlan, error)
 }
 
 // NewPatchServiceClient constructs a client for the warren.job.v1.PatchService service. Multiple
@@ -82,6 +105,10 @@ type PatchServiceHandler interface {
 	Count(context.Context, *v1.PendingPatchesRequest) (*v1.PatchCounts, error)
 	// Log is from the results of jobs.
 	Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error)
+	// Vulnerabilities is from the machines' inventories and the feeds of advisories.
+	Vulnerabilities(context.Context, *v1.VulnerabilityQuery) (*v1.KnownVulnerabilities, error)
+	// PlanFix returns the jobs that would close the findings of a query. It starts none.
+	PlanFix(context.Context, *v1.VulnerabilityQuery) (*v1.FixPlan, error)
 }
 
 // RegisterPatchServiceHandler registers svc as the warren.job.v1.PatchService implementation on
@@ -92,6 +119,8 @@ func RegisterPatchServiceHandler(server *connect.Server, svc PatchServiceHandler
 		connect.Method{Spec: patchServicePendingSpec(), Handler: adapter.pending},
 		connect.Method{Spec: patchServiceCountSpec(), Handler: adapter.count},
 		connect.Method{Spec: patchServiceLogSpec(), Handler: adapter.log},
+		connect.Method{Spec: patchServiceVulnerabilitiesSpec(), Handler: adapter.vulnerabilities},
+		connect.Method{Spec: patchServicePlanFixSpec(), Handler: adapter.planFix},
 	)
 }
 
@@ -108,6 +137,14 @@ func (UnimplementedPatchServiceHandler) Count(context.Context, *v1.PendingPatche
 
 func (UnimplementedPatchServiceHandler) Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.Log is not implemented")
+}
+
+func (UnimplementedPatchServiceHandler) Vulnerabilities(context.Context, *v1.VulnerabilityQuery) (*v1.KnownVulnerabilities, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.Vulnerabilities is not implemented")
+}
+
+func (UnimplementedPatchServiceHandler) PlanFix(context.Context, *v1.VulnerabilityQuery) (*v1.FixPlan, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.PlanFix is not implemented")
 }
 
 type patchServiceClient struct {
@@ -133,6 +170,22 @@ func (c *patchServiceClient) Count(ctx context.Context, req *v1.PendingPatchesRe
 func (c *patchServiceClient) Log(ctx context.Context, req *v1.PatchLogRequest) (*v1.PatchLog, error) {
 	var res v1.PatchLog
 	if err := c.client.CallUnary(ctx, patchServiceLogSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *patchServiceClient) Vulnerabilities(ctx context.Context, req *v1.VulnerabilityQuery) (*v1.KnownVulnerabilities, error) {
+	var res v1.KnownVulnerabilities
+	if err := c.client.CallUnary(ctx, patchServiceVulnerabilitiesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *patchServiceClient) PlanFix(ctx context.Context, req *v1.VulnerabilityQuery) (*v1.FixPlan, error) {
+	var res v1.FixPlan
+	if err := c.client.CallUnary(ctx, patchServicePlanFixSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -170,6 +223,30 @@ func (h patchServiceHandler) log(ctx context.Context, _ connect.Spec, stream con
 		return err
 	}
 	res, err := h.svc.Log(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h patchServiceHandler) vulnerabilities(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.VulnerabilityQuery
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Vulnerabilities(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h patchServiceHandler) planFix(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.VulnerabilityQuery
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PlanFix(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -119,6 +119,8 @@ export const de: Words = {
 			UplinkDown: "Uplink getrennt",
 			UplinkErrors: "Fehler auf einem Uplink",
 			VirusFound: "Schadsoftware gefunden",
+			VulnerabilityExploited: "Eine ausgenutzte Schwachstelle ist behebbar",
+			VulnerabilityFeedOld: "Die Sicherheitsmeldungen sind veraltet",
 			VirusScannerOutdated: "Virensignaturen veraltet",
 		},
 	},

@@ -117,6 +117,8 @@ export const en = {
 			UplinkDown: "Uplink down",
 			UplinkErrors: "Errors on an uplink",
 			VirusFound: "Malware found",
+			VulnerabilityExploited: "An exploited vulnerability has a fix",
+			VulnerabilityFeedOld: "The advisories are old",
 			VirusScannerOutdated: "Virus signatures old",
 		},
 	},

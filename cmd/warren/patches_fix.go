@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+// addFixFlags adds the flags by which warren patches apply chooses its machines and packages from findings.
+func (a *app) addFixFlags(cmd *cobra.Command) *fleetv1.VulnerabilityFilter {
+	filter := &fleetv1.VulnerabilityFilter{}
+	cmd.Flags().StringVar(&filter.Cve, "cve", "", "only the machines and packages that have the vulnerability with this `ID`")
+	cmd.Flags().BoolVar(&filter.Exploited, "exploited", false, "only the machines and packages with vulnerabilities that are known to be exploited")
+	a.completeFlag(cmd, "cve", oneOf())
+	return filter
+}
+
+// fixVulnerabilities starts the jobs that close the findings on a selector's machines: one for Linux, and one
+// for Windows. work has the options that both get.
+func (a *app) fixVulnerabilities(cmd *cobra.Command, selector []string, filter *fleetv1.VulnerabilityFilter, work *jobv1.Work, flags *actFlags) error {
+	if err := checkFixFlags(cmd); err != nil {
+		return err
+	}
+
+	var plan *jobv1.FixPlan
+	err := a.asking(func(ctx context.Context, c *client.Local, _ []string) (err error) {
+		plan, err = c.Patches.PlanFix(ctx, &jobv1.VulnerabilityQuery{Selector: selector, Filter: filter})
+		return err
+	})(cmd, nil)
+	if err != nil {
+		return err
+	}
+
+	a.warnOfQueries(selector...)
+	a.sayUnfixed(plan)
+	if len(plan.GetJobs()) == 0 {
+		return a.explainNoFix(plan, filter)
+	}
+
+	var failure error
+	for i, job := range plan.GetJobs() {
+		a.sayFixJob(job)
+		action := &jobv1.Action{Name: job.GetAction().GetName(), Args: job.GetAction().GetArgs(), Options: maps.Clone(work.GetAction().GetOptions())}
+		maps.Copy(action.Options, job.GetAction().GetOptions())
+
+		jobFlags := *flags
+		jobFlags.reason = cmp.Or(flags.reason, "fixes "+firstNames(job.GetCves()))
+		if i > 0 && flags.name != "" {
+			jobFlags.name += "-windows"
+		}
+
+		// A failure on some Linux machines is no reason to leave Windows open.
+		failure = cmp.Or(failure, a.act(cmd, job.GetSelector(), &jobv1.Work{What: &jobv1.Work_Action{Action: action}}, &jobFlags))
+		if cmd.Context().Err() != nil {
+			break
+		}
+	}
+	return failure
+}
+
+func checkFixFlags(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed
+	switch {
+	case given("continuous") || given("every"):
+		return fault.New(fault.Invalid, "--cve and --exploited choose machines and packages once, so they do not go with --continuous or --every").
+			Try("--security for a standing rule")
+	case given("package") || given("security") || given("programs"):
+		return fault.New(fault.Invalid, "--cve and --exploited choose the packages, so they do not go with --package, --security or --programs").
+			Try("again without them")
+	}
+	return refuseEmptyCVE(cmd)
+}
+
+func (a *app) sayFixJob(job *jobv1.FixJob) {
+	what := "install all security updates of Windows"
+	if packages := job.GetAction().GetArgs(); len(packages) > 0 {
+		what = "update " + some(packages, 0)
+	}
+	a.say("To close %s: %s on %s (%s).", printable(firstNames(job.GetCves())), printable(what), count(uint64(len(job.GetDevices())), "machine"), printable(firstNames(job.GetDevices())))
+}
+
+func (a *app) sayUnfixed(plan *jobv1.FixPlan) {
+	reasons := map[string]string{
+		"reboot":         "The fixed kernel is installed, and needs a reboot",
+		"held":           "The package manager holds the update back",
+		"subscription":   "Only Ubuntu Pro has the fix, which --security installs where it is attached",
+		"no-fix":         "There is no fix yet",
+		"unimportant":    "The distribution calls it unimportant, so it is left as it is",
+		"accepted":       "The risk is accepted, so it is left as it is",
+		"no-metapackage": "No installed package brings a new kernel, so install one such as linux-image-amd64",
+		"unknown":        "It is unknown whether they are affected, and warren patches vulnerabilities says why",
+	}
+	for _, unfixed := range plan.GetUnfixed() {
+		a.say("%s: %s.", cmp.Or(reasons[unfixed.GetWhy()], "No job closes it"), printable(firstNames(unfixed.GetDevices())))
+	}
+	if n := plan.GetNoAccess(); n > 0 {
+		a.say("Left out for lack of access: %s.", count(uint64(n), "machine"))
+	}
+}
+
+// explainNoFix succeeds only if it is known that nothing is open.
+func (a *app) explainNoFix(plan *jobv1.FixPlan, filter *fleetv1.VulnerabilityFilter) error {
+	leaves := func(reasons ...string) bool {
+		return slices.ContainsFunc(plan.GetUnfixed(), func(u *jobv1.UnfixedMachines) bool { return slices.Contains(reasons, u.GetWhy()) })
+	}
+	switch {
+	case leaves("reboot", "held", "subscription", "no-fix", "no-metapackage"):
+		return fault.New(fault.Conflict, "no update can close what is open, so no job was started").Try("what is said above, or warren patches accept")
+	case leaves("unknown"):
+		return fault.New(fault.Unavailable, "no machine is known to be affected, but not all could be checked, so no job was started").Try("warren patches vulnerabilities")
+	case plan.GetNoAccess() > 0:
+		return fault.New(fault.Denied, "no machine that you may read is affected, so no job was started").Try("ask an admin about the others")
+	case plan.GetCveUnlisted():
+		return fault.New(fault.NotFound, "the feeds of these machines do not mention %.40s", filter.GetCve()).Try("check the ID, and warren patches feeds")
+	case a.json:
+		return a.printJSON([]runResultJSON{})
+	}
+	a.say("Nothing is open on these machines, so no job was started.")
+	return nil
+}

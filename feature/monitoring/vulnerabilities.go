@@ -1,0 +1,134 @@
+package monitoring
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/report"
+	"warren/fleet/vulnerability"
+)
+
+// This file turns the catalogue's findings into alerts, and into notes for the monthly report.
+
+// listAdvisoryAlerts raises one alert for each machine with an exploited vulnerability, and one for each
+// old feed. An old feed still shows that an update has closed a finding, so that ends the alert.
+func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, held []fleet.JudgedAlert) ([]fleet.JudgedAlert, error) {
+	roster := m.controller.Roster()
+	feeds := m.catalog.Feeds()
+	var found *fleetv1.VulnerabilityReport
+	var err error
+	if feeds.HasAdvisories() && feeds.KnowsExploited() {
+		var nodes []string
+		for _, machine := range roster.GetMachines() {
+			nodes = append(nodes, machine.GetId())
+		}
+		found, err = m.catalog.ReportVulnerabilities(ctx, nodes, &fleetv1.VulnerabilityFilter{Exploited: true})
+	}
+
+	alerts := m.listFeedAlerts(now)
+	cves := exploitedByMachine(found)
+	compared := map[string]bool{}
+	for i, machine := range found.GetMachines() {
+		compared[machine.GetId()] = machine.GetCompared()
+		if len(cves[i]) > 0 {
+			alerts = append(alerts, exploitedAlert(machine, cves[i]))
+		}
+	}
+	for _, a := range held {
+		if a.Rule == fleet.VulnerabilityExploited && !compared[a.Node] && roster.Machine(a.Node) != nil {
+			alerts = append(alerts, a.AsUnknown())
+		}
+	}
+
+	if err != nil {
+		return alerts, fmt.Errorf("the alerts about vulnerabilities are out of date: %w", err)
+	}
+	return alerts, nil
+}
+
+// exploitedByMachine returns the CVEs of each machine of a report, which may be nil.
+func exploitedByMachine(found *fleetv1.VulnerabilityReport) [][]string {
+	cves := make([][]string, len(found.GetMachines()))
+	for _, finding := range found.GetFindings() {
+		for _, position := range finding.GetMachines() {
+			if !slices.Contains(cves[position], finding.GetCve()) {
+				cves[position] = append(cves[position], finding.GetCve())
+			}
+		}
+	}
+	return cves
+}
+
+func exploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) fleet.JudgedAlert {
+	what := "a vulnerability that is"
+	if len(cves) > 1 {
+		what = fmt.Sprintf("%d vulnerabilities that are", len(cves))
+	}
+
+	const named = 3
+	quote := strings.Join(cves[:min(len(cves), named)], ", ")
+	if len(cves) > named {
+		quote += ", …"
+	}
+	return fleet.JudgedAlert{
+		Rule: fleet.VulnerabilityExploited, Node: machine.GetId(), Severity: "critical", Value: float64(len(cves)), Quote: quote,
+		Summary: fmt.Sprintf("%s has %s known to be exploited", machine.GetDevice(), what),
+		Action:  fmt.Sprintf("Install the fix: warren patches apply %s --exploited", machine.GetDevice()),
+	}
+}
+
+// listFeedAlerts leaves out the feeds that no machine needs, and EPSS, which only sorts.
+func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.JudgedAlert) {
+	stale := slices.DeleteFunc(m.feeds.Status(now), func(f *fleetv1.Feed) bool { return !f.GetStale() })
+	if len(stale) == 0 {
+		return nil
+	}
+
+	needed := append(m.catalog.FeedsInUse(), vulnerability.KEV)
+	for _, f := range stale {
+		if !slices.Contains(needed, f.GetName()) {
+			continue
+		}
+		alerts = append(alerts, fleet.JudgedAlert{
+			Rule: fleet.VulnerabilityFeedOld, Thing: f.GetName(), Severity: "warning", Labels: map[string]string{"feed": f.GetName()}, Quote: f.GetError(),
+			Summary: fmt.Sprintf("The feed %s is old or missing, so new vulnerabilities go unnoticed", f.GetName()),
+			Action:  "Fetch or import it again. To see its age and why fetching fails: warren patches feeds",
+		})
+	}
+	return alerts
+}
+
+// noteVulnerabilities adds to the notes of some machines how many vulnerabilities are open, and which were
+// closed since a time. It adds nothing in a mesh that does not check for them.
+func (m *monitor) noteVulnerabilities(ctx context.Context, notes report.Notes, nodes []string, since time.Time) error {
+	if !m.catalog.Feeds().HasAdvisories() {
+		return nil
+	}
+
+	found, err := m.catalog.ReportVulnerabilities(ctx, nodes, &fleetv1.VulnerabilityFilter{CountsOnly: true})
+	if err != nil {
+		return err
+	}
+	for _, machine := range found.GetMachines() {
+		id := machine.GetId()
+		if c := notes.Conditions[id]; c != nil {
+			c.Vulnerabilities = &report.Vulnerabilities{Open: machine.GetOpen(), Exploited: machine.GetExploited(), Known: machine.GetUnknown() == "" && machine.Exploited != nil}
+		}
+
+		history, err := m.catalog.ClosedFindings(id)
+		if err != nil {
+			return err
+		}
+		for _, closed := range history {
+			if closed.GetTime() >= since.UnixMilli() {
+				notes.Work[id] = append(notes.Work[id], report.ClosedWork(closed)...)
+			}
+		}
+	}
+	return nil
+}

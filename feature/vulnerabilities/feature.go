@@ -1,0 +1,87 @@
+package vulnerabilities
+
+import (
+	"context"
+
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet/catalog"
+	"warren/fleet/feed"
+	"warren/internal/rpc"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// Storage is what a controller keeps. It can be used once all features are open.
+type Storage interface {
+	Catalog() *catalog.Catalog
+	Feeds() *feed.Store
+}
+
+// feature is this package's state on one member.
+type feature struct {
+	storage     Storage
+	machine     *host.Machine
+	caller      caller.Keys
+	devices     *directory.Devices
+	documents   *documents.Client
+	controllers *controller.Links
+	// controller is nil on other members.
+	controller host.Controller
+}
+
+// Feature serves FeedService and AcceptanceService.
+func Feature(storage Storage) host.Feature {
+	f := &feature{storage: storage}
+	return host.Feature{
+		Open: f.open, Parts: f.parts, Local: f.localRoutes, Controller: f.controllerRoutes,
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: f.listAcceptancesOf},
+	}
+}
+
+func (f *feature) open(h host.Host) {
+	f.machine = &h.Machine
+	f.caller = h.Caller
+	f.devices = h.Devices
+	f.documents = h.Documents
+	f.controllers = h.Controllers
+	f.controller = h.Controller
+}
+
+func (f *feature) parts() ([]host.Part, error) {
+	if f.controller == nil {
+		return nil, nil
+	}
+
+	inventories := f.storage.Catalog()
+	fetch := func(ctx context.Context) error {
+		return feed.Fetcher{Store: f.storage.Feeds(), InUse: inventories.FeedsInUse, Proxy: f.machine.Proxy}.Run(ctx)
+	}
+	return []host.Part{
+		{Name: "feeds", On: host.OnController, Run: f.storage.Feeds().Run, Optional: true},
+		{Name: "feed downloads", On: host.OnLeader, Run: fetch, Optional: true},
+		{Name: "findings", On: host.OnController, Run: inventories.RecordFindings, Optional: true},
+	}, nil
+}
+
+func (f *feature) localRoutes(l host.Local) []host.Route {
+	return []host.Route{
+		host.Service(rpc.Service(fleetv1connect.RegisterFeedServiceHandler).Handler(localFeeds{f}, l.Options(), rpc.ReadLimit(feed.MaxMessage))),
+		host.Service(rpc.Service(fleetv1connect.RegisterAcceptanceServiceHandler).Handler(acceptanceService{f}, l.Options())),
+	}
+}
+
+func (f *feature) controllerRoutes() []controller.Route {
+	service := rpc.Service(fleetv1connect.RegisterFeedServiceHandler)
+	_, small := service.Handler(storedFeeds{feature: f}, controller.Options()...)
+	_, large := service.Handler(storedFeeds{feature: f}, fault.Conversion(), rpc.ReadLimit(feed.MaxMessage))
+	peerPath, peers := f.storage.Feeds().PeerHandler()
+	return []controller.Route{
+		{Path: fleetv1connect.FeedServiceListProcedure, Access: controller.People, Handler: small},
+		{Path: fleetv1connect.FeedServicePutProcedure, Access: controller.Admins, Handler: large},
+		{Path: peerPath, Access: controller.Controllers, Handler: peers},
+	}
+}

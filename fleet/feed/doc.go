@@ -1,0 +1,20 @@
+// Package feed reads the publishers' feeds of security advisories, and keeps an index of each on the
+// controllers.
+//
+//	publisher or mirror ── Fetcher (leader) ──┐
+//	                                          ├─ Reduce ─> parts ─> Store <──> other controllers
+//	a file ── the admin's machine ────────────┘                       '──> vulnerability.Feeds
+//
+// Reduce recognises a file by its content: a zip of OSV records, a month of Microsoft's CVRF, CISA's KEV,
+// EPSS scores, or the dates of endoflife.date. It reads a zip record by record, so its memory goes by the
+// size of the index and not by that of the feed. Each release of a distribution and each month of
+// Microsoft's becomes a part of its own, which is replaced by itself.
+//
+// A part's age is the newest date inside its file. A file that is empty, cut or past a limit makes no
+// part, and a part that is older than the held one, or has less than half its records, does not replace it.
+//
+// Parts are files outside the Raft log, which controllers copy from each other through package
+// changefeed. They are not signed, since they command nothing: a person signs the job that follows.
+//
+// The Fetcher sends nothing but GET requests for whole feeds, so no inventory leaves the mesh.
+package feed

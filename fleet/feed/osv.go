@@ -1,0 +1,367 @@
+package feed
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	cvss30 "github.com/pandatix/go-cvss/30"
+	cvss31 "github.com/pandatix/go-cvss/31"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/vulnerability"
+)
+
+// osvRecord has the fields of the OSV schema (https://ossf.github.io/osv-schema) that are used.
+type osvRecord struct {
+	ID        string        `json:"id"`
+	Summary   string        `json:"summary"`
+	Modified  string        `json:"modified"`
+	Published string        `json:"published"`
+	Withdrawn string        `json:"withdrawn"`
+	Upstream  []string      `json:"upstream"`
+	Aliases   []string      `json:"aliases"`
+	Related   []string      `json:"related"`
+	Severity  []osvSeverity `json:"severity"`
+	Affected  []osvAffected `json:"affected"`
+}
+
+type osvSeverity struct {
+	Type  string `json:"type"`
+	Score string `json:"score"`
+}
+
+type osvAffected struct {
+	Package struct {
+		Ecosystem string `json:"ecosystem"`
+		Name      string `json:"name"`
+	} `json:"package"`
+	Ranges []struct {
+		Type   string     `json:"type"`
+		Events []osvEvent `json:"events"`
+	} `json:"ranges"`
+	Severity []osvSeverity `json:"severity"`
+	Specific struct {
+		Urgency  string `json:"urgency"`
+		Priority string `json:"ubuntu_priority"`
+	} `json:"ecosystem_specific"`
+}
+
+type osvEvent struct {
+	Introduced   string `json:"introduced"`
+	Fixed        string `json:"fixed"`
+	LastAffected string `json:"last_affected"`
+}
+
+// osvRelease names a part of a distribution's feed.
+type osvRelease struct{ feed, release string }
+
+// osvPart is a part that is being built.
+type osvPart struct {
+	index   vulnerability.IndexBuilder
+	records uint32
+}
+
+// osvReducer builds the parts of one zip.
+type osvReducer struct {
+	parts map[osvRelease]*osvPart
+	// records counts them by feed.
+	records map[string]uint32
+	date    newestDate
+	// size is that of all indexes.
+	size int
+}
+
+// maxReleases bounds the parts of one zip.
+const maxReleases = 200
+
+func reduceOSV(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) {
+	files, err := listRecords(source)
+	if err != nil {
+		return nil, err
+	}
+
+	r := &osvReducer{parts: map[osvRelease]*osvPart{}, records: map[string]uint32{}, date: newestDate{now: source.Now}}
+	var buffer bytes.Buffer
+	for i, file := range files {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if source.Progress != nil {
+			source.Progress(i, len(files))
+		}
+
+		record, err := readRecord(file, &buffer)
+		if err == nil {
+			err = r.addRecord(record)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("its record %.80q cannot be used: %w", file.Name, err)
+		}
+	}
+	return r.finish()
+}
+
+// listRecords returns the JSON files of a zip, if that is within the limits.
+func listRecords(source Source) (files []*zip.File, _ error) {
+	if source.Size > MaxArchive {
+		return nil, fmt.Errorf("it has over %d GiB", MaxArchive>>30)
+	}
+	archive, err := zip.NewReader(source, source.Size)
+	if err != nil {
+		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+	}
+
+	var unpacked uint64
+	for _, file := range archive.File {
+		isRecord := strings.HasSuffix(file.Name, ".json") && !strings.HasPrefix(path.Base(file.Name), ".") // macOS adds "._NAME"
+		if !isRecord {
+			continue
+		}
+		if file.UncompressedSize64 > MaxText {
+			return nil, fmt.Errorf("its record %.80q has over %d MiB", file.Name, MaxText>>20)
+		}
+		unpacked += file.UncompressedSize64
+		files = append(files, file)
+	}
+
+	if unpacked > maxUnpacked {
+		return nil, fmt.Errorf("its records have over %d GiB", maxUnpacked>>30)
+	}
+	return files, nil
+}
+
+// readRecord decodes a file with the help of a buffer. Package zip checks the file's size and checksum.
+func readRecord(file *zip.File, buffer *bytes.Buffer) (*osvRecord, error) {
+	content, err := file.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+
+	buffer.Reset()
+	buffer.Grow(int(file.UncompressedSize64) + bytes.MinRead)
+	if _, err := io.Copy(buffer, content); err != nil {
+		return nil, err
+	}
+
+	record := &osvRecord{}
+	return record, json.Unmarshal(bytes.TrimPrefix(buffer.Bytes(), []byte("\ufeff")), record)
+}
+
+func (r *osvReducer) addRecord(record *osvRecord) error {
+	cves, advisory := record.identify()
+	counted := map[osvRelease]bool{} // a release without a name stands for its whole feed
+	for i := range record.Affected {
+		affected := &record.Affected[i]
+		release, flags := parseEcosystem(affected.Package.Ecosystem)
+		if release.feed == "" {
+			continue
+		}
+
+		part := r.parts[release]
+		if part == nil {
+			part = &osvPart{}
+			r.parts[release] = part
+		}
+		if !counted[release] {
+			part.records++
+		}
+		if !counted[osvRelease{feed: release.feed}] {
+			r.records[release.feed]++
+		}
+		counted[release] = true
+		counted[osvRelease{feed: release.feed}] = true
+
+		template := vulnerability.Entry{Advisory: advisory, Urgency: record.urgencyOf(affected), Flags: flags}
+		if affected.Specific.Urgency == "unimportant" {
+			template.Flags |= vulnerability.Unimportant
+		}
+		if err := r.addEntries(part, affected, template, cves, record.modules(release.feed)); err != nil {
+			return err
+		}
+	}
+
+	if len(counted) > 0 {
+		r.date.add(record.Modified)
+		r.date.add(record.Published)
+	}
+	return nil
+}
+
+// addEntries adds an entry for each of a package's ranges, CVEs and modules.
+func (r *osvReducer) addEntries(part *osvPart, affected *osvAffected, template vulnerability.Entry, cves, modules []string) error {
+	name := affected.Package.Name
+	for _, entry := range affected.ranges(template) {
+		if max(len(name), len(entry.Introduced), len(entry.Fixed), len(entry.LastAffected)) > maxWord {
+			return fmt.Errorf("it has a name or a version of over %d bytes", maxWord)
+		}
+
+		for _, entry.Module = range modules {
+			r.size -= part.index.Size()
+			for _, entry.CVE = range cves {
+				part.index.Add(name, entry)
+			}
+			r.size += part.index.Size()
+			if r.size > maxIndexes || len(r.parts) > maxReleases {
+				return fmt.Errorf("with it the indexes have over %d MiB or %d releases", maxIndexes>>20, maxReleases)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *osvReducer) finish() (parts []*fleetv1.FeedPart, _ error) {
+	if len(r.parts) == 0 {
+		return nil, errors.New("it has no advisories for Debian, Ubuntu or AlmaLinux")
+	}
+
+	byName := func(a, b osvRelease) int {
+		return cmp.Or(cmp.Compare(a.feed, b.feed), cmp.Compare(a.release, b.release))
+	}
+	for _, release := range slices.SortedFunc(maps.Keys(r.parts), byName) {
+		header := &fleetv1.FeedPartHeader{
+			Feed: release.feed, Release: release.release, AsOf: r.date.newest, Records: r.parts[release].records, FeedRecords: r.records[release.feed],
+		}
+		part, err := newPart(header, r.parts[release].index.Index())
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+		delete(r.parts, release) // so that its memory can be freed
+	}
+	return parts, nil
+}
+
+// parseEcosystem reads "Debian:12", "AlmaLinux:9", "Ubuntu:22.04:LTS" and "Ubuntu:Pro:22.04:LTS". The
+// release is zero for any other, such as Ubuntu's for FIPS, whose ranges do not apply to ordinary machines.
+func parseEcosystem(ecosystem string) (osvRelease, vulnerability.Flags) {
+	distribution, release, _ := strings.Cut(ecosystem, ":")
+	release = strings.TrimSuffix(release, ":LTS")
+	release, isPro := strings.CutPrefix(release, "Pro:")
+
+	feed := strings.ToLower(distribution)
+	isKnown := slices.Contains([]string{vulnerability.Debian, vulnerability.Ubuntu, vulnerability.AlmaLinux}, feed)
+	switch {
+	case !isKnown || !isRelease(release):
+		return osvRelease{}, 0
+	case isPro:
+		return osvRelease{feed, release}, vulnerability.Subscription
+	}
+	return osvRelease{feed, release}, 0
+}
+
+// identify returns the CVEs that a record is about, which are none if it is withdrawn or announces no security
+// update. advisory is the record's ID, or empty if it is the distribution's own record of one CVE.
+func (record *osvRecord) identify() (cves []string, advisory string) {
+	if record.Withdrawn != "" || strings.HasPrefix(record.ID, "LSN-") { // a live patch has no version of the package
+		return nil, ""
+	}
+	if own := cvesAmong([]string{record.ID}); len(own) > 0 {
+		return own, ""
+	}
+
+	// "related" also lists vulnerabilities that the record is not about, unless the other fields are missing.
+	cves = cvesAmong(slices.Concat(record.Upstream, record.Aliases))
+	if len(cves) == 0 {
+		cves = cvesAmong(record.Related)
+	}
+	if len(cves) == 0 && vulnerability.IsAdvisory(record.ID) {
+		cves = []string{record.ID}
+	}
+	return cves, fmt.Sprintf("%.64s", record.ID)
+}
+
+// cvesAmong returns the CVEs in a list of IDs, each once. They may stand behind "DEBIAN-" or "UBUNTU-".
+func cvesAmong(ids []string) (cves []string) {
+	for _, id := range ids {
+		if cve := strings.TrimPrefix(strings.TrimPrefix(id, "DEBIAN-"), "UBUNTU-"); vulnerability.IsCVE(cve) {
+			cves = append(cves, cve)
+		}
+	}
+	slices.Sort(cves)
+	return slices.Compact(cves)
+}
+
+// modules returns the streams that the summary of one of AlmaLinux's records names, as in "Important:
+// nodejs:18 security update". Without any it returns one empty name.
+func (record *osvRecord) modules(feed string) (streams []string) {
+	for word := range strings.FieldsSeq(record.Summary) {
+		word = strings.TrimRight(word, ",:")
+		isStream := feed == vulnerability.AlmaLinux && strings.Count(word, ":") == 1 && word != record.ID && len(word) <= maxWord
+		if isStream {
+			streams = append(streams, word)
+		}
+	}
+	if len(streams) == 0 {
+		return []string{""}
+	}
+	return streams
+}
+
+// urgencyOf returns the maker's urgency for a package, or else the rating of the record's CVSS score.
+func (record *osvRecord) urgencyOf(affected *osvAffected) vulnerability.Urgency {
+	almaLinuxWord, _, _ := strings.Cut(record.Summary, ":") // as in "Important: glibc security update"
+	words := []string{affected.Specific.Urgency, affected.Specific.Priority, almaLinuxWord}
+	var vectors []string
+	for _, severity := range slices.Concat(affected.Severity, record.Severity) {
+		if severity.Type == "CVSS_V3" {
+			vectors = append(vectors, severity.Score)
+		} else {
+			words = append(words, severity.Score)
+		}
+	}
+
+	for _, word := range words {
+		if urgency := vulnerability.ParseUrgency(word); urgency != vulnerability.Unrated {
+			return urgency
+		}
+	}
+	return vulnerability.ParseUrgency(rateVector(cmp.Or(vectors...)))
+}
+
+// rateVector returns a word such as "HIGH" for a vector of CVSS 3.0 or 3.1, or "" for any other text.
+func rateVector(vector string) string {
+	score := -1.0
+	if parsed, err := cvss31.ParseVector(vector); err == nil {
+		score = parsed.BaseScore()
+	} else if parsed, err := cvss30.ParseVector(vector); err == nil {
+		score = parsed.BaseScore()
+	}
+
+	rating, _ := cvss31.Rating(score) // it is empty for -1
+	return rating
+}
+
+// ranges returns a copy of template for each range of affected versions.
+func (affected *osvAffected) ranges(template vulnerability.Entry) (entries []vulnerability.Entry) {
+	for _, r := range affected.Ranges {
+		if r.Type != "ECOSYSTEM" {
+			continue
+		}
+
+		isOpen := false
+		for _, event := range r.Events {
+			if event.Introduced != "" || !isOpen {
+				entries = append(entries, template)
+			}
+			last := &entries[len(entries)-1]
+			if event.Introduced != "" && event.Introduced != "0" {
+				last.Introduced = event.Introduced
+			}
+			last.Fixed = event.Fixed
+			last.LastAffected = event.LastAffected
+			isOpen = event.Fixed == "" && event.LastAffected == ""
+		}
+	}
+	return entries
+}

@@ -1,0 +1,144 @@
+package feed
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/internal/textfile"
+)
+
+// The limits of what is read, in bytes.
+const (
+	// MaxArchive bounds a zip of OSV records, and maxUnpacked its records together.
+	MaxArchive  = 4 << 30
+	maxUnpacked = 64 << 30
+	// MaxText bounds any other file, also once it is unpacked, and one record of a zip.
+	MaxText = 64 << 20
+	// MaxIndex bounds the index of one part, and maxIndexes those of one file together.
+	MaxIndex   = 48 << 20
+	maxIndexes = 128 << 20
+	// maxWord bounds a name or a version.
+	maxWord = 256
+)
+
+// clockSlack is how far a date inside a feed may lie ahead. A later one does not count, since it would keep
+// the feed from ever being stale or replaced.
+const clockSlack = 48 * time.Hour
+
+// Source is a file of a feed.
+type Source struct {
+	io.ReaderAt
+	Size int64
+	// Now is the present time.
+	Now time.Time
+	// Progress, unless nil, is called with the number of each record of a zip.
+	Progress func(done, all int)
+}
+
+var errUnknownFormat = errors.New("it is none of these: a zip of OSV records, Microsoft's CVRF as XML, CISA's KEV as JSON, EPSS scores, or the dates of endoflife.date")
+
+// Reduce reads a file, and returns its parts. Its errors say what is wrong with "it", the file.
+func Reduce(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) {
+	var magic [2]byte
+	_, _ = source.ReadAt(magic[:], 0) // reading fails again below
+	if string(magic[:]) == "PK" {
+		return reduceOSV(ctx, source)
+	}
+
+	text, err := readText(source, string(magic[:]) == "\x1f\x8b")
+	if err != nil {
+		return nil, err
+	}
+
+	var part *fleetv1.FeedPart
+	switch {
+	case len(text) == 0:
+		err = errors.New("it is empty")
+	case text[0] == '<':
+		part, err = reduceCVRF(text, source.Now)
+	case text[0] == '{':
+		part, err = reduceJSON(text, source.Now)
+	default:
+		part, err = reduceCSV(text, source.Now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []*fleetv1.FeedPart{part}, nil
+}
+
+// readText returns a file as UTF-8, without a byte-order mark and surrounding space.
+func readText(source Source, gzipped bool) (_ []byte, err error) {
+	tooLarge := fmt.Errorf("it has over %d MiB, and only a zip of OSV records may be that large", MaxText>>20)
+	if source.Size > MaxText {
+		return nil, tooLarge
+	}
+
+	var r io.Reader = io.NewSectionReader(source, 0, source.Size)
+	if gzipped {
+		if r, err = gzip.NewReader(r); err != nil {
+			return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+		}
+	}
+
+	text, err := io.ReadAll(io.LimitReader(r, MaxText+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+	case len(text) > MaxText:
+		return nil, tooLarge
+	}
+	return bytes.TrimSpace(textfile.WithoutMark(text)), nil
+}
+
+// newestDate finds the age of a feed.
+type newestDate struct {
+	now    time.Time
+	newest int64
+}
+
+// add takes a date of the feed into account. A malformed one does not count.
+func (d *newestDate) add(text string) {
+	if t := parseDate(text); t.Sub(d.now) < clockSlack {
+		d.newest = max(d.newest, t.UnixMilli())
+	}
+}
+
+// parseDate reads a date with or without a time and a zone, and gives zero for anything else.
+func parseDate(text string) time.Time {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05", time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t
+		}
+	}
+	return time.Time{}
+}
+
+// newPart encodes an index, and completes its header.
+func newPart(header *fleetv1.FeedPartHeader, index *fleetv1.FeedIndex) (*fleetv1.FeedPart, error) {
+	if header.GetAsOf() <= 0 {
+		return nil, errors.New("it has no date that is not in the future, so its age is unknown; check this machine's clock")
+	}
+
+	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(index)
+	if err != nil {
+		return nil, fmt.Errorf("it has text that is not UTF-8: %w", err)
+	}
+	if len(encoded) > MaxIndex {
+		return nil, fmt.Errorf("its index has over %d MiB", MaxIndex>>20)
+	}
+
+	digest := sha256.Sum256(encoded)
+	header.Digest = digest[:]
+	header.FeedRecords = max(header.GetFeedRecords(), header.GetRecords())
+	return &fleetv1.FeedPart{Header: header, Index: encoded}, nil
+}

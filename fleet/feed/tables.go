@@ -1,0 +1,227 @@
+package feed
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/support"
+	"warren/fleet/vulnerability"
+)
+
+// This file reads the feeds that are plain tables: KEV, EPSS, and the dates of endoflife.date.
+
+// jsonTable has the fields of CISA's KEV, and those of endoflife.date's /api/v1/products/full.
+type jsonTable struct {
+	Released        string `json:"dateReleased"`
+	Count           *int   `json:"count"`
+	Vulnerabilities []struct {
+		CVE   string `json:"cveID"`
+		Added string `json:"dateAdded"`
+	} `json:"vulnerabilities"`
+
+	Generated string `json:"generated_at"`
+	Products  []struct {
+		Name     string `json:"name"`
+		Releases []struct {
+			Cycle       string `json:"name"`
+			Released    string `json:"releaseDate"`
+			End         string `json:"eolFrom"`
+			ExtendedEnd string `json:"eoesFrom"`
+			Latest      struct {
+				Name string `json:"name"`
+			} `json:"latest"`
+		} `json:"releases"`
+	} `json:"result"`
+
+	// These show a file that is near to a feed.
+	OSVRanges json.RawMessage `json:"affected"`
+	CVRFTitle json.RawMessage `json:"DocumentTitle"`
+}
+
+func reduceJSON(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
+	var table jsonTable
+	err := json.Unmarshal(text, &table)
+	_, isOtherShape := errors.AsType[*json.UnmarshalTypeError](err)
+	switch {
+	case isOtherShape:
+		return nil, errUnknownFormat
+	case err != nil:
+		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+	case table.Vulnerabilities != nil:
+		return reduceKEV(&table, now)
+	case table.OSVRanges != nil:
+		return nil, errors.New("it is a single OSV record, and a feed is the zip of all records, all.zip")
+	case table.CVRFTitle != nil:
+		return nil, errors.New("it is Microsoft's CVRF as JSON, and only its XML is read")
+	case table.Products == nil:
+		return nil, errUnknownFormat
+	}
+
+	dates := newSupportDates(now)
+	dates.date.add(table.Generated)
+	for _, product := range table.Products {
+		for _, r := range product.Releases {
+			dates.add(supportRow{product.Name, r.Cycle, r.Released, r.End, r.ExtendedEnd, r.Latest.Name})
+		}
+	}
+	return dates.part()
+}
+
+func reduceKEV(table *jsonTable, now time.Time) (*fleetv1.FeedPart, error) {
+	if table.Count != nil && *table.Count > len(table.Vulnerabilities) {
+		return nil, fmt.Errorf("it is cut short: it announces %d vulnerabilities, and has %d", *table.Count, len(table.Vulnerabilities))
+	}
+
+	date := newestDate{now: now}
+	date.add(table.Released)
+	index := &fleetv1.FeedIndex{}
+	for _, v := range table.Vulnerabilities {
+		if cve := strings.TrimSpace(v.CVE); vulnerability.IsCVE(cve) {
+			index.Exploited = append(index.Exploited, cve)
+			date.add(v.Added)
+		}
+	}
+	if len(index.GetExploited()) == 0 {
+		return nil, errors.New("it lists no vulnerability")
+	}
+	return newPart(&fleetv1.FeedPartHeader{Feed: vulnerability.KEV, AsOf: date.newest, Records: uint32(len(index.GetExploited()))}, index)
+}
+
+// csvTable reads rows by the names of their columns.
+type csvTable struct {
+	reader  *csv.Reader
+	columns []string
+}
+
+// eachRow calls take with a function that gives the row's cell in a column, which is empty if there is none.
+func (t csvTable) eachRow(take func(cell func(column string) string) error) error {
+	var row []string
+	cell := func(column string) string {
+		if i := slices.Index(t.columns, column); i >= 0 {
+			return strings.TrimSpace(row[i])
+		}
+		return ""
+	}
+
+	for {
+		var err error
+		if row, err = t.reader.Read(); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("it is damaged or cut short: %w", err)
+		}
+		if err := take(cell); err != nil {
+			line, _ := t.reader.FieldPos(0)
+			return fmt.Errorf("its line %d %w", line, err)
+		}
+	}
+}
+
+func reduceCSV(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
+	reader := csv.NewReader(bytes.NewReader(text))
+	reader.Comment = '#'
+	heading, err := reader.Read()
+	if err != nil {
+		return nil, errUnknownFormat
+	}
+
+	table := csvTable{reader: reader}
+	for _, column := range heading {
+		table.columns = append(table.columns, strings.ToLower(strings.TrimSpace(column)))
+	}
+	has := func(column string) bool { return slices.Contains(table.columns, column) }
+
+	switch {
+	case has("cve") && has("epss"):
+		return reduceEPSS(table, text, now)
+	case has("cveid"):
+		return nil, errors.New("it is CISA's KEV as CSV, and only its JSON is read")
+	case !has("product") || !has("releasecycle") || !has("eol"):
+		return nil, errUnknownFormat
+	}
+
+	dates := newSupportDates(now)
+	err = table.eachRow(func(cell func(string) string) error {
+		dates.add(supportRow{cell("product"), cell("releasecycle"), cell("releasedate"), cell("eol"), cell("eoes"), cell("latest")})
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return dates.part()
+}
+
+// reduceEPSS reads scores. Their first line is as in "#model_version:v2025.03.14,score_date:2026-01-04T12:55:00Z".
+func reduceEPSS(table csvTable, text []byte, now time.Time) (*fleetv1.FeedPart, error) {
+	index := &fleetv1.FeedIndex{}
+	err := table.eachRow(func(cell func(string) string) error {
+		score, err := strconv.ParseFloat(cell("epss"), 64)
+		packed, ok := vulnerability.PackScore(cell("cve"), score)
+		if err != nil || !ok {
+			return errors.New("is not a CVE with a score from 0 to 1")
+		}
+		index.Scores = append(index.Scores, packed)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(index.GetScores()) == 0 {
+		return nil, errors.New("it has no score")
+	}
+	slices.Sort(index.Scores)
+
+	firstLine, _, _ := bytes.Cut(text, []byte("\n"))
+	_, scored, found := strings.Cut(string(firstLine), "score_date:")
+	if !found {
+		return nil, errors.New("it lacks its first line, which begins with # and has the date of the scores")
+	}
+	scored, _, _ = strings.Cut(scored, ",")
+	date := newestDate{now: now}
+	date.add(strings.TrimSpace(scored))
+	return newPart(&fleetv1.FeedPartHeader{Feed: vulnerability.EPSS, AsOf: date.newest, Records: uint32(len(index.GetScores()))}, index)
+}
+
+// supportRow is one release in endoflife.date.
+type supportRow struct{ product, cycle, released, end, extendedEnd, latest string }
+
+// supportDates builds the part with the ends of support.
+type supportDates struct {
+	ends support.Table
+	date newestDate
+}
+
+func newSupportDates(now time.Time) *supportDates {
+	return &supportDates{ends: support.Table{}, date: newestDate{now: now}}
+}
+
+// add takes a release, unless it is no operating system that warren knows or has no date.
+func (d *supportDates) add(row supportRow) {
+	end := parseDate(row.end)
+	if row.product == "debian" { // its extended support, LTS, is free
+		end = parseDate(row.extendedEnd)
+	}
+
+	key := support.Key(row.product, row.cycle, row.latest)
+	if key != "" && len(key) <= maxWord && end.UnixMilli() > 0 {
+		d.ends[key] = end.UnixMilli()
+		d.date.add(row.released)
+	}
+}
+
+func (d *supportDates) part() (*fleetv1.FeedPart, error) {
+	if len(d.ends) == 0 {
+		return nil, errors.New("it has no operating system with an end of support in the form 2028-06-30")
+	}
+	header := &fleetv1.FeedPartHeader{Feed: vulnerability.SupportDates, AsOf: d.date.newest, Records: uint32(len(d.ends))}
+	return newPart(header, &fleetv1.FeedIndex{SupportEnds: d.ends})
+}

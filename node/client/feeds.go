@@ -1,0 +1,16 @@
+package client
+
+import (
+	"context"
+	"io"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/feed"
+)
+
+// ReduceFeed makes the indexes of a file with a feed of advisories, for FeedService.Put. It calls progress
+// with the number of each record of a zip. Its errors say what is wrong with "it", the file.
+func ReduceFeed(ctx context.Context, file io.ReaderAt, size int64, progress func(done, all int)) ([]*fleetv1.FeedPart, error) {
+	return feed.Reduce(ctx, feed.Source{ReaderAt: file, Size: size, Now: time.Now(), Progress: progress})
+}
