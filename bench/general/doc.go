@@ -3,7 +3,7 @@
 // With -gateways it measures beside tailscaled, for docs/measured/gateways.md,
 // with -jobs beside ssh and Ansible, for docs/measured/jobs.md, with -register
 // beside SQLite, for docs/measured/register.md, and with -backups beside plain
-// restic, for the page of backups in docs/measured.
+// restic and -vulnerabilities beside debsecan, for their pages in docs/measured.
 //
 //	make bench            or: go run ./bench/general [-only PATTERN] [-runs N] [-reps N] [-idle D] [-out FILE]
 //	make bench BENCH='-only "demo|idle"'     the memory and CPU time of an idle device alone

@@ -28,6 +28,8 @@ var (
 	registerMethod string
 	//go:embed method-backups.md
 	backupsMethod string
+	//go:embed method-vulnerabilities.md
+	vulnerabilitiesMethod string
 )
 
 func general() suite {
@@ -52,6 +54,10 @@ func register() suite {
 
 func backups() suite {
 	return suite{"Benchmarks of backups", "bench-backups", "docs/measured/backups.md", backupsMethod, 2, backupSteps()}
+}
+
+func vulnerabilities() suite {
+	return suite{"Benchmarks of vulnerabilities", "bench-vulnerabilities", "docs/measured/vulnerabilities.md", vulnerabilitiesMethod, 3, vulnerabilitySteps()}
 }
 
 func generalSteps() []step {

@@ -106,7 +106,14 @@ func (m *member) inventory() *fleetv1.Inventory {
 	return inv
 }
 
+// ReportPackages has the members that start from now on report other packages, by their number.
+func (c *Crowd) ReportPackages(list func(number int) *fleetv1.PackageList) { c.shared.packages = list }
+
 func (m *member) packages() *fleetv1.PackageList {
+	if m.shared.packages != nil {
+		return m.shared.packages(m.number)
+	}
+
 	list := &fleetv1.PackageList{}
 	for i := range packages {
 		list.Packages = append(list.Packages, &fleetv1.InstalledPackage{

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/mesh"
@@ -23,6 +24,8 @@ type shared struct {
 	trouble atomic.Pointer[error]
 	// handshakes is a semaphore for the handshakes that are under way.
 	handshakes chan struct{}
+	// packages is nil unless Crowd.ReportPackages has set it.
+	packages func(number int) *fleetv1.PackageList
 }
 
 // handshakesAtOnce keeps each handshake as quick as that of a machine with a CPU of its own.
