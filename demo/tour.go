@@ -136,7 +136,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 				t.awaitDevices,
 				t.announce("Doing the morning's work"),
 				together(
-					inOrder(t.addWarranties(), t.addOperations()), t.addSecrets, t.addScripts, t.askForHelp(),
+					inOrder(t.addWarranties(), t.addOperations()), t.addSecrets, t.addScripts, t.importAdvisories, t.askForHelp(),
 					t.runJobs, inOrder(t.recordTerminal, t.leaveTerminalOpen), t.publishName, t.awaitFirstAlert,
 				),
 				t.founder.command("technicians", "grant", tourManager, "--on", "customer:"+dental, "--manage", "--tag", "desk", "--site", "Quay Street"),

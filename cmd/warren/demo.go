@@ -245,7 +245,7 @@ func (a *app) introduceTour(s demo.Status) {
 	a.say("You are the technician of an IT service provider with two invented customers.")
 	a.say("The machines are real nodes on this computer, and report its load, disks and")
 	a.say("security; most alerts about those are switched off. The switch, the printer,")
-	a.say("the sensors and the updates are simulated, and all history is generated.")
+	a.say("the sensors, the updates and the vulnerabilities are simulated, and all history is generated.")
 	if s.Tour.NoBackup != "" {
 		a.say("")
 		a.say("The tour has no backup, because %s.", s.Tour.NoBackup)

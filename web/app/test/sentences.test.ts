@@ -22,11 +22,12 @@ it("has German for each verdict of posture, each reason of an inventory and each
 		"warren posture fix can mend it",
 	]);
 	expect(untranslated(sourceOf("fleet/inventory"), /lacking\("([^"]+)"/g)).toEqual([]);
+	expect(untranslated(sourceOf("fleet/vulnerability"), /Doubt = (?:fmt\.Sprintf\()?"([^"]+)"[,\n]/g)).toEqual([]);
 	expect(untranslated(sourceOf("feature/customers"), /a\.note\("([^"]+)"/g)).toEqual([]);
 });
 
 it("translates only what a node says", () => {
-	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "feature/customers");
+	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "feature/customers", "fleet/vulnerability");
 	const counted = /^(1|%d) [a-z ]+$/;
 	expect(Object.keys(sentences).filter((format) => !counted.test(format) && !format.split(verbs).every((part) => source.includes(part)))).toEqual([]);
 });

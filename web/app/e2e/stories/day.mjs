@@ -139,7 +139,7 @@ async function pagesOf(page) {
 	return [...addresses];
 }
 
-const details = ["#/customers/harbour", "#/customers/harbour/report", "#/devices/dental-server", "#/devices/reception-printer"];
+const details = ["#/customers/harbour", "#/customers/harbour/report", "#/devices/dental-server", "#/devices/reception-printer", "#/patches/vulnerabilities"];
 
 /** No page is empty, has two rows of tabs, or has a finding of axe's default rules. */
 async function everyPage(s, page) {
@@ -240,6 +240,54 @@ async function recurringUpdates(s, page, warren) {
 	await button(page, "Show all customers").click();
 }
 
+/** A finding becomes exploited, a job is made for it, and its risk is accepted and no longer accepted. */
+async function vulnerabilities(s, page, warren) {
+	const findings = (...args) => JSON.parse(warren("patches", "vulnerabilities", "--all", "--json", ...args)).findings;
+	await search(page, "cve", "Patches");
+	await page.getByRole("tab", { name: "Vulnerabilities" }).click();
+	await row(page, "CVE-0000-0001").getByText("fix available").waitFor();
+	assert((await button(page, "Fix what is exploited").count()) === 0, "nothing is exploited yet");
+
+	const catalogue = { dateReleased: new Date().toISOString(), count: 1, vulnerabilities: [{ cveID: "CVE-0000-0002" }] };
+	warren("patches", "feeds", "import", s.file(JSON.stringify(catalogue)));
+	await page.locator(".grid-row").first().filter({ hasText: "CVE-0000-0002" }).getByText("exploited").waitFor();
+	await s.show(page, "vulnerabilities");
+
+	await button(page, "Fix what is exploited").click();
+	await visible(dialog(page), "A job updates hostname on");
+	await dialog(page).getByRole("button", { name: /^Fix on \d+ machines/ }).click();
+	await button(page, "Review").click();
+	await visible(dialog(page), "Install the updates of hostname, do not reboot");
+	assert(!(await dialog(page).innerText()).includes("xray-pc"), "the job covers a machine whose risk is accepted");
+	await page.keyboard.press("Escape");
+	await page.reload();
+
+	await button(page, "CVE-0000-0002").click();
+	await visible(dialog(page), "Yes, according to CISA");
+	await s.show(page, "vulnerability");
+	await button(dialog(page), "Accept the risk").click();
+	await field(page, "Reason").fill("Nobody <b>calls</b> it");
+	await button(dialog(page), "Accept the risk").click();
+	await dialog(page).waitFor({ state: "detached" });
+	await button(page, "CVE-0000-0002").waitFor({ state: "detached" });
+	assert(findings("--cve", "CVE-0000-0002").every((f) => f.state === "accepted"), "the finding is still open");
+
+	await page.getByLabel("Also accepted").check();
+	await page.getByRole("searchbox").fill("office-pc");
+	await button(page, "CVE-0000-0002").click();
+	await visible(dialog(page), "anna: Nobody <b>calls</b> it");
+	await button(dialog(page), "Withdraw the acceptance").click();
+	await until("the finding is open again", () => findings("office-pc", "--cve", "CVE-0000-0002")[0].state === "fixable");
+
+	await page.getByLabel("Rows").selectOption("Machines");
+	await page.getByRole("searchbox").clear();
+	await s.show(page, "vulnerable-machines");
+	await link(page, "xray-pc").click();
+	await row(page, "CVE-0000-0001").getByText("1", { exact: true }).waitFor();
+	const [file] = await Promise.all([page.waitForEvent("download"), button(page, "CSV").click()]);
+	assert(/^xray-pc,harbour,fixable,,CVE-0000-0001,/m.test(readFileSync(await file.path(), "utf8")), "the CSV lacks the finding");
+}
+
 async function powerShellFields(s, page) {
 	await s.go(page, "#/scripts");
 	await page.getByRole("button", { name: /recent-events/ }).click();
@@ -319,7 +367,7 @@ async function confined(s, page) {
 	for (const [what, count] of Object.entries({ Alerts: "1", "Open tickets": "2", "Missing security updates": "2", "Missing backups": "0" })) {
 		await counts(page, what, count);
 	}
-	for (const address of [...(await pagesOf(page)), ...details, "#/tickets?view=all", "#/jobs?view=lately", "#/backups?view=missing"]) {
+	for (const address of [...(await pagesOf(page)), ...details, "#/tickets?view=all", "#/jobs?view=lately", "#/backups?view=missing", "#/patches/vulnerabilities?by=machine"]) {
 		await s.go(page, address);
 		await loaded(page);
 		const [seen] = /lindner|bakery|office-pc|new colleague|fibre/i.exec(await page.content()) ?? [];
@@ -369,7 +417,7 @@ export const day = {
 		s.warrenIn(ben, "run", "xray-pc", "--name", "fails", "--yes", "--", "false");
 		await confined(s, manager);
 		await manager.close();
-		for (const part of [tiles, unknownTiles, recurringUpdates, powerShellFields, changePlanAndDeadlines, onAPhone]) {
+		for (const part of [tiles, unknownTiles, recurringUpdates, powerShellFields, changePlanAndDeadlines, onAPhone, vulnerabilities]) {
 			await part(s, admin, warren);
 		}
 		await hostileReport(s, anna);

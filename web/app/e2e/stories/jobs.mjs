@@ -246,6 +246,12 @@ async function made(s, page) {
 
 	await programs(s, page);
 
+	// Without a feed the page says that nothing is checked, and not that nothing is open.
+	await s.go(page, "#/patches/vulnerabilities");
+	await visible(page, "Vulnerabilities are not checked yet");
+	await button(page, "Download advisories").waitFor();
+	await s.show(page, "vulnerabilities-none");
+
 	const [alert] = JSON.parse(s.warren("alerts", "--json"));
 	const remedy = { id: "e".repeat(32), summary: "script renew-certificate" };
 	await fake(page, "job", "JobService/List", "ListJobsResponseSchema", { jobs: [remedy], results: [{ job: remedy.id, alert: alert.id, state: 5, started: BigInt(Date.now()) }] });

@@ -185,4 +185,21 @@ const customers = {
 	"the rules have not been evaluated yet": "Die Regeln wurden noch nicht ausgewertet",
 };
 
-export const sentences: Record<string, string> = { ...counts, ...posture, ...inventory, ...checks, ...customers };
+/** Of fleet/vulnerability. */
+const vulnerabilities = {
+	"it has not reported its system yet": "Das Gerät hat sein System noch nicht gemeldet",
+	"it has not reported its packages yet": "Das Gerät hat seine Pakete noch nicht gemeldet",
+	"it has not reported its build of Windows": "Das Gerät hat seinen Windows-Build nicht gemeldet",
+	"it has not reported since %s": "Das Gerät hat sich seit $1 nicht gemeldet",
+	"its version of warren does not report source packages, so update warren there": "Die Version von warren auf dem Gerät meldet keine Quellpakete; aktualisieren Sie warren dort",
+	"warren reads no advisories for %s": "Für $1 liest warren keine Sicherheitshinweise",
+	"the feed %s has not been fetched or imported": "Die Daten von $1 wurden weder heruntergeladen noch importiert",
+	"the feed %s has no advisories for release %s": "Die Daten von $1 enthalten nichts für die Version $2",
+	"the feed msrc has no advisories for %s": "Die Daten von Microsoft enthalten nichts für $1",
+	"the feed %s has nothing newer than %s": "Die Daten von $1 reichen nur bis $2",
+	"this controller cannot read its copy of the feed %s": "Dieser Controller kann seine Kopie der Daten von $1 nicht lesen",
+	"the support of %s has ended, so advisories may leave it out": "Der Support von $1 ist beendet, daher können Sicherheitshinweise dafür fehlen",
+	"Microsoft names no fix for its build of Windows in %s": "Microsoft nennt in $1 keine Korrektur für diesen Windows-Build",
+};
+
+export const sentences: Record<string, string> = { ...counts, ...posture, ...inventory, ...checks, ...customers, ...vulnerabilities };

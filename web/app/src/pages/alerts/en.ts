@@ -117,7 +117,7 @@ export const en = {
 			UplinkDown: "Uplink down",
 			UplinkErrors: "Errors on an uplink",
 			VirusFound: "Malware found",
-			VulnerabilityExploited: "An exploited vulnerability has a fix",
+			VulnerabilityExploited: "Exploited vulnerability",
 			VulnerabilityFeedOld: "The advisories are old",
 			VirusScannerOutdated: "Virus signatures old",
 		},

@@ -29,8 +29,9 @@ import { Choice, type Row } from "./Choice";
 import { ByProgram, ProgramCount } from "./Programs";
 import { page } from "./page";
 import { useJobText } from "./text";
+import { Vulnerabilities } from "./Vulnerabilities";
 
-const tabs = ["machines", "updates", "programs", "history"] as const;
+const tabs = ["machines", "updates", "programs", "vulnerabilities", "history"] as const;
 
 export default function Patches({ args }: { args: string[] }): ReactElement {
 	const title = useTitle(page);
@@ -53,7 +54,9 @@ export default function Patches({ args }: { args: string[] }): ReactElement {
 					))}
 				</TabList>
 				<Tabs.Content value={tab} className="stack grow-col">
-					{tab === "history" ? <History /> : <Pending key={customer} tab={tab} />}
+					{tab === "history" && <History />}
+					{tab === "vulnerabilities" && <Vulnerabilities key={customer} />}
+					{tab !== "history" && tab !== "vulnerabilities" && <Pending key={customer} tab={tab} />}
 				</Tabs.Content>
 			</Tabs.Root>
 		</div>

@@ -1,0 +1,80 @@
+import { Fragment, type ReactElement } from "react";
+import { feeds as feedService } from "../../api/patches";
+import { refresh, usePolled } from "../../api/polled";
+import type { Feed } from "../../gen/vulnerability_pb";
+import { useAct } from "../../lib/act";
+import { word } from "../../text/word";
+import { Answer } from "../../ui/Answer";
+import { Button, Empty, Fault, Name, Note, Time } from "../../ui/parts";
+import { page } from "./page";
+import { useJobText } from "./text";
+
+/** What the page says while the mesh has no feed of advisories. */
+export function NoFeeds({ mayFetch }: { mayFetch: boolean }): ReactElement {
+	const w = useJobText().vulnerabilities;
+	const list = usePolled(["vulnerabilities", "feeds"], (call) => feedService.list({}, call), { every: 5000 });
+	const { busy, error, run } = useAct();
+	const startFetching = async (): Promise<void> => {
+		await feedService.set({ fetch: true });
+		await refresh("vulnerabilities");
+	};
+	const button = (
+		<Button look="main" disabled={busy} onClick={() => void run(startFetching)}>
+			{w.startFetching}
+		</Button>
+	);
+	return (
+		<Answer of={list}>
+			{({ feeds, settings }) => (
+				<>
+					{error !== null && <Fault error={error} />}
+					<FeedTroubles feeds={feeds.filter((f) => f.error !== "")} />
+					{settings?.fetch ? (
+						<Empty icon={page.icon} title={w.noFeeds}>
+							{w.fetching}
+						</Empty>
+					) : (
+						<Empty icon={page.icon} title={w.noFeeds} action={mayFetch && button}>
+							{mayFetch ? w.aboutFetching : w.askAdmin}
+						</Empty>
+					)}
+				</>
+			)}
+		</Answer>
+	);
+}
+
+/** Says how old each feed is, and what no feed covers. */
+export function FeedAges({ feeds }: { feeds: Feed[] }): ReactElement {
+	const w = useJobText().vulnerabilities;
+	const held = feeds.filter((f) => f.asOf > 0n && f.name !== "support");
+	return (
+		<>
+			<FeedTroubles feeds={feeds.filter((f) => f.stale || f.error !== "")} />
+			<p className="dim small">
+				{held.map((f) => (
+					<Fragment key={f.name}>
+						{word(w.feeds, f.name)}: <Time ms={Number(f.asOf)} /> ·{" "}
+					</Fragment>
+				))}
+				{w.notChecked}
+			</p>
+		</>
+	);
+}
+
+function FeedTroubles({ feeds }: { feeds: Feed[] }): ReactElement | null {
+	const w = useJobText().vulnerabilities;
+	if (feeds.length === 0) {
+		return null;
+	}
+	return (
+		<Note tone="warn">
+			{feeds.map((f) => (
+				<div key={f.name}>
+					{f.error === "" ? w.feedStale(word(w.feeds, f.name)) : w.feedFailed(word(w.feeds, f.name))} <Name className="whole">{f.error}</Name>
+				</div>
+			))}
+		</Note>
+	);
+}
