@@ -22,6 +22,7 @@
 #   later    schedules, windows, and a failing check with its alert and remediation
 #   disk     jobs that fill the disk of the state folder, and jobs that clean it up
 #   patches  apt through the node: an installation, an update with a reboot, its undo
+#   vulnerabilities  a package is found, patched by the job, and then clean
 #   update   warren update: good packages, broken ones that are rolled back, a power failure
 #   rollback  a lone controller whose update fails goes back to a released version
 #
@@ -196,7 +197,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-all="service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches update rollback readme"
+all="service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches vulnerabilities update rollback readme"
 for name in ${LAB:-} ${EXCEPT:-}; do
 	[[ " $all " == *" $name "* ]] || fail "there is no test $name; try one of: $all"
 done

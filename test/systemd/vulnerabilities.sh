@@ -1,0 +1,46 @@
+# A vulnerable package is found, patched by the job, and then clean. Read by test/systemd.sh.
+# shellcheck shell=bash
+
+# shellcheck source=/dev/null
+. test/systemd/repository.sh
+
+# advise writes Debian's advisory for the package lock, and CISA's entry for its CVE.
+advise() {
+	local now release
+	now=$(date -u +%FT%TZ)
+	# shellcheck disable=SC2016
+	release=$(box sh -c '. /etc/os-release; echo "$VERSION_ID"')
+	cat >"$work/advisory.json" <<JSON
+{"id": "DEBIAN-CVE-2030-0001", "upstream": ["CVE-2030-0001"], "modified": "$now", "affected": [{
+  "package": {"ecosystem": "Debian:$release", "name": "lock"},
+  "ranges": [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "1.1"}]}]}]}
+JSON
+	python3 -m zipfile -c "$work/root/root/all.zip" "$work/advisory.json"
+	echo "{\"dateReleased\": \"$now\", \"count\": 1, \"vulnerabilities\": [{\"cveID\": \"CVE-2030-0001\"}]}" >"$work/root/root/kev.json"
+}
+
+rm "$work/root/etc/apt/sources.list"
+offer lab lock 1.0
+offer lab paint 1.0
+founded
+joined
+refused "packages are installed" 0 'Setting up lock' tech software install box --yes -- lock paint
+
+advise
+refused "the feeds are imported" 0 '^debian  *current' tech patches feeds import /root/all.zip /root/kev.json
+eventually says '^CVE-2030-0001 +yes .* lock +1\.0 +1\.1 +fixable +box' tech patches vulnerabilities box --by cve
+echo "ok  the package is found"
+until_true says 'firing +critical +VulnerabilityExploited .*box' tech alerts
+echo "ok  and raises the alert"
+
+refused "a job finds no update yet" 0 'box' tech patches apply box --exploited --yes
+refused "which closes nothing" 0 'CVE-2030-0001' tech patches vulnerabilities box --by cve
+
+offer lab-security lock 1.1
+offer lab-security paint 2.0
+refused "the job installs the fix" 0 'Setting up lock (1.1)' tech patches apply box --exploited --yes
+same "and nothing else" "$(box paint)" 1.0
+eventually says '^box +0 +0 +0 ' tech patches vulnerabilities box
+echo "ok  the machine is clean"
+until_true says 'resolved.* critical +VulnerabilityExploited .*box' tech alerts
+echo "ok  and its alert has ended"
