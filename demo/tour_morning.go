@@ -42,7 +42,7 @@ func await(ctx context.Context, what string, try step) error {
 func hostRules() []string {
 	return []string{
 		"DiskFull", "DiskFillingUp", "InodesLow", "MountUnreadable", "MemoryLow", "LoadHigh", "ServiceFailed", "NewListener", "InventoryUnreadable",
-		"RebootPending", "VirusScannerOutdated",
+		"RebootPending", "VirusScannerOutdated", "LoginAfterFailures", "AdminFromNewNetwork", "NewSSHKey",
 	}
 }
 

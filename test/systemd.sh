@@ -9,6 +9,7 @@
 #   noexec   helper programs on a noexec /var, with vm.memfd_noexec=2, and with both
 #   return   what ends the node, and what is left to run from terminals
 #   login    a terminal beside one of sshd; closed accounts, a broken PAM, a hung directory
+#   intruder logins through sshd, a new key and a changed firewall, as events and alerts
 #   package  the deb of dist/: installed, joined, upgraded, removed, purged
 #   upgrade  an older deb and rpm, upgraded from within a terminal of their node
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
@@ -197,7 +198,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-all="service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches vulnerabilities update rollback readme"
+all="service confined noexec return login intruder package upgrade begin rpm line small inventory names actions jobs later disk patches vulnerabilities update rollback readme"
 for name in ${LAB:-} ${EXCEPT:-}; do
 	[[ " $all " == *" $name "* ]] || fail "there is no test $name; try one of: $all"
 done

@@ -48,6 +48,9 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		if p.GetNeedsApproval() && runsNow {
 			return client.NeedsApproval(len(allowed))
 		}
+		if f.explain != nil {
+			f.explain(ctx, c, allowed)
+		}
 		if f.dry {
 			return a.printPreview(spec, p, script)
 		}

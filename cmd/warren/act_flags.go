@@ -27,6 +27,8 @@ type actFlags struct {
 	infrastructureLast  bool
 	// provide, if set, gives the controllers what the job needs, before that is created.
 	provide func(context.Context, *client.Local) error
+	// explain, if set, says what the job would change on its targets, before anybody is asked.
+	explain func(ctx context.Context, c *client.Local, targets []*jobv1.Result)
 	// library is the script that act has to fetch.
 	library *jobv1.ScriptRequest
 

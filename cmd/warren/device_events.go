@@ -21,16 +21,34 @@ type deviceEventJSON struct {
 	After    string `json:"after"`
 	Summary  string `json:"summary"`
 	Severity string `json:"severity,omitempty"`
+	// Origin, Method and Count are those of a login, and Difference is that of a firewall's rules.
+	Origin     string   `json:"origin,omitempty"`
+	Method     string   `json:"method,omitempty"`
+	Count      uint32   `json:"count,omitempty"`
+	Difference []string `json:"difference,omitempty"`
 }
 
 func eventOf(dated *fleetv1.DeviceEvent, device string) deviceEventJSON {
 	e := dated.GetEvent()
-	return deviceEventJSON{device, stamp(millis(dated.GetTime())), e.GetKind(), e.GetSubject(), e.GetBefore(), e.GetAfter(), e.GetSummary(), e.GetSeverity()}
+	return deviceEventJSON{
+		device, stamp(millis(dated.GetTime())), e.GetKind(), e.GetSubject(), e.GetBefore(), e.GetAfter(), e.GetSummary(), e.GetSeverity(),
+		e.GetOrigin(), e.GetMethod(), e.GetCount(), e.GetDifference(),
+	}
 }
 
 // eventWords say what kind of message a device has sent, and how grave it is.
 func eventWords(e *fleetv1.Event) string {
 	return onlyIf(e.GetSeverity() != "", e.GetKind()+" "+e.GetSeverity()+": ") + e.GetSummary()
+}
+
+// eventRows has a row for the event, and one below it for each line of its difference. first are
+// the cells before its words.
+func eventRows(e *fleetv1.Event, first ...string) [][]string {
+	rows := [][]string{slices.Concat(first, []string{eventWords(e)})}
+	for _, line := range e.GetDifference() {
+		rows = append(rows, slices.Concat(first, []string{line}))
+	}
+	return rows
 }
 
 // searchEvents lists the events that hold text, of the devices that match query. Unless
@@ -62,7 +80,7 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer
 	rows := [][]string{}
 	for _, e := range events.GetEvents() {
 		out = append(out, eventOf(e, e.GetDevice()))
-		rows = append(rows, []string{clock(millis(e.GetTime())), e.GetDevice(), eventWords(e.GetEvent())})
+		rows = append(rows, eventRows(e.GetEvent(), clock(millis(e.GetTime())), e.GetDevice())...)
 	}
 	switch {
 	case a.json:

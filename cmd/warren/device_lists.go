@@ -73,7 +73,7 @@ func deviceLists() []deviceList {
 		}),
 		{flag: "events", help: "changes", heading: "TIME CHANGE", rows: func(d description) (rows [][]string) {
 			for _, e := range d.events.GetEvents() {
-				rows = append(rows, []string{clock(millis(e.GetTime())), eventWords(e.GetEvent())})
+				rows = append(rows, eventRows(e.GetEvent(), clock(millis(e.GetTime())))...)
 			}
 			return rows
 		}},

@@ -95,7 +95,7 @@ func (a *app) describe(ctx context.Context, c *client.Local, device, grep string
 	if err != nil || d.GetInventory() == nil && (!d.agentless() || d.GetHit().GetSummary() == nil) { // a device may send syslog and answer no poll
 		return d, err
 	}
-	req := &fleetv1.EventsRequest{Nodes: []string{d.GetHit().GetRecord().GetId()}, Limit: recentEvents, Text: grep}
+	req := &fleetv1.EventsRequest{Nodes: []string{d.GetHit().GetRecord().GetId()}, Limit: recentEvents, Text: grep, WithoutLogins: !everyEvent && grep == ""}
 	if everyEvent {
 		req.Limit = allEvents
 	}

@@ -148,19 +148,50 @@ SELECTOR, output and exit codes are those of warren run.`,
 }
 
 func newPostureAccept(a *app) *cobra.Command {
-	v := &actionCommand{action: "posture.fix", flags: actFlags{destructive: true}, prepare: func(action *jobv1.Action) error {
+	v := &actionCommand{action: "posture.fix", flags: actFlags{destructive: true, explain: a.sayDrift}, prepare: func(action *jobv1.Action) error {
 		action.Args = []string{"firewall-drift"}
 		return nil
 	}}
 	return v.attach(a, &cobra.Command{
 		Use:   "accept SELECTOR...",
 		Short: "Accept the firewall's rules as they are now",
-		Long: `Make the firewall's present rules those that drift is measured from. It asks
-first. Until somebody does, they are the first ones that warren saw.
+		Long: `Make the firewall's present rules those that drift is measured from. Until
+somebody does, they are the first ones that warren saw. It shows how the rules of
+each machine's last inventory differ from the accepted ones, and asks first.
 
 SELECTOR, output and exit codes are those of warren run.`,
 		Example: "  warren posture accept web-1 --reason 'opened port 8443'",
 	})
+}
+
+// maxDriftShown bounds the machines whose rules are looked up, each with a call.
+const maxDriftShown = 50
+
+// sayDrift shows what accepting would accept. The job needs no controller, so it goes on if the
+// inventories cannot be read.
+func (a *app) sayDrift(ctx context.Context, c *client.Local, targets []*jobv1.Result) {
+	for i, target := range targets {
+		if i == maxDriftShown {
+			a.say("The rules of %s are not shown.", count(uint64(len(targets)-i), "more machine"))
+			return
+		}
+
+		name := target.GetDevice()
+		described, err := c.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: name})
+		switch f := described.GetInventory().GetFirewall(); {
+		case err != nil:
+			a.say("warning: the firewall's rules cannot be shown: %s", printable(err.Error()))
+			return
+		case f == nil:
+			a.say("%s: the firewall's rules are unknown.", name)
+		case f.GetDigest() == f.GetAcceptedDigest():
+			a.say("%s: the last inventory has the accepted rules.", name)
+		case len(f.GetDrift()) == 0:
+			a.say("%s: the machine cannot tell how its rules differ from the accepted ones.", name)
+		default:
+			a.say("%s: the rules differ from the accepted ones:\n  %s", name, strings.Join(mapped(f.GetDrift(), printable), "\n  "))
+		}
+	}
 }
 
 func newPostureScan(a *app) *cobra.Command {

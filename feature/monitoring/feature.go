@@ -149,11 +149,12 @@ func (m *monitor) open(h host.Host) {
 func (m *monitor) openReadings(box fleet.Outbox) {
 	self := m.machine
 	options := m.machine.Options
+	incidents := make(chan struct{}, 1)
 	m.inventory = inventory.New(inventory.Config{
 		Dir: self.Files.Dir().Fleet("inventory"), Outbox: box, Version: self.Version, Log: self.Log,
 		Private: self.Private(), OwnerUID: self.OwnerUID, Sharing: func() fleetv1.Sharing { return sharingOf(self.Files) },
 		Certificates: options.WatchCertificates, Backups: options.WatchBackups, SessionChanges: self.SessionChanges,
-		OwnCertificate: self.Files.PublicCertificatePath(), WithHostFiles: self.WithHostFiles,
+		OwnCertificate: self.Files.PublicCertificatePath(), WithHostFiles: self.WithHostFiles, Incidents: incidents,
 	})
 	if self.Private() {
 		m.metrics = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -163,7 +164,7 @@ func (m *monitor) openReadings(box fleet.Outbox) {
 	}
 	m.sampler = metrics.New(metrics.Config{
 		Outbox: withComplaints{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log, WithHostFiles: self.WithHostFiles,
-		More: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) },
+		More: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) }, Early: incidents,
 	})
 	m.metrics = m.sampler
 }

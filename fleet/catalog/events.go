@@ -19,7 +19,7 @@ import (
 
 const (
 	// keepEvents is how many events of a machine are kept of each class: neither an upgrade
-	// nor a flood of syslog lines may push out the admin who appeared.
+	// nor a flood of syslog lines or logins may push out the admin who appeared.
 	keepEvents = 1000
 	// Events in one answer.
 	defaultEvents, maxEvents = 100, 10_000
@@ -81,8 +81,14 @@ func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 
 func classOf(e *fleetv1.Event) string {
 	switch {
-	case fleet.IsMessage(e):
+	case fleet.IsMessage(e), e.GetKind() == fleet.LoginFailed, e.GetKind() == fleet.LoginSucceeded:
 		return e.GetKind()
+	case e.GetKind() == fleet.LoginOmitted:
+		return fleet.LoginSucceeded
+	case fleet.IsLogin(e):
+		return "suspicious login"
+	case strings.HasPrefix(e.GetKind(), "ssh_key."): // any user can cause these
+		return "ssh_key"
 	case strings.HasPrefix(e.GetKind(), "package."):
 		return "package"
 	}
@@ -107,7 +113,8 @@ func mentions(e *fleetv1.Event, words []string) bool {
 	if len(words) == 0 {
 		return true
 	}
-	text := strings.ToLower(strings.Join([]string{e.GetKind(), e.GetSubject(), e.GetSeverity(), e.GetSummary()}, " "))
+	texts := append([]string{e.GetKind(), e.GetSubject(), e.GetSeverity(), e.GetSummary()}, e.GetDifference()...)
+	text := strings.ToLower(strings.Join(texts, " "))
 	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 }
 
@@ -146,7 +153,8 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 			if scope.HidesPast(listed, e.GetTime()) || req.GetPresentCustomer() && fleet.HadAnotherCustomer(listed, e.GetTime()) {
 				continue
 			}
-			if e.GetTime() >= since && mentions(e.GetEvent(), words) {
+			isUnwanted := req.GetWithoutLogins() && fleet.IsLogin(e.GetEvent())
+			if e.GetTime() >= since && !isUnwanted && mentions(e.GetEvent(), words) {
 				out.Events = append(out.Events, &fleetv1.DeviceEvent{Node: d.id, Device: listed.GetName(), Time: e.GetTime(), Event: e.GetEvent()})
 			}
 		}

@@ -20,6 +20,9 @@ import (
 const (
 	clamSignatures = "/var/lib/clamav"
 	clamLogs       = "/var/log/clamav/*.log"
+	// The daemon has the first socket on Debian, and the second on Red Hat's systems.
+	clamSocket     = "/run/clamav/clamd.ctl"
+	clamScanSocket = "/run/clamd.scan/clamd.sock"
 	// clamScanLog is written again by each of warren's own scans.
 	clamScanLog = "/var/log/clamav/warren.log"
 	// clamTail is how much of the end of a log is read.
@@ -29,6 +32,18 @@ const (
 	maxScanAge = 30 * day
 )
 
+// withProtection adds the series of real-time protection to what a reader of scanners finds.
+// A machine without a scanner has it too, since uninstalling one switches it off.
+func withProtection(read reader) reader {
+	return func(ctx context.Context, req request) (reading, error) {
+		r, err := read(ctx, req)
+		if r.Part.Inventory != nil {
+			r.Gauges = append(r.Gauges, boolean(series.VirusProtection, "", r.Part.GetAntivirus().GetRunning()))
+		}
+		return r, err
+	}
+}
+
 // antivirus reads ClamAV's files and starts no scan. A finding counts until a later
 // scan clears it while the file exists, and for a day if the file is gone: somebody should
 // hear of what was moved to quarantine.
@@ -37,7 +52,7 @@ func (m machine) antivirus(ctx context.Context, req request) (reading, error) {
 	if m.command(ctx, "clamscan") == nil && m.command(ctx, "clamd") == nil {
 		return found(&fleetv1.Inventory{}, infected), nil
 	}
-	av := &fleetv1.Antivirus{Name: "ClamAV", Running: m.has("/run/clamav/clamd.ctl") || m.has("/run/clamd.scan/clamd.sock")}
+	av := &fleetv1.Antivirus{Name: "ClamAV", Running: m.has(clamSocket) || m.has(clamScanSocket)}
 	r := found(&fleetv1.Inventory{Antivirus: av})
 	// Missing signatures go on ageing, from the last ones or from when they were first looked for.
 	r.Seen = map[string]time.Time{clamSignatures: cmp.Or(req.last.Seen[clamSignatures], req.now)}

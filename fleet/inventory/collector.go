@@ -68,6 +68,9 @@ type Config struct {
 	OwnCertificate string
 	// SessionChanges gets a value when somebody logs in or out. It may be nil.
 	SessionChanges <-chan struct{}
+	// Incidents is sent a value, without waiting, when Samples has one that should alert soon.
+	// It may be nil.
+	Incidents chan<- struct{}
 
 	// Private tells that the machine is its owner's (BYOD).
 	Private bool
@@ -168,7 +171,7 @@ func (c *Collector) round(ctx context.Context, now time.Time, costly bool) {
 		if s.costly && !costly {
 			continue
 		}
-		r, ok := s.poll(ctx, c.machine, request{now, c.state.Readings[s.section]}, c.patience)
+		r, ok := s.poll(ctx, c.machine, c.requestFor(s, now), c.patience)
 		if ctx.Err() != nil {
 			return
 		}
@@ -179,12 +182,20 @@ func (c *Collector) round(ctx context.Context, now time.Time, costly bool) {
 	}
 	if read {
 		c.updateGauges(now)
+		c.announceIncidents()
 	}
 	err := c.report(now)
 	if err != nil && !c.failing {
 		c.log.Warn("the inventory was not stored; it is kept in memory", "err", err)
 	}
 	c.failing = err != nil
+}
+
+func (c *Collector) requestFor(s *source, now time.Time) request {
+	return request{
+		now: now, last: c.state.Readings[s.section], logins: c.state.Logins,
+		accounts: c.state.Facts["account"], admins: c.state.Facts["admin"], keys: c.state.Facts[keyNoun],
+	}
 }
 
 // take makes a source's result the current one.
@@ -209,6 +220,12 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 	if r.packages != nil {
 		events = c.takePackages(r.packages)
 	}
+	if r.logins != nil {
+		events = c.takeLogins(r.logins, now)
+	}
+	if r.behind {
+		s.began = time.Time{}
+	}
 	for _, f := range r.facts {
 		_, known := c.state.Facts[f.noun]
 		c.unsaved = c.unsaved || !known
@@ -226,6 +243,7 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 	}
 	r.facts = nil
 	r.packages = nil
+	r.logins = nil
 	c.state.Readings[s.section] = r.reading
 }
 

@@ -14,6 +14,9 @@
 // between reporting and saving repeats an event rather than losing it. If the disk
 // takes no writes, the collector works from memory.
 //
+// Logins are events too. They come from the system's log, which is read on from a cursor
+// that is kept with the facts; package authlog judges them.
+//
 // A private machine uses none of the sources: private.go has all that it reads.
 //
 // Linux is read from files and the system's own programs; apt, dnf and smartctl wait

@@ -13,12 +13,16 @@ import (
 type facts struct {
 	noun   string
 	values map[string]string
+	// firstRead has the subjects that could not be read before, and so are no change.
+	firstRead map[string]bool
+	// difference says in lines what has changed, where the value is only a digest.
+	difference []string
 }
 
-func factsOf(noun string) facts { return facts{noun, map[string]string{}} }
+func factsOf(noun string) facts { return facts{noun: noun, values: map[string]string{}} }
 
 // fact is for what a machine has only one of.
-func fact(noun, value string) facts { return facts{noun, map[string]string{"": value}} }
+func fact(noun, value string) facts { return facts{noun: noun, values: map[string]string{"": value}} }
 
 // compare lists the differences by subject.
 func compare(noun string, before, after map[string]string) []*fleetv1.Event {
@@ -63,6 +67,12 @@ func summary(e *fleetv1.Event) string {
 		return words("admin user", subject, "appeared")
 	case "admin.removed":
 		return words(subject, "is no longer an admin")
+	case "ssh_key.added":
+		return words("SSH key of", subject, "("+after+") was added")
+	case "ssh_key.removed":
+		return words("SSH key of", subject, "("+before+") was removed")
+	case "ssh_key.changed":
+		noun = "SSH key of"
 	case "listener.added":
 		return words(cmp.Or(after, "a program"), "started listening on", portOf(subject))
 	case "listener.removed":

@@ -28,6 +28,8 @@ func (m machine) firewall(ctx context.Context, req request) (reading, error) {
 	}
 	f := rules.judge("nftables")
 	former := []string{rules.formerDigest()}
+	nftRules := rules
+	describe := func() []string { return m.describeNft(ctx, nftRules) }
 	if !f.Enabled {
 		rules = ruleset{}
 		switch iptablesErr := m.run(ctx, rules.parseIptables, "iptables-save"); {
@@ -35,6 +37,7 @@ func (m machine) firewall(ctx context.Context, req request) (reading, error) {
 			former = append(former, rules.formerDigest())
 			if other := rules.judge("iptables"); other.Enabled || err != nil {
 				f = other
+				describe = func() []string { return rules.describe(nil) }
 			}
 		case causeOf(iptablesErr) != unsupported:
 			return reading{}, iptablesErr
@@ -46,12 +49,19 @@ func (m machine) firewall(ctx context.Context, req request) (reading, error) {
 	if slices.Contains(former, accepted) {
 		f.Digest = accepted
 	}
-	return firewallReading(f, accepted, req), nil
+	return firewallReading(f, accepted, req, describe), nil
 }
 
-func firewallReading(f *fleetv1.Firewall, accepted string, req request) reading {
+// firewallReading calls describe for the texts of rules that it has not seen yet. describe is nil
+// for a firewall that does not show them.
+func firewallReading(f *fleetv1.Firewall, accepted string, req request, describe func() []string) reading {
 	f.AcceptedDigest = cmp.Or(accepted, req.last.Part.GetFirewall().GetAcceptedDigest(), pick(f.Enabled, f.Digest, ""))
-	r := found(&fleetv1.Inventory{Firewall: f}, fact("firewall", pick(f.Enabled, "on", "off")), fact("firewall_rules", f.Digest))
+	kept, change := compareRules(f, req.last.Kept, describe)
+	rules := fact("firewall_rules", f.Digest)
+	rules.difference = change
+
+	r := found(&fleetv1.Inventory{Firewall: f}, fact("firewall", pick(f.Enabled, "on", "off")), rules)
+	r.Kept = kept
 	r.Gauges = []gauge{boolean(series.FirewallEnabled, "", f.Enabled)}
 	return r
 }
@@ -64,6 +74,14 @@ type chain struct {
 	input bool
 	// own has the policy and the rules that no other program keeps, all has every rule.
 	own, all tally
+	// lines has what own sums up, for people.
+	lines []ruleLine
+}
+
+// ruleLine is a rule or a policy. handle is the number by which nft names a rule, or 0.
+type ruleLine struct {
+	text   string
+	handle uint64
 }
 
 // tally sums up rules.
@@ -89,11 +107,12 @@ func (s ruleset) chain(name string) *chain {
 	return s[name]
 }
 
-func (c *chain) add(text string, rule tally, foreign bool) {
+func (c *chain) add(text string, line ruleLine, rule tally, foreign bool) {
 	c.all.add(text, rule)
 	leadsAway := len(rule.jumps) > 0 && !rule.blocks && !slices.ContainsFunc(rule.jumps, func(to string) bool { return !foreignChain(to) })
 	if !foreign && !leadsAway {
 		c.own.add(text, rule)
+		c.lines = append(c.lines, line)
 	}
 }
 
@@ -133,11 +152,13 @@ func hasAnyPrefix(s string, prefixes ...string) bool {
 // judge looks at the machine's own rules that incoming packets can reach. An input chain
 // that has none and accepts all is left out, since other programs create it for theirs.
 func (s ruleset) judge(name string) *fleetv1.Firewall {
-	f := s.walk(func(name string, c *chain) (tally, bool) {
-		return c.own, !foreignChain(name) && (!c.input || c.own.blocks || c.own.rules > 0)
-	})
+	f := s.walk(ownRules)
 	f.Name = name
 	return f
+}
+
+func ownRules(name string, c *chain) (tally, bool) {
+	return c.own, !foreignChain(name) && (!c.input || c.own.blocks || c.own.rules > 0)
 }
 
 // formerDigest is the one that older versions have accepted, which took in more rules.
@@ -176,6 +197,7 @@ func (s ruleset) parseNft(r io.Reader) error {
 	type object struct {
 		Family, Table, Name, Chain, Hook, Policy string
 		Flags, Expr                              any
+		Handle                                   uint64
 	}
 	d := json.NewDecoder(r)
 	for range 3 { // {"nftables": [
@@ -196,7 +218,7 @@ func (s ruleset) parseNft(r io.Reader) error {
 			table := o.Family + " " + o.Table
 			c := s.chain(table + " " + o.Name)
 			c.input = o.Hook == "input" && !dormant[table] && o.Family != "arp" && o.Family != "bridge"
-			c.add(o.Policy, tally{blocks: o.Policy == "drop"}, false)
+			c.add(o.Policy, ruleLine{text: pick(o.Policy == "", "", "policy "+o.Policy)}, tally{blocks: o.Policy == "drop"}, false)
 		}
 		if o := item.Rule; o != nil {
 			table := o.Family + " " + o.Table
@@ -205,7 +227,7 @@ func (s ruleset) parseNft(r io.Reader) error {
 			rule.findVerdicts(table, o.Expr)
 			// nft does not show the name of an ipset. If no other rule blocks, iptables-save is asked.
 			banList := strings.Contains(text, "name:set type:match") && !strings.Contains(text, "accept:") && len(rule.jumps) == 0
-			s.chain(table+" "+o.Chain).add(text, rule, banList || foreignRule(text))
+			s.chain(table+" "+o.Chain).add(text, ruleLine{text, o.Handle}, rule, banList || foreignRule(text))
 		}
 	}
 	return nil
@@ -239,14 +261,14 @@ func (s ruleset) parseIptables(r io.Reader) error {
 		case f[0] == ":INPUT":
 			c := s.chain("filter INPUT")
 			c.input = true
-			c.add(f[1], tally{blocks: f[1] == "DROP"}, false)
+			c.add(f[1], ruleLine{text: "policy " + f[1]}, tally{blocks: f[1] == "DROP"}, false)
 		case f[0] == "-A":
 			rule := tally{rules: 1}
 			if i := max(slices.Index(f, "-j"), slices.Index(f, "-g")) + 1; i > 0 && i < len(f) {
 				rule.blocks = f[i] == "DROP" || f[i] == "REJECT"
 				rule.jumps = []string{"filter " + f[i]}
 			}
-			s.chain("filter "+f[1]).add(string(line), rule, foreignRule(string(line)))
+			s.chain("filter "+f[1]).add(string(line), ruleLine{text: strings.Join(f[2:], " ")}, rule, foreignRule(string(line)))
 		}
 	})(r)
 }

@@ -42,7 +42,7 @@ func (m machine) hardware(context.Context, request) (reading, error) {
 
 func hardwareReading(h *fleetv1.Hardware) reading {
 	// Usable memory is no fact: it moves with each kernel, and in a guest at any time.
-	return found(&fleetv1.Inventory{Hardware: h}, facts{"hardware", map[string]string{
+	return found(&fleetv1.Inventory{Hardware: h}, facts{noun: "hardware", values: map[string]string{
 		"model": words(h.Vendor, h.Model), "firmware": h.Firmware, "processor": h.Cpu, "cores": strconv.Itoa(int(h.Cores)),
 	}})
 }

@@ -43,7 +43,7 @@ func (m mac) ownSources(cfg Config) []*source {
 	notRead := func(context.Context, request) (reading, error) {
 		return reading{}, lacking("warren does not read this on macOS")
 	}
-	for _, section := range []string{"memory_modules", "services", "listeners", "login_history", "antivirus", "password_rules", "screen_lock_rules"} {
+	for _, section := range []string{"memory_modules", "services", "listeners", "login_history", "login_events", "ssh_keys", "antivirus", "password_rules", "screen_lock_rules"} {
 		all = append(all, &source{section: section, read: notRead, every: day})
 	}
 	return all
@@ -261,7 +261,7 @@ func (m mac) firewall(ctx context.Context, req request) (reading, error) {
 	if err != nil {
 		return reading{}, err
 	}
-	return firewallReading(&fleetv1.Firewall{Name: "Application Firewall", Enabled: enabled}, "", req), nil
+	return firewallReading(&fleetv1.Firewall{Name: "Application Firewall", Enabled: enabled}, "", req, nil), nil
 }
 
 // needsReboot is asked only by the patch actions, which a Mac refuses.

@@ -23,7 +23,7 @@ func (c *Collector) samples(now time.Time) []fleet.Sample {
 	for _, g := range *gauges {
 		age := now.Sub(g.Time).Truncate(time.Second)
 		switch g.Name {
-		case series.AdminNew, series.ListenerNew, series.ServiceRemoved:
+		case series.AdminNew, series.ListenerNew, series.ServiceRemoved, series.LoginAfterFailures, series.LoginNewNetwork, series.SSHKeyNew:
 			if age.Abs() >= newFor {
 				continue
 			}
@@ -52,7 +52,7 @@ func boolean(name, thing string, holds bool) gauge {
 }
 
 func (c *Collector) updateGauges(now time.Time) {
-	all := c.listsAge(now)
+	all := append(c.listsAge(now), c.state.Incidents...)
 	if !c.settled() {
 		all = append(all, boolean(series.Settled, "", false))
 	}

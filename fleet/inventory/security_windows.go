@@ -66,11 +66,11 @@ func (w *windowsMachine) firewall(_ context.Context, req request) (reading, erro
 			return reading{}, err
 		}
 		if other, _ := winfacts.OtherProduct(products); other.On {
-			r := firewallReading(&fleetv1.Firewall{Name: other.Name, Enabled: true}, "", request{})
+			r := firewallReading(&fleetv1.Firewall{Name: other.Name, Enabled: true}, "", request{}, nil)
 			return r, lacking("the firewall is another maker's, which does not show its rules")
 		}
 	}
-	return firewallReading(f, w.acceptedFirewall(), req), nil
+	return firewallReading(f, w.acceptedFirewall(), req, settings.Describe), nil
 }
 
 // firewallSettings lets group policy win over MDM, and both over local settings.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/inventory/internal/authlog"
 )
 
 // source reads one section of the inventory.
@@ -43,6 +45,10 @@ type request struct {
 	now time.Time
 	// last may be of an earlier run, or empty. It must not be changed.
 	last reading
+	// The rest is what the collector remembers, and must not be changed either. The maps are
+	// the facts of those nouns, and nil before their first reading.
+	logins                 authlog.History
+	accounts, admins, keys map[string]string
 }
 
 // reading is what a source found. The exported fields outlast a restart.
@@ -56,6 +62,9 @@ type reading struct {
 
 	facts    []facts
 	packages *fleetv1.PackageList
+	logins   *authlog.Review
+	// behind tells that the source has more to read, and is due again in the next round.
+	behind bool
 }
 
 func found(inv *fleetv1.Inventory, f ...facts) reading { return reading{Part: part{inv}, facts: f} }
@@ -112,8 +121,11 @@ func (m machine) ownSources(cfg Config) []*source {
 		{section: "accounts", read: m.accounts, every: day, watch: []string{"/etc/passwd", "/etc/group", "/etc/sudoers", "/etc/sudoers.d/*"}},
 		{section: "logins", read: m.logins, every: 10 * time.Minute, minor: true, watch: []string{utmpFile, sessionsDir}},
 		{section: "login_history", read: m.loginHistory, every: 2 * time.Minute, watch: []string{wtmpFile, btmpFile}},
+		{section: "login_events", read: m.loginEvents, every: 15 * time.Minute, costly: true, watch: slices.Concat(journalFiles(), authFiles())},
+		// Home folders are not watched: looking at one on a dead mount would hold up all sources.
+		{section: "ssh_keys", read: cfg.readOnHost(m.sshKeys), every: time.Minute},
 		{section: "firewall", read: m.firewall, every: time.Minute},
-		{section: "antivirus", read: m.antivirus, every: 5 * time.Minute, watch: []string{clamSignatures, clamLogs}},
+		{section: "antivirus", read: withProtection(m.antivirus), every: 5 * time.Minute, watch: []string{clamSignatures, clamLogs, clamSocket, clamScanSocket}},
 		{section: "password_rules", read: m.passwordRules, every: time.Hour, watch: []string{"/etc/pam.d", "/etc/shadow", PasswordQualityFile}},
 		{section: "screen_lock_rules", read: m.screenLockRules, every: time.Hour, watch: []string{"/etc/dconf/db", "/etc/dconf/profile", KDELockFile}},
 	}

@@ -3,11 +3,14 @@ package inventory
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/inventory/internal/authlog"
+	"warren/fleet/series"
 )
 
 // state is what a collector remembers across restarts.
@@ -25,7 +28,13 @@ type state struct {
 	Given map[string]map[string]time.Time `json:"given"`
 	// ListsFetched is the last known time of the package lists.
 	ListsFetched time.Time `json:"lists_fetched,omitzero"`
+	// Logins is what the log of logins has told so far.
+	Logins authlog.History `json:"logins,omitzero"`
+	// Incidents are the recent logins and keys that alert, the oldest first.
+	Incidents []gauge `json:"incidents,omitempty"`
 
+	// hasNewIncident tells that an incident has not been announced yet.
+	hasNewIncident bool
 	// unsettled is since when listeners have differed from Facts.
 	unsettled map[string]time.Time
 }
@@ -50,6 +59,7 @@ func decodeState(data []byte) state {
 	return state{
 		Readings: orEmpty(s.Readings), Facts: orEmpty(s.Facts), Given: orEmpty(s.Given), ListsFetched: s.ListsFetched,
 		NewAdmins: orEmpty(s.NewAdmins), NewListeners: orEmpty(s.NewListeners), ClosedListeners: orEmpty(s.ClosedListeners),
+		Logins: s.Logins, Incidents: s.Incidents,
 	}
 }
 
@@ -71,10 +81,16 @@ func (s *state) observe(f facts, now time.Time) []*fleetv1.Event {
 		s.settle(before, f.values, now)
 	}
 	maps.DeleteFunc(s.ClosedListeners, func(_ string, t time.Time) bool { return now.Sub(t) > familiarFor })
-	events := compare(f.noun, before, f.values)
+	events := slices.DeleteFunc(compare(f.noun, before, f.values), func(e *fleetv1.Event) bool { return f.firstRead[e.GetSubject()] })
 	for _, e := range events {
 		subject := e.GetSubject()
 		switch e.GetKind() {
+		case "firewall_rules.changed":
+			e.Difference = f.difference
+		case "ssh_key.added":
+			s.addIncident(series.SSHKeyNew, subject, now)
+		case "ssh_key.removed":
+			s.removeIncident(series.SSHKeyNew, subject)
 		case "admin.added":
 			s.NewAdmins[subject] = now
 		case "admin.removed":

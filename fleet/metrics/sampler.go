@@ -14,6 +14,7 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/retry"
 )
 
 // Config is what a Sampler needs.
@@ -22,6 +23,8 @@ type Config struct {
 	// More gives samples to add to each reading. It must not block, and may be nil.
 	// It gives series.Settled as 0 while its samples are incomplete.
 	More func() []fleet.Sample
+	// Early gets a value when the next reading should not wait for its turn. It may be nil.
+	Early <-chan struct{}
 	// Every is the time between readings; zero is a minute.
 	Every time.Duration
 	// WithHostFiles calls a function outside the service's view of the files. It may be nil.
@@ -59,8 +62,12 @@ func (s *Sampler) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-next.C:
-			next.Reset(wait)
+		case <-s.cfg.Early:
+			if !retry.Pause(ctx, shortest) {
+				return nil
+			}
 		}
+		next.Reset(wait)
 		now := readCounters(ctx)
 		r := s.read(ctx, now.since(before))
 		if ctx.Err() != nil {

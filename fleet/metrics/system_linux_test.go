@@ -84,6 +84,22 @@ func TestTheFirstIntervalIsLongEnoughForRates(t *testing.T) {
 	}
 }
 
+func TestAReadingComesEarlyWhenAskedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		out := make(fakeOutbox, 1)
+		early := make(chan struct{})
+		go func() { _ = New(Config{Outbox: out, Early: early}).Run(t.Context()) }()
+		<-out
+		<-out
+		asked := time.Now()
+		early <- struct{}{}
+		<-out
+		if took := time.Since(asked); took != 2*time.Second {
+			t.Errorf("the reading came after %v", took)
+		}
+	})
+}
+
 func TestLiveShowsAProcessWithoutItsArguments(t *testing.T) {
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

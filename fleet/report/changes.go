@@ -39,7 +39,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 	for batches := slices.Collect(slices.Chunk(s.machines, 500)); len(batches) > 0; {
 		batch := batches[0]
 		batches = batches[1:]
-		answer, err := src.Catalog.Events(ctx, &fleetv1.EventsRequest{Nodes: ids(batch), Since: s.since.UnixMilli(), Limit: eventsPerCall, PresentCustomer: s.forCustomer})
+		answer, err := src.Catalog.Events(ctx, &fleetv1.EventsRequest{Nodes: ids(batch), Since: s.since.UnixMilli(), Limit: eventsPerCall, PresentCustomer: s.forCustomer, WithoutLogins: true})
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +52,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		}
 		events := map[string][]*fleetv1.DeviceEvent{}
 		for _, e := range answer.GetEvents() {
-			if e.GetTime() < s.until.UnixMilli() && !fleet.IsMessage(e.GetEvent()) {
+			if e.GetTime() < s.until.UnixMilli() && !fleet.IsMessage(e.GetEvent()) && !fleet.IsLogin(e.GetEvent()) {
 				events[e.GetNode()] = append(events[e.GetNode()], e)
 			}
 		}
@@ -60,7 +60,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		for _, hit := range batch {
 			for _, dated := range events[hit.GetRecord().GetId()] {
 				e := dated.GetEvent()
-				t.add(hit, s.moment(dated.GetTime()), text(s.change(e)),
+				t.add(hit, s.moment(dated.GetTime()), text(joined(": ", s.change(e), strings.Join(e.GetDifference(), "; "))),
 					text(e.GetKind()), text(e.GetSubject()), text(e.GetBefore()), text(e.GetAfter()))
 			}
 		}
@@ -87,7 +87,7 @@ func (l Language) change(e *fleetv1.Event) string {
 	noun := map[string]string{
 		"os": "Betriebssystem", "kernel": "Kernel", "agent": "warren", "hostname": "Hostname", "hardware": "Hardware", "memory": "Arbeitsspeicher",
 		"disk": "Datenträger", "disk_health": "Zustand des Datenträgers", "package": "Paket", "service": "Dienst", "listener": "Offener Port",
-		"account": "Konto", "admin": "Administrator", "firewall": "Firewall", "virus": "Virenfund",
+		"account": "Konto", "admin": "Administrator", "firewall": "Firewall", "virus": "Virenfund", "ssh_key": "SSH-Schlüssel von",
 	}[kind]
 	switch {
 	case kind == "boot":

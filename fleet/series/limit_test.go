@@ -70,7 +70,11 @@ func TestTooMuchOfEverythingFitsOneReading(t *testing.T) {
 		if m.Label == "" && m.number != 0 && m.Name != Time {
 			all = append(all, fleet.Sample{Name: m.Name})
 		}
-		for i := 0; m.Label != "" && m.Name != Omitted && i < 2*MaxPerMetric; i++ {
+		most := 2 * MaxPerMetric
+		if IsIncident(m.Name) {
+			most = MaxIncidents
+		}
+		for i := 0; m.Label != "" && m.Name != Omitted && i < most; i++ {
 			all = append(all, fleet.Sample{Name: m.Name, Thing: fmt.Sprint(i)})
 		}
 	}

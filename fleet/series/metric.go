@@ -92,6 +92,10 @@ const (
 	DiskOverheated         = "warren_disk_overheated"
 	ArrayDegraded          = "warren_array_degraded"
 	UpdatesListsAge        = "warren_updates_lists_age_seconds"
+	LoginAfterFailures     = "warren_login_after_failures"
+	LoginNewNetwork        = "warren_login_new_network"
+	SSHKeyNew              = "warren_ssh_key_new"
+	VirusProtection        = "warren_virus_protection_enabled"
 )
 
 // What the checks among a machine's jobs say.
@@ -168,6 +172,10 @@ var table = [...]Metric{
 	{56, DiskOverheated, Boolean, "disk", "1 for each disk that is failing only because of its temperature."},
 	{57, ArrayDegraded, Boolean, "array", "1 if the md array, btrfs or ZFS pool has lost a disk, or does not work."},
 	{58, UpdatesListsAge, Seconds, "", "Time since the package lists that carry security updates were last fetched."},
+	{59, LoginAfterFailures, Boolean, "login", "1 for a day after a login that followed many failures."},
+	{60, LoginNewNetwork, Boolean, "login", "1 for a day after an administrator's first login from a network."},
+	{61, SSHKeyNew, Boolean, "key", "1 for a day after a key appeared in an authorized_keys file."},
+	{62, VirusProtection, Boolean, "", "1 if real-time virus protection is on, or ClamAV's daemon runs."},
 	{0, Up, Boolean, "", "1 if the machine is online, 0 if it is offline."},
 	{0, ClockOffset, Seconds, "", "How far the machine's clock is ahead of the controller's."},
 }

@@ -50,6 +50,8 @@ const (
 	BilledCalls   = "warren_source_billed_calls_per_hour"
 	SensorDrift   = "warren_sensor_drift"
 	SensorUnusual = "warren_sensor_unusual"
+	PortExposed   = "warren_port_exposed"
+	PortsExposed  = "warren_ports_exposed"
 )
 
 // Polled describes those metrics. They travel by name, so they have no number.
@@ -95,5 +97,7 @@ func Polled() []Metric {
 		{0, SensorDrift, Boolean, "setting", "1 while a sensor reports another value than was asked for."},
 		{0, SensorUnusual, Boolean, "name", "1 while a value lies far outside the sensor's own history."},
 		{0, DeviceProblem, Count, "problem", "Present while a device or a source is in a state that is not known to be healthy: 1 for a warning, 2 if it is critical."},
+		{0, PortExposed, Boolean, "port", "1 for each port or range that a cloud opens to everybody, if it serves administration or a database."},
+		{0, PortsExposed, Count, "", "How many of those a virtual machine has; absent where that is unknown."},
 	}
 }

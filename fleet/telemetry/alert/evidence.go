@@ -72,7 +72,10 @@ func subjectOf(metric string) subject {
 		return subject{read: metric, exists: series.InterfaceUplink}
 	case series.InterfaceErrors:
 		return subject{read: metric, exists: series.InterfaceUp}
-	case series.AdminNew, series.ListenerNew, series.SectionUnreadable, series.Omitted:
+	case series.PortExposed:
+		return subject{read: series.PortsExposed}
+	case series.AdminNew, series.ListenerNew, series.SectionUnreadable, series.Omitted,
+		series.LoginAfterFailures, series.LoginNewNetwork, series.SSHKeyNew:
 		return subject{read: series.Uptime}
 	}
 	return subject{read: metric}

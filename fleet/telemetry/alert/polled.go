@@ -133,7 +133,7 @@ func (f *findings) judgePoll(in *instance) verdict {
 	case read, f.has(f.read, in.Node, thing), onlyWhileWrong(f.metric) && f.metric != series.PrinterFault:
 		return recovered
 	case len(f.values[series.Omitted][in.Node])+len(f.values[series.SectionUnreadable][in.Node]) > 0,
-		f.has(f.exists, in.Node, thing), m.Label == "",
+		f.has(f.exists, in.Node, thing), m.Label == "", f.metric == series.PortExposed,
 		f.metric == series.SensorDrift, f.metric == series.SensorUnusual, f.metric == series.SensorValue: // the sensor has not said it again
 		return unread
 	case f.metric == series.PrinterFault:
@@ -162,7 +162,7 @@ func adapted(device *fleetv1.Machine, in *instance, reason string) map[string]st
 	const ownPage = "on the management page of the device."
 	out := maps.Clone(in.Annotations)
 	switch in.Rule {
-	case "MemoryLow", "CPUBusy", "LoadHigh", "UnusualLoad", "UnusualTraffic":
+	case "MemoryLow", "CPUBusy", "LoadHigh", "UnusualLoad", "UnusualTraffic", "OutlierMemory", "OutlierDiskWrites", "OutlierTraffic":
 		out["action"] = "Look for the cause " + ownPage
 	case rule.DeviceDown:
 		if device.GetPolled().GetRecord().GetClass() == series.VMClass {

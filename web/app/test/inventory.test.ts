@@ -54,6 +54,11 @@ it.each([
 	[{ kind: "account.added", subject: "e\u202eve" }, "Konto e ve ist hinzugekommen"],
 	[{ kind: "boot.changed", before: "1", after: "2" }, "Das Gerät wurde neu gestartet"],
 	[{ kind: "toString.added", summary: "as it came" }, "as it came"],
+	[{ kind: "login.succeeded", subject: "<b>ann", origin: "192.0.2.7", method: "ssh publickey" }, "<b>ann hat sich von 192.0.2.7 (SSH mit Schlüssel) angemeldet"],
+	[{ kind: "login.after_failures", subject: "ann", method: "console", count: 12 }, "ann hat sich nach 12 Fehlversuchen (am Gerät) angemeldet"],
+	[{ kind: "login.failed", origin: "192.0.2.7", method: "ssh", count: 3 }, "3 Anmeldungen schlugen fehl, zuletzt als unbekannter Benutzer von 192.0.2.7 (SSH)"],
+	[{ kind: "login.succeeded", subject: "ann", summary: "from an older controller" }, "from an older controller"],
+	[{ kind: "ssh_key.added", subject: "ann SHA256:x", after: "ssh-ed25519 desk" }, "SSH-Schlüssel von ann SHA256:x ist hinzugekommen (ssh-ed25519 desk)"],
 	[{ kind: "package.held", summary: "as it came" }, "as it came"],
 ])("says the change %j in the page's language", (event, want) => {
 	expect(eventWords(create(EventSchema, event), de)).toBe(want);

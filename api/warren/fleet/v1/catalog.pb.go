@@ -1414,13 +1414,15 @@ type EventsRequest struct {
 	Since int64    `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
 	// 100 unless given; at most 10,000.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Only the events whose kind, subject, severity or summary holds each of these words,
-	// whatever their case.
+	// Only the events whose kind, subject, severity, summary or difference holds each of these
+	// words, whatever their case.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	// Leaves out what a machine reported while it belonged to another customer than now.
 	PresentCustomer bool `protobuf:"varint,5,opt,name=present_customer,json=presentCustomer,proto3" json:"present_customer,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Leaves out logins. Older controllers ignore it.
+	WithoutLogins bool `protobuf:"varint,6,opt,name=without_logins,json=withoutLogins,proto3" json:"without_logins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EventsRequest) Reset() {
@@ -1484,6 +1486,13 @@ func (x *EventsRequest) GetText() string {
 func (x *EventsRequest) GetPresentCustomer() bool {
 	if x != nil {
 		return x.PresentCustomer
+	}
+	return false
+}
+
+func (x *EventsRequest) GetWithoutLogins() bool {
+	if x != nil {
+		return x.WithoutLogins
 	}
 	return false
 }
@@ -2882,13 +2891,14 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x12!\n" +
 	"\fno_inventory\x18\x03 \x01(\tR\vnoInventory\x125\n" +
 	"\x06linked\x18\x04 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06linked\x12\x1b\n" +
-	"\tis_source\x18\x05 \x01(\bR\bisSource\"\x90\x01\n" +
+	"\tis_source\x18\x05 \x01(\bR\bisSource\"\xb7\x01\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12)\n" +
-	"\x10present_customer\x18\x05 \x01(\bR\x0fpresentCustomer\"Z\n" +
+	"\x10present_customer\x18\x05 \x01(\bR\x0fpresentCustomer\x12%\n" +
+	"\x0ewithout_logins\x18\x06 \x01(\bR\rwithoutLogins\"Z\n" +
 	"\x0eEventsResponse\x124\n" +
 	"\x06events\x18\x01 \x03(\v2\x1c.warren.fleet.v1.DeviceEventR\x06events\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"{\n" +

@@ -1328,7 +1328,8 @@ type UnreadSection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// os, hardware, memory_modules, disks, disk_health, arrays, filesystems, interfaces,
 	// packages, updates, services, listeners, accounts, logins, login_history,
-	// firewall, antivirus, password_rules, screen_lock_rules, certificates or backups;
+	// login_events, ssh_keys, firewall, antivirus, password_rules, screen_lock_rules,
+	// certificates or backups;
 	// on Windows also disk_encryption and event_log.
 	Section string `protobuf:"bytes,1,opt,name=section,proto3" json:"section,omitempty"`
 	// "pending" (the node has just started), "unsupported" (the machine lacks the
@@ -2818,8 +2819,11 @@ type Firewall struct {
 	Digest string `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The digest that was accepted last, or else the first one seen while enabled.
 	AcceptedDigest string `protobuf:"bytes,5,opt,name=accepted_digest,json=acceptedDigest,proto3" json:"accepted_digest,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// How the rules differ from the accepted ones, as in Event.difference. It is also empty
+	// where the machine no longer knows the accepted rules, or never did.
+	Drift         []string `protobuf:"bytes,6,rep,name=drift,proto3" json:"drift,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Firewall) Reset() {
@@ -2885,6 +2889,13 @@ func (x *Firewall) GetAcceptedDigest() string {
 		return x.AcceptedDigest
 	}
 	return ""
+}
+
+func (x *Firewall) GetDrift() []string {
+	if x != nil {
+		return x.Drift
+	}
+	return nil
 }
 
 type PasswordRules struct {
@@ -3373,7 +3384,9 @@ type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NOUN.added, NOUN.removed or NOUN.changed, for the nouns os, kernel, agent,
 	// hostname, boot, hardware, memory, disk, disk_health, package, service,
-	// listener, account, admin, firewall, firewall_rules and virus.
+	// listener, account, admin, ssh_key, firewall, firewall_rules and virus.
+	// Logins have the kinds login.succeeded, login.after_failures, login.new_network,
+	// login.failed and login.omitted, and the user as their subject.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "nginx", "eve", "tcp/8080"; empty where a machine has only one.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
@@ -3383,7 +3396,18 @@ type Event struct {
 	Summary string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
 	// Of the kinds "syslog", "trap" and "log" (a server's event log), which come from devices
 	// without an agent: "critical", "error", "warning" or "info".
-	Severity      string `protobuf:"bytes,6,opt,name=severity,proto3" json:"severity,omitempty"`
+	Severity string `protobuf:"bytes,6,opt,name=severity,proto3" json:"severity,omitempty"`
+	// Of a login: the IP address that it came from; empty where the log names none.
+	Origin string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
+	// Of a login: "ssh " and sshd's name of the method ("ssh publickey"), "ssh", "console",
+	// "desktop", "remote desktop", "cockpit" or "network".
+	Method string `protobuf:"bytes,8,opt,name=method,proto3" json:"method,omitempty"`
+	// The failures of login.failed and login.after_failures, or the logins of login.omitted.
+	// The user, origin and method of login.failed are those of the last failure.
+	Count uint32 `protobuf:"varint,9,opt,name=count,proto3" json:"count,omitempty"`
+	// Of firewall_rules.changed: "- RULE" for each rule that went, and "+ RULE" for each that
+	// came. After 40 lines, one of the form "… 12" counts the rest. Empty where unknown.
+	Difference    []string `protobuf:"bytes,10,rep,name=difference,proto3" json:"difference,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3458,6 +3482,34 @@ func (x *Event) GetSeverity() string {
 		return x.Severity
 	}
 	return ""
+}
+
+func (x *Event) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *Event) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *Event) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Event) GetDifference() []string {
+	if x != nil {
+		return x.Difference
+	}
+	return nil
 }
 
 type GetSharingRequest struct {
@@ -3935,13 +3987,14 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\tR\bterminal\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x14\n" +
-	"\x05since\x18\x04 \x01(\x03R\x05since\"\x8f\x01\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05since\"\xa5\x01\n" +
 	"\bFirewall\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x14\n" +
 	"\x05rules\x18\x03 \x01(\rR\x05rules\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x12'\n" +
-	"\x0faccepted_digest\x18\x05 \x01(\tR\x0eacceptedDigest\"p\n" +
+	"\x0faccepted_digest\x18\x05 \x01(\tR\x0eacceptedDigest\x12\x14\n" +
+	"\x05drift\x18\x06 \x03(\tR\x05drift\"p\n" +
 	"\rPasswordRules\x12\x1d\n" +
 	"\n" +
 	"min_length\x18\x01 \x01(\rR\tminLength\x12,\n" +
@@ -3977,14 +4030,21 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\tnot_after\x18\x03 \x01(\x03R\bnotAfter\"7\n" +
 	"\rWatchedBackup\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"\x99\x01\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\xff\x01\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\tR\x06before\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12\x1a\n" +
-	"\bseverity\x18\x06 \x01(\tR\bseverity\"\x13\n" +
+	"\bseverity\x18\x06 \x01(\tR\bseverity\x12\x16\n" +
+	"\x06origin\x18\a \x01(\tR\x06origin\x12\x16\n" +
+	"\x06method\x18\b \x01(\tR\x06method\x12\x14\n" +
+	"\x05count\x18\t \x01(\rR\x05count\x12\x1e\n" +
+	"\n" +
+	"difference\x18\n" +
+	" \x03(\tR\n" +
+	"difference\"\x13\n" +
 	"\x11GetSharingRequest\"#\n" +
 	"\x11SetSharingRequest\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\"\xc3\x01\n" +

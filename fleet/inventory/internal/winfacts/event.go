@@ -72,13 +72,23 @@ const (
 // services, file shares and the window manager. An administrator's is logged twice,
 // with and without elevation, and counts once.
 func (e Event) IsLogin() bool {
-	sid := e.value("TargetUserSid")
-	linked := e.value("TargetLinkedLogonId")
-	person := strings.HasPrefix(sid, "S-1-5-21-") || strings.HasPrefix(sid, "S-1-12-1-") // the latter are Entra ID's
-	twin := linked != "" && linked != "0x0" && e.value("ElevatedToken") == "%%1842"
-	isPersonsLogon := e.ID == LoggedOn && person && !twin
-	return isPersonsLogon && slices.Contains([]string{"2", "10", "11", "12"}, e.value("LogonType"))
+	return e.isPersonsLogon() && slices.Contains([]string{"2", "10", "11", "12"}, e.value("LogonType"))
 }
+
+func (e Event) isPersonsLogon() bool {
+	sid := e.value("TargetUserSid")
+	person := strings.HasPrefix(sid, "S-1-5-21-") || strings.HasPrefix(sid, "S-1-12-1-") // the latter are Entra ID's
+	twin := e.isLinked() && e.isElevated()
+	return e.ID == LoggedOn && person && !twin
+}
+
+// isLinked tells one of the two logons of an administrator.
+func (e Event) isLinked() bool {
+	linked := e.value("TargetLinkedLogonId")
+	return linked != "" && linked != "0x0"
+}
+
+func (e Event) isElevated() bool { return e.value("ElevatedToken") == "%%1842" }
 
 // MaxEvents bounds a Digest.
 const MaxEvents = 25

@@ -53,6 +53,20 @@ func (f Firewall) Judge(inUse func() ([]string, error)) (*fleetv1.Firewall, erro
 	return out, nil
 }
 
+// Describe gives a line for each profile and rule that the digest covers.
+func (f Firewall) Describe() (lines []string) {
+	for _, p := range f.Profiles {
+		lines = append(lines, fmt.Sprintf("Profile=%s On=%t BlocksByDefault=%t", p.Name, p.On, p.Blocks))
+	}
+
+	rules, _ := f.incoming()
+	plain := strings.NewReplacer("Active=TRUE|", "", "Dir=In|", "", "|", " ")
+	for _, rule := range rules {
+		lines = append(lines, plain.Replace(rule))
+	}
+	return lines
+}
+
 // incoming returns the active rules for incoming packets, without what changes by itself:
 // the rules of Store apps, names, and versions in the paths of programs. blocked has
 // the profiles with a rule that blocks, and "" for a rule of all profiles.

@@ -325,6 +325,7 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	}
 	if state := e.inventory.GetVm().GetState(); status.State != agentlessv1.PollState_POLL_STATE_UNKNOWN && state != Unknown {
 		r.AddBool(series.PowerOn, state == Running)
+		addExposedPorts(r)
 	}
 	for _, metric := range slices.Sorted(maps.Keys(e.values)) {
 		r.Add(metric, e.values[metric])

@@ -5,7 +5,9 @@
 # Keep this list in your copy. warren points out the newer rules that a file does not name.
 # Newer rules: DeviceDown, NoPoller, SupplyLow, PrinterFault, OnBattery, BatteryLow,
 #   BatteryBad, ComponentFailing, UplinkDown, UplinkErrors, CriticalMessage, MessageMatched,
-#   SourceDown, SensorSilent, SensorBatteryLow, SensorDrift, SensorUnusual, DeviceProblem
+#   SourceDown, SensorSilent, SensorBatteryLow, SensorDrift, SensorUnusual, DeviceProblem,
+#   LoginAfterFailures, AdminFromNewNetwork, NewSSHKey, VirusProtectionOff, PortExposed,
+#   OutlierMemory, OutlierDiskWrites, OutlierTraffic
 groups:
   - name: presence
     interval: 30s
@@ -311,6 +313,42 @@ groups:
           summary: '{{ $labels.device }} has too many {{ $labels.kind }}s: {{ printf "%.0f" $value }} are left out of its readings'
           action: 'The worst ones are kept and still raise alerts. Silence this if so many are intended.'
 
+  - name: security
+    interval: 15s
+    rules:
+      # The machine judges these three, since it reads its own log. Each ends after a day.
+      - alert: LoginAfterFailures
+        expr: warren_login_after_failures == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The login {{ $labels.login }} on {{ $labels.device }} succeeded after many failures'
+          action: 'Ask the user. If it was somebody else, change the password and examine the machine: warren device {{ $labels.device }} --events'
+
+      - alert: AdminFromNewNetwork
+        expr: warren_login_new_network == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'An administrator logged in to {{ $labels.device }} from a new network: {{ $labels.login }}'
+          action: 'Confirm that this was intended.'
+
+      - alert: NewSSHKey
+        expr: warren_ssh_key_new == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A new SSH key can log in to {{ $labels.device }}: {{ $labels.key }}'
+          action: 'Confirm that this was intended, or remove the key from authorized_keys.'
+
+      - alert: PortExposed
+        expr: warren_port_exposed == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} has a port for administration or a database open to everybody: {{ $labels.port }}'
+          action: 'Limit the rule of its security group to the addresses that need it.'
+
   - name: sustained
     interval: 1m
     rules:
@@ -410,6 +448,21 @@ groups:
           severity: warning
         annotations:
           summary: 'The firewall of {{ $labels.device }} was switched off'
+          action: 'Switch it back on, and find out what stopped it.'
+
+      # As FirewallOff. It waits for a second reading of the scanner, which an update may restart.
+      - alert: VirusProtectionOff
+        expr: |
+          warren_virus_protection_enabled == 0
+          and (max_over_time(warren_virus_protection_enabled[1h]) == 1
+            or last_over_time(warren:virus_protection_enabled:max4w[2h]) == 1)
+          or (warren_virus_protection_enabled == 0
+            and on (node) ALERTS{alertname="VirusProtectionOff", alertstate="firing"})
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The real-time virus protection of {{ $labels.device }} was switched off'
           action: 'Switch it back on, and find out what stopped it.'
 
   - name: upkeep
@@ -551,3 +604,76 @@ groups:
         annotations:
           summary: '{{ $labels.device }} had {{ printf "%.0f" $value }} logins in an hour, far more than usual'
           action: 'See who is logged in: warren device {{ $labels.device }}'
+
+      - record: warren:virus_protection_enabled:max1h
+        expr: max_over_time(warren_virus_protection_enabled[1h]) == 1
+
+      - record: warren:virus_protection_enabled:max4w
+        expr: max_over_time(warren:virus_protection_enabled:max1h[4w])
+
+      # A machine is compared with those of its customer that share a tag with it, if they are five
+      # or more. It is an outlier if it lies far beyond their middle half in two hours running.
+      # This series is 1 for each of a machine's first six tags.
+      - record: warren:tag:member
+        expr: |
+          label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){1,}"}), "tag", "$1", "tags", ",(?:[^,]+,){0}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){2,}"}), "tag", "$1", "tags", ",(?:[^,]+,){1}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){3,}"}), "tag", "$1", "tags", ",(?:[^,]+,){2}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){4,}"}), "tag", "$1", "tags", ",(?:[^,]+,){3}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){5,}"}), "tag", "$1", "tags", ",(?:[^,]+,){4}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){6,}"}), "tag", "$1", "tags", ",(?:[^,]+,){5}([^,]+),.*")
+
+      - record: warren:memory_used_ratio:mean1h
+        expr: |
+          avg_over_time(warren_memory_used_ratio{tags!=""}[1h])
+          and warren_memory_used_ratio offset 55m
+
+      - record: warren:disk_written_bytes_per_second:mean1h
+        expr: |
+          avg_over_time(warren_disk_written_bytes_per_second{tags!=""}[1h])
+          and warren_disk_written_bytes_per_second offset 55m
+
+      - alert: OutlierMemory
+        expr: |
+          warren:memory_used_ratio:mean1h and on (node) (
+            (warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member
+              > on (customer, tag) group_left () (quantile by (customer, tag) (0.75, warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member) + 0.3)
+            or warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member
+              < on (customer, tag) group_left () (quantile by (customer, tag) (0.25, warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member) - 0.3))
+            and on (customer, tag) count by (customer, tag) (warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member) >= 5)
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} uses {{ $value | humanizePercentage }} of its memory, far from the machines with the same tag'
+          action: 'See what is running: warren top {{ $labels.device }}'
+
+      - alert: OutlierDiskWrites
+        expr: |
+          warren:disk_written_bytes_per_second:mean1h and on (node) (
+            (warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member
+              > on (customer, tag) group_left () (5 * quantile by (customer, tag) (0.75, warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member) + 1e6)
+            or warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member
+              < on (customer, tag) group_left () (quantile by (customer, tag) (0.25, warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member) / 5 - 2e5))
+            and on (customer, tag) count by (customer, tag) (warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member) >= 5)
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} writes {{ $value | humanize }}B/s to its disks, far from the machines with the same tag'
+          action: 'See what is running: warren top {{ $labels.device }}'
+
+      - alert: OutlierTraffic
+        expr: |
+          warren:network_bytes_per_second:mean1h and on (node) (
+            (warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member
+              > on (customer, tag) group_left () (5 * quantile by (customer, tag) (0.75, warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member) + 1e6)
+            or warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member
+              < on (customer, tag) group_left () (quantile by (customer, tag) (0.25, warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member) / 5 - 2e5))
+            and on (customer, tag) count by (customer, tag) (warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member) >= 5)
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} has {{ $value | humanize }}B/s of traffic, far from the machines with the same tag'
+          action: 'See what is running: warren top {{ $labels.device }}'

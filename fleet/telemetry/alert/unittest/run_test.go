@@ -27,7 +27,10 @@ func promtool(t *testing.T, args ...string) (bool, string) {
 	return err == nil, string(out)
 }
 
-var testsOfDefaults = []string{"../rule/testdata/minutes.yaml", "../rule/testdata/days.yaml", "../rule/testdata/devices.yaml", "../rule/testdata/sensors.yaml"}
+var testsOfDefaults = []string{
+	"../rule/testdata/minutes.yaml", "../rule/testdata/days.yaml", "../rule/testdata/devices.yaml", "../rule/testdata/sensors.yaml",
+	"../rule/testdata/security.yaml", "../rule/testdata/outliers.yaml",
+}
 
 func TestEveryDefaultRulePassesItsUnitTests(t *testing.T) {
 	defaults := must(rule.Parse([]byte(rule.Defaults)))

@@ -3,7 +3,7 @@ import type { DeviceEvent } from "../../gen/catalog_pb";
 import { href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute } from "../../lib/time";
-import { eventWords } from "../../text/event";
+import { eventLines } from "../../text/event";
 import { Answer } from "../../ui/Answer";
 import { More } from "../../ui/More";
 import { Card, Name, Search } from "../../ui/parts";
@@ -23,7 +23,7 @@ export function Changes({ id, name }: { id: string; name: string }): ReactElemen
 						<Search value={filter} set={setFilter} label={t.changes.filter} />
 					</div>
 					<Card flush>
-						<More rows={events.filter((e) => e.event && eventWords(e.event, t).toLowerCase().includes(wanted))} first={100}>
+						<More rows={events.filter((e) => e.event && eventLines(e.event, t).toLowerCase().includes(wanted))} first={100}>
 							{(rows) => <Lines events={rows} none={events.length > 0 ? t.common.noMatch : t.changes.none} />}
 						</More>
 					</Card>
@@ -38,7 +38,7 @@ export function RecentChanges({ id }: { id: string }): ReactElement {
 	const t = useText();
 	return (
 		<Card title={t.changes.recent} actions={<a href={href("devices", id, "changes")}>{t.changes.all}</a>} flush>
-			<Answer of={useEvents(id, 5)} rows={2}>
+			<Answer of={useEvents(id, 5, "", true)} rows={2}>
 				{({ events }) => <Lines events={events} none={t.changes.none} />}
 			</Answer>
 		</Card>
@@ -55,7 +55,7 @@ function Lines({ events, none }: { events: DeviceEvent[]; none: string }): React
 		<ul className="log">
 			{events.map(({ event, time }, i) => (
 				<li key={i}>
-					<Name className="whole">{event === undefined ? "" : eventWords(event, t)}</Name>
+					<Name className="whole">{event === undefined ? "" : eventLines(event, t)}</Name>
 					<span className="dim small num nowrap">{dayAndMinute(Number(time), language)}</span>
 				</li>
 			))}

@@ -65,7 +65,7 @@ export function Health({ device: d }: { device: Device }): ReactElement {
 								<Facts list={[...hardwareFacts(inventory, t).slice(0, 1), ...systemFacts(inventory, t)]} />
 							</Card>
 						</div>
-						<Posture device={d.id} />
+						<Posture device={d.id} drift={inventory.firewall?.drift ?? []} />
 						<RecentChanges id={d.id} />
 					</>
 				)}

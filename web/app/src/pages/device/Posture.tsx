@@ -5,6 +5,7 @@ import { useRunnable } from "../../api/jobs";
 import { usePolled } from "../../api/polled";
 import { type PostureCheck, PostureService, PostureState } from "../../gen/posture_pb";
 import { useTask } from "../../jobs/Act";
+import { Output } from "../../jobs/parts";
 import { useJobText } from "../../text/jobs";
 import { useSentences } from "../../text/sentences";
 import { word } from "../../text/word";
@@ -16,8 +17,8 @@ const postures = createClient(PostureService, transport);
 const order = [PostureState.FAIL, PostureState.UNKNOWN, PostureState.PASS, PostureState.NOT_APPLICABLE];
 const tones: Partial<Record<PostureState, Tone>> = { [PostureState.PASS]: "ok", [PostureState.FAIL]: "bad" };
 
-/** How well a machine is secured: its score, the checks that fail, and the others behind a fold. */
-export function Posture({ device }: { device: string }): ReactElement {
+/** How well a machine is secured: its score, the checks that fail, and the others behind a fold. drift is that of its firewall. */
+export function Posture({ device, drift }: { device: string; drift: string[] }): ReactElement {
 	const w = useJobText().posture;
 	const inLanguage = useSentences();
 	const got = usePolled(["posture", device], async (call) => (await postures.posture({ selector: [device] }, call)).devices, { every: 30_000 });
@@ -38,6 +39,7 @@ export function Posture({ device }: { device: string }): ReactElement {
 					<span className="sentence dim small">
 						<span className="name whole">{(c.hint === "" || c.fixable ? [c.reason] : [c.reason, c.hint]).map(inLanguage).join("; ")}</span>
 					</span>
+					{c.id === "firewall-drift" && c.state === PostureState.FAIL && drift.length > 0 && <Output text={drift.join("\n")} label={name} />}
 				</div>
 				{c.fixable && may && (
 					<Button slim aria-label={task.form.name} onClick={() => open(task)}>

@@ -6,5 +6,5 @@ import { LiveService } from "../../gen/live_pb";
 
 export const liveService = createClient(LiveService, transport);
 
-export const useEvents = (device: string, limit: number, text = ""): Polled<EventsResponse> =>
-	usePolled(["events", device, limit, text], (call) => api.search.events({ nodes: [device], limit, text }, call), { every: 15_000 });
+export const useEvents = (device: string, limit: number, text = "", withoutLogins = false): Polled<EventsResponse> =>
+	usePolled(["events", device, limit, text, withoutLogins], (call) => api.search.events({ nodes: [device], limit, text, withoutLogins }, call), { every: 15_000 });

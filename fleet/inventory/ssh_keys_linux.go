@@ -1,0 +1,29 @@
+package inventory
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// openUsersFile opens a path that a user controls. A link may lead to a pipe, a device or a file
+// of /proc, and opening or reading those can block or act. So it first looks at what the path
+// leads to, and then opens that very file. Whatever cannot hold a key counts as missing.
+func openUsersFile(path string) (*os.File, error) {
+	handle, err := os.OpenFile(path, unix.O_PATH, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer handle.Close()
+
+	info, err := handle.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil, fs.ErrNotExist
+	}
+	return os.OpenFile(fmt.Sprint("/proc/self/fd/", handle.Fd()), os.O_RDONLY|unix.O_NONBLOCK, 0)
+}

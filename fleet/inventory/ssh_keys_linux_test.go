@@ -1,0 +1,134 @@
+package inventory
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/fleet"
+	"warren/fleet/series"
+	"warren/internal/needtest"
+)
+
+const annsKeys = "/home/ann/.ssh/authorized_keys"
+
+func keyText(n int) string {
+	return base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x20%032d", n))
+}
+
+func keyLine(n int, comment string) string { return "ssh-ed25519 " + keyText(n) + " " + comment + "\n" }
+
+func keyName(owner string, n int) string {
+	_, fingerprint := parseKey(keyText(n))
+	return owner + " " + fingerprint
+}
+
+func TestANewKeyAlertsAndIsNotStored(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write(annsKeys, keyLine(1, "ann@desk"))
+	f.start()
+	f.appendTo(annsKeys, "# "+keyLine(3, "retired")+`from="10.0.0.1",command="echo a b" `+keyLine(2, "eve@home"))
+	f.after(time.Minute)
+	f.expect("SSH key of " + keyName("ann", 2) + " (ssh-ed25519 eve@home) was added")
+	f.expectSeries(series.SSHKeyNew, things{keyName("ann", 2): 1})
+	stored := f.text("state/"+stateFile) + string(bytes.Join(f.outbox.lane(fleet.Events), nil))
+	equal(t, strings.Contains(stored, keyText(2)[30:]), false)
+
+	f.write(annsKeys, keyLine(1, "ann@desk"))
+	f.after(time.Minute)
+	f.expect("SSH key of " + keyName("ann", 2) + " (ssh-ed25519 eve@home) was removed")
+	f.expectSeries(series.SSHKeyNew, nil)
+}
+
+func TestKeysAreFoundWhereSSHDLooks(t *testing.T) {
+	f := newFakeMachine(t)
+	f.start()
+	f.write("/etc/ssh/sshd_config.d/keys.conf", "Match User ann\n  authorizedkeysfile /etc/ssh/keys/%u /etc/ssh/all %h/keys # not this\n")
+	f.write("/etc/passwd", passwd+eve)
+	for n, name := range []string{"/etc/ssh/keys/ann", "/etc/ssh/all", "/root/keys", "/.ssh/authorized_keys2", "/home/dora/.ssh/authorized_keys", "/home/eve/.ssh/authorized_keys"} {
+		f.write(name, keyLine(n, ""))
+	}
+	f.after(time.Minute)
+	f.expectSeries(series.SSHKeyNew, things{
+		keyName("ann", 0): 1, keyName("/etc/ssh/all", 1): 1, keyName("root", 2): 1, keyName("www", 3): 1, keyName("dora", 4): 1, keyName("eve", 5): 1,
+	})
+}
+
+func TestAUserCanNeitherBlockTheReadingNorHideAnothersKey(t *testing.T) {
+	f := newFakeMachine(t)
+	f.sh("mkdir -p home/ann/.ssh; mkfifo ." + annsKeys + "; ln -s /dev/zero ." + annsKeys + "2")
+	f.start()
+	equal(t, f.unread("ssh_keys"), "")
+
+	check(t, os.Remove(f.path(annsKeys)))
+	var many strings.Builder
+	for n := range 10 * maxKeys {
+		many.WriteString(keyLine(n, ""))
+	}
+	f.write(annsKeys, many.String())
+	f.write("/root/.ssh/authorized_keys", keyLine(1, ""))
+	f.after(time.Minute)
+	equal(t, f.unread("ssh_keys"), "unsupported: only the first 200 keys of "+annsKeys+" are watched")
+	equal(t, len(f.outbox.lane(fleet.Events)), maxKeys+1)
+	equal(t, len(f.c.state.Incidents), series.MaxIncidents)
+
+	f.write(annsKeys, strings.Repeat("#", maxKeyFile)+"\n"+keyLine(1, ""))
+	f.after(time.Minute)
+	f.expectSeries(series.SectionUnreadable, things{"ssh_keys": 1})
+	equal(t, len(f.outbox.lane(fleet.Events)), maxKeys+1)
+}
+
+func TestAHomeThatIsNotMountedLosesNoKey(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write(annsKeys, keyLine(1, ""))
+	f.start()
+	for _, move := range []string{"mv home away", "mv away home"} {
+		f.sh(move)
+		f.after(time.Minute)
+	}
+	f.expect()
+}
+
+func TestKeysThatCouldNeverBeReadAreNotNew(t *testing.T) {
+	f := newFakeMachine(t)
+	f.start()
+	f.c.state.Readings["ssh_keys"] = reading{Kept: map[string]string{"ann": ""}}
+	f.write(annsKeys, keyLine(1, ""))
+	f.after(time.Minute)
+	f.expect()
+	f.appendTo(annsKeys, keyLine(2, ""))
+	f.after(time.Minute)
+	f.expectSeries(series.SSHKeyNew, things{keyName("ann", 2): 1})
+}
+
+func TestFingerprintsAreThoseOfSSHKeygen(t *testing.T) {
+	needtest.Programs(t, "ssh-keygen")
+	f := newFakeMachine(t)
+	f.sh(`for t in ed25519 ecdsa; do ssh-keygen -q -t $t -N '' -f $t; done; cat *.pub >keys; ssh-keygen -lf keys | cut -d' ' -f2 | sort >want`)
+	keys, _ := parseKeys(f.text("keys"))
+	equal(t, slices.Sorted(maps.Keys(keys)), strings.Fields(f.text("want")))
+}
+
+func FuzzKeys(f *testing.F) {
+	for _, seed := range []string{"", `command="echo ` + keyText(2) + ` " `, "AAAA AAAAAA== AAAAQA== ", "\xff\x00"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, options string) {
+		keys, isCut := parseKeys("x" + strings.ReplaceAll(options, "\n", " ") + " " + keyLine(1, options))
+		_, fingerprint := parseKey(keyText(1))
+		if _, found := keys[fingerprint]; !found && !isCut {
+			t.Errorf("%q hides a key", options)
+		}
+		for _, description := range keys {
+			if len(description) > maxKeyComment {
+				t.Errorf("the description is %q", description)
+			}
+		}
+	})
+}
