@@ -234,7 +234,7 @@ func TestLatePointsLeaveNoGapsAndAreCounted(t *testing.T) {
 		switch {
 		case minute < 140 && (values[series.CPUUsed] != 0.4 || values[series.DiskRead] != float64(100+minute/5*5-15)):
 			t.Fatalf("minute %d has %v", minute, values)
-		case minute >= 150 && len(values) != 1:
+		case minute >= 150 && len(values) != 2: // its power and its exposed ports
 			t.Fatalf("minute %d still has %v", minute, values)
 		case billed != float64(5*min(minute/5+1, 12)):
 			t.Fatalf("minute %d has %v billed metrics", minute, billed)

@@ -70,8 +70,9 @@ func TestAgainstMoto(t *testing.T) {
 		t.Errorf("got  %swant %s", got, want)
 	}
 	const values = "map[warren_cpu_used_ratio:0.25 warren_disk_read_bytes_per_second:30 warren_disk_written_bytes_per_second:1 " +
-		"warren_network_received_bytes_per_second:10 warren_network_sent_bytes_per_second:20 warren_power_on:1]"
-	if other := a.Machine(nameless); fmt.Sprint(m.Values) != values || other.Name != nameless || len(other.Values) != 1 || len(other.GetVm().GetOpenPorts()) > 0 {
+		"warren_network_received_bytes_per_second:10 warren_network_sent_bytes_per_second:20 " +
+		"warren_port_exposed tcp/22:1 warren_ports_exposed:1 warren_power_on:1]"
+	if other := a.Machine(nameless); fmt.Sprint(m.Values) != values || other.Name != nameless || len(other.Values) != 2 || len(other.GetVm().GetOpenPorts()) > 0 {
 		t.Errorf("%v, and the other is %v", m.Values, other)
 	}
 

@@ -241,11 +241,11 @@ func TestAFirmsOwnFileIsToldOfNewerDefaults(t *testing.T) {
 		}
 		check("[]", 0)
 		c.rules(`{alert: MachineDown, expr: warren_up == 0}`)
-		check("[]", 18)
+		check("[]", 26)
 		c.device("ups").reports(reading(series.OnBattery, 0), reading(series.BatteryLow, 0), reading(series.InterfaceUp, 1, "interface", "e0"))
-		check("[DeviceDown NoPoller OnBattery BatteryLow]", 18)
+		check("[DeviceDown NoPoller OnBattery BatteryLow]", 26)
 		c.rules(`{alert: Mains, expr: warren_on_battery==1} # without BatteryLow`)
-		check("[DeviceDown NoPoller]", 16)
+		check("[DeviceDown NoPoller]", 24)
 		header, _, _ := strings.Cut(rule.Defaults, "groups:")
 		c.roster.Documents[0].Body = []byte(header + "groups: []") // a copy from which all rules were taken
 		check("[]", 0)

@@ -2,8 +2,13 @@ package alert
 
 import (
 	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/prometheus/model/labels"
 
 	"warren/fleet/series"
+	"warren/fleet/telemetry/alert/internal/memstore"
 )
 
 func TestASuspiciousLoginAlertsWithinTwentySecondsOfItsReading(t *testing.T) {
@@ -43,4 +48,36 @@ func TestAPortStaysExposedWhileTheSecurityGroupsAreUnknown(t *testing.T) {
 		all[0].reports(reading(series.PortsExposed, 0))
 		c.pass(2*minute, "resolved: "+text)
 	})
+}
+
+func TestAnOutlierIsFlaggedWithoutItsPeersNamesAndEnds(t *testing.T) {
+	c := newController(t)
+	history := &memstore.Store{}
+	c.engine = must(New(Config{Dir: c.dir, Query: memstore.NewEngine(minute), Storage: history, Notify: c.notify}))
+	c.apply()
+	for at := time.Duration(0); at <= 5*time.Hour; at += 5 * minute {
+		now := time.Date(2026, time.March, 2, 0, 0, 0, 0, time.UTC).Add(at)
+		for _, name := range []string{"web", "db", "c", "d", "e"} {
+			reading := map[string]float64{series.Up: 1, series.Uptime: at.Seconds(), series.Settled: 1, series.CPUCores: 4, series.MemoryUsed: 0.25}
+			if name == "web" && at <= 3*time.Hour {
+				reading[series.MemoryUsed] = 0.75
+			}
+			for metric, v := range reading {
+				if err := history.Add(labels.FromStrings("__name__", metric, "device", name, "node", idOf(name), "tags", ",shop,"), now.UnixMilli(), v); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		for _, r := range c.runners() {
+			if at%time.Hour == 0 {
+				r.evaluate(t.Context(), now, false)
+			}
+		}
+		c.engine.publish(now)
+	}
+
+	const summary = "web uses 75% of its memory, far from the machines with the same tag"
+	if diff := cmp.Diff([]string{"firing: " + summary, "resolved: " + summary}, c.news); diff != "" {
+		t.Error(diff)
+	}
 }

@@ -616,31 +616,26 @@ groups:
       # This series is 1 for each of a machine's first six tags.
       - record: warren:tag:member
         expr: |
-          label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){1,}"}), "tag", "$1", "tags", ",(?:[^,]+,){0}([^,]+),.*")
-          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){2,}"}), "tag", "$1", "tags", ",(?:[^,]+,){1}([^,]+),.*")
-          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){3,}"}), "tag", "$1", "tags", ",(?:[^,]+,){2}([^,]+),.*")
-          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){4,}"}), "tag", "$1", "tags", ",(?:[^,]+,){3}([^,]+),.*")
-          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){5,}"}), "tag", "$1", "tags", ",(?:[^,]+,){4}([^,]+),.*")
-          or label_replace(sgn(warren_cpu_cores{tags=~",([^,]+,){6,}"}), "tag", "$1", "tags", ",(?:[^,]+,){5}([^,]+),.*")
+          label_replace(sgn(warren_cpu_cores{tags=~"(,.+){1},"}), "tag", "$1", "tags", ",(?:[^,]+,){0}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~"(,.+){2},"}), "tag", "$1", "tags", ",(?:[^,]+,){1}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~"(,.+){3},"}), "tag", "$1", "tags", ",(?:[^,]+,){2}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~"(,.+){4},"}), "tag", "$1", "tags", ",(?:[^,]+,){3}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~"(,.+){5},"}), "tag", "$1", "tags", ",(?:[^,]+,){4}([^,]+),.*")
+          or label_replace(sgn(warren_cpu_cores{tags=~"(,.+){6},"}), "tag", "$1", "tags", ",(?:[^,]+,){5}([^,]+),.*")
 
-      - record: warren:memory_used_ratio:mean1h
+      - record: warren:memory_used_ratio:by_tag
         expr: |
-          avg_over_time(warren_memory_used_ratio{tags!=""}[1h])
-          and warren_memory_used_ratio offset 55m
-
-      - record: warren:disk_written_bytes_per_second:mean1h
-        expr: |
-          avg_over_time(warren_disk_written_bytes_per_second{tags!=""}[1h])
-          and warren_disk_written_bytes_per_second offset 55m
+          max by (node) (avg_over_time(warren_memory_used_ratio[1h]) and warren_memory_used_ratio offset 55m)
+          * on (node) group_right warren:tag:member
 
       - alert: OutlierMemory
         expr: |
-          warren:memory_used_ratio:mean1h and on (node) (
-            (warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member
-              > on (customer, tag) group_left () (quantile by (customer, tag) (0.75, warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member) + 0.3)
-            or warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member
-              < on (customer, tag) group_left () (quantile by (customer, tag) (0.25, warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member) - 0.3))
-            and on (customer, tag) count by (customer, tag) (warren:memory_used_ratio:mean1h * on (node) group_right warren:tag:member) >= 5)
+          max without (tag) (
+            (warren:memory_used_ratio:by_tag
+              > on (customer, tag) group_left quantile by (customer, tag) (0.75, warren:memory_used_ratio:by_tag) + 0.3
+            or warren:memory_used_ratio:by_tag
+              < on (customer, tag) group_left quantile by (customer, tag) (0.25, warren:memory_used_ratio:by_tag) - 0.3)
+            and on (customer, tag) count by (customer, tag) (warren:memory_used_ratio:by_tag) >= 5)
         for: 1h
         labels:
           severity: info
@@ -648,14 +643,19 @@ groups:
           summary: '{{ $labels.device }} uses {{ $value | humanizePercentage }} of its memory, far from the machines with the same tag'
           action: 'See what is running: warren top {{ $labels.device }}'
 
+      - record: warren:disk_written_bytes_per_second:by_tag
+        expr: |
+          max by (node) (avg_over_time(warren_disk_written_bytes_per_second[1h]) and warren_disk_written_bytes_per_second offset 55m)
+          * on (node) group_right warren:tag:member
+
       - alert: OutlierDiskWrites
         expr: |
-          warren:disk_written_bytes_per_second:mean1h and on (node) (
-            (warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member
-              > on (customer, tag) group_left () (5 * quantile by (customer, tag) (0.75, warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member) + 1e6)
-            or warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member
-              < on (customer, tag) group_left () (quantile by (customer, tag) (0.25, warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member) / 5 - 2e5))
-            and on (customer, tag) count by (customer, tag) (warren:disk_written_bytes_per_second:mean1h * on (node) group_right warren:tag:member) >= 5)
+          max without (tag) (
+            (warren:disk_written_bytes_per_second:by_tag
+              > on (customer, tag) group_left quantile by (customer, tag) (0.75, warren:disk_written_bytes_per_second:by_tag) * 5 + 1e6
+            or warren:disk_written_bytes_per_second:by_tag
+              < on (customer, tag) group_left quantile by (customer, tag) (0.25, warren:disk_written_bytes_per_second:by_tag) / 5 - 2e5)
+            and on (customer, tag) count by (customer, tag) (warren:disk_written_bytes_per_second:by_tag) >= 5)
         for: 1h
         labels:
           severity: info
@@ -663,14 +663,19 @@ groups:
           summary: '{{ $labels.device }} writes {{ $value | humanize }}B/s to its disks, far from the machines with the same tag'
           action: 'See what is running: warren top {{ $labels.device }}'
 
+      - record: warren:network_bytes_per_second:by_tag
+        expr: |
+          max by (node) (warren:network_bytes_per_second:mean1h)
+          * on (node) group_right warren:tag:member
+
       - alert: OutlierTraffic
         expr: |
-          warren:network_bytes_per_second:mean1h and on (node) (
-            (warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member
-              > on (customer, tag) group_left () (5 * quantile by (customer, tag) (0.75, warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member) + 1e6)
-            or warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member
-              < on (customer, tag) group_left () (quantile by (customer, tag) (0.25, warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member) / 5 - 2e5))
-            and on (customer, tag) count by (customer, tag) (warren:network_bytes_per_second:mean1h * on (node) group_right warren:tag:member) >= 5)
+          max without (tag) (
+            (warren:network_bytes_per_second:by_tag
+              > on (customer, tag) group_left quantile by (customer, tag) (0.75, warren:network_bytes_per_second:by_tag) * 5 + 1e6
+            or warren:network_bytes_per_second:by_tag
+              < on (customer, tag) group_left quantile by (customer, tag) (0.25, warren:network_bytes_per_second:by_tag) / 5 - 2e5)
+            and on (customer, tag) count by (customer, tag) (warren:network_bytes_per_second:by_tag) >= 5)
         for: 1h
         labels:
           severity: info
