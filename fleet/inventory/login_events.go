@@ -47,7 +47,7 @@ func (m machine) loginEvents(ctx context.Context, req request) (reading, error) 
 			return m.reviewLog(req, name, func(review *authlog.Review) (bool, error) { return m.readAuthFile(name, review, req.now) })
 		}
 	}
-	return reading{}, lacking("the node sees no journal, and neither %s", strings.Join(authFiles(), " nor "))
+	return reading{}, lacking("the node sees no journal, and neither /var/log/auth.log nor /var/log/secure")
 }
 
 // reviewLog keeps the attempts that were read before an error, since the cursor has passed them.

@@ -51,7 +51,8 @@ func New(cfg Config) *Sampler {
 
 // Run puts a reading into the outbox after a second, then one each interval, until ctx ends.
 // The first interval is cut short at random, so that machines which start together report at
-// different moments. It may be called again after it has returned.
+// different moments. A reading that is asked for early begins a new interval. Run may be called
+// again after it has returned.
 func (s *Sampler) Run(ctx context.Context) error {
 	before := readCounters(ctx)
 	next := time.NewTimer(min(time.Second, s.cfg.Every))
