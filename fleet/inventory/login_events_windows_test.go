@@ -57,6 +57,20 @@ func TestLogonsOfAFakeSecurityLogAreEventsOnce(t *testing.T) {
 	expect("ann logged in from 198.51.100.1 (remote desktop), for the first time from that network")
 }
 
+// Wine has no Security log, so there this shows only that the reader says why.
+func TestTheRealSecurityLogIsReadOrNamed(t *testing.T) {
+	r, err := windowsLoginEvents(t.Context(), request{now: time.Now()})
+	t.Log(err)
+	if err == nil && (!r.logins.Learning || len(r.logins.Events) > 0) {
+		t.Errorf("the first reading is %+v", r.logins)
+	}
+
+	_, err = windowsSSHKeys(t.Context(), request{})
+	if err != nil && causeOf(err) != denied {
+		t.Error(err)
+	}
+}
+
 func TestKeysOfOpenSSHForWindows(t *testing.T) {
 	data := t.TempDir()
 	profiles := t.TempDir()

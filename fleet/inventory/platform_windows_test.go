@@ -114,7 +114,7 @@ func TestServiceHasFailedOnceNobodyRestartsIt(t *testing.T) {
 	states, now := map[string]winfacts.Service{"Spooler": {State: 1, ExitCode: 1067, Automatic: true}}, time.Now()
 	first := judgeServices(states, request{now: now})
 	equal(t, first.Gauges, []gauge{count(series.ServicesFailed, 0)})
-	equal(t, judgeServices(states, request{now.Add(failedFor), first}).Gauges, []gauge{boolean(series.ServiceFailed, "Spooler", true), count(series.ServicesFailed, 1)})
+	equal(t, judgeServices(states, request{now: now.Add(failedFor), last: first}).Gauges, []gauge{boolean(series.ServiceFailed, "Spooler", true), count(series.ServicesFailed, 1)})
 }
 
 func TestListeners(t *testing.T) {
@@ -153,7 +153,7 @@ func TestAdminsStayTheSameAwayFromTheDomain(t *testing.T) {
 	equal(t, first.facts[1].values, want)
 
 	names = map[string]string{"S-2-1105": `ACME\eve`}
-	second := judgeAccounts(users, admins, nameOf, request{now.Add(time.Hour), first})
+	second := judgeAccounts(users, admins, nameOf, request{now: now.Add(time.Hour), last: first})
 	equal(t, second.facts[1].values, want)
 	equal(t, second.Part.GetAccounts(), []*fleetv1.Account{
 		{Name: "Jörg Müller", Uid: 1001, Admin: true}, {Name: "ann", Uid: 1002}, {Name: `ACME\eve`, Uid: 1105, Admin: true}, {Name: `ACME\Domänen-Admins`, Uid: 512, Admin: true},
