@@ -60,7 +60,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		for _, hit := range batch {
 			for _, dated := range events[hit.GetRecord().GetId()] {
 				e := dated.GetEvent()
-				t.add(hit, s.moment(dated.GetTime()), text(joined(": ", s.change(e), strings.Join(e.GetDifference(), "; "))),
+				t.add(hit, s.moment(dated.GetTime()), text(joined(": ", s.change(e), strings.Join(e.GetDifference(), " | "))),
 					text(e.GetKind()), text(e.GetSubject()), text(e.GetBefore()), text(e.GetAfter()))
 			}
 		}
