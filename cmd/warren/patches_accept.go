@@ -25,8 +25,9 @@ func newPatchesAccept(a *app) *cobra.Command {
 		Use:   "accept CVE --on SELECTOR --until TIME --reason TEXT",
 		Short: "Accept the risk of a vulnerability for a time",
 		Long: `Leave a vulnerability open on some machines, for at most a year. Until then it
-raises no alert there, is shown only with --all, and gets no job from --cve or
---exploited. This is for admins, and for managers on their customers' machines.
+raises no alert there, is shown only with --all, and is no reason for a job by
+--cve or --exploited. Another job may still update its package. This is for
+admins, and for managers on their customers' machines.
 
 It covers the machines that SELECTOR stands for now, and ends for one that moves
 to another customer. Everybody who sees one of them can read the reason.`,

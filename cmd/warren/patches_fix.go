@@ -57,9 +57,10 @@ func (a *app) fixVulnerabilities(cmd *cobra.Command, selector []string, filter *
 			jobFlags.name += "-windows"
 		}
 
-		// A failure on some Linux machines is no reason to leave Windows open.
-		failure = cmp.Or(failure, a.act(cmd, job.GetSelector(), &jobv1.Work{What: &jobv1.Work_Action{Action: action}}, &jobFlags))
-		if cmd.Context().Err() != nil {
+		// A failure on some Linux machines is no reason to leave Windows open, but a job that was not confirmed is.
+		err := a.act(cmd, job.GetSelector(), &jobv1.Work{What: &jobv1.Work_Action{Action: action}}, &jobFlags)
+		failure = cmp.Or(failure, err)
+		if cmd.Context().Err() != nil || err != nil && fault.KindOf(err) == fault.Invalid {
 			break
 		}
 	}
@@ -82,7 +83,7 @@ func checkFixFlags(cmd *cobra.Command) error {
 func (a *app) sayFixJob(job *jobv1.FixJob) {
 	what := "install all security updates of Windows"
 	if packages := job.GetAction().GetArgs(); len(packages) > 0 {
-		what = "update " + some(packages, 0)
+		what = "update " + firstNames(packages)
 	}
 	a.say("To close %s: %s on %s (%s).", printable(firstNames(job.GetCves())), printable(what), count(uint64(len(job.GetDevices())), "machine"), printable(firstNames(job.GetDevices())))
 }
@@ -108,13 +109,12 @@ func (a *app) sayUnfixed(plan *jobv1.FixPlan) {
 
 // explainNoFix succeeds only if it is known that nothing is open.
 func (a *app) explainNoFix(plan *jobv1.FixPlan, filter *fleetv1.VulnerabilityFilter) error {
-	leaves := func(reasons ...string) bool {
-		return slices.ContainsFunc(plan.GetUnfixed(), func(u *jobv1.UnfixedMachines) bool { return slices.Contains(reasons, u.GetWhy()) })
-	}
+	reasons := mapped(plan.GetUnfixed(), (*jobv1.UnfixedMachines).GetWhy)
+	isOpen := func(why string) bool { return !slices.Contains([]string{"accepted", "unimportant", "unknown"}, why) }
 	switch {
-	case leaves("reboot", "held", "subscription", "no-fix", "no-metapackage"):
+	case slices.ContainsFunc(reasons, isOpen):
 		return fault.New(fault.Conflict, "no update can close what is open, so no job was started").Try("what is said above, or warren patches accept")
-	case leaves("unknown"):
+	case slices.Contains(reasons, "unknown"):
 		return fault.New(fault.Unavailable, "no machine is known to be affected, but not all could be checked, so no job was started").Try("warren patches vulnerabilities")
 	case plan.GetNoAccess() > 0:
 		return fault.New(fault.Denied, "no machine that you may read is affected, so no job was started").Try("ask an admin about the others")

@@ -58,7 +58,7 @@ func (f *feature) parts() ([]host.Part, error) {
 
 	inventories := f.storage.Catalog()
 	fetch := func(ctx context.Context) error {
-		return feed.Fetcher{Store: f.storage.Feeds(), InUse: inventories.FeedsInUse, Proxy: f.machine.Proxy}.Run(ctx)
+		return feed.Fetcher{Store: f.storage.Feeds(), InUse: inventories.FeedsInUse, Proxy: f.machine.Proxy, Loopback: f.machine.Options.Loopback}.Run(ctx)
 	}
 	return []host.Part{
 		{Name: "feeds", On: host.OnController, Run: f.storage.Feeds().Run, Optional: true},

@@ -63,8 +63,8 @@ type Catalog struct {
 	sets     map[setKey]*deviceSet
 	version  uint64
 	swept    int64 // when all machines of the roster were last looked at
-	// supportEnds are those that feeds has.
-	feeds       *vulnerability.Feeds
+	feeds    *vulnerability.Feeds
+	// supportEnds caches feeds.SupportEnds().
 	supportEnds support.Table
 	// inventories counts those that were stored.
 	inventories uint64

@@ -51,11 +51,8 @@ type cvrfRemediation struct {
 	FixedBuild  string   `xml:"FixedBuild"`
 }
 
-// Microsoft names a month as "2026-May", and a part's release is "2026-05".
-const (
-	monthIDLayout      = "2006-Jan"
-	monthReleaseLayout = "2006-01"
-)
+// monthIDLayout is how Microsoft names a month.
+const monthIDLayout = "2006-Jan"
 
 // errNoWindows is the error for a month that has nothing on Windows, as each has until its second Tuesday.
 var errNoWindows = errors.New("it has no vulnerability of Windows")
@@ -83,7 +80,7 @@ func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	}
 
 	var index vulnerability.IndexBuilder
-	header := &fleetv1.FeedPartHeader{Feed: vulnerability.MSRC, Release: month.Format(monthReleaseLayout)}
+	header := &fleetv1.FeedPartHeader{Feed: vulnerability.MSRC, Release: month.Format(vulnerability.MonthLayout)}
 	for i := range document.Vulnerabilities {
 		if document.Vulnerabilities[i].addTo(&index, products) {
 			header.Records++

@@ -17,7 +17,6 @@ import (
 
 	"warren/fleet/vulnerability"
 	"warren/internal/destination"
-	"warren/internal/webproxy"
 )
 
 const (
@@ -54,9 +53,9 @@ type downloader struct {
 	isWanted func() bool
 }
 
-func newDownloader(proxy *webproxy.Proxy, file string, isWanted func() bool) *downloader {
+func newDownloader(dial func(ctx context.Context, network, address string) (net.Conn, error), file string, isWanted func() bool) *downloader {
 	transport := &http.Transport{
-		DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, proxy, address) },
+		DialContext:         dial,
 		TLSHandshakeTimeout: time.Minute,
 	}
 	checkRedirect := func(next *http.Request, earlier []*http.Request) error {
@@ -69,21 +68,25 @@ func newDownloader(proxy *webproxy.Proxy, file string, isWanted func() bool) *do
 }
 
 // dial connects through the proxy or directly, as the node's own connections do.
-func dial(ctx context.Context, proxy *webproxy.Proxy, address string) (conn net.Conn, err error) {
+func (f Fetcher) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	host, _, _ := net.SplitHostPort(address)
 	if err := destination.CheckHost(host); err != nil {
 		return nil, err
 	}
 
-	proxied, direct := proxy.Ways(address)
+	proxied, direct := f.Proxy.Ways(address)
 	if proxied {
-		conn, err = proxy.Dial(ctx, address)
+		conn, err = f.Proxy.Dial(ctx, address)
 	}
-	if direct && conn == nil {
-		dialer := net.Dialer{Timeout: time.Minute, Control: destination.Control}
-		conn, err = dialer.DialContext(ctx, "tcp", address)
+	if conn != nil || !direct {
+		return conn, err
 	}
-	return conn, err
+
+	if f.Loopback && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return nil, errors.New("this node runs with --loopback, and contacts no other machine")
+	}
+	dialer := net.Dialer{Timeout: time.Minute, Control: destination.Control}
+	return dialer.DialContext(ctx, network, address)
 }
 
 // get downloads a file of a feed, and calls read with it.

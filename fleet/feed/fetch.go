@@ -37,6 +37,8 @@ type Fetcher struct {
 	InUse func() []string
 	// Proxy may be nil.
 	Proxy *webproxy.Proxy
+	// Loopback is set on a node that contacts no other machine.
+	Loopback bool
 }
 
 // Run fetches until ctx ends.
@@ -66,7 +68,7 @@ func isDue(last *fleetv1.FeedAttempt, settings *fleetv1.FeedSettings, now time.T
 
 // fetch downloads and stores one feed, and notes the attempt. It stops early if the settings change.
 func (f Fetcher) fetch(ctx context.Context, feed string, settings *fleetv1.FeedSettings) {
-	d := newDownloader(f.Proxy, f.Store.path(downloadFile), func() bool { return f.settings().GetSigned() == settings.GetSigned() })
+	d := newDownloader(f.dial, f.Store.path(downloadFile), func() bool { return f.settings().GetSigned() == settings.GetSigned() })
 	defer d.client.CloseIdleConnections()
 
 	var err error
@@ -165,7 +167,7 @@ func (f Fetcher) fetchMonths(ctx context.Context, d *downloader, mirror string) 
 	for back := range monthsKept {
 		month := time.Date(now.Year(), now.Month()-time.Month(back), 1, 0, 0, 0, 0, time.UTC)
 		id := month.Format(monthIDLayout)
-		held := f.Store.header(vulnerability.MSRC, month.Format(monthReleaseLayout))
+		held := f.Store.header(vulnerability.MSRC, month.Format(vulnerability.MonthLayout))
 		holdsAny = holdsAny || held != nil
 		isOutdated := held == nil || revised[id] > held.GetAsOf() || revised[id] == 0 && back < monthsRevised
 		if !isOutdated {

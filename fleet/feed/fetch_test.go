@@ -71,7 +71,7 @@ func (c *controller) fetch(feed, mirror string, proxy *webproxy.Proxy) *fleetv1.
 	settings := &fleetv1.FeedSettings{Fetch: true, Mirror: mirror, Signed: 1}
 	c.now = time.Now()
 	c.configure(settings)
-	Fetcher{Store: c.Store, Proxy: proxy}.fetch(c.t.Context(), feed, settings)
+	Fetcher{Store: c.Store, Proxy: proxy, Loopback: true}.fetch(c.t.Context(), feed, settings)
 	if _, err := os.Stat(c.path(downloadFile)); err == nil {
 		c.t.Error("the download is left on the disk")
 	}
@@ -220,4 +220,11 @@ func TestFeedsAreFetchedThroughTheProxy(t *testing.T) {
 		t.Errorf("with a wrong password the error is %q", failure)
 	}
 	equal(t, "the error with the right password", fetchAs(proxytest.Password), "")
+}
+
+func TestANodeOnLoopbackAsksNoOtherMachine(t *testing.T) {
+	attempt := newController(t).fetch("kev", "http://mirror.invalid", nil)
+	if !strings.Contains(attempt.GetError(), "runs with --loopback") {
+		t.Errorf("the attempt is %v", attempt)
+	}
 }

@@ -2,9 +2,11 @@ package feed
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/vulnerability"
 	"warren/internal/fakefeed"
 )
 
@@ -66,6 +68,17 @@ func TestOnlyTheRunningKernelCounts(t *testing.T) {
 	container := debian(headers)
 	container.RunningKernel = &fleetv1.RunningKernel{Release: "6.8.12-4-pve"}
 	equal(t, "what is not checked", c.finds(container).GetUncheckedPackages(), []string{"kernel 6.8.12-4-pve"})
+
+	// Whether such a kernel has one of the distribution's holes is unknown, and booting it closes none.
+	for cve, isKnown := range map[string]bool{"CVE-2024-1086": false, "CVE-2024-3000": true} {
+		row := c.report(container, &fleetv1.VulnerabilityFilter{Cve: cve}).GetMachines()[0]
+		equal(t, "whether the count of "+cve+" is known", row.Open != nil, isKnown)
+	}
+	feeds := c.feeds.Load()
+	history := vulnerability.NextHistory(nil, feeds.Assess(waiting), "before", c.now, c.now)
+	for next, closed := range map[*fleetv1.Inventory]int{running(debian(backport, old)): 0, running(debian(newest)): 1} {
+		equal(t, "how often findings were closed", len(vulnerability.NextHistory(history, feeds.Assess(next), "after", c.now, c.now).GetClosed()), closed)
+	}
 }
 
 func TestTheStatesOfFindings(t *testing.T) {
@@ -222,4 +235,22 @@ func TestACorrectedFeedEndsTheFinding(t *testing.T) {
 
 	c.imports(fakefeed.Zip(c.now, fakefeed.Debian12("CVE-2024-0001", "curl", "2")))
 	c.findsNothing(machine)
+}
+
+func TestOneMachineCannotHaveAnyNumberOfFindings(t *testing.T) {
+	c := newController(t)
+	var records []fakefeed.Record
+	for i := range 1000 {
+		records = append(records, fakefeed.Debian12(fmt.Sprint("CVE-2024-", 1000+i), "chromium", "2"))
+	}
+	c.imports(fakefeed.Zip(c.now, records...))
+
+	machine := debian()
+	for i := range 20_000 {
+		machine.Packages = append(machine.Packages, installed(fmt.Sprint("chromium", i), "chromium", fmt.Sprint("1.", i)))
+	}
+	row := c.report(machine, &fleetv1.VulnerabilityFilter{CountsOnly: true}).GetMachines()[0]
+	if row.GetOpen() > 101_000 || !strings.Contains(row.GetUnknown(), "not all of its packages were compared") {
+		t.Errorf("the machine is %v", row)
+	}
 }

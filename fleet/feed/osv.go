@@ -160,7 +160,8 @@ func readRecord(file *zip.File, buffer *bytes.Buffer) (*osvRecord, error) {
 
 func (r *osvReducer) addRecord(record *osvRecord) error {
 	cves, advisory := record.identify()
-	counted := map[osvRelease]bool{} // a release without a name stands for its whole feed
+	releases := map[osvRelease]bool{}
+	feeds := map[string]bool{}
 	for i := range record.Affected {
 		affected := &record.Affected[i]
 		release, flags := parseEcosystem(affected.Package.Ecosystem)
@@ -173,14 +174,14 @@ func (r *osvReducer) addRecord(record *osvRecord) error {
 			part = &osvPart{}
 			r.parts[release] = part
 		}
-		if !counted[release] {
+		if !releases[release] {
 			part.records++
 		}
-		if !counted[osvRelease{feed: release.feed}] {
+		if !feeds[release.feed] {
 			r.records[release.feed]++
 		}
-		counted[release] = true
-		counted[osvRelease{feed: release.feed}] = true
+		releases[release] = true
+		feeds[release.feed] = true
 
 		template := vulnerability.Entry{Advisory: advisory, Urgency: record.urgencyOf(affected), Flags: flags}
 		if affected.Specific.Urgency == "unimportant" {
@@ -191,7 +192,7 @@ func (r *osvReducer) addRecord(record *osvRecord) error {
 		}
 	}
 
-	if len(counted) > 0 {
+	if len(feeds) > 0 {
 		r.date.add(record.Modified)
 		r.date.add(record.Published)
 	}
@@ -206,12 +207,14 @@ func (r *osvReducer) addEntries(part *osvPart, affected *osvAffected, template v
 			return fmt.Errorf("it has a name or a version of over %d bytes", maxWord)
 		}
 
-		for _, entry.Module = range modules {
-			r.size -= part.index.Size()
-			for _, entry.CVE = range cves {
+		for _, module := range modules {
+			before := part.index.Size()
+			entry.Module = module
+			for _, cve := range cves {
+				entry.CVE = cve
 				part.index.Add(name, entry)
 			}
-			r.size += part.index.Size()
+			r.size += part.index.Size() - before
 			if r.size > maxIndexes || len(r.parts) > maxReleases {
 				return fmt.Errorf("with it the indexes have over %d MiB or %d releases", maxIndexes>>20, maxReleases)
 			}

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -86,4 +87,26 @@ func TestARevisedOldMonthDoesNotStandInForTheNewest(t *testing.T) {
 	if feed := c.Status(c.now)[0]; !feed.GetStale() || feed.GetAsOf() != c.now.UnixMilli() {
 		t.Errorf("the feed is %v", feed)
 	}
+}
+
+func TestAMissingMonthCountsOnlyForMachinesThatMayLackIt(t *testing.T) {
+	c := newController(t)
+	c.imports(month(time.May, fix("CVE-2026-0005", windows25H2, "10.0.26200.8457")), fakefeed.KEV(c.now, "CVE-2026-0004"))
+	behind := windows("Windows 11 Pro 25H2", "10.0.26200.8246")
+
+	c.findsNothing(windows("Windows 11 Pro 25H2", "10.0.26200.8457"))
+	if row := c.report(behind, nil).GetMachines()[0]; row.Exploited != nil || !strings.Contains(row.GetUnknown(), "lacks the month 2026-04") {
+		t.Errorf("without April, the machine is %v", row)
+	}
+
+	c.imports(month(time.April, fix("CVE-2026-0004", windows25H2, "10.0.26200.8246")))
+	if row := c.report(behind, nil).GetMachines()[0]; row.Exploited == nil || row.GetUnknown() != "" {
+		t.Errorf("with April, the machine is %v", row)
+	}
+}
+
+func TestAMonthWithoutAProductDoesNotMakeItsAdvisoriesCurrent(t *testing.T) {
+	c := newController(t)
+	c.imports(month(time.March, fix("CVE-2026-0003", windows25H2, "10.0.26200.8037")), month(time.May, fix("CVE-2026-0005", windows24H2, "10.0.26100.8457")))
+	c.isUnknown(windows("Windows 11 Pro 25H2", "10.0.26200.8037"), "nothing newer than 2026-03-12")
 }

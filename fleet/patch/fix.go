@@ -25,12 +25,24 @@ const (
 type fixDraft struct {
 	machines       map[uint32]bool
 	packages, cves map[string]bool
+	isWindows      bool
+}
+
+func newFixDraft(isWindows bool) *fixDraft {
+	return &fixDraft{machines: map[uint32]bool{}, packages: map[string]bool{}, cves: map[string]bool{}, isWindows: isWindows}
+}
+
+func (d *fixDraft) add(finding *fleetv1.VulnerabilityFinding) {
+	addAll(d.machines, finding.GetMachines())
+	addAll(d.packages, finding.GetUpdates())
+	d.cves[finding.GetCve()] = true
 }
 
 // PlanFix returns the jobs that close a report's fixable findings. They name packages and never a version, so
 // each machine installs what its own repositories offer. maxWords is how many words a selector may have.
 func PlanFix(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixPlan, error) {
-	drafts := map[bool]*fixDraft{} // by whether it is for Windows
+	linux := newFixDraft(false)
+	windows := newFixDraft(true)
 	unfixed := map[string]map[uint32]bool{}
 	leave := func(why string, positions ...uint32) {
 		if unfixed[why] == nil {
@@ -40,19 +52,15 @@ func PlanFix(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixPlan,
 	}
 
 	for _, finding := range report.GetFindings() {
-		isWindows := finding.GetSource() == vulnerability.WindowsSource
 		switch {
 		case finding.GetState() != vulnerability.Fixable:
 			leave(finding.GetState(), finding.GetMachines()...)
-		case !isWindows && len(finding.GetUpdates()) == 0:
+		case finding.GetSource() == vulnerability.WindowsSource:
+			windows.add(finding)
+		case len(finding.GetUpdates()) == 0:
 			leave(noMetapackage, finding.GetMachines()...)
 		default:
-			if drafts[isWindows] == nil {
-				drafts[isWindows] = &fixDraft{machines: map[uint32]bool{}, packages: map[string]bool{}, cves: map[string]bool{}}
-			}
-			addAll(drafts[isWindows].machines, finding.GetMachines())
-			addAll(drafts[isWindows].packages, finding.GetUpdates())
-			drafts[isWindows].cves[finding.GetCve()] = true
+			linux.add(finding)
 		}
 	}
 	for position, m := range report.GetMachines() {
@@ -66,11 +74,11 @@ func PlanFix(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixPlan,
 		_, names := identify(report, unfixed[why])
 		plan.Unfixed = append(plan.Unfixed, &jobv1.UnfixedMachines{Why: why, Devices: names})
 	}
-	for _, isWindows := range []bool{false, true} {
-		if drafts[isWindows] == nil {
+	for _, draft := range []*fixDraft{linux, windows} {
+		if len(draft.machines) == 0 {
 			continue
 		}
-		job, err := drafts[isWindows].job(report, isWindows, maxWords)
+		job, err := draft.job(report, maxWords)
 		if err != nil {
 			return nil, err
 		}
@@ -96,9 +104,9 @@ func identify(report *fleetv1.VulnerabilityReport, positions map[uint32]bool) (i
 	return ids, names
 }
 
-func (d *fixDraft) job(report *fleetv1.VulnerabilityReport, isWindows bool, maxWords int) (*jobv1.FixJob, error) {
+func (d *fixDraft) job(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixJob, error) {
 	action := &jobv1.Action{Name: "patch.apply", Options: map[string]string{}}
-	if isWindows { // its updates are cumulative
+	if d.isWindows { // its updates are cumulative
 		action.Options["security"] = "true"
 	} else {
 		action.Args = slices.Sorted(maps.Keys(d.packages))

@@ -81,7 +81,8 @@ func (s *setup) askForReading() {
 // and would update them behind its back.
 func (u *programUpdate) updateAll(ctx context.Context) (err error) {
 	missing := 0
-	for _, manager := range []string{winpkg.Choco, winpkg.Winget} {
+	managers := []string{winpkg.Choco, winpkg.Winget}
+	for _, manager := range managers {
 		if ctx.Err() != nil {
 			return errors.Join(err, errStopped)
 		}
@@ -98,7 +99,7 @@ func (u *programUpdate) updateAll(ctx context.Context) (err error) {
 		err = errors.Join(err, u.updateWith(ctx, manager, u.choosePrograms(outdated)))
 	}
 
-	if missing == 2 {
+	if missing == len(managers) {
 		u.say("No program was checked: install winget or Chocolatey.")
 	}
 	for _, p := range u.named {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// A judge rests for restFactor times as long as its last round took, so that it uses about 2 %
-	// of a core. The rest is at least askEvery and at most maxRest.
+	// A judge rests for restFactor times as long as its last round took, which is 2 % of a core.
+	// The rest is at least askEvery and at most maxRest, so a round of seconds takes more.
 	restFactor = 50
 	maxRest    = 2 * time.Minute
 )

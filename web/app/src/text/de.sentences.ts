@@ -205,6 +205,9 @@ const vulnerabilities = {
 	"the feed %s has nothing newer than %s": "Die Daten von $1 reichen nur bis $2",
 	"this controller cannot read its copy of the feed %s": "Dieser Controller kann seine Kopie der Daten von $1 nicht lesen",
 	"the support of %s has ended, so advisories may leave it out": "Der Support von $1 ist beendet, daher können Sicherheitshinweise dafür fehlen",
+	"the feed msrc lacks the month %s, whose updates it may need": "In den Daten von Microsoft fehlt der Monat $1, dessen Updates dem Gerät fehlen können",
+	"it has over %d findings, so not all of its packages were compared": "Das Gerät hat über $1 Befunde, daher wurden nicht alle Pakete verglichen",
+	"%s concerns a package of which it has an unchecked build": "$1 betrifft ein Paket, das auf dem Gerät ungeprüft ist",
 	"Microsoft names no fix for its build of Windows in %s": "Microsoft nennt in $1 keine Korrektur für diesen Windows-Build",
 };
 
