@@ -5,6 +5,7 @@ import { useWhoami } from "../../api/queries";
 import type { SavedSearch } from "../../gen/catalog_pb";
 import { manages } from "../../lib/manages";
 import { word } from "../../text/word";
+import { Button, Name } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
 import { useText } from "./text";
 
@@ -37,7 +38,15 @@ export function SearchAlert({ search }: { search: SavedSearch }): ReactElement |
 				<input type="checkbox" role="switch" checked={severity !== ""} onChange={(e) => void save(e.target.checked ? "warning" : "")} />
 				{w.alert}
 			</label>
-			{severity !== "" && (
+			{search.alertQuery !== "" && (
+				<span className="note">
+					{w.earlierQuery} <Name className="whole">{search.alertQuery}</Name>{" "}
+					<Button slim onClick={() => void save(severity)}>
+						{w.adoptQuery}
+					</Button>
+				</span>
+			)}
+			{severity !== "" && search.alertQuery === "" && (
 				<select className="input search-severity" aria-label={w.severity} value={severity} onChange={(e) => void save(e.target.value)}>
 					{Object.entries(t.alerts.severities).map(([value, label]) => (
 						<option key={value} value={value}>

@@ -13,6 +13,8 @@ export const de: Words = {
 		alert: "Alarm bei jedem Treffer",
 		severity: "Schweregrad des Alarms",
 		alertsAs: (severity) => `Löst Alarme aus (${severity})`,
+		earlierQuery: "Der Alarm richtet sich nach der früheren Abfrage:",
+		adoptQuery: "Jetzige Abfrage verwenden",
 		alertOn: (name) => `Jedes Gerät, das zu ${name} passt, löst einen Alarm aus`,
 		alertOff: (name) => `${name} löst keine Alarme mehr aus`,
 		delete: "Suche löschen",

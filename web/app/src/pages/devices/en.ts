@@ -12,6 +12,8 @@ export const en = {
 		alert: "Alert for each match",
 		severity: "Severity of the alert",
 		alertsAs: (severity: string) => `Raises alerts (${severity})`,
+		earlierQuery: "The alert goes by the earlier query:",
+		adoptQuery: "Alert by the present query",
 		alertOn: (name: string) => `Each device that matches ${name} raises an alert`,
 		alertOff: (name: string) => `${name} no longer raises alerts`,
 		delete: "Delete search",

@@ -27,6 +27,7 @@ export function Choice<T extends Row>(props: {
 	columns: Column<T>[];
 	sorted: string;
 	label: string;
+	/** link and words have to stay the same functions, or the rows are sorted and searched anew. */
 	link?: (row: T) => string;
 	words: (row: T) => string;
 	due: (row: T) => boolean;
@@ -34,6 +35,7 @@ export function Choice<T extends Row>(props: {
 	empty: ReactNode;
 	chip?: ReactNode;
 }): ReactElement {
+	const { link, words: wordsOf, columns: ownColumns } = props;
 	const t = useText();
 	const w = useJobText().patches;
 	const [filter, setFilter] = useState("");
@@ -44,7 +46,7 @@ export function Choice<T extends Row>(props: {
 	const code = useCustomer();
 	const members = useDevices().data;
 	const hasCustomers = code === "" && props.rows.some((r) => r.customers.length > 0);
-	const words = useMemo(() => new Haystack<T>((r) => [props.words(r), ...r.customers, ...r.customers.map(nameOf)].join("\n")), [t, nameOf]);
+	const words = useMemo(() => new Haystack<T>((r) => [wordsOf(r), ...r.customers, ...r.customers.map(nameOf)].join("\n")), [wordsOf, nameOf]);
 	const keep = useMemo(() => words.matcher(filter), [words, filter]);
 	const chosen = props.rows.filter((r) => ids.has(r.id));
 	const wanted = chosen.length > 0 ? chosen : props.rows.filter((r) => keep(r) && props.due(r));
@@ -70,8 +72,8 @@ export function Choice<T extends Row>(props: {
 		const cell = (r: T): ReactNode => (
 			<span className="with-dot">
 				<input type="checkbox" className="choose" aria-label={t.edit.select(r.name)} checked={ids.has(r.id)} onChange={() => toggle(r.id)} />
-				{props.link ? (
-					<a className="name" href={props.link(r)}>
+				{link ? (
+					<a className="name" href={link(r)}>
 						<Name>{r.name}</Name>
 					</a>
 				) : (
@@ -85,8 +87,8 @@ export function Choice<T extends Row>(props: {
 			value: (r) => customerLine(r.customers).toLowerCase(),
 			cell: (r) => <Name>{customerLine(r.customers) || "–"}</Name>,
 		};
-		return [{ id: "name", header: t.common.name, value: (r) => r.name, cell }, ...(hasCustomers ? [customer] : []), ...props.columns];
-	}, [t, ids, props.columns, hasCustomers, customerLine]);
+		return [{ id: "name", header: t.common.name, value: (r) => r.name, cell }, ...(hasCustomers ? [customer] : []), ...ownColumns];
+	}, [t, ids, link, ownColumns, hasCustomers, customerLine]);
 	return (
 		<>
 			<div className="bar">

@@ -1,5 +1,5 @@
 import { Tabs } from "radix-ui";
-import { type ReactElement, type ReactNode, useMemo } from "react";
+import { type ReactElement, type ReactNode, useCallback, useMemo } from "react";
 import { useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { patches } from "../../api/patches";
@@ -88,6 +88,9 @@ function Pending({ tab }: { tab: string }): ReactElement {
 
 type MachineRow = MachinePatches & Row;
 
+const inventoryOf = (m: MachineRow): string => href("devices", m.id, "inventory");
+const machineWords = (m: MachineRow): string => [m.name, m.os, m.record?.site, m.record?.tags].join("\n");
+
 function ByMachine({ machines, securityOnly }: { machines: MachinePatches[]; securityOnly: boolean }): ReactElement {
 	const { missingUpdates } = useWorkText().work;
 	const t = useText();
@@ -129,8 +132,8 @@ function ByMachine({ machines, securityOnly }: { machines: MachinePatches[]; sec
 			sorted="security"
 			chip={securityOnly && <Chip label={missingUpdates} clear={() => changeQuery({ view: undefined })} />}
 			label={w.tabs.machines}
-			link={(m) => href("devices", m.id, "inventory")}
-			words={(m) => [m.name, m.os, m.record?.site, m.record?.tags].join("\n")}
+			link={inventoryOf}
+			words={machineWords}
 			due={(m) => m.pending > 0 || m.oldKernels > 0}
 			task={(chosen) => ({ selector: chosen.map((m) => m.id), form: { kind: "patch", securityOnly } })}
 			empty={<Empty icon={page.icon} title={securityOnly ? w.noSecurityUpdates : w.noMachines} />}
@@ -148,6 +151,7 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 		const customersOf = (u: Patch): string[] => distinctCustomers(u.devices.map((name) => labelByName.get(name) ?? ""));
 		return pending.updates.map((u, i) => ({ ...u, id: `${u.name} ${u.available}`, rank: -i, customers: customersOf(u) }));
 	}, [pending]);
+	const words = useCallback((u: UpdateRow) => [u.name, u.available, word(w.urgencies, u.urgency), u.security && w.security, u.devices].join("\n"), [w]);
 	const doubtful = pending.machines.filter((m) => m.unknown !== "" || m.stale || m.securityUnknown || m.unlisted > 0).length;
 	const columns: Column<UpdateRow>[] = useMemo(
 		() => [
@@ -167,7 +171,7 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 				columns={columns}
 				sorted="kind"
 				label={w.tabs.updates}
-				words={(u) => [u.name, u.available, word(w.urgencies, u.urgency), u.security && w.security, u.devices].join("\n")}
+				words={words}
 				due={() => true}
 				task={(chosen) => ({
 					selector: [...new Set(chosen.flatMap((u) => u.devices))],

@@ -23,6 +23,8 @@ export function ProgramCount({ of: { programs } }: { of: MachinePatches }): Reac
 
 type ProgramRow = Patch & Row;
 
+const programWords = (p: ProgramRow): string => [p.name, p.program, p.available, p.devices].join("\n");
+
 /** The outdated programs of Windows machines, one row for each new version. */
 export function ByProgram({ pending }: { pending: PendingPatches }): ReactElement {
 	const t = useText();
@@ -65,7 +67,7 @@ export function ByProgram({ pending }: { pending: PendingPatches }): ReactElemen
 				columns={columns}
 				sorted="count"
 				label={w.tabs.programs}
-				words={(p) => [p.name, p.program, p.available, p.devices].join("\n")}
+				words={programWords}
 				due={(p) => !p.pinned && !p.name.endsWith("…")} // a job cannot name an ID that winget has cut
 				task={(chosen) => ({
 					selector: [...new Set(chosen.flatMap((p) => p.devices))],
