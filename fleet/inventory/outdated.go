@@ -104,6 +104,7 @@ func (o outdatedPrograms) askManagers(ctx context.Context) (_ *fleetv1.OutdatedP
 	}
 	if len(out.Programs) > maxOutdated {
 		out.Programs = out.Programs[:maxOutdated]
+		// The other lists have this format too, and the console translates it once.
 		doubts = append(doubts, fmt.Sprintf("only the first %d %s are listed", maxOutdated, "programs"))
 	}
 	out.Unknown = strings.Join(doubts, "; ")

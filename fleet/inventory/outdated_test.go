@@ -78,7 +78,7 @@ func TestManagersAreAskedSeldom(t *testing.T) {
 		f.asked = 0
 		for end := now.Add(within); now.Before(end); now = now.Add(10 * time.Minute) {
 			var err error
-			last, err = f.source().read(t.Context(), request{now, last})
+			last, err = f.source().read(t.Context(), request{now: now, last: last})
 			check(t, err)
 		}
 		equal(t, f.asked, want)

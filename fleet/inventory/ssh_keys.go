@@ -124,7 +124,7 @@ func (m machine) readKeyFiles(files []keyFile, req request) (reading, error) {
 		if isAbsent {
 			continue
 		}
-		if causeOf(err) == denied && (req.keys == nil || wasNeverRead) {
+		if len(inFile) == 0 && (req.keys == nil || wasNeverRead) {
 			neverRead[f.owner] = ""
 		}
 		if firstErr == nil || causeOf(firstErr) != failed && causeOf(err) == failed {

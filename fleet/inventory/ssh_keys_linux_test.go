@@ -132,3 +132,16 @@ func FuzzKeys(f *testing.F) {
 		}
 	})
 }
+
+func TestAUsersManyKeysDisplaceNoAlertOfAnother(t *testing.T) {
+	var s state
+	now := time.Now()
+	s.addIncident(series.SSHKeyNew, "root SHA256:first", now)
+	for n := range 3 * series.MaxIncidents {
+		s.addIncident(series.SSHKeyNew, fmt.Sprint("www-data SHA256:", n), now)
+	}
+
+	equal(t, len(s.Incidents), series.MaxIncidents)
+	equal(t, s.Incidents[0].Thing, "root SHA256:first")
+	equal(t, s.Incidents[len(s.Incidents)-1].Thing, "www-data SHA256:29")
+}

@@ -14,7 +14,7 @@ const (
 	// Worst is how many series of a metric are certain to survive a cut: the worst
 	// ones. All metrics together fit into MaxSamples with so many each, or with MaxIncidents.
 	Worst = 48
-	// MaxIncidents is how many series a machine gives of a metric for which IsIncident holds.
+	// MaxIncidents is how many series a machine gives of each metric of recent logins or keys.
 	MaxIncidents = 10
 	// recoveryFor is how long a thing competes with its earlier value for the other
 	// places, so that controllers get to see that it has recovered.
@@ -43,12 +43,6 @@ func RankedBy(name string) string {
 		return CheckStatus
 	}
 	return name
-}
-
-// IsIncident reports whether each series of a metric stands for a recent login or key. A machine
-// gives only the newest of these.
-func IsIncident(name string) bool {
-	return name == LoginAfterFailures || name == LoginNewNetwork || name == SSHKeyNew
 }
 
 func badness(s fleet.Sample) float64 {

@@ -71,7 +71,7 @@ func TestTooMuchOfEverythingFitsOneReading(t *testing.T) {
 			all = append(all, fleet.Sample{Name: m.Name})
 		}
 		most := 2 * MaxPerMetric
-		if IsIncident(m.Name) {
+		if m.Name == LoginAfterFailures || m.Name == LoginNewNetwork || m.Name == SSHKeyNew {
 			most = MaxIncidents
 		}
 		for i := 0; m.Label != "" && m.Name != Omitted && i < most; i++ {

@@ -24,8 +24,8 @@ type Review struct {
 	Incidents []fleet.Sample
 
 	now time.Time
-	// isAdmin has every known account, by accountKey.
-	isAdmin map[string]bool
+	// Both are by accountKey.
+	exists, isAdmin map[string]bool
 }
 
 const (
@@ -45,19 +45,22 @@ const (
 // NewReview continues a history, which it leaves unchanged. It is learning if the history is of
 // another log. The keys of accounts and admins are the names of the machine's users.
 func NewReview(h History, log string, accounts, admins map[string]string, now time.Time) *Review {
-	r := &Review{History: h.cloneAt(now), Learning: h.Log != log, now: now, isAdmin: map[string]bool{}}
+	r := &Review{History: h.cloneAt(now), Learning: h.Log != log, now: now, exists: map[string]bool{}, isAdmin: map[string]bool{}}
 	if r.Learning {
 		r.History.Log = log
 		r.History.Cursor = ""
 	}
 
-	for key := range r.History.Networks {
-		r.isAdmin[key[:max(0, strings.LastIndex(key, " "))]] = false
+	// An account that has logged in before exists, also if only a directory has it.
+	for accountAndNetwork := range r.History.Networks {
+		end := max(0, strings.LastIndex(accountAndNetwork, " "))
+		r.exists[accountAndNetwork[:end]] = true
 	}
 	for name := range accounts {
-		r.isAdmin[accountKey(name)] = false
+		r.exists[accountKey(name)] = true
 	}
 	for name := range admins {
+		r.exists[accountKey(name)] = true
 		r.isAdmin[accountKey(name)] = true
 	}
 
@@ -124,7 +127,7 @@ func (r *Review) addFailure(a Attempt) {
 
 	// What precedes a backslash is as unchecked as a name that does not exist.
 	a.User = a.User[strings.LastIndex(a.User, `\`)+1:]
-	if _, exists := r.isAdmin[accountKey(a.User)]; !exists {
+	if !r.exists[accountKey(a.User)] {
 		a.User = ""
 	}
 
