@@ -40,6 +40,8 @@ func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.L
 		case !watched:
 		case r.Alert == rule.SourceDown:
 			needed = sources
+		case strings.HasPrefix(r.Alert, "Outlier"): // these only inform, so their absence is worth no warning
+			needed = false
 		case strings.HasPrefix(r.Alert, "Sensor"):
 			needed = sensors
 		case !r.ReadsPresence():
