@@ -49,6 +49,8 @@ func ParseMessage(message string) (Attempt, bool) {
 		return parseAccepted(rest)
 	case "Failed":
 		return parseFailed(rest)
+	case "User":
+		return parseNotAllowed(rest)
 	case "Invalid":
 		a, _, ok := cutLastOrigin(rest)
 		a.Method = "ssh"
@@ -80,6 +82,15 @@ func parseFailed(text string) (Attempt, bool) {
 		return Attempt{}, false
 	}
 	return a, true
+}
+
+// parseNotAllowed reads "USER from HOST not allowed because REASON". sshd writes it in place of
+// "Invalid user" for an account that exists and may not log in, and calls the account invalid from
+// then on. Some reasons come without a host, and with UseDNS the host is a name.
+func parseNotAllowed(text string) (Attempt, bool) {
+	who, _, ok := strings.Cut(text, " not allowed because ")
+	user, host, _ := strings.Cut(who, " from ")
+	return Attempt{Failed: true, User: user, Origin: ParseAddress(host), Method: "ssh"}, ok
 }
 
 func parseGivingUp(message string) (Attempt, bool) {

@@ -52,6 +52,22 @@ func TestMessages(t *testing.T) {
 	}
 }
 
+// crowdsecurity/hub#1018 and #1064.
+func TestAnAccountThatSSHDDoesNotAllowHasFailed(t *testing.T) {
+	for message, want := range map[string]string{
+		"User root from 192.0.2.7 not allowed because not listed in AllowUsers":         "failed=true user=root from 192.0.2.7 (ssh)",
+		"User ann from 2001:db8::1 not allowed because a group is listed in DenyGroups": "failed=true user=ann from 2001:db8::1 (ssh)",
+		"User ann from pc.example not allowed because listed in DenyUsers":              "failed=true user=ann (ssh)",
+		"User ann not allowed because account is locked":                                "failed=true user=ann (ssh)",
+		"User child is on pid 7":                                "",
+		"Close session: user ann from 192.0.2.7 port 4000 id 0": "",
+	} {
+		if got := describe(ParseMessage(message)); got != want {
+			t.Errorf("%s: got %q, want %q", message, got, want)
+		}
+	}
+}
+
 func TestLinesOfAFile(t *testing.T) {
 	const accepted = "Accepted password for ann from 192.0.2.7 port 4000 ssh2"
 	now := time.Date(2027, time.January, 1, 0, 5, 0, 0, time.UTC)
