@@ -192,6 +192,19 @@ func TestAlmaLinuxNamesBinariesAndStreams(t *testing.T) {
 	c.finds(kernels, "CVE-2024-1086 kernel reboot 5.14.0-427.13.1.el9_4")
 }
 
+// The summary of ALSA-2024:1786 has a package behind its stream.
+func TestAPackageBehindAStreamIsNoPartOfItsName(t *testing.T) {
+	c := newController(t)
+	const fixed = "1.15.7-8.module_el8.9.0+3809+48080a14.5.alma.1"
+	c.imports(fakefeed.Zip(c.now, fakefeed.Record{
+		ID: "ALSA-2024:1786", Summary: "Important: httpd:2.4/mod_http2 security update", Related: []string{"CVE-2024-27316"},
+		Affected: []fakefeed.Affected{{Ecosystem: "AlmaLinux:8", Package: "mod_http2", Fixed: fixed}},
+	}))
+
+	old := &fleetv1.InstalledPackage{Name: "mod_http2", Module: "httpd:2.4", Version: "1.15.7-8.module_el8.9.0+3646+acd210d0.3"}
+	c.finds(linux("almalinux", "8.9", old), "CVE-2024-27316 mod_http2 fixable "+fixed)
+}
+
 func TestWhatIsNotKnownIsNeverZero(t *testing.T) {
 	c := newController(t)
 	clean := debian(installed("curl", "", "2"))

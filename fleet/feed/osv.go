@@ -299,6 +299,7 @@ func cvesAmong(ids []string) (cves []string) {
 // nodejs:18 security update". Without any it returns one empty name.
 func (record *osvRecord) modules(feed string) (streams []string) {
 	for word := range strings.FieldsSeq(record.Summary) {
+		word, _, _ = strings.Cut(word, "/") // a package can follow, as in "httpd:2.4/mod_http2"
 		word = strings.TrimRight(word, ",:")
 		isStream := feed == vulnerability.AlmaLinux && strings.Count(word, ":") == 1 && word != record.ID && len(word) <= maxWord
 		if isStream {
