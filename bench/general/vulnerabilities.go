@@ -14,6 +14,7 @@ import (
 	"warren/bench/benchmesh"
 	"warren/bench/simdevice"
 	"warren/internal/fakefeed"
+	"warren/internal/retry"
 	"warren/test/harness"
 )
 
@@ -82,7 +83,7 @@ func collectInventories(ctx context.Context, controller harness.Machine, dir str
 	_ = crowd.Start(time.Duration(machines)*20*time.Millisecond, nil) // neither fails
 	defer func() { _ = crowd.Stop(struct{}{}, nil) }()
 	return benchmesh.Within(ctx, 10*time.Minute, func() error {
-		time.Sleep(5 * time.Second)
+		retry.Pause(ctx, 5*time.Second) // the search reads every list of packages
 		var reported []struct{}
 		err := controller.Ask(ctx, &reported, "devices", fmt.Sprintf("size(device.packages) == %d && device.os.name == 'debian'", 2*installedSources))
 		if err == nil && len(reported) < machines {
@@ -248,11 +249,10 @@ func importLargeFeed(ctx context.Context, r *run, out *report) error {
 	}
 	defer process.Kill()
 	peak := 0.0
-	for !process.Exited() {
+	for !process.Exited() && retry.Pause(ctx, 10*time.Millisecond) {
 		if _, most, err := benchmesh.Resident(process.PID()); err == nil { // it may just have ended
 			peak = max(peak, most)
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
 	if err := process.WaitForExit(ctx, 0); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -67,9 +68,21 @@ to another customer. Everybody who sees one of them can read the reason.`,
 		if err != nil {
 			return err
 		}
+		if !req.GetRemove() {
+			a.warnOfUnlistedCVE(ctx, c, res.GetCve(), req.GetSelector())
+		}
 		return a.printAcceptance(req, res)
 	})
 	return cmd
+}
+
+// warnOfUnlistedCVE points out a mistyped ID. A new one can be accepted before the feeds have it.
+func (a *app) warnOfUnlistedCVE(ctx context.Context, c *client.Local, cve string, selector []string) {
+	query := &jobv1.VulnerabilityQuery{Selector: selector, Filter: &fleetv1.VulnerabilityFilter{Cve: cve, CountsOnly: true}}
+	known, _ := c.Patches.Vulnerabilities(ctx, query) // the acceptance holds without this check
+	if known.GetReport().GetCveUnlisted() {
+		a.say("warning: the feeds of these machines do not mention %s, so check the ID", printable(cve))
+	}
 }
 
 func (a *app) printAcceptance(req *fleetv1.AcceptRequest, res *fleetv1.AcceptResponse) error {

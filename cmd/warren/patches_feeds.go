@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -231,8 +232,14 @@ func (a *app) reduceFeed(ctx context.Context, name string) ([]*fleetv1.FeedPart,
 			said = time.Now()
 		}
 	})
+	if errors.Is(err, client.ErrNoWindows) {
+		a.say("%s is left out, since it has no vulnerability of Windows. A month gets those on its second Tuesday.", printable(name))
+		return nil, nil
+	}
 	if err != nil && ctx.Err() == nil {
-		err = fault.New(fault.Invalid, "%q was not imported: %w", name, err).Try("the file as its publisher offers it; %s patches feeds import --help", a.self())
+		// The cause is not wrapped, since a file that ends early would be told as a broken connection.
+		err = fault.New(fault.Invalid, "%q was not imported: %s; nothing was changed", name, err.Error()).
+			Try("the file as its publisher offers it; %s patches feeds import --help", a.self())
 	}
 	return parts, err
 }

@@ -17,9 +17,8 @@ import (
 // addFixFlags adds the flags by which warren patches apply chooses its machines and packages from findings.
 func (a *app) addFixFlags(cmd *cobra.Command) *fleetv1.VulnerabilityFilter {
 	filter := &fleetv1.VulnerabilityFilter{}
-	cmd.Flags().StringVar(&filter.Cve, "cve", "", "only the machines and packages that have the vulnerability with this `ID`")
+	a.addCVEFlag(cmd, &filter.Cve, "only the machines and packages that have the vulnerability with this `ID`")
 	cmd.Flags().BoolVar(&filter.Exploited, "exploited", false, "only the machines and packages with vulnerabilities that are known to be exploited")
-	a.completeFlag(cmd, "cve", oneOf())
 	return filter
 }
 
@@ -77,7 +76,7 @@ func checkFixFlags(cmd *cobra.Command) error {
 		return fault.New(fault.Invalid, "--cve and --exploited choose the packages, so they do not go with --package, --security or --programs").
 			Try("again without them")
 	}
-	return refuseEmptyCVE(cmd)
+	return nil
 }
 
 func (a *app) sayFixJob(job *jobv1.FixJob) {
@@ -93,7 +92,7 @@ func (a *app) sayUnfixed(plan *jobv1.FixPlan) {
 		"reboot":         "The fixed kernel is installed, and needs a reboot",
 		"held":           "The package manager holds the update back",
 		"subscription":   "Only Ubuntu Pro has the fix, which --security installs where it is attached",
-		"no-fix":         "There is no fix yet",
+		"no-fix":         "A finding has no fix yet",
 		"unimportant":    "The distribution calls it unimportant, so it is left as it is",
 		"accepted":       "The risk is accepted, so it is left as it is",
 		"no-metapackage": "No installed package brings a new kernel, so install one such as linux-image-amd64",

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -48,13 +49,12 @@ not exploited, are shown only with --all.`,
 	flags := &vulnerabilityFlags{pendingFlags: a.addPendingFlags(cmd)}
 	f := cmd.Flags()
 	f.Lookup("by").Usage = "one row for each machine, or for each cve; with --cve or --exploited the default is cve"
-	f.StringVar(&flags.filter.Cve, "cve", "", "only the vulnerability with this `ID`")
+	a.addCVEFlag(cmd, &flags.filter.Cve, "only the vulnerability with this `ID`")
 	f.BoolVar(&flags.filter.Exploited, "exploited", false, "only those that are known to be exploited")
 	f.BoolVar(&flags.filter.All, "all", false, "also those that are accepted, unimportant or without a fix")
 	f.StringVar(&flags.format, "format", "table", "table, or csv for a spreadsheet")
 	a.completeFlag(cmd, "by", oneOf("machine", "cve"))
 	a.completeFlag(cmd, "format", oneOf("table", "csv"))
-	a.completeFlag(cmd, "cve", oneOf())
 
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		if listed, err := a.listIfSelector(ctx, c, cmd, args, flags.pendingFlags, "vulnerabilities --format table"); listed {
@@ -63,7 +63,11 @@ not exploited, are shown only with --all.`,
 		if err := flags.check(cmd, a.json); err != nil {
 			return err
 		}
-		return a.listVulnerabilities(ctx, c, args, flags)
+		err := a.listVulnerabilities(ctx, c, args, flags)
+		if len(args) == 1 && strings.HasPrefix(strings.ToUpper(args[0]), "CVE-") && fault.KindOf(err) == fault.NotFound {
+			return fault.New(fault.NotFound, "no device is called %.40q", args[0]).Try("--cve %.40s", args[0])
+		}
+		return err
 	})
 	return cmd
 }
@@ -82,15 +86,23 @@ func (f *vulnerabilityFlags) check(cmd *cobra.Command, json bool) error {
 	case f.format == "csv" && json:
 		return fault.New(fault.Invalid, "--format csv and --json are two formats").Try("one of them")
 	}
-	return refuseEmptyCVE(cmd)
+	return nil
 }
 
-// refuseEmptyCVE refuses a value that would select every vulnerability, as from a variable that is not set.
-func refuseEmptyCVE(cmd *cobra.Command) error {
-	if flag := cmd.Flags().Lookup("cve"); flag.Changed && flag.Value.String() == "" {
-		return fault.New(fault.Invalid, "--cve is empty").Try("an ID such as CVE-2023-4911, or leave the flag out")
-	}
-	return nil
+// addCVEFlag adds --cve. It refuses an empty ID, as from a variable that is not set, which would select
+// every vulnerability. It also refuses a second ID, which would replace the first.
+func (a *app) addCVEFlag(cmd *cobra.Command, cve *string, usage string) {
+	cmd.Flags().Func("cve", usage, func(id string) error {
+		switch {
+		case id == "":
+			return errors.New("--cve is empty")
+		case *cve != "":
+			return errors.New("--cve takes one ID, so run the command once for each")
+		}
+		*cve = id
+		return nil
+	})
+	a.completeFlag(cmd, "cve", oneOf())
 }
 
 func (a *app) listVulnerabilities(ctx context.Context, c *client.Local, selector []string, flags *vulnerabilityFlags) error {
@@ -196,13 +208,15 @@ func (a *app) sumUpVulnerabilities(found *jobv1.KnownVulnerabilities, flags *vul
 	}
 	tell("Vulnerabilities that are known to be exploited are open on %s; try: "+strings.ReplaceAll(a.self(), "%", "%%")+" patches apply SELECTOR --exploited", func(m machine) bool { return m.GetExploited() > 0 })
 	isFiltered := flags.filter.GetCve() != "" || flags.filter.GetExploited()
-	tell(cmp.Or(onlyIf(isFiltered, "None of these is open on %s."), "No known vulnerability is open on %s."), func(m machine) bool { return m.Open != nil && m.GetOpen() == 0 })
+	if flags.filter.GetCve() == "" || report.GetHidden() == 0 { // else this would sound as if no machine had the CVE
+		tell(cmp.Or(onlyIf(isFiltered, "None of these is open on %s."), "No known vulnerability is open on %s."), func(m machine) bool { return m.Open != nil && m.GetOpen() == 0 })
+	}
 	tell("More may be open on %s"+onlyIf(flags.by == "cve", "; --by machine says why")+".", func(m machine) bool { return m.GetUnknown() != "" })
 	tell("Some packages of %s are not the distribution's, and are not checked.", func(m machine) bool { return len(m.GetUncheckedPackages()) > 0 })
 	tell("AlmaLinux announces only vulnerabilities that have a fix, so others are missing on %s.", func(m machine) bool { return m.GetFeed() == "almalinux" && m.GetCompared() })
 
 	if n := report.GetHidden(); n > 0 {
-		a.say("--all also shows %s that are accepted, unimportant or without a fix.", count(uint64(n), "finding"))
+		a.say("Not shown, as accepted, unimportant or without a fix: %s. --all shows them.", count(uint64(n), "finding"))
 	}
 	if report.GetCveUnlisted() && len(report.GetFeeds()) > 0 {
 		a.say("The feeds of these machines do not mention %s. Check the ID; a new one takes a day or more to get there.", printable(flags.filter.GetCve()))

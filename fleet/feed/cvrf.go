@@ -54,8 +54,8 @@ type cvrfRemediation struct {
 // monthIDLayout is how Microsoft names a month.
 const monthIDLayout = "2006-Jan"
 
-// errNoWindows is the error for a month that has nothing on Windows, as each has until its second Tuesday.
-var errNoWindows = errors.New("it has no vulnerability of Windows")
+// ErrNoWindows is the error for a month that has nothing on Windows, as each has until its second Tuesday.
+var ErrNoWindows = errors.New("it has no vulnerability of Windows")
 
 func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var document cvrfDocument
@@ -87,7 +87,7 @@ func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 		}
 	}
 	if header.GetRecords() == 0 {
-		return nil, errNoWindows
+		return nil, ErrNoWindows
 	}
 
 	date := newestDate{now: now}

@@ -98,7 +98,7 @@ func (d *downloader) get(ctx context.Context, url, feed string, read func(Source
 	if err != nil {
 		return downloadError{err}
 	}
-	defer os.Remove(d.file)
+	defer func() { _ = os.Remove(d.file) }() // the next download replaces it
 	defer file.Close()
 
 	size, err := d.copyTo(ctx, file, url, feed)

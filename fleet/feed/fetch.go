@@ -179,7 +179,7 @@ func (f Fetcher) fetchMonths(ctx context.Context, d *downloader, mirror string) 
 		switch {
 		case err == nil:
 			holdsAny = true
-		case errors.Is(err, errMissing), errors.Is(err, errNoWindows):
+		case errors.Is(err, errMissing), errors.Is(err, ErrNoWindows):
 		case isUnreachable:
 			return fmt.Errorf("%s: %w", id, err)
 		default:

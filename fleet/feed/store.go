@@ -231,7 +231,7 @@ func checkReplaces(part, held *fleetv1.FeedPartHeader) error {
 	case part.GetAsOf() < held.GetAsOf():
 		return rpc.Refuse(connect.CodeFailedPrecondition, hint, "%s is of %s, so it does not replace the one of %s", title(part), date(part), date(held))
 	case uint64(part.GetRecords())*2 < uint64(held.GetRecords()):
-		return rpc.Refuse(connect.CodeFailedPrecondition, hint, "%s has %d records, so it does not replace the one with %d", title(part), part.GetRecords(), held.GetRecords())
+		return rpc.Refuse(connect.CodeFailedPrecondition, hint, "%s has too few records (%d), so it does not replace the one with %d", title(part), part.GetRecords(), held.GetRecords())
 	}
 	return nil
 }

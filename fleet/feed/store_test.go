@@ -16,7 +16,7 @@ func (c *controller) copyFor(d time.Duration) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), d)
 	defer cancel()
 	if err := c.Run(ctx); err != nil {
-		c.t.Fatal(err)
+		c.t.Error(err)
 	}
 }
 

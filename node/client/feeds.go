@@ -9,6 +9,9 @@ import (
 	"warren/fleet/feed"
 )
 
+// ErrNoWindows is ReduceFeed's error for a month of Microsoft's that has nothing on Windows.
+var ErrNoWindows = feed.ErrNoWindows
+
 // ReduceFeed makes the indexes of a file with a feed of advisories, for FeedService.Put. It calls progress
 // with the number of each record of a zip. Its errors say what is wrong with "it", the file.
 func ReduceFeed(ctx context.Context, file io.ReaderAt, size int64, progress func(done, all int)) ([]*fleetv1.FeedPart, error) {

@@ -64,8 +64,8 @@ func (m *month) vulnerabilities(p *report.Page) {
 	m.table(p, []string{m.T("Machine", "Gerät"), "System", m.T("Exploited by attackers", "Von Angreifern ausgenutzt"), m.T("Open at the end", "Am Ende offen")}, rows, 2, maxRows)
 
 	paragraph(p, "aside", m.T(
-		"This goes by the advisories of each system's maker. It does not count accepted risks, or vulnerabilities without a fix unless they are exploited. Containers, firmware and Windows programs are not checked.",
-		"Grundlage sind die Sicherheitshinweise des jeweiligen Systemherstellers. Nicht mitgezählt sind akzeptierte Risiken sowie Schwachstellen ohne Korrektur, sofern sie nicht ausgenutzt werden. Container, Firmware und Windows-Programme werden nicht geprüft."))
+		"This goes by the advisories of each system's maker. It does not count accepted risks, or vulnerabilities without a fix unless they are exploited. Containers, firmware and Windows programs are not checked, and neither are kernels and packages that do not come from the system's maker.",
+		"Grundlage sind die Sicherheitshinweise des jeweiligen Systemherstellers. Nicht mitgezählt sind akzeptierte Risiken sowie Schwachstellen ohne Korrektur, sofern sie nicht ausgenutzt werden. Container, Firmware und Windows-Programme werden nicht geprüft, ebenso wenig Kernel und Pakete, die nicht vom Systemhersteller stammen."))
 }
 
 func (m *month) closedVulnerabilities() []string {

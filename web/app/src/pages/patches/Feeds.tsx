@@ -1,7 +1,7 @@
 import { Fragment, type ReactElement } from "react";
 import { feeds as feedService } from "../../api/patches";
 import { refresh, usePolled } from "../../api/polled";
-import type { Feed } from "../../gen/vulnerability_pb";
+import type { Feed, VulnerabilityReport } from "../../gen/vulnerability_pb";
 import { useAct } from "../../lib/act";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
@@ -44,12 +44,16 @@ export function NoFeeds({ mayFetch }: { mayFetch: boolean }): ReactElement {
 	);
 }
 
-/** Says how old each feed is, and what no feed covers. */
-export function FeedAges({ feeds }: { feeds: Feed[] }): ReactElement {
+/** Says how old the feeds are that a report's machines need, and what no feed covers. */
+export function FeedAges({ report }: { report: VulnerabilityReport }): ReactElement {
 	const w = useJobText().vulnerabilities;
-	const held = feeds.filter((f) => f.asOf > 0n && f.name !== "support");
+	const needed = new Set(["kev", "epss", ...report.machines.map((m) => m.feed)]);
+	const feeds = report.feeds.filter((f) => needed.has(f.name));
+	const held = feeds.filter((f) => f.asOf > 0n);
+	const partlyChecked = report.machines.filter((m) => m.uncheckedPackages.length > 0).length;
 	return (
 		<>
+			{!held.some((f) => f.name === "kev") && <Note tone="warn">{w.noKev}</Note>}
 			<FeedTroubles feeds={feeds.filter((f) => f.stale || f.error !== "")} />
 			<p className="dim small">
 				{held.map((f) => (
@@ -57,7 +61,7 @@ export function FeedAges({ feeds }: { feeds: Feed[] }): ReactElement {
 						{word(w.feeds, f.name)}: <Time ms={Number(f.asOf)} /> ·{" "}
 					</Fragment>
 				))}
-				{w.notChecked}
+				{w.notChecked} {partlyChecked > 0 && w.partlyChecked(partlyChecked)}
 			</p>
 		</>
 	);

@@ -63,6 +63,11 @@ export function FindingDialog({ finding, close }: { finding: FindingRow; close: 
 			{isAccepted ? w.withdraw : w.accept}
 		</Button>
 	);
+	const record = (
+		<a href={`https://www.cve.org/CVERecord?id=${encodeURIComponent(finding.cve)}`} target="_blank" rel="noreferrer">
+			cve.org
+		</a>
+	);
 	const exploited = finding.exploited === undefined ? t.state.unknown : finding.exploited ? w.exploitedYes : w.exploitedNo;
 	return (
 		<Dialog open close={close} title={<Name className="whole">{finding.cve}</Name>} footer={managed.length > 0 ? decision : undefined}>
@@ -77,7 +82,8 @@ export function FindingDialog({ finding, close }: { finding: FindingRow; close: 
 					[w.installed, finding.installed],
 					[w.fixedIn, finding.fixed],
 					[w.advisories, finding.advisories.join(", ")],
-					[t.offer.where, firstNames(finding.affected.map((m) => m.device))],
+					[w.description, finding.cve.startsWith("CVE-") && record],
+					[w.byMachine, firstNames(finding.affected.map((m) => m.device))],
 				]}
 			/>
 			{finding.state === "fixable" && <FixPlan selector={selectorOf(finding.affected)} filter={{ cve: finding.cve }} openJob={openJob} />}

@@ -19,6 +19,7 @@ function rowsOf(report: VulnerabilityReport): FindingRow[] {
 export function FindingTable({ report, words }: { report: VulnerabilityReport; words: string }): ReactElement {
 	const t = useText();
 	const { patches, vulnerabilities: w } = useJobText();
+	const narrow = useNarrow();
 	const [shown, show] = useState<FindingRow>();
 	const rows = useMemo(() => rowsOf(report), [report]);
 	const haystack = useMemo(() => new Haystack<FindingRow>((f) => [f.cve, f.advisories, f.source, f.packages, word(w.states, f.state), f.affected.map((m) => m.device)].join("\n")), [w]);
@@ -36,6 +37,7 @@ export function FindingTable({ report, words }: { report: VulnerabilityReport; w
 							{f.cve}
 						</Button>
 						{f.exploited && <Badge tone="bad">{w.exploited}</Badge>}
+						{narrow === "s" && f.state !== "fixable" && <Badge>{word(w.states, f.state)}</Badge>}
 					</span>
 				),
 			},
@@ -43,9 +45,9 @@ export function FindingTable({ report, words }: { report: VulnerabilityReport; w
 			{ id: "source", header: w.source, value: (f) => f.source, cell: (f) => <Name>{f.source}</Name> },
 			{ id: "version", header: t.overview.version, hide: "m", cell: (f) => <Name>{f.fixed === "" ? f.installed : `${f.installed} → ${f.fixed}`}</Name> },
 			{ id: "state", header: t.common.state, value: (f) => f.state, hide: "s", cell: (f) => word(w.states, f.state) },
-			{ id: "count", header: t.offer.where, value: (f) => f.affected.length, right: true, cell: (f) => f.affected.length },
+			{ id: "count", header: w.byMachine, value: (f) => f.affected.length, right: true, cell: (f) => f.affected.length },
 		],
-		[t, patches, w],
+		[t, patches, w, narrow],
 	);
 
 	const isCertain = report.machines.length > 0 && report.machines.every((m) => m.unknown === "");
@@ -57,7 +59,7 @@ export function FindingTable({ report, words }: { report: VulnerabilityReport; w
 				keep={keep}
 				columns={columns}
 				label={patches.tabs.vulnerabilities}
-				narrow={useNarrow()}
+				narrow={narrow}
 				sorted={{ id: "cve", desc: true }}
 				empty={rows.length === 0 ? <Empty icon={page.icon} title={nothing} /> : <Empty icon="search" title={t.common.noMatch} />}
 			/>

@@ -87,7 +87,7 @@ export function Vulnerabilities(): ReactElement {
 						</div>
 						{error !== null && <Fault error={error} />}
 						<section className="card fill">{byMachine ? <VulnerableMachines machines={report.machines} words={words} /> : <FindingTable report={report} words={words} />}</section>
-						<FeedAges feeds={report.feeds} />
+						<FeedAges report={report} />
 					</>
 				);
 			}}
