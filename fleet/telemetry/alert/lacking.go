@@ -26,10 +26,11 @@ func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.L
 		}
 	}
 	evaluator := rule.Evaluator{Engine: e.cfg.Query, Storage: e.cfg.Storage}
-	reported := func(metric string) bool {
-		vector, err := evaluator.Query(ctx, "count("+metric+`{class!="sensor"})`, time.Now())
+	finds := func(selection string) bool {
+		vector, err := evaluator.Query(ctx, "count("+selection+")", time.Now())
 		return len(vector) > 0 || err != nil
 	}
+	reported := func(metric string) bool { return finds(metric + `{class!="sensor"}`) }
 	for _, r := range file.Lacking(e.defaults) {
 		metrics := r.Metrics
 		if slices.Contains(metrics, series.InterfaceUplink) {
@@ -42,6 +43,8 @@ func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.L
 			needed = sources
 		case strings.HasPrefix(r.Alert, "Outlier"): // these only inform, so their absence is worth no warning
 			needed = false
+		case slices.Contains(metrics, series.VirusProtection): // a scanner that only scans on request cannot be switched off
+			needed = finds(series.VirusProtection + " == 1")
 		case strings.HasPrefix(r.Alert, "Sensor"):
 			needed = sensors
 		case !r.ReadsPresence():
