@@ -17,7 +17,7 @@ import (
 // addFixFlags adds the flags by which warren patches apply chooses its machines and packages from findings.
 func (a *app) addFixFlags(cmd *cobra.Command) *fleetv1.VulnerabilityFilter {
 	filter := &fleetv1.VulnerabilityFilter{}
-	a.addCVEFlag(cmd, &filter.Cve, "only the machines and packages that have the vulnerability with this `ID`")
+	a.addCVEFlag(cmd, "only the machines and packages that have the vulnerability with this `ID`")
 	cmd.Flags().BoolVar(&filter.Exploited, "exploited", false, "only the machines and packages with vulnerabilities that are known to be exploited")
 	return filter
 }
@@ -25,7 +25,7 @@ func (a *app) addFixFlags(cmd *cobra.Command) *fleetv1.VulnerabilityFilter {
 // fixVulnerabilities starts the jobs that close the findings on a selector's machines: one for Linux, and one
 // for Windows. work has the options that both get.
 func (a *app) fixVulnerabilities(cmd *cobra.Command, selector []string, filter *fleetv1.VulnerabilityFilter, work *jobv1.Work, flags *actFlags) error {
-	if err := checkFixFlags(cmd); err != nil {
+	if err := cmp.Or(checkFixFlags(cmd), readCVEFlag(cmd, filter)); err != nil {
 		return err
 	}
 

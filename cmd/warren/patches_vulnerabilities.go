@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -49,7 +48,7 @@ not exploited, are shown only with --all.`,
 	flags := &vulnerabilityFlags{pendingFlags: a.addPendingFlags(cmd)}
 	f := cmd.Flags()
 	f.Lookup("by").Usage = "one row for each machine, or for each cve; with --cve or --exploited the default is cve"
-	a.addCVEFlag(cmd, &flags.filter.Cve, "only the vulnerability with this `ID`")
+	a.addCVEFlag(cmd, "only the vulnerability with this `ID`")
 	f.BoolVar(&flags.filter.Exploited, "exploited", false, "only those that are known to be exploited")
 	f.BoolVar(&flags.filter.All, "all", false, "also those that are accepted, unimportant or without a fix")
 	f.StringVar(&flags.format, "format", "table", "table, or csv for a spreadsheet")
@@ -74,7 +73,7 @@ not exploited, are shown only with --all.`,
 
 // check refuses what does not fit together, and chooses the rows unless --by does.
 func (f *vulnerabilityFlags) check(cmd *cobra.Command, json bool) error {
-	if !cmd.Flags().Changed("by") && (f.filter.GetCve() != "" || f.filter.GetExploited()) {
+	if !cmd.Flags().Changed("by") && (cmd.Flags().Changed("cve") || f.filter.GetExploited()) {
 		f.by = "cve"
 	}
 
@@ -86,23 +85,30 @@ func (f *vulnerabilityFlags) check(cmd *cobra.Command, json bool) error {
 	case f.format == "csv" && json:
 		return fault.New(fault.Invalid, "--format csv and --json are two formats").Try("one of them")
 	}
-	return nil
+	return readCVEFlag(cmd, &f.filter)
 }
 
-// addCVEFlag adds --cve. It refuses an empty ID, as from a variable that is not set, which would select
-// every vulnerability. It also refuses a second ID, which would replace the first.
-func (a *app) addCVEFlag(cmd *cobra.Command, cve *string, usage string) {
-	cmd.Flags().Func("cve", usage, func(id string) error {
-		switch {
-		case id == "":
-			return errors.New("--cve is empty")
-		case *cve != "":
-			return errors.New("--cve takes one ID, so run the command once for each")
-		}
-		*cve = id
-		return nil
-	})
+func (a *app) addCVEFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().StringArray("cve", nil, usage)
 	a.completeFlag(cmd, "cve", oneOf())
+}
+
+// readCVEFlag puts --cve into a filter. It refuses an empty ID, as from a variable that is not set, which
+// would select every vulnerability.
+func readCVEFlag(cmd *cobra.Command, filter *fleetv1.VulnerabilityFilter) error {
+	if !cmd.Flags().Changed("cve") {
+		return nil
+	}
+
+	ids, _ := cmd.Flags().GetStringArray("cve") // addCVEFlag has added it
+	switch {
+	case len(ids) > 1:
+		return fault.New(fault.Invalid, "--cve takes one ID").Try("the command once for each")
+	case len(ids) == 0 || ids[0] == "":
+		return fault.New(fault.Invalid, "--cve is empty").Try("an ID such as CVE-2023-4911, or leave the flag out")
+	}
+	filter.Cve = ids[0]
+	return nil
 }
 
 func (a *app) listVulnerabilities(ctx context.Context, c *client.Local, selector []string, flags *vulnerabilityFlags) error {

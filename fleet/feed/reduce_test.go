@@ -64,7 +64,7 @@ func TestABadFileReplacesNothingAndSaysWhy(t *testing.T) {
 		`record "x.json" cannot be used`: {zipped("x.json", "{", 1)},
 		"not in the future":              {fakefeed.Zip(c.now.Add(30*day), fixed)},
 		"is of 2026-05-31 12:00:00":      {fakefeed.Zip(c.now.Add(-day), fixed, fakefeed.Debian12("CVE-2024-0002", "vim", "2"))},
-		"has 1 records":                  {fakefeed.Zip(c.now.Add(time.Hour), fixed)},
+		"too few records (1)":            {fakefeed.Zip(c.now.Add(time.Hour), fixed)},
 	} {
 		for _, content := range files {
 			if err := c.tryImport(content, false); err == nil || !strings.Contains(err.Error(), why) {
