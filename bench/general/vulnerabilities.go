@@ -24,7 +24,7 @@ const (
 	rowEachMachine = "the same, for each machine"
 	rowOneCVE      = "which machines have one CVE"
 	rowAllMachines = "the counts of all machines"
-	rowMatchMemory = "the controller's memory"
+	rowMatchMemory = "the controller's memory afterwards"
 	rowLargeFeed   = "importing a large feed"
 )
 
@@ -114,10 +114,6 @@ func matching(ctx context.Context, r *run, out *report) error {
 	if err := collectInventories(ctx, controller, filepath.Join(r.dir, "simulated"), machines); err != nil {
 		return err
 	}
-	memoryBefore, _, err := benchmesh.Resident(node.PID())
-	if err != nil {
-		return err
-	}
 
 	records := advisories()
 	if err := writeForDebsecan(r.dir, records, packagesOf(0)); err != nil {
@@ -156,7 +152,7 @@ func matching(ctx context.Context, r *run, out *report) error {
 	out.add(rowAllMachines, counts.String(), "", "", "")
 
 	memory, _, err := benchmesh.Resident(node.PID())
-	out.add(rowMatchMemory, fmt.Sprintf("%.0f MB, and %.0f MB before the first feed", memory, memoryBefore), "", "", "")
+	out.add(rowMatchMemory, fmt.Sprintf("%.0f MB", memory), "", "", "")
 	return err
 }
 
