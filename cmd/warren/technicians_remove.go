@@ -214,7 +214,7 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		}
 	}
 	if len(staying) > 0 {
-		a.say("These stay from the time of %s as a manager. Check that none is their own, and that each is still wanted:", name)
+		a.say("These stay when %s has left. Check that none is their own, and that each is still wanted:", name)
 		a.sayEach(layOut(staying, 0))
 	}
 	rows := mapped(stopping, func(it *endedItem) []string {

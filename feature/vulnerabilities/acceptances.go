@@ -197,3 +197,19 @@ func (f *feature) listAcceptancesOf(ctx context.Context, customer host.Customer)
 	}
 	return items, err
 }
+
+// listAcceptancesBy lists the acceptances of a technician who leaves. They stay in force, and so hide findings.
+func (f *feature) listAcceptancesBy(ctx context.Context, technician string) (items []host.Item, _ error) {
+	stored, err := f.documents.ListIfSupported(ctx, fleet.AcceptanceDocument)
+	for _, v := range stored {
+		var body fleetv1.Acceptance
+		if v.GetAuthor() != technician || proto.Unmarshal(v.GetBody(), &body) != nil {
+			continue
+		}
+
+		detail := fmt.Sprintf("until %s: %s", time.UnixMilli(body.GetUntil()).UTC().Format(time.DateOnly), body.GetReason())
+		shown := &customerv1.OffboardingItem{Kind: fleet.AcceptanceDocument, Name: body.GetCve(), Id: v.GetName(), Detail: detail, Note: "managed"}
+		items = append(items, host.Item{Shown: shown, Signer: v.GetAuthorKey()})
+	}
+	return items, err
+}

@@ -38,7 +38,7 @@ func Feature(storage Storage) host.Feature {
 	f := &feature{storage: storage}
 	return host.Feature{
 		Open: f.open, Parts: f.parts, Local: f.localRoutes, Controller: f.controllerRoutes,
-		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: f.listAcceptancesOf},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: f.listAcceptancesOf, Signed: f.listAcceptancesBy},
 	}
 }
 

@@ -151,6 +151,17 @@ work=$work/web-1 offer lab-security lock 1.1
 readme hq 'warren patches apply tag:web --security --canary 1' 'web-1|[0-9a-f]{8}'
 until_true says '^1.1$' on web-1 lock
 
+echo "systemd: vulnerabilities"
+work=$work/web-1 offer lab-security lock 1.2
+work=$work/hq advise 1.2
+readme hq 'warren patches feeds import all.zip kev.json' '^debian +current'
+eventually says 'lock +1\.1 +1\.2' hq patches vulnerabilities --by cve
+readme hq 'warren patches vulnerabilities --by cve' '^CVE-2030-0001 +yes .*web-1'
+readme hq 'warren searches save unpatched "size(device.cves) > 0" --alert info' 'unpatched'
+until_true says 'web-1 matches the search unpatched' hq alerts
+readme hq 'warren patches apply tag:web --exploited' 'web-1'
+until_true says '^1.2$' on web-1 lock
+
 echo "systemd: the register"
 hq register set contracts --customer acme name=Fibre "end=$(date -d '+30 days' +%F)" >/dev/null 2>&1
 hq register export contracts contracts.xlsx 2>/dev/null

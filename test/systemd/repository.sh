@@ -19,3 +19,17 @@ offer() {
 }
 size() { stat -c %s "$1"; }
 digest() { sha256sum "$1" | cut -d' ' -f1; }
+
+# advise FIXED writes Debian's advisory for the package lock to /root/all.zip, and CISA's entry for its CVE to /root/kev.json.
+advise() {
+	local now release
+	now=$(date -u +%FT%TZ)
+	release=$(sed -n 's/^VERSION_ID="\(.*\)"$/\1/p' "$work/root/usr/lib/os-release")
+	cat >"$work/advisory.json" <<JSON
+{"id": "DEBIAN-CVE-2030-0001", "upstream": ["CVE-2030-0001"], "modified": "$now", "affected": [{
+  "package": {"ecosystem": "Debian:$release", "name": "lock"},
+  "ranges": [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "$1"}]}]}]}
+JSON
+	python3 -m zipfile -c "$work/root/root/all.zip" "$work/advisory.json"
+	echo "{\"dateReleased\": \"$now\", \"count\": 1, \"vulnerabilities\": [{\"cveID\": \"CVE-2030-0001\"}]}" >"$work/root/root/kev.json"
+}

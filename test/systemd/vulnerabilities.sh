@@ -4,21 +4,6 @@
 # shellcheck source=/dev/null
 . test/systemd/repository.sh
 
-# advise writes Debian's advisory for the package lock, and CISA's entry for its CVE.
-advise() {
-	local now release
-	now=$(date -u +%FT%TZ)
-	# shellcheck disable=SC2016
-	release=$(box sh -c '. /etc/os-release; echo "$VERSION_ID"')
-	cat >"$work/advisory.json" <<JSON
-{"id": "DEBIAN-CVE-2030-0001", "upstream": ["CVE-2030-0001"], "modified": "$now", "affected": [{
-  "package": {"ecosystem": "Debian:$release", "name": "lock"},
-  "ranges": [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "1.1"}]}]}]}
-JSON
-	python3 -m zipfile -c "$work/root/root/all.zip" "$work/advisory.json"
-	echo "{\"dateReleased\": \"$now\", \"count\": 1, \"vulnerabilities\": [{\"cveID\": \"CVE-2030-0001\"}]}" >"$work/root/root/kev.json"
-}
-
 rm "$work/root/etc/apt/sources.list"
 offer lab lock 1.0
 offer lab paint 1.0
@@ -26,7 +11,7 @@ founded
 joined
 refused "packages are installed" 0 'Setting up lock' tech software install box --yes -- lock paint
 
-advise
+advise 1.1
 refused "the feeds are imported" 0 '^debian  *current' tech patches feeds import /root/all.zip /root/kev.json
 eventually says '^CVE-2030-0001 +yes .* lock +1\.0 +1\.1 +fixable +box' tech patches vulnerabilities box --by cve
 echo "ok  the package is found"

@@ -43,6 +43,10 @@ const pictures = {
 		await page.getByRole("link", { name: "morning-disk-check" }).click();
 		await visible(page, "Filesystem");
 	},
+	async vulnerabilities(page) {
+		await go(page, "patches/vulnerabilities");
+		await visible(page, "CVE-0000-0001");
+	},
 	async "backup-list"(page) {
 		await go(page, "backups");
 		await visible(page, "Verified");

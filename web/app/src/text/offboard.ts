@@ -67,7 +67,7 @@ const en = {
 	installed: "warren stays installed on their machines, but is in no mesh.",
 
 	stops: (name: string) => `These stop without ${name}. Choose those that you take over and sign as yours:`,
-	managed: "These stay from their time as a manager. Check that none is their own, and that each is still wanted:",
+	managed: "These stay when they have left. Check that none is their own, and that each is still wanted:",
 	lost: "These stop, and cannot be taken over here:",
 	unknown: "It is not known which jobs, checks and windows stop without this person.",
 	couldRead: (name: string) => `${name} could read these secrets. Change each password:`,
@@ -154,7 +154,7 @@ const de: typeof en = {
 	installed: "warren bleibt auf den Geräten installiert, gehört aber zu keinem Mesh mehr.",
 
 	stops: (name) => `Ohne ${name} läuft das Folgende nicht weiter. Wählen Sie, was Sie übernehmen und selbst signieren:`,
-	managed: "Das bleibt aus der Zeit als Verwalter. Prüfen Sie, dass nichts davon dieser Person gehört und alles noch gewollt ist:",
+	managed: "Das bleibt, wenn diese Person geht. Prüfen Sie, dass nichts davon ihr gehört und alles noch gewollt ist:",
 	lost: "Das endet und lässt sich hier nicht übernehmen:",
 	unknown: "Es ist nicht bekannt, welche Jobs, Prüfungen und Wartungsfenster ohne diese Person enden.",
 	couldRead: (name) => `${name} konnte diese Geheimnisse lesen. Ändern Sie jedes Passwort:`,
