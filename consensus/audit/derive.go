@@ -126,7 +126,7 @@ func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditReco
 		t := body.Technician
 		r.Target = Technician(after, target)
 		r.After = namedValues("name", t.GetName(), "admin", strconv.FormatBool(t.GetAdmin()), "machine", hex.EncodeToString(t.GetNode()),
-			"until", formatExpiry(unixOrZero(t.GetNotAfter())))
+			"until", formatExpiry(unixOrZero(t.GetNotAfter())), "service_account", trueOrEmpty(t.GetServiceAccount()))
 	case *warrenv1.Entry_Mandate:
 		m := body.Mandate
 		r.Target = Technician(after, target)
@@ -216,7 +216,7 @@ func InviteMade(log *trust.Log, inv invite.Invite, s *warrenv1.Statement) *warre
 	r.After = namedValues("role", inv.Role, "admin", strconv.FormatBool(inv.Admin), "tags", strings.Join(inv.Tags, ","),
 		"site", inv.Site, "customer", inv.Customer, "ownership", ownershipName(inv.Ownership), "uses", uses,
 		"approval", strconv.FormatBool(inv.Approval), "until", formatExpiry(inv.NotAfter),
-		"support", invite.SupportWord(inv.Support), "services", strings.Join(inv.Services, ","))
+		"support", invite.SupportWord(inv.Support), "services", strings.Join(inv.Services, ","), "service_account", trueOrEmpty(inv.ServiceAccount))
 	return r
 }
 
@@ -374,6 +374,14 @@ func namedValues(pairs ...string) []*warrenv1.AuditValue {
 		}
 	}
 	return out
+}
+
+// trueOrEmpty formats a flag that older records lack, since namedValues leaves an empty value out.
+func trueOrEmpty(flag bool) string {
+	if flag {
+		return "true"
+	}
+	return ""
 }
 
 // diffValues returns the values that are only in before, and the values that are only in after.

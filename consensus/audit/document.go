@@ -37,6 +37,16 @@ func Document(log *trust.Log, h *warrenv1.DocumentHeader, s *warrenv1.Statement)
 	return r
 }
 
+// AddDecision says in the record of a decision whose request it is on, and which job it approves. job
+// is empty for a rejection.
+func AddDecision(r *warrenv1.AuditRecord, proposer, job string) {
+	decision := "approved"
+	if job == "" {
+		decision = "rejected"
+	}
+	r.After = append(namedValues("decision", decision, "proposed_by", proposer, "job", job), r.After...)
+}
+
 // A record names at most maxSettings changed settings, and each of their texts has at most
 // maxSettingText characters. That keeps it below MaxRecord.
 const maxSettings, maxSettingText = 10, 80

@@ -78,12 +78,17 @@ const (
 //	   chat receivers may get tickets
 //	17: a document may make a saved search alert, turn on the feeds of advisories, or accept a
 //	   vulnerability
-const Newest = 17
+//	18: a technician may be a service account, a grant may have "monitor", and a document may
+//	   propose a job or decide on one
+const Newest = 18
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
 // a command that requires it, because that keeps its controllers from going back to an older
 // release.
 const NewestWritten = ProvidersSince
+
+// AutomationSince is the first format with service accounts, "monitor" in a grant, and proposed jobs.
+const AutomationSince = 18
 
 // SecuritySince is the first format whose controllers know vulnerabilities and searches that alert.
 const SecuritySince = 17

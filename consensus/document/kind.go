@@ -24,6 +24,8 @@ type Kind struct {
 	// Delegable kinds are Admin kinds that a manager, a technician in charge of one customer, may
 	// write too, for that customer.
 	Delegable bool
+	// Observers marks the only kinds that a service account may write. So may a person who only monitors.
+	Observers bool
 	// Sealed kinds hold secrets, which are encrypted so that only controllers can read them.
 	Sealed bool
 	// Since is the first format of commands with the kind. It is 0 for the kinds that are as old as
@@ -33,7 +35,7 @@ type Kind struct {
 	// author until the document is dropped.
 	Job bool
 	// Of is the kind of the parent document, of the same name, to which this kind is attached. Only
-	// the parent's author or an admin writes the attachment, and both are dropped together.
+	// the parent's author or an admin writes the attachment of a job, and both are dropped together.
 	Of string
 	// InRoster kinds are passed to the features on a controller with each roster, their view of the
 	// mesh. Only people read the other kinds.
@@ -153,6 +155,7 @@ const (
 	emergenciesSince = 10
 	providersSince   = 13
 	securitySince    = 17
+	automationSince  = 18
 )
 
 // KindOf returns the rules for a kind, and whether the kind is known.
@@ -170,7 +173,7 @@ func KindOf(kind string) (Kind, bool) {
 	case "search":
 		return Kind{MaxBody: 8 << 10, History: 3, Named: true, InRoster: true, quota: settings}, true
 	case "silence":
-		return Kind{MaxBody: 128 << 10, History: 1, Named: true, InRoster: true, quota: settings}, true
+		return Kind{MaxBody: 128 << 10, History: 1, Named: true, Observers: true, InRoster: true, quota: settings}, true
 	case "script":
 		return Kind{MaxBody: 320 << 10, History: 20, Named: true, Since: jobsSince, quota: quota{MaxScriptBytes / 2, MaxScriptBytes, 0}}, true
 	case Source:
@@ -191,7 +194,7 @@ func KindOf(kind string) (Kind, bool) {
 	case ReceiverSecret:
 		return Kind{MaxBody: 256 << 10, History: 1, Named: true, Admin: true, Sealed: true, Readers: Admins, InRoster: true, Since: customersSince, quota: quota{6 << 20, 6 << 20, 5000}}, true
 	case KeyProtection:
-		return Kind{MaxBody: 64, History: 1, Named: true, Readers: Admins, Since: customersSince, quota: quota{4 << 10, 2 << 20, 0}}, true
+		return Kind{MaxBody: 64, History: 1, Named: true, Observers: true, Readers: Admins, Since: customersSince, quota: quota{4 << 10, 2 << 20, 0}}, true
 	case BackupPlan, BackupStore:
 		return Kind{MaxBody: 64 << 10, History: 1, Named: true, Admin: true, Readers: Admins, Since: emergenciesSince, quota: quota{12 << 20, 12 << 20, 3000}}, true
 	case BackupProgram:
@@ -216,6 +219,10 @@ func KindOf(kind string) (Kind, bool) {
 			MaxBody: 512 << 10, History: 1, Named: true, Admin: true, Delegable: true, Readers: Admins, InRoster: true, Since: securitySince,
 			quota: quota{8 << 20, 8 << 20, MaxAcceptances},
 		}, true
+	case Request:
+		return Kind{MaxBody: 768 << 10, History: 1, Named: true, Observers: true, Since: automationSince, quota: quota{4 << 20, 16 << 20, 0}}, true
+	case RequestDecision:
+		return Kind{MaxBody: 2 << 10, History: 1, Named: true, Observers: true, Since: automationSince, Of: Request}, true
 	case Job:
 		return Kind{MaxBody: 960 << 10, History: 1, Named: true, Since: jobsSince, Job: true, quota: quota{MaxJobBytes / 2, MaxJobBytes, MaxJobs}}, true
 	case JobApproval:

@@ -155,6 +155,8 @@ func (s Set) checkNextVersion(v *Version, before history, log *trust.Log) error 
 		return fmt.Errorf("%w: %s is at revision %d", ErrStale, v.Title(), revision)
 	case v.Deleted && (len(before) == 0 || before[0].Deleted):
 		return fmt.Errorf("%w: there is no %s to delete", ErrInvalid, v.Title())
+	case v.Kind == Request || v.Kind == RequestDecision:
+		return s.checkRequestChange(v, log)
 	case v.kind.Of != "" && owner == "":
 		return fmt.Errorf("%w: there is no %s %s", ErrInvalid, v.kind.Of, v.Name)
 	case v.Kind == KeyProtection && v.Name != v.Author:

@@ -128,6 +128,9 @@ func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 	if !ok || (v.byManager && !slices.ContainsFunc(log.MandatesEver(v.signer, v.Customer), v.coveredBy)) {
 		return nil, fmt.Errorf("%w: %s", ErrDenied, v.Title())
 	}
+	if t.ServiceAccount && !v.kind.Observers {
+		return nil, fmt.Errorf("%w: %s is a service account, which cannot sign %s", ErrDenied, t.Name, v.Title())
+	}
 	v.Author = t.Name
 
 	for _, s := range m.GetKeys() {

@@ -73,6 +73,8 @@ type Invite struct {
 	// "NAME:PORT".
 	Services []string
 	Admin    bool
+	// ServiceAccount means that the technician is software; see trust.Technician.
+	ServiceAccount bool
 	// Lasting means that the invite works until it is revoked. Uses and NotAfter are then zero.
 	Lasting   bool
 	Uses      int
@@ -189,7 +191,7 @@ func parseInvite(m *warrenv1.Invite) (Invite, error) {
 		Ownership: m.GetOwnership(), Support: m.GetSupport(), Admin: m.GetAdmin(), Uses: int(m.GetUses()),
 		NotBefore: time.Unix(m.GetNotBefore(), 0).UTC(), NotAfter: time.Unix(m.GetNotAfter(), 0).UTC(),
 		Approval: m.GetApproval(), HeadSequence: m.GetHeadSequence(), Inviter: m.GetInviter(),
-		Lasting: m.GetLasting(), Services: m.GetServices(),
+		Lasting: m.GetLasting(), Services: m.GetServices(), ServiceAccount: m.GetServiceAccount(),
 	}
 	if inv.Lasting {
 		inv.NotAfter = time.Time{}
@@ -205,6 +207,8 @@ func parseInvite(m *warrenv1.Invite) (Invite, error) {
 		return Invite{}, fmt.Errorf("%w: ownership %d", ErrInvalid, inv.Ownership)
 	case inv.Admin && inv.Role != RoleTechnician:
 		return Invite{}, fmt.Errorf("%w: a %s cannot be an admin", ErrInvalid, inv.Role)
+	case inv.ServiceAccount && (inv.Admin || inv.Role != RoleTechnician):
+		return Invite{}, fmt.Errorf("%w: a service account is a technician who is no admin", ErrInvalid)
 	case !inv.Approval && (inv.Role != RoleDevice || inv.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED):
 		return Invite{}, fmt.Errorf("%w: only a plain managed device may go without approval", ErrInvalid)
 	case !identity.ValidText(inv.Site, MaxText) || !identity.ValidText(inv.Customer, MaxText):

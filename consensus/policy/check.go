@@ -141,7 +141,8 @@ func (t *tester) runTest(test Test) {
 // testSources returns the technicians or machines that a test's src selects.
 func (t *tester) testSources(test Test) bitSet {
 	if test.Verb != "" {
-		return excludeImagined(test.Src, t.compiled.index.selectTechnicians(t.compiled.policy, test.Src), t.realTechnicians)
+		people := excludeImagined(test.Src, t.compiled.index.selectTechnicians(t.compiled.policy, test.Src), t.realTechnicians)
+		return people.withoutUnlessEmpty(t.compiled.index.serviceAccounts)
 	}
 	// Leave out the sources that can never send packets, unless none would remain.
 	x := t.compiled.index

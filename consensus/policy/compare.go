@@ -82,7 +82,7 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 	}
 
 	// Access to the register, the inventory of hardware and software, is compared separately.
-	out.addRegisterChanges(current, future)
+	out.addAreaChanges(current, future)
 	return out
 }
 
@@ -116,7 +116,7 @@ func CompareMembers(p *Policy, before, after Directory) Comparison {
 		out.Allowed = append(out.Allowed, t.summariseCells(t.added)...)
 		out.Denied = append(out.Denied, t.summariseCells(t.removed)...)
 	}
-	out.addRegisterChanges(pair)
+	out.addAreaChanges(pair)
 	return out
 }
 

@@ -90,6 +90,7 @@ func compileOn(p *Policy, x *index) *Compiled {
 			g.targets.addAll(targets)
 		}
 
+		g.technicians.removeAll(x.serviceAccounts)
 		g.technicianNodes = x.nodesOf(g.technicians)
 		// Whatever the grant says, remove those that can never send or receive, such as hosts
 		// outside any route, and the targets whose kind supports none of the verbs.
@@ -155,6 +156,9 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 	bit := verb.bit()
 	if bit == 0 {
 		return denyWithReason("%q is not a verb", string(verb))
+	}
+	if c.index.serviceAccounts.has(technician) {
+		return denyWithReason("%s", serviceAccountReason(who))
 	}
 	kind := c.index.kindAt(device)
 	if !kind.supportsVerb(verb) {

@@ -59,6 +59,8 @@ type Technician struct {
 	Node  identity.NodeID
 	// Manages has the codes of the customers whose devices they may admit and edit.
 	Manages []string
+	// ServiceAccount marks software, to which no grant gives a verb.
+	ServiceAccount bool
 }
 
 // index resolves a policy's selectors, such as "tag:web", to sets of positions in a Directory. A
@@ -74,6 +76,7 @@ type index struct {
 	byName          map[string]int
 	resources       map[string][]int // resources and imagined devices, by the names that select them
 	technicians     map[string]int
+	serviceAccounts bitSet        // among the technicians
 	technicianNodes []int         // position of each technician's node, or -1
 	behindGateway   map[int][]int // clients and resources, by gateway
 	tags, roles     map[string]bitSet
@@ -145,8 +148,12 @@ func newIndex(dir Directory) *index {
 	x.groupByKindAndGateway()
 	x.assignZones()
 
+	x.serviceAccounts = newSet(len(dir.Technicians))
 	for i, t := range dir.Technicians {
 		x.technicians[t.Name] = i
+		if t.ServiceAccount {
+			x.serviceAccounts.add(i)
+		}
 		if name, _, ok := strings.Cut(t.Name, imaginedIn); ok {
 			x.namesakes[name] = append(x.namesakes[name], i)
 		}

@@ -55,7 +55,7 @@ func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 		return slices.DeleteFunc(out, isHidden)
 	}
 
-	out := &Policy{hasBoundaries: p.hasBoundaries, usesNewerSyntax: p.usesNewerSyntax, recording: p.recording, byCode: map[string]int{}}
+	out := &Policy{hasBoundaries: p.hasBoundaries, usesNewerSyntax: p.usesNewerSyntax, recording: p.recording, monitoring: p.monitoring, byCode: map[string]int{}}
 	for _, c := range p.Customers {
 		if showsCustomer(c.Code) {
 			out.byCode[c.Code] = len(out.Customers)
@@ -111,11 +111,12 @@ func (p *Policy) Excerpt(dir Directory, technician string, node identity.NodeID)
 		}
 	}
 
-	// Print those grants, and the ones that open some of the register (the inventory) to the
-	// viewer.
+	// Print those grants, and the ones that open some of the register (the inventory) or of the
+	// monitoring to the viewer.
 	for i := range p.Grants {
 		g := &p.Grants[i]
-		if applies.has(i) || (isPerson && !p.grantedOwners(g, c.index.personAt(t)).None()) {
+		opens := func(a area) bool { return !p.grantedOwners(a, g, c.index.personAt(t)).None() }
+		if applies.has(i) || (isPerson && slices.ContainsFunc(areas(), opens)) {
 			fmt.Fprintf(&b, "\t\t%s,\n", g.Text())
 		}
 	}
@@ -145,6 +146,7 @@ func (g *Grant) Text() string {
 	add("record", g.Record == RecordRequired, `"required"`)
 	add("ip", g.IP != nil, quotedWords(g.IP))
 	add("register", g.Register != NoRows, fmt.Sprintf("%q", g.Register))
+	add("monitor", g.Monitor != NoRows, fmt.Sprintf("%q", g.Monitor))
 	add("within", g.Within.Each, `"each"`)
 	add("within", g.Within.Codes != nil, quotedList(g.Within.Codes))
 	add("across", g.Across, "true")

@@ -16,7 +16,7 @@ import (
 // Destinations are machines or resources: the routes, named hosts and internet exits of sites.
 
 // Question asks whether everything that Src selects has a right on everything that Dst selects. The
-// right is a Verb as User, the packets in IP, or access to the Register.
+// right is a Verb as User, the packets in IP, or access to the Register or the Monitor.
 type Question struct {
 	Src, Dst Selector
 	Verb     Verb
@@ -26,6 +26,8 @@ type Question struct {
 	IP Ports
 	// Register is the access to Dst's rows in the inventory. Dst is then a customer or "*".
 	Register Access
+	// Monitor is the access to Dst's monitoring, likewise.
+	Monitor Access
 	// Relays are the machines that currently serve as relays.
 	Relays []identity.NodeID
 }
@@ -65,8 +67,10 @@ func ParseQuestion(src, dst, verb, user string) (Question, error) {
 		}
 		return q, nil
 	}
-	if strings.HasPrefix(verb, "register") {
-		return q.withRegisterVerb(verb)
+	for _, a := range areas() {
+		if strings.HasPrefix(verb, string(a)) {
+			return q.withAreaVerb(a, verb)
+		}
 	}
 
 	p, reason := parsePorts(verb)
@@ -158,7 +162,15 @@ func (d Directory) Selects(dst Selector) bool { return !newIndex(d).selectTarget
 // ("imagined") member and says so.
 func (p *Policy) Explain(q Question, dir Directory) Answer {
 	if q.Register != NoRows {
-		return p.explainRegister(q, dir)
+		return p.explainArea(registerArea, q.Register, q, dir)
+	}
+	if q.Monitor != NoRows {
+		return p.explainArea(monitorArea, q.Monitor, q, dir)
+	}
+	if slices.ContainsFunc(dir.Technicians, func(t Technician) bool {
+		return t.ServiceAccount && q.Verb != "" && q.Src.sameAs(Selector{Name: t.Name})
+	}) {
+		return Answer{Reasons: []string{serviceAccountReason(q.Src.Name)}}
 	}
 
 	// Turn the question into a test that expects the access to be allowed.

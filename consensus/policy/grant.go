@@ -12,6 +12,10 @@ import (
 // Gives reports whether some grant gives a technician a verb (a session right such as "shell")
 // other than ping, now or later.
 func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) bool {
+	if t.ServiceAccount {
+		return false
+	}
+
 	who := personOf(log, t)
 	clock := ClockOf(log, now)
 	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
@@ -34,6 +38,11 @@ func NewGrant(src, dst, verbs, users []string) string {
 // NewGrant returns a grant in policy syntax that is limited to the period p. register is "read" or
 // "write" for access to the inventory, in which case verbs may be empty, and otherwise "".
 func (p Period) NewGrant(src, dst, verbs, users []string, register string) string {
+	return p.NewMonitorGrant(src, dst, verbs, users, register, "")
+}
+
+// NewMonitorGrant is NewGrant with a value for "monitor" too, which may be empty.
+func (p Period) NewMonitorGrant(src, dst, verbs, users []string, register, monitor string) string {
 	text := `{"src": ` + quotedList(src) + `, "dst": ` + quotedList(dst)
 	if len(verbs) > 0 {
 		text += `, "verbs": ` + quotedList(verbs)
@@ -43,6 +52,9 @@ func (p Period) NewGrant(src, dst, verbs, users []string, register string) strin
 	}
 	if register != "" {
 		text += `, "register": ` + string(hujson.String(register))
+	}
+	if monitor != "" {
+		text += `, "monitor": ` + string(hujson.String(monitor))
 	}
 	return text + p.formatKeys() + "}"
 }

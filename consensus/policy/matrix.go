@@ -100,12 +100,12 @@ func (g *Grant) exactAccess() Access {
 	return g.Register
 }
 
-// isSimple reports whether a grant is for one named technician, without "ip", "within" or "from".
+// isSimple reports whether a grant is for one named technician, without "ip", "monitor", "within" or "from".
 func (g *Grant) isSimple() bool {
 	if len(g.Src) != 1 || g.Src[0].Kind != Name {
 		return false
 	}
-	return g.IP == nil && !g.Within.isSet() && g.From.IsZero()
+	return g.IP == nil && g.Monitor == NoRows && !g.Within.isSet() && g.From.IsZero()
 }
 
 // Everywhere reports whether a grant covers every machine of every customer.
@@ -166,9 +166,9 @@ func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 		}
 	}
 
-	// Add the grants of the register, and build the cells.
+	// Add the grants of the register and the monitoring, and build the cells.
 	for t, person := range dir.Technicians {
-		rows := p.registerCells(c.index.personAt(t), dir.Clock)
+		rows := p.areaCells(c.index.personAt(t), dir.Clock)
 		for _, code := range codes {
 			if list := slices.Concat(grants[t][code], rows[code]); list != nil {
 				slices.Sort(list)
@@ -179,12 +179,13 @@ func (p *Policy) Cells(dir Directory, sources ...Source) (out []Cell) {
 	return out
 }
 
-// registerCells returns the indexes of a technician's grants of the register, by customer code.
-func (p *Policy) registerCells(who person, clock Clock) map[string][]int {
+// areaCells returns the indexes of a technician's grants of the areas, by customer code.
+func (p *Policy) areaCells(who person, clock Clock) map[string][]int {
 	out := map[string][]int{}
 	for i := range p.Grants {
 		if g := &p.Grants[i]; !clock.Ended(g.Until) {
-			owners := p.grantedOwners(g, who)
+			owners := p.grantedOwners(registerArea, g, who)
+			owners.add(p.grantedOwners(monitorArea, g, who))
 			if owners.All {
 				owners.Codes = []string{""}
 			}

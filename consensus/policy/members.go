@@ -100,7 +100,7 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 			noteChange(t.NotAfter)
 		}
 		if Admits(log, t, now) {
-			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node, Manages: t.Managed()})
+			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node, Manages: t.Managed(), ServiceAccount: t.ServiceAccount})
 		}
 	}
 	return dir, until

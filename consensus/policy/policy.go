@@ -33,6 +33,7 @@ type Policy struct {
 	usesNewerSyntax bool           // uses keys or selectors that releases before data format 9 cannot parse
 	recording       bool           // some grant has "record"
 	blocking        bool           // some grant has "block"
+	monitoring      bool           // some grant has "monitor"
 	byCode          map[string]int // indexes in Customers
 }
 
@@ -56,7 +57,7 @@ type Tag struct {
 }
 
 // Grant gives the sources in Src rights on the destinations in Dst. It has at least one of Verbs,
-// IP and Register.
+// IP, Register and Monitor.
 type Grant struct {
 	Src, Dst []Selector
 	// Verbs lists what technicians in Src may do on machines in Dst, and Users as which OS users.
@@ -75,6 +76,8 @@ type Grant struct {
 	IP []Ports
 	// Register is the access of technicians in Src to the inventory rows of the customers in Dst.
 	Register Access
+	// Monitor is their access to those customers' monitoring; see MonitorRights.
+	Monitor Access
 	// Within makes the grant apply to each of these customers separately, with both source and
 	// destination inside the customer.
 	Within Within

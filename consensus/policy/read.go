@@ -72,7 +72,7 @@ func (r *reader) readTags(v *hujson.Value) {
 }
 
 // readGrant reads one grant. It gives "src" rights on "dst": "verbs" (things that technicians do on
-// machines, such as shell), "ip" (packets) or "register" (access to the inventory).
+// machines, such as shell), "ip" (packets), "register" (access to the inventory) or "monitor".
 func (r *reader) readGrant(v *hujson.Value) {
 	if len(r.out.Grants) == MaxGrants {
 		r.fail(r.placeOf(v), "more than %d grants", MaxGrants)
@@ -107,7 +107,7 @@ func (r *reader) readGrant(v *hujson.Value) {
 			record = v
 			g.Record = r.readRecord(v)
 		}),
-		r.newerField("register", func(v *hujson.Value) { g.Register = r.readAccess(v) }),
+		r.newerField("register", func(v *hujson.Value) { g.Register = r.readAccess(v, registerArea) }),
 		r.newerField("within", r.withinReader(&g.Within)),
 		r.newerField("across", func(v *hujson.Value) { g.Across = r.readBool(v, `"across"`) }),
 		r.newerField("from", r.timeReader(&g.From, `"from"`)),
@@ -117,12 +117,17 @@ func (r *reader) readGrant(v *hujson.Value) {
 			r.out.blocking = true
 			g.Block = r.readBool(v, `"block"`)
 		}),
+		r.newerField("monitor", func(v *hujson.Value) {
+			r.out.monitoring = true
+			g.Monitor = r.readAccess(v, monitorArea)
+		}),
 	) {
 		return
 	}
 
 	if len(r.errs) == errorsBefore { // otherwise a key that seems to be missing may just be misspelt
-		r.checkRegisterGrant(&g)
+		r.checkAreaGrant(&g, registerArea)
+		r.checkAreaGrant(&g, monitorArea)
 		r.checkGrantKeys(&g, users)
 		r.checkScreenKeys(&g, consent, clipboard)
 		if record != nil && !slices.ContainsFunc(g.Verbs, Verb.Recorded) {
@@ -143,7 +148,7 @@ func (r *reader) checkGrantKeys(g *Grant, users *hujson.Value) {
 		r.fail(g.Place, `the grant has no "src"`)
 	case g.Dst == nil:
 		r.fail(g.Place, `the grant has no "dst"`)
-	case g.Verbs == nil && g.IP == nil && g.Register == NoRows:
+	case g.Verbs == nil && g.IP == nil && g.Register == NoRows && g.Monitor == NoRows:
 		r.fail(g.Place, `the grant allows nothing: it has neither "verbs" nor "ip"`)
 	case g.Across && g.IP == nil:
 		r.fail(g.Place, `"across" goes with "ip"; verbs need no such word`)

@@ -12,9 +12,40 @@ import (
 // The register is an inventory of hardware, software and services. Each row is owned by a customer,
 // or by the service provider itself. A grant with the key "register" opens the rows of the
 // customers in its "dst" to the technicians in its "src". With "within", it opens a customer's rows
-// only to that customer's staff.
+// only to that customer's staff. The key "monitor" selects people and customers in the same way.
 
-// Access is the value of a grant's "register". A higher value includes the lower ones.
+// area is the key of a grant that gives an Access to whole customers.
+type area string
+
+const (
+	registerArea area = "register"
+	monitorArea  area = "monitor"
+)
+
+func areas() []area { return []area{registerArea, monitorArea} }
+
+// noun returns how sentences refer to the area.
+func (a area) noun() string {
+	if a == monitorArea {
+		return "monitoring"
+	}
+	return "register"
+}
+
+// right returns the name of an access in queries and comparisons, such as "register:read".
+func (a area) right(access Access) string { return string(a) + ":" + access.String() }
+
+// accessIn returns the field of a grant that has its access to the area.
+func (a area) accessIn(g *Grant) *Access {
+	if a == monitorArea {
+		return &g.Monitor
+	}
+	return &g.Register
+}
+
+func (g *Grant) accessTo(a area) Access { return *a.accessIn(g) }
+
+// Access is the value of a grant's "register" or "monitor". A higher value includes the lower ones.
 type Access uint8
 
 // The kinds of access.
@@ -29,8 +60,8 @@ func accessWords() []string { return []string{"", "read", "write"} }
 // String returns the keyword that policies use, which is empty for NoRows.
 func (a Access) String() string { return accessWords()[min(a, WriteRows)] }
 
-// Right returns the name of the access in queries and comparisons, such as "register:read".
-func (a Access) Right() string { return "register:" + a.String() }
+// Right returns the name of the access to the register in queries and comparisons.
+func (a Access) Right() string { return registerArea.right(a) }
 
 // RegisterRights says whose rows of the register a technician may read and write. Read includes
 // Write.
@@ -77,19 +108,25 @@ func (p *Policy) RegisterRights(log *trust.Log, t trust.Technician, now time.Tim
 	if !t.NotAfter.IsZero() && !ClockOf(log, now).surelyBefore(t.NotAfter) {
 		return RegisterRights{}
 	}
-	return p.registerRights(personOf(log, t), func(period Period) bool { return !period.isLimited() || ClockOf(log, now).surelyInPeriod(period) })
+	return p.rightsIn(registerArea, personOf(log, t), activeIn(log, now))
 }
 
-func (p *Policy) registerRights(who person, isActive func(Period) bool) (out RegisterRights) {
-	if who.admin {
+// activeIn returns a test for the grants that surely hold at now. It reads the log only for timed ones.
+func activeIn(log trust.Records, now time.Time) func(Period) bool {
+	return func(period Period) bool { return !period.isLimited() || ClockOf(log, now).surelyInPeriod(period) }
+}
+
+// rightsIn returns the customers whose area a person may read and write.
+func (p *Policy) rightsIn(a area, who person, isActive func(Period) bool) (out RegisterRights) {
+	if who.admin && a == registerArea {
 		return RegisterRights{Owners{All: true}, Owners{All: true}}
 	}
 
 	for i := 0; p != nil && i < len(p.Grants); i++ {
 		g := &p.Grants[i]
-		if owners := p.grantedOwners(g, who); !owners.None() && isActive(g.Period) {
+		if owners := p.grantedOwners(a, g, who); !owners.None() && isActive(g.Period) {
 			out.Read.add(owners)
-			if g.Register == WriteRows {
+			if g.accessTo(a) == WriteRows {
 				out.Write.add(owners)
 			}
 		}
@@ -97,9 +134,9 @@ func (p *Policy) registerRights(who person, isActive func(Period) bool) (out Reg
 	return out
 }
 
-// grantedOwners returns the customers whose rows a grant opens to a person while it is active.
-func (p *Policy) grantedOwners(g *Grant, who person) (out Owners) {
-	if g.Register == NoRows || !p.selectsPerson(g.Src, who) {
+// grantedOwners returns the customers whose area a grant opens to a person while it is active.
+func (p *Policy) grantedOwners(a area, g *Grant, who person) (out Owners) {
+	if g.accessTo(a) == NoRows || !p.selectsPerson(g.Src, who) {
 		return out
 	}
 	if g.Everywhere() { // "*" without "within"
@@ -123,45 +160,45 @@ func (p *Policy) grantedOwners(g *Grant, who person) (out Owners) {
 	return out
 }
 
-func (r *reader) readAccess(v *hujson.Value) Access {
-	word, ok := r.readWord(v, `"register"`)
-	for a := ReadRows; a <= WriteRows; a++ {
-		if word == a.String() {
-			return a
+func (r *reader) readAccess(v *hujson.Value, a area) Access {
+	word, ok := r.readWord(v, quote(string(a)))
+	for access := ReadRows; access <= WriteRows; access++ {
+		if word == access.String() {
+			return access
 		}
 	}
 	if ok {
-		r.fail(r.placeOf(v), `"register" is "read" or "write", not %s`, quote(word))
+		r.fail(r.placeOf(v), `%q is "read" or "write", not %s`, a, quote(word))
 	}
 	return NoRows
 }
 
-// checkRegisterGrant checks the selectors of a grant that has "register". A grant with "within"
-// that gives nothing else needs no "dst".
-func (r *reader) checkRegisterGrant(g *Grant) {
-	if g.Register == NoRows {
+// checkAreaGrant checks the selectors of a grant that has the area's key. A grant with "within"
+// that gives neither verbs nor packets needs no "dst".
+func (r *reader) checkAreaGrant(g *Grant, a area) {
+	if g.accessTo(a) == NoRows {
 		return
 	}
 
-	onlyRegister := g.Verbs == nil && g.IP == nil
-	if g.Dst == nil && g.Within.isSet() && onlyRegister {
+	onlyAreas := g.Verbs == nil && g.IP == nil
+	if g.Dst == nil && g.Within.isSet() && onlyAreas {
 		g.Dst = []Selector{{Kind: Everyone, Place: g.Place}}
 	}
 
 	for _, s := range g.Src {
 		if s.machinesOnly() && g.Verbs == nil { // checkGrantKeys reports it for verbs
-			r.fail(s.Place, "%s names machines, and only technicians use the register", s)
+			r.fail(s.Place, "%s names machines, and only technicians use the %s", s, a.noun())
 		}
 	}
 	for _, s := range g.Dst {
-		if !s.ownsRows() {
-			r.fail(s.Place, `%s; give "register" a grant of its own`, s.ownsNoRowsMessage())
+		if !s.namesCustomers() {
+			r.fail(s.Place, `%s; give %q a grant of its own`, a.notGrantedOn(s), a)
 		}
 	}
 }
 
-func (s Selector) ownsRows() bool { return s.Kind == Everyone || s.Kind == OfCustomer }
+func (s Selector) namesCustomers() bool { return s.Kind == Everyone || s.Kind == OfCustomer }
 
-func (s Selector) ownsNoRowsMessage() string {
-	return "the register is granted on customer:CODE or on *, not on " + s.String()
+func (a area) notGrantedOn(s Selector) string {
+	return "the " + a.noun() + " is granted on customer:CODE or on *, not on " + s.String()
 }

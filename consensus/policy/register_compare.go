@@ -8,28 +8,35 @@ import (
 	"warren/mesh/identity"
 )
 
-// This file compares two policies' access to the register, the inventory whose rows belong to
+// This file compares two policies' access to the register and to the monitoring, which is granted on
 // customers. A policyPair holds both policies, compiled for either the real technicians or
 // "imagined" ones, who stand for those that join later. These are named after selectors, such as
 // "*" or "ann in customer:acme"; anyCustomer and anotherCustomer are imagined customers.
 
 // OfRegister reports whether a change is about the register. On then has customers or "*".
-func (c Change) OfRegister() bool {
-	return len(c.Verbs) == 1 && (c.Verbs[0] == ReadRows.Right() || c.Verbs[0] == WriteRows.Right())
+func (c Change) OfRegister() bool { return c.isAbout(registerArea) }
+
+// OfMonitor reports whether a change is about "monitor". On then has customers or "*".
+func (c Change) OfMonitor() bool { return c.isAbout(monitorArea) }
+
+func (c Change) isAbout(a area) bool {
+	return len(c.Verbs) == 1 && (c.Verbs[0] == a.right(ReadRows) || c.Verbs[0] == a.right(WriteRows))
 }
 
-// addRegisterChanges adds the differences in access to the register. The first pair is for the real
+// addAreaChanges adds the differences in access to the areas. The first pair is for the real
 // members, and the second, if any, for the imagined ones. A loss is a gain in the other direction.
-func (c *Comparison) addRegisterChanges(pairs ...*policyPair) {
-	gained := map[gain]bool{}
-	lost := map[gain]bool{}
-	for _, p := range pairs {
-		c.Allowed = append(c.Allowed, p.registerGains(p.before, p.after, gained)...)
-		c.Denied = append(c.Denied, p.registerGains(p.after, p.before, lost)...)
+func (c *Comparison) addAreaChanges(pairs ...*policyPair) {
+	for _, a := range areas() {
+		gained := map[gain]bool{}
+		lost := map[gain]bool{}
+		for _, p := range pairs {
+			c.Allowed = append(c.Allowed, p.areaGains(a, p.before, p.after, gained)...)
+			c.Denied = append(c.Denied, p.areaGains(a, p.after, p.before, lost)...)
+		}
 	}
 }
 
-// gain is one right that a technician has on one customer's rows under only one of two policies.
+// gain is one right that a technician has on one customer's area under only one of two policies.
 type gain struct {
 	who    string // the technician's name
 	on     string // the customer's selector, or "*"
@@ -37,13 +44,13 @@ type gain struct {
 	during Period
 }
 
-// registerGains returns the access that technicians have under to but not under from. It skips
+// areaGains returns the access that technicians have under to but not under from. It skips
 // gains that are in reported, for the same name or a more general selector, and adds the others to
 // reported.
-func (p *policyPair) registerGains(from, to *Compiled, reported map[gain]bool) (out []Change) {
+func (p *policyPair) areaGains(a area, from, to *Compiled, reported map[gain]bool) (out []Change) {
 	var times []Period
 	for _, g := range slices.Concat(from.policy.Grants, to.policy.Grants) {
-		if g.Register != NoRows {
+		if g.accessTo(a) != NoRows {
 			times = append(times, g.Period)
 		}
 	}
@@ -59,12 +66,12 @@ func (p *policyPair) registerGains(from, to *Compiled, reported map[gain]bool) (
 		var changes []Change
 		for _, during := range periods {
 			isActive := p.clockAtStart(during).inPeriod
-			oldRights := from.policy.registerRights(from.index.personAt(t), isActive)
-			newRights := to.policy.registerRights(to.index.personAt(t), isActive)
+			oldRights := from.policy.rightsIn(a, from.index.personAt(t), isActive)
+			newRights := to.policy.rightsIn(a, to.index.personAt(t), isActive)
 			for access := ReadRows; access <= WriteRows; access++ {
 				isReported := func(on string) bool { return !(gain{who, on, access, during}).markIfNew(reported) }
 				gainedOn := slices.DeleteFunc(newRights.ownersFor(access).selectorsNotIn(oldRights.ownersFor(access)), isReported)
-				changes = appendChange(changes, Change{On: gainedOn, Verbs: []string{access.Right()}, Later: p.isImagined, Period: during})
+				changes = appendChange(changes, Change{On: gainedOn, Verbs: []string{a.right(access)}, Later: p.isImagined, Period: during})
 			}
 		}
 

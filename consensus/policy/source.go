@@ -71,7 +71,7 @@ func (p *Policy) OnSource(log trust.Records, t trust.Technician, source Source, 
 // GrantsOnSource returns the indexes in p.Grants of the grants that apply to a technician and a
 // source.
 func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source Source, now time.Time) (out []int) {
-	if p == nil {
+	if p == nil || t.ServiceAccount {
 		return nil
 	}
 

@@ -56,11 +56,11 @@ func (c *Compiled) VisibleOn(node identity.NodeID) Visibility {
 // VisibleTo returns what a technician may see: everything that is visible on their machine, and
 // each customer
 //   - that they manage,
-//   - whose rows they may read in the register (the inventory), or
+//   - whose rows they may read in the register (the inventory), or whose monitoring, or
 //   - on which, or on any of whose machines, routes and hosts, they have a verb (a session right).
 //
-// Admins see everything. So does a technician who has a verb or the register on "*", unless the
-// grant's "within" confines it to single customers.
+// Admins see everything. So does a technician who has a verb, the register or the monitoring
+// on "*", unless the grant's "within" confines it to single customers.
 func (c *Compiled) VisibleTo(technician string) Visibility {
 	t, ok := c.index.technicians[technician]
 	if !ok {
@@ -68,7 +68,10 @@ func (c *Compiled) VisibleTo(technician string) Visibility {
 	}
 
 	v := c.VisibleOn(c.index.dir.Technicians[t].Node)
-	readable := c.policy.registerRights(c.index.personAt(t), c.index.dir.Clock.surelyInPeriod).Read
+	var readable Owners
+	for _, a := range areas() {
+		readable.add(c.policy.rightsIn(a, c.index.personAt(t), c.index.dir.Clock.surelyInPeriod).Read)
+	}
 	if v.All || readable.All { // admins read all rows
 		return Visibility{All: true}
 	}

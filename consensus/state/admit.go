@@ -92,6 +92,8 @@ func (tx *transaction) admitTechnician(log *trust.Log, m *warrenv1.TechnicianRec
 		return fmt.Errorf("%w: another technician's key than the claim's", ErrDenied)
 	case m.GetAdmin() && !row.invite.Admin:
 		return fmt.Errorf("%w: the invite makes no admin", ErrDenied)
+	case m.GetServiceAccount() != row.invite.ServiceAccount:
+		return fmt.Errorf("%w: only one of the invite and the record is for a service account", ErrDenied)
 	}
 
 	tx.setClaimState(claim, claimAdmitted, nil)

@@ -85,6 +85,9 @@ func (tx *transaction) catchUp(longer *trust.Log) error {
 	if next.HasRecoveryRecords() {
 		tx.meta.format = max(tx.meta.format, command.RecoverySince)
 	}
+	if next.HasServiceAccounts() {
+		tx.meta.format = max(tx.meta.format, command.AutomationSince)
+	}
 	tx.setLog(next)
 	return nil
 }

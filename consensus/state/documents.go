@@ -41,6 +41,9 @@ func (tx *transaction) changeDocument(m *warrenv1.DocumentChanged) (err error) {
 		if tx.meta.commandFormat() >= command.SettingChangesSince { // all controllers must derive the same bytes
 			audit.AddSettings(record, m.GetSettings())
 		}
+		if proposer, job, isDecision := set.DescribeDecision(version); isDecision {
+			audit.AddDecision(record, proposer, job)
+		}
 		tx.queueAuditRecord(record)
 	}
 	tx.dirty = set.Sequence() != before.Sequence()

@@ -107,8 +107,8 @@ func (tx *transaction) appendAll(entries []*warrenv1.Statement) error {
 	}
 
 	// Newer kinds of entries wait until the mesh's format, which all controllers support, allows
-	// them. The three checks cover: records that are not renewable or have a support level;
-	// customers' managers and long-lived invites; new recovery keys and late renewals.
+	// them. The checks cover: records that are not renewable or have a support level; customers'
+	// managers and long-lived invites; new recovery keys and late renewals; service accounts.
 	if next.HasNewerRecords() && tx.meta.commandFormat() < command.CustomersSince {
 		return fmt.Errorf("%w: the record is of format %d, in force is %d", ErrEarly, command.CustomersSince, tx.meta.commandFormat())
 	}
@@ -117,6 +117,9 @@ func (tx *transaction) appendAll(entries []*warrenv1.Statement) error {
 	}
 	if next.HasRecoveryRecords() && tx.meta.commandFormat() < command.RecoverySince {
 		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RecoverySince, tx.meta.commandFormat())
+	}
+	if next.HasServiceAccounts() && tx.meta.commandFormat() < command.AutomationSince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.AutomationSince, tx.meta.commandFormat())
 	}
 
 	if err := checkMandatesCurrent(log, entries); err != nil {

@@ -37,6 +37,9 @@ func (tx *transaction) makeInvite(m *warrenv1.InviteMade) error {
 	if err != nil {
 		return err
 	}
+	if inviter, _ := tx.meta.log.Technician(inv.Signer); inviter.ServiceAccount {
+		return fmt.Errorf("%w: %s is a service account, which makes no invites", ErrDenied, inviter.Name)
+	}
 	if needs := FormatOf(inv); tx.meta.commandFormat() < needs {
 		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, needs, tx.meta.commandFormat())
 	}
@@ -71,6 +74,8 @@ func (tx *transaction) makeInvite(m *warrenv1.InviteMade) error {
 // invite, or 0 if every format does.
 func FormatOf(inv invite.Invite) uint32 {
 	switch {
+	case inv.ServiceAccount:
+		return command.AutomationSince
 	case inv.Long(): // has an end, but lasts longer than an ordinary invite may
 		return command.ProvidersSince
 	case inv.Newer(): // is lasting, or sets a support level

@@ -65,7 +65,7 @@ func codeValue[V any](c *coder, value *V) {
 	case *Technician:
 		c.codeStrings(&v.Name)
 		c.codeBytes((*[]byte)(&v.Key), &v.Invite)
-		c.codeFlags(&v.Admin)
+		c.codeFlags(&v.Admin, &v.ServiceAccount)
 		c.codeFixed(v.Node[:])
 		c.codeTimes(&v.NotBefore, &v.NotAfter)
 		codeNumbers(c, &v.Sequence)

@@ -93,6 +93,8 @@ type Technician struct {
 	Name  string
 	Key   ed25519.PublicKey
 	Admin bool
+	// ServiceAccount marks software. It is never an admin or a manager, and has no verb under any policy.
+	ServiceAccount bool
 	// Node is the machine that the technician works from.
 	Node      identity.NodeID
 	NotBefore time.Time

@@ -68,6 +68,7 @@ type Log struct {
 	newerRecords    bool // a machine that cannot be renewed, or has a support level
 	providerRecords bool // a mandate, or a machine admitted by a long-lived invite link
 	recoveryRecords bool // a new recovery key, or the renewal of an expired machine
+	serviceAccounts bool // the record of a service account
 
 	replacedKeys []replacedKey // former recovery keys, oldest first
 

@@ -167,6 +167,8 @@ func (w *writer) applyMandate(r *warrenv1.MandateRecord) error {
 		return fmt.Errorf("%w: a mandate for a key that is no technician's", ErrInvalid)
 	case t.Admin:
 		return fmt.Errorf("%w: %s is an admin, and manages every customer already", ErrInvalid, t.Name)
+	case t.ServiceAccount:
+		return fmt.Errorf("%w: %s is a service account, which cannot be a manager", ErrInvalid, t.Name)
 	case !t.NotAfter.IsZero():
 		return fmt.Errorf("%w: %s was let in for a time, and as a manager could let machines in for good", ErrInvalid, t.Name)
 	case !m.withdrawn && w.folded.has(kindTechnician, t.Key): // revoked in the chain

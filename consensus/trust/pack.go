@@ -23,6 +23,10 @@ var ErrDamaged = errors.New("the stored trust log is damaged")
 // packFormat is the version of the packed files' layout. Files of another version count as damaged.
 const packFormat = 1
 
+// serviceAccountsPackFormat has the same layout. It keeps older releases from reading the files, since
+// they would take a service account for a person.
+const serviceAccountsPackFormat = 2
+
 // File is one file of a packed log. Only Pack writes to it.
 type File interface {
 	io.ReaderAt
@@ -93,7 +97,7 @@ func (l *Log) codeFields(c *coder) {
 	c.codeBytes((*[]byte)(&l.recovery))
 	c.codePrefix(&l.ipv4)
 	c.codeTimes(&l.signed)
-	c.codeFlags(&l.newerRecords, &l.providerRecords, &l.recoveryRecords)
+	c.codeFlags(&l.newerRecords, &l.providerRecords, &l.recoveryRecords, &l.serviceAccounts)
 	if l.recoveryRecords { // other logs keep the layout that older releases read
 		codeList(c, &l.replacedKeys)
 	}
@@ -180,6 +184,9 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 
 	var c coder
 	indexSeal := seal{format: packFormat, offset: tables.offset, size: int64(len(index.out)), sum: sha256.Sum256(index.out)}
+	if l.serviceAccounts {
+		indexSeal.format = serviceAccountsPackFormat
+	}
 	indexSeal.codeFields(&c)
 	return packed, c.out, nil
 }
@@ -192,7 +199,8 @@ func Unpack(f Files, sealed []byte) (*Log, error) {
 	c := coder{reading: true, in: string(sealed)}
 	s.codeFields(&c)
 	outOfRange := s.offset < 0 || s.size < 0 || s.size > maxBlockSize
-	if c.failed || s.format != packFormat || outOfRange {
+	isKnownFormat := s.format == packFormat || s.format == serviceAccountsPackFormat
+	if c.failed || !isKnownFormat || outOfRange {
 		return nil, fmt.Errorf("%w: its seal is not of format %d", ErrDamaged, packFormat)
 	}
 

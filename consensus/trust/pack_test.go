@@ -176,7 +176,7 @@ func TestPackedLogAnswersAlike(t *testing.T) {
 // files of a log that does not use the field stay as they are.
 func TestPackedLayoutHasEveryField(t *testing.T) {
 	for typ, fields := range map[reflect.Type]int{
-		reflect.TypeFor[trust.Log](): 38, reflect.TypeFor[trust.Device](): 24, reflect.TypeFor[trust.Technician](): 10, reflect.TypeFor[trust.Client](): 3,
+		reflect.TypeFor[trust.Log](): 39, reflect.TypeFor[trust.Device](): 24, reflect.TypeFor[trust.Technician](): 11, reflect.TypeFor[trust.Client](): 3,
 		reflect.TypeFor[trust.Site](): 5, reflect.TypeFor[trust.Route](): 5, reflect.TypeFor[trust.Host](): 7, reflect.TypeFor[trust.Exit](): 2,
 		reflect.TypeFor[trust.Mandate](): 7,
 	} {

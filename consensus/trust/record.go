@@ -100,11 +100,13 @@ func validIPv4Range(p netip.Prefix) bool {
 func parseTechnician(m *warrenv1.TechnicianRecord) (Technician, error) {
 	t := Technician{
 		Name: m.GetName(), Key: m.GetKey(), Admin: m.GetAdmin(), NotBefore: timeFromUnix(m.GetNotBefore()), NotAfter: timeFromUnix(m.GetNotAfter()),
-		Invite: m.GetInvite(),
+		Invite: m.GetInvite(), ServiceAccount: m.GetServiceAccount(),
 	}
 	switch {
 	case CheckName(t.Name) != nil:
 		return t, CheckName(t.Name)
+	case t.Admin && t.ServiceAccount:
+		return t, fmt.Errorf("%w: the service account %s cannot be an admin", ErrInvalid, t.Name)
 	case len(t.Key) != ed25519.PublicKeySize || len(m.GetNode()) != len(t.Node):
 		return t, fmt.Errorf("%w: a technician's key or node of the wrong size", ErrInvalid)
 	case len(t.Invite) != 0 && len(t.Invite) != inviteSize:
@@ -145,8 +147,13 @@ func (w *writer) addTechnician(m *warrenv1.TechnicianRecord) error {
 	if t.Admin {
 		w.admins++
 	}
+	w.serviceAccounts = w.serviceAccounts || t.ServiceAccount
 	return nil
 }
+
+// HasServiceAccounts reports whether the log has a service account, revoked or not. Releases before
+// format 18 cannot read such a log.
+func (l *Log) HasServiceAccounts() bool { return l.serviceAccounts }
 
 func (l *Log) isNodeKey(key ed25519.PublicKey) bool {
 	id := identity.NodeIDOf(key)

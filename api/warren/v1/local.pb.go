@@ -1628,10 +1628,11 @@ type Technician struct {
 	Node    string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	Revoked bool   `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	// When their access ends by itself, in Unix seconds; 0 is never.
-	Until         int64      `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
-	Mandates      []*Mandate `protobuf:"bytes,7,rep,name=mandates,proto3" json:"mandates,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Until          int64      `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
+	Mandates       []*Mandate `protobuf:"bytes,7,rep,name=mandates,proto3" json:"mandates,omitempty"`
+	ServiceAccount bool       `protobuf:"varint,8,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Technician) Reset() {
@@ -1711,6 +1712,13 @@ func (x *Technician) GetMandates() []*Mandate {
 		return x.Mandates
 	}
 	return nil
+}
+
+func (x *Technician) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
+	}
+	return false
 }
 
 // Mandate is what the manager of a customer may assign.
@@ -1926,9 +1934,11 @@ type CreateInviteRequest struct {
 	// With the level "services": "NAME:PORT" each.
 	Services []string `protobuf:"bytes,12,rep,name=services,proto3" json:"services,omitempty"`
 	// Only check the request, and tell the grants.
-	DryRun        bool `protobuf:"varint,13,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DryRun bool `protobuf:"varint,13,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// With the role technician.
+	ServiceAccount bool `protobuf:"varint,14,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CreateInviteRequest) Reset() {
@@ -2052,6 +2062,13 @@ func (x *CreateInviteRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *CreateInviteRequest) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
+	}
+	return false
+}
+
 type CreateInviteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2066,6 +2083,8 @@ type CreateInviteResponse struct {
 	Unconfirmed bool `protobuf:"varint,10,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	// The inviter is a manager, and no mandate of theirs has its customer, tags and site.
 	OutsideMandate bool `protobuf:"varint,11,opt,name=outside_mandate,json=outsideMandate,proto3" json:"outside_mandate,omitempty"`
+	// As in the request, which an older node would ignore.
+	ServiceAccount bool `protobuf:"varint,12,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2145,6 +2164,13 @@ func (x *CreateInviteResponse) GetUnconfirmed() bool {
 func (x *CreateInviteResponse) GetOutsideMandate() bool {
 	if x != nil {
 		return x.OutsideMandate
+	}
+	return false
+}
+
+func (x *CreateInviteResponse) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
 	}
 	return false
 }
@@ -2246,11 +2272,12 @@ type InviteInfo struct {
 	Approval bool   `protobuf:"varint,12,opt,name=approval,proto3" json:"approval,omitempty"`
 	Admin    bool   `protobuf:"varint,13,opt,name=admin,proto3" json:"admin,omitempty"`
 	// As in CreateInviteRequest. Of a lasting link uses and expires are 0.
-	Lasting       bool     `protobuf:"varint,14,opt,name=lasting,proto3" json:"lasting,omitempty"`
-	Support       string   `protobuf:"bytes,15,opt,name=support,proto3" json:"support,omitempty"`
-	Services      []string `protobuf:"bytes,16,rep,name=services,proto3" json:"services,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lasting        bool     `protobuf:"varint,14,opt,name=lasting,proto3" json:"lasting,omitempty"`
+	Support        string   `protobuf:"bytes,15,opt,name=support,proto3" json:"support,omitempty"`
+	Services       []string `protobuf:"bytes,16,rep,name=services,proto3" json:"services,omitempty"`
+	ServiceAccount bool     `protobuf:"varint,17,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *InviteInfo) Reset() {
@@ -2393,6 +2420,13 @@ func (x *InviteInfo) GetServices() []string {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *InviteInfo) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
+	}
+	return false
 }
 
 type RevokeInviteRequest struct {
@@ -2599,9 +2633,10 @@ type PendingClaim struct {
 	// The machine is a member already, and an approval confirms it.
 	Unconfirmed bool `protobuf:"varint,22,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	// The caller is an admin, or a manager who may approve it.
-	Approvable    bool `protobuf:"varint,23,opt,name=approvable,proto3" json:"approvable,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Approvable     bool `protobuf:"varint,23,opt,name=approvable,proto3" json:"approvable,omitempty"`
+	ServiceAccount bool `protobuf:"varint,24,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PendingClaim) Reset() {
@@ -2791,6 +2826,13 @@ func (x *PendingClaim) GetUnconfirmed() bool {
 func (x *PendingClaim) GetApprovable() bool {
 	if x != nil {
 		return x.Approvable
+	}
+	return false
+}
+
+func (x *PendingClaim) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
 	}
 	return false
 }
@@ -3507,7 +3549,9 @@ type GrantRequest struct {
 	From  int64 `protobuf:"varint,6,opt,name=from,proto3" json:"from,omitempty"`
 	Until int64 `protobuf:"varint,7,opt,name=until,proto3" json:"until,omitempty"`
 	// "read" or "write". With it, empty verbs are none.
-	Register      string `protobuf:"bytes,8,opt,name=register,proto3" json:"register,omitempty"`
+	Register string `protobuf:"bytes,8,opt,name=register,proto3" json:"register,omitempty"`
+	// "read" or "write": access to the monitoring of the customers in dst.
+	Monitor       string `protobuf:"bytes,9,opt,name=monitor,proto3" json:"monitor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3594,6 +3638,13 @@ func (x *GrantRequest) GetUntil() int64 {
 func (x *GrantRequest) GetRegister() string {
 	if x != nil {
 		return x.Register
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetMonitor() string {
+	if x != nil {
+		return x.Monitor
 	}
 	return ""
 }
@@ -4767,7 +4818,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\achanged\x18\x06 \x03(\tR\achanged\"\x14\n" +
 	"\x12TechniciansRequest\"N\n" +
 	"\x13TechniciansResponse\x127\n" +
-	"\vtechnicians\x18\x01 \x03(\v2\x15.warren.v1.TechnicianR\vtechnicians\"\xbc\x01\n" +
+	"\vtechnicians\x18\x01 \x03(\v2\x15.warren.v1.TechnicianR\vtechnicians\"\xe5\x01\n" +
 	"\n" +
 	"Technician\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
@@ -4776,7 +4827,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\bR\arevoked\x12\x14\n" +
 	"\x05until\x18\x06 \x01(\x03R\x05until\x12.\n" +
-	"\bmandates\x18\a \x03(\v2\x12.warren.v1.MandateR\bmandates\"O\n" +
+	"\bmandates\x18\a \x03(\v2\x12.warren.v1.MandateR\bmandates\x12'\n" +
+	"\x0fservice_account\x18\b \x01(\bR\x0eserviceAccount\"O\n" +
 	"\aMandate\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
 	"\x04tags\x18\x02 \x03(\tR\x04tags\x12\x14\n" +
@@ -4792,7 +4844,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\amandate\x18\x01 \x01(\v2\x12.warren.v1.MandateR\amandate\x12\x14\n" +
 	"\x05opens\x18\x02 \x03(\tR\x05opens\x12\x1f\n" +
 	"\vneeds_grant\x18\x03 \x01(\bR\n" +
-	"needsGrant\"\xde\x02\n" +
+	"needsGrant\"\x87\x03\n" +
 	"\x13CreateInviteRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12!\n" +
 	"\fowner_device\x18\x02 \x01(\bR\vownerDevice\x12\x12\n" +
@@ -4808,7 +4860,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	" \x01(\bR\alasting\x12\x18\n" +
 	"\asupport\x18\v \x01(\tR\asupport\x12\x1a\n" +
 	"\bservices\x18\f \x03(\tR\bservices\x12\x17\n" +
-	"\adry_run\x18\r \x01(\bR\x06dryRun\"\xcd\x01\n" +
+	"\adry_run\x18\r \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fservice_account\x18\x0e \x01(\bR\x0eserviceAccount\"\xf6\x01\n" +
 	"\x14CreateInviteResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x18\n" +
@@ -4817,10 +4870,11 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06grants\x18\x05 \x03(\tR\x06grants\x12 \n" +
 	"\vunconfirmed\x18\n" +
 	" \x01(\bR\vunconfirmed\x12'\n" +
-	"\x0foutside_mandate\x18\v \x01(\bR\x0eoutsideMandate\"\x14\n" +
+	"\x0foutside_mandate\x18\v \x01(\bR\x0eoutsideMandate\x12'\n" +
+	"\x0fservice_account\x18\f \x01(\bR\x0eserviceAccount\"\x14\n" +
 	"\x12ListInvitesRequest\"F\n" +
 	"\x13ListInvitesResponse\x12/\n" +
-	"\ainvites\x18\x01 \x03(\v2\x15.warren.v1.InviteInfoR\ainvites\"\x86\x03\n" +
+	"\ainvites\x18\x01 \x03(\v2\x15.warren.v1.InviteInfoR\ainvites\"\xaf\x03\n" +
 	"\n" +
 	"InviteInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -4839,14 +4893,15 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x05admin\x18\r \x01(\bR\x05admin\x12\x18\n" +
 	"\alasting\x18\x0e \x01(\bR\alasting\x12\x18\n" +
 	"\asupport\x18\x0f \x01(\tR\asupport\x12\x1a\n" +
-	"\bservices\x18\x10 \x03(\tR\bservices\"%\n" +
+	"\bservices\x18\x10 \x03(\tR\bservices\x12'\n" +
+	"\x0fservice_account\x18\x11 \x01(\bR\x0eserviceAccount\"%\n" +
 	"\x13RevokeInviteRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"&\n" +
 	"\x14RevokeInviteResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x10\n" +
 	"\x0ePendingRequest\"D\n" +
 	"\x0fPendingResponse\x121\n" +
-	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xa5\x05\n" +
+	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xce\x05\n" +
 	"\fPendingClaim\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4873,7 +4928,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\vunconfirmed\x18\x16 \x01(\bR\vunconfirmed\x12\x1e\n" +
 	"\n" +
 	"approvable\x18\x17 \x01(\bR\n" +
-	"approvable\x1a8\n" +
+	"approvable\x12'\n" +
+	"\x0fservice_account\x18\x18 \x01(\bR\x0eserviceAccount\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4924,7 +4980,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"G\n" +
 	"\x13ApplyPolicyResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x14\n" +
-	"\x05notes\x18\x02 \x03(\tR\x05notes\"\xcb\x01\n" +
+	"\x05notes\x18\x02 \x03(\tR\x05notes\"\xe5\x01\n" +
 	"\fGrantRequest\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\tR\n" +
@@ -4935,7 +4991,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x12\n" +
 	"\x04from\x18\x06 \x01(\x03R\x04from\x12\x14\n" +
 	"\x05until\x18\a \x01(\x03R\x05until\x12\x1a\n" +
-	"\bregister\x18\b \x01(\tR\bregister\"i\n" +
+	"\bregister\x18\b \x01(\tR\bregister\x12\x18\n" +
+	"\amonitor\x18\t \x01(\tR\amonitor\"i\n" +
 	"\rGrantResponse\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +

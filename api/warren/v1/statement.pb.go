@@ -778,9 +778,11 @@ type TechnicianRecord struct {
 	// Unix seconds; 0 is without end.
 	NotAfter int64 `protobuf:"varint,6,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`
 	// The invite that led here: 8 bytes or none.
-	Invite        []byte `protobuf:"bytes,7,opt,name=invite,proto3" json:"invite,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Invite []byte `protobuf:"bytes,7,opt,name=invite,proto3" json:"invite,omitempty"`
+	// Software, which reads and proposes but never opens a session or signs a job. From format 18 on.
+	ServiceAccount bool `protobuf:"varint,8,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TechnicianRecord) Reset() {
@@ -860,6 +862,13 @@ func (x *TechnicianRecord) GetInvite() []byte {
 		return x.Invite
 	}
 	return nil
+}
+
+func (x *TechnicianRecord) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
+	}
+	return false
 }
 
 // MandateRecord makes a technician the manager of one customer. It replaces their earlier mandate
@@ -2610,9 +2619,11 @@ type Invite struct {
 	// format 9 on.
 	Lasting bool `protobuf:"varint,18,opt,name=lasting,proto3" json:"lasting,omitempty"`
 	// With SUPPORT_SERVICES, for its owner to read: "NAME:PORT" each. Only the policy grants them.
-	Services      []string `protobuf:"bytes,19,rep,name=services,proto3" json:"services,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Services []string `protobuf:"bytes,19,rep,name=services,proto3" json:"services,omitempty"`
+	// As in TechnicianRecord.
+	ServiceAccount bool `protobuf:"varint,20,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Invite) Reset() {
@@ -2776,6 +2787,13 @@ func (x *Invite) GetServices() []string {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *Invite) GetServiceAccount() bool {
+	if x != nil {
+		return x.ServiceAccount
+	}
+	return false
 }
 
 // Claim is a machine's answer to an invite (type "warren/claim/v1"), signed
@@ -3260,7 +3278,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"controller\x12\x16\n" +
 	"\x06device\x18\x03 \x01(\rR\x06device\x12\x18\n" +
 	"\agateway\x18\x04 \x01(\rR\agateway\x12\x16\n" +
-	"\x06policy\x18\x05 \x01(\rR\x06policy\"\xb6\x01\n" +
+	"\x06policy\x18\x05 \x01(\rR\x06policy\"\xdf\x01\n" +
 	"\x10TechnicianRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -3269,7 +3287,8 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\n" +
 	"not_before\x18\x05 \x01(\x03R\tnotBefore\x12\x1b\n" +
 	"\tnot_after\x18\x06 \x01(\x03R\bnotAfter\x12\x16\n" +
-	"\x06invite\x18\a \x01(\fR\x06invite\"\xf1\x01\n" +
+	"\x06invite\x18\a \x01(\fR\x06invite\x12'\n" +
+	"\x0fservice_account\x18\b \x01(\bR\x0eserviceAccount\"\xf1\x01\n" +
 	"\rMandateRecord\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\fR\n" +
@@ -3419,7 +3438,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x10\n" +
 	"\x03tls\x18\x02 \x03(\rR\x03tls\x12\x12\n" +
 	"\x04stun\x18\x03 \x03(\rR\x04stun\x12\x14\n" +
-	"\x05relay\x18\x04 \x01(\rR\x05relay\"\x83\x04\n" +
+	"\x05relay\x18\x04 \x01(\rR\x05relay\"\xac\x04\n" +
 	"\x06Invite\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x10\n" +
@@ -3441,7 +3460,8 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\ainviter\x18\x10 \x01(\tR\ainviter\x12,\n" +
 	"\asupport\x18\x11 \x01(\x0e2\x12.warren.v1.SupportR\asupport\x12\x18\n" +
 	"\alasting\x18\x12 \x01(\bR\alasting\x12\x1a\n" +
-	"\bservices\x18\x13 \x03(\tR\bservices\"\xd0\x02\n" +
+	"\bservices\x18\x13 \x03(\tR\bservices\x12'\n" +
+	"\x0fservice_account\x18\x14 \x01(\bR\x0eserviceAccount\"\xd0\x02\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06invite\x18\x02 \x01(\fR\x06invite\x12\x12\n" +

@@ -337,6 +337,15 @@ func (m *Mesh) Controller(log *trust.Log, machine int) *warrenv1.EntriesAppended
 	return m.Append(log, m.deviceRecord(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleController), &warrenv1.ControllerRecord{Key: node.Public()})
 }
 
+// ServiceAccount is Technician for a service account.
+func (m *Mesh) ServiceAccount(log *trust.Log, name string, machine int) *warrenv1.EntriesAppended {
+	m.TB.Helper()
+	node := m.Machine(machine)
+	id := node.ID()
+	return m.Append(log, m.deviceRecord(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleDevice),
+		&warrenv1.TechnicianRecord{Name: name, Key: publicKey(m.Key(name)), Node: id[:], NotBefore: Epoch.Unix(), ServiceAccount: true})
+}
+
 // Technician admits a machine, and a technician who works from it and is not an admin.
 // The technician's key is Key(name).
 func (m *Mesh) Technician(log *trust.Log, name string, machine int) *warrenv1.EntriesAppended {

@@ -993,7 +993,9 @@ type ReadDocumentsRequest struct {
 	// documents of the kind that are in force.
 	Name *string `protobuf:"bytes,2,opt,name=name,proto3,oneof" json:"name,omitempty"`
 	// With the sealed part of the receivers file, which only controllers can open.
-	Sealed        bool `protobuf:"varint,3,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Sealed bool `protobuf:"varint,3,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// Without a name: only those that were stored at most so long ago. 0 is all.
+	MaxAgeMs      int64 `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1047,6 +1049,13 @@ func (x *ReadDocumentsRequest) GetSealed() bool {
 		return x.Sealed
 	}
 	return false
+}
+
+func (x *ReadDocumentsRequest) GetMaxAgeMs() int64 {
+	if x != nil {
+		return x.MaxAgeMs
+	}
+	return 0
 }
 
 type ReadDocumentsResponse struct {
@@ -1282,11 +1291,13 @@ const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"\x14ListSilencesResponse\x129\n" +
 	"\bsilences\x18\x01 \x03(\v2\x1d.warren.fleet.v1.SilenceEntryR\bsilences\"#\n" +
 	"\x11EndSilenceRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"d\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\x82\x01\n" +
 	"\x14ReadDocumentsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\bR\x06sealedB\a\n" +
+	"\x06sealed\x18\x03 \x01(\bR\x06sealed\x12\x1c\n" +
+	"\n" +
+	"max_age_ms\x18\x04 \x01(\x03R\bmaxAgeMsB\a\n" +
 	"\x05_name\"\x82\x01\n" +
 	"\x15ReadDocumentsResponse\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1a\n" +

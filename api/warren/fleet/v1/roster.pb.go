@@ -1026,7 +1026,9 @@ type Reader struct {
 	AllRegisters bool     `protobuf:"varint,8,opt,name=all_registers,json=allRegisters,proto3" json:"all_registers,omitempty"`
 	Registers    []string `protobuf:"bytes,9,rep,name=registers,proto3" json:"registers,omitempty"`
 	// The codes of the customers that they manage.
-	Manages       []string `protobuf:"bytes,10,rep,name=manages,proto3" json:"manages,omitempty"`
+	Manages []string `protobuf:"bytes,10,rep,name=manages,proto3" json:"manages,omitempty"`
+	// Set if they read anything by a grant of "monitor", or are a service account.
+	Monitor       *MonitorRights `protobuf:"bytes,11,opt,name=monitor,proto3" json:"monitor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1131,6 +1133,145 @@ func (x *Reader) GetManages() []string {
 	return nil
 }
 
+func (x *Reader) GetMonitor() *MonitorRights {
+	if x != nil {
+		return x.Monitor
+	}
+	return nil
+}
+
+// MonitorRights says which of the things that a technician reads they may also change.
+type MonitorRights struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those of the reader's machines, or sources, that they read by a verb or as a manager.
+	Operated []string `protobuf:"bytes,1,rep,name=operated,proto3" json:"operated,omitempty"`
+	// The other fields are as in policy.MonitorRights, and unused in a reader of sources.
+	Read          *CustomerSet `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	Write         *CustomerSet `protobuf:"bytes,3,opt,name=write,proto3" json:"write,omitempty"`
+	Works         *CustomerSet `protobuf:"bytes,4,opt,name=works,proto3" json:"works,omitempty"`
+	Observer      bool         `protobuf:"varint,5,opt,name=observer,proto3" json:"observer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MonitorRights) Reset() {
+	*x = MonitorRights{}
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MonitorRights) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MonitorRights) ProtoMessage() {}
+
+func (x *MonitorRights) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MonitorRights.ProtoReflect.Descriptor instead.
+func (*MonitorRights) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *MonitorRights) GetOperated() []string {
+	if x != nil {
+		return x.Operated
+	}
+	return nil
+}
+
+func (x *MonitorRights) GetRead() *CustomerSet {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *MonitorRights) GetWrite() *CustomerSet {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
+func (x *MonitorRights) GetWorks() *CustomerSet {
+	if x != nil {
+		return x.Works
+	}
+	return nil
+}
+
+func (x *MonitorRights) GetObserver() bool {
+	if x != nil {
+		return x.Observer
+	}
+	return false
+}
+
+// CustomerSet has all customers, or those with these codes. "" is the provider.
+type CustomerSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	All           bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	Codes         []string               `protobuf:"bytes,2,rep,name=codes,proto3" json:"codes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CustomerSet) Reset() {
+	*x = CustomerSet{}
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CustomerSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CustomerSet) ProtoMessage() {}
+
+func (x *CustomerSet) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CustomerSet.ProtoReflect.Descriptor instead.
+func (*CustomerSet) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CustomerSet) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *CustomerSet) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 // Document is the version in force of something that a person signed.
 type Document struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1152,7 +1293,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1305,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1318,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{12}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Document) GetKind() string {
@@ -1315,7 +1456,7 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\x05added\x18\x06 \x01(\x03R\x05added\x12\x1b\n" +
 	"\tis_source\x18\a \x01(\bR\bisSource\x12\x1f\n" +
 	"\vmax_devices\x18\b \x01(\rR\n" +
-	"maxDevices\"\x8b\x02\n" +
+	"maxDevices\"\xc5\x02\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1327,7 +1468,17 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\rall_registers\x18\b \x01(\bR\fallRegisters\x12\x1c\n" +
 	"\tregisters\x18\t \x03(\tR\tregisters\x12\x18\n" +
 	"\amanages\x18\n" +
-	" \x03(\tR\amanages\"\xaa\x01\n" +
+	" \x03(\tR\amanages\x128\n" +
+	"\amonitor\x18\v \x01(\v2\x1e.warren.fleet.v1.MonitorRightsR\amonitor\"\xe1\x01\n" +
+	"\rMonitorRights\x12\x1a\n" +
+	"\boperated\x18\x01 \x03(\tR\boperated\x120\n" +
+	"\x04read\x18\x02 \x01(\v2\x1c.warren.fleet.v1.CustomerSetR\x04read\x122\n" +
+	"\x05write\x18\x03 \x01(\v2\x1c.warren.fleet.v1.CustomerSetR\x05write\x122\n" +
+	"\x05works\x18\x04 \x01(\v2\x1c.warren.fleet.v1.CustomerSetR\x05works\x12\x1a\n" +
+	"\bobserver\x18\x05 \x01(\bR\bobserver\"5\n" +
+	"\vCustomerSet\x12\x10\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
+	"\x05codes\x18\x02 \x03(\tR\x05codes\"\xaa\x01\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -1360,7 +1511,7 @@ func file_warren_fleet_v1_roster_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_warren_fleet_v1_roster_proto_goTypes = []any{
 	(Presence)(0),               // 0: warren.fleet.v1.Presence
 	(*Roster)(nil),              // 1: warren.fleet.v1.Roster
@@ -1375,43 +1526,49 @@ var file_warren_fleet_v1_roster_proto_goTypes = []any{
 	(*CustomerMove)(nil),        // 10: warren.fleet.v1.CustomerMove
 	(*PolledDevice)(nil),        // 11: warren.fleet.v1.PolledDevice
 	(*Reader)(nil),              // 12: warren.fleet.v1.Reader
-	(*Document)(nil),            // 13: warren.fleet.v1.Document
-	nil,                         // 14: warren.fleet.v1.RegisterDigest.ImpactsEntry
-	(*AffectedOperation)(nil),   // 15: warren.fleet.v1.AffectedOperation
-	(*AgentlessRecord)(nil),     // 16: warren.fleet.v1.AgentlessRecord
+	(*MonitorRights)(nil),       // 13: warren.fleet.v1.MonitorRights
+	(*CustomerSet)(nil),         // 14: warren.fleet.v1.CustomerSet
+	(*Document)(nil),            // 15: warren.fleet.v1.Document
+	nil,                         // 16: warren.fleet.v1.RegisterDigest.ImpactsEntry
+	(*AffectedOperation)(nil),   // 17: warren.fleet.v1.AffectedOperation
+	(*AgentlessRecord)(nil),     // 18: warren.fleet.v1.AgentlessRecord
 }
 var file_warren_fleet_v1_roster_proto_depIdxs = []int32{
 	9,  // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
 	12, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
-	13, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
+	15, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
 	1,  // 3: warren.fleet.v1.RosterChanges.roster:type_name -> warren.fleet.v1.Roster
 	9,  // 4: warren.fleet.v1.AgentlessDevices.devices:type_name -> warren.fleet.v1.Machine
 	12, // 5: warren.fleet.v1.AgentlessDevices.readers:type_name -> warren.fleet.v1.Reader
 	9,  // 6: warren.fleet.v1.AgentlessChanges.devices:type_name -> warren.fleet.v1.Machine
 	6,  // 7: warren.fleet.v1.RegisterDigest.deadlines:type_name -> warren.fleet.v1.Deadline
-	14, // 8: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
+	16, // 8: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
 	6,  // 9: warren.fleet.v1.RegisterDigest.outlook:type_name -> warren.fleet.v1.Deadline
-	15, // 10: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
+	17, // 10: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
 	0,  // 11: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
 	11, // 12: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
 	10, // 13: warren.fleet.v1.Machine.moves:type_name -> warren.fleet.v1.CustomerMove
-	16, // 14: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
-	7,  // 15: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
-	1,  // 16: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
-	2,  // 17: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
-	3,  // 18: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
-	4,  // 19: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
-	5,  // 20: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
-	8,  // 21: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 22: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 23: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 24: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 25: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
-	21, // [21:26] is the sub-list for method output_type
-	16, // [16:21] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	18, // 14: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
+	13, // 15: warren.fleet.v1.Reader.monitor:type_name -> warren.fleet.v1.MonitorRights
+	14, // 16: warren.fleet.v1.MonitorRights.read:type_name -> warren.fleet.v1.CustomerSet
+	14, // 17: warren.fleet.v1.MonitorRights.write:type_name -> warren.fleet.v1.CustomerSet
+	14, // 18: warren.fleet.v1.MonitorRights.works:type_name -> warren.fleet.v1.CustomerSet
+	7,  // 19: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
+	1,  // 20: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
+	2,  // 21: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
+	3,  // 22: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
+	4,  // 23: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
+	5,  // 24: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
+	8,  // 25: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 26: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 27: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 28: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 29: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
+	25, // [25:30] is the sub-list for method output_type
+	20, // [20:25] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_roster_proto_init() }
@@ -1427,7 +1584,7 @@ func file_warren_fleet_v1_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_roster_proto_rawDesc), len(file_warren_fleet_v1_roster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
