@@ -54,6 +54,8 @@ type Agentless struct {
 	hosts map[string]string
 	// readableSources maps a technician's name to the IDs of the sources that they may read.
 	readableSources map[string]map[string]bool
+	// operatedSources has those of them that a technician with "monitor" would read without it too.
+	operatedSources map[string]map[string]bool
 }
 
 // NewAgentless indexes m, which must not change afterwards.
@@ -65,6 +67,7 @@ func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
 	next := &Agentless{
 		wire: m, devices: make(map[string]*fleetv1.Machine, len(m.GetDevices())), readableSources: map[string]map[string]bool{},
 		sourceRows: map[string]*fleetv1.Machine{}, sets: map[string]*deviceSet{}, hosts: map[string]string{},
+		operatedSources: map[string]map[string]bool{},
 	}
 	for _, d := range m.GetDevices() {
 		next.devices[d.GetId()] = d
@@ -78,10 +81,8 @@ func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
 		next.hosts = a.hosts
 	}
 	for _, reader := range m.GetReaders() {
-		next.readableSources[reader.GetName()] = map[string]bool{}
-		for _, id := range reader.GetMachines() {
-			next.readableSources[reader.GetName()][id] = true
-		}
+		next.readableSources[reader.GetName()] = setOf(reader.GetMachines())
+		next.operatedSources[reader.GetName()] = setOf(reader.GetMonitor().GetOperated())
 	}
 	return next
 }
@@ -119,6 +120,7 @@ func (r *Roster) Devices() iter.Seq[*fleetv1.Machine] {
 func (r *Roster) withSources(s Scope) Scope {
 	if r.Agentless != nil {
 		s.sources = r.Agentless.readableSources[s.Name]
+		s.operatedSources = r.Agentless.operatedSources[s.Name]
 	}
 	return s
 }

@@ -17,6 +17,7 @@ const (
 	SearchAlerts   = "searches"
 	SupportAlerts  = "support"
 	AdvisoryAlerts = "advisories"
+	RequestAlerts  = "requests"
 )
 
 // The alerts of the groups SupportAlerts and AdvisoryAlerts.
@@ -25,6 +26,9 @@ const (
 	VulnerabilityExploited = "VulnerabilityExploited"
 	VulnerabilityFeedOld   = "VulnerabilityFeedOld"
 )
+
+// RequestWaiting is the alert of the group RequestAlerts.
+const RequestWaiting = "RequestWaiting"
 
 // JudgedAlert is an alert that holds, or that cannot be judged.
 type JudgedAlert struct {

@@ -84,6 +84,8 @@ func scopesOf(readers []*fleetv1.Reader) map[string]Scope {
 		s.everyRegister = reader.GetAllRegisters()
 		s.registers = reader.GetRegisters()
 		s.Manages = reader.GetManages()
+		s.monitor = reader.GetMonitor()
+		s.operated = setOf(s.monitor.GetOperated())
 		for _, id := range reader.GetMachines() {
 			s.machines[id] = true
 		}
@@ -172,6 +174,10 @@ type Scope struct {
 	customers     []string // sorted codes
 	everyRegister bool
 	registers     []string
+
+	// monitor is nil unless "monitor" applies to them. Only then are the two sets of IDs used.
+	monitor                   *fleetv1.MonitorRights
+	operated, operatedSources map[string]bool
 }
 
 // Confined tells that some customers have to be hidden. It is false until the mesh has customers.

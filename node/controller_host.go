@@ -158,9 +158,13 @@ func (h *controllerHost) overloadProblems() []problem.Problem {
 	}}
 }
 
+func (h *controllerHost) documentService() documents.Service {
+	return documents.Service{Keeper: h.documents, Roster: h.Roster, View: h.member.view}
+}
+
 // listRoutes returns the route of the document store, and the features' routes.
 func (h *controllerHost) listRoutes() []controller.Route {
-	path, store := rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(documents.Service{Keeper: h.documents, Roster: h.Roster}, controller.Options()...)
+	path, store := rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(h.documentService(), controller.Options()...)
 	routes := []controller.Route{{Path: path, Access: controller.People, Handler: store}}
 	for _, f := range h.member.cfg.Features {
 		if f.Controller != nil {

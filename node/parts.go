@@ -206,6 +206,8 @@ func (m *member) memberServer(r *replica) *http.Server {
 		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
 		Rates: api.NewRates(), Spread: m.gossip.Say, Followers: m.controller.followers, Heartbeats: m.controller.heartbeats,
 		Holds: r.catchUp.Hear, // learns how much of the log each member has, for use after a restore
+
+		Documents: m.controller.documentService(),
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}
 	return r.catchUp.Mount(api.ControllerServer(controllers, m.auditor.witnessService(api.Caller), m.controller))

@@ -187,12 +187,14 @@ func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who re
 		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin")
 	case (!opens || t.Ticket != nil) && !who.sees(t.GetOpening()):
 		return fault.New(fault.NotFound, "there is no ticket %q", e.GetTicket()).Try("warren tickets --all")
+	case opens && !who.writes(e), t.Ticket != nil && !who.writes(t.GetOpening()):
+		return fault.New(fault.Denied, "%s may read this customer's tickets, but not write them", who.Name).Try("ask an admin for --monitor write")
 	case opens && isUnderWay && !movesDeadline: // the alert has its ticket
 		return nil
 	case e.GetHeard() > t.GetCalls():
 		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", e.GetTicket()).Try("again in a moment")
-	case e.GetAssignee() != "" && (assignee.Name == "" || !assignee.sees(t.GetOpening())):
-		return fault.New(fault.NotFound, "there is no technician %.70q who may read this ticket", e.GetAssignee()).Try("warren technicians")
+	case e.GetAssignee() != "" && (assignee.Name == "" || !assignee.writes(t.GetOpening())):
+		return fault.New(fault.NotFound, "there is no technician %.70q who may work on this ticket", e.GetAssignee()).Try("warren technicians")
 	}
 	return k.store(store, r)
 }

@@ -65,7 +65,7 @@ func (k *keeper) readerOf(ctx context.Context) reader {
 	return reader{roster.Scope(rpc.RequestHeader(ctx)), roster}
 }
 
-// sees reports whether the reader may read and write the ticket with that opening. A ticket about a
+// sees reports whether the reader may read the ticket with that opening. A ticket about a
 // machine needs the right to read that machine. Once the machine has left, the customer decides.
 func (r reader) sees(opening *deskv1.TicketEvent) bool {
 	customer := opening.GetCustomer()
@@ -79,6 +79,16 @@ func (r reader) sees(opening *deskv1.TicketEvent) bool {
 		return r.Has(m.GetId())
 	}
 	return customer != "" || !r.Confined()
+}
+
+// writes reports whether the reader may write the ticket with that opening.
+func (r reader) writes(opening *deskv1.TicketEvent) bool {
+	customer := opening.GetCustomer()
+	works := r.WorksFor(customer)
+	if m := r.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
+		works = r.Operates(m.GetId())
+	}
+	return r.sees(opening) && (r.Admin || works || r.WritesMonitor(customer))
 }
 
 // queued is a ticket with what its place in the queue follows from.

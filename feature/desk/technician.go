@@ -12,6 +12,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/feature/desk/ticket"
 	"warren/mesh/identity"
+	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -89,9 +90,12 @@ func insertByTime(timeline []*deskv1.TicketEvent, e *deskv1.TicketEvent) []*desk
 // Write implements DeskService.
 func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv1.Ticket, error) {
 	d := s.desk
-	person, key, err := d.host.Caller.Person(ctx)
+	person, key, err := d.host.Caller.Signer(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if rights := d.host.Machine.View.MonitorRights(person); rights.Observer && rights.Write.None() {
+		return nil, caller.ReadOnly(person)
 	}
 	e := &deskv1.TicketEvent{Kind: req.GetKind(), Time: time.Now().UnixMilli(), Author: person.Name, Text: req.GetText()}
 	switch {
@@ -112,7 +116,7 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 	stored, err := d.controllers().Add(ctx, signed)
 	if err != nil && fault.KindOf(err) == fault.NotFound && e.GetAssignee() != "" { // a controller does not say who exists
 		if t, ok := d.host.Machine.Shown().TechnicianByName(e.GetAssignee()); ok && !t.Revoked {
-			return nil, fault.New(fault.NotFound, "%s may not read this ticket, so it cannot be assigned to them", t.Name).
+			return nil, fault.New(fault.NotFound, "%s may not work on this ticket, so it cannot be assigned to them", t.Name).
 				Try("a grant in the policy for its machine or customer, or another technician")
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/feature/jobs/direct"
+	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/patch"
 	"warren/mesh/identity"
@@ -38,6 +39,8 @@ type jobDraft struct {
 	jobs   *Jobs
 	author trust.Technician
 	key    ed25519.PrivateKey
+	// readable is set for a proposal, whose author need only be able to read the targets.
+	readable *fleet.Scope
 	// matches are all machines that the selector gives, in the order of the roll-out.
 	matches []jobTarget
 	preview *jobv1.PreviewResponse
@@ -58,12 +61,20 @@ func (js *Jobs) draftJob(ctx context.Context, spec *jobv1.Spec, direct bool) (*j
 }
 
 // draftFor is draftJob with another way to the targets.
-func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, selected func(context.Context, *jobv1.Spec) (jobSelection, error)) (*jobDraft, error) {
+func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, selected targetSelector) (*jobDraft, error) {
 	d := &jobDraft{jobs: js}
 	var err error
 	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
 		return nil, err
 	}
+	return js.completeDraft(ctx, d, spec, direct, selected)
+}
+
+// targetSelector returns what the selector of a spec stands for.
+type targetSelector func(context.Context, *jobv1.Spec) (jobSelection, error)
+
+// completeDraft fills in a draft that has its author.
+func (js *Jobs) completeDraft(ctx context.Context, d *jobDraft, spec *jobv1.Spec, direct bool, selected targetSelector) (_ *jobDraft, err error) {
 	if err := js.checkAction(spec.GetWork().GetAction()); err != nil {
 		return nil, err
 	}
@@ -209,6 +220,7 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	d.Polled = nil
 	d.preview = &jobv1.PreviewResponse{User: as}
 	for _, device := range polled {
+		device.Allowed = device.Allowed || d.readable != nil // it was found, so it may be read
 		t := d.polledTarget(device, now.Log, seen)
 		t.refusal = cmp.Or(t.refusal, riskyResize(d.Work.GetAction(), device))
 		d.matches = append(d.matches, t)
@@ -218,6 +230,9 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	}
 	for _, device := range devices {
 		t := jobTarget{Device: device, online: seen.Online(device), refusal: jobRefusal(rules, d.author.Name, device, as)}
+		if d.readable != nil {
+			t.refusal = proposalRefusal(*d.readable, device)
+		}
 		if d.Work.GetAction().GetName() == job.PowerOn {
 			t.refusal = fault.New(fault.Denied, onlyAgentless).Try("warren wake %s", t.Name)
 		} else if job.OnlyPolled(d.Work) {

@@ -81,7 +81,7 @@ func (js *Jobs) Feature() host.Feature {
 		Helper:   runHelper,
 		Download: js.openPublished,
 
-		Offboarding: host.Offboarding{Replaced: js.jobsOfReplaced},
+		Offboarding: host.Offboarding{Replaced: js.jobsOfReplaced, Stage: host.AfterPolicy, Left: js.listProposalsOf},
 	}
 }
 
@@ -125,6 +125,7 @@ func (js *Jobs) localRoutes(l host.Local) []host.Route {
 	return []host.Route{
 		host.Service(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(runService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(jobService{js}, l.Options())),
+		host.Service(rpc.Service(jobv1connect.RegisterProposalServiceHandler).Handler(proposalService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(packageService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterReleaseServiceHandler).Handler(releaseService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterScriptServiceHandler).Handler(scriptService{js, l.Joined}, starters)),

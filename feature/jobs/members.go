@@ -10,13 +10,13 @@ import (
 	"warren/fleet/job"
 )
 
-// membersOf are the technicians in force at now, and the machines that can run
-// jobs. Those are listed only once they are iterated: a machine that checks a job for
+// membersOf are the people in force at now, which leaves out service accounts, and the machines that
+// can run jobs. Those are listed only once they are iterated: a machine that checks a job for
 // itself does not need them.
 func membersOf(log *trust.Log, now time.Time) job.Members {
 	members := job.Members{Mesh: log.Mesh()}
 	for _, t := range log.Technicians() {
-		if policy.Admits(log, t, now) {
+		if policy.Admits(log, t, now) && !t.ServiceAccount {
 			members.Technicians = append(members.Technicians, job.Technician{Key: t.Key, Name: t.Name, Node: t.Node, Admin: t.Admin})
 		}
 	}

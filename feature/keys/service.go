@@ -126,6 +126,8 @@ func (k *keys) set(ctx context.Context, req *warrenv1.KeyRequest) error {
 	switch next := req.GetNext(); {
 	case err != nil:
 		return err
+	case t.ServiceAccount:
+		return fault.New(fault.Denied, "%s is a service account, and nobody would be there to unlock its key", t.Name).Try("protect the state folder instead")
 	case next == "" && kept.Sealed == nil:
 		return noPassphrase(t.Name)
 	case next != "" && utf8.RuneCountInString(next) < minPassphrase:

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"warren/consensus/document"
 	"warren/feature/monitoring/program"
 	"warren/fleet"
 	"warren/fleet/support"
+	"warren/mesh/identity"
 )
 
 // judges returns what works out the alerts that need more than time series.
@@ -17,6 +19,7 @@ func (m *monitor) judges() []program.Judge {
 		{Group: fleet.SearchAlerts, List: m.listSearchAlerts},
 		{Group: fleet.SupportAlerts, List: m.listSupportAlerts},
 		{Group: fleet.AdvisoryAlerts, List: m.listAdvisoryAlerts},
+		{Group: fleet.RequestAlerts, List: m.listRequestAlerts},
 	}
 }
 
@@ -46,6 +49,28 @@ func (m *monitor) listSupportAlerts(_ context.Context, now time.Time, held []fle
 			Rule: fleet.SupportEnded, Node: machine.GetId(), Thing: release.Name, Severity: "warning",
 			Summary: fmt.Sprintf("%s on %s has had no regular security updates since %s", release.Name, machine.GetName(), release.End.Format(time.DateOnly)),
 			Action:  "Upgrade the system, or replace the machine. If a contract extends its support, switch this alert off for it.",
+		})
+	}
+	return alerts, nil
+}
+
+// listRequestAlerts raises an alert for each proposed job that waits. It is about the job's first target, so
+// that the customer's routes apply. Everybody who reads that device sees it, so it says nothing of the job.
+func (m *monitor) listRequestAlerts(_ context.Context, now time.Time, _ []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+	for request := range m.controller.Documents().OpenRequests(now) {
+		proposed, err := document.ReadRequest(request.Body)
+		if author, _ := m.machine.Trust().Technician(request.Signer()); err != nil || author.Revoked {
+			continue
+		}
+
+		target := m.controller.Roster().Machine(proposed.GetTargets()[0].GetId())
+		if target == nil || identity.CustomerCode(target.GetCustomer()) != request.Customer { // it cannot be approved
+			continue
+		}
+		alerts = append(alerts, fleet.JudgedAlert{
+			Rule: fleet.RequestWaiting, Node: target.GetId(), Thing: request.Name, Severity: "info",
+			Summary: fmt.Sprintf("A job that %s has proposed for %s waits for a decision", request.Author, target.GetName()),
+			Action:  "Read it, and sign or reject it: warren approve --request " + request.Name,
 		})
 	}
 	return alerts, nil

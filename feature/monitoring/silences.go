@@ -19,8 +19,10 @@ import (
 	"warren/fleet/recurring"
 	"warren/fleet/search"
 	"warren/mesh/identity"
+	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/controller"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -85,7 +87,31 @@ func (s silenceService) silencer(ctx context.Context, durationMs int64, reason s
 	case !identity.ValidText(reason, maxSilenceReason):
 		return trust.Technician{}, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one")
 	}
-	return s.monitor.caller.Who(ctx)
+	author, err := s.monitor.caller.Who(ctx)
+	if err != nil {
+		return author, err
+	}
+	return author, documents.CheckMayWrite(s.monitor.machine.View, author, fleet.SilenceDocument, "")
+}
+
+// checkHolds refuses a silence or an acknowledgement that controllers would ignore, because its author
+// only monitors what the alert is about.
+func (m *monitor) checkHolds(ctx context.Context, author trust.Technician, silence *fleetv1.Silence, now time.Time) error {
+	rights := m.machine.View.MonitorRights(author)
+	if !rights.Applies() {
+		return nil
+	}
+
+	draft := keptSilence{silence, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
+	roster := controller.Scopes(m.machine.View.Now(), now).With(m.agentless(ctx, draft).Agentless)
+	effective, holds := draft.inEffect(roster)
+	switch {
+	case holds && len(effective.GetMachines()) == len(silence.GetMachines()):
+		return nil
+	case !rights.Write.None() && !fleet.MonitorWriteAllows(silence, now.UnixMilli()):
+		return fault.New(fault.Denied, "%s can silence this alert for at most a day", author.Name).Try("a shorter time")
+	}
+	return caller.ReadOnly(author)
 }
 
 // Acknowledge implements SilenceService.
@@ -130,6 +156,9 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 	for _, machine := range alert.GetMachines()[:min(len(alert.GetMachines()), maxSilenced)] {
 		silence.Machines = append(silence.Machines, machine.GetNode())
 	}
+	if err := m.checkHolds(ctx, author, silence, now); err != nil {
+		return nil, err
+	}
 	id := newSilenceID()
 	for _, old := range existing {
 		if old.GetKind() == kind && old.GetAlert() == alert.GetId() && old.document.GetAuthor() == author.Name {
@@ -168,6 +197,9 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	author, err := s.silencer(ctx, req.GetDurationMs(), req.GetReason())
 	if err != nil {
 		return nil, err
+	}
+	if m.machine.View.MonitorRights(author).Observer {
+		return nil, caller.ReadOnly(author)
 	}
 	window := &fleetv1.Silence{Kind: fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE, Start: req.GetStart(), Reason: req.GetReason()}
 	if err := m.cover(ctx, author, window, req.GetSelector()); err != nil {
@@ -227,7 +259,17 @@ func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fl
 		readable[place.GetDevice()] = slices.ContainsFunc(place.GetVerbs(), func(verb string) bool { return verb != "ping" })
 	}
 	f := m.devices.Finder(ctx)
-	all, _ := f.WithAgentless(ctx, f.All(ctx)) // without a controller the window cannot be stored either
+	all, _ := f.WithAgentless(ctx, f.All(ctx))          // without a controller the window cannot be stored either
+	operatesPolled := func(string) bool { return true } // a person finds only those that they may read
+	if m.machine.View.MonitorRights(author).Applies() {
+		operatesPolled = controller.Scopes(m.machine.View.Now(), time.Now()).With(m.agentless(ctx).Agentless).ScopeOf(author.Name).Operates
+	}
+	isOutOfReach := func(d search.Device) bool {
+		if d.Agentless() {
+			return !operatesPolled(d.Record.GetId())
+		}
+		return !readable[d.Record.GetId()]
+	}
 	for _, word := range selector {
 		devices, err := covered(ctx, f, word, all)
 		if err != nil {
@@ -236,7 +278,7 @@ func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fl
 		if len(devices) == 0 {
 			return fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
 		}
-		if devices = slices.DeleteFunc(devices, func(d search.Device) bool { return !d.Agentless() && !readable[d.Record.GetId()] }); len(devices) == 0 {
+		if devices = slices.DeleteFunc(devices, isOutOfReach); len(devices) == 0 {
 			return fault.New(fault.Denied, "the policy grants you no access to %.80q", word).Try("ask an admin")
 		}
 		for _, d := range devices {
@@ -310,6 +352,9 @@ func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fle
 // End implements SilenceService. It also ends an entry that has no effect at present,
 // since that would come back with its author's access.
 func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest) (*fleetv1.SilenceEntry, error) {
+	if _, err := s.silencer(ctx, 0, ""); err != nil {
+		return nil, err
+	}
 	all, err := s.monitor.listSilences(ctx, func(k keptSilence, _ *fleet.Roster) (keptSilence, bool) { return k, true })
 	if err != nil {
 		return nil, err

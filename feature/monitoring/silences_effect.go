@@ -13,6 +13,7 @@ import (
 	"warren/consensus/policy"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/mesh/identity"
 	"warren/node/directory"
 )
 
@@ -48,24 +49,30 @@ func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet
 	for _, one := range silences {
 		ids = append(ids, one.GetMachines()...)
 	}
-	listed, _ := f.Records(ctx, ids) // they only give names
+	listed, _ := f.Records(ctx, ids) // they only give names and customers
 	v := m.machine.View.Now()
 	table := &fleetv1.AgentlessDevices{}
 	for _, r := range listed {
-		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName()})
+		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName(), Customer: r.GetCustomer()})
 	}
 	for _, d := range found {
 		r := d.Record
 		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName(), Tags: r.GetTags(), Site: r.GetSite(), Customer: r.GetCustomer()})
 	}
 	for _, t := range v.Log.Technicians() {
-		reader := &fleetv1.Reader{Name: t.Name}
+		reader := &fleetv1.Reader{Name: t.Name, Monitor: &fleetv1.MonitorRights{}}
+		monitored := v.Policy.Monitored(v.Log, t, time.Now())
 		for _, d := range found {
 			verbs := v.Policy.OnSource(v.Log, t, &agentlessv1.Source{
 				Name: d.Record.GetAgentless().GetSource(), Tags: d.Record.GetTags(), Site: d.Record.GetSite(), Customer: d.Record.GetCustomer(),
 			}, time.Now())
-			if slices.ContainsFunc(verbs, func(verb policy.Verb) bool { return verb != policy.Ping }) {
-				reader.Machines = append(reader.Machines, fleet.SourceOf(d.Record.GetId()))
+			source := fleet.SourceOf(d.Record.GetId())
+			operates := t.Manages(d.Record.GetCustomer()) || slices.ContainsFunc(verbs, func(verb policy.Verb) bool { return verb != policy.Ping })
+			if operates {
+				reader.Monitor.Operated = append(reader.Monitor.Operated, source)
+			}
+			if operates || monitored.Has(identity.CustomerCode(d.Record.GetCustomer())) {
+				reader.Machines = append(reader.Machines, source)
 			}
 		}
 		table.Readers = append(table.Readers, reader)
@@ -74,28 +81,31 @@ func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet
 }
 
 // inEffect cuts a silence down to what it covers, and reports whether anything is left.
-// Controllers let it count only for machines that its author may read now.
+// Controllers let it count only for machines that its author may silence now.
 func (k keptSilence) inEffect(roster *fleet.Roster) (keptSilence, bool) {
 	scope := roster.ScopeOf(k.document.GetAuthor())
 	if k.Register != nil {
-		return k, scope.HasRegister(k.GetRegister())
+		return k, scope.MaySilenceRow(k.GetRegister(), k.Silence, k.document.GetTime())
 	}
 	hasAgentless := slices.ContainsFunc(k.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
-	seesEverything := scope.All && (scope.Admin || !hasAgentless)
+	seesEverything := scope.All && !scope.Monitors() && (scope.Admin || !hasAgentless)
 	if seesEverything || scope.Name == "" {
 		return k, scope.All
 	}
 	devices := slices.Collect(roster.Devices())
+	holdsFor := func(id string) bool {
+		return scope.MaySilence(id, roster.Machine(id).GetCustomer(), k.Silence, k.document.GetTime())
+	}
 	// lost holds for a tag, site or customer that has machines, none of them readable.
 	// One that has none yet covers those that join it.
 	lost := func(has func(m *fleetv1.Machine, word string) bool) func(string) bool {
 		return func(word string) bool {
 			return slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) }) &&
-				!slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) && scope.Has(m.GetId()) })
+				!slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) && holdsFor(m.GetId()) })
 		}
 	}
 	s := proto.CloneOf(k.Silence)
-	s.Machines = slices.DeleteFunc(s.Machines, func(id string) bool { return !scope.Has(id) })
+	s.Machines = slices.DeleteFunc(s.Machines, func(id string) bool { return !holdsFor(id) })
 	s.Tags = slices.DeleteFunc(s.Tags, lost(func(m *fleetv1.Machine, tag string) bool { return slices.Contains(m.GetTags(), tag) }))
 	s.Sites = slices.DeleteFunc(s.Sites, lost(func(m *fleetv1.Machine, site string) bool { return m.GetSite() == site }))
 	s.Customers = slices.DeleteFunc(s.Customers, lost(func(m *fleetv1.Machine, customer string) bool { return m.GetCustomer() == customer }))

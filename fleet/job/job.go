@@ -35,13 +35,14 @@ var ErrInvalid = errors.New("invalid job")
 // ID names a job through all its versions.
 type ID [16]byte
 
-const nonceSize = 16
+// NonceSize is the length of a manifest's nonce, in bytes.
+const NonceSize = 16
 
 // SetAuthor sets a manifest's author, adds a nonce if there is none, and derives the job's ID
 // from both.
 func SetAuthor(m *jobv1.Manifest, author ed25519.PublicKey) {
 	if len(m.GetNonce()) == 0 {
-		m.Nonce = make([]byte, nonceSize)
+		m.Nonce = make([]byte, NonceSize)
 		rand.Read(m.Nonce) // never fails, see crypto/rand
 	}
 	m.Author = author

@@ -83,7 +83,7 @@ func (h Header) SelfTimed() bool {
 
 func checkManifest(m *jobv1.Manifest) error {
 	isListed := m.GetTargetCount() > 0
-	hasMeshAndNonce := len(m.GetMesh()) == len(identity.MeshID{}) && len(m.GetNonce()) == nonceSize
+	hasMeshAndNonce := len(m.GetMesh()) == len(identity.MeshID{}) && len(m.GetNonce()) == NonceSize
 	lacksRoot := isListed && len(m.GetTargetsRoot()) != sha256.Size
 
 	switch {

@@ -34,13 +34,21 @@ type Passwords struct {
 	Pollers []ed25519.PublicKey
 }
 
+// AreIn reports whether an action, which may be nil, sets any of the passwords.
+func (p Passwords) AreIn(a *jobv1.Action) bool { return slices.ContainsFunc(a.GetArgs(), p.isSetBy) }
+
+func (p Passwords) isSetBy(arg string) bool {
+	key, value, _ := strings.Cut(arg, "=")
+	return value != "" && slices.Contains(p.Keys, strings.ToLower(key))
+}
+
 // sealIntoOptions removes the passwords from the action's arguments, and stores them in its
 // options, sealed once for each poller.
 func (p Passwords) sealIntoOptions(a *jobv1.Action, purpose string) error {
 	passwords := map[string]string{}
 	for i, arg := range a.GetArgs() {
-		key, value, _ := strings.Cut(arg, "=")
-		if value != "" && slices.Contains(p.Keys, strings.ToLower(key)) {
+		if p.isSetBy(arg) {
+			key, value, _ := strings.Cut(arg, "=")
 			passwords[key] = value
 			a.Args[i] = key + "=" + hiddenPassword
 		}

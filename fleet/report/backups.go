@@ -24,7 +24,7 @@ func BackupRules() []string {
 
 // JudgedRules lists the names of all judged alerts but those of saved searches.
 func JudgedRules() []string {
-	return append(BackupRules(), fleet.SupportEnded, fleet.VulnerabilityExploited, fleet.VulnerabilityFeedOld)
+	return append(BackupRules(), fleet.SupportEnded, fleet.VulnerabilityExploited, fleet.VulnerabilityFeedOld, fleet.RequestWaiting)
 }
 
 // UnverifiedFor gives a store the time to verify a first backup that has come late.

@@ -168,6 +168,7 @@ var ruleTitles = [...][3]string{
 	{fleet.SupportEnded, "System without security updates", "System ohne Sicherheitsupdates"},
 	{fleet.VulnerabilityExploited, "Vulnerability that attackers exploit", "Von Angreifern ausgenutzte Schwachstelle"},
 	{fleet.VulnerabilityFeedOld, "Security advisories out of date", "Sicherheitshinweise veraltet"},
+	{fleet.RequestWaiting, "Proposed job waiting", "Vorgeschlagener Job wartet"},
 	{"UnusualLoad", "Unusual load", "Ungewöhnliche Last"},
 	{"UnusualTraffic", "Unusual network traffic", "Ungewöhnlicher Netzwerkverkehr"},
 	{"UnusualLogins", "Unusually many logins", "Ungewöhnlich viele Anmeldungen"},

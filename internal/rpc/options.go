@@ -5,8 +5,10 @@ import (
 	"context"
 	"slices"
 
+	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connectgzip"
 	"connectrpc.com/connect/v2/connecthttp"
+	"connectrpc.com/connect/v2/connectproto"
 )
 
 // Option sets up a client or a handler. Of two limits, the later one counts.
@@ -43,6 +45,19 @@ func CompressFrom(bytes int) Option { return httpOption(connecthttp.WithCompress
 
 // Uncompressed neither sends nor accepts compressed messages.
 func Uncompressed() Option { return httpOption(connecthttp.WithCompressors()) }
+
+// StrictJSON refuses a key that the schema lacks, in the JSON of the procedures for which applies returns true.
+// Without it such a key is dropped, as an unknown field of a binary message always is.
+func StrictJSON(applies func(procedure string) bool) Option {
+	return httpOption(connecthttp.WithConditionalOptions(func(spec connect.Spec) []connecthttp.Option {
+		if !applies(spec.Procedure) {
+			return nil
+		}
+		strict := connectproto.NewJSONCodec()
+		strict.UnmarshalOptions.DiscardUnknown = false
+		return []connecthttp.Option{connecthttp.WithCodecs(connectproto.NewBinaryCodec(), strict)}
+	}))
+}
 
 func httpOption(option connecthttp.Option) Option {
 	return func(s *settings) { s.http = append(s.http, option) }

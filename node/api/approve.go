@@ -137,6 +137,12 @@ func (a approver) approveBatch(ctx context.Context, batch []pendingClaim, out *w
 // approveAtomically admits new machines or confirms members in one command, so all succeed or none.
 // batch must not mix the two kinds.
 func (a approver) approveAtomically(ctx context.Context, batch ...pendingClaim) (out []*warrenv1.ApproveResponse, _ error) {
+	if slices.ContainsFunc(batch, func(p pendingClaim) bool { return p.invite.ServiceAccount }) {
+		if err := a.gateServiceAccounts(ctx); err != nil { // an older machine may have joined since the invite
+			return nil, err
+		}
+	}
+
 	commit := a.admitNewcomers
 	if batch[0].unconfirmed {
 		commit = a.confirmMembers

@@ -17,6 +17,7 @@ import (
 	"warren/mesh/gossip"
 	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/followers"
 	"warren/node/host"
@@ -71,6 +72,8 @@ type ControllerService struct {
 	Heartbeats *heartbeat.Register // tracks who is online
 	// Holds is called with each follower's position in the trust log. It may be nil.
 	Holds func(identity.NodeID, *warrenv1.NewerRequest)
+	// Documents knows who may decide a proposed job.
+	Documents documents.Service
 }
 
 // authenticateMember returns the caller, with an error unless it is a current member.
@@ -306,7 +309,7 @@ func (s *ControllerService) checkMayPropose(peer peertls.Peer, c command.Command
 	t, ok := log.TechnicianOfNode(peer.ID)
 	hasTechnician := ok && !t.Revoked
 	if hasTechnician || log.IsController(peer.ID) {
-		return cmp.Or(s.mayWriteRows(c), checkNamesStillFree(log, c))
+		return cmp.Or(s.mayWriteRows(c), s.checkNotReadOnly(c), checkNamesStillFree(log, c))
 	}
 
 	if signedByRecoveryKey(log, c) {

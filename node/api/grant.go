@@ -16,7 +16,8 @@ import (
 
 // Grant adds one grant for a technician to the access policy, unless the policy has it already. A
 // grant allows verbs, such as "shell", on the machines that its destinations select. It can also
-// give access to the register, the inventory of a firm's components. It implements PolicyService.
+// give access to the register, the inventory of a firm's components, and to the monitoring.
+// It implements PolicyService.
 func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*warrenv1.GrantResponse, error) {
 	m := memberOf(ctx)
 	current := m.currentPolicy(ctx)
@@ -42,13 +43,18 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 		}
 		return values
 	}
-	// A grant that is only for the register gets no default verbs.
+	// A grant that is only for the register or the monitoring gets no default verbs.
 	verbs := req.GetVerbs()
-	if req.GetRegister() == "" || len(req.GetUsers()) > 0 {
+	if req.GetRegister()+req.GetMonitor() == "" || len(req.GetUsers()) > 0 {
 		verbs = orDefault(verbs, defaultVerbs()...)
 	}
 
-	out := &warrenv1.GrantResponse{Notes: notes, Text: period.NewGrant([]string{req.GetTechnician()}, orDefault(dst, "*"), verbs, req.GetUsers(), req.GetRegister())}
+	if t, _ := current.log.TechnicianByName(req.GetTechnician()); t.ServiceAccount && len(verbs) > 0 {
+		return nil, fault.New(fault.Invalid, "%s is a service account, which can have no verb", t.Name).Try("--monitor read, --monitor write or --register read")
+	}
+
+	out := &warrenv1.GrantResponse{Notes: notes}
+	out.Text = period.NewMonitorGrant([]string{req.GetTechnician()}, orDefault(dst, "*"), verbs, req.GetUsers(), req.GetRegister(), req.GetMonitor())
 	revision := current.revision
 	alreadyGranted := slices.Contains(policy.GrantTexts(current.text), out.GetText())
 	out.Held = alreadyGranted
@@ -104,12 +110,12 @@ func (m *Member) resolveDestinations(ctx context.Context, current shownPolicy, s
 func defaultVerbs() []string { return []string{"shell", "view", "control", "ping"} }
 
 // suggestGrant returns a grant to suggest for a new technician. It returns nil if the policy
-// already gives them access, and for a customer's own technician, to whom the grant would open all
-// other customers.
+// already gives them access, for a service account, and for a customer's own technician, to whom the
+// grant would open all other customers.
 func (m *Member) suggestGrant(t trust.Technician) *warrenv1.GrantRequest {
 	p := m.View.Now().Policy
 	machine, _ := m.visibleLog().Device(t.Node)
-	if p == nil || p.Gives(m.visibleLog(), t, time.Now()) {
+	if p == nil || t.ServiceAccount || p.Gives(m.visibleLog(), t, time.Now()) {
 		return nil
 	}
 	if separatesCustomers := p.HasBoundaries(); separatesCustomers && machine.Customer != "" {

@@ -44,6 +44,9 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if req.Site, req.Customer, err = m.Records.Place(ctx, req.GetSite(), req.GetCustomer()); err != nil {
 		return nil, err
 	}
+	if err := checkMayInvite(m.View, inviter, req.GetCustomer()); err != nil {
+		return nil, err
+	}
 	// Refuse a second spelling of an existing site. No record changes, so before equals after.
 	if err := records.CheckSpelling(m.visibleLog(), m.visibleLog(), req.GetSite()); err != nil {
 		return nil, err
@@ -66,7 +69,7 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 		return nil, err
 	}
 
-	out := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants}
+	out := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants, ServiceAccount: inv.GetServiceAccount()}
 	link := invite.Link{Mesh: m.visibleLog().Mesh(), Controllers: endpoints}
 	out.OutsideMandate = outsideMandates(inviter, inv) // warns a manager who could not approve the machines
 
@@ -74,6 +77,11 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if !inv.GetLasting() && req.GetExpires() > int64(invite.MaxLifetime/time.Second) {
 		out.Unconfirmed = true // its machines are restricted until somebody confirms them
 		if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a link without approval can last over seven days"); err != nil {
+			return nil, err
+		}
+	}
+	if inv.GetServiceAccount() {
+		if err := m.gateServiceAccounts(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -122,6 +130,11 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	return out, nil
 }
 
+// gateServiceAccounts fails while a member could not read a log that has a service account.
+func (m *Member) gateServiceAccounts(ctx context.Context) error {
+	return m.Records.GateFormat(ctx, command.AutomationSince, "a service account can join")
+}
+
 // draftInvite builds the invite that req asks for, without its ID, its key and its services.
 func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequest, t trust.Technician) (*warrenv1.Invite, error) {
 	level, err := supportOf(req)
@@ -137,6 +150,7 @@ func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequ
 		Mesh: mesh[:], Role: req.GetRole(), Tags: req.GetTags(), Site: req.GetSite(), Customer: req.GetCustomer(), Admin: req.GetAdmin(),
 		Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Support: level, Approval: !req.GetNoApproval(),
 		Lasting: req.GetLasting(), NotBefore: now.Unix(), Head: head[:], HeadSequence: log.Len() - 1, Inviter: t.Name,
+		ServiceAccount: req.GetServiceAccount(),
 	}
 	if req.GetOwnerDevice() {
 		inv.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
@@ -167,6 +181,8 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 	switch {
 	case req.GetAdmin() && req.GetRole() != invite.RoleTechnician:
 		return fault.New(fault.Invalid, "only a technician can be an admin").Try("--role technician --admin")
+	case req.GetServiceAccount() && (req.GetAdmin() || req.GetRole() != invite.RoleTechnician):
+		return fault.New(fault.Invalid, "a service account is a technician, and never an admin").Try("--role technician --service-account")
 	case req.GetNoApproval() && !isManagedDevice:
 		return fault.New(fault.Invalid, "only devices can join without approval").Try("again without --no-approval")
 	case req.GetOwnerDevice() && req.GetRole() != invite.RoleDevice:
@@ -312,7 +328,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *war
 		Id: hex.EncodeToString(inv.ID[:]), Role: inv.Role, Inviter: inv.Inviter, Tags: inv.Tags, Site: inv.Site,
 		Customer: inv.Customer, Ownership: "managed", Uses: uint32(inv.Uses), Used: used,
 		Expires: directory.UnixOrZero(inv.NotAfter), State: "open", Approval: inv.Approval, Admin: inv.Admin,
-		Lasting: inv.Lasting, Support: invite.SupportWord(inv.Support), Services: inv.Services,
+		Lasting: inv.Lasting, Support: invite.SupportWord(inv.Support), Services: inv.Services, ServiceAccount: inv.ServiceAccount,
 	}
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership = "byod"

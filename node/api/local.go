@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -30,7 +31,19 @@ const maxLocalMessage = 4 << 20
 // optionsWithoutMesh returns the options for a local service that also works before the machine is
 // a member. Responses to local programs are not compressed.
 func (l *Local) optionsWithoutMesh() rpc.Option {
-	return rpc.Options(fault.Conversion(), rpc.InterceptHandlers(l.Errors.interceptErrors), rpc.ReadLimit(maxLocalMessage), rpc.Uncompressed())
+	return rpc.Options(
+		fault.Conversion(), rpc.InterceptHandlers(l.Errors.interceptErrors), rpc.ReadLimit(maxLocalMessage), rpc.Uncompressed(), rpc.StrictJSON(mayChange),
+	)
+}
+
+// mayChange reports whether a procedure may change something, going by its name. A misspelt key of such a call
+// is refused, since without "schedule" a job would run at once. Calls that only read have always ignored one.
+func mayChange(procedure string) bool {
+	const reading = "Browse Calendar Compare Contracts Count Describe Device Devices Events Explain Export Fields History Kinds " +
+		"Log Map Matrix Mine Names Peers Pending PlanFix Posture Preview Profiles Query Render Rights SavedSearches Savings Search " +
+		"Settings Status Stock Tables Technicians Vulnerabilities WhatIf"
+	method := path.Base(procedure)
+	return !strings.HasPrefix(method, "List") && !strings.HasPrefix(method, "Get") && !slices.Contains(strings.Fields(reading), method)
 }
 
 // memberOptions returns the options for a local service whose procedures fail until the machine is

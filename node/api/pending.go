@@ -138,7 +138,7 @@ func (m *Member) describePending(log *trust.Log, p pendingClaim, technician trus
 		Facts: maps.Clone(p.claim.Facts), Invite: hexKey(p.invite.ID[:]), Time: p.time.UnixMilli(),
 		Tags: p.invite.Tags, Site: p.invite.Site, Customer: p.invite.Customer, Ownership: "managed",
 		Inviter: p.invite.Inviter, Shown: p.digest, Support: invite.SupportWord(p.invite.Support), Services: p.invite.Services,
-		Unconfirmed: p.unconfirmed, Approvable: true,
+		Unconfirmed: p.unconfirmed, Approvable: true, ServiceAccount: p.invite.ServiceAccount,
 	}
 	if p.invite.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership = "byod"

@@ -19,7 +19,7 @@ func (s nodeService) Technicians(ctx context.Context, _ *warrenv1.TechniciansReq
 		}
 		out.Technicians = append(out.Technicians, &warrenv1.Technician{
 			Name: t.Name, Key: hexKey(t.Key), Admin: t.Admin, Node: node, Revoked: t.Revoked, Until: directory.UnixOrZero(t.NotAfter),
-			Mandates: mandatesOf(t),
+			Mandates: mandatesOf(t), ServiceAccount: t.ServiceAccount,
 		})
 	}
 	return out, nil

@@ -76,7 +76,8 @@ func Peer(ctx context.Context) (peertls.Peer, error) {
 // whether it has to sign something:
 //
 //	required role      technician only   with the signing key
-//	any technician     Who               Person
+//	any technician     Who               Signer
+//	a person           -                 Person
 //	manager or admin   WhoManager        Manager
 //	admin              WhoAdmin          Admin
 //
@@ -144,10 +145,29 @@ func (k Keys) WhoAdmin(ctx context.Context) (trust.Technician, error) {
 	return t, err
 }
 
-// Person returns the caller's technician with their signing key. If the key is locked, the CLI and
-// the console ask for the passphrase and repeat their call, so a handler must call Person before it
-// changes anything.
+// Person is Signer for what a service account may never sign.
 func (k Keys) Person(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
+	t, key, err := k.Signer(ctx)
+	if t.ServiceAccount {
+		return t, nil, ReadOnly(t)
+	}
+	return t, key, err
+}
+
+// ReadOnly returns the refusal for a technician who may watch what they have tried to change.
+func ReadOnly(t trust.Technician) error {
+	if t.ServiceAccount {
+		return fault.New(fault.Denied, "%s is a service account, and may not do this", t.Name).Because("read-only").
+			Try("ask a person; a job can be proposed with --propose")
+	}
+	return fault.New(fault.Denied, "%s may monitor this, but not change it", t.Name).Because("read-only").
+		Try("ask an admin for more access; a job can be proposed with --propose")
+}
+
+// Signer returns the caller's technician with their signing key. If the key is locked, the CLI and
+// the console ask for the passphrase and repeat their call, so a handler must ask for the key before it
+// changes anything.
+func (k Keys) Signer(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
 	t, stored, err := k.Kept(ctx)
 	if err != nil {
 		return t, nil, err

@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/api/warren/automation/v1/automationv1connect"
 	"warren/api/warren/browser/v1/browserv1connect"
 	"warren/api/warren/continuity/v1/continuityv1connect"
 	"warren/api/warren/crisis/v1/crisisv1connect"
@@ -70,13 +71,14 @@ type Local struct {
 	Sites   gatewayv1connect.SiteServiceClient
 
 	// Jobs and updates.
-	Jobs     jobv1connect.JobServiceClient
-	Packages jobv1connect.PackageServiceClient
-	Releases jobv1connect.ReleaseServiceClient
-	Patches  jobv1connect.PatchServiceClient
-	Runs     jobv1connect.RunServiceClient
-	Scripts  jobv1connect.ScriptServiceClient
-	Wake     jobv1connect.WakeServiceClient
+	Jobs      jobv1connect.JobServiceClient
+	Packages  jobv1connect.PackageServiceClient
+	Releases  jobv1connect.ReleaseServiceClient
+	Patches   jobv1connect.PatchServiceClient
+	Proposals jobv1connect.ProposalServiceClient
+	Runs      jobv1connect.RunServiceClient
+	Scripts   jobv1connect.ScriptServiceClient
+	Wake      jobv1connect.WakeServiceClient
 
 	// Devices that are polled, because they do not run warren.
 	Discovery agentlessv1connect.DiscoveryServiceClient
@@ -105,6 +107,10 @@ type Local struct {
 	Requests    deskv1connect.RequestServiceClient // a local user's own tickets
 	Secrets     continuityv1connect.SecretServiceClient
 	Snapshots   snapshotv1connect.SnapshotServiceClient // backups of machines
+
+	Tokens automationv1connect.TokenServiceClient // of a service account's HTTP API
+	// AnyService calls a procedure by its name.
+	AnyService *connect.Client
 
 	// Checker has the services for alerts, notifications and metric queries.
 	Checker
@@ -169,13 +175,14 @@ func NewLocal(d platform.Dir) *Local {
 		Routing: gatewayv1connect.NewRoutingServiceClient(withRestartHint),
 		Sites:   gatewayv1connect.NewSiteServiceClient(withRestartHint),
 
-		Jobs:     jobv1connect.NewJobServiceClient(withRestartHint),
-		Packages: jobv1connect.NewPackageServiceClient(withRestartHint),
-		Releases: jobv1connect.NewReleaseServiceClient(withRestartHint),
-		Patches:  jobv1connect.NewPatchServiceClient(withRestartHint),
-		Runs:     jobv1connect.NewRunServiceClient(withRestartHint),
-		Scripts:  jobv1connect.NewScriptServiceClient(withRestartHint),
-		Wake:     jobv1connect.NewWakeServiceClient(withRestartHint),
+		Jobs:      jobv1connect.NewJobServiceClient(withRestartHint),
+		Packages:  jobv1connect.NewPackageServiceClient(withRestartHint),
+		Releases:  jobv1connect.NewReleaseServiceClient(withRestartHint),
+		Patches:   jobv1connect.NewPatchServiceClient(withRestartHint),
+		Proposals: jobv1connect.NewProposalServiceClient(withRestartHint),
+		Runs:      jobv1connect.NewRunServiceClient(withRestartHint),
+		Scripts:   jobv1connect.NewScriptServiceClient(withRestartHint),
+		Wake:      jobv1connect.NewWakeServiceClient(withRestartHint),
 
 		Discovery: agentlessv1connect.NewDiscoveryServiceClient(withRestartHint),
 		Sources:   agentlessv1connect.NewSourceServiceClient(withRestartHint),
@@ -202,6 +209,9 @@ func NewLocal(d platform.Dir) *Local {
 		Requests:    deskv1connect.NewRequestServiceClient(withRestartHint),
 		Secrets:     continuityv1connect.NewSecretServiceClient(withRestartHint),
 		Snapshots:   snapshotv1connect.NewSnapshotServiceClient(withRestartHint),
+
+		Tokens:     automationv1connect.NewTokenServiceClient(withRestartHint),
+		AnyService: withRestartHint,
 
 		Checker: NewChecker(plain),
 

@@ -317,7 +317,7 @@ func (r *rosterBuilder) presenceOf(row *row, previous *fleetv1.Machine, peer *go
 
 // buildReaders returns the technicians whose own machine is a current member, each with the
 // machines that they may read. These are the machines on which the policy grants them any action
-// except ping, and the company-owned machines of the customers that they manage.
+// except ping, and the company-owned machines of the customers that they manage or monitor.
 func buildReaders(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
 	isStockClient := func(d policy.Device) bool { return d.Client != nil }
 	members.Devices = slices.DeleteFunc(slices.Clone(members.Devices), isStockClient)
@@ -351,6 +351,10 @@ func buildReaders(p *policy.Policy, members policy.Directory) []*fleetv1.Reader 
 			reader.Machines = slices.Compact(reader.GetMachines())
 		}
 
+		if rights := compiled.MonitorRights(technician.Name); rights.Applies() {
+			addMonitored(reader, rights, machinesByCustomer())
+		}
+
 		visible := compiled.VisibleTo(technician.Name)
 		reader.Confined = !visible.All // some customers are hidden from this technician
 		reader.Customers = visible.Customers
@@ -361,4 +365,21 @@ func buildReaders(p *policy.Policy, members policy.Directory) []*fleetv1.Reader 
 		out = append(out, reader)
 	}
 	return out
+}
+
+// addMonitored adds the machines that a reader may only monitor, and notes which ones they had before.
+func addMonitored(reader *fleetv1.Reader, rights policy.MonitorRights, machinesByCustomer map[string][]string) {
+	customerSet := func(o policy.Owners) *fleetv1.CustomerSet { return &fleetv1.CustomerSet{All: o.All, Codes: o.Codes} }
+	reader.Monitor = &fleetv1.MonitorRights{
+		Operated: slices.Clone(reader.GetMachines()), Observer: rights.Observer,
+		Read: customerSet(rights.Read), Write: customerSet(rights.Write), Works: customerSet(rights.Works),
+	}
+
+	for code, machines := range machinesByCustomer {
+		if rights.Read.Has(code) {
+			reader.Machines = append(reader.Machines, machines...)
+		}
+	}
+	slices.Sort(reader.GetMachines())
+	reader.Machines = slices.Compact(reader.GetMachines())
 }

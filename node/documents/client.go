@@ -38,7 +38,8 @@ type Stored struct {
 	// Versions is one document's history, newest first, or the current versions of a whole kind.
 	Versions []*fleetv1.DocumentVersion
 	// TakenNames lists names that a customer's manager cannot give to a new polling source, because
-	// sources hidden from them have those names. They are not verified.
+	// sources hidden from them have those names. Of requests it lists those that the reader could not
+	// approve. They are not verified.
 	TakenNames []string
 	sequence   uint64    // how many changes of documents the controller had applied
 	Now        time.Time // the controller's clock
@@ -76,7 +77,19 @@ func (c *Client) Read(ctx context.Context, kind string, name *string) (Stored, e
 
 // ReadAsMachine does the work of Read with this machine's own rights, whoever the local user is.
 func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (Stored, error) {
-	r, err := c.Store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
+	return c.readAndVerify(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
+}
+
+// ReadRecent is Read for the documents of a kind that were stored at most maxAge ago, or for all if that is 0.
+func (c *Client) ReadRecent(ctx context.Context, kind string, maxAge time.Duration) (Stored, error) {
+	if err := c.Caller.Reader(ctx); err != nil {
+		return Stored{}, err
+	}
+	return c.readAndVerify(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, MaxAgeMs: maxAge.Milliseconds()})
+}
+
+func (c *Client) readAndVerify(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (Stored, error) {
+	r, err := c.Store().Read(ctx, req)
 	if err != nil {
 		return Stored{}, err
 	}
@@ -85,8 +98,8 @@ func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (
 	for _, raw := range r.GetVersions() {
 		v, err := openVersion(raw, c.View.Now().Log)
 		// A validly signed version must also be of the document that was requested.
-		hasOtherName := name != nil && v.GetName() != *name
-		if err == nil && (v.GetKind() != kind || hasOtherName) {
+		hasOtherName := req.Name != nil && v.GetName() != req.GetName()
+		if err == nil && (v.GetKind() != req.GetKind() || hasOtherName) {
 			err = document.ErrInvalid
 		}
 		if err != nil {

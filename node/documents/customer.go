@@ -65,8 +65,12 @@ func isHiddenFrom(v *document.Version, reader fleet.Scope) bool {
 	return v.Customer == "" || !reader.HasCustomer(v.Customer)
 }
 
-// takesManagedName reports whether a version is a polling source whose name ends in the code of a
-// customer that the reader manages. The reader is told of that name even if the source is hidden.
-func takesManagedName(v *document.Version, reader fleet.Scope) bool {
+// mayKnowName reports whether the reader is told the name of a hidden version. That goes for a polling
+// source whose name ends in the code of a customer that they manage, so that they know it is in use,
+// and for the request of a customer that they see, whose alert has the name too.
+func mayKnowName(v *document.Version, reader fleet.Scope) bool {
+	if v.Kind == document.Request {
+		return reader.HasCustomer(v.Customer)
+	}
 	return v.Kind == document.Source && slices.ContainsFunc(reader.Manages, func(code string) bool { return strings.HasSuffix(v.Name, "-"+code) })
 }

@@ -12,6 +12,7 @@ import (
 	"warren/fleet"
 	"warren/internal/rpc"
 	"warren/node/fault"
+	"warren/node/view"
 )
 
 // maxAwait bounds how long a caller may wait for this controller to catch up.
@@ -28,6 +29,7 @@ type Service struct {
 	Keeper *Keeper
 	// Roster returns the controller's list of the machines and of who may read them.
 	Roster func() *fleet.Roster
+	View   *view.Cache
 }
 
 // Read returns the history of the named document, newest first, or without a name all current
@@ -61,17 +63,22 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	versions := set.History(req.GetKind(), req.GetName())
 	if req.Name == nil {
 		versions = slices.DeleteFunc(slices.Collect(set.Newest()), func(v *document.Version) bool {
-			return v.Kind != req.GetKind() || !v.InForce(now)
+			isTooOld := req.GetMaxAgeMs() > 0 && now.Sub(v.Time).Milliseconds() > req.GetMaxAgeMs()
+			return v.Kind != req.GetKind() || !v.InForce(now) || isTooOld
 		})
 	}
 
 	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
+	requests := s.newRequestReader(reader, set)
 	for i, v := range versions {
 		isHidden := isHiddenFrom(v, reader)
+		if v.Kind == document.Request || v.Kind == document.RequestDecision {
+			isHidden = !requests.sees(v.Name)
+		}
 		isNewest := i == 0 || req.Name == nil
 		isCurrent := isNewest && v.InForce(now)
-		if isHidden && isCurrent && takesManagedName(v, reader) {
-			out.TakenNames = append(out.TakenNames, v.Name) // so that a manager knows that the name is in use
+		if isHidden && isCurrent && mayKnowName(v, reader) {
+			out.TakenNames = append(out.TakenNames, v.Name)
 		}
 		if isHidden || (v.Kind == fleet.SilenceDocument && !silenceConcernsReader(v, reader, roster)) {
 			if i == 0 && req.Name != nil { // an earlier version would be mistaken for the current version

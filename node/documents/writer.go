@@ -71,7 +71,7 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 	kind, known := document.KindOf(d.Kind)
 
 	// Get the key of a technician with the role that the kind requires.
-	signer := c.Caller.Person // any technician
+	signer := c.Caller.Signer // any technician
 	if kind.Delegable {
 		signer = c.Caller.Manager // an admin, or the manager of a customer
 	} else if kind.Admin {
@@ -79,6 +79,9 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 	}
 
 	author, key, err := signer(ctx)
+	if err == nil {
+		err = CheckMayWrite(c.View, author, d.Kind, d.Customer)
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -80,7 +80,7 @@ func recordsFor(inv invite.Invite, claim invite.Claim, now time.Time) []any {
 	switch inv.Role {
 	case invite.RoleTechnician:
 		bodies = append(bodies, &warrenv1.TechnicianRecord{
-			Key: claim.Technician, Admin: inv.Admin, Node: claim.Node[:],
+			Key: claim.Technician, Admin: inv.Admin, ServiceAccount: inv.ServiceAccount, Node: claim.Node[:],
 			NotBefore: now.Unix(), Invite: inv.ID[:],
 		})
 	case invite.RoleController:

@@ -10,14 +10,15 @@ import (
 // addSessions fills in which technicians may open which sessions on this machine. On a gateway that
 // includes the site's hosts: named LAN addresses without warren, for which the gateway serves the
 // sessions. It leaves out a technician whose own machine is not a current member (is not in
-// b.compiled), since their key is on that machine.
+// b.compiled), since their key is on that machine. It also leaves out service accounts, so that the
+// broker refuses their signatures whatever the grants are.
 func (b *builder) addSessions() {
 	if !b.isCurrentMember {
 		return
 	}
 
 	for _, t := range b.dir.Technicians {
-		if b.compiled.Has(t.Node) {
+		if b.compiled.Has(t.Node) && !t.ServiceAccount {
 			b.plan.Session.Technicians = append(b.plan.Session.Technicians, session.Technician{Key: t.Key, Name: t.Name, Node: t.Node})
 		}
 	}

@@ -36,6 +36,7 @@ type Config struct {
 	Tun       string   // how the tunnel runs: "auto", "kernel" or "userspace"
 	Names     string   // how programs resolve mesh names: "auto", "resolved", "hosts" or "off"
 	Console   string   // "localhost:PORT" of the web console
+	API       string   // "127.0.0.1:PORT" of a service account's HTTP API
 	// Ingress is the domain under which this machine forwards browsers' connections to technicians'
 	// nodes.
 	Ingress string
@@ -73,7 +74,7 @@ func (c *Config) optionTable() []option {
 		{"public", stringListReader(&c.Public), func() error { return checkPublic(c.Public) }},
 		{"loopback", boolReader(&c.Loopback), func() error { return nil }},
 		{"tun", stringReader(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
-		{"console", stringReader(&c.Console), func() error { return checkConsole(c.Console) }},
+		{"console", stringReader(&c.Console), func() error { return checkLoopback(c.Console, "the console") }},
 		{"names", stringReader(&c.Names), func() error { return checkNames(c.Names) }},
 		{"proxy", stringReader(&c.Proxy), func() error {
 			_, err := webproxy.Parse(c.Proxy)
@@ -88,6 +89,7 @@ func (c *Config) optionTable() []option {
 		{"watch-certificates", stringListReader(&c.WatchCertificates), func() error { return checkPatterns(c.WatchCertificates) }},
 		{"watch-backups", stringListReader(&c.WatchBackups), func() error { return checkPatterns(c.WatchBackups) }},
 		{"ingress", stringReader(&c.Ingress), func() error { return checkDomain(c.Ingress) }},
+		{"api", stringReader(&c.API), func() error { return checkLoopback(c.API, "the API") }},
 	}
 }
 
@@ -121,6 +123,7 @@ func (c Config) Given() map[string]any {
 	set("loopback", c.Loopback, c.Loopback)
 	set("tun", c.Tun != "", c.Tun)
 	set("console", c.Console != "", c.Console)
+	set("api", c.API != "", c.API)
 	set("names", c.Names != "", c.Names)
 	set("proxy", c.Proxy != "", c.Proxy[strings.LastIndex(c.Proxy, "@")+1:]) // without user and password
 	set("accept-routes", c.RefuseRoutes, false)
@@ -307,7 +310,8 @@ func checkNames(s string) error {
 	return nil
 }
 
-func checkConsole(s string) error {
+// checkLoopback checks the address at which something is served.
+func checkLoopback(s, what string) error {
 	if s == "" {
 		return nil
 	}
@@ -319,7 +323,7 @@ func checkConsole(s string) error {
 	addr, err := netip.ParseAddr(host)
 	isLoopbackIP := err == nil && (addr == netip.AddrFrom4([4]byte{127, 0, 0, 1}) || addr == netip.IPv6Loopback())
 	if host != "localhost" && !isLoopbackIP {
-		return fmt.Errorf("%.80q: the console is served on loopback only", s)
+		return fmt.Errorf("%.80q: %s is served on loopback only", s, what)
 	}
 	return nil
 }

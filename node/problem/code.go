@@ -103,6 +103,7 @@ const (
 	SecretsExposed    Code = "secrets-exposed"     // former controllers, the command that applies them
 	RegisterCopy      Code = "register-copy"       // the reason, in English
 	LongWindow        Code = "long-window"         // what is muted, the author, the last day or nothing if it recurs, the ID
+	TokenEnds         Code = "token-ends"          // its name, time
 )
 
 // Problems with a controller that was restored or rolled back.

@@ -282,6 +282,7 @@ func (f Files) Files() []string {
 		f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(),
 		f.sharingPath(), f.exitPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath(), f.terminalHostsPath(), f.clientsPortPath(),
 		f.sleepersPath(), f.proxyPath(), f.viewTailPath(), f.PublicNamePath(), f.PublicKeyPairPath(), f.PasskeysPath(),
+		f.APITokensPath(),
 	}
 }
 
@@ -295,6 +296,9 @@ func (f Files) NeighboursPath() string { return f.dir.Path("neighbours") }
 func (f Files) ForwardsPath() string {
 	return f.dir.Path("forwards")
 }
+
+// APITokensPath returns the path of the file with the hashes of a service account's tokens.
+func (f Files) APITokensPath() string { return f.dir.Path("api-tokens") }
 
 // PasskeysPath returns the path of the file with the passkeys that sign in under the public name.
 func (f Files) PasskeysPath() string { return f.dir.Path("passkeys") }

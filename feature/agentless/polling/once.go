@@ -50,7 +50,7 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 		if e.problem != nil {
 			return nil, e.problem
 		}
-	case e == nil || !signed.MayRead(now.Policy, now.Log, author, e.Source.Source, time.Now()):
+	case e == nil || !signed.MayOperate(now.Policy, now.Log, author, e.Source.Source, time.Now()):
 		return nil, fault.New(fault.NotFound, "%s polls no source %.63q that %s may read", s.machine.Name(), r.GetName(), author.Name).Try("warren sources")
 	case e.problem != nil:
 		return s.unknownPoll(e, e.problem), nil

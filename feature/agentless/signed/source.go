@@ -14,6 +14,7 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
+	"warren/mesh/identity"
 )
 
 // Source is one verified revision of a source. It is immutable.
@@ -63,6 +64,12 @@ func (s Source) Device() string {
 
 // MayRead reports whether a technician may see a source and its devices.
 func MayRead(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
+	return MayOperate(p, log, t, s, now) || p.Monitored(log, t, now).Has(identity.CustomerCode(s.GetCustomer()))
+}
+
+// MayOperate reports whether a technician may read a source by a verb or as a manager, which also lets
+// them poll it and silence its devices.
+func MayOperate(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
 	return t.Manages(s.GetCustomer()) || hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v != policy.Ping })
 }
 

@@ -114,9 +114,16 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 	}
 	for i, person := range technicians {
 		reader := &fleetv1.Reader{Node: person.Node.String(), Name: person.Name}
+		if !b.policy.Monitored(b.log, person, now).None() {
+			reader.Monitor = &fleetv1.MonitorRights{}
+		}
 		for _, d := range t.ordered {
-			if d.readBy[i] {
-				reader.Machines = append(reader.Machines, d.source.GetId())
+			if !d.readBy[i] {
+				continue
+			}
+			reader.Machines = append(reader.Machines, d.source.GetId())
+			if reader.GetMonitor() != nil && signed.MayOperate(b.policy, b.log, person, d.source.Source, now) {
+				reader.Monitor.Operated = append(reader.Monitor.Operated, d.source.GetId())
 			}
 		}
 		if len(reader.GetMachines()) > 0 {
@@ -160,7 +167,8 @@ func (t *Tracker) rebuildSourceRows(roster *fleet.Roster, now time.Time) {
 		next.Devices = append(next.Devices, d.row)
 	}
 	sameReader := func(a, b *fleetv1.Reader) bool {
-		return a.GetNode() == b.GetNode() && a.GetName() == b.GetName() && slices.Equal(a.GetMachines(), b.GetMachines())
+		return a.GetNode() == b.GetNode() && a.GetName() == b.GetName() && slices.Equal(a.GetMachines(), b.GetMachines()) &&
+			slices.Equal(a.GetMonitor().GetOperated(), b.GetMonitor().GetOperated())
 	}
 	if !slices.Equal(next.GetDevices(), current.GetDevices()) || !slices.EqualFunc(next.GetReaders(), current.GetReaders(), sameReader) {
 		t.table = t.table.Next(next)

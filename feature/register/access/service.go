@@ -139,7 +139,7 @@ func (v *survey) reach() (rights []*registerv1.Reach) {
 	}
 	for _, allowed := range policy.Compare(nil, v.rules, v.members).Allowed {
 		on := slices.DeleteFunc(allowed.On, func(name string) bool { return !v.scope.Has(customerByName[name]) })
-		if allowed.Later || allowed.OfRegister() || len(on) == 0 {
+		if allowed.Later || allowed.OfRegister() || allowed.OfMonitor() || len(on) == 0 {
 			continue
 		}
 		who := allowed.Who

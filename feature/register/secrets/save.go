@@ -175,6 +175,8 @@ func (r *request) readerKeys(old secret, customer string, req *continuityv1.Save
 		switch t, _ := r.Host.Machine.Shown().TechnicianByName(name); {
 		case !isActive(t):
 			return nil, fault.New(fault.NotFound, "there is no technician %.70q with access", name).Try("warren technicians")
+		case t.ServiceAccount:
+			return nil, fault.New(fault.Invalid, "%s is a service account, which cannot read secrets", t.Name).Try("a person; warren technicians lists them")
 		case !seesSecretsOf(r.visibleTo(t), customer):
 			return nil, fault.New(fault.Invalid, "%s may not see the secrets of %s", t.Name, cmp.Or(customer, "your own firm")).Try("warren technicians grant %s", t.Name)
 		case !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, t.Key) }):

@@ -101,9 +101,9 @@ func seesSecretsOf(v policy.Visibility, customer string) bool {
 	return v.All || customer != "" && v.Customer(customer)
 }
 
-// hasAccess reports whether a technician is active, and may see the secrets of a customer.
+// hasAccess reports whether a technician is an active person, and may see the secrets of a customer.
 func (k *keeper) hasAccess(t trust.Technician, customer string) bool {
-	return isActive(t) && seesSecretsOf(k.visibleTo(t), customer)
+	return isActive(t) && !t.ServiceAccount && seesSecretsOf(k.visibleTo(t), customer)
 }
 
 func (r *request) find(name string) (secret, error) {

@@ -70,7 +70,7 @@ const commandBytes = command.MaxSize * 2 / 3
 // changed the same field, the error has a *Conflict in its chain.
 func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 	result := Written{Change: rows.NewID()}
-	technician, key, err := r.Host.Caller.Person(ctx)
+	technician, key, err := r.Host.Caller.Signer(ctx)
 	if err != nil {
 		return result, err
 	}

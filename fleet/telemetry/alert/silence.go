@@ -109,9 +109,17 @@ func (s silence) active(now time.Time) bool {
 	return s.start <= now.UnixMilli() && now.UnixMilli() < s.end
 }
 
+// holdsFor reports whether the author of a silence or an acknowledgement may sign it for a machine.
+func (s silence) holdsFor(m *fleetv1.Machine) bool {
+	if m.GetRole() == rowRole {
+		return s.scope.MaySilenceRow(m.GetCustomer(), s.Silence, s.document.GetTime())
+	}
+	return s.scope.MaySilence(m.GetId(), m.GetCustomer(), s.Silence, s.document.GetTime())
+}
+
 // covers reports whether a maintenance window is for a machine.
 func (s silence) covers(m *fleetv1.Machine) bool {
-	return m.GetRole() != rowRole && s.scope.Has(m.GetId()) && (len(s.machines)+len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 ||
+	return m.GetRole() != rowRole && s.scope.Operates(m.GetId()) && (len(s.machines)+len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 ||
 		s.machines[m.GetId()] || s.machines[fleet.SourceOf(m.GetId())] || fleet.GroupsOf(s).Match(m.GetTags(), m.GetSite(), m.GetCustomer()))
 }
 
@@ -132,7 +140,7 @@ func (m *mesh) longestSilence(id string, machine *fleetv1.Machine, now time.Time
 	var best silence
 	for _, s := range m.silences[id] {
 		isActiveSilence := s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_SILENCE && s.active(now)
-		if isActiveSilence && s.end > best.end && reads(s.scope, machine) {
+		if isActiveSilence && s.end > best.end && s.holdsFor(machine) {
 			best = s
 		}
 	}
@@ -158,7 +166,7 @@ func (s silence) acknowledges(p period, now time.Time) bool {
 // hold for all of its machines.
 func (m *mesh) markSilenced(a *fleetv1.Alert, p period, now time.Time, machines ...*fleetv1.Machine) {
 	for _, s := range m.silences[a.GetId()] {
-		if s.acknowledges(p, now) && !slices.ContainsFunc(machines, func(each *fleetv1.Machine) bool { return !reads(s.scope, each) }) {
+		if s.acknowledges(p, now) && !slices.ContainsFunc(machines, func(each *fleetv1.Machine) bool { return !s.holdsFor(each) }) {
 			a.AcknowledgedBy = s.document.GetAuthor()
 			a.Reason = s.GetReason()
 		}

@@ -180,6 +180,7 @@ func germanRules() map[string][2]string {
 		"SupportEnded":           {"{thing} auf {device} erhält keine Sicherheitsupdates mehr", "Aktualisieren Sie das System, oder ersetzen Sie das Gerät."},
 		"VulnerabilityExploited": {"{device} hat Schwachstellen, die Angreifer ausnutzen", "Installieren Sie die Korrektur: warren patches apply GERÄT --exploited"},
 		"VulnerabilityFeedOld":   {"Der Feed {thing} ist veraltet oder fehlt, neue Schwachstellen bleiben daher unbemerkt", "Den Grund nennt: warren patches feeds"},
+		"RequestWaiting":         {"Ein vorgeschlagener Job für {device} wartet auf eine Entscheidung", "Lesen und unterschreiben oder ablehnen: warren approve --request {thing}"},
 		"UnusualLoad":            {"Die Last auf {device} ist weit höher als üblich", look},
 		"UnusualTraffic":         {"Der Netzwerkverkehr von {device} ist weit höher als üblich", look},
 		"UnusualLogins":          {"Auf {device} gab es {n} Anmeldungen in einer Stunde, weit mehr als üblich", "Sehen Sie nach, wer angemeldet ist."},

@@ -1,0 +1,249 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	customerv1 "warren/api/warren/customer/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// The states of a proposal.
+const (
+	proposalOpen     = "open"
+	proposalApproved = "approved"
+	proposalRejected = "rejected"
+	proposalExpired  = "expired"
+)
+
+// proposalService implements ProposalService. consensus/document has the rules that controllers enforce.
+type proposalService struct{ jobs *Jobs }
+
+// proposal is a verified request, with its decision.
+type proposal struct {
+	*jobv1.ProposedJob
+	request *fleetv1.DocumentVersion
+	// decided and decision are nil until somebody has decided.
+	decided  *fleetv1.DocumentVersion
+	decision *jobv1.ProposalDecision
+	// readAt is the controller's clock when it was read.
+	readAt time.Time
+}
+
+// digest covers who has proposed what, and for which customer.
+func (p proposal) digest() []byte {
+	r := p.request
+	sum := sha256.Sum256(fmt.Appendf(nil, "warren request %q %x %q %x", r.GetName(), r.GetAuthorKey(), r.GetCustomer(), sha256.Sum256(r.GetBody())))
+	return sum[:]
+}
+
+func (p proposal) openUntil() time.Time {
+	return time.UnixMilli(p.request.GetTime()).Add(document.RequestOpenFor)
+}
+
+func (p proposal) state() string {
+	switch {
+	case p.decision.GetJob() != "":
+		return proposalApproved
+	case p.decision != nil:
+		return proposalRejected
+	case p.readAt.Before(p.openUntil()):
+		return proposalOpen
+	}
+	return proposalExpired
+}
+
+// readProposals returns those that the caller may read and that are at most maxAge old, unless that is 0.
+// hidden has the names of the others whose customer the caller sees.
+func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []proposal, hidden []string, _ error) {
+	if len(js.machine.View.ControllersBefore(command.AutomationSince)) > 0 { // then there are none
+		return nil, nil, js.caller.Reader(ctx)
+	}
+	requests, err := js.documents.ReadRecent(ctx, document.Request, maxAge)
+	if err != nil || len(requests.Versions) == 0 {
+		return nil, requests.TakenNames, err
+	}
+	decisions, err := js.documents.ReadRecent(ctx, document.RequestDecision, maxAge)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	decisionByName := map[string]*fleetv1.DocumentVersion{}
+	for _, v := range decisions.Versions {
+		decisionByName[v.GetName()] = v
+	}
+	for _, v := range requests.Versions {
+		p, err := openProposal(v, decisionByName[v.GetName()], requests.Now)
+		if err != nil {
+			return nil, nil, err
+		}
+		all = append(all, p)
+	}
+	return all, requests.TakenNames, nil
+}
+
+// readProposal returns the proposal with a whole id. Its request is nil if the caller is shown none, and
+// hidden then says whether there is one.
+func (js *Jobs) readProposal(ctx context.Context, id string) (p proposal, hidden bool, _ error) {
+	if len(js.machine.View.ControllersBefore(command.AutomationSince)) > 0 {
+		return p, false, js.documents.HeldBack(document.Request, command.AutomationSince)
+	}
+	request, err := js.documents.Read(ctx, document.Request, &id)
+	if err != nil || request.InForce() == nil {
+		return proposal{readAt: request.Now}, len(request.TakenNames) > 0, err
+	}
+	decision, err := js.documents.Read(ctx, document.RequestDecision, &id)
+	if err != nil {
+		return p, false, err
+	}
+
+	p, err = openProposal(request.InForce(), decision.InForce(), request.Now)
+	return p, false, err
+}
+
+// openProposal decodes a request and its decision, which may be nil.
+func openProposal(request, decided *fleetv1.DocumentVersion, now time.Time) (p proposal, err error) {
+	p = proposal{request: request, decided: decided, readAt: now}
+	p.ProposedJob, err = document.ReadRequest(request.GetBody())
+	if err == nil && decided != nil {
+		p.decision = &jobv1.ProposalDecision{}
+		err = proto.Unmarshal(decided.GetBody(), p.decision)
+	}
+	if err != nil {
+		return p, fault.New(fault.Conflict, "request %.8s cannot be read: %w", request.GetName(), err).Try("again after upgrading this machine")
+	}
+	return p, nil
+}
+
+// findProposal returns the proposal whose id is or begins with a word.
+func (js *Jobs) findProposal(ctx context.Context, word string) (proposal, error) {
+	const shortestID = 8
+	id := strings.ToLower(word)
+	notFound := fault.New(fault.NotFound, "there is no request %.40q", word).Try("warren pending --requests --all")
+	if len(id) < shortestID || !identity.ValidName(id) {
+		return proposal{}, notFound
+	}
+
+	if len(id) < proposalIDLength {
+		all, ids, err := js.readProposals(ctx, 0)
+		if err != nil {
+			return proposal{}, err
+		}
+		for _, p := range all {
+			ids = append(ids, p.request.GetName())
+		}
+		ids = slices.DeleteFunc(ids, func(whole string) bool { return !strings.HasPrefix(whole, id) })
+		if len(ids) > 1 {
+			return proposal{}, fault.New(fault.Conflict, "%d requests begin with %q", len(ids), word).Try("the whole id, from warren pending --requests --all")
+		}
+		if len(ids) == 0 {
+			return proposal{}, notFound
+		}
+		id = ids[0]
+	}
+
+	p, hidden, err := js.readProposal(ctx, id)
+	switch {
+	case err != nil:
+		return p, err
+	case hidden:
+		return p, fault.New(fault.Denied, "request %.8s is only for its author, and for those who may run its job on all its devices", id).Try("ask an admin")
+	case p.request == nil:
+		return p, notFound
+	}
+	return p, nil
+}
+
+// describeProposal returns a proposal as lists show it.
+func (js *Jobs) describeProposal(p proposal) *jobv1.Proposal {
+	author, _ := js.machine.Trust().Technician(p.request.GetAuthorKey())
+	out := &jobv1.Proposal{
+		Id: p.request.GetName(), Kind: "job", State: p.state(), Author: p.request.GetAuthor(), ServiceAccount: author.ServiceAccount,
+		Customer: p.request.GetCustomer(), Reason: job.Reveal(p.GetReason()), Summary: job.Reveal(job.Summary(p.GetSpec().GetWork())),
+		User: job.Reveal(p.GetSpec().GetUser()), Digest: hex.EncodeToString(p.digest()), Created: p.request.GetTime(), Expires: p.openUntil().UnixMilli(),
+		DecidedBy: p.decided.GetAuthor(), Answer: job.Reveal(p.decision.GetAnswer()), Job: p.decision.GetJob(),
+	}
+	for _, t := range p.GetTargets() {
+		name := job.Reveal(t.GetName())
+		if id, err := identity.ParseNodeID(t.GetId()); err == nil {
+			name = js.targetName(id)
+		}
+		out.Devices = append(out.Devices, name)
+	}
+	return out
+}
+
+// describeWhole is describeProposal with all that the job would run.
+func (js *Jobs) describeWhole(p proposal) *jobv1.Proposal {
+	out := js.describeProposal(p)
+	out.Parts = job.Parts(p.GetSpec())
+	return out
+}
+
+// List implements ProposalService.
+func (s proposalService) List(ctx context.Context, req *jobv1.ListProposalsRequest) (*jobv1.ListProposalsResponse, error) {
+	maxAge := document.RequestOpenFor
+	if req.GetAll() {
+		maxAge = 0
+	}
+	all, _, err := s.jobs.readProposals(ctx, maxAge)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &jobv1.ListProposalsResponse{}
+	for _, p := range all {
+		if req.GetAll() || p.state() == proposalOpen {
+			out.Proposals = append(out.Proposals, s.jobs.describeProposal(p))
+		}
+	}
+	slices.SortStableFunc(out.GetProposals(), func(a, b *jobv1.Proposal) int { return cmp.Compare(b.GetCreated(), a.GetCreated()) })
+	return out, nil
+}
+
+// Get implements ProposalService.
+func (s proposalService) Get(ctx context.Context, req *jobv1.GetProposalRequest) (*jobv1.Proposal, error) {
+	p, err := s.jobs.findProposal(ctx, req.GetId())
+	if err != nil {
+		return nil, err
+	}
+	return s.jobs.describeWhole(p), nil
+}
+
+// listProposalsOf lists the requests of a customer who leaves.
+func (js *Jobs) listProposalsOf(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
+	all, _, err := js.readProposals(ctx, 0)
+	for _, p := range all {
+		if p.request.GetCustomer() != customer.Code {
+			continue
+		}
+
+		// The request goes last, so that an interrupted offboarding lists it again.
+		end := func(ctx context.Context) error {
+			if p.decided != nil {
+				if err := js.documents.Deleting(p.decided)(ctx); err != nil {
+					return err
+				}
+			}
+			return js.documents.Deleting(p.request)(ctx)
+		}
+		shown := &customerv1.OffboardingItem{Kind: document.Request, Name: p.request.GetName(), Id: p.request.GetName(), Detail: js.describeProposal(p).GetSummary()}
+		items = append(items, host.Item{Shown: shown, End: end})
+	}
+	return items, err
+}

@@ -1,0 +1,219 @@
+package jobs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/document"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/fault"
+)
+
+// Approve implements ProposalService. It commits the decision before the job, so that one of two
+// approvers wins. The job's id follows from the request and the approver, so the same call completes
+// an approval that was interrupted between the two, and never makes a second job.
+func (s proposalService) Approve(ctx context.Context, req *jobv1.ApproveProposalRequest) (*jobv1.Proposal, error) {
+	js := s.jobs
+	approver, _, err := js.caller.Person(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := js.findProposal(ctx, req.GetId())
+	if err != nil {
+		return nil, err
+	}
+	if err := js.checkApprovable(ctx, p, approver, req.GetDigest()); err != nil {
+		return nil, err
+	}
+
+	d, id, err := js.draftProposed(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	if p.decision == nil {
+		if err := js.decide(ctx, &p, approver, &jobv1.ProposalDecision{Job: id.String()}); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := js.storeJob(ctx, d); err != nil {
+		cause := fault.Of(err)
+		if cause.Kind == fault.Conflict && !js.isInterrupted(ctx, p, approver) {
+			return nil, notOpenError(p)
+		}
+		return nil, fault.New(cause.Kind, "request %.8s is approved, but its job was not created: %s", p.request.GetName(), cause.Message).Try("approve it again")
+	}
+	return js.describeWhole(p), nil
+}
+
+// checkApprovable returns why a person cannot approve a proposal that they were shown with a digest.
+func (js *Jobs) checkApprovable(ctx context.Context, p proposal, approver trust.Technician, digest string) error {
+	id := p.request.GetName()
+	proposer, _ := js.machine.Trust().Technician(p.request.GetAuthorKey())
+	switch {
+	case bytes.Equal(proposer.Key, approver.Key):
+		return fault.New(fault.Denied, "request %.8s is your own, so somebody else has to approve it", id).Try("warren technicians")
+	case digest == "":
+		return fault.New(fault.Invalid, "an approval needs the digest of what you were shown").Try("warren pending --requests")
+	case !strings.EqualFold(digest, hex.EncodeToString(p.digest())):
+		return fault.New(fault.Conflict, "request %.8s is not what you were shown, so nothing was signed", id).Try("warren approve --request %.8s", id)
+	case p.state() != proposalOpen && !js.isInterrupted(ctx, p, approver):
+		return notOpenError(p)
+	case !policy.Admits(js.machine.Trust(), proposer, time.Now()):
+		return fault.New(fault.Conflict, "the access of %s, who made request %.8s, has ended", proposer.Name, id).Try("warren reject --request %.8s", id)
+	}
+	return nil
+}
+
+// isInterrupted reports whether a person has approved a proposal whose job does not exist. That counts only
+// while the proposal could be open, since controllers forget old jobs.
+func (js *Jobs) isInterrupted(ctx context.Context, p proposal, approver trust.Technician) bool {
+	if p.state() != proposalApproved || !bytes.Equal(p.decided.GetAuthorKey(), approver.Key) || !p.readAt.Before(p.openUntil()) {
+		return false
+	}
+	stored, err := js.documents.Read(ctx, document.Job, &p.decision.Job)
+	return err == nil && len(stored.Versions) == 0
+}
+
+func notOpenError(p proposal) error {
+	if p.decision == nil {
+		return fault.New(fault.Conflict, "request %.8s has expired", p.request.GetName()).Try("ask %s to propose it again", p.request.GetAuthor())
+	}
+	return fault.New(fault.Conflict, "request %.8s was already %s by %s", p.request.GetName(), p.state(), p.decided.GetAuthor()).Try("warren pending --requests --all")
+}
+
+// draftProposed returns a proposal as the caller's job, which is known to be acceptable, and the id that it will have.
+func (js *Jobs) draftProposed(ctx context.Context, p proposal) (*jobDraft, job.ID, error) {
+	spec := proto.CloneOf(p.GetSpec())
+	spec.Terms = cmp.Or(spec.GetTerms(), &jobv1.Terms{})
+	spec.Terms.Reason = fmt.Sprintf("request %s of %s", p.request.GetName(), p.request.GetAuthor())
+	d, err := js.draftFor(ctx, spec, false, func(ctx context.Context, _ *jobv1.Spec) (jobSelection, error) { return js.selectProposed(ctx, p) })
+	if err != nil {
+		return nil, job.ID{}, err
+	}
+	if i := slices.IndexFunc(d.matches, func(t jobTarget) bool { return t.refusal != nil }); i >= 0 {
+		return nil, job.ID{}, d.matches[i].refusal
+	}
+
+	d.Manifest.Nonce = p.digest()[:job.NonceSize]
+	trial, err := d.sign()
+	if err != nil {
+		return nil, job.ID{}, err
+	}
+	return d, trial.ID, cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, trial), js.checkUndo(trial))
+}
+
+// selectProposed returns the targets of a proposal. It fails unless all are still what the proposer could name.
+func (js *Jobs) selectProposed(ctx context.Context, p proposal) (out jobSelection, err error) {
+	code := p.request.GetCustomer()
+	changed := func(name string) error {
+		return fault.New(fault.Conflict, "%s has left the mesh, its customer or the proposer's access since request %.8s was made", name, p.request.GetName()).
+			Try("warren reject --request %.8s", p.request.GetName())
+	}
+
+	proposer := controller.Scopes(js.machine.View.Now(), time.Now()).ScopeOf(p.request.GetAuthor())
+	out.customers = map[identity.NodeID]string{}
+	polled := &jobv1.Spec{Work: p.GetSpec().GetWork(), Agentless: true}
+	polledNames := map[string]string{}
+	for _, t := range p.GetTargets() {
+		id, err := identity.ParseNodeID(t.GetId())
+		if err != nil {
+			polled.Selector = append(polled.Selector, t.GetId())
+			polledNames[t.GetId()] = t.GetName()
+			continue
+		}
+		d, known := js.machine.Shown().Device(id)
+		if !known || d.Revoked || identity.CustomerCode(d.Customer) != code || !proposer.Has(t.GetId()) {
+			return out, changed(js.targetName(id))
+		}
+		out.devices = append(out.devices, d)
+		out.customers[id] = code
+	}
+	if len(polledNames) == 0 {
+		return out, nil
+	}
+
+	// The proposer has written these IDs and names, so each has to give exactly the device that was shown.
+	found, err := js.selectTargets(ctx, polled)
+	if err != nil {
+		return out, err
+	}
+	for _, d := range found.polled {
+		if name, listed := polledNames[d.Record.GetId()]; !listed || name != d.Record.GetName() || identity.CustomerCode(d.Record.GetCustomer()) != code {
+			return out, changed(d.Record.GetName())
+		}
+	}
+	if len(found.polled) != len(polledNames) || len(found.devices) > 0 || !proposer.HasCustomer(code) {
+		return out, changed("a device")
+	}
+	out.polled = found.polled
+	return out, nil
+}
+
+// Reject implements ProposalService.
+func (s proposalService) Reject(ctx context.Context, req *jobv1.RejectProposalRequest) (*jobv1.Proposal, error) {
+	js := s.jobs
+	decider, _, err := js.caller.Signer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answer := strings.TrimSpace(req.GetReason())
+	if answer == "" || !identity.ValidText(answer, document.MaxRequestReason) {
+		return nil, fault.New(fault.Invalid, "a rejection needs a reason, in one line of at most %d bytes", document.MaxRequestReason).Try("--reason 'not during office hours'")
+	}
+
+	p, err := js.findProposal(ctx, req.GetId())
+	switch {
+	case err != nil:
+		return nil, err
+	case decider.ServiceAccount && !bytes.Equal(p.request.GetAuthorKey(), decider.Key):
+		return nil, caller.ReadOnly(decider)
+	case p.state() != proposalOpen:
+		return nil, notOpenError(p)
+	}
+
+	if err := js.decide(ctx, &p, decider, &jobv1.ProposalDecision{Answer: answer}); err != nil {
+		return nil, err
+	}
+	return js.describeWhole(p), nil
+}
+
+// decide stores the first decision on a proposal, and enters it in p.
+func (js *Jobs) decide(ctx context.Context, p *proposal, decider trust.Technician, decision *jobv1.ProposalDecision) error {
+	hash := sha256.Sum256(p.request.GetBody())
+	decision.Request = hash[:]
+	body, err := proto.Marshal(decision)
+	if err != nil {
+		return err
+	}
+
+	refusal := js.writeOnce(ctx, document.Draft{
+		Kind: document.RequestDecision, Name: p.request.GetName(), Customer: p.request.GetCustomer(), Body: body, Expires: time.UnixMilli(p.request.GetExpires()),
+	})
+	if refusal == nil {
+		p.decision = decision
+		p.decided = &fleetv1.DocumentVersion{Author: decider.Name, AuthorKey: decider.Key}
+		return nil
+	}
+
+	// Somebody else may have been quicker, or the time may have run out.
+	if current, _, err := js.readProposal(ctx, p.request.GetName()); err == nil && current.request != nil && current.state() != proposalOpen {
+		return notOpenError(current)
+	}
+	return refusal
+}
