@@ -16,6 +16,7 @@ import (
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/agentless"
 	"warren/feature/agentless/polling"
+	"warren/feature/automation"
 	"warren/feature/browsers"
 	"warren/feature/browsers/assist"
 	"warren/feature/crisis"
@@ -115,6 +116,7 @@ func All() host.Features {
 			desk.Feature(storage, storage),
 			offboard.Feature(offboardNeeds),
 			f.snapshots.Feature(),
+			automation.Feature(local),
 		},
 		f.agentless.Features(storage),
 		register.Features(registerNeeds),

@@ -31,12 +31,17 @@ generated() {
 	env -C api buf generate -o "$fresh" && diff -r -x '*.proto' -x 'buf*' -x '*.binpb' api "$fresh"
 }
 
+described() {
+	buf build api -o - | go run ./scripts/openapi | diff feature/automation/calls/openapi.json -
+}
+
 case ${1:-} in
 form)
 	step format "try: .bin/gofumpt -w ." formatted
 	step shape "mend the findings above" go run ./scripts/shape
 	step "lint of the schemas" "try: .bin/buf lint api" env -C api buf lint
 	step "generated code" "api/ does not hold what its schemas generate; try: make generate" generated
+	step "OpenAPI file" "it does not describe the schemas; try: make generate" described
 	step "compatible schemas" "old bytes would read differently; undo it, or, before a release, make baseline" \
 		env -C api buf breaking --against baseline.binpb
 	;;

@@ -1,0 +1,37 @@
+package automation
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"warren/node/fault"
+)
+
+func TestATokenEndsAndIsLimited(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	path := filepath.Join(t.TempDir(), "tokens")
+	_, first, _ := (&tokenStore{path: path}).add("first", now.Add(time.Hour), now)
+	store := &tokenStore{path: path}
+	_, second, _ := store.add("second", now.Add(2*time.Hour), now)
+	want := func(secret string, at time.Time, reason string) {
+		t.Helper()
+		if err := store.use(secret, at); (err == nil) != (reason == "") || err != nil && fault.Of(err).Reason != reason {
+			t.Fatalf("got %v, want the reason %q", err, reason)
+		}
+	}
+
+	for range callsAtOnce {
+		want(first, now, "")
+	}
+	want(first, now, tooOften)
+	want(second, now, "")
+	want(first, now.Add(time.Second), "")
+	want("", now, unauthenticated)
+	want(first, now.Add(time.Hour), unauthenticated)
+	want(second, now.Add(time.Hour), "")
+
+	if tokens, err := (&tokenStore{path: path}).list(); err != nil || !tokens[1].LastUsed.Equal(now.Add(time.Hour)) {
+		t.Errorf("the file has %v: %v", tokens, err)
+	}
+}
