@@ -39,6 +39,9 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 			a.say("%s", scriptOrigin(script))
 		}
 		spec.Work.Undo = undo
+		if f.propose {
+			return a.propose(ctx, c, spec, f)
+		}
 		p, err := c.Runs.Preview(ctx, spec)
 		if err != nil {
 			return err

@@ -38,6 +38,7 @@ type actFlags struct {
 	parallel, retry       uint32
 	timeout, pause        span
 	dry, group, agentless bool
+	propose               bool
 
 	name, at, every, window, zone, expires string
 	whenOnline, continuous                 bool
@@ -64,6 +65,7 @@ func (f *actFlags) add(cmd *cobra.Command) {
 	s.Uint32Var(&f.retry, "retry", 0, "try up to `N` more times where it fails")
 	s.StringVar(&f.reason, "reason", "", "reason, recorded in the audit log")
 	s.BoolVar(&f.dry, "dry-run", false, "show where it would run, start nothing")
+	s.BoolVar(&f.propose, "propose", false, "start nothing, but ask a person to sign this job; needs --reason")
 	if !f.stored {
 		s.BoolVar(&f.group, "group", false, "print each distinct output once, at the end")
 	}
@@ -108,7 +110,7 @@ func (f *actFlags) spec(selector []string, work *jobv1.Work) (s *jobv1.Spec, err
 	if s.Expires, err = futureOf("expires", f.expires); err != nil {
 		return nil, err
 	}
-	if f.user == "" && work.GetAction() == nil {
+	if f.user == "" && work.GetAction() == nil && !f.propose { // the node chooses a proposal's user
 		if s.User, err = currentUser(); err != nil {
 			return nil, err
 		}

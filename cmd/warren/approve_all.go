@@ -28,7 +28,7 @@ func (b *bulkApproval) addTo(a *app, cmd *cobra.Command) {
 	f.BoolVar(&b.all, "all", false, "approve all waiting devices, without comparing their words")
 	f.StringVar(&b.customer, "customer", "", "with --all: only those of the customer with this code")
 	f.StringVar(&b.invite, "invite", "", "with --all: only those that came with this invite")
-	f.BoolVar(&b.dry, "dry-run", false, "with --all or --replaces: show it, change nothing")
+	f.BoolVar(&b.dry, "dry-run", false, "with --all, --replaces or --request: show it, change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag exists
 }
 

@@ -58,6 +58,9 @@ you the same link again.
 With --no-approval it can last up to 90 days. Beyond seven days, the machines
 that it admits are monitored, but restricted until warren approve confirms them.
 
+With --service-account the technician is a program. It can be granted the
+monitoring and the register, and never opens a session or signs a job.
+
 Next: run the printed command on the other machine. It shows six words and waits
 until you let it in with warren approve.`,
 		Example: "  warren invite\n  warren invite --role technician --expires 1d\n  warren invite --no-approval --tag server --uses 10\n" +
@@ -82,6 +85,9 @@ until you let it in with warren approve.`,
 		r, err := c.Invites.Create(ctx, req)
 		if err != nil {
 			return err
+		}
+		if req.GetServiceAccount() && !r.GetServiceAccount() { // the link is for a person, so nobody is shown it
+			return fault.New(fault.Unavailable, "the running node is too old to invite a service account").Try("again after restarting it")
 		}
 		if r.GetUnconfirmed() {
 			defer a.sayLongLink(r.GetId())
@@ -131,6 +137,7 @@ until you let it in with warren approve.`,
 	f.Lookup("expires").DefValue = "1h" // as people write it
 	f.BoolVar(&req.NoApproval, "no-approval", false, "admit devices without approval")
 	f.BoolVar(&req.Admin, "admin", false, "with --role technician: also give the admin role")
+	f.BoolVar(&req.ServiceAccount, "service-account", false, "with --role technician: for a program, which only reads and proposes")
 	f.BoolVar(&qr, "qr", false, "also show a QR code")
 	a.completeFlag(cmd, "role", oneOf("device", "gateway", "controller", "technician"))
 	a.completeFlag(cmd, "tag", tags)
@@ -188,6 +195,20 @@ type inviteInfoJSON struct {
 	Lasting   bool     `json:"lasting,omitempty"`
 	Support   string   `json:"support,omitempty"`
 	Services  []string `json:"services,omitempty"`
+
+	ServiceAccount bool `json:"service_account,omitempty"`
+}
+
+// roleWord returns the role of an invite or of a waiting machine, as people are shown it.
+func roleWord(of interface {
+	GetRole() string
+	GetServiceAccount() bool
+},
+) string {
+	if of.GetServiceAccount() {
+		return "service account"
+	}
+	return of.GetRole()
 }
 
 // openFirst orders invites: those that still work, the one that ends first before
@@ -232,7 +253,7 @@ func newInvites(a *app) *cobra.Command {
 					ID: i.GetId(), State: i.GetState(), Role: i.GetRole(), Admin: i.GetAdmin(), Inviter: i.GetInviter(),
 					Tags: nonNil(i.GetTags()), Site: i.GetSite(), Customer: i.GetCustomer(), Ownership: i.GetOwnership(),
 					Uses: i.GetUses(), Used: i.GetUsed(), Expires: stamp(seconds(i.GetExpires())), Approval: i.GetApproval(),
-					Lasting: i.GetLasting(), Support: i.GetSupport(), Services: i.GetServices(),
+					Lasting: i.GetLasting(), Support: i.GetSupport(), Services: i.GetServices(), ServiceAccount: i.GetServiceAccount(),
 				})
 				used := fmt.Sprintf("%d of %d", i.GetUsed(), i.GetUses())
 				end := clock(seconds(i.GetExpires()))
@@ -241,7 +262,7 @@ func newInvites(a *app) *cobra.Command {
 					end = "never"
 				}
 				row := []string{
-					i.GetId(), i.GetState(), withSupport(i.GetRole(), i.GetSupport()), i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
+					i.GetId(), i.GetState(), withSupport(roleWord(i), i.GetSupport()), i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
 				}
 				if placed {
 					row = slices.Insert(row, len(row)-1, dash(i.GetCustomer()), dash(i.GetSite()))

@@ -233,6 +233,9 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 	}
 	said := facts()
 	if inv.Role == "technician" {
+		if inv.ServiceAccount {
+			person = cmp.Or(person, name)
+		}
 		if person == "" {
 			person = personName()
 		}
@@ -250,6 +253,9 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 	role := inv.Role
 	if inv.Admin {
 		role += " with the admin role"
+	}
+	if inv.ServiceAccount {
+		role = "service account, which reads and proposes"
 	}
 	a.say("Mesh       %s (%.8s)", printable(app.Mesh.Name()), app.Mesh.Mesh())
 	a.say("Invited by %s", printable(inv.Inviter))

@@ -38,20 +38,31 @@ type pendingJSON struct {
 	Services []string `json:"services,omitempty"`
 	// Unconfirmed tells that the machine is a member already, and an approval confirms it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// ServiceAccount tells that the technician is a program.
+	ServiceAccount bool `json:"service_account,omitempty"`
 }
 
 func newPending(a *app) *cobra.Command {
-	return &cobra.Command{
+	var requests, all bool
+	cmd := &cobra.Command{
 		Use:   "pending",
-		Short: "List machines that are waiting for approval",
+		Short: "List machines, or proposed jobs, that are waiting for approval",
 		Long: `List machines that are waiting for approval, with their six words. It also lists
 the unconfirmed machines, which a link of over seven days has let in.
 
 Next: if the machine's own screen shows the same words, let it in with warren
-approve. Otherwise turn it away with warren reject.`,
-		Example: "  warren pending\n  warren pending --json",
+approve. Otherwise turn it away with warren reject.
+
+With --requests it lists the proposed jobs that you could approve, and your own.`,
+		Example: "  warren pending\n  warren pending --requests --all",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			if requests {
+				return a.listRequests(ctx, c, all)
+			}
+			if all {
+				return fault.New(fault.Invalid, "--all goes with --requests").Try("warren pending --requests --all")
+			}
 			r, err := c.Invites.Pending(ctx, &warrenv1.PendingRequest{})
 			if err != nil {
 				return err
@@ -68,10 +79,12 @@ approve. Otherwise turn it away with warren reject.`,
 						Facts: facts, Invite: p.GetInvite(), Tags: nonNil(p.GetTags()), Site: p.GetSite(), Customer: p.GetCustomer(),
 						Ownership: p.GetOwnership(), Inviter: p.GetInviter(), Warnings: nonNil(p.GetWarnings()), Person: p.GetPerson(),
 						Renamed: p.GetRenamed(), Support: p.GetSupport(), Services: p.GetServices(), Unconfirmed: p.GetUnconfirmed(),
+						ServiceAccount: p.GetServiceAccount(),
 					})
 				}
 				return a.printJSON(out)
 			}
+			defer a.sayOpenRequests(ctx, c)
 			defer a.sayExpired(ctx, c)
 			if len(r.GetPending()) == 0 {
 				a.say("No machine is waiting for approval.")
@@ -83,10 +96,13 @@ approve. Otherwise turn it away with warren reject.`,
 			return nil
 		}),
 	}
+	cmd.Flags().BoolVar(&requests, "requests", false, "list proposed jobs in place of machines")
+	cmd.Flags().BoolVar(&all, "all", false, "with --requests: also the ended ones of the last 90 days")
+	return cmd
 }
 
 func (a *app) printClaim(p *warrenv1.PendingClaim) {
-	standing := cmp.Or(onlyIf(p.GetUnconfirmed(), "has joined and is unconfirmed"), "wants to join as a "+p.GetRole())
+	standing := cmp.Or(onlyIf(p.GetUnconfirmed(), "has joined and is unconfirmed"), "wants to join as a "+roleWord(p))
 	fmt.Fprintf(a.out, "%s  %s, %s\n", p.GetId(), printable(p.GetName()), standing)
 	if p.GetPerson() != "" {
 		fmt.Fprintf(a.out, "  person  %s\n", printable(p.GetPerson()))
@@ -128,10 +144,11 @@ func newApprove(a *app) *cobra.Command {
 	var stay span
 	var bulk bulkApproval
 	var replaces string
+	var request requestDecision
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Use:   "approve {ID | --all}",
-		Short: "Let a waiting machine into the mesh",
+		Use:   "approve {ID | --all | --request ID}",
+		Short: "Let a waiting machine into the mesh, or sign a proposed job",
 		Long: `Let a waiting machine into the mesh. First compare the six words with the person
 at that machine, for example by phone: both screens must show the same ones. ID
 is the name or ID of the machine, or the person's name, as in warren pending.
@@ -152,10 +169,16 @@ manager approves gets a name that ends in the customer's code.
 With --replaces, an admin revokes an old machine of the same customer, and gives
 the new one its name, tags, backups, backup plans, recurring jobs and row in the
 register. The new one may be a member already. If this is interrupted, run it
-again.`,
-		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve pc-2 --replaces pc\n  warren approve --all --customer acme",
-		Args:    bulk.checkArgs,
+again.
+
+With --request it shows all that a proposed job would run, and where, and then
+signs the job as yours. --yes needs --digest, which --dry-run shows.`,
+		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve pc-2 --replaces pc\n  warren approve --all --customer acme\n  warren approve --request 5e6f7a8b",
+		Args:    request.checkArgs("digest", bulk.checkArgs),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			if request.id != "" {
+				return a.approveRequest(ctx, c, request, bulk.dry)
+			}
 			if bulk.all {
 				return a.approveAll(ctx, c, bulk)
 			}
@@ -206,6 +229,9 @@ again.`,
 			if r.GetUntil() != 0 {
 				a.say("The access ends at %s.", clock(seconds(r.GetUntil())))
 			}
+			if claim.GetServiceAccount() {
+				a.say("To let it read a customer: %s technicians grant %s --on customer:CODE --monitor read", a.self(), printable(r.GetPerson()))
+			}
 			if r.GetOffer() != nil {
 				return a.offer(ctx, c, r.GetOffer())
 			}
@@ -216,6 +242,8 @@ again.`,
 	a.completeFlag(cmd, "for", oneOf("1h", "4h", "1d", "7d"))
 	cmd.Flags().StringVar(&replaces, "replaces", "", "the name or ID of the machine whose place it takes")
 	a.completeFlag(cmd, "replaces", devices)
+	cmd.Flags().StringVar(&request.id, "request", "", "the `ID` of a proposed job, from warren pending --requests")
+	cmd.Flags().StringVar(&request.digest, "digest", "", "with --request: sign only if the request has this digest")
 	bulk.addTo(a, cmd)
 	return cmd
 }
@@ -246,14 +274,20 @@ func checkStay(ctx context.Context, c *client.Local, cmd *cobra.Command, stay sp
 }
 
 func newReject(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "reject ID",
-		Short: "Turn a waiting machine away",
+	var request requestDecision
+	cmd := &cobra.Command{
+		Use:   "reject {ID | --request ID}",
+		Short: "Turn a waiting machine away, or reject a proposed job",
 		Long: `Turn a waiting machine away, for example because the six words differ. To join
-after all, it needs a new invite link. An unconfirmed machine is revoked.`,
-		Example: "  warren reject 1a2b3c4d",
-		Args:    exactArgs("ID"),
+after all, it needs a new invite link. An unconfirmed machine is revoked.
+
+With --request it rejects a proposed job. Its author can take it back so.`,
+		Example: "  warren reject 1a2b3c4d\n  warren reject --request 5e6f7a8b --reason 'not during office hours'",
+		Args:    request.checkArgs("reason", exactArgs("ID")),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			if request.id != "" {
+				return a.rejectRequest(ctx, c, request)
+			}
 			r, err := c.Invites.Reject(ctx, &warrenv1.RejectRequest{Id: args[0]})
 			if err != nil {
 				return err
@@ -265,6 +299,9 @@ after all, it needs a new invite link. An unconfirmed machine is revoked.`,
 			return nil
 		}),
 	}
+	cmd.Flags().StringVar(&request.id, "request", "", "the `ID` of a proposed job, from warren pending --requests")
+	cmd.Flags().StringVar(&request.reason, "reason", "", "with --request: your answer to its author")
+	return cmd
 }
 
 type pendingCall func(context.Context, *warrenv1.PendingRequest) (*warrenv1.PendingResponse, error)

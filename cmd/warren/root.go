@@ -134,7 +134,7 @@ func allCommands(a *app) commandGroups {
 	}, {
 		topic: "automation", title: "Automation",
 		daily:   commands(newRun, newJob),
-		other:   commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate),
+		other:   commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate, newAPI),
 		related: []string{"patches"},
 	}, {
 		topic: "register", title: "Register",

@@ -23,6 +23,8 @@ type technicianJSON struct {
 	// Passphrase is "set", "none" or "unknown".
 	Passphrase string        `json:"passphrase"`
 	Manages    []mandateJSON `json:"manages"`
+	// ServiceAccount marks software, which reads and proposes.
+	ServiceAccount bool `json:"service_account"`
 }
 
 func newTechnicians(a *app) *cobra.Command {
@@ -49,6 +51,7 @@ word: nobody can check it from another machine.`,
 				out = append(out, technicianJSON{
 					Name: t.GetName(), Key: t.GetKey(), Admin: t.GetAdmin(), Node: t.GetNode(), Revoked: t.GetRevoked(),
 					Until: stamp(until), Passphrase: passphrase(t), Manages: nonNil(mapped(t.GetMandates(), mandateOf)),
+					ServiceAccount: t.GetServiceAccount(),
 				})
 				role := "technician"
 				state := "active"
@@ -56,6 +59,8 @@ word: nobody can check it from another machine.`,
 					role = "admin"
 				} else if len(t.GetMandates()) > 0 {
 					role = "manager"
+				} else if t.GetServiceAccount() {
+					role = "service account"
 				}
 				switch {
 				case t.GetRevoked():
@@ -124,6 +129,10 @@ grant and asks before it adds it.
 With --register they may read or write the register of the customers in --on,
 or with --on '*' all of it. That alone opens no machine.
 
+With --monitor read they see the machines, alerts, patches, backups, tickets and
+jobs of the customers in --on, and can propose jobs, but change nothing.
+--monitor write adds tickets, acknowledgements, and silences of up to a day.
+
 With --manage they become the manager of one customer, and the policy stays as
 it is. A manager approves, tags, renames and removes that customer's devices,
 adds its sources, sets its thresholds and mail receivers, and reads its part of
@@ -133,7 +142,7 @@ replace those of an earlier --manage.
 A TIME is a length such as 4h or 7d, a date, which is its midnight, or a time
 such as '2026-11-01 18:00', both in this machine's time zone. At the end open
 sessions are closed.`,
-		Example:           "  warren technicians grant anna --on tag:office\n  warren technicians grant anna --on customer:acme --until 7d\n  warren technicians grant anna --on '*' --verb view --verb control\n  warren technicians grant anna --on customer:acme --register write\n  warren technicians grant jo --on customer:acme --manage --tag desk --site Lyon",
+		Example:           "  warren technicians grant anna --on tag:office\n  warren technicians grant anna --on customer:acme --until 7d\n  warren technicians grant anna --on '*' --verb view --verb control\n  warren technicians grant anna --on customer:acme --register write\n  warren technicians grant auditor --on customer:acme --monitor read\n  warren technicians grant jo --on customer:acme --manage --tag desk --site Lyon",
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completeArgs(technicians),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -158,6 +167,9 @@ sessions are closed.`,
 			}
 			if req.GetRegister() != "" && !strings.Contains(r.GetText(), `"register": `) {
 				return fault.New(fault.Unavailable, "the running node is too old to grant the register").Try("again after restarting it")
+			}
+			if req.GetMonitor() != "" && !strings.Contains(r.GetText(), `"monitor": `) {
+				return fault.New(fault.Unavailable, "the running node is too old for --monitor").Try("again after restarting it")
 			}
 			held := r.GetHeld()
 			notes := append(r.GetNotes(), grantNotes(ctx, c, req, r.GetText())...)
@@ -199,6 +211,8 @@ sessions are closed.`,
 	f.StringSliceVar(&req.Verbs, "verb", nil, "shell, view, control, files, forward, run or ping; repeatable")
 	f.StringSliceVar(&req.Users, "user", nil, "user on the machine (default: any except root); repeatable")
 	f.StringVar(&req.Register, "register", "", "read or write: access to the register")
+	f.StringVar(&req.Monitor, "monitor", "", "read or write: access to the monitoring, without any session or job")
+	a.completeFlag(cmd, "monitor", oneOf("read", "write"))
 	f.BoolVar(&req.DryRun, "dry-run", false, "show the grant, change nothing")
 	mandate.addTo(a, cmd)
 	// The only error is a flag that is not there.
@@ -238,7 +252,7 @@ func grantNotes(ctx context.Context, c *client.Local, req *warrenv1.GrantRequest
 		}
 	}
 	switch {
-	case len(req.GetVerbs()) > 0, req.GetRegister() != "" && len(req.GetUsers()) == 0:
+	case len(req.GetVerbs()) > 0, req.GetRegister()+req.GetMonitor() != "" && len(req.GetUsers()) == 0:
 	case len(req.GetUsers()) > 0:
 		notes = append(notes, "this grant leaves out files, forward and run; choose the verbs with --verb")
 	default:

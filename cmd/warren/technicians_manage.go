@@ -59,7 +59,7 @@ func (m *mandateFlags) request(name string, on []string) (*warrenv1.SetMandateRe
 		return nil, fault.New(fault.Invalid, "--tag and --site go with --manage").Try("--on tag:TAG or --on site:NAME, to give access to machines")
 	case len(on) != 1 || !strings.HasPrefix(on[0], "customer:"):
 		return nil, fault.New(fault.Invalid, "--manage is for one customer").Try("--on customer:CODE")
-	case m.anyChanged("verb", "user", "register", "from", "until"):
+	case m.anyChanged("verb", "user", "register", "monitor", "from", "until"):
 		return nil, fault.New(fault.Invalid, "a mandate opens no sessions and has no end, so --manage takes only --tag and --site").
 			Try("a second warren technicians grant without --manage")
 	}

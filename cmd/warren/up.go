@@ -62,6 +62,7 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.StringVar(&given.Tun, "tun", "auto", "how to run the tunnel: auto, kernel or userspace")
 	f.StringVar(&given.Names, "names", "auto", "how other programs resolve the mesh's names: auto, resolved, hosts or off")
 	f.StringVar(&given.Console, "console", platform.DefaultConsole, "address of the console, on this machine only")
+	f.StringVar(&given.API, "api", "", "for a service account: serve the HTTP API at this address on loopback, such as 127.0.0.1:7781")
 	f.StringVar(&given.Proxy, "proxy", "", "web proxy for controllers and relays, or off (default: that of join or install, else $HTTPS_PROXY)")
 	f.Bool("accept-routes", true, "reach the LANs of sites through their gateways; =false refuses their routes")
 	f.BoolVar(&given.HostFiles, "host-files", false, "let terminals see all files even if the service manager restricts the node")
@@ -156,6 +157,9 @@ func overlay(cmd *cobra.Command, up *platform.Config, given platform.Config) {
 	}
 	if f.Changed("console") {
 		up.Console = given.Console
+	}
+	if f.Changed("api") {
+		up.API = given.API
 	}
 }
 

@@ -86,6 +86,8 @@ func plainPaths() (paths []string) {
 type words struct {
 	any    []string
 	byName map[string][]string
+	// forReal leaves dry runs switched off.
+	forReal bool
 }
 
 // A sweep must not lock a key.
@@ -97,7 +99,7 @@ func (w words) requests(of protoreflect.MessageDescriptor, depth int) (all []pro
 	blank := dynamicpb.NewMessage(of)
 	for _, name := range []protoreflect.Name{"dry_run", "output", "details", "json", "all", "many_devices", "extended_schedules"} {
 		if f := of.Fields().ByName(name); f != nil && f.Kind() == protoreflect.BoolKind && !f.IsList() {
-			blank.Set(f, protoreflect.ValueOfBool(true))
+			blank.Set(f, protoreflect.ValueOfBool(name != "dry_run" || !w.forReal))
 		}
 	}
 	all = append(all, blank)

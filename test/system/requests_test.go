@@ -1,0 +1,110 @@
+//go:build linux
+
+package system
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"warren/internal/waittest"
+)
+
+type request struct{ ID, Digest, State, Job string }
+
+func (o *daemon) propose(device string, command ...string) request {
+	return read[request](o, append([]string{"job", "create", device, "--propose", "--reason", "why", "--"}, command...)...)
+}
+
+func (r request) approval() []string {
+	return []string{"approve", "--request", r.ID, "--digest", r.Digest, "--yes"}
+}
+
+func TestRequestsAreDecidedOnceAndOutlastARestore(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	m.join(hq, "web")
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	bot := m.joinServiceAccount(hq, "bot", "--on", "*", "--monitor", "read")
+	agree(t, hq, anna)
+
+	const rounds = 5
+	runs := filepath.Join(m.dir, "runs")
+	for round := range rounds {
+		r := bot.propose("web", "sh", "-c", `echo "$1" >>"$0"`, runs, strconv.Itoa(round))
+		codes := make([]int, 2)
+		var both sync.WaitGroup
+		for i, approver := range []*daemon{hq, anna} {
+			both.Go(func() { codes[i] = approver.run(r.approval()...).Code })
+		}
+		both.Wait()
+		if slices.Sort(codes); !slices.Equal(codes, []int{0, 5}) {
+			t.Errorf("two approvals at once end with %v", codes)
+		}
+	}
+	until(t, timeout, "each job has run", func() bool {
+		text, _ := os.ReadFile(runs)
+		return strings.Count(string(text), "\n") == rounds
+	})
+	if jobs := read[[]any](hq, "job", "list"); len(jobs) != rounds {
+		t.Errorf("%d requests have made %d jobs", rounds, len(jobs))
+	}
+
+	waiting := bot.propose("web", "echo", "after the restore")
+	hq.prints("warren approve --request "+waiting.ID, "--json", "alerts")
+	passphrase := m.file("passphrase", "correct horse")
+	backup := filepath.Join(m.dir, "mesh.age")
+	hq.must("backup", "--passphrase-file", passphrase, backup)
+	hq.stop()
+	anna.refused(6, "", waiting.approval()...)
+
+	restored := m.at("restored")
+	restored.port = hq.port
+	restored.must("restore", "--passphrase-file", passphrase, backup, "--yes")
+	restored.up()
+	restored.leads()
+	anna.prints(waiting.ID, "pending", "--requests")
+	job := read[request](anna, waiting.approval()...).Job
+	anna.prints("after the restore", "job", "logs", job)
+	until(t, timeout, "the alert ends", func() bool {
+		type alert struct{ Name, State string }
+		return !slices.Contains(read[[]alert](anna, "alerts"), alert{"RequestWaiting", "firing"})
+	})
+	if all := read[[]request](bot.daemon, "pending", "--requests", "--all"); len(all) != rounds+1 {
+		t.Errorf("the service account has %v", all)
+	}
+	bot.refused(3, "is a service account", "run", "web", "--", "true")
+}
+
+func TestAnOlderMemberHoldsBackServiceAccounts(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	u := meshOf(t, format13)
+	u.hq = u.found()
+	laptop := u.join(u.hq, "laptop")
+	u.to(u.hq)
+
+	invite := []string{"invite", "--role", "technician", "--service-account"}
+	grant := []string{"technicians", "grant", "owner", "--on", "*", "--monitor", "read", "--yes"}
+	for _, args := range [][]string{invite, grant} {
+		until(t, timeout, "the laptop is named", func() bool {
+			r := u.hq.run(args...)
+			return r.Code == 6 && strings.Contains(r.Stderr, "once every machine has this version of warren, but laptop runs an older one")
+		})
+	}
+
+	// Only controllers hold a request, so it needs no other member to be new.
+	u.hq.propose("laptop", "true")
+	u.hq.prints("still works", "shell", "laptop", "--", "echo", "still works")
+
+	u.to(laptop)
+	for _, args := range [][]string{invite, grant} {
+		until(t, timeout, "it is allowed", func() bool { return u.hq.run(args...).Code == 0 })
+	}
+}
