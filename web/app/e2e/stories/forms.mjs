@@ -13,13 +13,13 @@ const dialog = (page) => page.getByRole("dialog");
 const field = (page, label) => dialog(page).getByLabel(label, { exact: true });
 const jobsOf = (s, hq) => JSON.parse(s.warrenIn(hq, "job", "list", "--json")).map((j) => `${j.name} ${j.author} ${j.state}`);
 
-async function up(s, state) {
+export async function up(s, state) {
 	s.start(state, "up", "--loopback", "--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${await s.freePort()}`);
 	await until("the node is ready", () => JSON.parse(s.warrenIn(state, "status", "--json")).ready);
 	return state;
 }
 
-function enrol(s, hq, name, ...flags) {
+export function enrol(s, hq, name, ...flags) {
 	const state = s.folder();
 	s.warrenIn(state, "join", JSON.parse(s.warrenIn(hq, "invite", "--json", ...flags)).link, "--yes", "--no-wait", "--name", name, ...(flags.includes("technician") ? ["--person", name] : []));
 	s.warrenIn(hq, "approve", name, "--yes");

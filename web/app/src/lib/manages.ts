@@ -3,7 +3,7 @@ import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 import { belongsTo } from "./customer";
 
-type Who = Pick<WhoamiResponse, "admin"> & Partial<Pick<WhoamiResponse, "mandates">>;
+type Who = Pick<WhoamiResponse, "admin"> & Partial<Pick<WhoamiResponse, "mandates">> & { serviceAccount?: boolean };
 
 /** Whether somebody is an admin, or the manager of the customer with a label. Without a label, any customer will do. */
 export function manages(who: Who | undefined, label?: string): boolean {
@@ -19,6 +19,9 @@ export function managesDevice(who: Who | undefined, d: Pick<Device, "customer" |
 export function rankWord(who: Who, t: Text): string {
 	if (who.admin) {
 		return t.common.admin;
+	}
+	if (who.serviceAccount) {
+		return t.common.serviceAccount;
 	}
 	return manages(who) ? t.common.manager : t.common.technician;
 }

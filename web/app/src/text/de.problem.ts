@@ -56,6 +56,7 @@ export const problems: Problems = {
 	"secrets-exposed": (names, command) => ["Ändern Sie die Passwörter und Tokens in den Monitoring-Einstellungen", `Frühere Controller konnten sie lesen: ${names}. Wenden Sie die neuen mit ${command} an.`],
 	"register-copy": (reason) => ["Die Kopie des Registers auf diesem Gerät ist nicht aktuell", `Der Grund: ${reason}.`],
 	"long-window": (what, author, day) => [day === "" ? `Alarme von ${what} werden immer wieder für lange Zeit stummgeschaltet` : `Alarme von ${what} sind bis ${day} stummgeschaltet`, `${author} hat das eingestellt. Beenden Sie es unter Alarme, wenn es nicht so lange gelten soll.`],
+	"token-ends": (name, time) => [`Das API-Token ${name} endet ${time}`, "Legen Sie mit warren api tokens add ein neues an, geben Sie es dem Programm, und entfernen Sie dann dieses."],
 	"older-members": (names) => ["Für einige Geräte gelten noch die Namen, Tags und Standorte von vor der letzten Änderung", `Hier läuft eine ältere Version von warren, die ein Update braucht: ${names}.`],
 
 	"cannot-join": ["Dieses Gerät ist noch nicht beigetreten und versucht es weiter", "Prüfen Sie Netzwerk und Proxy mit warren doctor."],

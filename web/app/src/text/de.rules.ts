@@ -62,6 +62,7 @@ const sentences: Record<string, RuleSentence> = {
 	SupportEnded: (device, system) => [`${system} auf ${device} erhält keine Sicherheitsupdates mehr`, "Aktualisieren Sie das System, oder ersetzen Sie das Gerät. Verlängert ein Vertrag den Support, schalten Sie diesen Alarm dafür ab."],
 	VulnerabilityExploited: (device) => [`${device} hat Schwachstellen, die Angreifer ausnutzen`, "Installieren Sie die Korrektur auf der Seite „Patches“ unter „Schwachstellen“."],
 	VulnerabilityFeedOld: (_, feed) => [`Der Feed ${feed} ist veraltet oder fehlt, neue Schwachstellen bleiben daher unbemerkt`, "Sein Alter und den Grund nennt die Seite „Patches“ unter „Schwachstellen“."],
+	RequestWaiting: (device) => [`Ein vorgeschlagener Job für ${device} wartet auf eine Entscheidung`, "Prüfen Sie ihn auf der Seite „Jobs“."],
 	UnusualLoad: (device) => [`Die Last auf ${device} ist weit höher als üblich`, look],
 	UnusualTraffic: (device) => [`Der Netzwerkverkehr von ${device} ist weit höher als üblich`, look],
 	DeviceDown: (device) => [`${device} ist offline`, "Prüfen Sie Stromversorgung und Netzwerkverbindung, und testen Sie dann seine Quelle."],

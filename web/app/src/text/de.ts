@@ -146,6 +146,7 @@ export const de: Text = {
 		settings: "Design und Sprache",
 		admin: "Admin",
 		manager: "Verwalter",
+		serviceAccount: "Dienstkonto",
 		technician: "Techniker",
 		nobody: "kein Techniker",
 		decimal: ",",

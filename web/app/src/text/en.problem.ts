@@ -60,6 +60,7 @@ export const problems = {
 	"secrets-exposed": (names, command) => ["Change the passwords and tokens in the monitoring settings", `Former controllers could read them: ${names}. Apply the new ones with ${command}.`],
 	"register-copy": (reason) => ["This machine's copy of the register is not current", `The reason: ${reason}.`],
 	"long-window": (what, author, day) => [day === "" ? `Alerts of ${what} are muted for long periods, again and again` : `Alerts of ${what} are muted until ${day}`, `${author} has set that. End it under Alerts, unless it is meant to last.`],
+	"token-ends": (name, time) => [`The API token ${name} ends at ${time}`, "Add another with warren api tokens add, give it to its program, and then remove this one."],
 	"older-members": (names) => ["Some machines still use the names, tags and sites from before the last change", `These run an older version of warren and need an update: ${names}.`],
 
 	"cannot-join": ["This machine has not joined yet, and keeps trying", "Check its network and its proxy with warren doctor."],

@@ -144,6 +144,7 @@ export const en = {
 		settings: "Theme and language",
 		admin: "admin",
 		manager: "manager",
+		serviceAccount: "service account",
 		technician: "technician",
 		nobody: "no technician",
 		decimal: ".",

@@ -17,7 +17,7 @@ export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
 				<strong className="name">
 					<Name>{c.name}</Name>
 				</strong>
-				<Badge>{roleWord(c.role, t)}</Badge>
+				<Badge>{c.serviceAccount ? t.common.serviceAccount : roleWord(c.role, t)}</Badge>
 				{c.unconfirmed && <Badge tone="warn">{t.state.unconfirmed}</Badge>}
 				{c.person !== "" && c.person !== c.name && <span className="dim">{t.invites.person(c.person)}</span>}
 				{c.ownership === "byod" && <Badge tone="accent">{t.device.byod}</Badge>}

@@ -12,7 +12,7 @@ import { useStore } from "../lib/store";
 import { Tile } from "../ui/Tile";
 import { alertsFigure, backupFigures, type Figure, figureOf, ticketFigures, updatesFigure } from "./figures";
 import { partJobs } from "./jobs";
-import { failedJobDays, mostJobs, type Scope, useBackups, useJobsToAttend, useMissingUpdates, useQueue } from "./queries";
+import { failedJobDays, mostJobs, type Scope, useBackups, useJobsToAttend, useMissingUpdates, useProposals, useQueue } from "./queries";
 import { useWorkText } from "./text";
 import "../styles/work.css";
 
@@ -70,11 +70,12 @@ function useAlertsFigure({ customer, device }: Scope, unreadable: string | false
 	return alertsFigure(own, unreadable, w);
 }
 
-/** Approvals are those of jobs, and for admins and managers those of new machines. */
+/** Approvals are those of large and of proposed jobs, and for admins and managers those of new machines. */
 function useJobFigures(scope: Scope): { failed: Figure; approvals: Figure; leadsToMachines: boolean } {
 	const w = useWorkText().work;
 	const isOfDevice = scope.device !== undefined;
 	const list = useJobsToAttend(scope);
+	const proposed = useProposals(scope);
 	const claims = usePending();
 	const approvesMachines = manages(useWhoami().data) && !isOfDevice;
 
@@ -83,11 +84,13 @@ function useJobFigures(scope: Scope): { failed: Figure; approvals: Figure; leads
 	const doubt = isCut && w.incomplete;
 	const machines = approvesMachines ? (claims.data?.filter((c) => belongsTo(scope.customer, c.customer)).length ?? 0) : 0;
 	const areMachinesKnown = !approvesMachines || (claims.data !== undefined && claims.error === null);
-	const more = [machines > 0 && w.machines(machines), unapproved.length > 0 && w.jobs(unapproved.length)].filter(Boolean).join(" · ");
+	const areAllKnown = areMachinesKnown && proposed.data !== undefined && proposed.error === undefined;
+	const waitingJobs = unapproved.length + (proposed.data?.length ?? 0);
+	const more = [machines > 0 && w.machines(machines), waitingJobs > 0 && w.jobs(waitingJobs)].filter(Boolean).join(" · ");
 
 	return {
 		failed: figureOf(list, w, () => ({ count: failed.length, tone: "bad", more: w.lastDays(failedJobDays), doubt })),
-		approvals: figureOf(list, w, () => ({ count: machines + unapproved.length, tone: "warn", more, doubt: doubt || (!areMachinesKnown && w.unanswered) })),
-		leadsToMachines: approvesMachines && (machines > 0 || unapproved.length === 0),
+		approvals: figureOf(list, w, () => ({ count: machines + waitingJobs, tone: "warn", more, doubt: doubt || (!areAllKnown && w.unanswered) })),
+		leadsToMachines: approvesMachines && (machines > 0 || waitingJobs === 0),
 	};
 }

@@ -4,6 +4,7 @@ import { useIsTechnician } from "../api/fleet";
 import { type Polled, usePolled } from "../api/polled";
 import type { ListJobsResponse } from "../gen/job_pb";
 import type { PatchCounts } from "../gen/patch_pb";
+import type { Proposal } from "../gen/proposal_pb";
 import type { ListResponse } from "../gen/snapshots_pb";
 import type { ListTicketsRequest, TicketList } from "../gen/tickets_pb";
 import { belongsTo, customerSelector } from "../lib/customer";
@@ -71,4 +72,15 @@ export function useJobsToAttend({ customer, device }: Scope, enabled = true): Po
 		},
 		{ every: 15_000, enabled: enabled && isTechnician },
 	);
+}
+
+/** The proposed jobs of a customer that the technician has made or could approve. Unless all are asked for, only the open ones. */
+export function useProposals({ customer, device }: Scope, all = false): Polled<Proposal[]> {
+	const isTechnician = useIsTechnician();
+	const list = usePolled(["jobs", "proposals", all], async (call) => (await import("../api/proposals")).proposals.list({ all }, call), { every: 15_000, enabled: isTechnician, keep: true });
+	const name = device?.name;
+	return useMemo(() => {
+		const isInScope = (p: Proposal): boolean => (name === undefined ? belongsTo(customer, p.customer) : p.devices.includes(name));
+		return { ...list, data: list.data?.proposals.filter(isInScope) };
+	}, [list, customer, name]);
 }

@@ -130,6 +130,7 @@ export const de: Words = {
 			VirusScannerOutdated: "Virensignaturen veraltet",
 			VulnerabilityExploited: "Ausgenutzte Schwachstelle",
 			VulnerabilityFeedOld: "Die Sicherheitshinweise sind veraltet",
+			RequestWaiting: "Ein vorgeschlagener Job wartet",
 		},
 	},
 };

@@ -128,6 +128,7 @@ export const en = {
 			VirusScannerOutdated: "Virus signatures old",
 			VulnerabilityExploited: "Exploited vulnerability",
 			VulnerabilityFeedOld: "The advisories are old",
+			RequestWaiting: "A proposed job waits",
 		},
 	},
 };

@@ -199,7 +199,7 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 									header: t.invites.role,
 									cell: (i) => (
 										<>
-											{roleWord(i.role, t)} {i.admin && <Badge tone="accent">{t.common.admin}</Badge>}
+											{i.serviceAccount ? t.common.serviceAccount : roleWord(i.role, t)} {i.admin && <Badge tone="accent">{t.common.admin}</Badge>}
 											{i.ownership === "byod" && <Badge tone="accent">BYOD</Badge>} {i.support !== "" && <Badge>{w.levels[i.support] ?? i.support}</Badge>}
 											{i.lasting && <Badge>{w.installer}</Badge>}
 											{!i.approval && <Badge tone="warn">{w.noApproval}</Badge>}

@@ -23,6 +23,7 @@ import { useWorkText } from "../../work/text";
 import { JobPage } from "./JobPage";
 import { page } from "./page";
 import { StateBar } from "./Progress";
+import { Proposals } from "./Proposals";
 import { useJobText } from "./text";
 
 export default function Jobs({ args: [id] }: { args: string[] }): ReactElement {
@@ -74,6 +75,7 @@ function All(): ReactElement {
 			<Caveats outage={w.outage} />
 			{!outage && <Warning text={list.data?.warning} />}
 			{list.data?.customersUnknown && <Note>{w.customersUnknown}</Note>}
+			<Proposals scope={scope} />
 			{attended && (
 				<div className="bar">
 					<Chip label={attended === "lately" ? `${work.failedJobs} ${work.lastDays(failedJobDays)}` : work.approvals} clear={() => changeQuery({ view: undefined })} />

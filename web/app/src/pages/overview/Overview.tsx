@@ -15,7 +15,7 @@ import { Icon, type IconName } from "../../ui/Icon";
 import { Await, Badge, Card, Name } from "../../ui/parts";
 import { TicketsCard } from "../../work/cards";
 import { partJobs } from "../../work/jobs";
-import { useJobsToAttend } from "../../work/queries";
+import { useJobsToAttend, useProposals } from "../../work/queries";
 import { WorkTiles } from "../../work/Tiles";
 import { isWrong } from "./findings";
 import { Groups } from "./Groups";
@@ -109,6 +109,7 @@ function useTodos(status: StatusResponse): Todo[] {
 	const customer = useCustomer();
 	const pending = usePending().data?.filter((c) => belongsTo(customer, c.customer)).length ?? 0;
 	const { unapproved } = partJobs(useJobsToAttend({ customer }).data ?? { jobs: [], results: [] }, false);
+	const proposed = useProposals({ customer }).data?.filter((p) => p.author !== who?.technician).length ?? 0;
 	const devices = useListedOf(customer);
 	const agentless = useAgentless().data;
 	const sources = useDeviceSetSources().data;
@@ -119,6 +120,9 @@ function useTodos(status: StatusResponse): Todo[] {
 	}
 	if (unapproved.length > 0 && who?.admin) {
 		todos.push({ key: "jobs", icon: "jobs", to: hrefWith("jobs", { view: "unapproved" }), title: t.overview.approveJobs(unapproved.length), hint: t.overview.approveJobsHint });
+	}
+	if (proposed > 0) {
+		todos.push({ key: "proposals", icon: "jobs", to: href("jobs"), title: t.overview.decideProposals(proposed), hint: t.overview.decideProposalsHint });
 	}
 	const others = devices.filter((d) => d.id !== who?.node && d.role === "device" && !d.revoked);
 	if (others.length === 0 && who?.technician !== "") {

@@ -27,6 +27,8 @@ export const de: Words = {
 		checksFailed: (n) => `${n} ${n === 1 ? "Prüfung" : "Prüfungen"} nicht bestanden`,
 		approveJobs: (n) => `${n} ${n === 1 ? "Job" : "Jobs"} prüfen`,
 		approveJobsHint: "Die Richtlinie verlangt die zweite Signatur eines Admins.",
+		decideProposals: (n) => `Über ${n} ${n === 1 ? "vorgeschlagenen Job" : "vorgeschlagene Jobs"} entscheiden`,
+		decideProposalsHint: "Nichts läuft, bevor jemand signiert.",
 		approveThem: (n) => `${n} ${n === 1 ? "Gerät" : "Geräte"} genehmigen`,
 		approveHint: "Vergleichen Sie die sechs Wörter, bevor ein Gerät beitritt.",
 		inviteFirst: "Laden Sie Ihr erstes Gerät ein",

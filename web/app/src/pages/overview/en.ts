@@ -26,6 +26,8 @@ export const en = {
 		checksFailed: (n: number) => `${n} health check${s(n)} failed`,
 		approveJobs: (n: number) => `Review ${n} job${s(n)}`,
 		approveJobsHint: "The policy asks for an admin's second signature.",
+		decideProposals: (n: number) => `Decide on ${n} proposed job${s(n)}`,
+		decideProposalsHint: "Nothing runs until somebody signs it.",
 		approveThem: (n: number) => `Approve ${n} machine${s(n)}`,
 		approveHint: "Compare the six words before you let a machine join.",
 		inviteFirst: "Invite your first machine",
