@@ -51,6 +51,11 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		if p.GetNeedsApproval() && runsNow {
 			return client.NeedsApproval(len(allowed))
 		}
+		if f.replace {
+			if isDone, err := a.previewReplacement(ctx, c, spec); err != nil || isDone {
+				return err
+			}
+		}
 		if f.explain != nil {
 			f.explain(ctx, c, allowed)
 		}
@@ -88,6 +93,8 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		}
 		spec.Previewed = p.GetDigest()
 		switch {
+		case f.replace:
+			return a.replaceJob(ctx, c, spec, p)
 		case f.later() || p.GetNeedsApproval():
 			return a.createJob(ctx, c, spec, p)
 		case p.GetStore():
@@ -221,6 +228,11 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 	if err != nil {
 		return err
 	}
+	return a.sayJobStored(j, p, "Created")
+}
+
+// sayJobStored prints the id of a job that was created or replaced, and says what follows.
+func (a *app) sayJobStored(j *jobv1.Job, p *jobv1.PreviewResponse, did string) error {
 	a.warnOfRefusals(p)
 	if a.json {
 		return a.printJSON(jobOf(j))
@@ -228,13 +240,13 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 	id := short(j.GetId())
 	switch {
 	case j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL:
-		a.say("Created. It starts once another admin has run: warren job approve %s", id)
+		a.say("%s. It starts once another admin has run: warren job approve %s", did, id)
 	case j.GetExpires() == 0: // it has no end to wait for
-		a.say("Created the job. To see its runs: %s job show %s", a.self(), id)
+		a.say("%s the job. To see its runs: %s job show %s", did, a.self(), id)
 	default:
-		a.say("Created the job, and did not wait for its result. To see that: %s job show %s --wait", a.self(), id)
+		a.say("%s the job, and did not wait for its result. To see that: %s job show %s --wait", did, a.self(), id)
 	}
-	_, err = fmt.Fprintln(a.out, id)
+	_, err := fmt.Fprintln(a.out, id)
 	return err
 }
 

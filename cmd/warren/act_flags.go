@@ -38,7 +38,7 @@ type actFlags struct {
 	parallel, retry       uint32
 	timeout, pause        span
 	dry, group, agentless bool
-	propose               bool
+	propose, replace      bool
 
 	name, at, every, window, zone, expires string
 	whenOnline, continuous                 bool
@@ -70,6 +70,7 @@ func (f *actFlags) add(cmd *cobra.Command) {
 		s.BoolVar(&f.group, "group", false, "print each distinct output once, at the end")
 	}
 	s.StringVar(&f.name, "name", "", "create a job of this name, and do not wait for it")
+	s.BoolVar(&f.replace, "replace", false, "replace your own job with this --name for the same customer; if it is the same, change nothing")
 	s.StringVar(&f.at, "at", "", "create a job that starts at this `time`: 22:00, '2030-01-31 03:00', or in 2h")
 	s.StringVar(&f.every, "every", "", "create a job that recurs on this `schedule`: '0 3 * * sun', daily, 15m")
 	s.StringVar(&f.window, "window", "", "create a job that starts only within these `hours`: 'sat,sun 01:00-06:00'")
@@ -134,6 +135,8 @@ func (f *actFlags) checkGiven() error {
 		}
 	}
 	switch {
+	case f.replace && (f.name == "" || f.propose):
+		return fault.New(fault.Invalid, "--replace needs --name, and does not go with --propose").Try("--name NAME --replace")
 	case given("parallel") && f.parallel == 0:
 		return fault.New(fault.Invalid, "--parallel must be at least 1")
 	case given("timeout") && f.timeout <= 0, time.Duration(f.timeout) > client.MaxTimeout:

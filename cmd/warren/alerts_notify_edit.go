@@ -16,6 +16,7 @@ import (
 func newNotifyAdd(a *app) *cobra.Command {
 	var secretFile, language, console string
 	var dry, tickets bool
+	var replace *bool
 	kinds := []string{"mail", "webhook", "teams", "url", "desk"}
 	conditions := map[string]*[]string{}
 	cmd := &cobra.Command{
@@ -82,7 +83,11 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 			if tickets {
 				receiver["tickets"] = "true"
 			}
-			return a.editReceivers(ctx, c, dry, "the receiver "+name, "add",
+			verb := "add"
+			if *replace {
+				verb = "save"
+			}
+			return a.editReceivers(ctx, c, dry, "the receiver "+name, verb,
 				&fleetv1.ReceiversItem{Section: "receivers", Fields: receiver},
 				&fleetv1.ReceiversItem{Section: "routes", Fields: route})
 		}),
@@ -93,6 +98,7 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 	}
 	f.StringVar(&secretFile, "secret-file", "", "read the URL from this `file`, or from standard input for -")
 	f.BoolVar(&tickets, "tickets", false, "send the help desk's tickets in place of alerts")
+	replace = addReplaceFlag(cmd, "replace the receiver of this name, and its route")
 	f.StringVar(&language, "language", "", "of its messages: en or de (default en)")
 	f.StringVar(&console, "console", "", "link its messages to the console at this `address`, such as https://anna.help.example.org")
 	f.BoolVar(&dry, "dry-run", false, "print the file as it would be, change nothing")
@@ -183,17 +189,18 @@ answer to their ticket has the Reply-To and the footer.`,
 }
 
 func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what, verb string, edits ...*fleetv1.ReceiversItem) error {
-	r, err := c.Receivers.Edit(ctx, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry})
+	r, err := c.Receivers.Edit(ctx, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry, Replace: verb == "save"})
 	if err != nil {
 		return inFile("the receivers file", err)
 	}
 	if a.json {
 		return a.printJSON(struct {
-			Revision uint64   `json:"revision"`
-			Text     string   `json:"text"`
-			Notes    []string `json:"notes"`
-			DryRun   bool     `json:"dry_run"`
-		}{r.GetRevision(), r.GetText(), nonNil(r.GetWarnings()), dry})
+			Revision  uint64   `json:"revision"`
+			Text      string   `json:"text"`
+			Notes     []string `json:"notes"`
+			DryRun    bool     `json:"dry_run"`
+			Unchanged bool     `json:"unchanged,omitempty"`
+		}{r.GetRevision(), r.GetText(), nonNil(r.GetWarnings()), dry, r.GetUnchanged()})
 	}
 	receiverSettings(a).sayChecked(client.Checked{Warnings: r.GetWarnings()})
 	if dry {
@@ -205,6 +212,6 @@ func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what
 		a.say("Nothing changes: revision %d stays in force.", r.GetRevision())
 		return nil
 	}
-	a.say("%s %s (revision %d).", map[string]string{"add": "Added", "remove": "Removed", "set": "Set"}[verb], printable(what), r.GetRevision())
+	a.say("%s %s (revision %d).", map[string]string{"add": "Added", "save": "Saved", "remove": "Removed", "set": "Set"}[verb], printable(what), r.GetRevision())
 	return nil
 }

@@ -34,6 +34,8 @@ type addedCustomerJSON struct {
 	Labels []carriedLabelJSON `json:"labels"`
 	Cut    []cutPacketsJSON   `json:"cut"`
 	Notes  []string           `json:"notes"`
+
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 func newCustomersAdd(a *app) *cobra.Command {
@@ -52,9 +54,10 @@ Every machine has to run this version of warren by then.`,
 	}
 	p := a.profileFlags(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show what would change, change nothing")
+	replace := addReplaceFlag(cmd, "if the customer exists, give them this name and these settings")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		p.Name, p.Contact = validText(p.GetName()), validText(p.GetContact())
-		req := &customerv1.AddCustomerRequest{Code: validText(args[0]), Profile: p, DryRun: true}
+		req := &customerv1.AddCustomerRequest{Code: validText(args[0]), Profile: p, DryRun: true, Replace: *replace}
 		r, err := c.Customers.Add(ctx, req)
 		if err != nil {
 			return err
@@ -76,6 +79,12 @@ Every machine has to run this version of warren by then.`,
 		switch {
 		case a.json:
 			return a.printJSON(added)
+		case added.Unchanged:
+			a.say("Nothing changes: the customer %s has these settings.", added.Code)
+		case r.GetExisted() && *dry:
+			a.say("Would replace the settings of the customer %s.", added.Code)
+		case r.GetExisted():
+			a.say("Replaced the settings of the customer %s.", added.Code)
 		case *dry:
 			a.say("Would add the customer %s.", added.Code)
 		default:
@@ -88,7 +97,7 @@ Every machine has to run this version of warren by then.`,
 
 func addedOf(r *customerv1.AddCustomerResponse, name string, dry bool) addedCustomerJSON {
 	return addedCustomerJSON{
-		Code: r.GetCode(), Name: name, First: r.GetFirst(), DryRun: dry, Notes: nonNil(r.GetNotes()),
+		Code: r.GetCode(), Name: name, First: r.GetFirst(), DryRun: dry, Notes: nonNil(r.GetNotes()), Unchanged: r.GetUnchanged(),
 		Labels: nonNil(mapped(r.GetLabels(), func(l *customerv1.CarriedLabel) carriedLabelJSON {
 			return carriedLabelJSON{l.GetLabel(), l.GetCode(), l.GetMachines(), l.GetSources(), nonNil(l.GetSites())}
 		})),

@@ -61,7 +61,7 @@ func inventoryState(hit *fleetv1.SearchHit, separator string) string {
 }
 
 func newDevices(a *app) *cobra.Command {
-	var countBy, grep string
+	var countBy, grep, format string
 	var health, fields, events bool
 	var customer *customerFilter
 	cmd := &cobra.Command{
@@ -91,6 +91,18 @@ With --customer, --count-by does not count revoked machines.`,
 			if fields {
 				return a.printSearchFields()
 			}
+			if cmd.Flags().Changed("format") {
+				if format != "ansible" || a.json || health || events || countBy+grep != "" {
+					return fault.New(fault.Invalid, "--format takes only ansible, and goes with no other kind of output").Try("warren devices --format ansible > hosts.yml")
+				}
+				return a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+					view, err := customer.resolve(ctx, c)
+					if err != nil {
+						return err
+					}
+					return a.printAnsibleInventory(ctx, c, strings.Join(args, ""), view)
+				})(cmd, args)
+			}
 			if events || grep != "" {
 				if health || countBy != "" {
 					return fault.New(fault.Invalid, "--events and --grep list events, so they do not go with --health or --count-by").Try("one of them")
@@ -119,6 +131,8 @@ With --customer, --count-by does not count revoked machines.`,
 	cmd.Flags().BoolVar(&fields, "fields", false, "list the fields that expressions can use")
 	cmd.Flags().BoolVar(&events, "events", false, "list their changes, traps and syslog lines, the newest first")
 	cmd.Flags().StringVar(&grep, "grep", "", grepHelp)
+	cmd.Flags().StringVar(&format, "format", "", "ansible prints an inventory in YAML, grouped by customer, site and tag")
+	a.completeFlag(cmd, "format", oneOf("ansible"))
 	a.completeFlag(cmd, "grep", oneOf())
 	a.completeFlag(cmd, "count-by", countableFields)
 	return cmd

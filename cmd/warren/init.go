@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -36,37 +37,11 @@ Next: start the node with warren up, then add machines with warren invite.`,
 			return noArgs(cmd, args)
 		},
 		RunE: func(*cobra.Command, []string) error {
-			if err := platform.MayBe("controller"); err != nil {
-				return err
-			}
-			if err := enrol.MayBeFirstController(); err != nil {
-				return err
-			}
-			if mesh == "" {
-				return fault.New(fault.Invalid, "the mesh needs a name").Try("warren init --name MESH")
-			}
 			d, err := a.newDir()
 			if err != nil {
 				return err
 			}
-			f := enrol.Founding{Mesh: mesh, Node: name, UID: platform.CallerUID(), Now: time.Now()}
-			if f.Node == "" {
-				f.Node = hostName()
-			}
-			if span != "" {
-				if f.Range, err = netip.ParsePrefix(span); err != nil {
-					return fault.New(fault.Invalid, "--range %q is not a network", span).Try("--range 10.77.0.0/16")
-				}
-				if err := enrol.CheckRange(f.Range); err != nil {
-					return err
-				}
-			}
-			release, err := lockNew(d)
-			if err != nil {
-				return err
-			}
-			defer release()
-			m, err := enrol.Found(statedir.At(d), f)
+			m, err := a.found(d, mesh, cmp.Or(name, hostName()), span)
 			if err != nil {
 				return err
 			}
@@ -75,8 +50,6 @@ Next: start the node with warren up, then add machines with warren invite.`,
 					"mesh": m.MeshName, "mesh_id": m.Mesh, "node": m.Name, "technician": enrol.Owner, "recovery": d.Recovery(),
 				})
 			}
-			a.say("Created mesh %s. This machine is its controller %s, and you are the technician %s.", m.MeshName, m.Name, enrol.Owner)
-			a.say("Recovery key: %s. Move it off this machine: whoever has it controls the mesh.", d.Recovery())
 			a.say("You are the only admin. Add a second one in case you lose your key: %s invite --role technician --admin", a.self())
 			a.say("Next: %s up", a.self())
 			return nil
@@ -86,6 +59,37 @@ Next: start the node with warren up, then add machines with warren invite.`,
 	cmd.Flags().StringVar(&name, "node", "", "name of this machine in the mesh (default: its host name)")
 	cmd.Flags().StringVar(&span, "range", "", "IPv4 range of the mesh (default: one that this machine does not use)")
 	return cmd
+}
+
+// found creates a mesh in a state folder. span is its IPv4 range, or empty.
+func (a *app) found(d platform.Dir, mesh, node, span string) (m statedir.Member, err error) {
+	if err := cmp.Or(platform.MayBe("controller"), enrol.MayBeFirstController()); err != nil {
+		return m, err
+	}
+	if mesh == "" {
+		return m, fault.New(fault.Invalid, "the mesh needs a name").Try("warren init --name MESH")
+	}
+	f := enrol.Founding{Mesh: mesh, Node: node, UID: platform.CallerUID(), Now: time.Now()}
+	if span != "" {
+		if f.Range, err = netip.ParsePrefix(span); err != nil {
+			return m, fault.New(fault.Invalid, "--range %q is not a network", span).Try("--range 10.77.0.0/16")
+		}
+		if err := enrol.CheckRange(f.Range); err != nil {
+			return m, err
+		}
+	}
+
+	release, err := lockNew(d)
+	if err != nil {
+		return m, err
+	}
+	defer release()
+	if m, err = enrol.Found(statedir.At(d), f); err != nil || a.json {
+		return m, err
+	}
+	a.say("Created mesh %s. This machine is its controller %s, and you are the technician %s.", m.MeshName, m.Name, enrol.Owner)
+	a.say("Recovery key: %s. Move it off this machine: whoever has it controls the mesh.", d.Recovery())
+	return m, nil
 }
 
 // newDir is dir for a machine that is to be in a mesh from now on. A shell that

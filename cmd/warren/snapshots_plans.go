@@ -263,6 +263,10 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 	var flags planFlags
 	flags.add(cmd.Flags())
 	a.completeFlagWith(cmd, "store", storeNames)
+	repeatable := new(false)
+	if !replace {
+		repeatable = addReplaceFlag(cmd, "replace the plan of this name, unless that ends a customer's backups")
+	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return a.completeSelector(cmd, args, word)
@@ -286,10 +290,16 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		open := func() (*progressStream, error) {
-			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: plan, Replace: replace}))
+			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: plan, Replace: replace, Repeatable: *repeatable}))
 		}
 		// The outcome of SavePlan has the number of covered machines in Files.
-		sayOutcome := func(outcome *snapshotv1.Progress) { a.sayPlanSaved(plan, outcome.GetFiles()) }
+		sayOutcome := func(outcome *snapshotv1.Progress) {
+			if outcome.GetUnchanged() {
+				a.say("Nothing changes: plan %s has these settings.", plan.GetName())
+				return
+			}
+			a.sayPlanSaved(plan, outcome.GetFiles())
+		}
 		outcomes, err := a.followBackupProgress(ctx, c, "Uploading restic", open, sayOutcome)
 		if len(outcomes) > 0 && outcomes[0].GetReason() != "" {
 			a.say("warning: %s", printable(outcomes[0].GetReason()))
@@ -300,7 +310,10 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 		if plan, err = savedPlan(ctx, c, args[0]); err != nil {
 			return err
 		}
-		return a.printJSON(newBackupPlanJSON(plan))
+		return a.printJSON(struct {
+			backupPlanJSON
+			Unchanged bool `json:"unchanged,omitempty"`
+		}{newBackupPlanJSON(plan), slices.ContainsFunc(outcomes, (*snapshotv1.Progress).GetUnchanged)})
 	})
 	return cmd
 }

@@ -143,10 +143,12 @@ func (a *app) saveStoreCommand(replace bool, cmd *cobra.Command) *cobra.Command 
 	a.completeFlag(cmd, "on", devices)
 	cmd.Args = exactArgs("NAME")
 	var beginAnew bool
+	repeatable := new(false)
 	if replace {
 		flags.BoolVar(&beginAnew, "begin-anew", false, "set the store up again on an empty disk or bucket")
 	} else {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
+		repeatable = addReplaceFlag(cmd, "replace the store of this name, if it is in the same place")
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		store := &snapshotv1.Store{Name: validText(args[0])}
@@ -183,7 +185,7 @@ func (a *app) saveStoreCommand(replace bool, cmd *cobra.Command) *cobra.Command 
 				return err
 			}
 		}
-		if store, err = c.Snapshots.SaveStore(ctx, &snapshotv1.SaveStoreRequest{Store: store, Replace: replace, BeginAnew: beginAnew}); err != nil {
+		if store, err = c.Snapshots.SaveStore(ctx, &snapshotv1.SaveStoreRequest{Store: store, Replace: replace, BeginAnew: beginAnew, Repeatable: *repeatable}); err != nil {
 			return err
 		}
 		settings, _ := backupSettings(ctx, c) // only for the machine's name

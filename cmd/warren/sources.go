@@ -43,7 +43,8 @@ type sourceJSON struct {
 // changedSourceJSON is what add, set and remove print.
 type changedSourceJSON struct {
 	sourceJSON
-	DryRun bool `json:"dry_run"`
+	DryRun    bool `json:"dry_run"`
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 func sourceOf(status *agentlessv1.SourceStatus) sourceJSON {
@@ -223,7 +224,7 @@ source of the same name starts without history; "warren sources set" keeps it.`,
 					return fmt.Sprintf("%s, its devices (%d) and their history", what, s.Devices), err
 				}
 				return what + " and its history", err
-			}, func() any { return changedSourceJSON{s, dry} })
+			}, func() any { return changedSourceJSON{sourceJSON: s, DryRun: dry} })
 		}),
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be removed, remove nothing")

@@ -145,7 +145,9 @@ func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.
 	who := strings.Join(s.Pollers, " or ")
 	switch {
 	case a.json:
-		return a.printJSON(changedSourceJSON{s, req.GetDryRun()})
+		return a.printJSON(changedSourceJSON{s, req.GetDryRun(), status.GetUnchanged()})
+	case status.GetUnchanged():
+		a.say("Nothing changes: %s polls %s every %s.", who, s.Name, s.Every)
 	case req.GetDryRun():
 		a.say("%s would poll %s every %s. Nothing was stored.", who, s.Name, s.Every)
 	default:
@@ -185,6 +187,7 @@ managers.
 	}
 	flags := a.sourceFlags(cmd, "a tag, by which policies and selectors can name it")
 	cmd.Flags().BoolVar(&test, "test", false, "poll it once and say what was found, and store nothing")
+	replace := addReplaceFlag(cmd, "replace the customer's source of this name, and keep its history")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req := &agentlessv1.SaveRequest{Source: &agentlessv1.Source{Kind: strings.ToLower(args[0]), Name: args[1], Target: args[2]}}
 		if err := flags.apply(a, req); err != nil {
@@ -192,6 +195,10 @@ managers.
 		}
 		if test {
 			return a.trySource(ctx, c, args[1], &agentlessv1.TryRequest{What: &agentlessv1.TryRequest_Draft{Draft: req}}, false)
+		}
+		if *replace {
+			req.Replace = true
+			return a.saveSource(ctx, c, req, "Saved")
 		}
 		return a.saveSource(ctx, c, req, "Added")
 	})

@@ -10,6 +10,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
+	"warren/node/fault"
 )
 
 type nodeJSON struct {
@@ -52,7 +53,8 @@ type statusJSON struct {
 }
 
 func newStatus(a *app) *cobra.Command {
-	return &cobra.Command{
+	var check bool
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show this machine, its mesh and current problems",
 		Long: `Show this machine, its mesh, and current problems with what to do about them. To
@@ -64,6 +66,9 @@ examine this machine more closely, run warren doctor.`,
 			if err != nil {
 				return err
 			}
+			if check && (!s.GetReady() || s.GetMesh() == "" || s.GetPendingPhrase() != "") {
+				return fault.New(fault.Unavailable, "the node runs, but is not ready as a member of a mesh").Try("warren status")
+			}
 			if a.json {
 				return a.printJSON(statusOf(s))
 			}
@@ -74,6 +79,8 @@ examine this machine more closely, run warren doctor.`,
 			return a.printStatus(s, waiting)
 		}),
 	}
+	cmd.Flags().BoolVar(&check, "check", false, "for health checks: exit with 6 unless the node is a member and ready")
+	return cmd
 }
 
 func statusOf(s *warrenv1.StatusResponse) statusJSON {

@@ -23,6 +23,7 @@ import (
 func newUp(a *app) *cobra.Command {
 	var given platform.Config
 	var debug, asService bool
+	var first firstStart
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Run this machine's node",
@@ -30,7 +31,8 @@ func newUp(a *app) *cobra.Command {
 it is up. To start it at boot instead, use warren install.
 
 You can also set the flags in warren.yaml in the state folder, without the
-dashes. Flags on the command line override the file.
+dashes, except those of the first start. Flags on the command line override the
+file.
 
 If this machine is not in a mesh, the command prints the address of a page that
 creates one, provided it runs in a terminal or with --console.`,
@@ -49,6 +51,9 @@ creates one, provided it runs in a terminal or with --console.`,
 			}
 			ctx, stop := untilSignal(cmd.Context())
 			defer stop()
+			if err := first.enter(ctx, a, d); err != nil {
+				return err
+			}
 			return a.up(ctx, cmd, d, given, debug, nil)
 		},
 	}
@@ -71,6 +76,7 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.IntVar(&given.JobsPerHour, "jobs-per-hour", 30, "how many new jobs this machine accepts in an hour; 0 is the default")
 	f.StringArrayVar(&given.WatchCertificates, "watch-certificates", nil, "report when the certificates in these files expire: a path or pattern; repeatable")
 	f.StringArrayVar(&given.WatchBackups, "watch-backups", nil, "report how old the newest of these files is: a path or pattern; repeatable")
+	first.add(f)
 	f.BoolVar(&debug, "debug", false, "log more")
 	f.BoolVar(&asService, "service", false, "run under the service manager of Windows or macOS; warren install sets this")
 	a.completeFlag(cmd, "tun", oneOf("auto", "kernel", "userspace"))

@@ -34,6 +34,9 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	if err := c.records.Gate(ctx, "customers can be added"); err != nil {
 		return nil, err
 	}
+	if req.GetReplace() && c.view.Now().Policy.Declares(code) {
+		return c.replaceProfile(ctx, code, profile, req.GetDryRun())
+	}
 	a, err := c.planAddition(ctx, code, profile)
 	if err != nil {
 		return nil, err
@@ -52,6 +55,27 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 		return nil, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
 	}
 	return a.preview, c.signAddition(ctx, a, key)
+}
+
+// replaceProfile gives an existing customer a profile, unless they have it.
+func (c *customers) replaceProfile(ctx context.Context, code string, profile *customerv1.Profile, dryRun bool) (*customerv1.AddCustomerResponse, error) {
+	profiles, err := c.records.Profiles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if profiles[code].GetOffboarding() != 0 {
+		return nil, fault.New(fault.Conflict, "the customer %s is being offboarded", code).Try("warren customers offboard %s, which completes that", code)
+	}
+	if err := checkNameIsFree(code, profile.GetName(), profiles); err != nil {
+		return nil, err
+	}
+
+	profile.Erased = profiles[code].GetErased()
+	out := &customerv1.AddCustomerResponse{Code: code, Existed: true, Unchanged: proto.Equal(profile, profiles[code])}
+	if dryRun || out.GetUnchanged() {
+		return out, nil
+	}
+	return out, c.saveProfile(ctx, code, profile)
 }
 
 // maxCode is the longest code, in bytes. It leaves room in the names of sites and machines, which

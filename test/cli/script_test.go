@@ -106,6 +106,11 @@ func setup(env *testscript.Env) error {
 		return err
 	}
 	env.Setenv("ME", me.Username)
+	examples, err := filepath.Abs("../../examples")
+	if err != nil {
+		return err
+	}
+	env.Setenv("EXAMPLES", examples)
 	if u, err := user.Lookup(loginName()); err == nil {
 		env.Setenv("USER", u.Username)
 		env.Setenv("USERID", u.Uid)

@@ -28,7 +28,11 @@ import (
 
 // Save adds or replaces a source.
 func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SourceStatus, error) {
+	var old *Listed
 	req, err := s.withUniqueName(ctx, req)
+	if err == nil {
+		req, old, err = s.replacing(ctx, req)
+	}
 	if err == nil {
 		err = checkName(req, s.view.Now().Log)
 	}
@@ -41,6 +45,10 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	}
 	if err != nil {
 		return nil, err
+	}
+	if old != nil && isSameSource(draft, old.Signed.Source) {
+		old.Unchanged = true
+		return old.SourceStatus, nil
 	}
 	v, err := s.write(ctx, draft, req.GetRevision(), req.GetDryRun())
 	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" && req.GetRevision() == 0 {
@@ -135,7 +143,11 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 	if req.Secret == nil && before.GetSecret() != nil {
 		return built, keepSecret(built, before, log)
 	}
-	return built, sealSecret(built, kind, req.GetSecret(), log)
+	id, err := s.secretID(ctx, req, built.GetId())
+	if err != nil {
+		return nil, err
+	}
+	return built, sealSecret(built, kind, id, req.GetSecret(), log)
 }
 
 // checkLabels checks the site, the customer and the tags of a source.
@@ -228,7 +240,7 @@ func hostOf(s *agentlessv1.Source) string {
 
 // sealSecret seals a secret to each of the source's pollers. An empty secret means that the source
 // has none.
-func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, log *trust.Log) (err error) {
+func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, id, secret []byte, log *trust.Log) (err error) {
 	switch {
 	case len(secret) == 0 && kind.GetNeedsSecret():
 		return fault.New(fault.Invalid, "a %s source needs a secret: %s", kind.GetName(), kind.GetSecret()).Because(client.SecretNeeded).Try("--secret-file FILE")
@@ -239,7 +251,7 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, lo
 	case len(secret) > source.MaxSecret:
 		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret())
 	}
-	s.Secret = &agentlessv1.Secret{Id: randomBytes(16), Sealed: map[string][]byte{}}
+	s.Secret = &agentlessv1.Secret{Id: id, Sealed: map[string][]byte{}}
 	for _, d := range records.Pollers(s, log) {
 		if s.Secret.Sealed[d.ID.String()], err = source.Seal(s, d.Key, secret); err != nil {
 			return err

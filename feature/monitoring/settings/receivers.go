@@ -84,7 +84,13 @@ func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 		return nil, err
 	}
 	return e.editReceivers(ctx, customer, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
-		err := file.Edit(req.GetEdits()...)
+		edits := req.GetEdits()
+		if req.GetReplace() && len(edits) == 2 {
+			if edits, err = file.Replacing(edits[0], edits[1]); err != nil {
+				return false, fault.New(fault.Conflict, "%w", err).Try("another name, or edit the file that warren alerts notify show prints")
+			}
+		}
+		err := file.Edit(edits...)
 		if errors.Is(err, receivers.ErrNoItem) {
 			return false, fault.New(fault.NotFound, "%w", err).Try("warren alerts notify show")
 		} else if err != nil {

@@ -1,9 +1,9 @@
 package manage
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -81,7 +81,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	draft := &snapshotv1.Store{}
 	proto.Merge(draft, req.GetStore())
 	old, taken := s.Documents().Store(draft.GetName())
-	if err := checkName("store", draft.GetName(), taken, req.GetReplace()); err != nil {
+	if err := checkName("store", draft.GetName(), taken, req.GetReplace() || req.GetRepeatable()); err != nil {
 		return nil, err
 	}
 	draft.Inheritances = nil // an older store refuses a permit that has them
@@ -95,6 +95,14 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	}
 	if err := s.checkLocation(draft, old.Store, storeMachine); err != nil {
 		return nil, err
+	}
+	if taken && req.GetRepeatable() {
+		if err := checkKeepsPlace(old, draft); err != nil {
+			return nil, err
+		}
+		if draft.GetQuota() == old.GetQuota() && draft.GetRegion() == old.GetRegion() && bytes.Equal(draft.GetCredentials(), old.GetCredentials()) {
+			return old.Store, nil
+		}
 	}
 	if taken && old.Member != storeMachine.ID {
 		if err := s.checkMove(ctx, old, storeMachine); err != nil {
@@ -187,8 +195,8 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	}
 	plan := &snapshotv1.Plan{}
 	proto.Merge(plan, req.GetPlan())
-	_, taken := s.Documents().Plan(plan.GetName())
-	if err := checkName("plan", plan.GetName(), taken, req.GetReplace()); err != nil {
+	old, taken := s.Documents().Plan(plan.GetName())
+	if err := checkName("plan", plan.GetName(), taken, req.GetReplace() || req.GetRepeatable()); err != nil {
 		return err
 	}
 	if err := signed.CompletePlan(plan, time.Now()); err != nil {
@@ -205,30 +213,33 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	}
 	outcome := &snapshotv1.Progress{Plan: plan.GetName(), State: member.OK}
 	storeMachine, _ := s.Trust().Device(store.Member)
-	customers := map[string]bool{}
 	for machine := range s.Trust().Devices() {
 		if !(signed.Plan{Plan: plan}).Selects(machine) {
 			continue
 		}
 		outcome.Files++
-		customers[identity.CustomerCode(machine.Customer)] = true
 		if !signed.MayHold(storeMachine, machine.Customer) {
 			return fault.New(fault.Denied, "store %q is on a machine of customer %s, and %s is not theirs", store.GetName(), storeMachine.Customer, machine.Name).
 				Try("a store on a machine of the same customer, or of none")
 		}
 	}
-	for _, customer := range plan.GetScope().GetCustomers() {
-		customers[identity.CustomerCode(customer)] = true
+	if taken && req.GetRepeatable() {
+		if err := s.checkKeepsCustomers(old.Plan, plan); err != nil {
+			return err
+		}
 	}
-	delete(customers, "")
-	if len(customers) > 1 {
+	if customers := s.customersOf(plan); len(customers) > 1 {
 		outcome.Reason = fmt.Sprintf("the plan covers several customers (%s), whose machines, technicians and continuity plans all get its paths; give each a plan of their own if those must stay private",
-			strings.Join(slices.Sorted(maps.Keys(customers)), ", "))
+			strings.Join(customers, ", "))
 	}
 	if err := s.Host.Machine.WithHostFiles(func() error { return s.provideRestic(ctx, stream) }); err != nil {
 		return err
 	}
 	plan.Selector = nil // see withSelector
+	outcome.Unchanged = req.GetRepeatable() && proto.Equal(plan, old.Plan)
+	if outcome.GetUnchanged() {
+		return stream.Send(outcome)
+	}
 	if err := s.signDocument(ctx, document.BackupPlan, plan.GetName(), plan); err != nil {
 		return err
 	}

@@ -303,7 +303,7 @@ func (x *Source) GetDelegated() bool {
 
 type Secret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Drawn anew whenever the secret is given.
+	// It changes with the secret.
 	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The secret, sealed to each poller, by NodeID.
 	Sealed        map[string][]byte `protobuf:"bytes,2,rep,name=sealed,proto3" json:"sealed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`

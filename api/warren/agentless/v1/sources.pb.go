@@ -209,8 +209,10 @@ type SaveRequest struct {
 	// Absent keeps the secret that the source has, and empty removes it.
 	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
 	// The revision that it replaces; 0 for a new source.
-	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	DryRun        bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	DryRun   bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// In place of a revision: it replaces the customer's source of that name, if there is one that differs.
+	Replace       bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +271,13 @@ func (x *SaveRequest) GetRevision() uint64 {
 func (x *SaveRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *SaveRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
 	}
 	return false
 }
@@ -616,12 +625,13 @@ const file_warren_agentless_v1_sources_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\"K\n" +
 	"\fListResponse\x12;\n" +
-	"\asources\x18\x01 \x03(\v2!.warren.agentless.v1.SourceStatusR\asources\"\x9f\x01\n" +
+	"\asources\x18\x01 \x03(\v2!.warren.agentless.v1.SourceStatusR\asources\"\xb9\x01\n" +
 	"\vSaveRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\v2\x1b.warren.agentless.v1.SourceR\x06source\x12\x1b\n" +
 	"\x06secret\x18\x02 \x01(\fH\x00R\x06secret\x88\x01\x01\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\t\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x18\n" +
+	"\areplace\x18\x05 \x01(\bR\areplaceB\t\n" +
 	"\a_secret\"<\n" +
 	"\rRemoveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +

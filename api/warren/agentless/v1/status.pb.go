@@ -150,7 +150,9 @@ type SourceStatus struct {
 	// What its admin should know, in English.
 	Warnings []string `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Of a source with a device set: how many are in each state.
-	States        map[string]uint32 `protobuf:"bytes,15,rep,name=states,proto3" json:"states,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	States map[string]uint32 `protobuf:"bytes,15,rep,name=states,proto3" json:"states,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// In the answer to Save with replace: nothing was signed.
+	Unchanged     bool `protobuf:"varint,16,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,6 +292,13 @@ func (x *SourceStatus) GetStates() map[string]uint32 {
 	return nil
 }
 
+func (x *SourceStatus) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
 var File_warren_agentless_v1_status_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_status_proto_rawDesc = "" +
@@ -299,7 +308,7 @@ const file_warren_agentless_v1_status_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"c\n" +
 	"\x10StatusesResponse\x12;\n" +
 	"\asources\x18\x01 \x03(\v2!.warren.agentless.v1.SourceStatusR\asources\x12\x12\n" +
-	"\x04many\x18\x02 \x01(\bR\x04many\"\x89\x04\n" +
+	"\x04many\x18\x02 \x01(\bR\x04many\"\xa7\x04\n" +
 	"\fSourceStatus\x123\n" +
 	"\x06source\x18\x01 \x01(\v2\x1b.warren.agentless.v1.SourceR\x06source\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x1a\n" +
@@ -316,7 +325,8 @@ const file_warren_agentless_v1_status_proto_rawDesc = "" +
 	"\x06polled\x18\f \x01(\x03R\x06polled\x12\x18\n" +
 	"\aaddress\x18\r \x01(\tR\aaddress\x12\x1a\n" +
 	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12E\n" +
-	"\x06states\x18\x0f \x03(\v2-.warren.agentless.v1.SourceStatus.StatesEntryR\x06states\x1a9\n" +
+	"\x06states\x18\x0f \x03(\v2-.warren.agentless.v1.SourceStatus.StatesEntryR\x06states\x12\x1c\n" +
+	"\tunchanged\x18\x10 \x01(\bR\tunchanged\x1a9\n" +
 	"\vStatesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x012h\n" +

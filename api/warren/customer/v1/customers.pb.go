@@ -467,7 +467,9 @@ type AddCustomerRequest struct {
 	DryRun  bool     `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// AddCustomerResponse.shown of a dry run: a conflict where it would by now do something
 	// else. Empty takes what it does.
-	Shown         string `protobuf:"bytes,4,opt,name=shown,proto3" json:"shown,omitempty"`
+	Shown string `protobuf:"bytes,4,opt,name=shown,proto3" json:"shown,omitempty"`
+	// A customer with this code gets the profile, which is otherwise a conflict.
+	Replace       bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +532,13 @@ func (x *AddCustomerRequest) GetShown() string {
 	return ""
 }
 
+func (x *AddCustomerRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
 type AddCustomerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Code  string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
@@ -540,8 +549,11 @@ type AddCustomerResponse struct {
 	// Packets that no longer pass.
 	Cut []*CutPackets `protobuf:"bytes,4,rep,name=cut,proto3" json:"cut,omitempty"`
 	// What else the admin should know before, each a sentence for people.
-	Notes         []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
-	Shown         string   `protobuf:"bytes,6,opt,name=shown,proto3" json:"shown,omitempty"`
+	Notes []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
+	Shown string   `protobuf:"bytes,6,opt,name=shown,proto3" json:"shown,omitempty"`
+	// With replace: the customer was there, and had this profile already.
+	Existed       bool `protobuf:"varint,7,opt,name=existed,proto3" json:"existed,omitempty"`
+	Unchanged     bool `protobuf:"varint,8,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +628,20 @@ func (x *AddCustomerResponse) GetShown() string {
 		return x.Shown
 	}
 	return ""
+}
+
+func (x *AddCustomerResponse) GetExisted() bool {
+	if x != nil {
+		return x.Existed
+	}
+	return false
+}
+
+func (x *AddCustomerResponse) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
 }
 
 type CarriedLabel struct {
@@ -899,19 +925,22 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\bcustomer\x18\x01 \x01(\v2\x1c.warren.customer.v1.CustomerR\bcustomer\x12\x14\n" +
 	"\x05sites\x18\x02 \x03(\tR\x05sites\x12 \n" +
 	"\vtechnicians\x18\x03 \x03(\tR\vtechnicians\x12\x14\n" +
-	"\x05notes\x18\x04 \x03(\tR\x05notes\"\x8e\x01\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\"\xa8\x01\n" +
 	"\x12AddCustomerRequest\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x125\n" +
 	"\aprofile\x18\x02 \x01(\v2\x1b.warren.customer.v1.ProfileR\aprofile\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05shown\x18\x04 \x01(\tR\x05shown\"\xd7\x01\n" +
+	"\x05shown\x18\x04 \x01(\tR\x05shown\x12\x18\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\"\x8f\x02\n" +
 	"\x13AddCustomerResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\bR\x05first\x128\n" +
 	"\x06labels\x18\x03 \x03(\v2 .warren.customer.v1.CarriedLabelR\x06labels\x120\n" +
 	"\x03cut\x18\x04 \x03(\v2\x1e.warren.customer.v1.CutPacketsR\x03cut\x12\x14\n" +
 	"\x05notes\x18\x05 \x03(\tR\x05notes\x12\x14\n" +
-	"\x05shown\x18\x06 \x01(\tR\x05shown\"\x84\x01\n" +
+	"\x05shown\x18\x06 \x01(\tR\x05shown\x12\x18\n" +
+	"\aexisted\x18\a \x01(\bR\aexisted\x12\x1c\n" +
+	"\tunchanged\x18\b \x01(\bR\tunchanged\"\x84\x01\n" +
 	"\fCarriedLabel\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x1a\n" +

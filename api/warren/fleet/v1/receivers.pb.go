@@ -31,7 +31,9 @@ type EditReceiversRequest struct {
 	DryRun     bool    `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// The code of the customer whose own file is meant. Where it is empty, admins edit the mesh's
 	// file, and managers that of the customer that a route names, or of their only customer.
-	Customer      string `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
+	Customer string `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
+	// The edits add a receiver and its route, or replace those of that name.
+	Replace       bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -92,6 +94,13 @@ func (x *EditReceiversRequest) GetCustomer() string {
 		return x.Customer
 	}
 	return ""
+}
+
+func (x *EditReceiversRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
 }
 
 // ReceiversItem is a receiver, a route or the rest of the file, or a change of one.
@@ -261,13 +270,14 @@ var File_warren_fleet_v1_receivers_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_receivers_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/receivers.proto\x12\x0fwarren.fleet.v1\"\xb7\x01\n" +
+	"\x1fwarren/fleet/v1/receivers.proto\x12\x0fwarren.fleet.v1\"\xd1\x01\n" +
 	"\x14EditReceiversRequest\x124\n" +
 	"\x05edits\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiversItemR\x05edits\x12$\n" +
 	"\vif_revision\x18\x02 \x01(\x04H\x00R\n" +
 	"ifRevision\x88\x01\x01\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1a\n" +
-	"\bcustomer\x18\x04 \x01(\tR\bcustomerB\x0e\n" +
+	"\bcustomer\x18\x04 \x01(\tR\bcustomer\x12\x18\n" +
+	"\areplace\x18\x05 \x01(\bR\areplaceB\x0e\n" +
 	"\f_if_revision\"\xd0\x01\n" +
 	"\rReceiversItem\x12\x18\n" +
 	"\asection\x18\x01 \x01(\tR\asection\x12\x0e\n" +

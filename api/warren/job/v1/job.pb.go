@@ -97,6 +97,119 @@ func (JobState) EnumDescriptor() ([]byte, []int) {
 	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{0}
 }
 
+type PutJobRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Spec          *Spec                  `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutJobRequest) Reset() {
+	*x = PutJobRequest{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutJobRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutJobRequest) ProtoMessage() {}
+
+func (x *PutJobRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutJobRequest.ProtoReflect.Descriptor instead.
+func (*PutJobRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PutJobRequest) GetSpec() *Spec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *PutJobRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type PutJobResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In a dry run, the job that is there, if any.
+	Job           *Job `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Unchanged     bool `protobuf:"varint,2,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	Replaces      bool `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutJobResponse) Reset() {
+	*x = PutJobResponse{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutJobResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutJobResponse) ProtoMessage() {}
+
+func (x *PutJobResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutJobResponse.ProtoReflect.Descriptor instead.
+func (*PutJobResponse) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PutJobResponse) GetJob() *Job {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *PutJobResponse) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+func (x *PutJobResponse) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
 type PreviewMoveRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machines      []*MovedMachine        `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
@@ -106,7 +219,7 @@ type PreviewMoveRequest struct {
 
 func (x *PreviewMoveRequest) Reset() {
 	*x = PreviewMoveRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	mi := &file_warren_job_v1_job_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -118,7 +231,7 @@ func (x *PreviewMoveRequest) String() string {
 func (*PreviewMoveRequest) ProtoMessage() {}
 
 func (x *PreviewMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	mi := &file_warren_job_v1_job_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -131,7 +244,7 @@ func (x *PreviewMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewMoveRequest.ProtoReflect.Descriptor instead.
 func (*PreviewMoveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{0}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PreviewMoveRequest) GetMachines() []*MovedMachine {
@@ -154,7 +267,7 @@ type MovedMachine struct {
 
 func (x *MovedMachine) Reset() {
 	*x = MovedMachine{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	mi := &file_warren_job_v1_job_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -166,7 +279,7 @@ func (x *MovedMachine) String() string {
 func (*MovedMachine) ProtoMessage() {}
 
 func (x *MovedMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	mi := &file_warren_job_v1_job_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -179,7 +292,7 @@ func (x *MovedMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedMachine.ProtoReflect.Descriptor instead.
 func (*MovedMachine) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{1}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MovedMachine) GetNode() string {
@@ -212,7 +325,7 @@ type PreviewMoveResponse struct {
 
 func (x *PreviewMoveResponse) Reset() {
 	*x = PreviewMoveResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[2]
+	mi := &file_warren_job_v1_job_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -224,7 +337,7 @@ func (x *PreviewMoveResponse) String() string {
 func (*PreviewMoveResponse) ProtoMessage() {}
 
 func (x *PreviewMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[2]
+	mi := &file_warren_job_v1_job_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -237,7 +350,7 @@ func (x *PreviewMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewMoveResponse.ProtoReflect.Descriptor instead.
 func (*PreviewMoveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{2}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PreviewMoveResponse) GetJobs() []*StoppedJob {
@@ -258,7 +371,7 @@ type StoppedJob struct {
 
 func (x *StoppedJob) Reset() {
 	*x = StoppedJob{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[3]
+	mi := &file_warren_job_v1_job_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -270,7 +383,7 @@ func (x *StoppedJob) String() string {
 func (*StoppedJob) ProtoMessage() {}
 
 func (x *StoppedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[3]
+	mi := &file_warren_job_v1_job_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -283,7 +396,7 @@ func (x *StoppedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedJob.ProtoReflect.Descriptor instead.
 func (*StoppedJob) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{3}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StoppedJob) GetJob() *Job {
@@ -326,7 +439,7 @@ type Spec struct {
 
 func (x *Spec) Reset() {
 	*x = Spec{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[4]
+	mi := &file_warren_job_v1_job_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -338,7 +451,7 @@ func (x *Spec) String() string {
 func (*Spec) ProtoMessage() {}
 
 func (x *Spec) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[4]
+	mi := &file_warren_job_v1_job_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -351,7 +464,7 @@ func (x *Spec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spec.ProtoReflect.Descriptor instead.
 func (*Spec) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{4}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Spec) GetSelector() []string {
@@ -445,7 +558,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[5]
+	mi := &file_warren_job_v1_job_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -457,7 +570,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[5]
+	mi := &file_warren_job_v1_job_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -470,7 +583,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PreviewResponse) GetTargets() []*Result {
@@ -562,7 +675,7 @@ type RunRequest struct {
 
 func (x *RunRequest) Reset() {
 	*x = RunRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[6]
+	mi := &file_warren_job_v1_job_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -574,7 +687,7 @@ func (x *RunRequest) String() string {
 func (*RunRequest) ProtoMessage() {}
 
 func (x *RunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[6]
+	mi := &file_warren_job_v1_job_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -587,7 +700,7 @@ func (x *RunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRequest.ProtoReflect.Descriptor instead.
 func (*RunRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RunRequest) GetSpec() *Spec {
@@ -617,7 +730,7 @@ type RunEvent struct {
 
 func (x *RunEvent) Reset() {
 	*x = RunEvent{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[7]
+	mi := &file_warren_job_v1_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +742,7 @@ func (x *RunEvent) String() string {
 func (*RunEvent) ProtoMessage() {}
 
 func (x *RunEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[7]
+	mi := &file_warren_job_v1_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +755,7 @@ func (x *RunEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunEvent.ProtoReflect.Descriptor instead.
 func (*RunEvent) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{7}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RunEvent) GetJob() *Job {
@@ -707,7 +820,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[8]
+	mi := &file_warren_job_v1_job_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +832,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[8]
+	mi := &file_warren_job_v1_job_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +845,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{8}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Job) GetId() string {
@@ -893,7 +1006,7 @@ type JobRequest struct {
 
 func (x *JobRequest) Reset() {
 	*x = JobRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[9]
+	mi := &file_warren_job_v1_job_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1018,7 @@ func (x *JobRequest) String() string {
 func (*JobRequest) ProtoMessage() {}
 
 func (x *JobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[9]
+	mi := &file_warren_job_v1_job_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1031,7 @@ func (x *JobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRequest.ProtoReflect.Descriptor instead.
 func (*JobRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{9}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JobRequest) GetJob() string {
@@ -950,7 +1063,7 @@ type AgainRequest struct {
 
 func (x *AgainRequest) Reset() {
 	*x = AgainRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[10]
+	mi := &file_warren_job_v1_job_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +1075,7 @@ func (x *AgainRequest) String() string {
 func (*AgainRequest) ProtoMessage() {}
 
 func (x *AgainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[10]
+	mi := &file_warren_job_v1_job_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +1088,7 @@ func (x *AgainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgainRequest.ProtoReflect.Descriptor instead.
 func (*AgainRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{10}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AgainRequest) GetJob() string {
@@ -1033,7 +1146,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[11]
+	mi := &file_warren_job_v1_job_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1158,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[11]
+	mi := &file_warren_job_v1_job_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1171,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{11}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListJobsRequest) GetDevice() string {
@@ -1133,7 +1246,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[12]
+	mi := &file_warren_job_v1_job_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1258,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[12]
+	mi := &file_warren_job_v1_job_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1271,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{12}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListJobsResponse) GetJobs() []*Job {
@@ -1205,7 +1318,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[13]
+	mi := &file_warren_job_v1_job_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1330,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[13]
+	mi := &file_warren_job_v1_job_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1343,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{13}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetJobRequest) GetJob() string {
@@ -1288,7 +1401,7 @@ type GetJobResponse struct {
 
 func (x *GetJobResponse) Reset() {
 	*x = GetJobResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[14]
+	mi := &file_warren_job_v1_job_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1413,7 @@ func (x *GetJobResponse) String() string {
 func (*GetJobResponse) ProtoMessage() {}
 
 func (x *GetJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[14]
+	mi := &file_warren_job_v1_job_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1426,7 @@ func (x *GetJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobResponse.ProtoReflect.Descriptor instead.
 func (*GetJobResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{14}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetJobResponse) GetJob() *Job {
@@ -1362,7 +1475,14 @@ var File_warren_job_v1_job_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"M\n" +
+	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"Q\n" +
+	"\rPutJobRequest\x12'\n" +
+	"\x04spec\x18\x01 \x01(\v2\x13.warren.job.v1.SpecR\x04spec\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"p\n" +
+	"\x0ePutJobResponse\x12$\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x1c\n" +
+	"\tunchanged\x18\x02 \x01(\bR\tunchanged\x12\x1a\n" +
+	"\breplaces\x18\x03 \x01(\bR\breplaces\"M\n" +
 	"\x12PreviewMoveRequest\x127\n" +
 	"\bmachines\x18\x01 \x03(\v2\x1b.warren.job.v1.MovedMachineR\bmachines\"`\n" +
 	"\fMovedMachine\x12\x12\n" +
@@ -1495,7 +1615,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"RunService\x12>\n" +
 	"\aPreview\x12\x13.warren.job.v1.Spec\x1a\x1e.warren.job.v1.PreviewResponse\x12;\n" +
-	"\x03Run\x12\x19.warren.job.v1.RunRequest\x1a\x17.warren.job.v1.RunEvent0\x012\xcf\x03\n" +
+	"\x03Run\x12\x19.warren.job.v1.RunRequest\x1a\x17.warren.job.v1.RunEvent0\x012\x93\x04\n" +
 	"\n" +
 	"JobService\x121\n" +
 	"\x06Create\x12\x13.warren.job.v1.Spec\x1a\x12.warren.job.v1.Job\x12G\n" +
@@ -1504,7 +1624,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x06Cancel\x12\x19.warren.job.v1.JobRequest\x1a\x12.warren.job.v1.Job\x128\n" +
 	"\aApprove\x12\x19.warren.job.v1.JobRequest\x1a\x12.warren.job.v1.Job\x128\n" +
 	"\x05Again\x12\x1b.warren.job.v1.AgainRequest\x1a\x12.warren.job.v1.Job\x12T\n" +
-	"\vPreviewMove\x12!.warren.job.v1.PreviewMoveRequest\x1a\".warren.job.v1.PreviewMoveResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
+	"\vPreviewMove\x12!.warren.job.v1.PreviewMoveRequest\x1a\".warren.job.v1.PreviewMoveResponse\x12B\n" +
+	"\x03Put\x12\x1c.warren.job.v1.PutJobRequest\x1a\x1d.warren.job.v1.PutJobResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
 	file_warren_job_v1_job_proto_rawDescOnce sync.Once
@@ -1519,75 +1640,81 @@ func file_warren_job_v1_job_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_job_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_warren_job_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_warren_job_v1_job_proto_goTypes = []any{
 	(JobState)(0),               // 0: warren.job.v1.JobState
-	(*PreviewMoveRequest)(nil),  // 1: warren.job.v1.PreviewMoveRequest
-	(*MovedMachine)(nil),        // 2: warren.job.v1.MovedMachine
-	(*PreviewMoveResponse)(nil), // 3: warren.job.v1.PreviewMoveResponse
-	(*StoppedJob)(nil),          // 4: warren.job.v1.StoppedJob
-	(*Spec)(nil),                // 5: warren.job.v1.Spec
-	(*PreviewResponse)(nil),     // 6: warren.job.v1.PreviewResponse
-	(*RunRequest)(nil),          // 7: warren.job.v1.RunRequest
-	(*RunEvent)(nil),            // 8: warren.job.v1.RunEvent
-	(*Job)(nil),                 // 9: warren.job.v1.Job
-	(*JobRequest)(nil),          // 10: warren.job.v1.JobRequest
-	(*AgainRequest)(nil),        // 11: warren.job.v1.AgainRequest
-	(*ListJobsRequest)(nil),     // 12: warren.job.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),    // 13: warren.job.v1.ListJobsResponse
-	(*GetJobRequest)(nil),       // 14: warren.job.v1.GetJobRequest
-	(*GetJobResponse)(nil),      // 15: warren.job.v1.GetJobResponse
-	nil,                         // 16: warren.job.v1.Spec.SecretsEntry
-	nil,                         // 17: warren.job.v1.Job.CountsEntry
-	nil,                         // 18: warren.job.v1.AgainRequest.SecretsEntry
-	(*Work)(nil),                // 19: warren.job.v1.Work
-	(*Terms)(nil),               // 20: warren.job.v1.Terms
-	(*Result)(nil),              // 21: warren.job.v1.Result
-	(*RunUpdate)(nil),           // 22: warren.job.v1.RunUpdate
+	(*PutJobRequest)(nil),       // 1: warren.job.v1.PutJobRequest
+	(*PutJobResponse)(nil),      // 2: warren.job.v1.PutJobResponse
+	(*PreviewMoveRequest)(nil),  // 3: warren.job.v1.PreviewMoveRequest
+	(*MovedMachine)(nil),        // 4: warren.job.v1.MovedMachine
+	(*PreviewMoveResponse)(nil), // 5: warren.job.v1.PreviewMoveResponse
+	(*StoppedJob)(nil),          // 6: warren.job.v1.StoppedJob
+	(*Spec)(nil),                // 7: warren.job.v1.Spec
+	(*PreviewResponse)(nil),     // 8: warren.job.v1.PreviewResponse
+	(*RunRequest)(nil),          // 9: warren.job.v1.RunRequest
+	(*RunEvent)(nil),            // 10: warren.job.v1.RunEvent
+	(*Job)(nil),                 // 11: warren.job.v1.Job
+	(*JobRequest)(nil),          // 12: warren.job.v1.JobRequest
+	(*AgainRequest)(nil),        // 13: warren.job.v1.AgainRequest
+	(*ListJobsRequest)(nil),     // 14: warren.job.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),    // 15: warren.job.v1.ListJobsResponse
+	(*GetJobRequest)(nil),       // 16: warren.job.v1.GetJobRequest
+	(*GetJobResponse)(nil),      // 17: warren.job.v1.GetJobResponse
+	nil,                         // 18: warren.job.v1.Spec.SecretsEntry
+	nil,                         // 19: warren.job.v1.Job.CountsEntry
+	nil,                         // 20: warren.job.v1.AgainRequest.SecretsEntry
+	(*Work)(nil),                // 21: warren.job.v1.Work
+	(*Terms)(nil),               // 22: warren.job.v1.Terms
+	(*Result)(nil),              // 23: warren.job.v1.Result
+	(*RunUpdate)(nil),           // 24: warren.job.v1.RunUpdate
 }
 var file_warren_job_v1_job_proto_depIdxs = []int32{
-	2,  // 0: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
-	4,  // 1: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob
-	9,  // 2: warren.job.v1.StoppedJob.job:type_name -> warren.job.v1.Job
-	19, // 3: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
-	16, // 4: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
-	20, // 5: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
-	21, // 6: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
-	5,  // 7: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
-	9,  // 8: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
-	22, // 9: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
-	20, // 10: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
-	0,  // 11: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
-	17, // 12: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
-	18, // 13: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
-	9,  // 14: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
-	21, // 15: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
-	9,  // 16: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
-	19, // 17: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
-	21, // 18: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
-	5,  // 19: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
-	7,  // 20: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
-	5,  // 21: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
-	12, // 22: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
-	14, // 23: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
-	10, // 24: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
-	10, // 25: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
-	11, // 26: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
-	1,  // 27: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
-	6,  // 28: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
-	8,  // 29: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
-	9,  // 30: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
-	13, // 31: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
-	15, // 32: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
-	9,  // 33: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
-	9,  // 34: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
-	9,  // 35: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
-	3,  // 36: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
-	28, // [28:37] is the sub-list for method output_type
-	19, // [19:28] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	7,  // 0: warren.job.v1.PutJobRequest.spec:type_name -> warren.job.v1.Spec
+	11, // 1: warren.job.v1.PutJobResponse.job:type_name -> warren.job.v1.Job
+	4,  // 2: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
+	6,  // 3: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob
+	11, // 4: warren.job.v1.StoppedJob.job:type_name -> warren.job.v1.Job
+	21, // 5: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
+	18, // 6: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
+	22, // 7: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
+	23, // 8: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
+	7,  // 9: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
+	11, // 10: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
+	24, // 11: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
+	22, // 12: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
+	0,  // 13: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
+	19, // 14: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
+	20, // 15: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
+	11, // 16: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
+	23, // 17: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
+	11, // 18: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
+	21, // 19: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
+	23, // 20: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
+	7,  // 21: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
+	9,  // 22: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
+	7,  // 23: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
+	14, // 24: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
+	16, // 25: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
+	12, // 26: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
+	12, // 27: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
+	13, // 28: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
+	3,  // 29: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
+	1,  // 30: warren.job.v1.JobService.Put:input_type -> warren.job.v1.PutJobRequest
+	8,  // 31: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
+	10, // 32: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
+	11, // 33: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
+	15, // 34: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
+	17, // 35: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
+	11, // 36: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
+	11, // 37: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
+	11, // 38: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
+	5,  // 39: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
+	2,  // 40: warren.job.v1.JobService.Put:output_type -> warren.job.v1.PutJobResponse
+	31, // [31:41] is the sub-list for method output_type
+	21, // [21:31] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_job_proto_init() }
@@ -1597,14 +1724,14 @@ func file_warren_job_v1_job_proto_init() {
 	}
 	file_warren_job_v1_device_proto_init()
 	file_warren_job_v1_manifest_proto_init()
-	file_warren_job_v1_job_proto_msgTypes[1].OneofWrappers = []any{}
+	file_warren_job_v1_job_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_job_proto_rawDesc), len(file_warren_job_v1_job_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

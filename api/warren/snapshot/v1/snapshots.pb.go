@@ -1183,7 +1183,9 @@ type Progress struct {
 	// The store that a restore reads from.
 	Store string `protobuf:"bytes,11,opt,name=store,proto3" json:"store,omitempty"`
 	// More of what a restore has left out. The whole list comes in pieces before the last progress.
-	Failures      []*Failure `protobuf:"bytes,12,rep,name=failures,proto3" json:"failures,omitempty"`
+	Failures []*Failure `protobuf:"bytes,12,rep,name=failures,proto3" json:"failures,omitempty"`
+	// A repeated addition has signed nothing.
+	Unchanged     bool `protobuf:"varint,13,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1300,6 +1302,13 @@ func (x *Progress) GetFailures() []*Failure {
 		return x.Failures
 	}
 	return nil
+}
+
+func (x *Progress) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
 }
 
 // Failure is a file or folder that was not restored.
@@ -1888,7 +1897,9 @@ type SaveStoreRequest struct {
 	// It replaces a store of that name, which is otherwise a conflict.
 	Replace bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
 	// The store is set up again in a place that has lost it.
-	BeginAnew     bool `protobuf:"varint,3,opt,name=begin_anew,json=beginAnew,proto3" json:"begin_anew,omitempty"`
+	BeginAnew bool `protobuf:"varint,3,opt,name=begin_anew,json=beginAnew,proto3" json:"begin_anew,omitempty"`
+	// An addition that can be repeated: it replaces a store of that name that differs, but not in its place.
+	Repeatable    bool `protobuf:"varint,4,opt,name=repeatable,proto3" json:"repeatable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1944,12 +1955,21 @@ func (x *SaveStoreRequest) GetBeginAnew() bool {
 	return false
 }
 
+func (x *SaveStoreRequest) GetRepeatable() bool {
+	if x != nil {
+		return x.Repeatable
+	}
+	return false
+}
+
 type SavePlanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without a scope, that is made from the selector. What is zero gets its default.
 	Plan *Plan `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
 	// It replaces a plan of that name, which is otherwise a conflict.
-	Replace       bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	// An addition that can be repeated: it replaces a plan of that name that differs, but not another customer's.
+	Repeatable    bool `protobuf:"varint,3,opt,name=repeatable,proto3" json:"repeatable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1994,6 +2014,13 @@ func (x *SavePlanRequest) GetPlan() *Plan {
 func (x *SavePlanRequest) GetReplace() bool {
 	if x != nil {
 		return x.Replace
+	}
+	return false
+}
+
+func (x *SavePlanRequest) GetRepeatable() bool {
+	if x != nil {
+		return x.Repeatable
 	}
 	return false
 }
@@ -2478,7 +2505,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"store_node\x18\x05 \x01(\tR\tstoreNode\x12!\n" +
 	"\fstore_device\x18\x06 \x01(\tR\vstoreDevice\x12\x1a\n" +
-	"\blocation\x18\a \x01(\tR\blocation\"\xc2\x02\n" +
+	"\blocation\x18\a \x01(\tR\blocation\"\xe0\x02\n" +
 	"\bProgress\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x14\n" +
@@ -2493,7 +2520,8 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x04time\x18\n" +
 	" \x01(\x03R\x04time\x12\x14\n" +
 	"\x05store\x18\v \x01(\tR\x05store\x127\n" +
-	"\bfailures\x18\f \x03(\v2\x1b.warren.snapshot.v1.FailureR\bfailures\"5\n" +
+	"\bfailures\x18\f \x03(\v2\x1b.warren.snapshot.v1.FailureR\bfailures\x12\x1c\n" +
+	"\tunchanged\x18\r \x01(\bR\tunchanged\"5\n" +
 	"\aFailure\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"Z\n" +
@@ -2539,15 +2567,21 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\adevices\x18\x03 \x03(\v21.warren.snapshot.v1.SettingsResponse.DevicesEntryR\adevices\x1a:\n" +
 	"\fDevicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x01\n" +
 	"\x10SaveStoreRequest\x12/\n" +
 	"\x05store\x18\x01 \x01(\v2\x19.warren.snapshot.v1.StoreR\x05store\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12\x1d\n" +
 	"\n" +
-	"begin_anew\x18\x03 \x01(\bR\tbeginAnew\"Y\n" +
+	"begin_anew\x18\x03 \x01(\bR\tbeginAnew\x12\x1e\n" +
+	"\n" +
+	"repeatable\x18\x04 \x01(\bR\n" +
+	"repeatable\"y\n" +
 	"\x0fSavePlanRequest\x12,\n" +
 	"\x04plan\x18\x01 \x01(\v2\x18.warren.snapshot.v1.PlanR\x04plan\x12\x18\n" +
-	"\areplace\x18\x02 \x01(\bR\areplace\"R\n" +
+	"\areplace\x18\x02 \x01(\bR\areplace\x12\x1e\n" +
+	"\n" +
+	"repeatable\x18\x03 \x01(\bR\n" +
+	"repeatable\"R\n" +
 	"\rRemoveRequest\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x17\n" +

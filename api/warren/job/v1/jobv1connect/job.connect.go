@@ -45,6 +45,8 @@ const (
 	JobServiceAgainProcedure = "/warren.job.v1.JobService/Again"
 	// JobServicePreviewMoveProcedure is the procedure name of the JobService's PreviewMove RPC.
 	JobServicePreviewMoveProcedure = "/warren.job.v1.JobService/PreviewMove"
+	// JobServicePutProcedure is the procedure name of the JobService's Put RPC.
+	JobServicePutProcedure = "/warren.job.v1.JobService/Put"
 )
 
 var (
@@ -233,6 +235,13 @@ var (
 			Procedure:  JobServicePreviewMoveProcedure,
 		}
 	})
+	jobServicePutSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("Put"),
+			Procedure:  JobServicePutProcedure,
+		}
+	})
 )
 
 // JobServiceClient is a client for the warren.job.v1.JobService service.
@@ -249,6 +258,9 @@ type JobServiceClient interface {
 	Again(context.Context, *v1.AgainRequest) (*v1.Job, error)
 	// PreviewMove lists the jobs that would stop on machines which get another customer.
 	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
+	// Put is Create for a job with a name, and can be repeated. It signs the next version of the caller's
+	// own job of that name and customer, if one is in force, and nothing if that is the same.
+	Put(context.Context, *v1.PutJobRequest) (*v1.PutJobResponse, error)
 }
 
 // NewJobServiceClient constructs a client for the warren.job.v1.JobService service. Multiple
@@ -271,6 +283,9 @@ type JobServiceHandler interface {
 	Again(context.Context, *v1.AgainRequest) (*v1.Job, error)
 	// PreviewMove lists the jobs that would stop on machines which get another customer.
 	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
+	// Put is Create for a job with a name, and can be repeated. It signs the next version of the caller's
+	// own job of that name and customer, if one is in force, and nothing if that is the same.
+	Put(context.Context, *v1.PutJobRequest) (*v1.PutJobResponse, error)
 }
 
 // RegisterJobServiceHandler registers svc as the warren.job.v1.JobService implementation on server.
@@ -284,6 +299,7 @@ func RegisterJobServiceHandler(server *connect.Server, svc JobServiceHandler) {
 		connect.Method{Spec: jobServiceApproveSpec(), Handler: adapter.approve},
 		connect.Method{Spec: jobServiceAgainSpec(), Handler: adapter.again},
 		connect.Method{Spec: jobServicePreviewMoveSpec(), Handler: adapter.previewMove},
+		connect.Method{Spec: jobServicePutSpec(), Handler: adapter.put},
 	)
 }
 
@@ -316,6 +332,10 @@ func (UnimplementedJobServiceHandler) Again(context.Context, *v1.AgainRequest) (
 
 func (UnimplementedJobServiceHandler) PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.PreviewMove is not implemented")
+}
+
+func (UnimplementedJobServiceHandler) Put(context.Context, *v1.PutJobRequest) (*v1.PutJobResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.Put is not implemented")
 }
 
 type jobServiceClient struct {
@@ -373,6 +393,14 @@ func (c *jobServiceClient) Again(ctx context.Context, req *v1.AgainRequest) (*v1
 func (c *jobServiceClient) PreviewMove(ctx context.Context, req *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
 	var res v1.PreviewMoveResponse
 	if err := c.client.CallUnary(ctx, jobServicePreviewMoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) Put(ctx context.Context, req *v1.PutJobRequest) (*v1.PutJobResponse, error) {
+	var res v1.PutJobResponse
+	if err := c.client.CallUnary(ctx, jobServicePutSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -458,6 +486,18 @@ func (h jobServiceHandler) previewMove(ctx context.Context, _ connect.Spec, stre
 		return err
 	}
 	res, err := h.svc.PreviewMove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) put(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PutJobRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Put(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/node/client"
+)
+
+// addReplaceFlag adds --replace, with which a command that creates something can be repeated.
+func addReplaceFlag(cmd *cobra.Command, usage string) *bool {
+	return cmd.Flags().Bool("replace", false, usage+"; if it is the same, change nothing")
+}
+
+// previewReplacement says which job a spec would replace. It reports whether the job is there as it should be.
+func (a *app) previewReplacement(ctx context.Context, c *client.Local, spec *jobv1.Spec) (isDone bool, _ error) {
+	r, err := c.Jobs.Put(ctx, &jobv1.PutJobRequest{Spec: spec, DryRun: true})
+	if err != nil {
+		return false, err
+	}
+	id := short(r.GetJob().GetId())
+	switch {
+	case r.GetReplaces() && !a.json:
+		a.say("This replaces job %s.", id)
+	case r.GetUnchanged() && a.json:
+		return true, a.printJSON(struct {
+			jobJSON
+			Unchanged bool `json:"unchanged"`
+		}{jobOf(r.GetJob()), true})
+	case r.GetUnchanged():
+		a.say("Nothing changes: job %s is the same, and its state is %s.", id, jobOf(r.GetJob()).State)
+		_, err = fmt.Fprintln(a.out, id)
+		return true, err
+	}
+	return false, nil
+}
+
+// replaceJob is createJob with --replace.
+func (a *app) replaceJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *jobv1.PreviewResponse) error {
+	r, err := c.Jobs.Put(ctx, &jobv1.PutJobRequest{Spec: spec})
+	if err != nil {
+		return err
+	}
+	if r.GetReplaces() {
+		return a.sayJobStored(r.GetJob(), p, "Replaced")
+	}
+	return a.sayJobStored(r.GetJob(), p, "Created")
+}
