@@ -26,7 +26,7 @@ echo "reproduce: building in $there, from nothing"
 	export HOME=$work/home XDG_CACHE_HOME=$work/home/.cache GOCACHE=$work/cache GOMODCACHE=$modules TZ=Asia/Tokyo LANG=C
 	make --no-print-directory -o .bin/nfpm dist >"$work/log" 2>&1 || { tail -n 30 "$work/log" >&2; exit 1; }
 )
-if ! diff -r dist "$there/dist" || ! diff -r dist-device "$there/dist-device" || ! diff -r dist-macos "$there/dist-macos" || ! diff -r dist-restic "$there/dist-restic"; then
+if ! diff -r dist "$there/dist" || ! diff -r dist-device "$there/dist-device" || ! diff -r dist-macos "$there/dist-macos" || ! diff -r dist-container "$there/dist-container" || ! diff -r dist-restic "$there/dist-restic"; then
 	echo "reproduce: two builds of one commit differ" >&2
 	exit 1
 fi

@@ -145,7 +145,7 @@ full: ## all stages that have not passed on this tree, or those in STAGES; FRESH
 		$(foreach stage,$(patsubst race,$(RACE_STAGES),$(STAGES)),'make $(stage)')
 
 full-packages:
-	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine dist release
+	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine dist release container
 
 # The release that older versions of warren have signed.
 .bin/previous-restic:

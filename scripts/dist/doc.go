@@ -8,6 +8,7 @@
 //	node/platform/service:  |    SHA256SUMS
 //	  the unit -------------+
 //
+//	bin/dist/ARCH/warren --> dist-container/warren_VERSION_linux_ARCH.image.tar
 //	bin/dist/device/ARCH/warren --> dist-device/: the same as warren-device…, and the programs left out
 //	bin/dist/windows/warren.exe --> warren_VERSION_windows_amd64.msi, .zip, .cdx.json
 //	bin/dist/macos/ARCH/warren --> dist-macos/warren_VERSION_darwin_ARCH.tar.gz, .cdx.json

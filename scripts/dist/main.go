@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/sha256"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -81,7 +82,7 @@ func dist(o options) error {
 	if out, err := exec.Command(here, "manual", share).CombinedOutput(); err != nil { //nolint:noctx // ends by itself
 		return fmt.Errorf("write man pages: %w\n%s", err, out)
 	}
-	if err := emptyFolder(o.to); err != nil {
+	if err := errors.Join(emptyFolder(o.to), emptyFolder(o.imageFolder())); err != nil {
 		return err
 	}
 	for _, arch := range arches() {
@@ -114,7 +115,7 @@ func dist(o options) error {
 			return fmt.Errorf("restic: %w", err)
 		}
 	}
-	return sums(o.to)
+	return errors.Join(sums(o.to), sums(o.imageFolder()))
 }
 
 // emptyFolder makes a folder, or removes all that is in it.

@@ -56,7 +56,7 @@ func (p publisher) publish() error {
 // signSums signs one list of the files of all folders, and exports the public key.
 func (p publisher) signSums(dir string) error {
 	var all []byte
-	for _, suffix := range []string{"", "-device", "-macos", "-restic"} {
+	for _, suffix := range []string{"", "-device", "-macos", "-restic", "-container"} {
 		folder := p.from + suffix
 		noted, err := os.ReadFile(filepath.Join(folder, sumsFile))
 		if err != nil {

@@ -93,7 +93,7 @@ func fakeDist(t *testing.T) string {
 		}
 		must(t, sums(r.to))
 	}
-	for _, folder := range []string{"dist-macos", "dist-restic"} {
+	for _, folder := range []string{"dist-macos", "dist-restic", "dist-container"} {
 		must(t, write(filepath.Join(dir, folder, sumsFile), nil))
 	}
 	return dir

@@ -65,6 +65,11 @@ func (r release) make() error {
 	if err := r.tarball(r.product(), r.name(), entries); err != nil {
 		return err
 	}
+	if !r.small {
+		if err := r.image(r.imageFolder(), entries); err != nil {
+			return err
+		}
+	}
 	for _, format := range []string{"deb", "rpm"} {
 		if err := r.pack(format, entries); err != nil {
 			return fmt.Errorf("%s: %w", format, err)
