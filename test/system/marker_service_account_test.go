@@ -61,12 +61,12 @@ func TestAServiceAccountChangesNothingAndSeesNoOtherCustomer(t *testing.T) {
 }
 
 // everythingStored describes what a technician could have changed: their part of the audit log, which has every
-// document, row, invite, session and run, and the tickets, apart from those in which their machine asks for help.
+// document, row, invite, session and run that was not refused, and the tickets, apart from those in which their machine asks for help.
 func (p *provider) everythingStored(technician string) string {
 	var lines []string
 	for line := range strings.Lines(p.hq.must("audit", "--limit", "0")) {
-		if slices.Contains(strings.Fields(line), technician) {
-			lines = append(lines, strings.Join(strings.Fields(line)[:2], " "))
+		if words := strings.Fields(line); slices.Contains(words, technician) && !strings.Contains(line, "refused") {
+			lines = append(lines, strings.Join(words, " ")+"\n")
 		}
 	}
 

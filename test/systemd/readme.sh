@@ -97,6 +97,12 @@ until_true says '^reception-pc' on anna warren shell reception-pc --user lena --
 echo "ok  a technician and a device meet, and neither has an open port"
 readme hq 'warren report summary customer:acme --out acme.html' 'acme.html'
 on hq grep -q 'Acme Ltd' acme.html
+readme hq 'warren invite --role technician --service-account' 'warren join'
+readme hq 'warren pending --requests' 'No request'
+readme hq 'warren devices --format ansible' 'customer_acme'
+readme hq 'warren invite --role technician --service-account' 'warren join'
+readme hq 'warren pending --requests' 'No '
+readme hq 'warren devices --format ansible' 'customer_acme'
 
 echo "systemd: monitoring"
 until_true says web-1 hq query 'warren_firewall_enabled == 1'
