@@ -3,7 +3,8 @@
 // With -gateways it measures beside tailscaled, for docs/measured/gateways.md,
 // with -jobs beside ssh and Ansible, for docs/measured/jobs.md, with -register
 // beside SQLite, for docs/measured/register.md, and with -backups beside plain
-// restic and -vulnerabilities beside debsecan, for their pages in docs/measured.
+// restic, -vulnerabilities beside debsecan and -api beside warren devices, for
+// their pages in docs/measured.
 //
 //	make bench            or: go run ./bench/general [-only PATTERN] [-runs N] [-reps N] [-idle D] [-out FILE]
 //	make bench BENCH='-only "demo|idle"'     the memory and CPU time of an idle device alone

@@ -28,6 +28,7 @@ type options struct {
 	register bool
 	backups  bool
 	cves     bool
+	api      bool
 	quick    bool
 	runs     int
 	reps     int
@@ -44,7 +45,8 @@ func main() {
 	flag.BoolVar(&o.register, "register", false, "measure the register with 5,000 and 50,000 rows")
 	flag.BoolVar(&o.backups, "backups", false, "measure backups, restores and a store")
 	flag.BoolVar(&o.cves, "vulnerabilities", false, "measure the matching of 3,000 machines, and the import of a large feed")
-	flag.BoolVar(&o.quick, "quick", false, "with -sessions, -gateways, -jobs, -backups or -vulnerabilities: small sizes, once, to try the steps out; the report is printed, not written")
+	flag.BoolVar(&o.api, "api", false, "measure the HTTP API with 3,000 machines")
+	flag.BoolVar(&o.quick, "quick", false, "with -sessions, -gateways, -jobs, -backups, -vulnerabilities or -api: small sizes, once, to try the steps out; the report is printed, not written")
 	flag.StringVar(&o.files, "files", "", "with -sessions: the `folder` in which files are copied, instead of one in bin")
 	flag.StringVar(&o.only, "only", "", "only the steps whose name matches this `pattern`; the report is printed, not written")
 	flag.IntVar(&o.runs, "runs", 40, "how often each short thing is measured")
@@ -90,10 +92,12 @@ func bench(ctx context.Context, o options) (err error) {
 	}
 	chosen := general()
 	watched := 4 * time.Minute
-	suites := []bool{o.sessions, o.gateways, o.jobs, o.register, o.backups, o.cves}
+	suites := []bool{o.sessions, o.gateways, o.jobs, o.register, o.backups, o.cves, o.api}
 	switch {
 	case len(slices.DeleteFunc(suites, func(given bool) bool { return !given })) > 1:
-		return errors.New("choose one of -sessions, -gateways, -jobs, -register, -backups and -vulnerabilities")
+		return errors.New("choose one of -sessions, -gateways, -jobs, -register, -backups, -vulnerabilities and -api")
+	case o.api:
+		chosen = httpAPI()
 	case o.cves:
 		chosen = vulnerabilities()
 	case o.backups:

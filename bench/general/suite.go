@@ -30,6 +30,8 @@ var (
 	backupsMethod string
 	//go:embed method-vulnerabilities.md
 	vulnerabilitiesMethod string
+	//go:embed method-api.md
+	apiMethod string
 )
 
 func general() suite {
@@ -58,6 +60,10 @@ func backups() suite {
 
 func vulnerabilities() suite {
 	return suite{"Benchmarks of vulnerabilities", "bench-vulnerabilities", "docs/measured/vulnerabilities.md", vulnerabilitiesMethod, 3, vulnerabilitySteps()}
+}
+
+func httpAPI() suite {
+	return suite{"Benchmarks of the API", "bench-api", "docs/measured/api.md", apiMethod, 1, apiSteps()}
 }
 
 func generalSteps() []step {
