@@ -83,13 +83,11 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 			if tickets {
 				receiver["tickets"] = "true"
 			}
-			verb := "add"
+			edits := []*fleetv1.ReceiversItem{{Section: "receivers", Fields: receiver}, {Section: "routes", Fields: route}}
 			if *replace {
-				verb = "save"
+				return a.sendReceiverEdits(ctx, c, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry, Replace: true}, "the receiver "+name, "set")
 			}
-			return a.editReceivers(ctx, c, dry, "the receiver "+name, verb,
-				&fleetv1.ReceiversItem{Section: "receivers", Fields: receiver},
-				&fleetv1.ReceiversItem{Section: "routes", Fields: route})
+			return a.editReceivers(ctx, c, dry, "the receiver "+name, "add", edits...)
 		}),
 	}
 	f := cmd.Flags()
@@ -189,7 +187,12 @@ answer to their ticket has the Reply-To and the footer.`,
 }
 
 func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what, verb string, edits ...*fleetv1.ReceiversItem) error {
-	r, err := c.Receivers.Edit(ctx, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry, Replace: verb == "save"})
+	return a.sendReceiverEdits(ctx, c, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry}, what, verb)
+}
+
+func (a *app) sendReceiverEdits(ctx context.Context, c *client.Local, req *fleetv1.EditReceiversRequest, what, verb string) error {
+	dry := req.GetDryRun()
+	r, err := c.Receivers.Edit(ctx, req)
 	if err != nil {
 		return inFile("the receivers file", err)
 	}
@@ -212,6 +215,6 @@ func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what
 		a.say("Nothing changes: revision %d stays in force.", r.GetRevision())
 		return nil
 	}
-	a.say("%s %s (revision %d).", map[string]string{"add": "Added", "save": "Saved", "remove": "Removed", "set": "Set"}[verb], printable(what), r.GetRevision())
+	a.say("%s %s (revision %d).", map[string]string{"add": "Added", "remove": "Removed", "set": "Set"}[verb], printable(what), r.GetRevision())
 	return nil
 }

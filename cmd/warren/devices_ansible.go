@@ -9,7 +9,6 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/sessions/sshconfig"
-	"warren/mesh/identity"
 	"warren/node/client"
 )
 
@@ -45,19 +44,24 @@ func (a *app) printAnsibleInventory(ctx context.Context, c *client.Local, query 
 		if d.GetRevoked() || d.GetRemoved() || d.GetRole() == "client" {
 			continue
 		}
-		all.Hosts[d.GetName()] = map[string]any{
+		fullName := sshconfig.FullName(d.GetName(), status.GetMesh())
+		host := d.GetName()
+		if host == "all" || host == "ungrouped" { // it would take the place of Ansible's own group
+			host = fullName
+		}
+		all.Hosts[host] = map[string]any{
 			// The short name may already mean another host to ssh.
-			"ansible_host":    ansibleText(sshconfig.FullName(d.GetName(), status.GetMesh())),
+			"ansible_host":    ansibleText(fullName),
 			"warren_id":       ansibleText(d.GetId()),
 			"warren_role":     ansibleText(d.GetRole()),
 			"warren_customer": ansibleText(d.GetCustomer()),
 			"warren_site":     ansibleText(d.GetSite()),
 			"warren_tags":     mapped(d.GetTags(), func(tag string) ansibleText { return ansibleText(tag) }),
 		}
-		all.join(d.GetName(), "customer", d.GetCustomer())
-		all.join(d.GetName(), "site", d.GetSite())
+		all.join(host, "customer", d.GetCustomer())
+		all.join(host, "site", d.GetSite())
 		for _, tag := range d.GetTags() {
-			all.join(d.GetName(), "tag", tag)
+			all.join(host, "tag", tag)
 		}
 	}
 
@@ -71,7 +75,7 @@ func (g ansibleGroup) join(host, kind, label string) {
 	if label == "" {
 		return
 	}
-	name := kind + "_" + strings.ReplaceAll(identity.Label(label), "-", "_")
+	name := kind + "_" + strings.ReplaceAll(client.Label(label), "-", "_")
 	if _, exists := g.Children[name]; !exists {
 		g.Children[name] = ansibleGroup{Hosts: map[string]map[string]any{}}
 	}

@@ -175,7 +175,10 @@ func (a *app) approveRequest(ctx context.Context, c *client.Local, d requestDeci
 	if a.yes && d.digest == "" {
 		return fault.New(fault.Invalid, "--yes needs --digest, which says what you have read").Try("warren approve --request %s --dry-run, which shows the digest", p.GetId())
 	}
-	// An approved one may only lack its job, and the node refuses the others.
+	if p.GetState() == "expired" {
+		return fault.New(fault.Conflict, "request %.8s has expired", p.GetId()).Try("ask %s to propose it again", p.GetAuthor())
+	}
+	// An approved one may only lack its job, and the node refuses a rejected one.
 	if p.GetState() == "open" {
 		if err := a.confirm(fmt.Sprintf("Sign this job as yours, and run it as %s on %s?", p.GetUser(), count(uint64(len(p.GetDevices())), "device"))); err != nil {
 			return err

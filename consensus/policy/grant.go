@@ -32,17 +32,12 @@ func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) boo
 
 // NewGrant returns a grant in policy syntax, on one line. It omits "users" if users is empty.
 func NewGrant(src, dst, verbs, users []string) string {
-	return Period{}.NewGrant(src, dst, verbs, users, "")
+	return Period{}.NewGrant(src, dst, verbs, users, "", "")
 }
 
-// NewGrant returns a grant in policy syntax that is limited to the period p. register is "read" or
-// "write" for access to the inventory, in which case verbs may be empty, and otherwise "".
-func (p Period) NewGrant(src, dst, verbs, users []string, register string) string {
-	return p.NewMonitorGrant(src, dst, verbs, users, register, "")
-}
-
-// NewMonitorGrant is NewGrant with a value for "monitor" too, which may be empty.
-func (p Period) NewMonitorGrant(src, dst, verbs, users []string, register, monitor string) string {
+// NewGrant returns a grant in policy syntax that is limited to the period p. register and monitor are "read",
+// "write" or empty. With one of them, verbs may be empty.
+func (p Period) NewGrant(src, dst, verbs, users []string, register, monitor string) string {
 	text := `{"src": ` + quotedList(src) + `, "dst": ` + quotedList(dst)
 	if len(verbs) > 0 {
 		text += `, "verbs": ` + quotedList(verbs)

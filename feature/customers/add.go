@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"strings"
 	"time"
 
@@ -71,11 +72,24 @@ func (c *customers) replaceProfile(ctx context.Context, code string, profile *cu
 	}
 
 	profile.Erased = profiles[code].GetErased()
-	out := &customerv1.AddCustomerResponse{Code: code, Existed: true, Unchanged: proto.Equal(profile, profiles[code])}
+	changes := profileChanges(profiles[code], profile)
+	out := &customerv1.AddCustomerResponse{Code: code, Existed: true, Unchanged: len(changes) == 0, Notes: changes}
 	if dryRun || out.GetUnchanged() {
 		return out, nil
 	}
 	return out, c.saveProfile(ctx, code, profile)
+}
+
+// profileChanges returns a sentence for each setting that differs.
+func profileChanges(before, after *customerv1.Profile) (sentences []string) {
+	fields := after.ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		if from, to := before.ProtoReflect().Get(field), after.ProtoReflect().Get(field); !from.Equal(to) {
+			sentences = append(sentences, fmt.Sprintf("The setting %s changes from %q to %q.", strings.ReplaceAll(string(field.Name()), "_", " "), from.String(), to.String()))
+		}
+	}
+	return sentences
 }
 
 // maxCode is the longest code, in bytes. It leaves room in the names of sites and machines, which

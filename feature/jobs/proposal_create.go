@@ -46,8 +46,12 @@ func (s proposalService) Create(ctx context.Context, req *jobv1.CreateProposalRe
 
 	// A retry gets its proposal also if the selector has come to mean something else.
 	if req.GetKey() != "" {
-		if earlier, _, err := js.readProposal(ctx, proposalID(author, "key", req.GetKey())); err != nil || earlier.request != nil {
-			return js.repeatedProposal(earlier, asked, err)
+		earlier, _, err := js.readProposal(ctx, proposalID(author, "key", req.GetKey()))
+		if err != nil {
+			return nil, err
+		}
+		if earlier.request != nil {
+			return js.describeIfAsked(earlier, asked)
 		}
 	}
 
@@ -66,18 +70,15 @@ func (s proposalService) Create(ctx context.Context, req *jobv1.CreateProposalRe
 		}
 	}
 
-	out, err := js.repeatedProposal(p, asked, nil)
+	out, err := js.describeIfAsked(p, asked)
 	if err == nil {
 		out.LeftOut = leftOut
 	}
 	return out, err
 }
 
-// repeatedProposal describes a proposal, unless it was made for something other than what is asked now.
-func (js *Jobs) repeatedProposal(p proposal, asked []byte, err error) (*jobv1.Proposal, error) {
-	if err != nil {
-		return nil, err
-	}
+// describeIfAsked describes a proposal, unless it was made for something other than what is asked now.
+func (js *Jobs) describeIfAsked(p proposal, asked []byte) (*jobv1.Proposal, error) {
 	if !bytes.Equal(p.GetAsked(), asked) {
 		return nil, fault.New(fault.Conflict, "this key was used for request %.8s, which is for another job", p.request.GetName()).Try("a new key for each new request")
 	}
@@ -141,7 +142,8 @@ func (d *jobDraft) asProposal(spec *jobv1.Spec, reason string, asked []byte) (_ 
 	if d.Passwords.AreIn(d.Work.GetAction()) {
 		return proposal{}, nil, noSecretsError()
 	}
-	if action := d.Work.GetAction(); d.preview.GetStops() > 0 { // the approver is shown this in place of a question
+	if d.preview.GetStops() > 0 { // the approver is shown this in place of a question
+		action := d.Work.GetAction()
 		action.Options["stop"] = "true"
 	}
 
@@ -203,7 +205,7 @@ func (js *Jobs) writeRequest(ctx context.Context, draft document.Draft) (proposa
 	refusal := js.writeOnce(ctx, draft)
 	if refusal != nil && fault.Of(refusal).Reason == "full" {
 		return proposal{}, fault.New(fault.Conflict, "there is no room for another request: an author can have %d open, and 4 MiB in 90 days", document.MaxOpenRequests).
-			Because("full").Try("wait for decisions, or take some back with warren reject --request")
+			Because("full").Try("warren pending --requests; if few are open, wait until older ones are forgotten")
 	}
 	if refusal != nil && fault.KindOf(refusal) != fault.Conflict {
 		return proposal{}, refusal

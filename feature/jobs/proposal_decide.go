@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -96,6 +97,9 @@ func notOpenError(p proposal) error {
 	}
 	return fault.New(fault.Conflict, "request %.8s was already %s by %s", p.request.GetName(), p.state(), p.decided.GetAuthor()).Try("warren pending --requests --all")
 }
+
+// proposedReason matches the reason that draftProposed gives a job.
+var proposedReason = regexp.MustCompile(`^request [0-9a-f]+ of `)
 
 // draftProposed returns a proposal as the caller's job, which is known to be acceptable, and the id that it will have.
 func (js *Jobs) draftProposed(ctx context.Context, p proposal) (*jobDraft, job.ID, error) {

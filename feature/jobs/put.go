@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -106,6 +107,8 @@ func (d *jobDraft) isNamesake(j *jobv1.Job, header job.Header) bool {
 	switch {
 	case header.GetDirect(), !bytes.Equal(header.GetAuthor(), d.author.Key), header.GetTerms().GetName() != d.Manifest.GetTerms().GetName():
 		return false
+	case proposedReason.MatchString(header.GetTerms().GetReason()): // its proposer has chosen the name
+		return false
 	case scope != nil && proto.Equal(scope, header.GetScope()):
 		return true
 	}
@@ -132,23 +135,24 @@ func (d *jobDraft) customerCodes() []string {
 }
 
 // isSameAs reports whether the job is what a draft would sign. Nobody here can open its secrets to compare
-// them, so a job in force that has secrets always differs.
+// them, so a job that has secrets always differs.
 func (j *heldJob) isSameAs(d *jobDraft, spec *jobv1.Spec) bool {
-	if j.whole == nil || len(d.Work.GetSecrets()) > 0 && !dispatch.Ended(j.shown.GetJob().GetState()) {
+	if j.whole == nil || len(d.Work.GetSecrets()) > 0 {
 		return false
 	}
 
-	unmatched := map[identity.NodeID]bool{}
+	// A device without an agent goes by its own ID, since its poller may have changed.
+	unmatched := map[string]bool{}
 	for _, id := range j.whole.Targets {
-		unmatched[id] = true
+		unmatched[cmp.Or(j.whole.Polled[id].GetDevice(), id.String())] = true
 	}
 	for _, key := range d.Targets {
 		if id := identity.NodeIDOf(key); j.whole.Customers[id] == d.Customers[id] {
-			delete(unmatched, id)
+			delete(unmatched, id.String())
 		}
 	}
 	for _, p := range d.Polled {
-		delete(unmatched, job.TargetOf(p))
+		delete(unmatched, p.GetDevice())
 	}
 	sameTargets := len(unmatched) == 0 && len(j.whole.Targets) == d.count() && proto.Equal(j.GetScope(), d.Manifest.GetScope())
 

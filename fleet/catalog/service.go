@@ -62,6 +62,18 @@ func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (
 	return out, nil
 }
 
+// Presence implements CatalogService.
+func (s service) Presence(ctx context.Context, _ *fleetv1.PresenceRequest) (*fleetv1.PresenceResponse, error) {
+	scope := s.scope(ctx)
+	out := &fleetv1.PresenceResponse{States: map[string]string{}}
+	for _, listed := range s.currentRoster().GetMachines() {
+		if scope.Has(listed.GetId()) {
+			out.States[listed.GetId()] = State(listed.GetPresence())
+		}
+	}
+	return out, nil
+}
+
 // Find implements CatalogService.
 func (s service) Find(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.FindResponse, error) {
 	if len(req.GetGroups())+len(req.GetTerms()) > maxTerms {

@@ -54,7 +54,7 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 	}
 
 	out := &warrenv1.GrantResponse{Notes: notes}
-	out.Text = period.NewMonitorGrant([]string{req.GetTechnician()}, orDefault(dst, "*"), verbs, req.GetUsers(), req.GetRegister(), req.GetMonitor())
+	out.Text = period.NewGrant([]string{req.GetTechnician()}, orDefault(dst, "*"), verbs, req.GetUsers(), req.GetRegister(), req.GetMonitor())
 	revision := current.revision
 	alreadyGranted := slices.Contains(policy.GrantTexts(current.text), out.GetText())
 	out.Held = alreadyGranted

@@ -164,7 +164,9 @@ func (f *Finder) explainControllerErr(need string) error {
 // All returns the machines of the mesh sorted by name, including revoked machines.
 func (f *Finder) All(ctx context.Context) []search.Device {
 	f.devices.Peers.LookFirst(ctx) // finds out who is online
-	return f.Known()
+	all := f.Known()
+	f.addControllersPresence(ctx, all)
+	return all
 }
 
 // Known returns the machines of the mesh with their last known online states. It sends no request.

@@ -141,6 +141,9 @@ func TestTheAPI(t *testing.T) {
 	bot.wants(413, "at most 1024 KiB", search, strings.Repeat(" ", calls.MaxBody+1))
 	bot.wants(400, "nested deeper", search, strings.Repeat("[", 100_000))
 	bot.wants(400, "at most 5000 rows", search, `{"limit": 5001}`)
+	bot.wants(400, "cannot be -1", search, `{"limit": -1}`)
+	bot.wants(200, `"nextOffset":1}`, search, `{"limit": "1", "offset": 0.0}`)
+	bot.wants(404, "nosuch", fleetv1connect.AlertServiceListProcedure, `{"node": "nosuch"}`)
 	checkLocalJSON(hq)
 
 	t.Log("lists are paged")
@@ -197,6 +200,8 @@ func (s serviceAccount) callsEverything(hq *daemon) {
 	hq.prints(`"done": 1`, "--json", "job", "show", "once")
 	s.prints("web matches", "alerts")
 	alert := read[[]struct{ ID string }](hq, "alerts", "--device", "web")[0].ID
+	s.wants(200, alert, fleetv1connect.AlertServiceListProcedure, `{"node": "web"}`)
+	s.wants(200, `"events"`, fleetv1connect.SearchServiceEventsProcedure, `{"nodes": ["web"]}`)
 	paper := read[ticket](hq, "tickets", "open", "Paper jam", "--device", "web").ID
 	proposal := read[struct{ ID string }](s.daemon, "job", "create", "web", "--propose", "--reason", "why", "--", "true").ID
 	hq.must("register", "set", "contracts", "name=Fibre", "end="+time.Now().AddDate(0, 0, 5).Format(time.DateOnly))

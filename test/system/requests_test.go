@@ -44,7 +44,8 @@ func TestRequestsAreDecidedOnceAndOutlastARestore(t *testing.T) {
 			both.Go(func() { codes[i] = approver.run(r.approval()...).Code })
 		}
 		both.Wait()
-		if slices.Sort(codes); !slices.Equal(codes, []int{0, 5}) {
+		slices.Sort(codes)
+		if !slices.Equal(codes, []int{0, 5}) {
 			t.Errorf("two approvals at once end with %v", codes)
 		}
 	}

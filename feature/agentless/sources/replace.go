@@ -31,13 +31,14 @@ func (s *Sources) replacing(ctx context.Context, req *agentlessv1.SaveRequest) (
 		return nil, nil, err
 	}
 
-	code, err := s.customerOf(ctx, req.GetSource())
-	if err != nil {
+	asNew := proto.CloneOf(req.GetSource())
+	asNew.Pollers = nil
+	if err := s.assignCustomerAndPollers(ctx, asNew, nil, req.GetSource().GetPollers()); err != nil {
 		return nil, nil, err
 	}
 	theirs := old.Signed.Source.GetCustomer()
-	if code != "" && !identity.SameCustomer(code, theirs) {
-		return nil, nil, fault.New(fault.Conflict, "the source %q is not one of the customer %s", req.GetSource().GetName(), code).Try("another name")
+	if !identity.SameCustomer(asNew.GetCustomer(), theirs) {
+		return nil, nil, fault.New(fault.Conflict, "there is a source %q already, which is another customer's", asNew.GetName()).Try("another name, or its --customer")
 	}
 	req = proto.CloneOf(req)
 	req.Revision = old.GetRevision()

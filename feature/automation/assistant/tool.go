@@ -46,7 +46,8 @@ func tools() (all []tool) {
 		input, _ := inlineReferences(request, schemas).(object)
 		input["additionalProperties"] = false
 
-		if properties, _ := input["properties"].(object); call.List != "" {
+		properties, _ := input["properties"].(object)
+		if call.List != "" {
 			delete(properties, "offset")
 			properties["limit"] = object{"type": "integer", "minimum": 0, "description": fmt.Sprintf("The most rows. An answer never has over %d.", maxRows)}
 			properties["cursor"] = object{"type": "string", "description": "The cursor of the previous answer, to get the next rows."}

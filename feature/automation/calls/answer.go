@@ -57,6 +57,9 @@ func (c Call) Invoke(ctx context.Context, services *connect.Client, req proto.Me
 	if page.Limit > MaxLimit || page.Offset > maxOffset {
 		return nil, 0, false, fault.New(fault.Invalid, "a page has at most %d rows, and an offset of at most %d", MaxLimit, maxOffset).Try("a smaller limit, and then nextOffset")
 	}
+	if err := c.resolveDevices(ctx, services, req.ProtoReflect()); err != nil {
+		return nil, 0, false, err
+	}
 	switch c.paging {
 	case byOffset:
 		setNumber(req, "offset", page.Offset)

@@ -47,7 +47,7 @@ func TestRequestsAreReadStrictly(t *testing.T) {
 		`{"Reason": "x"}`:                      `unknown field "Reason"`,
 		`{"reason": "a", "reason": "b"}`:       "duplicate field",
 		`{"limit": 1, "limit": 2}`:             "given twice",
-		`{"limit": -1}`:                        "invalid value",
+		`{"limit": -1}`:                        "cannot be -1",
 		`{"reason": "x"`:                       "cut off",
 		`{} {}`:                                "text after",
 		`reason=x`:                             "not a JSON object",

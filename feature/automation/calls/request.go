@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"warren/node/fault"
 )
@@ -102,8 +104,10 @@ func takeKeys(object []byte, into map[string]any) ([]byte, error) {
 		switch pointer, isOwn := into[key]; {
 		case !isOwn:
 			rest = append(rest, slices.Concat(quotedKey, []byte(":"), value))
-		case slices.Contains(taken, key) || json.Unmarshal(value, pointer) != nil:
-			return nil, errors.New(string(quotedKey) + " is given twice, or has an invalid value")
+		case slices.Contains(taken, key):
+			return nil, errors.New(string(quotedKey) + " is given twice")
+		case decodeValue(value, pointer) != nil:
+			return nil, fmt.Errorf("%s cannot be %.40s", quotedKey, value)
 		default:
 			taken = append(taken, key)
 		}
@@ -116,4 +120,16 @@ func takeKeys(object []byte, into map[string]any) ([]byte, error) {
 		return nil, errors.New("there is text after its JSON object")
 	}
 	return slices.Concat([]byte("{"), bytes.Join(rest, []byte(",")), []byte("}")), nil
+}
+
+// decodeValue reads a number as the schema's own keys are read, which also take "1" and 1.0.
+func decodeValue(value []byte, into any) error {
+	number, isNumber := into.(*uint32)
+	if !isNumber || string(value) == "null" {
+		return json.Unmarshal(value, into)
+	}
+	var read wrapperspb.UInt32Value
+	err := protojson.Unmarshal(value, &read)
+	*number = read.GetValue()
+	return err
 }

@@ -32,6 +32,8 @@ type Call struct {
 	paging paging
 	// Tool is its name in the MCP server, if it is a tool. ToolList is a further field that only the tool pages.
 	Tool, ToolList string
+	// devices is the field of a request in which the service takes only IDs, and the call names too.
+	devices string
 	// Writes marks the calls that change something.
 	Writes bool
 }
@@ -53,7 +55,7 @@ func All() []Call {
 	return []Call{{
 		Procedure: fleetv1connect.SearchServiceSearchProcedure, List: "hits", paging: byOffset, Tool: "search_devices",
 		About: "Finds devices, each with its record and the summary of its inventory and readings. The query is free text, or a CEL expression such as " +
-			`device.customer == "acme" && !device.online. inventoryState says where you may not read one.`,
+			`device.customer == "acme" && device.state == "offline". The provider's own machines are listed too. inventoryState says where you may not read one.`,
 	}, {
 		Procedure: fleetv1connect.SearchServiceFieldsProcedure,
 		About:     "Lists the fields that the expressions of a search can use.",
@@ -61,10 +63,10 @@ func All() []Call {
 		Procedure: fleetv1connect.SearchServiceDescribeProcedure, Tool: "describe_device", ToolList: "inventory.packages",
 		About: "Gives all that is known of one device: its record, latest readings, hardware, disks, services and packages.",
 	}, {
-		Procedure: fleetv1connect.SearchServiceEventsProcedure, List: "events", paging: byLimit, Tool: "list_events",
-		About: "Lists what has changed or happened on devices, newest first. It names a device by the id in its record.",
+		Procedure: fleetv1connect.SearchServiceEventsProcedure, List: "events", paging: byLimit, Tool: "list_events", devices: "nodes",
+		About: "Lists what has changed or happened on devices, newest first.",
 	}, {
-		Procedure: fleetv1connect.AlertServiceListProcedure, List: "alerts", Tool: "list_alerts",
+		Procedure: fleetv1connect.AlertServiceListProcedure, List: "alerts", Tool: "list_alerts", devices: "node",
 		About: "Lists the alerts. No alerts means all is well only if withheld is 0 and evaluatedAt is recent.",
 	}, {
 		Procedure: customerv1connect.CustomerServiceListProcedure, List: "customers",

@@ -134,14 +134,6 @@ func deadlineWords(d *fleetv1.Deadline) (summary, action string) {
 	return fmt.Sprintf(words[0], d.GetName(), d.GetDate()), words[2]
 }
 
-// reads reports whether a scope has a machine, or the row that it stands for.
-func reads(scope fleet.Scope, machine *fleetv1.Machine) bool {
-	if machine.GetRole() == rowRole {
-		return scope.HasRegister(machine.GetCustomer())
-	}
-	return scope.Has(machine.GetId())
-}
-
 // weigh adds to a new alert what stops with its device or machines. The alert's id does not
 // depend on it, so it stays the same alert when a component becomes critical.
 func (m *mesh) weigh(a *fleetv1.Alert) {

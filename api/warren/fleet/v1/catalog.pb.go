@@ -92,6 +92,87 @@ func (InventoryState) EnumDescriptor() ([]byte, []int) {
 	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{0}
 }
 
+type PresenceRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PresenceRequest) Reset() {
+	*x = PresenceRequest{}
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PresenceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PresenceRequest) ProtoMessage() {}
+
+func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
+func (*PresenceRequest) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{0}
+}
+
+type PresenceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By NodeID: "online", "offline" or "unknown".
+	States        map[string]string `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PresenceResponse) Reset() {
+	*x = PresenceResponse{}
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PresenceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PresenceResponse) ProtoMessage() {}
+
+func (x *PresenceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PresenceResponse.ProtoReflect.Descriptor instead.
+func (*PresenceResponse) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PresenceResponse) GetStates() map[string]string {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
 type SearchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A CEL expression, free text, or the name of a saved search. Empty matches all.
@@ -123,7 +204,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[0]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +216,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[0]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +229,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{0}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -249,7 +330,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -261,7 +342,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -274,7 +355,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{1}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -333,7 +414,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -345,7 +426,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -358,7 +439,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{2}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SearchHit) GetRecord() *DeviceRecord {
@@ -404,10 +485,11 @@ type DeviceRecord struct {
 	// The level of support of a private machine: "inventory", "screen", "services" or none.
 	Support string `protobuf:"bytes,19,opt,name=support,proto3" json:"support,omitempty"`
 	Owner   string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
-	Online  bool   `protobuf:"varint,10,opt,name=online,proto3" json:"online,omitempty"`
-	Revoked bool   `protobuf:"varint,11,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	Joined  int64  `protobuf:"varint,12,opt,name=joined,proto3" json:"joined,omitempty"`
-	Expires int64  `protobuf:"varint,13,opt,name=expires,proto3" json:"expires,omitempty"`
+	// False also where that is not known, so go by state.
+	Online  bool  `protobuf:"varint,10,opt,name=online,proto3" json:"online,omitempty"`
+	Revoked bool  `protobuf:"varint,11,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Joined  int64 `protobuf:"varint,12,opt,name=joined,proto3" json:"joined,omitempty"`
+	Expires int64 `protobuf:"varint,13,opt,name=expires,proto3" json:"expires,omitempty"`
 	// "online", "offline", "no-access", "not-asked", "unknown" or "revoked".
 	State string `protobuf:"bytes,14,opt,name=state,proto3" json:"state,omitempty"`
 	// Of a gateway: the own and the virtual prefix of each route of its site.
@@ -426,7 +508,7 @@ type DeviceRecord struct {
 
 func (x *DeviceRecord) Reset() {
 	*x = DeviceRecord{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +520,7 @@ func (x *DeviceRecord) String() string {
 func (*DeviceRecord) ProtoMessage() {}
 
 func (x *DeviceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +533,7 @@ func (x *DeviceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceRecord.ProtoReflect.Descriptor instead.
 func (*DeviceRecord) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{3}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DeviceRecord) GetId() string {
@@ -626,7 +708,7 @@ type AgentlessRecord struct {
 
 func (x *AgentlessRecord) Reset() {
 	*x = AgentlessRecord{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -638,7 +720,7 @@ func (x *AgentlessRecord) String() string {
 func (*AgentlessRecord) ProtoMessage() {}
 
 func (x *AgentlessRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -651,7 +733,7 @@ func (x *AgentlessRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentlessRecord.ProtoReflect.Descriptor instead.
 func (*AgentlessRecord) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{4}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AgentlessRecord) GetSource() string {
@@ -750,7 +832,7 @@ type DeviceSummary struct {
 
 func (x *DeviceSummary) Reset() {
 	*x = DeviceSummary{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +844,7 @@ func (x *DeviceSummary) String() string {
 func (*DeviceSummary) ProtoMessage() {}
 
 func (x *DeviceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +857,7 @@ func (x *DeviceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceSummary.ProtoReflect.Descriptor instead.
 func (*DeviceSummary) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{5}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeviceSummary) GetNode() string {
@@ -898,7 +980,7 @@ type LatestReadings struct {
 
 func (x *LatestReadings) Reset() {
 	*x = LatestReadings{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +992,7 @@ func (x *LatestReadings) String() string {
 func (*LatestReadings) ProtoMessage() {}
 
 func (x *LatestReadings) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +1005,7 @@ func (x *LatestReadings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatestReadings.ProtoReflect.Descriptor instead.
 func (*LatestReadings) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{6}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LatestReadings) GetTime() int64 {
@@ -1001,7 +1083,7 @@ type DiskReading struct {
 
 func (x *DiskReading) Reset() {
 	*x = DiskReading{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1095,7 @@ func (x *DiskReading) String() string {
 func (*DiskReading) ProtoMessage() {}
 
 func (x *DiskReading) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1108,7 @@ func (x *DiskReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReading.ProtoReflect.Descriptor instead.
 func (*DiskReading) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DiskReading) GetMount() string {
@@ -1070,7 +1152,7 @@ type SearchCount struct {
 
 func (x *SearchCount) Reset() {
 	*x = SearchCount{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1164,7 @@ func (x *SearchCount) String() string {
 func (*SearchCount) ProtoMessage() {}
 
 func (x *SearchCount) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1177,7 @@ func (x *SearchCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchCount.ProtoReflect.Descriptor instead.
 func (*SearchCount) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SearchCount) GetValue() string {
@@ -1127,7 +1209,7 @@ type SearchFieldsRequest struct {
 
 func (x *SearchFieldsRequest) Reset() {
 	*x = SearchFieldsRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1221,7 @@ func (x *SearchFieldsRequest) String() string {
 func (*SearchFieldsRequest) ProtoMessage() {}
 
 func (x *SearchFieldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1234,7 @@ func (x *SearchFieldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchFieldsRequest.ProtoReflect.Descriptor instead.
 func (*SearchFieldsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 type SearchFieldsResponse struct {
@@ -1164,7 +1246,7 @@ type SearchFieldsResponse struct {
 
 func (x *SearchFieldsResponse) Reset() {
 	*x = SearchFieldsResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1258,7 @@ func (x *SearchFieldsResponse) String() string {
 func (*SearchFieldsResponse) ProtoMessage() {}
 
 func (x *SearchFieldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1271,7 @@ func (x *SearchFieldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchFieldsResponse.ProtoReflect.Descriptor instead.
 func (*SearchFieldsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SearchFieldsResponse) GetFields() []*SearchField {
@@ -1216,7 +1298,7 @@ type SearchField struct {
 
 func (x *SearchField) Reset() {
 	*x = SearchField{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1310,7 @@ func (x *SearchField) String() string {
 func (*SearchField) ProtoMessage() {}
 
 func (x *SearchField) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1323,7 @@ func (x *SearchField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchField.ProtoReflect.Descriptor instead.
 func (*SearchField) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SearchField) GetPath() string {
@@ -1284,7 +1366,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1378,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1391,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DescribeRequest) GetDevice() string {
@@ -1344,7 +1426,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1438,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1451,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DescribeResponse) GetHit() *SearchHit {
@@ -1427,7 +1509,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1521,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1534,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EventsRequest) GetNodes() []string {
@@ -1509,7 +1591,7 @@ type EventsResponse struct {
 
 func (x *EventsResponse) Reset() {
 	*x = EventsResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1603,7 @@ func (x *EventsResponse) String() string {
 func (*EventsResponse) ProtoMessage() {}
 
 func (x *EventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1616,7 @@ func (x *EventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsResponse.ProtoReflect.Descriptor instead.
 func (*EventsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EventsResponse) GetEvents() []*DeviceEvent {
@@ -1564,7 +1646,7 @@ type DeviceEvent struct {
 
 func (x *DeviceEvent) Reset() {
 	*x = DeviceEvent{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1658,7 @@ func (x *DeviceEvent) String() string {
 func (*DeviceEvent) ProtoMessage() {}
 
 func (x *DeviceEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1671,7 @@ func (x *DeviceEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceEvent.ProtoReflect.Descriptor instead.
 func (*DeviceEvent) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeviceEvent) GetNode() string {
@@ -1639,7 +1721,7 @@ type SavedSearch struct {
 
 func (x *SavedSearch) Reset() {
 	*x = SavedSearch{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1733,7 @@ func (x *SavedSearch) String() string {
 func (*SavedSearch) ProtoMessage() {}
 
 func (x *SavedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1746,7 @@ func (x *SavedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearch.ProtoReflect.Descriptor instead.
 func (*SavedSearch) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SavedSearch) GetName() string {
@@ -1730,7 +1812,7 @@ type SearchAlert struct {
 
 func (x *SearchAlert) Reset() {
 	*x = SearchAlert{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +1824,7 @@ func (x *SearchAlert) String() string {
 func (*SearchAlert) ProtoMessage() {}
 
 func (x *SearchAlert) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +1837,7 @@ func (x *SearchAlert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchAlert.ProtoReflect.Descriptor instead.
 func (*SearchAlert) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SearchAlert) GetQuery() string {
@@ -1780,7 +1862,7 @@ type SavedSearchesRequest struct {
 
 func (x *SavedSearchesRequest) Reset() {
 	*x = SavedSearchesRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1874,7 @@ func (x *SavedSearchesRequest) String() string {
 func (*SavedSearchesRequest) ProtoMessage() {}
 
 func (x *SavedSearchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1887,7 @@ func (x *SavedSearchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearchesRequest.ProtoReflect.Descriptor instead.
 func (*SavedSearchesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 type SavedSearchesResponse struct {
@@ -1818,7 +1900,7 @@ type SavedSearchesResponse struct {
 
 func (x *SavedSearchesResponse) Reset() {
 	*x = SavedSearchesResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +1912,7 @@ func (x *SavedSearchesResponse) String() string {
 func (*SavedSearchesResponse) ProtoMessage() {}
 
 func (x *SavedSearchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +1925,7 @@ func (x *SavedSearchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearchesResponse.ProtoReflect.Descriptor instead.
 func (*SavedSearchesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SavedSearchesResponse) GetSearches() []*SavedSearch {
@@ -1868,7 +1950,7 @@ type SaveSearchRequest struct {
 
 func (x *SaveSearchRequest) Reset() {
 	*x = SaveSearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1962,7 @@ func (x *SaveSearchRequest) String() string {
 func (*SaveSearchRequest) ProtoMessage() {}
 
 func (x *SaveSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +1975,7 @@ func (x *SaveSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSearchRequest.ProtoReflect.Descriptor instead.
 func (*SaveSearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SaveSearchRequest) GetName() string {
@@ -1934,7 +2016,7 @@ type RemoveSearchRequest struct {
 
 func (x *RemoveSearchRequest) Reset() {
 	*x = RemoveSearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2028,7 @@ func (x *RemoveSearchRequest) String() string {
 func (*RemoveSearchRequest) ProtoMessage() {}
 
 func (x *RemoveSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2041,7 @@ func (x *RemoveSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSearchRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RemoveSearchRequest) GetName() string {
@@ -1989,7 +2071,7 @@ type CatalogCursor struct {
 
 func (x *CatalogCursor) Reset() {
 	*x = CatalogCursor{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2083,7 @@ func (x *CatalogCursor) String() string {
 func (*CatalogCursor) ProtoMessage() {}
 
 func (x *CatalogCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2096,7 @@ func (x *CatalogCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCursor.ProtoReflect.Descriptor instead.
 func (*CatalogCursor) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogCursor) GetEpoch() uint64 {
@@ -2042,7 +2124,7 @@ type SummariesRequest struct {
 
 func (x *SummariesRequest) Reset() {
 	*x = SummariesRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2136,7 @@ func (x *SummariesRequest) String() string {
 func (*SummariesRequest) ProtoMessage() {}
 
 func (x *SummariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2149,7 @@ func (x *SummariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummariesRequest.ProtoReflect.Descriptor instead.
 func (*SummariesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SummariesRequest) GetAfter() *CatalogCursor {
@@ -2103,7 +2185,7 @@ type SummariesResponse struct {
 
 func (x *SummariesResponse) Reset() {
 	*x = SummariesResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2197,7 @@ func (x *SummariesResponse) String() string {
 func (*SummariesResponse) ProtoMessage() {}
 
 func (x *SummariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2210,7 @@ func (x *SummariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummariesResponse.ProtoReflect.Descriptor instead.
 func (*SummariesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SummariesResponse) GetSummaries() []*DeviceSummary {
@@ -2184,7 +2266,7 @@ type InventoryRequest struct {
 
 func (x *InventoryRequest) Reset() {
 	*x = InventoryRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2278,7 @@ func (x *InventoryRequest) String() string {
 func (*InventoryRequest) ProtoMessage() {}
 
 func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2291,7 @@ func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryRequest.ProtoReflect.Descriptor instead.
 func (*InventoryRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InventoryRequest) GetNode() string {
@@ -2239,7 +2321,7 @@ type InventoryResponse struct {
 
 func (x *InventoryResponse) Reset() {
 	*x = InventoryResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2333,7 @@ func (x *InventoryResponse) String() string {
 func (*InventoryResponse) ProtoMessage() {}
 
 func (x *InventoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2346,7 @@ func (x *InventoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryResponse.ProtoReflect.Descriptor instead.
 func (*InventoryResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InventoryResponse) GetSummary() *DeviceSummary {
@@ -2314,7 +2396,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2408,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2421,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FindRequest) GetNames() []string {
@@ -2424,7 +2506,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2518,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[29]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2531,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FindResponse) GetDevices() []*DeviceSummary {
@@ -2505,7 +2587,7 @@ type MatchRequest struct {
 
 func (x *MatchRequest) Reset() {
 	*x = MatchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2599,7 @@ func (x *MatchRequest) String() string {
 func (*MatchRequest) ProtoMessage() {}
 
 func (x *MatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[30]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2612,7 @@ func (x *MatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchRequest.ProtoReflect.Descriptor instead.
 func (*MatchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MatchRequest) GetExpression() string {
@@ -2557,7 +2639,7 @@ type MatchResponse struct {
 
 func (x *MatchResponse) Reset() {
 	*x = MatchResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2569,7 +2651,7 @@ func (x *MatchResponse) String() string {
 func (*MatchResponse) ProtoMessage() {}
 
 func (x *MatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[31]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2582,7 +2664,7 @@ func (x *MatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchResponse.ProtoReflect.Descriptor instead.
 func (*MatchResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MatchResponse) GetMatching() []string {
@@ -2613,7 +2695,7 @@ type InstalledRequest struct {
 
 func (x *InstalledRequest) Reset() {
 	*x = InstalledRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2707,7 @@ func (x *InstalledRequest) String() string {
 func (*InstalledRequest) ProtoMessage() {}
 
 func (x *InstalledRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[32]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2720,7 @@ func (x *InstalledRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledRequest.ProtoReflect.Descriptor instead.
 func (*InstalledRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *InstalledRequest) GetNodes() []string {
@@ -2665,7 +2747,7 @@ type InstalledResponse struct {
 
 func (x *InstalledResponse) Reset() {
 	*x = InstalledResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2677,7 +2759,7 @@ func (x *InstalledResponse) String() string {
 func (*InstalledResponse) ProtoMessage() {}
 
 func (x *InstalledResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[33]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2690,7 +2772,7 @@ func (x *InstalledResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledResponse.ProtoReflect.Descriptor instead.
 func (*InstalledResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InstalledResponse) GetMachines() []*InstalledOn {
@@ -2713,7 +2795,7 @@ type InstalledOn struct {
 
 func (x *InstalledOn) Reset() {
 	*x = InstalledOn{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[34]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +2807,7 @@ func (x *InstalledOn) String() string {
 func (*InstalledOn) ProtoMessage() {}
 
 func (x *InstalledOn) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[34]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +2820,7 @@ func (x *InstalledOn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledOn.ProtoReflect.Descriptor instead.
 func (*InstalledOn) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InstalledOn) GetNode() string {
@@ -2766,7 +2848,13 @@ var File_warren_fleet_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\x1a#warren/fleet/v1/vulnerability.proto\"\xba\x02\n" +
+	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\x1a#warren/fleet/v1/vulnerability.proto\"\x11\n" +
+	"\x0fPresenceRequest\"\x94\x01\n" +
+	"\x10PresenceResponse\x12E\n" +
+	"\x06states\x18\x01 \x03(\v2-.warren.fleet.v1.PresenceResponse.StatesEntryR\x06states\x1a9\n" +
+	"\vStatesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x02\n" +
 	"\rSearchRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12\x19\n" +
@@ -3003,7 +3091,7 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\rSavedSearches\x12%.warren.fleet.v1.SavedSearchesRequest\x1a&.warren.fleet.v1.SavedSearchesResponse\x12N\n" +
 	"\n" +
 	"SaveSearch\x12\".warren.fleet.v1.SaveSearchRequest\x1a\x1c.warren.fleet.v1.SavedSearch\x12R\n" +
-	"\fRemoveSearch\x12$.warren.fleet.v1.RemoveSearchRequest\x1a\x1c.warren.fleet.v1.SavedSearch2\xc6\x04\n" +
+	"\fRemoveSearch\x12$.warren.fleet.v1.RemoveSearchRequest\x1a\x1c.warren.fleet.v1.SavedSearch2\x97\x05\n" +
 	"\x0eCatalogService\x12R\n" +
 	"\tSummaries\x12!.warren.fleet.v1.SummariesRequest\x1a\".warren.fleet.v1.SummariesResponse\x12R\n" +
 	"\tInventory\x12!.warren.fleet.v1.InventoryRequest\x1a\".warren.fleet.v1.InventoryResponse\x12I\n" +
@@ -3011,7 +3099,8 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x05Match\x12\x1d.warren.fleet.v1.MatchRequest\x1a\x1e.warren.fleet.v1.MatchResponse\x12C\n" +
 	"\x04Find\x12\x1c.warren.fleet.v1.FindRequest\x1a\x1d.warren.fleet.v1.FindResponse\x12R\n" +
 	"\tInstalled\x12!.warren.fleet.v1.InstalledRequest\x1a\".warren.fleet.v1.InstalledResponse\x12`\n" +
-	"\x0fVulnerabilities\x12'.warren.fleet.v1.VulnerabilitiesRequest\x1a$.warren.fleet.v1.VulnerabilityReportB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
+	"\x0fVulnerabilities\x12'.warren.fleet.v1.VulnerabilitiesRequest\x1a$.warren.fleet.v1.VulnerabilityReport\x12O\n" +
+	"\bPresence\x12 .warren.fleet.v1.PresenceRequest\x1a!.warren.fleet.v1.PresenceResponseB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
 
 var (
 	file_warren_fleet_v1_catalog_proto_rawDescOnce sync.Once
@@ -3026,116 +3115,122 @@ func file_warren_fleet_v1_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_warren_fleet_v1_catalog_proto_goTypes = []any{
 	(InventoryState)(0),            // 0: warren.fleet.v1.InventoryState
-	(*SearchRequest)(nil),          // 1: warren.fleet.v1.SearchRequest
-	(*SearchResponse)(nil),         // 2: warren.fleet.v1.SearchResponse
-	(*SearchHit)(nil),              // 3: warren.fleet.v1.SearchHit
-	(*DeviceRecord)(nil),           // 4: warren.fleet.v1.DeviceRecord
-	(*AgentlessRecord)(nil),        // 5: warren.fleet.v1.AgentlessRecord
-	(*DeviceSummary)(nil),          // 6: warren.fleet.v1.DeviceSummary
-	(*LatestReadings)(nil),         // 7: warren.fleet.v1.LatestReadings
-	(*DiskReading)(nil),            // 8: warren.fleet.v1.DiskReading
-	(*SearchCount)(nil),            // 9: warren.fleet.v1.SearchCount
-	(*SearchFieldsRequest)(nil),    // 10: warren.fleet.v1.SearchFieldsRequest
-	(*SearchFieldsResponse)(nil),   // 11: warren.fleet.v1.SearchFieldsResponse
-	(*SearchField)(nil),            // 12: warren.fleet.v1.SearchField
-	(*DescribeRequest)(nil),        // 13: warren.fleet.v1.DescribeRequest
-	(*DescribeResponse)(nil),       // 14: warren.fleet.v1.DescribeResponse
-	(*EventsRequest)(nil),          // 15: warren.fleet.v1.EventsRequest
-	(*EventsResponse)(nil),         // 16: warren.fleet.v1.EventsResponse
-	(*DeviceEvent)(nil),            // 17: warren.fleet.v1.DeviceEvent
-	(*SavedSearch)(nil),            // 18: warren.fleet.v1.SavedSearch
-	(*SearchAlert)(nil),            // 19: warren.fleet.v1.SearchAlert
-	(*SavedSearchesRequest)(nil),   // 20: warren.fleet.v1.SavedSearchesRequest
-	(*SavedSearchesResponse)(nil),  // 21: warren.fleet.v1.SavedSearchesResponse
-	(*SaveSearchRequest)(nil),      // 22: warren.fleet.v1.SaveSearchRequest
-	(*RemoveSearchRequest)(nil),    // 23: warren.fleet.v1.RemoveSearchRequest
-	(*CatalogCursor)(nil),          // 24: warren.fleet.v1.CatalogCursor
-	(*SummariesRequest)(nil),       // 25: warren.fleet.v1.SummariesRequest
-	(*SummariesResponse)(nil),      // 26: warren.fleet.v1.SummariesResponse
-	(*InventoryRequest)(nil),       // 27: warren.fleet.v1.InventoryRequest
-	(*InventoryResponse)(nil),      // 28: warren.fleet.v1.InventoryResponse
-	(*FindRequest)(nil),            // 29: warren.fleet.v1.FindRequest
-	(*FindResponse)(nil),           // 30: warren.fleet.v1.FindResponse
-	(*MatchRequest)(nil),           // 31: warren.fleet.v1.MatchRequest
-	(*MatchResponse)(nil),          // 32: warren.fleet.v1.MatchResponse
-	(*InstalledRequest)(nil),       // 33: warren.fleet.v1.InstalledRequest
-	(*InstalledResponse)(nil),      // 34: warren.fleet.v1.InstalledResponse
-	(*InstalledOn)(nil),            // 35: warren.fleet.v1.InstalledOn
-	nil,                            // 36: warren.fleet.v1.LatestReadings.ValuesEntry
-	(*Inventory)(nil),              // 37: warren.fleet.v1.Inventory
-	(*UnreadSection)(nil),          // 38: warren.fleet.v1.UnreadSection
-	(*Event)(nil),                  // 39: warren.fleet.v1.Event
-	(*VulnerabilitiesRequest)(nil), // 40: warren.fleet.v1.VulnerabilitiesRequest
-	(*VulnerabilityReport)(nil),    // 41: warren.fleet.v1.VulnerabilityReport
+	(*PresenceRequest)(nil),        // 1: warren.fleet.v1.PresenceRequest
+	(*PresenceResponse)(nil),       // 2: warren.fleet.v1.PresenceResponse
+	(*SearchRequest)(nil),          // 3: warren.fleet.v1.SearchRequest
+	(*SearchResponse)(nil),         // 4: warren.fleet.v1.SearchResponse
+	(*SearchHit)(nil),              // 5: warren.fleet.v1.SearchHit
+	(*DeviceRecord)(nil),           // 6: warren.fleet.v1.DeviceRecord
+	(*AgentlessRecord)(nil),        // 7: warren.fleet.v1.AgentlessRecord
+	(*DeviceSummary)(nil),          // 8: warren.fleet.v1.DeviceSummary
+	(*LatestReadings)(nil),         // 9: warren.fleet.v1.LatestReadings
+	(*DiskReading)(nil),            // 10: warren.fleet.v1.DiskReading
+	(*SearchCount)(nil),            // 11: warren.fleet.v1.SearchCount
+	(*SearchFieldsRequest)(nil),    // 12: warren.fleet.v1.SearchFieldsRequest
+	(*SearchFieldsResponse)(nil),   // 13: warren.fleet.v1.SearchFieldsResponse
+	(*SearchField)(nil),            // 14: warren.fleet.v1.SearchField
+	(*DescribeRequest)(nil),        // 15: warren.fleet.v1.DescribeRequest
+	(*DescribeResponse)(nil),       // 16: warren.fleet.v1.DescribeResponse
+	(*EventsRequest)(nil),          // 17: warren.fleet.v1.EventsRequest
+	(*EventsResponse)(nil),         // 18: warren.fleet.v1.EventsResponse
+	(*DeviceEvent)(nil),            // 19: warren.fleet.v1.DeviceEvent
+	(*SavedSearch)(nil),            // 20: warren.fleet.v1.SavedSearch
+	(*SearchAlert)(nil),            // 21: warren.fleet.v1.SearchAlert
+	(*SavedSearchesRequest)(nil),   // 22: warren.fleet.v1.SavedSearchesRequest
+	(*SavedSearchesResponse)(nil),  // 23: warren.fleet.v1.SavedSearchesResponse
+	(*SaveSearchRequest)(nil),      // 24: warren.fleet.v1.SaveSearchRequest
+	(*RemoveSearchRequest)(nil),    // 25: warren.fleet.v1.RemoveSearchRequest
+	(*CatalogCursor)(nil),          // 26: warren.fleet.v1.CatalogCursor
+	(*SummariesRequest)(nil),       // 27: warren.fleet.v1.SummariesRequest
+	(*SummariesResponse)(nil),      // 28: warren.fleet.v1.SummariesResponse
+	(*InventoryRequest)(nil),       // 29: warren.fleet.v1.InventoryRequest
+	(*InventoryResponse)(nil),      // 30: warren.fleet.v1.InventoryResponse
+	(*FindRequest)(nil),            // 31: warren.fleet.v1.FindRequest
+	(*FindResponse)(nil),           // 32: warren.fleet.v1.FindResponse
+	(*MatchRequest)(nil),           // 33: warren.fleet.v1.MatchRequest
+	(*MatchResponse)(nil),          // 34: warren.fleet.v1.MatchResponse
+	(*InstalledRequest)(nil),       // 35: warren.fleet.v1.InstalledRequest
+	(*InstalledResponse)(nil),      // 36: warren.fleet.v1.InstalledResponse
+	(*InstalledOn)(nil),            // 37: warren.fleet.v1.InstalledOn
+	nil,                            // 38: warren.fleet.v1.PresenceResponse.StatesEntry
+	nil,                            // 39: warren.fleet.v1.LatestReadings.ValuesEntry
+	(*Inventory)(nil),              // 40: warren.fleet.v1.Inventory
+	(*UnreadSection)(nil),          // 41: warren.fleet.v1.UnreadSection
+	(*Event)(nil),                  // 42: warren.fleet.v1.Event
+	(*VulnerabilitiesRequest)(nil), // 43: warren.fleet.v1.VulnerabilitiesRequest
+	(*VulnerabilityReport)(nil),    // 44: warren.fleet.v1.VulnerabilityReport
 }
 var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
-	3,  // 0: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
-	9,  // 1: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount
-	4,  // 2: warren.fleet.v1.SearchHit.record:type_name -> warren.fleet.v1.DeviceRecord
-	0,  // 3: warren.fleet.v1.SearchHit.inventory_state:type_name -> warren.fleet.v1.InventoryState
-	6,  // 4: warren.fleet.v1.SearchHit.summary:type_name -> warren.fleet.v1.DeviceSummary
-	5,  // 5: warren.fleet.v1.DeviceRecord.agentless:type_name -> warren.fleet.v1.AgentlessRecord
-	37, // 6: warren.fleet.v1.DeviceSummary.inventory:type_name -> warren.fleet.v1.Inventory
-	7,  // 7: warren.fleet.v1.DeviceSummary.readings:type_name -> warren.fleet.v1.LatestReadings
-	38, // 8: warren.fleet.v1.DeviceSummary.unread:type_name -> warren.fleet.v1.UnreadSection
-	4,  // 9: warren.fleet.v1.DeviceSummary.record:type_name -> warren.fleet.v1.DeviceRecord
-	8,  // 10: warren.fleet.v1.LatestReadings.disk:type_name -> warren.fleet.v1.DiskReading
-	8,  // 11: warren.fleet.v1.LatestReadings.fullest_disk:type_name -> warren.fleet.v1.DiskReading
-	36, // 12: warren.fleet.v1.LatestReadings.values:type_name -> warren.fleet.v1.LatestReadings.ValuesEntry
-	12, // 13: warren.fleet.v1.SearchFieldsResponse.fields:type_name -> warren.fleet.v1.SearchField
-	3,  // 14: warren.fleet.v1.DescribeResponse.hit:type_name -> warren.fleet.v1.SearchHit
-	37, // 15: warren.fleet.v1.DescribeResponse.inventory:type_name -> warren.fleet.v1.Inventory
-	4,  // 16: warren.fleet.v1.DescribeResponse.linked:type_name -> warren.fleet.v1.DeviceRecord
-	17, // 17: warren.fleet.v1.EventsResponse.events:type_name -> warren.fleet.v1.DeviceEvent
-	39, // 18: warren.fleet.v1.DeviceEvent.event:type_name -> warren.fleet.v1.Event
-	18, // 19: warren.fleet.v1.SavedSearchesResponse.searches:type_name -> warren.fleet.v1.SavedSearch
-	24, // 20: warren.fleet.v1.SummariesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	6,  // 21: warren.fleet.v1.SummariesResponse.summaries:type_name -> warren.fleet.v1.DeviceSummary
-	24, // 22: warren.fleet.v1.SummariesResponse.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	4,  // 23: warren.fleet.v1.SummariesResponse.sources:type_name -> warren.fleet.v1.DeviceRecord
-	6,  // 24: warren.fleet.v1.InventoryResponse.summary:type_name -> warren.fleet.v1.DeviceSummary
-	37, // 25: warren.fleet.v1.InventoryResponse.inventory:type_name -> warren.fleet.v1.Inventory
-	4,  // 26: warren.fleet.v1.InventoryResponse.host:type_name -> warren.fleet.v1.DeviceRecord
-	6,  // 27: warren.fleet.v1.FindResponse.devices:type_name -> warren.fleet.v1.DeviceSummary
-	9,  // 28: warren.fleet.v1.FindResponse.counts:type_name -> warren.fleet.v1.SearchCount
-	4,  // 29: warren.fleet.v1.MatchRequest.records:type_name -> warren.fleet.v1.DeviceRecord
-	35, // 30: warren.fleet.v1.InstalledResponse.machines:type_name -> warren.fleet.v1.InstalledOn
-	1,  // 31: warren.fleet.v1.SearchService.Search:input_type -> warren.fleet.v1.SearchRequest
-	10, // 32: warren.fleet.v1.SearchService.Fields:input_type -> warren.fleet.v1.SearchFieldsRequest
-	13, // 33: warren.fleet.v1.SearchService.Describe:input_type -> warren.fleet.v1.DescribeRequest
-	15, // 34: warren.fleet.v1.SearchService.Events:input_type -> warren.fleet.v1.EventsRequest
-	20, // 35: warren.fleet.v1.SearchService.SavedSearches:input_type -> warren.fleet.v1.SavedSearchesRequest
-	22, // 36: warren.fleet.v1.SearchService.SaveSearch:input_type -> warren.fleet.v1.SaveSearchRequest
-	23, // 37: warren.fleet.v1.SearchService.RemoveSearch:input_type -> warren.fleet.v1.RemoveSearchRequest
-	25, // 38: warren.fleet.v1.CatalogService.Summaries:input_type -> warren.fleet.v1.SummariesRequest
-	27, // 39: warren.fleet.v1.CatalogService.Inventory:input_type -> warren.fleet.v1.InventoryRequest
-	15, // 40: warren.fleet.v1.CatalogService.Events:input_type -> warren.fleet.v1.EventsRequest
-	31, // 41: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
-	29, // 42: warren.fleet.v1.CatalogService.Find:input_type -> warren.fleet.v1.FindRequest
-	33, // 43: warren.fleet.v1.CatalogService.Installed:input_type -> warren.fleet.v1.InstalledRequest
-	40, // 44: warren.fleet.v1.CatalogService.Vulnerabilities:input_type -> warren.fleet.v1.VulnerabilitiesRequest
-	2,  // 45: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
-	11, // 46: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
-	14, // 47: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
-	16, // 48: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
-	21, // 49: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
-	18, // 50: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
-	18, // 51: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
-	26, // 52: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
-	28, // 53: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
-	16, // 54: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
-	32, // 55: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
-	30, // 56: warren.fleet.v1.CatalogService.Find:output_type -> warren.fleet.v1.FindResponse
-	34, // 57: warren.fleet.v1.CatalogService.Installed:output_type -> warren.fleet.v1.InstalledResponse
-	41, // 58: warren.fleet.v1.CatalogService.Vulnerabilities:output_type -> warren.fleet.v1.VulnerabilityReport
-	45, // [45:59] is the sub-list for method output_type
-	31, // [31:45] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	38, // 0: warren.fleet.v1.PresenceResponse.states:type_name -> warren.fleet.v1.PresenceResponse.StatesEntry
+	5,  // 1: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
+	11, // 2: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount
+	6,  // 3: warren.fleet.v1.SearchHit.record:type_name -> warren.fleet.v1.DeviceRecord
+	0,  // 4: warren.fleet.v1.SearchHit.inventory_state:type_name -> warren.fleet.v1.InventoryState
+	8,  // 5: warren.fleet.v1.SearchHit.summary:type_name -> warren.fleet.v1.DeviceSummary
+	7,  // 6: warren.fleet.v1.DeviceRecord.agentless:type_name -> warren.fleet.v1.AgentlessRecord
+	40, // 7: warren.fleet.v1.DeviceSummary.inventory:type_name -> warren.fleet.v1.Inventory
+	9,  // 8: warren.fleet.v1.DeviceSummary.readings:type_name -> warren.fleet.v1.LatestReadings
+	41, // 9: warren.fleet.v1.DeviceSummary.unread:type_name -> warren.fleet.v1.UnreadSection
+	6,  // 10: warren.fleet.v1.DeviceSummary.record:type_name -> warren.fleet.v1.DeviceRecord
+	10, // 11: warren.fleet.v1.LatestReadings.disk:type_name -> warren.fleet.v1.DiskReading
+	10, // 12: warren.fleet.v1.LatestReadings.fullest_disk:type_name -> warren.fleet.v1.DiskReading
+	39, // 13: warren.fleet.v1.LatestReadings.values:type_name -> warren.fleet.v1.LatestReadings.ValuesEntry
+	14, // 14: warren.fleet.v1.SearchFieldsResponse.fields:type_name -> warren.fleet.v1.SearchField
+	5,  // 15: warren.fleet.v1.DescribeResponse.hit:type_name -> warren.fleet.v1.SearchHit
+	40, // 16: warren.fleet.v1.DescribeResponse.inventory:type_name -> warren.fleet.v1.Inventory
+	6,  // 17: warren.fleet.v1.DescribeResponse.linked:type_name -> warren.fleet.v1.DeviceRecord
+	19, // 18: warren.fleet.v1.EventsResponse.events:type_name -> warren.fleet.v1.DeviceEvent
+	42, // 19: warren.fleet.v1.DeviceEvent.event:type_name -> warren.fleet.v1.Event
+	20, // 20: warren.fleet.v1.SavedSearchesResponse.searches:type_name -> warren.fleet.v1.SavedSearch
+	26, // 21: warren.fleet.v1.SummariesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	8,  // 22: warren.fleet.v1.SummariesResponse.summaries:type_name -> warren.fleet.v1.DeviceSummary
+	26, // 23: warren.fleet.v1.SummariesResponse.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	6,  // 24: warren.fleet.v1.SummariesResponse.sources:type_name -> warren.fleet.v1.DeviceRecord
+	8,  // 25: warren.fleet.v1.InventoryResponse.summary:type_name -> warren.fleet.v1.DeviceSummary
+	40, // 26: warren.fleet.v1.InventoryResponse.inventory:type_name -> warren.fleet.v1.Inventory
+	6,  // 27: warren.fleet.v1.InventoryResponse.host:type_name -> warren.fleet.v1.DeviceRecord
+	8,  // 28: warren.fleet.v1.FindResponse.devices:type_name -> warren.fleet.v1.DeviceSummary
+	11, // 29: warren.fleet.v1.FindResponse.counts:type_name -> warren.fleet.v1.SearchCount
+	6,  // 30: warren.fleet.v1.MatchRequest.records:type_name -> warren.fleet.v1.DeviceRecord
+	37, // 31: warren.fleet.v1.InstalledResponse.machines:type_name -> warren.fleet.v1.InstalledOn
+	3,  // 32: warren.fleet.v1.SearchService.Search:input_type -> warren.fleet.v1.SearchRequest
+	12, // 33: warren.fleet.v1.SearchService.Fields:input_type -> warren.fleet.v1.SearchFieldsRequest
+	15, // 34: warren.fleet.v1.SearchService.Describe:input_type -> warren.fleet.v1.DescribeRequest
+	17, // 35: warren.fleet.v1.SearchService.Events:input_type -> warren.fleet.v1.EventsRequest
+	22, // 36: warren.fleet.v1.SearchService.SavedSearches:input_type -> warren.fleet.v1.SavedSearchesRequest
+	24, // 37: warren.fleet.v1.SearchService.SaveSearch:input_type -> warren.fleet.v1.SaveSearchRequest
+	25, // 38: warren.fleet.v1.SearchService.RemoveSearch:input_type -> warren.fleet.v1.RemoveSearchRequest
+	27, // 39: warren.fleet.v1.CatalogService.Summaries:input_type -> warren.fleet.v1.SummariesRequest
+	29, // 40: warren.fleet.v1.CatalogService.Inventory:input_type -> warren.fleet.v1.InventoryRequest
+	17, // 41: warren.fleet.v1.CatalogService.Events:input_type -> warren.fleet.v1.EventsRequest
+	33, // 42: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
+	31, // 43: warren.fleet.v1.CatalogService.Find:input_type -> warren.fleet.v1.FindRequest
+	35, // 44: warren.fleet.v1.CatalogService.Installed:input_type -> warren.fleet.v1.InstalledRequest
+	43, // 45: warren.fleet.v1.CatalogService.Vulnerabilities:input_type -> warren.fleet.v1.VulnerabilitiesRequest
+	1,  // 46: warren.fleet.v1.CatalogService.Presence:input_type -> warren.fleet.v1.PresenceRequest
+	4,  // 47: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
+	13, // 48: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
+	16, // 49: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
+	18, // 50: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
+	23, // 51: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
+	20, // 52: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
+	20, // 53: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
+	28, // 54: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
+	30, // 55: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
+	18, // 56: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
+	34, // 57: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
+	32, // 58: warren.fleet.v1.CatalogService.Find:output_type -> warren.fleet.v1.FindResponse
+	36, // 59: warren.fleet.v1.CatalogService.Installed:output_type -> warren.fleet.v1.InstalledResponse
+	44, // 60: warren.fleet.v1.CatalogService.Vulnerabilities:output_type -> warren.fleet.v1.VulnerabilityReport
+	2,  // 61: warren.fleet.v1.CatalogService.Presence:output_type -> warren.fleet.v1.PresenceResponse
+	47, // [47:62] is the sub-list for method output_type
+	32, // [32:47] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_catalog_proto_init() }
@@ -3145,16 +3240,16 @@ func file_warren_fleet_v1_catalog_proto_init() {
 	}
 	file_warren_fleet_v1_inventory_proto_init()
 	file_warren_fleet_v1_vulnerability_proto_init()
-	file_warren_fleet_v1_catalog_proto_msgTypes[5].OneofWrappers = []any{}
-	file_warren_fleet_v1_catalog_proto_msgTypes[6].OneofWrappers = []any{}
-	file_warren_fleet_v1_catalog_proto_msgTypes[21].OneofWrappers = []any{}
+	file_warren_fleet_v1_catalog_proto_msgTypes[7].OneofWrappers = []any{}
+	file_warren_fleet_v1_catalog_proto_msgTypes[8].OneofWrappers = []any{}
+	file_warren_fleet_v1_catalog_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_catalog_proto_rawDesc), len(file_warren_fleet_v1_catalog_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -58,6 +58,8 @@ const (
 	// CatalogServiceVulnerabilitiesProcedure is the procedure name of the CatalogService's
 	// Vulnerabilities RPC.
 	CatalogServiceVulnerabilitiesProcedure = "/warren.fleet.v1.CatalogService/Vulnerabilities"
+	// CatalogServicePresenceProcedure is the procedure name of the CatalogService's Presence RPC.
+	CatalogServicePresenceProcedure = "/warren.fleet.v1.CatalogService/Presence"
 )
 
 var (
@@ -390,6 +392,13 @@ var (
 			Procedure:  CatalogServiceVulnerabilitiesProcedure,
 		}
 	})
+	catalogServicePresenceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Presence"),
+			Procedure:  CatalogServicePresenceProcedure,
+		}
+	})
 )
 
 // CatalogServiceClient is a client for the warren.fleet.v1.CatalogService service.
@@ -406,6 +415,8 @@ type CatalogServiceClient interface {
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
 	// Vulnerabilities compares machines' packages with the feeds of advisories.
 	Vulnerabilities(context.Context, *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error)
+	// Presence says which of the machines that the caller may read are online. From format 18 on.
+	Presence(context.Context, *v1.PresenceRequest) (*v1.PresenceResponse, error)
 }
 
 // NewCatalogServiceClient constructs a client for the warren.fleet.v1.CatalogService service.
@@ -428,6 +439,8 @@ type CatalogServiceHandler interface {
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
 	// Vulnerabilities compares machines' packages with the feeds of advisories.
 	Vulnerabilities(context.Context, *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error)
+	// Presence says which of the machines that the caller may read are online. From format 18 on.
+	Presence(context.Context, *v1.PresenceRequest) (*v1.PresenceResponse, error)
 }
 
 // RegisterCatalogServiceHandler registers svc as the warren.fleet.v1.CatalogService implementation
@@ -442,6 +455,7 @@ func RegisterCatalogServiceHandler(server *connect.Server, svc CatalogServiceHan
 		connect.Method{Spec: catalogServiceFindSpec(), Handler: adapter.find},
 		connect.Method{Spec: catalogServiceInstalledSpec(), Handler: adapter.installed},
 		connect.Method{Spec: catalogServiceVulnerabilitiesSpec(), Handler: adapter.vulnerabilities},
+		connect.Method{Spec: catalogServicePresenceSpec(), Handler: adapter.presence},
 	)
 }
 
@@ -474,6 +488,10 @@ func (UnimplementedCatalogServiceHandler) Installed(context.Context, *v1.Install
 
 func (UnimplementedCatalogServiceHandler) Vulnerabilities(context.Context, *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Vulnerabilities is not implemented")
+}
+
+func (UnimplementedCatalogServiceHandler) Presence(context.Context, *v1.PresenceRequest) (*v1.PresenceResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Presence is not implemented")
 }
 
 type catalogServiceClient struct {
@@ -531,6 +549,14 @@ func (c *catalogServiceClient) Installed(ctx context.Context, req *v1.InstalledR
 func (c *catalogServiceClient) Vulnerabilities(ctx context.Context, req *v1.VulnerabilitiesRequest) (*v1.VulnerabilityReport, error) {
 	var res v1.VulnerabilityReport
 	if err := c.client.CallUnary(ctx, catalogServiceVulnerabilitiesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Presence(ctx context.Context, req *v1.PresenceRequest) (*v1.PresenceResponse, error) {
+	var res v1.PresenceResponse
+	if err := c.client.CallUnary(ctx, catalogServicePresenceSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -616,6 +642,18 @@ func (h catalogServiceHandler) vulnerabilities(ctx context.Context, _ connect.Sp
 		return err
 	}
 	res, err := h.svc.Vulnerabilities(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) presence(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PresenceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Presence(ctx, &req)
 	if err != nil {
 		return err
 	}
