@@ -23,6 +23,7 @@ const form = `<title>till</title><style>
 		button { position: absolute; left: 800px; top: 40px; width: 200px; height: 100px; }
 	</style><textarea autofocus></textarea><button>0</button><script>
 		document.querySelector("textarea").oninput = (e) => tell({ text: e.target.value });
+		document.querySelector("textarea").onclick = () => tell({ focused: true });
 		document.querySelector("button").onclick = (e) => tell({ clicks: ++e.target.textContent });
 		onscroll = () => tell({ y: scrollY });
 		tell({ ready: true });
@@ -185,6 +186,8 @@ export const sights = {
 			return said.clicks > 0;
 		});
 		await click(300, 120);
+		// Chromium lets a key overtake a click that came just before it.
+		await until("the text field has the focus", () => said.focused === true);
 		await page.keyboard.type("Grüße aus dem Browser: 3 × 4 = 12 €", { delay: 20 });
 		await until("it is typed", () => said.text === "Grüße aus dem Browser: 3 × 4 = 12 €");
 		await until("each pixel of it", () => same(page, x));
