@@ -3,6 +3,10 @@
 package system
 
 import (
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,8 +14,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/document"
+	"warren/fleet/job"
 	"warren/internal/waittest"
+	"warren/node/caller"
+	"warren/node/host"
 )
 
 type request struct{ ID, Digest, State, Job string }
@@ -71,8 +83,8 @@ func TestRequestsAreDecidedOnceAndOutlastARestore(t *testing.T) {
 	restored.up()
 	restored.leads()
 	anna.prints(waiting.ID, "pending", "--requests")
-	job := read[request](anna, waiting.approval()...).Job
-	anna.prints("after the restore", "job", "logs", job)
+	made := read[request](anna, waiting.approval()...).Job
+	anna.prints("after the restore", "job", "logs", made)
 	until(t, timeout, "the alert ends", func() bool {
 		type alert struct{ Name, State string }
 		return !slices.Contains(read[[]alert](anna, "alerts"), alert{"RequestWaiting", "firing"})
@@ -81,6 +93,63 @@ func TestRequestsAreDecidedOnceAndOutlastARestore(t *testing.T) {
 		t.Errorf("the service account has %v", all)
 	}
 	bot.refused(3, "is a service account", "run", "web", "--", "true")
+}
+
+// The approver's machine is lost after it has committed the decision, and before it has stored the job.
+func TestAnInterruptedApprovalIsCompletedOnce(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	m.join(hq, "web")
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	bot := m.joinServiceAccount(hq, "bot", "--on", "*", "--monitor", "read")
+	agree(t, hq, anna)
+
+	r := bot.propose("web", "echo", "completed")
+	var promised string
+	anna.inside(func(h host.Host) {
+		until(t, timeout, "the decision is stored", func() bool {
+			var err error
+			promised, err = r.decideOnly(t.Context(), h)
+			return err == nil
+		})
+	})
+	if jobs := read[[]any](hq, "job", "list"); len(jobs) != 0 {
+		t.Fatalf("the decision alone has made %v", jobs)
+	}
+
+	hq.refused(5, "already approved by anna", r.approval()...)
+	anna.prints(r.ID, "pending", "--requests", "--all")
+	if made := read[request](anna, r.approval()...).Job; made != promised {
+		t.Errorf("the decision names the job %s, and %s was made", promised, made)
+	}
+	anna.prints("completed", "job", "logs", promised)
+	anna.refused(5, "already approved by anna", r.approval()...)
+	if jobs := read[[]any](hq, "job", "list"); len(jobs) != 1 {
+		t.Errorf("one request has made %v", jobs)
+	}
+}
+
+// decideOnly does the first half of an approval with the key on a machine. It returns the id that the job is to have.
+func (r request) decideOnly(ctx context.Context, h host.Host) (string, error) {
+	key, err := h.Machine.Files.Technician()
+	if err != nil {
+		return "", err
+	}
+	ctx = caller.As(ctx, key.UID)
+	stored, err := h.Documents.Read(ctx, document.Request, &r.ID)
+	if err != nil {
+		return "", err
+	}
+
+	digest, _ := hex.DecodeString(r.Digest)
+	id := sha256.Sum256(slices.Concat([]byte("warren job id"), ed25519.NewKeyFromSeed(key.Seed)[ed25519.SeedSize:], digest[:job.NonceSize]))
+	hash := sha256.Sum256(stored.InForce().GetBody())
+	decision := &jobv1.ProposalDecision{Request: hash[:], Job: job.ID(id[:]).String()}
+	body, _ := proto.Marshal(decision)
+	_, err = h.Documents.Write(ctx, document.Draft{Kind: document.RequestDecision, Name: r.ID, Body: body, Expires: time.UnixMilli(stored.InForce().GetExpires())})
+	return decision.GetJob(), err
 }
 
 func TestAnOlderMemberHoldsBackServiceAccounts(t *testing.T) {
