@@ -140,6 +140,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 					t.runJobs, inOrder(t.recordTerminal, t.leaveTerminalOpen), t.publishName, t.awaitFirstAlert,
 				),
 				t.founder.command("technicians", "grant", tourManager, "--on", "customer:"+dental, "--manage", "--tag", "desk", "--site", "Quay Street"),
+				t.proposeJob,
 				t.addVoters(), // last, since every change is slower with three voters
 			),
 		),

@@ -12,6 +12,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/fleet"
 	"warren/fleet/series"
 	"warren/internal/retry"
 	"warren/node/fault"
@@ -47,10 +48,11 @@ func hostRules() []string {
 }
 
 // setUpAlerts switches hostRules off, has each alert open a ticket, and names the provider in reports.
+// The proposed job raises no alert either, which would arrive only after the tour has begun.
 func (t *tour) setUpAlerts(ctx context.Context) error {
 	local := t.founder.client()
 	defer local.Close()
-	for _, rule := range hostRules() {
+	for _, rule := range append(hostRules(), fleet.RequestWaiting) {
 		err := await(ctx, "the controller knows its alert rules", func(ctx context.Context) error {
 			_, err := local.Thresholds.Set(ctx, &fleetv1.SetThresholdRequest{Rule: rule, Value: "off"})
 			return err
@@ -93,6 +95,15 @@ func (t *tour) runJobs(ctx context.Context) error {
 		}
 	}
 	return together(run(dental, "morning-disk-check", "df", "-h", "/"), run(bakery, "uptime-check", "uptime"))(ctx)
+}
+
+// proposeJob has the manager propose a harmless job, which waits for the technician's signature.
+func (t *tour) proposeJob(ctx context.Context) error {
+	propose := t.members["ben-laptop"].command(
+		"job", "create", "xray-pc", "--propose", "--reason", "Saving an X-ray takes a minute. I suspect a full disk.",
+		"--name", "free-space", "--script", filepath.Join(t.cfg.Dir, "largest-folders.sh"),
+	)
+	return await(ctx, "the manager has proposed a job", propose)
 }
 
 // recordTerminal has the dental practice's terminals recorded, and opens one.

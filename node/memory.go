@@ -148,8 +148,8 @@ func tuneMemory(ctx context.Context, gcPercentWhenBusy func() int) error {
 		case <-ticker.C:
 			if detector.shouldRelease(allocatedBytes()) {
 				debug.FreeOSMemory()
-				pages.evict()
 			}
+			pages.evict() // or the pages of all periodic work add up between two collections
 			continue
 		case <-collected:
 		}

@@ -19,11 +19,12 @@ import (
 const (
 	rowAPIRecords   = "listing 3,000 machines by the API"
 	rowAPIHealth    = "the same with their readings"
+	rowAPIJSON      = "the same, beside the command that prints them as JSON too"
 	rowAPIInventory = "reading all their inventories, page by page"
 )
 
 func apiSteps() []step {
-	return []step{{"the API", 20 * time.Minute, []string{rowAPIRecords, rowAPIHealth, rowAPIInventory}, measureAPI}}
+	return []step{{"the API", 20 * time.Minute, []string{rowAPIRecords, rowAPIHealth, rowAPIJSON, rowAPIInventory}, measureAPI}}
 }
 
 // serviceAccount is a node that serves the API.
@@ -82,6 +83,7 @@ func measureAPI(ctx context.Context, r *run, out *report) error {
 	for _, c := range []struct{ row, body, command string }{
 		{rowAPIRecords, `{"limit": 5000, "recordsOnly": true}`, "devices"},
 		{rowAPIHealth, `{"limit": 5000}`, "devices --health"},
+		{rowAPIJSON, `{"limit": 5000}`, "devices --json"},
 	} {
 		var ours, theirs sample
 		for range r.runs {

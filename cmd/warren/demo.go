@@ -234,7 +234,7 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("Ctrl-C ends the demo and deletes its files. Then run unset WARREN_STATE in the other terminal.")
 }
 
-// introduceTour prints the console's address, what is not real, and five things to try.
+// introduceTour prints the console's address, what is not real, and six things to try.
 func (a *app) introduceTour(s demo.Status) {
 	if a.json {
 		_ = a.printJSON(s)
@@ -266,6 +266,7 @@ func (a *app) introduceTour(s demo.Status) {
 	a.say("     %s demo stop bakery-server%s", exe, folder)
 	a.say("  5. Under Remote access, Quick support, make a link and open it as the guest.")
 	a.say("     Your browser warns first, since the tour signs its own certificate.")
+	a.say("  6. Under Jobs, review the job that Ben has proposed, and sign or reject it.")
 	a.say("")
 	a.say("The address works once, within five minutes. For a new one, in another terminal:")
 	a.say("  eval \"$(%s demo env%s)\"; %s console", exe, folder, exe)

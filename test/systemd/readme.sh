@@ -35,7 +35,7 @@ not_run 'warren demo' 'it runs on loopback without a service, as the browser sce
 not_run 'warren demo --devices 100' 'it uses no service or firewall, and make bench-scale runs as many nodes'
 
 number=10
-for name in hq web-1 web-2 nas-1 anna reception-pc; do
+for name in hq web-1 web-2 nas-1 anna reception-pc billing; do
 	add_machine $name $((number++))
 	on $name ufw --force enable >/dev/null
 	[ $name != reception-pc ] || continue # it gets an install line
@@ -97,11 +97,6 @@ until_true says '^reception-pc' on anna warren shell reception-pc --user lena --
 echo "ok  a technician and a device meet, and neither has an open port"
 readme hq 'warren report summary customer:acme --out acme.html' 'acme.html'
 on hq grep -q 'Acme Ltd' acme.html
-readme hq 'warren invite --role technician --service-account' 'warren join'
-readme hq 'warren pending --requests' 'No request'
-readme hq 'warren devices --format ansible' 'customer_acme'
-readme hq 'warren invite --role technician --service-account' 'warren join'
-readme hq 'warren pending --requests' 'No '
 readme hq 'warren devices --format ansible' 'customer_acme'
 
 echo "systemd: monitoring"
@@ -202,6 +197,26 @@ on anna warren shell web-1 -t --user root -- rm /srv/shop/index.html
 on web-1 test ! -e /srv/shop/index.html
 hq snapshots restore web-1 /srv/shop/index.html --to web-1:/ --yes
 same "the file is back in its place" "$(on web-1 cat /srv/shop/index.html)" orders
+
+echo "systemd: a service account reads and proposes, and a person signs"
+readme hq 'warren invite --role technician --service-account' 'warren join'
+on billing sh -c 'mkdir -p /var/lib/warren && echo "api: 127.0.0.1:7781" >/var/lib/warren/warren.yaml'
+enrol billing '--role technician --service-account'
+hq technicians grant billing --on customer:acme --monitor read --yes >/dev/null 2>&1
+token=$(on billing warren api tokens add first 2>/dev/null)
+# call PROCEDURE BODY
+call() { on billing wget -qO- --header "Authorization: Bearer $token" --post-data "$2" "http://127.0.0.1:7781/warren.$1"; }
+until_true says INVENTORY_STATE_REPORTED call fleet.v1.SearchService/Search '{"selector": ["reception-pc"]}'
+on billing systemctl restart warren
+until_true says '"open"' call job.v1.ProposalService/Create \
+	'{"key": "one", "reason": "a test", "script": "touch /tmp/proposed", "spec": {"selector": ["reception-pc"]}}'
+echo "ok  the service answers the API, and its token outlasts a restart"
+refused "the service account opens no shell" 255 'service account' on billing warren shell reception-pc -- true
+readme hq 'warren pending --requests' 'billing'
+on reception-pc test ! -e /tmp/proposed
+on hq script -qec "warren approve --request $(hq pending --requests | grep -Eo '^[0-9a-f]{8}')" /dev/null <<<y >/dev/null
+until_true on reception-pc test -e /tmp/proposed
+echo "ok  the proposed job runs once it is signed"
 
 echo "systemd: other services stay behind the firewall"
 same "warren has not changed the firewall" "$(on web-1 nft --stateless list ruleset 2>/dev/null)" "$rules"

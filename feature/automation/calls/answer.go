@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"connectrpc.com/connect/v2"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -78,7 +77,7 @@ func (c Call) Invoke(ctx context.Context, services *connect.Client, req proto.Me
 		rows, more = c.keepPage(res.ProtoReflect(), page)
 	}
 
-	answer, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(res)
+	answer, err := encode(res)
 	return answer, rows, more, err
 }
 

@@ -43,6 +43,11 @@ const pictures = {
 		await page.getByRole("link", { name: "morning-disk-check" }).click();
 		await visible(page, "Filesystem");
 	},
+	async proposal(page) {
+		await go(page, "jobs");
+		await button(page, "Review").click();
+		await button(page, "Sign and run").waitFor();
+	},
 	async vulnerabilities(page) {
 		await go(page, "patches/vulnerabilities");
 		await visible(page, "CVE-0000-0001");
