@@ -211,7 +211,7 @@ on billing systemctl restart warren
 until_true says '"open"' call job.v1.ProposalService/Create \
 	'{"key": "one", "reason": "a test", "script": "touch /tmp/proposed", "spec": {"selector": ["reception-pc"]}}'
 echo "ok  the service answers the API, and its token outlasts a restart"
-refused "the service account opens no shell" 255 'service account' on billing warren shell reception-pc -- true
+refused "the service account opens no shell" 3 'service account' on billing warren shell reception-pc -- true
 readme hq 'warren pending --requests' 'billing'
 on reception-pc test ! -e /tmp/proposed
 on hq script -qec "warren approve --request $(hq pending --requests | grep -Eo '^[0-9a-f]{8}')" /dev/null <<<y >/dev/null
