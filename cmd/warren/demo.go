@@ -266,7 +266,7 @@ func (a *app) introduceTour(s demo.Status) {
 	a.say("     %s demo stop bakery-server%s", exe, folder)
 	a.say("  5. Under Remote access, Quick support, make a link and open it as the guest.")
 	a.say("     Your browser warns first, since the tour signs its own certificate.")
-	a.say("  6. Under Jobs, review the job that Ben has proposed, and sign or reject it.")
+	a.say("  6. Under Automation, review the job that Ben has proposed, and sign it.")
 	a.say("")
 	a.say("The address works once, within five minutes. For a new one, in another terminal:")
 	a.say("  eval \"$(%s demo env%s)\"; %s console", exe, folder, exe)
