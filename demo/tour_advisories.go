@@ -33,8 +33,11 @@ func (t *tour) importAdvisories(ctx context.Context) error {
 		return err
 	}
 
-	return inOrder(
-		t.founder.command("patches", "feeds", "import", advisories, exploited),
-		t.founder.command("patches", "accept", "CVE-0000-0002", "--on", "customer:"+dental, "--until", "90d", "--reason", "The practice gets new machines in spring."),
-	)(ctx)
+	if err := t.founder.command("patches", "feeds", "import", advisories, exploited)(ctx); err != nil {
+		return err
+	}
+
+	// The first acceptance raises the mesh's format, for which each controller has to answer in time.
+	accept := t.founder.command("patches", "accept", "CVE-0000-0002", "--on", "customer:"+dental, "--until", "90d", "--reason", "The practice gets new machines in spring.")
+	return await(ctx, "a vulnerability is accepted", accept)
 }
