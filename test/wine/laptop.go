@@ -57,6 +57,7 @@ func (o *office) laptop(ctx context.Context) error {
 	// All of these run, so that one failure hides no other.
 	err = errors.Join(l.do(ctx, daily()...), l.terminal(ctx), l.copy(ctx), l.policy(ctx), l.forwards(ctx), l.console(ctx),
 		l.do(ctx, members()...), l.others(ctx), l.do(ctx, slices.Concat(gateways(), refusals(), dismantling(), monitoring(), jobs())...),
+		l.do(ctx, slices.Concat(vulnerabilities(), automation())...),
 		l.do(ctx, slices.Concat(polling(), register(), backups(), emergencies(), oversight(), keys(), customers(), farewell())...))
 	if _, revoked := o.hq(ctx, "revoke", "laptop", "--reason", "returned", "--yes"); err != nil || revoked != nil {
 		err = errors.Join(err, revoked)

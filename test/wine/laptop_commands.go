@@ -11,6 +11,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"warren/internal/fakefeed"
 )
 
 // use is a command on the laptop, and what has to come of it.
@@ -125,6 +128,7 @@ func papers() map[string]string {
 		"Profil.yml":   "description: Own\nwhen: [1.3.6.1.4.1.99999]\nreader: addresses\n",
 		"Geräte.csv":   "name;kind;serial;state\nBüro-1;laptop;SX4410;in stock\n",
 		"Kennwort.txt": "grün und geheim genug\n",
+		"Lücken.json":  string(fakefeed.KEV(time.Now(), "CVE-2030-0001")) + "\n",
 	}
 }
 
@@ -226,6 +230,7 @@ func monitoring() []use {
 		{line: "alerts notify", want: "receivers"},
 		{line: "alerts notify show", want: "post"},
 		{line: "alerts notify history", want: "anna"},
+		{line: "alerts notify smtp --reply-to help@example.com --dry-run", want: "help@example.com"},
 		{line: "alerts notify status", want: "post", soon: true},
 		// No mail server listens in the scenario's network.
 		{line: "alerts notify test post", want: "connection refused", code: 6},
@@ -297,6 +302,30 @@ func jobs() []use {
 		// It needs a package of a release.
 		{line: `update box -- "$here\*.YAML"`, want: ".yaml: ", code: 2},
 		{line: "wake box --dry-run", want: "box"},
+	}
+}
+
+func vulnerabilities() []use {
+	return []use{
+		{line: "patches feeds set --fetch=false"},
+		{line: "patches feeds import Lücken.json", want: "kev +current"},
+		{line: "patches feeds", want: "kev +current"},
+		{line: "patches feeds list", want: "kev +current"},
+		{line: "patches vulnerabilities", want: "unknown"},
+		{line: "patches accept CVE-2030-0001 --on box --until 7d --reason isolated --yes", want: "CVE-2030-0001"},
+	}
+}
+
+// automation is what a person's laptop says to the commands of a service account.
+func automation() []use {
+	const refused = "only the node of a service account"
+	return []use{
+		{line: "api", want: refused, code: 3},
+		{line: "api schema", want: `"openapi": *"3.1.0"`},
+		{line: "api mcp", want: refused, code: 3},
+		{line: "api tokens", want: refused, code: 3},
+		{line: "api tokens add mine", want: refused, code: 3},
+		{line: "api tokens remove mine --yes", want: refused, code: 3},
 	}
 }
 
