@@ -96,6 +96,10 @@ func measureAPI(ctx context.Context, r *run, out *report) error {
 	}
 	r.baselines = append(r.baselines, "warren devices")
 
+	// Garbage from the listings would hide the growth, and a node at rest returns it within a minute.
+	if !r.quick && !retry.Pause(ctx, time.Minute) {
+		return ctx.Err()
+	}
 	began := time.Now()
 	growth, err := memoryGrowth(ctx, []int{node.PID(), account.node.PID()}, func() error { return account.readInventories(ctx, machines) })
 	if err != nil {
