@@ -57,9 +57,9 @@ func softMemoryLimit(mode engine.Mode) int64 {
 // live heap, so busyGCPercent allows several times as much garbage as the node really holds.
 func (m *member) gcPercentWhenBusy() int {
 	const (
-		manyClients            = 100 // WireGuard clients of a gateway
-		forwardingGCPercent    = 10
-		minControllerGCPercent = 15
+		manyClients         = 100 // WireGuard clients of a gateway
+		forwardingGCPercent = 10
+		minServerGCPercent  = 15
 	)
 
 	r := m.replica.Load()
@@ -68,9 +68,10 @@ func (m *member) gcPercentWhenBusy() int {
 		return busyGCPercent
 	case len(p.Gateway.Clients) >= manyClients || m.cfg.Features.Relaying(): // each packet leaves garbage
 		return forwardingGCPercent
-	case p.Pool != nil && m.controller != nil:
-		// A controller of a large mesh. Connections allocated among garbage pin its pages.
-		return max(minControllerGCPercent, percentScanned(heapInUse(), scannableBytes()))
+	case p.Pool != nil && (m.controller != nil || m.cfg.Up.API != ""):
+		// In a large mesh, connections allocated among garbage pin a controller's pages, and a program
+		// that reads every machine keeps the API's node busy for minutes.
+		return max(minServerGCPercent, percentScanned(heapInUse(), scannableBytes()))
 	}
 	return busyGCPercent
 }
