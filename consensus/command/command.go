@@ -80,12 +80,17 @@ const (
 //	   vulnerability
 //	18: a technician may be a service account, a grant may have "monitor", and a document may
 //	   propose a job or decide on one
-const Newest = 18
+//	19: only a grant that names a machine with another person's key opens it
+const Newest = 19
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
 // a command that requires it, because that keeps its controllers from going back to an older
 // release.
 const NewestWritten = ProvidersSince
+
+// KeyProtectionSince is the first format whose members refuse sessions and jobs that lead to another
+// person's key.
+const KeyProtectionSince = 19
 
 // AutomationSince is the first format with service accounts, "monitor" in a grant, and proposed jobs.
 const AutomationSince = 18
