@@ -24,7 +24,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.26.12
       - name: Test the packages of scripts/wine-packages.txt
         shell: bash
         run: awk '/^[^#]/ { print "./" $1 }' scripts/wine-packages.txt | xargs go test -timeout 30m
@@ -38,7 +38,7 @@ jobs:
           fetch-depth: 0 # the version comes from the tags
       - uses: actions/setup-go@v6
         with:
-          go-version-file: tools/go.mod # make dist also builds the tools, which need a newer Go
+          go-version: 1.26.12
       - uses: actions/setup-node@v5
         with:
           node-version: 22

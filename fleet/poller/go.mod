@@ -2,6 +2,8 @@ module warren/fleet/poller
 
 go 1.26.6
 
+toolchain go1.26.12
+
 // Many devices have a certificate with a negative serial number, which curl and browsers accept.
 godebug x509negativeserial=1
 
@@ -19,7 +21,7 @@ require (
 	github.com/prometheus/common v0.70.1
 	github.com/tidwall/gjson v1.21.0
 	github.com/vmware/govmomi v0.52.0
-	golang.org/x/net v0.59.0
+	golang.org/x/net v0.62.0
 	golang.org/x/sync v0.24.0
 	golang.org/x/sys v0.49.0
 	golang.org/x/time v0.15.0
@@ -54,5 +56,5 @@ require (
 	github.com/tidwall/pretty v1.3.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/term v0.47.0 // indirect
-	golang.org/x/text v0.42.0 // indirect
+	golang.org/x/text v0.43.0 // indirect
 )

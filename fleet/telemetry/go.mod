@@ -2,6 +2,8 @@ module warren/fleet/telemetry
 
 go 1.26.7
 
+toolchain go1.26.12
+
 replace warren => ../..
 
 require (
@@ -76,7 +78,7 @@ require (
 	go.yaml.in/yaml/v2 v2.4.4 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/exp v0.0.0-20261014143641-f0251eb4aa3e // indirect
-	golang.org/x/net v0.61.0 // indirect
+	golang.org/x/net v0.62.0 // indirect
 	golang.org/x/term v0.47.0 // indirect
 	google.golang.org/api v0.305.0 // indirect
 	google.golang.org/protobuf v1.36.12

@@ -3,29 +3,64 @@ package main
 import (
 	"go/version"
 	"os"
-	"path/filepath"
+	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
+
+	"warren/internal/needtest"
 )
 
-// The action setup-go installs exactly the Go that a go.mod names, and forbids fetching another.
-func TestTheWorkflowsGoBuildsEveryModule(t *testing.T) {
-	t.Chdir("../..")
-	find := func(path, pattern string) string {
-		text, err := os.ReadFile(path)
-		match := regexp.MustCompile(pattern).FindSubmatch(text)
-		if match == nil {
-			t.Fatalf("%s has no %s: %v", path, pattern, err)
-		}
-		return string(match[1])
+// findAll returns the first group of each match of pattern in a file. There has to be one.
+func findAll(t *testing.T, path, pattern string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	var found []string
+	for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
+		found = append(found, string(match[1]))
 	}
-	goOf := func(module string) string { return "go" + find(module, `(?m)^go (\S+)`) }
+	if len(found) == 0 {
+		t.Fatalf("%s has no %s: %v", path, pattern, err)
+	}
+	return found
+}
 
-	installed := goOf(find(".github/workflows/windows.yml", `(?s)\n  build:.*?go-version-file: (\S+)`))
-	modules, _ := filepath.Glob("*/*/go.mod")
-	for _, module := range append(modules, "go.mod", "tools/go.mod") {
-		if needed := goOf(module); version.Compare(installed, needed) < 0 {
-			t.Errorf("%s needs %s, but the workflow installs %s", module, needed, installed)
+func TestEveryModuleAndTheWorkflowNameOneToolchain(t *testing.T) {
+	needtest.Programs(t, "git")
+	t.Chdir("../..")
+	const toolchainLine, goLine = `(?m)^toolchain go(\S+)`, `(?m)^go (\S+)`
+	toolchain := findAll(t, "go.mod", toolchainLine)[0]
+	// The Makefile asks this module whether the installed Go is new enough.
+	oldest := findAll(t, "tools/go.mod", goLine)[0]
+
+	modules, err := exec.CommandContext(t.Context(), "git", "ls-files", "*go.mod").Output()
+	if err != nil {
+		t.Skipf("this is no clone: %v", err)
+	}
+	for module := range strings.FieldsSeq(string(modules)) {
+		if named := findAll(t, module, toolchainLine)[0]; named != toolchain {
+			t.Errorf("%s names the toolchain %s, but go.mod names %s", module, named, toolchain)
+		}
+		if needed := findAll(t, module, goLine)[0]; version.Compare("go"+needed, "go"+oldest) > 0 {
+			t.Errorf("%s needs Go %s, but tools/go.mod needs only %s", module, needed, oldest)
+		}
+	}
+	for _, installed := range findAll(t, ".github/workflows/windows.yml", `go-version\S*: (\S+)`) {
+		if installed != toolchain {
+			t.Errorf("the workflow installs Go %s, but go.mod names %s", installed, toolchain)
+		}
+	}
+}
+
+func TestMakeFetchesNoToolchain(t *testing.T) {
+	needtest.Programs(t, "make")
+	for _, setting := range []string{"auto", "path", "go1.999.0"} {
+		const rule = "probe: ; @go list -m && echo $(GOARCH_HERE)"
+		cmd := exec.CommandContext(t.Context(), "make", "-C", "../..", "-s", "--eval", rule, "probe")
+		cmd.Env = append(cmd.Environ(), "GOTOOLCHAIN="+setting, "GOPROXY=off", "MAKEFLAGS=")
+		out, err := cmd.CombinedOutput()
+		if words := strings.Fields(string(out)); err != nil || len(words) != 2 || words[0] != "warren" {
+			t.Errorf("with GOTOOLCHAIN=%s, make printed %q and ended with %v", setting, out, err)
 		}
 	}
 }

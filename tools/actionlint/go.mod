@@ -2,6 +2,8 @@ module warren/tools/actionlint
 
 go 1.26.7
 
+toolchain go1.26.12
+
 tool github.com/rhysd/actionlint/cmd/actionlint
 
 require (

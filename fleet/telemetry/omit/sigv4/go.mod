@@ -1,3 +1,5 @@
 module github.com/prometheus/sigv4
 
 go 1.26
+
+toolchain go1.26.12

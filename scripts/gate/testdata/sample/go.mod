@@ -1,3 +1,5 @@
 module sample
 
 go 1.26
+
+toolchain go1.26.12
