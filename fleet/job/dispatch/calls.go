@@ -90,6 +90,8 @@ type callQueue struct {
 type calls struct {
 	queues  map[identity.NodeID]*callQueue
 	pending map[jobOnNode]bool
+	// unanswered has each target's last submission, if that may have arrived but got no response.
+	unanswered map[job.ID]map[identity.NodeID]*call
 	// ready lists the queues whose first call has not been sent yet.
 	ready     []identity.NodeID
 	active    int
@@ -177,7 +179,7 @@ func (l *leader) startCalls(ctx context.Context, wait *sync.WaitGroup) {
 
 		l.active++
 		wait.Go(func() {
-			states, err := l.sendBatch(ctx, batch)
+			states, err := l.sendUnlessEnded(ctx, batch)
 			for i, c := range batch {
 				c.err = err
 				if i < len(states) {
@@ -279,6 +281,11 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 		}
 		startsRun := c.kind == submit && !c.isStatusQuery
 		mayHaveStarted := startsRun && !errors.Is(c.err, ErrUnreached)
+		if noResponse && mayHaveStarted && !c.isRenewal {
+			ofJob := l.unanswered[c.Job]
+			setInMap(&ofJob, c.Node, c)
+			setInMap(&l.unanswered, c.Job, ofJob)
+		}
 		switch _, already := mem.unconfirmedSince[c.Key]; {
 		case !noResponse:
 			l.applyResponse(c, refused, mem, now)
@@ -287,7 +294,8 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 		}
 	}
 
-	if !noResponse {
+	// An aborted call is no fault of the machine, and the cancellation must not wait for a back-off.
+	if !noResponse || errors.Is(first.err, errAborted) {
 		q.failingSince = time.Time{}
 		q.retryAt = time.Time{}
 		l.dequeueCalls(first.queueKey, len(batch))
@@ -325,7 +333,7 @@ func (l *leader) applyResponse(c *call, refused *RefusedError, mem *jobMemory, n
 	default: // a confirmed cancellation, which need not be sent again
 		setInMap(&mem.noResendUntil, c.Node, now.AddDate(1, 0, 0))
 		if c.priorResult != nil {
-			l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "the job was cancelled"})
+			l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: reasonCancelled})
 		}
 	}
 }
@@ -364,6 +372,7 @@ func (l *leader) recordSubmission(c *call, refused *RefusedError, mem *jobMemory
 		setInMap(&mem.remedied, c.alert, c.firingSince)
 	}
 
+	delete(l.unanswered[c.Job], c.Node)
 	delete(mem.unconfirmedSince, c.Key)
 	delete(mem.queried, c.priorResult)
 	l.addNote(c.Key, c.priorResult, finding, result)

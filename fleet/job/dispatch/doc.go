@@ -16,6 +16,9 @@
 // each which jobs it holds, once in a term and after each reconnect or restart. It repeats
 // cancellations, and withdraws the jobs that the documents lack.
 //
+// A cancellation aborts the submissions that are under way. One that may have arrived is shown as in
+// doubt until its machine confirms the cancellation.
+//
 // The devices of device sets (the sensors or virtual machines behind one source) are submitted to
 // their poller in batches of up to job.MaxRuns. In a standing job, a device stays with the poller
 // that has accepted its run.

@@ -151,6 +151,7 @@ func (p jobPass) spreadCancellation() {
 	if p.cancellation == nil {
 		return
 	}
+	p.noteUnanswered()
 
 	holds := func(e *results.Entry) bool {
 		return e.Version <= p.cancelledUpTo && (!job.Over(e.State) || e.Finding == jobv1.Finding_FINDING_SILENT)
@@ -162,6 +163,7 @@ func (p jobPass) spreadCancellation() {
 	cancelEverywhere := betweenRuns || repeated
 	for node, runs := range p.resultsByNode {
 		t := p.newTarget(p.findMachine(node), asUnwanted)
+		p.settleDoubts(t.machine, runs)
 		if cancelEverywhere || slices.ContainsFunc(runs, holds) || p.keepsCancelled(t) {
 			p.cancelOn(t)
 		}

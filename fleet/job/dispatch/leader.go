@@ -252,6 +252,7 @@ func (l *leader) advanceDirtyJobs(ctx context.Context, now time.Time) time.Time 
 
 		switch {
 		case j == nil:
+			delete(l.unanswered, id)
 			const fromVersion = 0 // the controllers have no version of this job
 			resultsByNode := l.cfg.Results.Of(results.Job{ID: id})
 			l.withdrawUnknown(resultsByNode, fromVersion, mem, now)

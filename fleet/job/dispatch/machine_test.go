@@ -16,6 +16,7 @@ import (
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/fleet/job/results"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 )
 
@@ -41,6 +42,9 @@ type machine struct {
 	fails, older bool
 	lose, lag    int
 	plainCron    bool // it refuses #, L and W in the words of the versions before them
+	// connects is how long it takes to connect to it. With hangs, it then reads no request.
+	connects time.Duration
+	hangs    bool
 	// device, if set, says how a device without an agent behaves.
 	device    func(name string) (asleep, fails bool)
 	ledger    map[results.Key]*run
@@ -291,7 +295,19 @@ func (n network) call(ctx context.Context, id identity.NodeID, do func(*machine)
 		}
 		return ctx.Err()
 	}
-	err, m := travel(), n.byID[id]
+	m := n.byID[id]
+	var connects time.Duration
+	var hangs bool
+	m.with(func() { connects, hangs = m.connects, m.hangs })
+	if connects > 0 && !retry.Pause(ctx, connects) {
+		return dispatch.ErrUnreached
+	}
+	if hangs {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+
+	err := travel()
 	m.with(func() {
 		switch {
 		case err != nil || m.offline:

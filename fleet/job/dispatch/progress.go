@@ -247,8 +247,10 @@ func (p *progress) buildRow(t target) (row, bool) {
 	case e != nil && (job.Over(e.State) || canFinish):
 		r.entry = e
 		r.state = e.State
-		if p.cancelled && !job.Over(e.State) {
+		if p.cancelled && !job.Over(e.State) && !isInDoubt(e) {
 			r.reason = "it has not confirmed the cancellation yet"
+		} else if p.outranCancellation(e) {
+			r.reason = "it ran to its end although the job was cancelled"
 		}
 	case !t.runsJobs:
 		r.reason = "it is no longer a member that runs jobs"
@@ -355,10 +357,10 @@ func (p *progress) overallState(counts map[jobv1.State]int, offline int, decisio
 	awaitsSchedule := counts[jobv1.State_STATE_SCHEDULED] > 0 && offline < unfinished
 
 	switch {
+	case p.cancelled:
+		return jobv1.JobState_JOB_STATE_CANCELLED, p.cancellationReason()
 	case !lasting && counts[jobv1.State_STATE_DONE] == len(p.targets):
 		return jobv1.JobState_JOB_STATE_DONE, ""
-	case p.cancelled:
-		return jobv1.JobState_JOB_STATE_CANCELLED, p.doc.Cancellation.Author + " cancelled it"
 	case running > 0:
 		return jobv1.JobState_JOB_STATE_RUNNING, decision.Stopped
 	case p.lostEnd, hasEndedOnAll && p.SelfTimed() && p.GetScope() == nil:
