@@ -90,6 +90,8 @@ func (g Grant) coversUser(osUser string) bool {
 type Rights struct {
 	// Consent means that the person at the device is asked first, each time.
 	Consent bool
+	// NoticeOptional lets a screen be shown while the person at it sees no notice.
+	NoticeOptional bool
 	// ClipboardIn allows copying from the technician to the device, and ClipboardOut the reverse.
 	ClipboardIn, ClipboardOut bool
 	// Ports are the ports that a forward may connect to or listen on.
@@ -108,7 +110,8 @@ func (r Rights) Within(o Rights) bool {
 	clipboardOutOK := !r.ClipboardOut || o.ClipboardOut
 	clipboardOK := clipboardInOK && clipboardOutOK
 	blockOK := !r.Block || o.Block
-	return consentOK && clipboardOK && blockOK && r.Ports.Within(o.Ports)
+	noticeOK := !r.NoticeOptional || o.NoticeOptional
+	return consentOK && noticeOK && clipboardOK && blockOK && r.Ports.Within(o.Ports)
 }
 
 // Technician finds the technician of a key.
@@ -157,6 +160,7 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 		if g.coversUser(osUser) {
 			granted = true
 			combined.Consent = combined.Consent && g.Consent
+			combined.NoticeOptional = combined.NoticeOptional || g.NoticeOptional
 			combined.ClipboardIn = combined.ClipboardIn || g.ClipboardIn
 			combined.ClipboardOut = combined.ClipboardOut || g.ClipboardOut
 			combined.Block = combined.Block || g.Block

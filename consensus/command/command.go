@@ -80,7 +80,8 @@ const (
 //	   vulnerability
 //	18: a technician may be a service account, a grant may have "monitor", and a document may
 //	   propose a job or decide on one
-//	19: only a grant that names a machine with another person's key opens it
+//	19: only a grant that names a machine with another person's key opens it; a grant may have
+//	   "notice"
 const Newest = 19
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
@@ -91,6 +92,9 @@ const NewestWritten = ProvidersSince
 // KeyProtectionSince is the first format whose members refuse sessions and jobs that lead to another
 // person's key.
 const KeyProtectionSince = 19
+
+// NoticeSince is the first format whose members read "notice" in a grant.
+const NoticeSince = 19
 
 // AutomationSince is the first format with service accounts, "monitor" in a grant, and proposed jobs.
 const AutomationSince = 18

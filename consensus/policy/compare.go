@@ -167,7 +167,7 @@ func pairOf(x *index, before, after *Compiled) *policyPair {
 
 // equalityKey is equal for two grants with the same rights, sources, targets and period.
 func (g *compiledGrant) equalityKey() string {
-	return fmt.Sprintf("%d %t %t %d %d %q %v %s.", g.verbs, g.Consent, g.Block, g.Clipboard, g.Record, g.Users, g.IP, g.Period) +
+	return fmt.Sprintf("%d %t %t %t %d %d %q %v %s.", g.verbs, g.Consent, g.NoticeOptional, g.Block, g.Clipboard, g.Record, g.Users, g.IP, g.Period) +
 		g.targets.mapKey() + g.receivers.mapKey() + g.technicians.mapKey() + g.senders.mapKey()
 }
 

@@ -45,6 +45,7 @@ func (p *policyPair) diffSessions() *diffTable {
 		if kind := p.index.kindAt(o.members[0]); kind != kindManaged {
 			t.rights.keepOnly(r, func(one right) bool { return kind.supportsVerb(one.verb) && (kind != kindBYOD || !one.unattended) })
 			t.rights.keepOnly(r, func(one right) bool { return !one.block || kind.canBlock() })
+			t.rights.keepOnly(r, func(one right) bool { return !one.withoutNotice || kind.canSkipNotice() })
 		}
 	})
 	return t

@@ -188,6 +188,7 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 		}
 
 		limits := c.describeClipboard(technician, device, verb) + c.describeForward(technician, device, verb) + c.describeRecording(technician, device, verb, user)
+		limits += c.describeNotice(technician, device, verb)
 		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.grantName(i), who, verb, where) + limits + c.describeBlock(technician, device, verb)}
 	}
 

@@ -140,6 +140,7 @@ func (g *Grant) Text() string {
 	add("verbs", g.Verbs != nil, verbs)
 	add("users", g.Users != nil && !slices.Equal(g.Users, []string{"*"}), quotedList(g.Users))
 	add("consent", g.Consent, "true")
+	add("notice", g.NoticeOptional, `"optional"`)
 	add("clipboard", slices.Contains(g.Verbs, Control) && g.Clipboard != ClipboardIn|ClipboardOut, fmt.Sprintf("%q", g.Clipboard))
 	add("block", g.Block, "true")
 	add("record", g.Record == RecordIfPossible, "true")

@@ -49,7 +49,7 @@ func (l Level) asGrant() Grant {
 // exactLevel returns the level that a grant gives to one named technician. It returns NoAccess if
 // the grant says anything else, in which case a form must not edit it.
 func (g *Grant) exactLevel() Level {
-	if !g.isSimple() || g.Register != NoRows || g.Record != RecordNothing || g.Block {
+	if !g.isSimple() || g.Register != NoRows || g.Record != RecordNothing || g.Block || g.NoticeOptional {
 		return NoAccess
 	}
 

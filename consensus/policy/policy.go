@@ -33,6 +33,7 @@ type Policy struct {
 	usesNewerSyntax bool           // uses keys or selectors that releases before data format 9 cannot parse
 	recording       bool           // some grant has "record"
 	blocking        bool           // some grant has "block"
+	hasNotice       bool           // some grant has "notice"
 	monitoring      bool           // some grant has "monitor"
 	byCode          map[string]int // indexes in Customers
 }
@@ -65,6 +66,8 @@ type Grant struct {
 	Users []string
 	// Consent means that the person at the machine is asked before each View or Control session.
 	Consent bool
+	// NoticeOptional lets View and Control go on while the person at the machine sees no notice.
+	NoticeOptional bool
 	// Clipboard has the directions in which the clipboard is shared during Control.
 	Clipboard Clipboard
 	// Block lets Control block the keyboard and mouse of a managed machine.

@@ -83,7 +83,7 @@ func (r *reader) readGrant(v *hujson.Value) {
 
 	errorsBefore := len(r.errs)
 	g := Grant{Place: r.placeOf(v)}
-	var users, consent, clipboard, record, block *hujson.Value // nil if the key is absent; they locate errors below
+	var users, consent, clipboard, record, block, notice *hujson.Value // nil if the key is absent; they locate errors below
 	if !r.readObject(v, "a grant",
 		field{"src", func(v *hujson.Value) { r.readList(v, `"src"`, mustNotBeEmpty, r.selectorReader(&g.Src, sourceSide())) }},
 		field{"dst", func(v *hujson.Value) {
@@ -121,6 +121,10 @@ func (r *reader) readGrant(v *hujson.Value) {
 			r.out.monitoring = true
 			g.Monitor = r.readAccess(v, monitorArea)
 		}),
+		r.newerField("notice", func(v *hujson.Value) {
+			notice = v
+			g.NoticeOptional = r.readNotice(v)
+		}),
 	) {
 		return
 	}
@@ -129,7 +133,7 @@ func (r *reader) readGrant(v *hujson.Value) {
 		r.checkAreaGrant(&g, registerArea)
 		r.checkAreaGrant(&g, monitorArea)
 		r.checkGrantKeys(&g, users)
-		r.checkScreenKeys(&g, consent, clipboard)
+		r.checkScreenKeys(&g, consent, notice, clipboard)
 		if record != nil && !slices.ContainsFunc(g.Verbs, Verb.Recorded) {
 			r.fail(r.placeOf(record), `"record" goes with shell, view and control`)
 		}
@@ -172,13 +176,17 @@ func (r *reader) checkGrantKeys(g *Grant, users *hujson.Value) {
 	}
 }
 
-// checkScreenKeys checks a grant's "consent" and "clipboard". By default, a grant of control shares
-// the clipboard in both directions.
-func (r *reader) checkScreenKeys(g *Grant, consent, clipboard *hujson.Value) {
+// checkScreenKeys checks a grant's "consent", "notice" and "clipboard". By default, a grant of
+// control shares the clipboard in both directions.
+func (r *reader) checkScreenKeys(g *Grant, consent, notice, clipboard *hujson.Value) {
 	control := slices.Contains(g.Verbs, Control)
 	switch {
 	case consent != nil && !slices.ContainsFunc(g.Verbs, Verb.Watches):
 		r.fail(r.placeOf(consent), `"consent" goes with view and control`)
+	case notice != nil && !slices.ContainsFunc(g.Verbs, Verb.Watches):
+		r.fail(r.placeOf(notice), `"notice" goes with view and control`)
+	case g.NoticeOptional && g.Consent:
+		r.fail(r.placeOf(notice), `the notice cannot be optional in a grant with "consent"; remove one of the two`)
 	case clipboard != nil && !control:
 		r.fail(r.placeOf(clipboard), `"clipboard" goes with control`)
 	case clipboard == nil && control:

@@ -28,6 +28,8 @@ type SessionGrant struct {
 	Forward []Ports
 	// Block comes from the grant, and is set only for a managed machine.
 	Block bool
+	// NoticeOptional comes from the grant, and is set only for a managed machine.
+	NoticeOptional bool
 }
 
 // Sessions returns the technicians' rights on device, ordered by technician as in the Directory,
@@ -85,7 +87,7 @@ func (c *Compiled) sessionsOn(d int) []SessionGrant {
 			out = append(out, SessionGrant{
 				Grant: g.number, Technician: &c.index.dir.Technicians[t], Verbs: list, Users: users,
 				Consent: g.Consent || kind == kindBYOD, Clipboard: g.Clipboard, Record: g.Record, Forward: g.forward,
-				Block: g.Block && kind.canBlock(),
+				Block: g.Block && kind.canBlock(), NoticeOptional: g.NoticeOptional && kind.canSkipNotice(),
 			})
 		}
 	}

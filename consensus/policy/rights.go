@@ -27,6 +27,8 @@ type right struct {
 	record Record
 	// block marks the right to block the keyboard and mouse, for Control.
 	block bool
+	// withoutNotice marks the right to use View or Control while the notice is not shown.
+	withoutNotice bool
 }
 
 // otherUser stands for every OS user that neither policy names. No real user can have this name.
@@ -75,7 +77,7 @@ func sessionRights(grants []compiledGrant) rightCatalog {
 		if !v.TakesUser() {
 			list = append(list, right{verb: v})
 			if showsScreen := v.Watches(); showsScreen {
-				list = append(list, right{verb: v, unattended: true})
+				list = append(list, right{verb: v, unattended: true}, right{verb: v, withoutNotice: true})
 			}
 			if v == Control {
 				list = append(list, right{verb: v, clipboard: ClipboardIn}, right{verb: v, clipboard: ClipboardOut}, right{verb: v, block: true})
@@ -102,7 +104,7 @@ func sessionRights(grants []compiledGrant) rightCatalog {
 		if one.user != "" && !allowsUser(g.Users, one.user) {
 			return false
 		}
-		if (one.unattended && g.Consent) || (one.block && !g.Block) {
+		if (one.unattended && g.Consent) || (one.block && !g.Block) || (one.withoutNotice && !g.NoticeOptional) {
 			return false
 		}
 		return g.Clipboard&one.clipboard == one.clipboard && g.Record >= one.record
@@ -212,6 +214,8 @@ func (r rightCatalog) describeRight(s bitSet, i int) string {
 		return string(one.verb) + one.record.verbSuffix()
 	case one.unattended:
 		return string(one.verb) + " unattended"
+	case one.withoutNotice:
+		return string(one.verb) + " without the notice"
 	case one.block:
 		return string(one.verb) + " with input blocked"
 	case one.clipboard != 0:

@@ -107,6 +107,11 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 
 	// Refuse newer syntax while any member runs a release that cannot parse it, and would therefore
 	// allow nothing.
+	if proposed.HasNotice() {
+		if err := m.Records.GateFormat(ctx, command.NoticeSince, `a grant can have "notice"`); err != nil {
+			return nil, err
+		}
+	}
 	if proposed.HasMonitor() {
 		if err := m.Records.GateFormat(ctx, command.AutomationSince, `a grant can have "monitor"`); err != nil {
 			return nil, err

@@ -78,7 +78,7 @@ func splitGrant(g policy.SessionGrant) []session.Grant {
 	}
 	if screenVerbs != nil {
 		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: screenVerbs, Users: anyUser, Rights: session.Rights{
-			Consent: g.Consent, Record: record, Block: g.Block,
+			Consent: g.Consent, NoticeOptional: g.NoticeOptional, Record: record, Block: g.Block,
 			ClipboardIn: g.Clipboard&policy.ClipboardIn != 0, ClipboardOut: g.Clipboard&policy.ClipboardOut != 0,
 		}})
 	}

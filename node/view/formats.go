@@ -183,6 +183,9 @@ func (c *Cache) latestTimeOfOthers(log *trust.Log, self identity.NodeID) (latest
 // Needs returns the oldest format with which a member can read the log and the policy, or 0 if any
 // format will do.
 func (n Now) Needs() uint32 {
+	if n.Policy.HasNotice() {
+		return command.NoticeSince
+	}
 	if n.Policy.HasMonitor() || n.Log != nil && n.Log.HasServiceAccounts() {
 		return command.AutomationSince
 	}

@@ -5,7 +5,7 @@ export const access: Text["access"] = {
 	anyUserAndRoot: "jeder Benutzer, auch root",
 	except: "außer",
 	clipboard: "Zwischenablage",
-	how: { "with input blocked": "mit blockierter Eingabe", "by consent": "mit Zustimmung", unattended: "ohne Zustimmung", in: "hinein", out: "heraus", recorded: "mit Aufzeichnung", "only if recorded": "nur mit Aufzeichnung" },
+	how: { "with input blocked": "mit blockierter Eingabe", "without the notice": "ohne Hinweis", "by consent": "mit Zustimmung", unattended: "ohne Zustimmung", in: "hinein", out: "heraus", recorded: "mit Aufzeichnung", "only if recorded": "nur mit Aufzeichnung" },
 };
 
 export const sessions: Text["sessions"] = {

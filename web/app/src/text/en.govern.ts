@@ -3,7 +3,7 @@ export const access = {
 	anyUserAndRoot: "any user, including root",
 	except: "except",
 	clipboard: "clipboard",
-	how: { "with input blocked": "with input blocked", "by consent": "by consent", unattended: "unattended", in: "in", out: "out", recorded: "recorded", "only if recorded": "only if recorded" },
+	how: { "with input blocked": "with input blocked", "without the notice": "without the notice", "by consent": "by consent", unattended: "unattended", in: "in", out: "out", recorded: "recorded", "only if recorded": "only if recorded" },
 };
 
 export const sessions = {
