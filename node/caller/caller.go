@@ -47,8 +47,8 @@ type passkeyKey struct{}
 // caller on this machine.
 type Passkey struct {
 	Name string
-	// Removed is closed when the passkey is removed.
-	Removed <-chan struct{}
+	// SignedOut is closed when its user signs out, or the passkey is removed.
+	SignedOut <-chan struct{}
 }
 
 // WithPasskey records in ctx how the caller has signed in.

@@ -34,7 +34,7 @@ func (s *Server) newLease(claims tokenClaims, owner int, release func()) *lease 
 }
 
 // runUntilExpiry calls work as the lease's local user. If the lease expires or its passkey is
-// removed, it cancels work's context and returns errLeaseExpired.
+// signed out, it cancels work's context and returns errLeaseExpired.
 func (l *lease) runUntilExpiry(ctx context.Context, work func(context.Context) error) error {
 	leaseCtx, cancel := context.WithCancelCause(caller.WithPasskey(caller.As(ctx, l.uid), l.passkey))
 	watcherDone := make(chan struct{})
@@ -49,7 +49,7 @@ func (l *lease) runUntilExpiry(ctx context.Context, work func(context.Context) e
 
 			select {
 			case <-leaseCtx.Done():
-			case <-l.passkey.Removed:
+			case <-l.passkey.SignedOut:
 				cancel(errLeaseExpired)
 			case <-time.After(min(left, leaseCheckInterval)):
 			}

@@ -85,7 +85,7 @@ func (rs *Rooms) endWhenDue(ctx context.Context, r *room) {
 	for !r.hasEnded() {
 		select {
 		case <-ctx.Done():
-		case <-r.passkey.Removed:
+		case <-r.passkey.SignedOut:
 			rs.EndSession(r.id, false)
 		case <-time.After(time.Second):
 		}

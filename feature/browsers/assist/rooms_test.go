@@ -164,7 +164,7 @@ func TestRoomsEndByThemselves(t *testing.T) {
 func TestAPhoneHasOnlyItsOwnRoomsWhichEndWithItsPasskey(t *testing.T) {
 	f := start(t, hosttest.New(t))
 	removed := make(chan struct{})
-	phone := caller.WithPasskey(f.root(), caller.Passkey{Name: "phone", Removed: removed})
+	phone := caller.WithPasskey(f.root(), caller.Passkey{Name: "phone", SignedOut: removed})
 	_, atDesk := f.create(f.root())
 	_, onPhone := f.create(phone)
 	if list, _ := f.List(phone, nil); len(list.GetRooms()) != 1 || strings.Contains(list.String(), atDesk.Key) {

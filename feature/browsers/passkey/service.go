@@ -107,7 +107,7 @@ func (s *Store) Remove(ctx context.Context, request *browserv1.RemovePasskeyRequ
 	}
 	// A full disk must not keep a stolen phone signed in.
 	s.passkeys = slices.DeleteFunc(s.passkeys, func(other *passkey) bool { return other == key })
-	close(key.removed)
+	close(key.signedOut)
 	s.note("removed the passkey " + key.Name)
 	if err := s.save(s.passkeys); err != nil {
 		return nil, fault.New(fault.Internal, "the passkey is removed only until the node restarts: %w", err).

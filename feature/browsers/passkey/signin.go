@@ -57,18 +57,25 @@ func (s *Store) Offered() bool {
 // Check implements host.SignIns.
 func (s *Store) Check(bearer string) (host.SignIn, bool) {
 	address, err := s.Site.Address()
-	name, token, _ := strings.Cut(bearer, ".")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil || s.load() != nil {
 		return host.SignIn{}, false
 	}
-	key := s.named(name)
-	if key == nil || key.Host != address.Name {
+	key, expires, ok := s.openBearer(bearer)
+	if !ok || key.Host != address.Name {
 		return host.SignIn{}, false
 	}
-	expires, ok := openToken(key.BearerKey, token)
-	return host.SignIn{Passkey: caller.Passkey{Name: name, Removed: key.removed}, UID: key.UID, Expires: expires}, ok
+	return host.SignIn{Passkey: caller.Passkey{Name: key.Name, SignedOut: key.signedOut}, UID: key.UID, Expires: expires}, true
+}
+
+// openBearer returns the passkey that a valid bearer belongs to. It is called with s.mu held.
+func (s *Store) openBearer(bearer string) (key *passkey, expires time.Time, ok bool) {
+	name, token, _ := strings.Cut(bearer, ".")
+	if key = s.named(name); key != nil {
+		expires, ok = openToken(key.BearerKey, token)
+	}
+	return key, expires, ok
 }
 
 // sealToken returns an expiry with its HMAC. Challenges and bearers are such tokens.
@@ -111,7 +118,7 @@ func (s signInService) Register(_ context.Context, credential *browserv1.Credent
 	now := time.Now()
 	key := &passkey{
 		Name: s.pairing.name, Host: address.Name, UID: s.pairing.uid, ID: credential.GetId(), PublicKey: credential.GetPublicKey(),
-		BearerKey: rand.Text(), Paired: now, LastUsed: now, Synced: new(maySync(credential)), removed: make(chan struct{}),
+		BearerKey: rand.Text(), Paired: now, LastUsed: now, Synced: new(maySync(credential)), signedOut: make(chan struct{}),
 	}
 	if err := s.save(append(s.passkeys, key)); err != nil {
 		return nil, err
@@ -150,4 +157,25 @@ func (s signInService) SignIn(_ context.Context, credential *browserv1.Credentia
 	}
 	s.note("signed in with the passkey " + key.Name)
 	return key.bearer(), nil
+}
+
+// SignOut replaces the passkey's key for bearers. That also ends the earlier bearers of a tab that
+// has extended its sign-in.
+func (s signInService) SignOut(_ context.Context, bearer *browserv1.Bearer) (*browserv1.SignOutResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key, _, ok := s.openBearer(bearer.GetToken())
+	if !ok {
+		return &browserv1.SignOutResponse{}, nil
+	}
+
+	key.BearerKey = rand.Text()
+	close(key.signedOut)
+	key.signedOut = make(chan struct{})
+	s.note("signed out with the passkey " + key.Name)
+	if err := s.save(s.passkeys); err != nil {
+		s.Host.Machine.Log.Warn("a sign-out was not saved", "err", err)
+		return nil, fault.New(fault.Unavailable, "the sign-in has ended only until the node restarts").Try("warren console passkeys remove %s", key.Name)
+	}
+	return &browserv1.SignOutResponse{}, nil
 }

@@ -175,11 +175,49 @@ func TestABearerOutlastsARestartButNotItsPasskey(t *testing.T) {
 	if _, err := f.Remove(f.root(), &browserv1.RemovePasskeyRequest{Name: "phone"}); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
-	<-signIn.Passkey.Removed
+	<-signIn.Passkey.SignedOut
 	f.Store = &Store{Host: f.Host, Site: f.site}
 	f.register(passkeytest.New(f.phone.Origin, name), f.token("phone"))
 	if f.accepts(bearer) || f.signIn(f.phone.Answer("get", f.challenge())) != "" {
 		t.Error("the removed phone gets in, now that its name is in use again")
+	}
+}
+
+func TestSigningOutEndsThePasskeysBearersAndTheirSessions(t *testing.T) {
+	f := newFixture(t)
+	first := f.register(f.phone, f.token("phone"))
+	extended := f.signIn(f.phone.Answer("get", f.challenge()))
+	tablet := f.register(passkeytest.New(f.phone.Origin, name), f.token("tablet"))
+	session, _ := f.Check(first)
+	signOut := func(token string) {
+		if _, err := f.SignOut(t.Context(), &browserv1.Bearer{Token: token}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, wrong := range []string{"", "phone", "phone.1.00", "nobody" + first} {
+		signOut(wrong)
+	}
+	if !f.accepts(first) {
+		t.Fatal("a token that is not valid has signed the phone out")
+	}
+
+	signOut(extended)
+	select {
+	case <-session.Passkey.SignedOut:
+	default:
+		t.Error("the open sessions go on")
+	}
+	again, _ := f.Check(f.signIn(f.phone.Answer("get", f.challenge())))
+	select {
+	case <-again.Passkey.SignedOut:
+		t.Error("a new sign-in has ended at once")
+	default:
+	}
+
+	f.Store = &Store{Host: f.Host, Site: f.site}
+	if f.accepts(first) || f.accepts(extended) || !f.accepts(tablet) {
+		t.Errorf("after a restart, the first bearer works: %t, the second: %t, another passkey's: %t", f.accepts(first), f.accepts(extended), f.accepts(tablet))
 	}
 }
 

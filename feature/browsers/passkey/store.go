@@ -53,7 +53,8 @@ type passkey struct {
 
 	// lastChallenge is the expiry of the newest challenge that it has answered. Only later ones count.
 	lastChallenge time.Time
-	removed       chan struct{}
+	// signedOut is closed when its bearers end before their time.
+	signedOut chan struct{}
 }
 
 // pairing is a link that waits for a phone.
@@ -80,7 +81,7 @@ func (s *Store) load() error {
 		return fault.New(fault.Internal, "read the passkeys: %w", err).Try("delete %s, and pair again", path)
 	}
 	for _, key := range stored {
-		key.removed = make(chan struct{})
+		key.signedOut = make(chan struct{})
 	}
 	s.passkeys = stored
 	s.challengeKey = rand.Text()

@@ -587,6 +587,42 @@ func (x *Bearer) GetExpires() int64 {
 	return 0
 }
 
+type SignOutResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignOutResponse) Reset() {
+	*x = SignOutResponse{}
+	mi := &file_warren_browser_v1_passkey_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignOutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignOutResponse) ProtoMessage() {}
+
+func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_browser_v1_passkey_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignOutResponse.ProtoReflect.Descriptor instead.
+func (*SignOutResponse) Descriptor() ([]byte, []int) {
+	return file_warren_browser_v1_passkey_proto_rawDescGZIP(), []int{11}
+}
+
 var File_warren_browser_v1_passkey_proto protoreflect.FileDescriptor
 
 const file_warren_browser_v1_passkey_proto_rawDesc = "" +
@@ -626,15 +662,17 @@ const file_warren_browser_v1_passkey_proto_rawDesc = "" +
 	"\tsignature\x18\x05 \x01(\fR\tsignature\"8\n" +
 	"\x06Bearer\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x18\n" +
-	"\aexpires\x18\x02 \x01(\x03R\aexpires2\x8f\x02\n" +
+	"\aexpires\x18\x02 \x01(\x03R\aexpires\"\x11\n" +
+	"\x0fSignOutResponse2\x8f\x02\n" +
 	"\x0ePasskeyService\x12G\n" +
 	"\x04Pair\x12\x1e.warren.browser.v1.PairRequest\x1a\x1f.warren.browser.v1.PairResponse\x12W\n" +
 	"\x04List\x12&.warren.browser.v1.ListPasskeysRequest\x1a'.warren.browser.v1.ListPasskeysResponse\x12[\n" +
-	"\x06Remove\x12'.warren.browser.v1.RemovePasskeyRequest\x1a(.warren.browser.v1.RemovePasskeyResponse2\xf1\x01\n" +
+	"\x06Remove\x12'.warren.browser.v1.RemovePasskeyRequest\x1a(.warren.browser.v1.RemovePasskeyResponse2\xbb\x02\n" +
 	"\rSignInService\x12D\n" +
 	"\bRegister\x12\x1d.warren.browser.v1.Credential\x1a\x19.warren.browser.v1.Bearer\x12V\n" +
 	"\tChallenge\x12#.warren.browser.v1.ChallengeRequest\x1a$.warren.browser.v1.ChallengeResponse\x12B\n" +
-	"\x06SignIn\x12\x1d.warren.browser.v1.Credential\x1a\x19.warren.browser.v1.BearerB(Z&warren/api/warren/browser/v1;browserv1b\x06proto3"
+	"\x06SignIn\x12\x1d.warren.browser.v1.Credential\x1a\x19.warren.browser.v1.Bearer\x12H\n" +
+	"\aSignOut\x12\x19.warren.browser.v1.Bearer\x1a\".warren.browser.v1.SignOutResponseB(Z&warren/api/warren/browser/v1;browserv1b\x06proto3"
 
 var (
 	file_warren_browser_v1_passkey_proto_rawDescOnce sync.Once
@@ -648,7 +686,7 @@ func file_warren_browser_v1_passkey_proto_rawDescGZIP() []byte {
 	return file_warren_browser_v1_passkey_proto_rawDescData
 }
 
-var file_warren_browser_v1_passkey_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_warren_browser_v1_passkey_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_warren_browser_v1_passkey_proto_goTypes = []any{
 	(*PairRequest)(nil),           // 0: warren.browser.v1.PairRequest
 	(*PairResponse)(nil),          // 1: warren.browser.v1.PairResponse
@@ -661,6 +699,7 @@ var file_warren_browser_v1_passkey_proto_goTypes = []any{
 	(*ChallengeResponse)(nil),     // 8: warren.browser.v1.ChallengeResponse
 	(*Credential)(nil),            // 9: warren.browser.v1.Credential
 	(*Bearer)(nil),                // 10: warren.browser.v1.Bearer
+	(*SignOutResponse)(nil),       // 11: warren.browser.v1.SignOutResponse
 }
 var file_warren_browser_v1_passkey_proto_depIdxs = []int32{
 	4,  // 0: warren.browser.v1.ListPasskeysResponse.passkeys:type_name -> warren.browser.v1.Passkey
@@ -670,14 +709,16 @@ var file_warren_browser_v1_passkey_proto_depIdxs = []int32{
 	9,  // 4: warren.browser.v1.SignInService.Register:input_type -> warren.browser.v1.Credential
 	7,  // 5: warren.browser.v1.SignInService.Challenge:input_type -> warren.browser.v1.ChallengeRequest
 	9,  // 6: warren.browser.v1.SignInService.SignIn:input_type -> warren.browser.v1.Credential
-	1,  // 7: warren.browser.v1.PasskeyService.Pair:output_type -> warren.browser.v1.PairResponse
-	3,  // 8: warren.browser.v1.PasskeyService.List:output_type -> warren.browser.v1.ListPasskeysResponse
-	6,  // 9: warren.browser.v1.PasskeyService.Remove:output_type -> warren.browser.v1.RemovePasskeyResponse
-	10, // 10: warren.browser.v1.SignInService.Register:output_type -> warren.browser.v1.Bearer
-	8,  // 11: warren.browser.v1.SignInService.Challenge:output_type -> warren.browser.v1.ChallengeResponse
-	10, // 12: warren.browser.v1.SignInService.SignIn:output_type -> warren.browser.v1.Bearer
-	7,  // [7:13] is the sub-list for method output_type
-	1,  // [1:7] is the sub-list for method input_type
+	10, // 7: warren.browser.v1.SignInService.SignOut:input_type -> warren.browser.v1.Bearer
+	1,  // 8: warren.browser.v1.PasskeyService.Pair:output_type -> warren.browser.v1.PairResponse
+	3,  // 9: warren.browser.v1.PasskeyService.List:output_type -> warren.browser.v1.ListPasskeysResponse
+	6,  // 10: warren.browser.v1.PasskeyService.Remove:output_type -> warren.browser.v1.RemovePasskeyResponse
+	10, // 11: warren.browser.v1.SignInService.Register:output_type -> warren.browser.v1.Bearer
+	8,  // 12: warren.browser.v1.SignInService.Challenge:output_type -> warren.browser.v1.ChallengeResponse
+	10, // 13: warren.browser.v1.SignInService.SignIn:output_type -> warren.browser.v1.Bearer
+	11, // 14: warren.browser.v1.SignInService.SignOut:output_type -> warren.browser.v1.SignOutResponse
+	8,  // [8:15] is the sub-list for method output_type
+	1,  // [1:8] is the sub-list for method input_type
 	1,  // [1:1] is the sub-list for extension type_name
 	1,  // [1:1] is the sub-list for extension extendee
 	0,  // [0:1] is the sub-list for field type_name
@@ -695,7 +736,7 @@ func file_warren_browser_v1_passkey_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_browser_v1_passkey_proto_rawDesc), len(file_warren_browser_v1_passkey_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -88,8 +88,17 @@ async function oncall(s) {
 	const { devtools, authenticatorId } = await addAuthenticator(page);
 	await show(s, page, "oncall-pair");
 	await button(page, "Make a passkey").tap();
-	await button(page, "Sign out").tap();
+	await button(page, "Sign out").waitFor();
+	const bearer = await page.evaluate(() => sessionStorage.getItem("warren.bearer"));
+	const listAlerts = () =>
+		page.evaluate(async (token) => {
+			const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
+			return (await fetch("/warren.fleet.v1.AlertService/List", { method: "POST", headers, body: "{}" })).status;
+		}, bearer);
+	assert((await listAlerts()) === 200, "the tab's bearer does not work");
+	await Promise.all([page.waitForEvent("load"), button(page, "Sign out").tap()]);
 	await button(page, "Sign in with a passkey").waitFor();
+	assert((await listAlerts()) === 401, "the bearer works after the sign-out");
 
 	const desk = await s.enter({}, anna.state);
 	await s.go(desk, "#/technicians");

@@ -1,7 +1,8 @@
 import type { ReactElement } from "react";
-import { access, expire } from "../api/bearer";
+import { access } from "../api/bearer";
 import { useWhoami } from "../api/queries";
 import { line } from "../api/watch";
+import { useAct } from "../lib/act";
 import { later } from "../lib/later";
 import { type Page, useTitle } from "../lib/page";
 import { href, useRoute } from "../lib/router";
@@ -15,6 +16,7 @@ import { Icon, Mark } from "../ui/Icon";
 import { Await, Button, Empty, Name } from "../ui/parts";
 import { Toasts } from "../ui/toast";
 import { Alerts } from "./Alerts";
+import { signOut } from "./passkey";
 import { Ending, SignIn } from "./SignIn";
 import { useText } from "./text";
 
@@ -42,6 +44,7 @@ function Frame(): ReactElement {
 	const t = useText();
 	const who = useWhoami();
 	const route = useRoute();
+	const { busy, run } = useAct();
 	const lost = useStore(line) === "lost";
 	const here = route.page === "overview" ? "alerts" : route.page;
 	const page = pages.get(here);
@@ -50,7 +53,7 @@ function Frame(): ReactElement {
 			<header className="top">
 				<Mark />
 				<Name className="grow">{who.data === undefined ? "" : `${who.data.technician} · ${who.data.mesh}`}</Name>
-				<Button slim onClick={signOut}>
+				<Button slim disabled={busy} onClick={() => void run(signOut)}>
 					{t.onCall.signOut}
 				</Button>
 			</header>
@@ -70,12 +73,6 @@ function Frame(): ReactElement {
 			</nav>
 		</div>
 	);
-}
-
-/** Reloading closes the terminals' connections. */
-function signOut(): void {
-	expire();
-	location.reload();
 }
 
 function PageLink({ name, page, current }: { name: string; page: Page; current: boolean }): ReactElement {

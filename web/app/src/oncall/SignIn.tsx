@@ -6,7 +6,7 @@ import { useNow } from "../lib/clock";
 import { useStore } from "../lib/store";
 import { Mark } from "../ui/Icon";
 import { Button, Fault, Note } from "../ui/parts";
-import { pair, signIn } from "./passkey";
+import { pair, signIn, signOutUnconfirmed } from "./passkey";
 import { useText } from "./text";
 
 /** Signs in, or pairs this phone if there is the token of a link. */
@@ -20,6 +20,7 @@ export function SignIn({ token, expired }: { token: string | undefined; expired:
 				<Mark size={36} />
 				<h1>{words.title}</h1>
 				{expired && <Note tone="warn">{w.signedOut}</Note>}
+				{signOutUnconfirmed && !expired && <Note tone="bad">{w.signOutUnconfirmed}</Note>}
 				<p>{words.what}</p>
 				<Button look="main" disabled={busy} onClick={() => void run(() => (token === undefined ? signIn() : pair(token)))}>
 					{words.verb}

@@ -16,8 +16,10 @@ export const de: Words = {
 		},
 		noPasskey:
 			"Der Browser hat keinen Passkey geliefert. Versuchen Sie es noch einmal, und bestätigen Sie mit Ihrer Bildschirmsperre. Passkeys brauchen eine Bildschirmsperre und ein vertrauenswürdiges Zertifikat und funktionieren in anderen Apps nicht immer.",
-		signedOut: "Sie sind abgemeldet, weil die Stunde vorbei ist oder der Passkey entfernt wurde.",
+		signedOut: "Sie sind abgemeldet, weil die Stunde vorbei ist oder der Passkey abgemeldet oder entfernt wurde.",
 		signOut: "Abmelden",
+		signOutUnconfirmed:
+			"Dieser Tab ist abgemeldet, aber Ihr Gerät hat das nicht bestätigt. Die Anmeldung kann deshalb bis zum Ende ihrer Stunde gelten. Um sie zu beenden, melden Sie sich an und wieder ab, oder entfernen Sie den Passkey auf Ihrem Gerät.",
 		lost: "Ihr Gerät ist nicht erreichbar, diese Seite kann also veraltet sein. Das Gerät, der Ingress oder Ihr Netz ist ausgefallen.",
 		onlyLocal: "Diese Seite öffnet sich nur in der Konsole auf Ihrem Gerät",
 		allAlerts: "Alle aktiven Alarme",

@@ -1,5 +1,5 @@
 import { createClient } from "@connectrpc/connect";
-import { keepBearer } from "../api/bearer";
+import { currentBearer, expire, keepBearer } from "../api/bearer";
 import { transport } from "../api/clients";
 import { SignInService } from "../gen/passkey_pb";
 
@@ -42,4 +42,17 @@ export async function signIn(): Promise<void> {
 		signature: new Uint8Array(response.signature),
 	});
 	keepBearer(bearer.token, Number(bearer.expires));
+}
+
+const unconfirmedKey = "warren.signOut.unconfirmed";
+
+/** Whether the node has not confirmed the sign-out that has loaded this page. */
+export const signOutUnconfirmed = sessionStorage.getItem(unconfirmedKey) !== null;
+sessionStorage.removeItem(unconfirmedKey);
+
+/** Ends the sign-in on the node. The tab forgets its bearer also if the node does not answer. */
+export async function signOut(): Promise<void> {
+	await service.signOut({ token: currentBearer() }, { timeoutMs: 10_000 }).catch(() => sessionStorage.setItem(unconfirmedKey, "true"));
+	expire();
+	location.reload(); // closes the terminals' connections
 }

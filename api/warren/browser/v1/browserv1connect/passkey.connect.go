@@ -39,6 +39,8 @@ const (
 	SignInServiceChallengeProcedure = "/warren.browser.v1.SignInService/Challenge"
 	// SignInServiceSignInProcedure is the procedure name of the SignInService's SignIn RPC.
 	SignInServiceSignInProcedure = "/warren.browser.v1.SignInService/SignIn"
+	// SignInServiceSignOutProcedure is the procedure name of the SignInService's SignOut RPC.
+	SignInServiceSignOutProcedure = "/warren.browser.v1.SignInService/SignOut"
 )
 
 var (
@@ -203,6 +205,13 @@ var (
 			Procedure:  SignInServiceSignInProcedure,
 		}
 	})
+	signInServiceSignOutSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_browser_v1_passkey_proto.Services().ByName("SignInService").Methods().ByName("SignOut"),
+			Procedure:  SignInServiceSignOutProcedure,
+		}
+	})
 )
 
 // SignInServiceClient is a client for the warren.browser.v1.SignInService service.
@@ -211,6 +220,8 @@ type SignInServiceClient interface {
 	Register(context.Context, *v1.Credential) (*v1.Bearer, error)
 	Challenge(context.Context, *v1.ChallengeRequest) (*v1.ChallengeResponse, error)
 	SignIn(context.Context, *v1.Credential) (*v1.Bearer, error)
+	// SignOut ends all that the token's passkey has signed in. It ignores a token that is not valid.
+	SignOut(context.Context, *v1.Bearer) (*v1.SignOutResponse, error)
 }
 
 // NewSignInServiceClient constructs a client for the warren.browser.v1.SignInService service.
@@ -225,6 +236,8 @@ type SignInServiceHandler interface {
 	Register(context.Context, *v1.Credential) (*v1.Bearer, error)
 	Challenge(context.Context, *v1.ChallengeRequest) (*v1.ChallengeResponse, error)
 	SignIn(context.Context, *v1.Credential) (*v1.Bearer, error)
+	// SignOut ends all that the token's passkey has signed in. It ignores a token that is not valid.
+	SignOut(context.Context, *v1.Bearer) (*v1.SignOutResponse, error)
 }
 
 // RegisterSignInServiceHandler registers svc as the warren.browser.v1.SignInService implementation
@@ -235,6 +248,7 @@ func RegisterSignInServiceHandler(server *connect.Server, svc SignInServiceHandl
 		connect.Method{Spec: signInServiceRegisterSpec(), Handler: adapter.register},
 		connect.Method{Spec: signInServiceChallengeSpec(), Handler: adapter.challenge},
 		connect.Method{Spec: signInServiceSignInSpec(), Handler: adapter.signIn},
+		connect.Method{Spec: signInServiceSignOutSpec(), Handler: adapter.signOut},
 	)
 }
 
@@ -251,6 +265,10 @@ func (UnimplementedSignInServiceHandler) Challenge(context.Context, *v1.Challeng
 
 func (UnimplementedSignInServiceHandler) SignIn(context.Context, *v1.Credential) (*v1.Bearer, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.browser.v1.SignInService.SignIn is not implemented")
+}
+
+func (UnimplementedSignInServiceHandler) SignOut(context.Context, *v1.Bearer) (*v1.SignOutResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.browser.v1.SignInService.SignOut is not implemented")
 }
 
 type signInServiceClient struct {
@@ -276,6 +294,14 @@ func (c *signInServiceClient) Challenge(ctx context.Context, req *v1.ChallengeRe
 func (c *signInServiceClient) SignIn(ctx context.Context, req *v1.Credential) (*v1.Bearer, error) {
 	var res v1.Bearer
 	if err := c.client.CallUnary(ctx, signInServiceSignInSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *signInServiceClient) SignOut(ctx context.Context, req *v1.Bearer) (*v1.SignOutResponse, error) {
+	var res v1.SignOutResponse
+	if err := c.client.CallUnary(ctx, signInServiceSignOutSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -313,6 +339,18 @@ func (h signInServiceHandler) signIn(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	res, err := h.svc.SignIn(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h signInServiceHandler) signOut(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Bearer
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SignOut(ctx, &req)
 	if err != nil {
 		return err
 	}
