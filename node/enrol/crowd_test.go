@@ -132,8 +132,11 @@ func (g gated) Propose(ctx context.Context, body proto.Message) (uint64, error) 
 // admissions are claims that are ordered and wait for their entries.
 func (w *world) admissions(n int) (all []*warrenv1.Admission) {
 	k := w.invite(withoutApproval(uint32(n)))
+	// The hub's address comes from its random key, so the claims take theirs from another /24.
+	hub, _ := w.log().Device(w.key.ID())
+	subnet := hub.IPv4.As4()[2] + 1
 	for i := range n {
-		claim := w.claim(newJoiner(w.t, here), k, fmt.Sprint("till-", i), make([]byte, 32), func(c *warrenv1.Claim) { c.Ipv4 = []byte{10, 99, 200, byte(i + 1)} })
+		claim := w.claim(newJoiner(w.t, here), k, fmt.Sprint("till-", i), make([]byte, 32), func(c *warrenv1.Claim) { c.Ipv4 = []byte{10, 99, subnet, byte(i + 1)} })
 		w.must(&warrenv1.InviteClaimed{Claim: claim})
 		all = append(all, &warrenv1.Admission{Invite: k.stmt, Claim: claim})
 	}
