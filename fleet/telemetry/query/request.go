@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/storage"
 
 	"warren/fleet"
+	"warren/fleet/telemetry/internal/budget"
 )
 
 // request is a call of Prometheus' HTTP API with its parameters read.
@@ -38,6 +39,9 @@ func (r *request) parse() (err error) {
 	}
 	if len(strings.Join(r.Form["match[]"], "")) > maxLength {
 		return invalid("the selectors are longer than %d KiB", maxLength>>10)
+	}
+	if err := budget.CheckPatterns(r.Form["match[]"]...); err != nil {
+		return invalidError{err}
 	}
 	if r.selectors, err = parser.NewParser(parser.Options{}).ParseMetricSelectors(r.Form["match[]"]); err != nil {
 		return invalid("invalid parameter \"match[]\": %w", err)

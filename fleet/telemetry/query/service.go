@@ -18,6 +18,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/telemetry/internal/budget"
 	"warren/fleet/telemetry/store"
 	"warren/internal/rpc"
 )
@@ -92,9 +93,14 @@ func (p period) points() int64 { return (p.end-p.start)/max(p.step, 1) + 1 }
 func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, p period, use func(v parser.Value, warnings []string) error) (err error) {
 	var q promql.Query
 	from := &rollups{Queryable: s.store.Queryable(scope)}
-	switch {
-	case len(expr) > maxLength:
+	if len(expr) > maxLength {
 		return invalid("the expression is longer than %d KiB", maxLength>>10)
+	}
+	if err := budget.CheckPatterns(expr); err != nil {
+		return invalidError{err}
+	}
+
+	switch {
 	case p.end < p.start:
 		return invalid("the end is before the start")
 	case p.points() > maxPoints+1:
@@ -112,12 +118,18 @@ func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, 
 		return err
 	}
 	if stmt, ok := q.Statement().(*parser.EvalStmt); ok {
-		if v, warnings := s.store.Evaluate(ctx, scope, expr, stmt); v != nil {
-			return use(v, warnings)
+		if !budget.MakesLabels(stmt) { // a remote storage would make them without a bound
+			if v, warnings := s.store.Evaluate(ctx, scope, expr, stmt); v != nil {
+				return use(v, warnings)
+			}
 		}
 		from.takeOver(stmt)
 	}
-	result := q.Exec(ctx)
+
+	result := budget.Exec(ctx, q)
+	if errors.Is(result.Err, budget.ErrExceeded) {
+		return invalidError{result.Err}
+	}
 	if result.Err != nil {
 		return result.Err
 	}
@@ -180,7 +192,7 @@ func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.Que
 		p.start -= span - span%p.step
 	}
 	out := &fleetv1.QueryResponse{Start: p.start, StepMs: p.step, Points: uint32(p.points())}
-	var values int64
+	var values, labelBytes int64
 	for _, expr := range req.GetExpressions() {
 		expr = strings.ReplaceAll(expr, "$step", fmt.Sprintf("%dms", max(p.step, 2*time.Minute.Milliseconds())))
 		err := s.evaluate(ctx, scope, expr, p, func(v parser.Value, warnings []string) error {
@@ -192,6 +204,9 @@ func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.Que
 			for _, one := range matrix[:min(result.GetTotal(), cmp.Or(req.GetLimit(), 100))] {
 				if values += p.points(); values > maxValues {
 					return fmt.Errorf("the answer has more than %d values", maxValues)
+				}
+				if labelBytes += int64(one.Metric.ByteSize()); labelBytes > budget.MaxBytes {
+					return fmt.Errorf("the answer has more than %d MiB of labels", budget.MaxBytes>>20)
 				}
 				line := slices.Repeat([]float64{math.NaN()}, int(p.points()))
 				for _, point := range one.Floats {

@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/template"
+
+	"warren/fleet/telemetry/internal/budget"
 )
 
 const (
@@ -63,7 +65,7 @@ func (e *Evaluator) Query(ctx context.Context, expr string, at time.Time) (promq
 		return nil, err
 	}
 	defer q.Close()
-	result := q.Exec(ctx)
+	result := budget.Exec(ctx, q)
 	if result.Err != nil {
 		return nil, result.Err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"warren/fleet/series"
+	"warren/fleet/telemetry/internal/budget"
 	"warren/fleet/telemetry/internal/yamlfile"
 )
 
@@ -195,6 +196,7 @@ func checkShape(text string) error {
 		return errors.New(`the file has no groups; to have no rules at all, write "groups: []"`)
 	}
 	count := 0
+	var expressions []string
 	for _, g := range file.Groups {
 		if count += len(g.Rules); count > maxRules {
 			return fmt.Errorf("the file has more than %d rules", maxRules)
@@ -203,9 +205,10 @@ func checkShape(text string) error {
 			if len(r.Expr) > maxExpression {
 				return fmt.Errorf("the expression of rule %q is longer than %d KiB", r.Alert+r.Record, maxExpression>>10)
 			}
+			expressions = append(expressions, r.Expr)
 		}
 	}
-	return nil
+	return budget.CheckPatterns(expressions...)
 }
 
 func newRule(promQL parser.Parser, g rulefmt.RuleGroup, written rulefmt.Rule) (*Rule, error) {
