@@ -1,11 +1,9 @@
 package feed
 
 import (
-	"bytes"
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +11,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/vulnerability"
+	"warren/internal/nesting"
 )
 
 // cvrfDocument has the elements of one month of Microsoft's feed that are used. Its format is CVRF 1.1.
@@ -59,14 +58,12 @@ var ErrNoWindows = errors.New("it has no vulnerability of Windows")
 
 func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var document cvrfDocument
-	decoder := xml.NewDecoder(bytes.NewReader(text))
-	decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 by now
-	err := decoder.Decode(&document)
-	if document.XMLName.Local != "cvrfdoc" {
+	err := nesting.XML(text, maxItems).Decode(&document)
+	if document.XMLName.Local != "cvrfdoc" && !errors.Is(err, nesting.ErrTooWide) {
 		return nil, errUnknownFormat
 	}
 	if err != nil {
-		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+		return nil, describeDamage(err)
 	}
 
 	month, err := time.Parse(monthIDLayout, document.ID)

@@ -3,10 +3,8 @@ package feed
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -202,7 +200,11 @@ func readRevisions(ctx context.Context, d *downloader, url string) map[string]in
 		} `json:"value"`
 	}
 	err := d.get(ctx, url, indexOfMonths, func(source Source) error {
-		return json.NewDecoder(io.NewSectionReader(source, 0, source.Size)).Decode(&index)
+		text, err := readText(source, false)
+		if err != nil {
+			return err
+		}
+		return decodeJSON(text, &index)
 	})
 	if err != nil {
 		return nil

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -118,7 +117,7 @@ func listRecords(source Source) (files []*zip.File, _ error) {
 	}
 	archive, err := zip.NewReader(source, source.Size)
 	if err != nil {
-		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+		return nil, describeDamage(err)
 	}
 
 	var unpacked uint64
@@ -151,11 +150,14 @@ func readRecord(file *zip.File, buffer *bytes.Buffer) (*osvRecord, error) {
 	buffer.Reset()
 	buffer.Grow(int(file.UncompressedSize64) + bytes.MinRead)
 	if _, err := io.Copy(buffer, content); err != nil {
-		return nil, err
+		return nil, describeDamage(err)
 	}
 
 	record := &osvRecord{}
-	return record, json.Unmarshal(bytes.TrimPrefix(buffer.Bytes(), []byte("\ufeff")), record)
+	if err := decodeJSON(bytes.TrimPrefix(buffer.Bytes(), []byte("\ufeff")), record); err != nil {
+		return nil, describeDamage(err)
+	}
+	return record, nil
 }
 
 func (r *osvReducer) addRecord(record *osvRecord) error {

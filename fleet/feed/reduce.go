@@ -5,15 +5,18 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/internal/textfile"
+	"warren/internal/nesting"
 )
 
 // The limits of what is read, in bytes.
@@ -29,6 +32,10 @@ const (
 	// maxWord bounds a name or a version.
 	maxWord = 256
 )
+
+// maxItems bounds the elements of an XML file, and the values of a JSON file or record. A CSV file
+// may have twice as many cells.
+const maxItems = 2_000_000
 
 // clockSlack is how far a date inside a feed may lie ahead. A later one does not count, since it would keep
 // the feed from ever being stale or replaced.
@@ -86,18 +93,38 @@ func readText(source Source, gzipped bool) (_ []byte, err error) {
 	var r io.Reader = io.NewSectionReader(source, 0, source.Size)
 	if gzipped {
 		if r, err = gzip.NewReader(r); err != nil {
-			return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+			return nil, describeDamage(err)
 		}
 	}
 
 	text, err := io.ReadAll(io.LimitReader(r, MaxText+1))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+		return nil, describeDamage(err)
 	case len(text) > MaxText:
 		return nil, tooLarge
 	}
 	return bytes.TrimSpace(textfile.WithoutMark(text)), nil
+}
+
+// describeDamage words a decoder's error. An unexpected EOF is not passed on, because it would be
+// shown as a connection that broke off.
+func describeDamage(err error) error {
+	switch text := err.Error(); {
+	case errors.Is(err, nesting.ErrTooDeep), errors.Is(err, nesting.ErrTooWide):
+		return err
+	case strings.Contains(text, io.ErrUnexpectedEOF.Error()), strings.Contains(text, "unexpected end of JSON input"):
+		return errors.New("it is damaged or cut short: the file ends early")
+	}
+	return fmt.Errorf("it is damaged or cut short: %w", err)
+}
+
+// decodeJSON is json.Unmarshal within the limits.
+func decodeJSON(text []byte, into any) error {
+	if err := nesting.CheckJSON(text, maxItems); err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
 }
 
 // newestDate finds the age of a feed.

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -155,4 +156,45 @@ func FuzzReduce(f *testing.F) {
 			c.report(windows("Windows 11 Pro 25H2", "10.0.26200.1"), nil)
 		}
 	})
+}
+
+func TestAFileIsRefusedBeforeItsShapeTakesTheMemory(t *testing.T) {
+	const count = 3_000_000
+	record := func(text string) []byte {
+		var content bytes.Buffer
+		archive := zip.NewWriter(&content)
+		file, _ := archive.Create("a.json") // a buffer takes everything
+		_, _ = file.Write([]byte(text))
+		_ = archive.Close()
+		return content.Bytes()
+	}
+
+	for why, files := range map[string][][]byte{
+		"nested deeper than 32 levels": {
+			[]byte("<cvrfdoc>" + strings.Repeat("<a>", count)),
+			gzipped("<cvrfdoc><Vulnerability>" + strings.Repeat(`<a b="/>">`, count/4)),
+			[]byte(`{"vulnerabilities": ` + strings.Repeat("[", count)),
+			record(strings.Repeat(`{"a":`, count/2)),
+		},
+		"too many parts": {
+			[]byte("<cvrfdoc" + strings.Repeat(` a=""`, count/2) + "/>"),
+			[]byte(`{"vulnerabilities": [` + strings.Repeat("{},", count) + "{}]}"),
+			record(`{"affected": [` + strings.Repeat("0,", count) + "0]}"),
+			[]byte("cve,epss" + strings.Repeat(",", 2*count)),
+		},
+		"the file ends early": {[]byte("<cvrfdoc><a>"), []byte(`{"count": 1`), gzipped(scores)[:30], gzipped(scores)[:5], record("{")},
+	} {
+		for i, file := range files {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			_, err := Reduce(t.Context(), Source{ReaderAt: bytes.NewReader(file), Size: int64(len(file))})
+			runtime.ReadMemStats(&after)
+			if err == nil || !strings.Contains(err.Error(), why) {
+				t.Errorf("file %d of %q gives %v", i, why, err)
+			}
+			if taken := (after.TotalAlloc - before.TotalAlloc) >> 20; taken > 80 {
+				t.Errorf("file %d of %q took %d MiB", i, why, taken)
+			}
+		}
+	}
 }

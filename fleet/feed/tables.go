@@ -15,6 +15,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/support"
 	"warren/fleet/vulnerability"
+	"warren/internal/nesting"
 )
 
 // This file reads the feeds that are plain tables: KEV, EPSS, and the dates of endoflife.date.
@@ -49,13 +50,13 @@ type jsonTable struct {
 
 func reduceJSON(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var table jsonTable
-	err := json.Unmarshal(text, &table)
+	err := decodeJSON(text, &table)
 	_, isOtherShape := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
 	case isOtherShape:
 		return nil, errUnknownFormat
 	case err != nil:
-		return nil, fmt.Errorf("it is damaged or cut short: %w", err)
+		return nil, describeDamage(err)
 	case table.Vulnerabilities != nil:
 		return reduceKEV(&table, now)
 	case table.OSVRanges != nil:
@@ -117,7 +118,7 @@ func (t csvTable) eachRow(take func(cell func(column string) string) error) erro
 		if row, err = t.reader.Read(); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("it is damaged or cut short: %w", err)
+			return describeDamage(err)
 		}
 		if err := take(cell); err != nil {
 			line, _ := t.reader.FieldPos(0)
@@ -127,6 +128,10 @@ func (t csvTable) eachRow(take func(cell func(column string) string) error) erro
 }
 
 func reduceCSV(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
+	if bytes.Count(text, []byte(",")) > 2*maxItems {
+		return nil, fmt.Errorf("%w: over %d cells", nesting.ErrTooWide, 2*maxItems)
+	}
+
 	reader := csv.NewReader(bytes.NewReader(text))
 	reader.Comment = '#'
 	heading, err := reader.Read()

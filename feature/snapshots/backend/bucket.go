@@ -19,10 +19,15 @@ import (
 
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
 	"golang.org/x/sync/errgroup"
+
+	"warren/internal/nesting"
 )
 
 // bucketFreeBytes is the free space that is assumed for a bucket, which reports none: 1 TiB.
 const bucketFreeBytes = 1 << 40
+
+// maxListElements bounds the XML of one page of a list, which has about ten for each of 1,000 files.
+const maxListElements = 200_000
 
 // Bucket is a Backend in an S3 bucket, which it addresses with path-style URLs.
 type Bucket struct {
@@ -191,8 +196,11 @@ func (b *Bucket) list(ctx context.Context, query url.Values) (files []File, fold
 			CommonPrefixes        []struct{ Prefix string }
 			NextContinuationToken string
 		}
-		err = xml.NewDecoder(io.LimitReader(res.Body, 16<<20)).Decode(&page)
+		text, err := io.ReadAll(io.LimitReader(res.Body, 16<<20))
 		_ = res.Body.Close()
+		if err == nil {
+			err = nesting.XML(text, maxListElements).Decode(&page)
+		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("list the bucket: %w", err)
 		}

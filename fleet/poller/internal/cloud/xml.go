@@ -6,13 +6,12 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"warren/internal/nesting"
 )
 
-// maxDepth and maxElements bound an XML document.
-const (
-	maxDepth    = 32
-	maxElements = 500_000
-)
+// maxElements bounds an XML document.
+const maxElements = 500_000
 
 // Element is an element of an XML document, without its namespace. Its methods take paths, which
 // are names separated by slashes. A nil Element is empty, so a missing element gives an empty value
@@ -37,8 +36,7 @@ func ParseXML(document []byte) *Element {
 	}, document)
 	var open []*Element
 	var text []byte
-	decoder := xml.NewDecoder(bytes.NewReader(document))
-	count := 0
+	decoder := nesting.XML(document, maxElements)
 	for {
 		token, err := decoder.Token()
 		if err != nil {
@@ -46,10 +44,6 @@ func ParseXML(document []byte) *Element {
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
-			count++
-			if count > maxElements || len(open) == maxDepth {
-				return nil
-			}
 			e := &Element{Name: t.Name.Local}
 			for _, a := range t.Attr {
 				if a.Name.Local == "type" && (e.Type == "" || a.Name.Space == "") {
