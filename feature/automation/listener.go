@@ -97,6 +97,11 @@ func (l *listener) answer(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if !isPublished {
+		if err := calls.CheckNoBatch(body); err != nil {
+			return err
+		}
+	}
 
 	select {
 	case l.running <- struct{}{}:

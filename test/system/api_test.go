@@ -140,6 +140,8 @@ func TestTheAPI(t *testing.T) {
 	bot.wants(400, "nothing in its URL", search+"?query=web", "{}")
 	bot.wants(413, "at most 1024 KiB", search, strings.Repeat(" ", calls.MaxBody+1))
 	bot.wants(400, "nested deeper", search, strings.Repeat("[", 100_000))
+	const call = `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "list_tickets"}}`
+	bot.wants(400, "no batch", "/mcp", "\r\n ["+call+"]", "Content-Type", "application/json", "Accept", "application/json, text/event-stream")
 	bot.wants(400, "at most 5000 rows", search, `{"limit": 5001}`)
 	bot.wants(400, "cannot be -1", search, `{"limit": -1}`)
 	bot.wants(200, `"nextOffset":1}`, search, `{"limit": "1", "offset": 0.0}`)

@@ -3,6 +3,7 @@
 package assistant
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -21,8 +22,26 @@ Times are Unix milliseconds. An answer with "more" has further rows: repeat the 
 
 // Serve speaks MCP on a pair of streams, until the input or ctx ends. services are those of the local node.
 func Serve(ctx context.Context, services *connect.Client, version string, in io.Reader, out io.Writer) error {
-	transport := &mcp.IOTransport{Reader: io.NopCloser(in), Writer: openWriter{out}, MaxLineLength: calls.MaxBody}
+	transport := &mcp.IOTransport{Reader: io.NopCloser(&withoutBatches{Reader: in}), Writer: openWriter{out}, MaxLineLength: calls.MaxBody}
 	return newServer(services, version).Run(ctx, transport)
+}
+
+// withoutBatches reads a message from each line, and fails at one that begins a batch.
+type withoutBatches struct {
+	io.Reader
+	inMessage bool
+}
+
+func (r *withoutBatches) Read(buffer []byte) (int, error) {
+	n, err := r.Reader.Read(buffer)
+	for line := range bytes.Lines(buffer[:n]) {
+		if refusal := calls.CheckNoBatch(line); refusal != nil && !r.inMessage {
+			return 0, refusal
+		}
+		hasBegun := r.inMessage || len(bytes.TrimSpace(line)) > 0
+		r.inMessage = hasBegun && !bytes.HasSuffix(line, []byte("\n"))
+	}
+	return n, err
 }
 
 // openWriter stays open when it is closed.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"warren/internal/nesting"
 	"warren/node/fault"
 )
 
@@ -22,28 +24,21 @@ const (
 	// MaxBody limits a request, in bytes.
 	MaxBody = 1 << 20
 	// MaxNesting limits how deep its objects and lists are nested.
-	MaxNesting = 32
+	MaxNesting = nesting.MaxDepth
 )
 
 // CheckNesting refuses JSON that is nested too deeply, before anything parses it.
 func CheckNesting(body []byte) error {
-	depth := 0
-	inString := false
-	for i := 0; i < len(body); i++ {
-		switch c := body[i]; {
-		case inString && c == '\\':
-			i++
-		case c == '"':
-			inString = !inString
-		case inString:
-		case c == '{' || c == '[':
-			depth++
-		case c == '}' || c == ']':
-			depth--
-		}
-		if depth > MaxNesting {
-			return fault.New(fault.Invalid, "the JSON is nested deeper than %d levels", MaxNesting).Try("the form in warren api schema")
-		}
+	if nesting.CheckJSON(body, math.MaxInt) != nil {
+		return fault.New(fault.Invalid, "the JSON is nested deeper than %d levels", MaxNesting).Try("the form in warren api schema")
+	}
+	return nil
+}
+
+// CheckNoBatch refuses a list of MCP messages, which would run at once and count as one call.
+func CheckNoBatch(message []byte) error {
+	if bytes.HasPrefix(bytes.TrimSpace(message), []byte("[")) {
+		return fault.New(fault.Invalid, "the MCP server takes no batch of messages").Try("each message by itself")
 	}
 	return nil
 }
