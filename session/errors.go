@@ -64,6 +64,8 @@ const (
 	CauseLoginsClosed
 	// CauseDirectory: the directory service that knows the users did not answer.
 	CauseDirectory
+	// CauseHoldsKeys: the device holds the key of another, and no grant with the verb names it.
+	CauseHoldsKeys
 )
 
 // Refusal is the error with which a device denies a known technician. It says what is missing.
@@ -96,6 +98,8 @@ func (r *Refusal) Error() string {
 			return fmt.Sprintf(`policy does not grant %q as the user "%s" on %s; a grant has to name a service account`, r.Verb, r.User, place)
 		}
 		return fmt.Sprintf("policy does not grant %q as the user %q on %s", r.Verb, r.User, place)
+	case CauseHoldsKeys:
+		return fmt.Sprintf("this device holds another person's or a controller's key, so only a grant that names it allows %q", r.Verb)
 	case CauseNoVerb:
 		return fmt.Sprintf("%s does not offer %q", place, r.Verb)
 	case CauseNoUser:

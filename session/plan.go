@@ -73,9 +73,18 @@ type Grant struct {
 	Technician ed25519.PublicKey
 	Verbs      []string
 	Users      []string
+	// Withheld has verbs that the grant would give if it named this device, which holds the key of
+	// another. They allow no session, but Record holds for them.
+	Withheld []string
 	// Host, if set, makes the grant apply only to that adopted host behind this device.
 	Host string
 	Rights
+}
+
+// Monitors reports whether the grant lets its technician see what goes on at the device or host. Any
+// verb but ping does, also a withheld one.
+func (g Grant) Monitors() bool {
+	return len(g.Withheld) > 0 || slices.ContainsFunc(g.Verbs, func(v string) bool { return v != "ping" })
 }
 
 // coversUser reports whether the grant lists osUser, by name or by the wildcard.
@@ -139,6 +148,7 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 	// lacks.
 	cause := CauseTechnician
 	granted := false
+	isWithheld := false
 	combined := Rights{Consent: true}
 	for _, g := range p.Grants {
 		if g.Host != host || !bytes.Equal(g.Technician, key) {
@@ -149,6 +159,13 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 		}
 		if host == "" && verb == Rescue && slices.Contains(g.Verbs, "shell") {
 			return Rights{}, nil
+		}
+
+		if slices.Contains(g.Withheld, verb) {
+			isWithheld = true
+			if g.coversUser(osUser) {
+				combined.Record = max(combined.Record, g.Record)
+			}
 		}
 
 		cause = max(cause, CauseVerb)
@@ -171,6 +188,9 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 
 	if granted {
 		return combined, nil
+	}
+	if isWithheld && cause != CauseUser {
+		cause = CauseHoldsKeys
 	}
 	return Rights{}, &Refusal{Cause: cause, Host: host, Verb: verb, User: osUser}
 }

@@ -125,6 +125,7 @@ terminal it asks before it changes anything, unless you give --yes.`,
 					return named(args[0], err)
 				}
 			}
+			r.Notes = append(r.Notes, keyWarnings(diff)...) // for --json
 			word := "is in force"
 			if dry {
 				word = "would be in force"

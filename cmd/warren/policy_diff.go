@@ -32,6 +32,7 @@ type diffJSON struct {
 	Narrows  bool         `json:"narrows"`
 	Allowed  []changeJSON `json:"allowed"`
 	Denied   []changeJSON `json:"denied"`
+	Keys     []string     `json:"keys"`
 }
 
 func newPolicyDiff(a *app) *cobra.Command {
@@ -65,7 +66,7 @@ Next: put the file in force with warren policy apply.`,
 			return a.printJSON(diffJSON{
 				Revision: r.GetRevision(), SameText: r.GetSameText(),
 				Widens: len(r.GetAllowed()) > 0, Narrows: len(r.GetDenied()) > 0,
-				Allowed: changesOf(r.GetAllowed()), Denied: changesOf(r.GetDenied()),
+				Allowed: changesOf(r.GetAllowed()), Denied: changesOf(r.GetDenied()), Keys: nonNil(keyWarnings(r)),
 			})
 		}),
 	}
@@ -115,7 +116,18 @@ func (a *app) printDiff(w io.Writer, r *warrenv1.CompareResponse) {
 	section("no longer allowed:", "-", r.GetDenied(), false)
 	section("newly allowed if members join or change later:", "+", r.GetAllowed(), true)
 	section("no longer allowed if members join or change later:", "-", r.GetDenied(), true)
+	if warnings := keyWarnings(r); len(warnings) > 0 {
+		fmt.Fprintf(w, "\nkeys:\n  ! %s\n", strings.Join(warnings, "\n  ! "))
+	}
 	fmt.Fprintln(w)
+}
+
+// keyWarnings says whose keys a new policy hands over.
+func keyWarnings(r *warrenv1.CompareResponse) (out []string) {
+	for _, keys := range r.GetKeys() {
+		out = append(out, keys.GetText())
+	}
+	return out
 }
 
 // periodWords continues a line with the period of a change, where it has one.

@@ -73,7 +73,7 @@ func BenchmarkCheck5000(b *testing.B) {
 		b.Fatal(err)
 	}
 	for b.Loop() {
-		if err := p.Check(dir); err != nil {
+		if _, err := p.Check(dir, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

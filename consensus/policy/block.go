@@ -14,7 +14,7 @@ func (c *Compiled) describeBlock(technician, device int, verb Verb) string {
 	}
 
 	for i := range c.grants {
-		if g := &c.grants[i]; g.Block && g.technicians.has(technician) && g.targets.has(device) {
+		if g := &c.grants[i]; g.Block && c.givesInFull(g, technician, device) {
 			return "; its keyboard and mouse may be blocked"
 		}
 	}

@@ -118,13 +118,15 @@ func (c *Compiled) splitByCustomer(g compiledGrant, staff func(code string) bitS
 	empty.targets = emptySet
 	empty.senders = emptySet
 	empty.receivers = emptySet
+	empty.unnamedPrivate = emptySet
 
 	var parts []compiledGrant
 	addPackets := func(from, to bitSet) {
-		if from.overlaps(g.senders) && to.overlaps(g.receivers) {
+		if from.overlaps(g.senders) && (to.overlaps(g.receivers) || to.overlaps(g.unnamedPrivate)) {
 			part := empty
 			part.senders = g.senders.intersect(from)
 			part.receivers = g.receivers.intersect(to)
+			part.unnamedPrivate = g.unnamedPrivate.intersect(to)
 			parts = append(parts, part)
 		}
 	}
@@ -162,10 +164,11 @@ func (c *Compiled) splitByCustomer(g compiledGrant, staff func(code string) bitS
 		verbs := g
 		verbs.senders = emptySet
 		verbs.receivers = emptySet
+		verbs.unnamedPrivate = emptySet
 		parts = append(parts, verbs)
 	}
 	addPackets(g.senders, x.zones[""])
-	addPackets(x.zones[""], g.receivers.without(x.zones[""]))
+	addPackets(x.zones[""], g.targets.without(x.zones[""]))
 
 	// Other packets stay within their customer, unless the grant names both customers.
 	from := customersIn(g.Src)

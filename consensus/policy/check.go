@@ -19,8 +19,12 @@ import (
 // no technician yet, the test runs for made-up ("imagined") members with only that property. Any
 // other unknown name fails its test, because nothing is known about its future holder, and it may
 // be misspelt.
-func (p *Policy) Check(dir Directory) error {
-	t := &tester{realDevices: len(dir.Devices), realTechnicians: len(dir.Technicians)}
+//
+// inForce is the policy that p is to replace, and may be nil. One of its expectations may fail only
+// because a grant does not name a machine that holds keys or is private. That is returned as a
+// warning instead, so that it never keeps an admin from taking access away.
+func (p *Policy) Check(dir Directory, inForce *Policy) ([]Warning, error) {
+	t := &tester{realDevices: len(dir.Devices), realTechnicians: len(dir.Technicians), inForce: inForce}
 	allGrants := compileOn(p, newIndex(dir.withImaginedMembers(p)))
 	// Unlike access decisions, tests keep timed grants while the machine's clock is behind, since a
 	// change of the policy may be needed to repair that clock.
@@ -36,7 +40,16 @@ func (p *Policy) Check(dir Directory) error {
 			break
 		}
 	}
-	return t.errs.sortAndLimit()
+	return t.warnings, t.errs.sortAndLimit()
+}
+
+// expectsAllowed reports whether p has a test like the given one that expects access to dst. p may be
+// nil.
+func (p *Policy) expectsAllowed(test Test, dst Selector) bool {
+	return p != nil && slices.ContainsFunc(p.Tests, func(t Test) bool {
+		isSameRight := t.Verb == test.Verb && t.User == test.User && t.IP == test.IP
+		return isSameRight && t.Src.sameAs(test.Src) && slices.ContainsFunc(t.Allow, dst.sameAs)
+	})
 }
 
 // withImaginedMembers returns d with a made-up member for each selector of p's tests that matches
@@ -115,7 +128,9 @@ type tester struct {
 	compiled *Compiled
 	// These count the real members. Imagined members have the positions after them.
 	realDevices, realTechnicians int
+	inForce                      *Policy
 	errs                         Errors
+	warnings                     []Warning
 }
 
 func (t *tester) fail(at Place, format string, args ...any) {
@@ -214,14 +229,28 @@ func (t *tester) checkExpectation(test Test, dst Selector, sources bitSet, want 
 	}
 
 	pairs := 0
+	hasWarned := false
 	for source := range sources.all() {
-		allowed := t.allowedTargets(test, source)
-		for target := range t.targetsWithin(test, source, targets).all() {
+		allowed, needName := t.allowedTargets(test, source)
+		tested := t.targetsWithin(test, source, targets)
+		if want && dst.Kind != Name { // a wildcard in a test means what it does in a grant
+			tested = tested.withoutUnlessEmpty(needName)
+		}
+
+		for target := range tested.all() {
 			if test.Verb == "" && source == target { // a machine's packets to itself pass no filter
 				continue
 			}
 			pairs++
 			if allowed.has(target) == want {
+				continue
+			}
+
+			if want && needName.has(target) && t.inForce.expectsAllowed(test, dst) {
+				if !hasWarned {
+					t.warnings = append(t.warnings, Warning{dst.Place, "this test fails: " + t.decidePair(test, source, target).Reason})
+				}
+				hasWarned = true
 				continue
 			}
 
@@ -287,8 +316,9 @@ func (t *tester) osUser(test Test, technician int) string {
 }
 
 // allowedTargets returns the devices on which one source has the tested right. It works with sets,
-// because "*" to "*" at 5,000 devices would take too long pair by pair.
-func (t *tester) allowedTargets(test Test, source int) bitSet {
+// because "*" to "*" at 5,000 devices would take too long pair by pair. needName has the further
+// devices on which the source would have the right if a grant that selects them named them.
+func (t *tester) allowedTargets(test Test, source int) (allowed, needName bitSet) {
 	if test.Verb == "" {
 		return t.compiled.packetTargets(source, test.IP.Protocol, test.IP.First)
 	}
@@ -300,38 +330,54 @@ func (x *index) isTechnician(name string) bool {
 	return ok
 }
 
-// verbTargets returns the devices on which a technician may use verb.
-func (c *Compiled) verbTargets(technician int, verb Verb, user string) bitSet {
-	out := c.index.setOf()
-	for _, g := range c.grants {
+// verbTargets implements allowedTargets for a technician's verb.
+func (c *Compiled) verbTargets(technician int, verb Verb, user string) (allowed, needName bitSet) {
+	allowed = c.index.setOf()
+	needName = c.index.setOf()
+	for i := range c.grants {
+		g := &c.grants[i]
 		givesVerb := g.verbs&verb.bit() != 0 && g.technicians.has(technician)
-		if givesVerb && (!verb.TakesUser() || allowsUser(g.Users, user)) {
-			for kind := range numKinds {
-				if g.verbsOn(kind)&verb.bit() != 0 {
-					out.addAll(g.targets.intersect(c.index.byKind[kind]))
-				}
+		if !givesVerb || (verb.TakesUser() && !allowsUser(g.Users, user)) {
+			continue
+		}
+
+		var withheld bitSet
+		if verbsWithoutName()&verb.bit() == 0 {
+			withheld = c.index.withheldTargets(g, technician)
+		}
+		for kind := range numKinds {
+			if g.verbsOn(kind)&verb.bit() != 0 {
+				targets := g.targets.intersect(c.index.byKind[kind])
+				needName.addAll(targets)
+				targets.removeAll(withheld)
+				allowed.addAll(targets)
 			}
 		}
 	}
-	return out
+
+	needName.removeAll(allowed)
+	return allowed, needName
 }
 
-// packetTargets returns the devices to which src may send.
-func (c *Compiled) packetTargets(src int, proto Protocol, port uint16) bitSet {
-	out := c.index.setOf()
+// packetTargets implements allowedTargets for the packets that src sends.
+func (c *Compiled) packetTargets(src int, proto Protocol, port uint16) (allowed, needName bitSet) {
+	allowed = c.index.setOf()
+	needName = c.index.setOf()
 	for _, g := range c.grants {
-		if g.senders.has(src) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
-			out.addAll(g.receivers)
+		if g.senders.has(src) && g.coversPort(proto, port) {
+			allowed.addAll(g.receivers)
+			needName.addAll(g.unnamedPrivate)
 		}
 	}
 
 	// Only some machines may use an exit to the internet, and other access implies ping.
 	if !c.index.exitUsers.has(src) {
-		out = out.without(c.index.exits)
+		allowed.removeAll(c.index.exits)
 	}
 	if proto == ICMP {
-		out.addAll(c.pingTargets(src))
+		allowed.addAll(c.pingTargets(src))
 	}
-	out.remove(src)
-	return out
+	allowed.remove(src)
+	needName.removeAll(allowed)
+	return allowed, needName
 }

@@ -49,7 +49,8 @@ type Comparison struct {
 // and for imagined members, one for each selector in either policy. Rights only add up, so a member
 // that joins later has no more than the sum of the imagined members' rights. A policy that widens
 // access for neither group therefore never does. Routes are imagined only if dir has resources;
-// CompareMembers shows what the first resource opens.
+// CompareMembers shows what the first resource opens. An imagined machine is managed and holds no
+// keys, so naming a machine that a wildcard already selects is a change only for a current member.
 //
 // Compare covers the time from dir.Clock on, period by period. Pings between peers follow from
 // other rights, and are not listed as changes.
@@ -67,7 +68,9 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 	if len(dir.Resources) > 0 {
 		imagined = imagined.withImaginedRoutes(current.index, slices.Concat(before.Grants, after.Grants))
 	}
-	future := newPolicyPair(before, after, imagined)
+	withoutKeys := newIndex(imagined)
+	clear(withoutKeys.keyHolders) // a technician who joins later may be an admin
+	future := pairOf(withoutKeys, compileOn(before, withoutKeys), compileOn(after, withoutKeys))
 	future.isImagined = true
 
 	var out Comparison
@@ -149,7 +152,7 @@ func pairOf(x *index, before, after *Compiled) *policyPair {
 	keys := make([]string, len(p.grants))
 	sides := map[string]int{}
 	for i := range p.grants {
-		keys[i] = p.grants[i].equalityKey()
+		keys[i] = p.grants[i].equalityKey(x.keyHolders)
 		if i < split {
 			sides[keys[i]] |= inBefore
 		} else {
@@ -166,9 +169,9 @@ func pairOf(x *index, before, after *Compiled) *policyPair {
 }
 
 // equalityKey is equal for two grants with the same rights, sources, targets and period.
-func (g *compiledGrant) equalityKey() string {
+func (g *compiledGrant) equalityKey(keyHolders bitSet) string {
 	return fmt.Sprintf("%d %t %t %t %d %d %q %v %s.", g.verbs, g.Consent, g.NoticeOptional, g.Block, g.Clipboard, g.Record, g.Users, g.IP, g.Period) +
-		g.targets.mapKey() + g.receivers.mapKey() + g.technicians.mapKey() + g.senders.mapKey()
+		g.targets.mapKey() + g.named.intersect(keyHolders).mapKey() + g.receivers.mapKey() + g.technicians.mapKey() + g.senders.mapKey()
 }
 
 // memberClass is a group of members that no grant of either policy distinguishes, so that they can
@@ -225,6 +228,23 @@ func (p *policyPair) targetPositions() bitSet {
 // kindKey returns a key for the kind of position i: managed machine, private machine, LAN and so
 // on.
 func (p *policyPair) kindKey(i int) string { return string('0' + rune(p.index.kindAt(i))) }
+
+// sessionTargetKey puts each machine that holds keys into a class of its own.
+func (p *policyPair) sessionTargetKey(i int) string {
+	if p.index.keyHolders.has(i) {
+		return fmt.Sprint("keys ", i)
+	}
+	return p.kindKey(i)
+}
+
+// technicianKey puts each technician who is no admin into a class of their own, because they differ
+// in which machine holds their own key.
+func (p *policyPair) technicianKey(t int) string {
+	if p.isImagined || p.index.dir.Technicians[t].Admin {
+		return ""
+	}
+	return fmt.Sprint(t)
+}
 
 // peeringKey returns a key of everything that decides the peers of i, and whom it may ping, under
 // either policy. For an imagined machine it has only the kind, since its peers would also depend on

@@ -32,12 +32,11 @@ type diffCell struct {
 // diffSessions compares what technicians may do on machines.
 func (p *policyPair) diffSessions() *diffTable {
 	t := &diffTable{pair: p, rights: sessionRights(p.grants), subjectName: p.technicianName, objectName: p.index.nameAt}
-	noExtraKey := func(int) string { return "" }
 	technicians := len(p.index.dir.Technicians)
 	grantsByTechnician := p.grantsByPosition(technicians, func(g *compiledGrant) bitSet { return g.technicians })
-	t.subjects = groupIntoClasses(fullSet(technicians), grantsByTechnician, noExtraKey)
+	t.subjects = groupIntoClasses(fullSet(technicians), grantsByTechnician, p.technicianKey)
 	grantsByTarget := p.grantsByPosition(p.index.size, func(g *compiledGrant) bitSet { return g.targets })
-	t.objects = groupIntoClasses(p.targetPositions(), grantsByTarget, p.kindKey)
+	t.objects = groupIntoClasses(p.targetPositions(), grantsByTarget, p.sessionTargetKey)
 
 	// Drop the rights that the kind of object rules out, such as unattended use of a private
 	// machine.
@@ -141,9 +140,9 @@ func (t *diffTable) fillCells(dropIneffective func(subject, object memberClass, 
 					case !clock.inPeriod(t.pair.grants[g].Period):
 						continue
 					case g < firstNewGrant:
-						oldRights.addAll(t.grantedRights(g, object))
+						oldRights.addAll(t.grantedRights(g, subject, object))
 					default:
-						newRights.addAll(t.grantedRights(g, object))
+						newRights.addAll(t.grantedRights(g, subject, object))
 					}
 				}
 
@@ -175,13 +174,18 @@ func appendCell(list []diffCell, c diffCell) []diffCell {
 	return append(list, c)
 }
 
-// grantedRights returns the rights that a grant gives on a class of objects. Nobody can consent at
+// grantedRights returns the rights that a grant gives one class on another. Nobody can consent at
 // a LAN host, so a grant that needs consent gives no access to the screen there.
-func (t *diffTable) grantedRights(grant int, o memberClass) bitSet {
+func (t *diffTable) grantedRights(grant int, s, o memberClass) bitSet {
 	out := t.rights.byGrant[grant]
-	if t.pair.grants[grant].Consent && t.pair.index.kindAt(o.members[0]) == kindLAN {
+	g := &t.pair.grants[grant]
+	switch {
+	case g.Consent && t.pair.index.kindAt(o.members[0]) == kindLAN:
 		out = slices.Clone(out)
 		t.rights.keepOnly(out, func(one right) bool { return !one.verb.Watches() })
+	case !t.isForPackets() && t.pair.index.isWithheld(g, s.members[0], o.members[0]):
+		out = slices.Clone(out)
+		t.rights.keepOnly(out, right.survivesWithholding)
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package policy_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -212,6 +213,7 @@ func TestCompare(t *testing.T) {
 				}
 			}
 			later := gained(naive{way.from, others}, naive{way.to, others})
+			maps.DeleteFunc(later, func(m may, _ bool) bool { return onlyNameOpens(way.to, others, m.on) })
 			if len(later) > 0 && len(way.changes) == 0 {
 				fail("%s: unseen, although other members would differ in %v\n%+v", way.what, later, others)
 			}
@@ -231,6 +233,15 @@ func TestCompare(t *testing.T) {
 			t.Errorf("%d pairs with %s: too few to tell", counts[what], what)
 		}
 	}
+}
+
+// onlyNameOpens tells that p names a machine which is private or holds keys. A comparison covers that
+// only for the current members.
+func onlyNameOpens(p *policy.Policy, dir policy.Directory, name string) bool {
+	return slices.ContainsFunc(dir.Devices, func(d policy.Device) bool {
+		isNamed := slices.ContainsFunc(p.Grants, func(g policy.Grant) bool { return namesDevice(g.Dst, d) })
+		return d.Name == name && isNamed && (d.BYOD() || d.Keys().Any())
+	})
 }
 
 // pingsForAWhile tells that m is ICMP which was allowed anyway, perhaps by a grant with a period.

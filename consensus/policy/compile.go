@@ -33,9 +33,11 @@ type compiledGrant struct {
 	technicians     bitSet  // technicians who have the verbs
 	technicianNodes bitSet  // their machines
 	targets         bitSet  // everything that Dst selects
+	named           bitSet  // the targets that Dst has by name
 	verbTargets     bitSet  // the targets on which some verb takes effect
 	senders         bitSet  // the machines that may send, if the grant has IP
 	receivers       bitSet  // the targets that they may send to
+	unnamedPrivate  bitSet  // the private machines that would be receivers if Dst named them
 	forward         []Ports // the ports that Forward is limited to
 }
 
@@ -63,7 +65,7 @@ func compileOn(p *Policy, x *index) *Compiled {
 		g := compiledGrant{
 			Grant: &p.Grants[i], number: i,
 			technicians: newSet(len(x.dir.Technicians)),
-			senders:     x.setOf(), targets: x.setOf(),
+			senders:     x.setOf(), targets: x.setOf(), named: x.setOf(),
 		}
 		for _, v := range g.Verbs {
 			g.verbs |= v.bit()
@@ -86,6 +88,7 @@ func compileOn(p *Policy, x *index) *Compiled {
 			targets := x.selectTargets(s)
 			if s.Kind == Name { // a machine that nobody has confirmed yet chose its own name
 				targets = targets.without(x.byKind[kindUnconfirmed])
+				g.named.addAll(targets)
 			}
 			g.targets.addAll(targets)
 		}
@@ -102,6 +105,8 @@ func compileOn(p *Policy, x *index) *Compiled {
 		g.receivers = g.targets.without(x.unroutedHosts)
 		g.verbTargets = slices.Clone(g.targets)
 		g.receivers.removeAll(x.closedToPackets)
+		g.unnamedPrivate = g.receivers.intersect(x.byKind[kindBYOD]).without(g.named)
+		g.receivers.removeAll(g.unnamedPrivate)
 		for kind := range numKinds {
 			if g.verbsOn(kind) == 0 {
 				g.verbTargets.removeAll(x.byKind[kind])
@@ -129,6 +134,17 @@ type Decision struct {
 	Consent bool
 	// Reason is a sentence for people, without a full stop.
 	Reason string
+	// Missing is set if the machine holds another's key, and a grant would allow the access if it
+	// named the machine. It is such a grant, in policy syntax.
+	Missing string
+}
+
+// WithMissing returns the reason, followed by the missing grant if there is one.
+func (d Decision) WithMissing() string {
+	if d.Missing == "" {
+		return d.Reason
+	}
+	return d.Reason + "; this grant would allow it: " + d.Missing
 }
 
 func denyWithReason(format string, args ...any) Decision {
@@ -168,9 +184,16 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 	// Look for a grant that allows the verb outright, and remember those that fall short.
 	otherUserGrant := -1
 	consentGrant := -1
+	needsName := false
 	for at := range c.grants {
 		g := &c.grants[at]
 		if g.verbs&bit == 0 || !g.technicians.has(technician) || !g.targets.has(device) {
+			continue
+		}
+
+		isWithheld := c.index.isWithheld(g, technician, device)
+		if isWithheld && verbsWithoutName()&bit == 0 {
+			needsName = true
 			continue
 		}
 
@@ -180,7 +203,7 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 			continue
 		}
 		showsScreen := verb.Watches()
-		if showsScreen && (g.Consent || kind == kindBYOD) { // a private machine always asks its user
+		if showsScreen && (g.Consent || isWithheld || kind == kindBYOD) { // a private machine always asks its user
 			if consentGrant < 0 {
 				consentGrant = i
 			}
@@ -196,14 +219,21 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 		return denyWithReason("%s needs consent, and nobody can be asked at %s", c.grantName(consentGrant), where)
 	}
 	if consentGrant >= 0 {
+		cause := ""
+		if !c.policy.Grants[consentGrant].Consent && kind != kindBYOD {
+			cause = fmt.Sprintf(" (it holds %s, and the grant does not name it)", c.index.dir.Devices[device].Keys().except(who))
+		}
 		return Decision{
 			Allowed: true, Grant: consentGrant, Consent: true,
-			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.grantName(consentGrant), who, verb, where) +
+			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.grantName(consentGrant), who, verb, where) + cause +
 				c.describeClipboard(technician, device, verb) + c.describeRecording(technician, device, verb, user) + c.describeBlock(technician, device, verb),
 		}
 	}
 	if otherUserGrant >= 0 {
 		return denyWithReason("%s lets %s use %s on %s, but not as %s", c.grantName(otherUserGrant), who, verb, where, describeUser(user))
+	}
+	if needsName {
+		return c.denyForKeys(technician, device, verb, user)
 	}
 	return denyWithReason("no grant lets %s use %s on %s", who, verb, where)
 }
@@ -266,6 +296,11 @@ func (c *Compiled) IP(src, dst identity.NodeID, proto Protocol, port uint16) Dec
 	return c.decideIP(s, d, proto, port)
 }
 
+// coversPort reports whether the grant's "ip" includes a port.
+func (g *Grant) coversPort(proto Protocol, port uint16) bool {
+	return slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) })
+}
+
 func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision {
 	from := c.index.nameAt(src)
 	to := c.index.nameAt(dst)
@@ -280,10 +315,15 @@ func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision 
 		return denyWithReason("%s", reason)
 	}
 
+	needsName := false
 	for _, g := range c.grants {
-		if g.senders.has(src) && g.receivers.has(dst) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
+		if !g.senders.has(src) || !g.coversPort(proto, port) {
+			continue
+		}
+		if g.receivers.has(dst) {
 			return Decision{Allowed: true, Grant: g.number, Reason: fmt.Sprintf("%s lets %s send %s to %s", c.grantName(g.number), from, ports, to)}
 		}
+		needsName = needsName || g.unnamedPrivate.has(dst)
 	}
 
 	// No grant matches, but other access implies ping. Agents are the machines that run warren.
@@ -297,6 +337,9 @@ func (c *Compiled) decideIP(src, dst int, proto Protocol, port uint16) Decision 
 	// The packets are denied. Find the most specific reason.
 	if reason := c.index.closedEndReason(src, dst); reason != "" {
 		return denyWithReason("%s", reason)
+	}
+	if needsName {
+		return denyWithReason("%s belongs to its user, so only a grant that names it lets %s send %s there", to, from, ports)
 	}
 	if c.policy.hasBoundaries && boundaryBetween(c.index.zone[src], c.index.zone[dst]) {
 		return denyWithReason("no grant lets %s send %s to %s across customers: %s %s, and %s %s", from, ports, to, from, c.index.describeOwner(src), to, c.index.describeOwner(dst))

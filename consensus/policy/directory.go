@@ -46,6 +46,10 @@ type Device struct {
 	Unconfirmed bool
 	// Approver is the name of the technician who has admitted the machine.
 	Approver string
+	// Technicians has the names of those who work from the machine; see Keys.
+	Technicians []string
+	// Candidate means that the machine joined to become a controller, and is none yet.
+	Candidate bool
 }
 
 // BYOD reports whether the machine belongs to its user.
@@ -97,6 +101,7 @@ type index struct {
 	exitUsers       bitSet // devices that can be granted an exit
 	unroutedHosts   bitSet // hosts outside their site's routes
 	closedToPackets bitSet // private machines whose level of support allows no packets
+	keyHolders      bitSet // machines with a technician's or a controller's key
 }
 
 func newIndex(dir Directory) *index {
@@ -121,6 +126,7 @@ func newIndex(dir Directory) *index {
 	x.exits = x.setOf()
 	x.unroutedHosts = x.setOf()
 	x.closedToPackets = x.setOf()
+	x.keyHolders = x.setOf()
 
 	for i := range dir.Devices {
 		d := &dir.Devices[i]
@@ -134,6 +140,9 @@ func newIndex(dir Directory) *index {
 			x.addToSets(x.tags, d.Tags, i)
 		}
 		x.addToSets(x.roles, d.Roles, i)
+		if d.Keys().Any() {
+			x.keyHolders.add(i)
+		}
 		if d.Support == warrenv1.Support_SUPPORT_INVENTORY || d.Support == warrenv1.Support_SUPPORT_SCREEN {
 			x.closedToPackets.add(i)
 		}

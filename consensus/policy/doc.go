@@ -31,10 +31,11 @@
 //	across     true: packets may pass between customers
 //	from, until  a date (00:00 UTC) or RFC 3339, judged by Directory.Clock
 //
-// Three rules override any policy. The mesh's own ports are always open. Controllers are peers of
-// every machine, or no machine would receive updates of its View. And on a machine that its user
-// owns (BYOD), the user is asked before view and control, and every other verb except ping is
-// denied.
+// Four rules override any policy. The mesh's own ports are always open. Controllers are peers of
+// every machine, or no machine would receive updates of its View. On a machine that its user
+// owns (BYOD), the user is asked before view and control, every other verb except ping is denied,
+// and only a grant that names the machine opens its ports. And only a grant that names a machine
+// leads somebody who is no admin to the keys of others on it (see Keys).
 //
 // The routes, hosts and exits of sites are resources: names and tags select them, "*" and roles do
 // not. Resources and stock WireGuard clients are never peers. Their gateways are peers in their

@@ -177,7 +177,7 @@ func (p *Policy) Explain(q Question, dir Directory) Answer {
 	asTest := &Policy{Groups: p.Groups, Grants: p.Grants, Tests: []Test{{Src: q.Src, Verb: q.Verb, User: q.User, IP: q.IP, Allow: []Selector{q.Dst}}}}
 	t := &tester{compiled: Compile(p, dir.withImaginedMembers(asTest)), realDevices: len(dir.Devices), realTechnicians: len(dir.Technicians)}
 	test := asTest.Tests[0]
-	e := &explainer{tester: t, test: test, relays: t.compiled.index.setOf(), pings: map[int]bitSet{}}
+	e := &explainer{tester: t, test: test, relays: t.compiled.index.setOf(), mustName: t.compiled.index.setOf(), pings: map[int]bitSet{}}
 	for _, id := range q.Relays {
 		if d, ok := t.compiled.index.byID[id]; ok {
 			e.relays.add(d)
@@ -233,6 +233,7 @@ type explainer struct {
 	pings                     map[int]bitSet // caches what each technician's machine may ping
 	grants                    []int
 	allowReasons, denyReasons []string
+	mustName                  bitSet // the machines that only their own name opens, among the denied
 	hasPairs                  bool
 	isUngrantable             bool // a rule that no grant can override denies some pair
 	crossesBoundary           bool // a customer boundary separates some pair
@@ -246,7 +247,7 @@ func (e *explainer) addDenial(format string, args ...any) {
 func (e *explainer) explainPairs(sources, targets bitSet) {
 	pairs := 0
 	for src := range sources.all() {
-		allowed := e.tester.allowedTargets(e.test, src)
+		allowed, _ := e.tester.allowedTargets(e.test, src)
 		for dst := range targets.all() {
 			if e.test.Verb == "" && src == dst {
 				continue
@@ -268,6 +269,8 @@ func (e *explainer) explainPairs(sources, targets bitSet) {
 			reasons := e.denyReasons
 			if allowed.has(dst) {
 				reasons = e.allowReasons
+			} else if e.needsName(src, dst) {
+				e.mustName.add(dst)
 			}
 			if len(reasons) >= maxReasons {
 				continue
@@ -280,6 +283,15 @@ func (e *explainer) explainPairs(sources, targets bitSet) {
 	if pairs == 0 {
 		e.addDenial("source and destination are one machine; its packets to itself pass no filter")
 	}
+}
+
+// needsName reports whether a grant has to name dst to allow a pair.
+func (e *explainer) needsName(src, dst int) bool {
+	x := e.tester.compiled.index
+	if e.test.Verb == "" {
+		return x.kindAt(dst) == kindBYOD
+	}
+	return verbsWithoutName()&e.test.Verb.bit() == 0 && x.hasOthersKey(dst, src)
 }
 
 // noGrantHelps reports whether a pair is denied by a rule that overrides every policy.
@@ -328,7 +340,7 @@ func (e *explainer) explainNearMisses(src, dst int) {
 		var hasSource, hasRight bool
 		if e.test.Verb == "" {
 			hasSource = g.senders.has(src)
-			hasRight = slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(e.test.IP.Protocol, e.test.IP.First) })
+			hasRight = g.coversPort(e.test.IP.Protocol, e.test.IP.First)
 		} else {
 			hasSource = g.technicians.has(src)
 			hasRight = g.verbs&e.test.Verb.bit() != 0
@@ -338,6 +350,8 @@ func (e *explainer) explainNearMisses(src, dst int) {
 		lacksOnlyTarget := hasSource && hasRight && !hasTarget
 
 		switch {
+		case hasSource && hasRight && hasTarget && !g.named.has(dst) && e.needsName(src, dst):
+			e.addDenial("%s gives %s on %s, and does not name %s", c.grantName(i), what, joinWithCommas(g.Dst, Selector.String), where)
 		case hasSource && hasRight && hasTarget:
 			e.explainRestriction(&g, src, dst)
 		case isOutsideWithin || c.index.dir.Clock.Ended(g.Until): // the grant lacks more than one thing
@@ -398,21 +412,27 @@ func (e *explainer) buildAnswer(q Question) Answer {
 	if a.Allowed {
 		a.Reasons = e.allowReasons
 	} else if e.hasPairs && !e.isUngrantable {
-		a.Missing = q.missingGrant(e.crossesBoundary)
+		dst := []string{q.Dst.String()}
+		for i := range e.mustName.all() {
+			if i < e.tester.realDevices && q.Dst.Kind != Name {
+				dst = append(dst, e.tester.compiled.index.nameAt(i))
+			}
+		}
+		a.Missing = q.missingGrant(dst, e.crossesBoundary)
 	}
 	return a
 }
 
-// missingGrant returns a grant, in policy syntax, that would allow what q asks.
-func (q Question) missingGrant(across bool) string {
+// missingGrant returns a grant, in policy syntax, that would allow what q asks on dst.
+func (q Question) missingGrant(dst []string, across bool) string {
 	if across && (q.Src.Kind != OfCustomer || q.Dst.Kind != OfCustomer) {
-		return fmt.Sprintf(`{"src": [%q], "dst": [%q], "ip": [%q], "across": true}`, q.Src, q.Dst, q.IP)
+		return fmt.Sprintf(`{"src": [%q], "dst": %s, "ip": [%q], "across": true}`, q.Src, quotedList(dst), q.IP)
 	}
 	if q.Verb == "" {
-		return fmt.Sprintf(`{"src": [%q], "dst": [%q], "ip": [%q]}`, q.Src, q.Dst, q.IP)
+		return fmt.Sprintf(`{"src": [%q], "dst": %s, "ip": [%q]}`, q.Src, quotedList(dst), q.IP)
 	}
 
-	out := fmt.Sprintf(`{"src": [%q], "dst": [%q], "verbs": [%q]`, q.Src, q.Dst, q.Verb)
+	out := fmt.Sprintf(`{"src": [%q], "dst": %s, "verbs": [%q]`, q.Src, quotedList(dst), q.Verb)
 	if q.Verb.TakesUser() {
 		user := q.User
 		if user == "" && q.Src.Kind == Name {

@@ -33,8 +33,8 @@ func (c *Compiled) describeForward(technician, device int, verb Verb) string {
 	}
 
 	var ports []Ports
-	for _, g := range c.grants {
-		if g.technicians.has(technician) && g.targets.has(device) {
+	for i := range c.grants {
+		if g := &c.grants[i]; c.givesInFull(g, technician, device) {
 			ports = append(ports, g.forward...)
 		}
 	}

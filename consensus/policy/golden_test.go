@@ -89,7 +89,7 @@ func golden(t *testing.T, text, members, questions string) map[string]string {
 	}
 	dir := readMembers(t, members)
 	got := map[string]string{}
-	if err := p.Check(dir); err != nil {
+	if _, err := p.Check(dir, nil); err != nil {
 		got["mistakes"] = mistakes(t, err)
 	}
 	for _, w := range p.Warnings(dir) {
@@ -218,6 +218,7 @@ func readMembers(t *testing.T, text string) policy.Directory {
 			dir.Devices = append(dir.Devices, d)
 		}
 	}
+	placeKeys(dir)
 	return dir
 }
 

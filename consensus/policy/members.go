@@ -56,6 +56,8 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 	var gateways []trust.Device
 	controllers := log.Controllers()
 	overlay := log.Mesh().Prefix()
+	technicians := log.Technicians()
+	techniciansAt := techniciansByNode(technicians)
 	for d := range log.DevicesByID() {
 		isRevokedOrRemoved := d.Gone()
 		isStockClient := d.Client != nil
@@ -80,7 +82,9 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 			continue
 		}
 
-		members = append(members, new(deviceFromRecord(overlay, d, controller)))
+		member := deviceFromRecord(overlay, d, controller)
+		member.Technicians = techniciansAt[d.ID]
+		members = append(members, &member)
 		if d.IsGateway() {
 			gateways = append(gateways, d)
 		}
@@ -94,7 +98,7 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 	dir.attachSites(gateways, log.Sites())
 
 	// Select the technicians.
-	for _, t := range log.Technicians() {
+	for _, t := range technicians {
 		if !t.Revoked {
 			noteChange(t.NotBefore)
 			noteChange(t.NotAfter)
@@ -185,6 +189,7 @@ func deviceFromRecord(overlay netip.Prefix, d trust.Device, controller bool) Dev
 	}
 
 	if listed := slices.Contains(d.Roles, trust.RoleController); listed != controller {
+		out.Candidate = listed
 		out.Roles = slices.DeleteFunc(slices.Clone(d.Roles), func(r string) bool { return r == trust.RoleController })
 		if controller {
 			out.Roles = append(out.Roles, trust.RoleController)

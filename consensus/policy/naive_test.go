@@ -114,7 +114,24 @@ func isTarget(s policy.Selector, d policy.Device) bool {
 		s.Kind == policy.InRole && slices.Contains(d.Roles, s.Name)
 }
 
+func namesDevice(list []policy.Selector, d policy.Device) bool {
+	return slices.ContainsFunc(list, func(s policy.Selector) bool { return s.Kind == policy.Name && s.Name == d.Name })
+}
+
+// withheld tells whether the keys on d keep g from holding for t in full.
+func (n naive) withheld(g policy.Grant, t policy.Technician, d policy.Device) bool {
+	foreign := slices.Contains(d.Roles, "controller")
+	for _, other := range n.dir.Technicians {
+		foreign = foreign || other.Node == d.ID && other.Name != t.Name
+	}
+	return foreign && !t.Admin && !namesDevice(g.Dst, d)
+}
+
 func (n naive) verb(t policy.Technician, d policy.Device, v policy.Verb, user string) (bool, int) {
+	return n.verbIf(t, d, v, user, func(g policy.Grant) bool { return n.withheld(g, t, d) })
+}
+
+func (n naive) verbIf(t policy.Technician, d policy.Device, v policy.Verb, user string, isWithheld func(policy.Grant) bool) (bool, int) {
 	byod := d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 	screen := v == policy.View || v == policy.Control
 	if byod && v != policy.Ping && (!screen || d.Support == warrenv1.Support_SUPPORT_INVENTORY) {
@@ -140,7 +157,11 @@ func (n naive) verb(t policy.Technician, d policy.Device, v policy.Verb, user st
 		if v == policy.Forward && g.IP != nil && !slices.ContainsFunc(g.IP, func(p policy.Ports) bool { return p.Protocol != policy.ICMP }) {
 			continue
 		}
-		if !screen || !byod && !g.Consent {
+		withheld := isWithheld(g)
+		if withheld && !screen && v != policy.Ping {
+			continue
+		}
+		if !screen || !byod && !g.Consent && !withheld {
 			return true, i
 		}
 		if asked < 0 {
@@ -156,7 +177,7 @@ func (n naive) screen(t policy.Technician, d policy.Device) (unattended map[poli
 	unattended = map[policy.Verb]bool{}
 	for _, v := range []policy.Verb{policy.View, policy.Control} {
 		if ok, i := n.verb(t, d, v, ""); ok {
-			unattended[v] = d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD && !n.p.Grants[i].Consent
+			unattended[v] = d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD && !n.p.Grants[i].Consent && !n.withheld(n.p.Grants[i], t, d)
 		}
 	}
 	for i := range n.p.Grants {
@@ -175,6 +196,9 @@ func (n naive) grantIP(g policy.Grant, a, b policy.Device) bool {
 	}
 	for _, s := range g.Dst {
 		to = to || isTarget(s, b)
+	}
+	if b.BYOD() {
+		to = namesDevice(g.Dst, b)
 	}
 	return from && to && len(g.IP) > 0 && a.ID != b.ID && n.holds(g, b) && n.passes(g, a, b) && !closed(a) && !closed(b)
 }
@@ -222,7 +246,7 @@ func (n naive) meetOneWay(a, b policy.Device) bool {
 
 func (n naive) someUser(t policy.Technician, d policy.Device, v policy.Verb) bool {
 	for _, u := range []string{"root", "somebody", "support", "ops"} {
-		if ok, _ := n.verb(t, d, v, u); ok {
+		if ok, _ := n.verbIf(t, d, v, u, func(policy.Grant) bool { return false }); ok { // a withheld verb still connects
 			return true
 		}
 	}
@@ -340,7 +364,17 @@ func (r random) members() policy.Directory {
 		name := []string{"t0", "t1", "t2", "d1"}[i] // the last hides a device
 		dir.Technicians = append(dir.Technicians, policy.Technician{Name: name, Node: idOf(fmt.Sprint("d", r.IntN(8))), Admin: r.IntN(3) == 0})
 	}
+	placeKeys(dir)
 	return dir
+}
+
+// placeKeys notes on each machine who works from it, as policy.Members does.
+func placeKeys(dir policy.Directory) {
+	for _, t := range dir.Technicians {
+		if i := slices.IndexFunc(dir.Devices, func(d policy.Device) bool { return d.ID == t.Node }); i >= 0 {
+			dir.Devices[i].Technicians = append(dir.Devices[i].Technicians, t.Name)
+		}
+	}
 }
 
 // TestMeaning compares every answer of Compiled with the naive one.

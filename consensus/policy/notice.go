@@ -28,7 +28,7 @@ func (c *Compiled) describeNotice(technician, device int, verb Verb) string {
 
 	for i := range c.grants {
 		g := &c.grants[i]
-		if g.NoticeOptional && g.verbs&verb.bit() != 0 && g.technicians.has(technician) && g.targets.has(device) {
+		if g.NoticeOptional && g.verbs&verb.bit() != 0 && c.givesInFull(g, technician, device) {
 			return "; its screen is shown even without the notice"
 		}
 	}

@@ -97,7 +97,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		dir := readMembers(t, string(members))
-		if err := p.Check(dir); err != nil {
+		if _, err := p.Check(dir, nil); err != nil {
 			inside(t, text, err)
 		}
 		p.Warnings(dir)

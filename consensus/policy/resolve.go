@@ -20,7 +20,7 @@ type SessionGrant struct {
 	// Users are the grant's OS users; empty if no verb takes one.
 	Users []string
 	// Consent and Clipboard come from the grant. Consent is always set if the machine belongs to
-	// its user.
+	// its user, or if the grant is withheld there.
 	Consent   bool
 	Clipboard Clipboard
 	Record    Record
@@ -68,8 +68,34 @@ func (c *Compiled) HostVerbs(technician, site, host string) []Verb {
 	return verbs.list()
 }
 
+// Withheld returns the verbs that grants do not give on device, because it holds the key of another
+// and they do not name it. The order is that of Sessions.
+func (c *Compiled) Withheld(device identity.NodeID) []SessionGrant {
+	if !c.HoldsKeys(device) {
+		return nil
+	}
+
+	return c.sessionGrants(c.index.byID[device], func(verbs verbSet, isWithheld bool) verbSet {
+		if !isWithheld {
+			return 0
+		}
+		return verbs &^ verbsWithoutName()
+	})
+}
+
 // sessionsOn returns the rights on the device or host with index d in the Directory.
 func (c *Compiled) sessionsOn(d int) []SessionGrant {
+	return c.sessionGrants(d, func(verbs verbSet, isWithheld bool) verbSet {
+		if isWithheld {
+			return verbs & verbsWithoutName()
+		}
+		return verbs
+	})
+}
+
+// sessionGrants returns a SessionGrant for each grant on position d and each of its technicians, with
+// the verbs that pick returns, if there are any.
+func (c *Compiled) sessionGrants(d int, pick func(verbs verbSet, isWithheld bool) verbSet) []SessionGrant {
 	var out []SessionGrant
 	kind := c.index.kindAt(d)
 	for i := range c.grants {
@@ -78,17 +104,19 @@ func (c *Compiled) sessionsOn(d int) []SessionGrant {
 			continue
 		}
 
-		list := g.verbsOn(kind).list()
-		users := g.Users
-		if !slices.ContainsFunc(list, Verb.TakesUser) {
-			users = nil
-		}
 		for t := range g.technicians.all() {
-			out = append(out, SessionGrant{
-				Grant: g.number, Technician: &c.index.dir.Technicians[t], Verbs: list, Users: users,
-				Consent: g.Consent || kind == kindBYOD, Clipboard: g.Clipboard, Record: g.Record, Forward: g.forward,
-				Block: g.Block && kind.canBlock(), NoticeOptional: g.NoticeOptional && kind.canSkipNotice(),
-			})
+			isWithheld := c.index.isWithheld(g, t, d)
+			one := SessionGrant{
+				Grant: g.number, Technician: &c.index.dir.Technicians[t], Verbs: pick(g.verbsOn(kind), isWithheld).list(),
+				Consent: g.Consent || isWithheld || kind == kindBYOD, Clipboard: g.Clipboard, Record: g.Record, Forward: g.forward,
+				Block: g.Block && kind.canBlock() && !isWithheld, NoticeOptional: g.NoticeOptional && kind.canSkipNotice() && !isWithheld,
+			}
+			if slices.ContainsFunc(one.Verbs, Verb.TakesUser) {
+				one.Users = g.Users
+			}
+			if len(one.Verbs) > 0 {
+				out = append(out, one)
+			}
 		}
 	}
 

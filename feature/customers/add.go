@@ -183,7 +183,8 @@ func policyWithCustomers(now view.Now, codes []string) ([]byte, error) {
 		return nil, err
 	}
 	members, _ := policy.Members(now.Log, time.Now())
-	return text, parsed.Check(members)
+	_, err = parsed.Check(members, now.Policy)
+	return text, err
 }
 
 // signAddition signs all parts of an addition. The policy comes last, so that an addition that was

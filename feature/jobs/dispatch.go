@@ -125,6 +125,16 @@ func (c *jobMembers) now() *dispatch.Members {
 	out.MayRun = func(technician string, node identity.NodeID, user string) bool {
 		return rules.Verb(technician, node, policy.Run, user).Allowed
 	}
+	out.KeyRefusal = func(technician string, node identity.NodeID, user string) string {
+		if !rules.HoldsKeys(node) {
+			return ""
+		}
+		if decision := rules.Verb(technician, node, policy.Run, user); decision.Missing != "" {
+			return decision.WithMissing()
+		}
+		return ""
+	}
+	out.IgnoresKeys = c.view.BeforeKeyProtection
 	for _, t := range v.Log.Technicians() {
 		out.Known[[32]byte(t.Key)] = t.Name
 	}

@@ -86,8 +86,9 @@ func queueJobs(b *testing.B, jobs, targets int) {
 	}
 
 	members, listed := &dispatch.Members{
-		Members: job.Members{Mesh: mesh, Technicians: []job.Technician{{Key: m.Founder.Public().(ed25519.PublicKey)}}, Machines: slices.Values(machines)},
-		MayRun:  func(string, identity.NodeID, string) bool { return true },
+		Members:    job.Members{Mesh: mesh, Technicians: []job.Technician{{Key: m.Founder.Public().(ed25519.PublicKey)}}, Machines: slices.Values(machines)},
+		MayRun:     func(string, identity.NodeID, string) bool { return true },
+		KeyRefusal: func(string, identity.NodeID, string) string { return "" },
 	}, fleet.NewRoster(roster)
 	turns, log := make(chan struct{}, 2), slog.New(slog.DiscardHandler)
 	d := dispatch.New(dispatch.Config{

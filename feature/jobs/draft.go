@@ -302,7 +302,7 @@ func jobRefusal(rules *policy.Compiled, technician string, d trust.Device, as st
 	case !rules.Has(d.ID):
 		return fault.New(fault.Denied, "the membership of %q has expired", d.Name).Try("%s", problem.RenewHint(d.Name))
 	default:
-		return fault.New(fault.Denied, "%s", decision.Reason).Try("%s", client.ExplainCommand(technician, d.Name, job.Verb, as))
+		return fault.New(fault.Denied, "%s", decision.WithMissing()).Try("%s", client.ExplainCommand(technician, d.Name, job.Verb, as))
 	}
 }
 

@@ -13,12 +13,14 @@ import (
 	"warren/consensus/audit"
 	"warren/consensus/auditqueue"
 	"warren/consensus/policy"
+	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/action"
 	"warren/fleet/job/runner"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/problem"
@@ -105,10 +107,23 @@ func (js *Jobs) jobPlan() job.Plan {
 				return &runner.Refusal{Reason: "a private machine runs no jobs", Hint: "leave it out of the selection"}
 			}
 			_, err := sessions.Authorise(technician, "", job.Verb, user)
+			if refusal, ok := errors.AsType[*session.Refusal](err); ok && refusal.Cause == session.CauseHoldsKeys {
+				author, _ := sessions.Technician(technician)
+				return js.keyRefusal(author.Name, self, user)
+			}
 			return js.withClock(err)
 		},
 		AuthoriseOn: js.mayAct, GroupsOf: js.groupsOf, Signed: log.Signed(), Explain: js.withClock,
 	}
+}
+
+// keyRefusal explains that this machine's keys keep a technician's job out, and names the grant that
+// would allow it.
+func (js *Jobs) keyRefusal(technician string, self trust.Device, user string) error {
+	now := js.machine.View.Now()
+	members, _ := now.Policy.Around(self.ID, now.Log, time.Now(), nil)
+	decision := policy.Compile(now.Policy, members).Verb(technician, self.ID, policy.Run, user)
+	return &runner.Refusal{Reason: decision.WithMissing(), Hint: client.ExplainCommand(technician, self.Name, job.Verb, user)}
 }
 
 // withClock names this machine's clock in a refusal that it may have caused. The reason has only the

@@ -9,7 +9,6 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet/metrics"
 	"warren/mesh/identity"
@@ -76,7 +75,7 @@ func (s *liveSource) authorise(viewer identity.NodeID, proof []byte) error {
 	claim, options := liveClaim(viewer, p.Self)
 	for _, t := range p.Technicians {
 		reads := func(g session.Grant) bool {
-			return g.Host == "" && t.Key.Equal(g.Technician) && slices.ContainsFunc(g.Verbs, func(v string) bool { return v != string(policy.Ping) })
+			return g.Host == "" && t.Key.Equal(g.Technician) && g.Monitors()
 		}
 		if t.Node == viewer && slices.ContainsFunc(p.Grants, reads) && ed25519.VerifyWithOptions(t.Key, claim, proof, options) == nil {
 			return nil

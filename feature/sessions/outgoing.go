@@ -170,7 +170,7 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 	}
 	why := client.ExplainCommand(technician, device, ask.Verb, ask.OSUser)
 	switch f.Said.Code {
-	case fault.NoGrant, fault.NoGrantVerb, fault.NotMet:
+	case fault.NoGrant, fault.NoGrantVerb, fault.HoldsKeys, fault.NotMet:
 		return f.Try("%s", why)
 	case fault.NoGrantUser:
 		return f.Try("--user NAME, or %s", why)

@@ -3,12 +3,10 @@ package sessions
 import (
 	"context"
 	"crypto/ed25519"
-	"slices"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/auditqueue"
-	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/mesh/identity"
@@ -55,7 +53,7 @@ func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*w
 	}
 	reads := map[string]bool{} // by host; the empty one is this machine
 	for _, g := range s.ss.machine.Plan().Session.Grants {
-		if g.Technician.Equal(t.Key) && slices.ContainsFunc(g.Verbs, func(v string) bool { return v != string(policy.Ping) }) {
+		if g.Technician.Equal(t.Key) && g.Monitors() {
 			reads[g.Host] = true
 		}
 	}

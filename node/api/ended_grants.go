@@ -28,7 +28,11 @@ func (m *Member) withoutEndedGrants(current shownPolicy, text []byte) (_ []byte,
 
 	// Otherwise remove only the expired grants that the current policy has too.
 	shorter, removed, _ = policy.RemoveEnded(text, current.text, now) // it has been parsed above
-	if p, err := policy.Parse(shorter); err != nil || p.Check(current.members) != nil {
+	p, err := policy.Parse(shorter)
+	if err == nil {
+		_, err = p.Check(current.members, current.rules)
+	}
+	if err != nil {
 		return text, nil
 	}
 	for _, grant := range removed { // the console recognises these notes by their wording

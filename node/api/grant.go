@@ -75,6 +75,7 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 		return nil, withoutPosition(err)
 	}
 	out.Revision = applied.GetRevision()
+	out.Notes = append(out.Notes, current.keyNotes(out.GetText())...)
 	return out, nil
 }
 

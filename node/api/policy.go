@@ -73,7 +73,8 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	log := current.log
 	members := current.members
 	revision := current.revision
-	if err := proposed.Check(members); err != nil { // runs the policy's own tests
+	failingTests, err := proposed.Check(members, current.rules)
+	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
 	if err := current.checkCustomersKept(proposed); err != nil {
@@ -94,7 +95,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 			out.Notes = append(out.Notes, "this policy takes away all access of "+t.Name+", who would sign it: no more terminals, screens or files on any machine")
 		}
 	}
-	for _, w := range proposed.Warnings(members, current.sources()...) {
+	for _, w := range slices.Concat(failingTests, proposed.Warnings(members, current.sources()...)) {
 		out.Notes = append(out.Notes, w.String())
 	}
 	out.Notes = append(out.Notes, current.newlyAssignable(proposed, text)...) // grants that a manager could widen

@@ -102,7 +102,7 @@ func (m *Member) listProblems(ctx context.Context) []problem.Problem {
 		})
 	}
 
-	out = slices.Concat(out, m.outdatedVersionProblems(), m.lostRevocationProblems(), m.recoveredAdmins(time.Now()), m.unvouchedChanges(), m.expiringMembers(time.Now()))
+	out = slices.Concat(out, m.outdatedVersionProblems(), m.unprotectedKeyProblems(), m.lostRevocationProblems(), m.recoveredAdmins(time.Now()), m.unvouchedChanges(), m.expiringMembers(time.Now()))
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}

@@ -27,7 +27,7 @@ func SessionFault(err error) error {
 			return f.Try("--user root, or again when that file is gone")
 		case session.CauseDirectory: // the directory service for users did not respond
 			return fault.New(fault.Unavailable, "%w", err).Try("--user root, or again in a moment")
-		case session.CauseTechnician, session.CauseVerb: // the policy grants nothing, or not this kind of session
+		case session.CauseTechnician, session.CauseVerb, session.CauseHoldsKeys: // the policy grants nothing, or not this kind of session
 			return f.Try("warren policy show")
 		case session.CauseNoHost: // the gateway does not know the LAN host
 			return fault.New(fault.Unavailable, "%w", err).Try("again in a moment; if it lasts, warren status on the gateway")
@@ -61,6 +61,8 @@ func refusalCode(r *session.Refusal) (fault.Code, []string) {
 		return fault.NoGrant, nil
 	case session.CauseVerb:
 		return fault.NoGrantVerb, []string{r.Verb}
+	case session.CauseHoldsKeys:
+		return fault.HoldsKeys, []string{r.Verb}
 	case session.CauseUser:
 		return fault.NoGrantUser, []string{r.Verb, r.User}
 	case session.CauseNoVerb:

@@ -36,6 +36,7 @@ const (
 	NoGrant         Code = "no-grant"
 	NoGrantVerb     Code = "no-grant-verb" // verb
 	NoGrantUser     Code = "no-grant-user" // verb, user
+	HoldsKeys       Code = "holds-keys"    // verb
 	NotOffered      Code = "not-offered"   // verb
 	NoUser          Code = "no-user"       // user
 	NoLogin         Code = "no-login"      // user

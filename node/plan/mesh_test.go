@@ -168,7 +168,7 @@ func (w *world) view(text []byte, now time.Time) plan.View {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		if err := p.Check(first(policy.Members(w.log, now))); err != nil {
+		if _, err := p.Check(first(policy.Members(w.log, now)), nil); err != nil {
 			w.t.Fatal(err)
 		}
 		v.Policy = p

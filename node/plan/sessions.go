@@ -37,11 +37,26 @@ func (b *builder) addSessions() {
 
 	const thisMachine = ""
 	add(thisMachine, b.compiled.Sessions(b.self.ID))
+	b.addWithheld()
 	for _, h := range b.site.Hosts {
 		b.plan.Session.Hosts = append(b.plan.Session.Hosts, session.Host{
 			Name: h.Name, Site: b.site.Label, Address: h.Address, SSH: h.SSH, Web: h.Web, VNC: h.VNC, MAC: h.MAC,
 		})
 		add(h.Name, b.compiled.HostSessions(b.site.Label, h.Name))
+	}
+}
+
+// addWithheld adds the verbs that the keys on this machine keep from technicians, so that a refusal
+// can say why, and monitoring goes on.
+func (b *builder) addWithheld() {
+	for _, g := range b.compiled.Withheld(b.self.ID) {
+		if !b.compiled.Has(g.Technician.Node) {
+			continue
+		}
+		for _, grant := range splitGrant(g) {
+			withheld := session.Grant{Technician: grant.Technician, Withheld: grant.Verbs, Users: grant.Users, Rights: session.Rights{Record: grant.Record}}
+			b.plan.Session.Grants = append(b.plan.Session.Grants, withheld)
+		}
 	}
 }
 

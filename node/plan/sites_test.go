@@ -237,6 +237,9 @@ func granted(p *policy.Policy, from, to end) bool {
 	if to.word == "a-exit" && (from.word == "private" || !slices.Contains(from.selectors, "*")) {
 		return false
 	}
+	if to.word == "private" { // only its name opens its ports
+		to.selectors = []string{to.word}
+	}
 	return slices.ContainsFunc(p.Grants, func(g policy.Grant) bool {
 		return g.IP != nil && (g.IP[0].Protocol == policy.Any || g.IP[0].Protocol == policy.TCP) &&
 			slices.Contains(from.selectors, g.Src[0].String()) && slices.Contains(to.selectors, g.Dst[0].String())

@@ -38,6 +38,7 @@ const (
 	OlderMonitoring  Code = "older-monitoring"  // names of controllers
 	LockedOut        Code = "locked-out"        // names
 	OlderJobs        Code = "older-jobs"        // names of controllers
+	UnprotectedKeys  Code = "unprotected-keys"  // names
 )
 
 // Problems with this machine.

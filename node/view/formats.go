@@ -294,6 +294,12 @@ func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {
 	return !c.readsFormat(id, command.RecoverySince)
 }
 
+// BeforeKeyProtection reports whether a member's reported format is too old to keep grants that do not
+// name it from its keys.
+func (c *Cache) BeforeKeyProtection(id identity.NodeID) bool {
+	return !c.readsFormat(id, command.KeyProtectionSince)
+}
+
 func (c *Cache) readsFormat(id identity.NodeID, format uint32) bool {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()

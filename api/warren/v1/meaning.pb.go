@@ -916,7 +916,9 @@ type CompareResponse struct {
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	SameText bool   `protobuf:"varint,4,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
 	// How many machines there are, so that "all" can be said.
-	Devices       uint32 `protobuf:"varint,5,opt,name=devices,proto3" json:"devices,omitempty"`
+	Devices uint32 `protobuf:"varint,5,opt,name=devices,proto3" json:"devices,omitempty"`
+	// The keys that the policy would put within reach of people who are no admins.
+	Keys          []*HandedKeys `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -986,6 +988,94 @@ func (x *CompareResponse) GetDevices() uint32 {
 	return 0
 }
 
+func (x *CompareResponse) GetKeys() []*HandedKeys {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// HandedKeys says that a grant names a machine which holds keys of others.
+type HandedKeys struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The technicians who could use the keys.
+	Who     []string `protobuf:"bytes,1,rep,name=who,proto3" json:"who,omitempty"`
+	Machine string   `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	// The people and service accounts whose keys are there.
+	Holders []string `protobuf:"bytes,3,rep,name=holders,proto3" json:"holders,omitempty"`
+	// A controller's key is there.
+	Controller bool `protobuf:"varint,4,opt,name=controller,proto3" json:"controller,omitempty"`
+	// The same as a sentence.
+	Text          string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandedKeys) Reset() {
+	*x = HandedKeys{}
+	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandedKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandedKeys) ProtoMessage() {}
+
+func (x *HandedKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandedKeys.ProtoReflect.Descriptor instead.
+func (*HandedKeys) Descriptor() ([]byte, []int) {
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *HandedKeys) GetWho() []string {
+	if x != nil {
+		return x.Who
+	}
+	return nil
+}
+
+func (x *HandedKeys) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *HandedKeys) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+func (x *HandedKeys) GetController() bool {
+	if x != nil {
+		return x.Controller
+	}
+	return false
+}
+
+func (x *HandedKeys) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type RightChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Who   []string               `protobuf:"bytes,1,rep,name=who,proto3" json:"who,omitempty"`
@@ -1006,7 +1096,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	mi := &file_warren_v1_meaning_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1108,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	mi := &file_warren_v1_meaning_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1121,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RightChange) GetWho() []string {
@@ -1105,7 +1195,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[16]
+	mi := &file_warren_v1_meaning_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1207,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[16]
+	mi := &file_warren_v1_meaning_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1220,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{17}
 }
 
 type HistoryResponse struct {
@@ -1143,7 +1233,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[17]
+	mi := &file_warren_v1_meaning_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1245,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[17]
+	mi := &file_warren_v1_meaning_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1258,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HistoryResponse) GetRevisions() []*PolicyRevision {
@@ -1192,7 +1282,7 @@ type PolicyRevision struct {
 
 func (x *PolicyRevision) Reset() {
 	*x = PolicyRevision{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[18]
+	mi := &file_warren_v1_meaning_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1294,7 @@ func (x *PolicyRevision) String() string {
 func (*PolicyRevision) ProtoMessage() {}
 
 func (x *PolicyRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[18]
+	mi := &file_warren_v1_meaning_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1307,7 @@ func (x *PolicyRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRevision.ProtoReflect.Descriptor instead.
 func (*PolicyRevision) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PolicyRevision) GetRevision() uint64 {
@@ -1321,13 +1411,23 @@ const file_warren_v1_meaning_proto_rawDesc = "" +
 	"\bregister\x18\x05 \x01(\tR\bregister\x12\x14\n" +
 	"\x05level\x18\x06 \x01(\rR\x05level\"(\n" +
 	"\x0eCompareRequest\x12\x16\n" +
-	"\x06policy\x18\x01 \x01(\fR\x06policy\"\xc6\x01\n" +
+	"\x06policy\x18\x01 \x01(\fR\x06policy\"\xf1\x01\n" +
 	"\x0fCompareResponse\x120\n" +
 	"\aallowed\x18\x01 \x03(\v2\x16.warren.v1.RightChangeR\aallowed\x12.\n" +
 	"\x06denied\x18\x02 \x03(\v2\x16.warren.v1.RightChangeR\x06denied\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1b\n" +
 	"\tsame_text\x18\x04 \x01(\bR\bsameText\x12\x18\n" +
-	"\adevices\x18\x05 \x01(\rR\adevices\"\xc3\x01\n" +
+	"\adevices\x18\x05 \x01(\rR\adevices\x12)\n" +
+	"\x04keys\x18\x06 \x03(\v2\x15.warren.v1.HandedKeysR\x04keys\"\x86\x01\n" +
+	"\n" +
+	"HandedKeys\x12\x10\n" +
+	"\x03who\x18\x01 \x03(\tR\x03who\x12\x18\n" +
+	"\amachine\x18\x02 \x01(\tR\amachine\x12\x18\n" +
+	"\aholders\x18\x03 \x03(\tR\aholders\x12\x1e\n" +
+	"\n" +
+	"controller\x18\x04 \x01(\bR\n" +
+	"controller\x12\x12\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\"\xc3\x01\n" +
 	"\vRightChange\x12\x10\n" +
 	"\x03who\x18\x01 \x03(\tR\x03who\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x14\n" +
@@ -1366,7 +1466,7 @@ func file_warren_v1_meaning_proto_rawDescGZIP() []byte {
 	return file_warren_v1_meaning_proto_rawDescData
 }
 
-var file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_warren_v1_meaning_proto_goTypes = []any{
 	(*MatrixRequest)(nil),   // 0: warren.v1.MatrixRequest
 	(*MatrixResponse)(nil),  // 1: warren.v1.MatrixResponse
@@ -1383,10 +1483,11 @@ var file_warren_v1_meaning_proto_goTypes = []any{
 	(*GrantLine)(nil),       // 12: warren.v1.GrantLine
 	(*CompareRequest)(nil),  // 13: warren.v1.CompareRequest
 	(*CompareResponse)(nil), // 14: warren.v1.CompareResponse
-	(*RightChange)(nil),     // 15: warren.v1.RightChange
-	(*HistoryRequest)(nil),  // 16: warren.v1.HistoryRequest
-	(*HistoryResponse)(nil), // 17: warren.v1.HistoryResponse
-	(*PolicyRevision)(nil),  // 18: warren.v1.PolicyRevision
+	(*HandedKeys)(nil),      // 15: warren.v1.HandedKeys
+	(*RightChange)(nil),     // 16: warren.v1.RightChange
+	(*HistoryRequest)(nil),  // 17: warren.v1.HistoryRequest
+	(*HistoryResponse)(nil), // 18: warren.v1.HistoryResponse
+	(*PolicyRevision)(nil),  // 19: warren.v1.PolicyRevision
 }
 var file_warren_v1_meaning_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.MatrixRequest.changes:type_name -> warren.v1.MatrixCell
@@ -1396,26 +1497,27 @@ var file_warren_v1_meaning_proto_depIdxs = []int32{
 	6,  // 4: warren.v1.MineResponse.places:type_name -> warren.v1.Place
 	9,  // 5: warren.v1.RightsResponse.rights:type_name -> warren.v1.Right
 	12, // 6: warren.v1.ExplainResponse.grants:type_name -> warren.v1.GrantLine
-	15, // 7: warren.v1.CompareResponse.allowed:type_name -> warren.v1.RightChange
-	15, // 8: warren.v1.CompareResponse.denied:type_name -> warren.v1.RightChange
-	18, // 9: warren.v1.HistoryResponse.revisions:type_name -> warren.v1.PolicyRevision
-	10, // 10: warren.v1.MeaningService.Explain:input_type -> warren.v1.ExplainRequest
-	13, // 11: warren.v1.MeaningService.Compare:input_type -> warren.v1.CompareRequest
-	16, // 12: warren.v1.MeaningService.History:input_type -> warren.v1.HistoryRequest
-	7,  // 13: warren.v1.MeaningService.Rights:input_type -> warren.v1.RightsRequest
-	4,  // 14: warren.v1.MeaningService.Mine:input_type -> warren.v1.MineRequest
-	0,  // 15: warren.v1.MeaningService.Matrix:input_type -> warren.v1.MatrixRequest
-	11, // 16: warren.v1.MeaningService.Explain:output_type -> warren.v1.ExplainResponse
-	14, // 17: warren.v1.MeaningService.Compare:output_type -> warren.v1.CompareResponse
-	17, // 18: warren.v1.MeaningService.History:output_type -> warren.v1.HistoryResponse
-	8,  // 19: warren.v1.MeaningService.Rights:output_type -> warren.v1.RightsResponse
-	5,  // 20: warren.v1.MeaningService.Mine:output_type -> warren.v1.MineResponse
-	1,  // 21: warren.v1.MeaningService.Matrix:output_type -> warren.v1.MatrixResponse
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	16, // 7: warren.v1.CompareResponse.allowed:type_name -> warren.v1.RightChange
+	16, // 8: warren.v1.CompareResponse.denied:type_name -> warren.v1.RightChange
+	15, // 9: warren.v1.CompareResponse.keys:type_name -> warren.v1.HandedKeys
+	19, // 10: warren.v1.HistoryResponse.revisions:type_name -> warren.v1.PolicyRevision
+	10, // 11: warren.v1.MeaningService.Explain:input_type -> warren.v1.ExplainRequest
+	13, // 12: warren.v1.MeaningService.Compare:input_type -> warren.v1.CompareRequest
+	17, // 13: warren.v1.MeaningService.History:input_type -> warren.v1.HistoryRequest
+	7,  // 14: warren.v1.MeaningService.Rights:input_type -> warren.v1.RightsRequest
+	4,  // 15: warren.v1.MeaningService.Mine:input_type -> warren.v1.MineRequest
+	0,  // 16: warren.v1.MeaningService.Matrix:input_type -> warren.v1.MatrixRequest
+	11, // 17: warren.v1.MeaningService.Explain:output_type -> warren.v1.ExplainResponse
+	14, // 18: warren.v1.MeaningService.Compare:output_type -> warren.v1.CompareResponse
+	18, // 19: warren.v1.MeaningService.History:output_type -> warren.v1.HistoryResponse
+	8,  // 20: warren.v1.MeaningService.Rights:output_type -> warren.v1.RightsResponse
+	5,  // 21: warren.v1.MeaningService.Mine:output_type -> warren.v1.MineResponse
+	1,  // 22: warren.v1.MeaningService.Matrix:output_type -> warren.v1.MatrixResponse
+	17, // [17:23] is the sub-list for method output_type
+	11, // [11:17] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_meaning_proto_init() }
@@ -1429,7 +1531,7 @@ func file_warren_v1_meaning_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_meaning_proto_rawDesc), len(file_warren_v1_meaning_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -122,7 +122,7 @@ func checkPolicy(now view.Now, text []byte) error {
 		return fault.New(fault.Invalid, "%w", err)
 	}
 	members, _ := parsed.Members(now.Log, time.Now())
-	if err := parsed.Check(members); err != nil {
+	if _, err := parsed.Check(members, now.Policy); err != nil {
 		return fault.New(fault.Invalid, "%w", err)
 	}
 	return nil

@@ -94,8 +94,12 @@ func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.
 		return nil
 	}
 	members, _ := current.Policy.Around(device, current.Log, time.Now(), nil)
-	if policy.Compile(current.Policy, members).Verb(p.Author.Name, device, verb, user).Allowed {
+	decision := policy.Compile(current.Policy, members).Verb(p.Author.Name, device, verb, user)
+	if decision.Allowed {
 		return nil
+	}
+	if decision.Missing != "" {
+		return fault.New(fault.Denied, "%.400s", decision.WithMissing()).Try("ask an admin")
 	}
 	d, _ := current.Log.Device(device)
 	return fault.New(fault.Denied, "the policy does not let %s use %s on %s as %.64s", p.Author.Name, verb, d.Name, user).Try("ask an admin")

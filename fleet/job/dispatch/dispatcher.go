@@ -61,6 +61,11 @@ type Members struct {
 	Known map[[32]byte]string
 	// MayRun reports whether the policy lets a technician run jobs on a node as an OS user.
 	MayRun func(technician string, node identity.NodeID, user string) bool
+	// KeyRefusal returns the reason, with the grant that would allow the job, if only the keys on the
+	// node make MayRun false. Otherwise it returns "".
+	KeyRefusal func(technician string, node identity.NodeID, user string) string
+	// IgnoresKeys reports whether a node's version of warren would run such a job, if it has it.
+	IgnoresKeys func(identity.NodeID) bool
 }
 
 // Machines calls the RunnerService of machines. After an error other than ErrUnreached, ErrOlder

@@ -387,9 +387,12 @@ func (p jobPass) startRun(t target, c *call) {
 		return
 	}
 
+	reason := p.mesh.members.KeyRefusal(p.author.Name, t.ID, p.GetUser())
+	if reason == "" {
+		reason = fmt.Sprintf("the policy does not let %s run jobs there as %s", p.author.Name, p.GetUser())
+	}
 	p.leader.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_REFUSED, &jobv1.Result{
-		State: jobv1.State_STATE_DENIED, Alert: c.alert, Hint: "warren policy show",
-		Reason: fmt.Sprintf("the policy does not let %s run jobs there as %s", p.author.Name, p.GetUser()),
+		State: jobv1.State_STATE_DENIED, Alert: c.alert, Hint: "warren policy show", Reason: reason,
 	})
 }
 

@@ -131,6 +131,7 @@ func (m *mesh) must(err error) {
 
 func (m *mesh) publishMembers() {
 	out := &dispatch.Members{Known: map[[32]byte]string{}, MayRun: func(name string, _ identity.NodeID, _ string) bool { return name == "owner" || name == "ann" }}
+	out.KeyRefusal = func(string, identity.NodeID, string) string { return "" }
 	for _, name := range []string{"owner", "ann", "bob", "eve"} {
 		out.Known[[32]byte(publicOf(name))] = name
 		out.Technicians = append(out.Technicians, job.Technician{Key: publicOf(name), Name: name, Admin: slices.Contains(m.admins, name)})

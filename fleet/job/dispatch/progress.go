@@ -276,6 +276,23 @@ func (p *progress) buildRow(t target) (row, bool) {
 	return r, true
 }
 
+// withKeyRefusal shows a waiting run as denied if the keys on its machine will keep it from starting.
+// The job goes on waiting, so that a grant that names the machine can still allow the run.
+func (p *progress) withKeyRefusal(r row) row {
+	members := p.mesh.members
+	isWaiting := r.state == jobv1.State_STATE_QUEUED || r.state == jobv1.State_STATE_SCHEDULED
+	if !isWaiting || !p.inForce() || r.polled != nil {
+		return r
+	}
+
+	reason := members.KeyRefusal(p.author.Name, r.ID, p.GetUser())
+	if reason != "" && (r.entry == nil || !members.IgnoresKeys(r.ID)) {
+		r.state = jobv1.State_STATE_DENIED
+		r.reason = reason
+	}
+	return r
+}
+
 // targetMachines returns the machines and devices that are the job's targets.
 func (p *progress) targetMachines() []*machine {
 	machines := make([]*machine, len(p.targets))
@@ -298,7 +315,9 @@ func (p *progress) buildStatus() (*jobv1.Job, []row) {
 	for i, t := range p.targets {
 		states[i] = t.rolloutState()
 		if r, ok := p.buildRow(t); ok {
-			rows = append(rows, r)
+			shown := p.withKeyRefusal(r)
+			rows = append(rows, shown)
+			out.Counts[job.Word(shown.state)]++
 			counts[r.state]++
 			if !job.Over(r.state) && t.offline {
 				offline++
@@ -307,9 +326,6 @@ func (p *progress) buildStatus() (*jobv1.Job, []row) {
 				asleep++
 			}
 		}
-	}
-	for state, n := range counts {
-		out.Counts[job.Word(state)] = uint32(n)
 	}
 
 	decision := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)

@@ -15,6 +15,11 @@ export function Meaning({ compared: c }: { compared: CompareResponse }): ReactEl
 	}
 	return (
 		<div className="stack meaning">
+			{c.keys.map((k) => (
+				<Note key={k.machine} tone="warn">
+					{t.access.handsOver(k.who.join(", "), k.machine, k.holders.join(", "), k.controller)}
+				</Note>
+			))}
 			{c.allowed.length > 0 && (
 				<>
 					<h3>{t.access.newly}</h3>

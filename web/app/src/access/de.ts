@@ -26,6 +26,8 @@ export const de: Words = {
 		applied: (revision) => `Revision ${revision} gilt`,
 		same: "Keine Änderungen.",
 		sameMeaning: "Der Text ist anders, aber am Zugriff ändert sich nichts.",
+		handsOver: (who: string, machine: string, holders: string, controller: boolean) =>
+			`Das gibt ${who} auf ${machine} ${[holders && `den Schlüssel von ${holders}`, controller && "den Schlüssel eines Controllers"].filter(Boolean).join(" und ")} in die Hand.`,
 		newly: "Neu erlaubt",
 		noLonger: "Nicht mehr erlaubt",
 		later: "falls Mitglieder später beitreten oder sich ändern",

@@ -26,6 +26,8 @@ export const en = {
 		applied: (revision: number) => `Revision ${revision} is in force`,
 		same: "No changes.",
 		sameMeaning: "The text is different, but nobody's access changes.",
+		handsOver: (who: string, machine: string, holders: string, controller: boolean) =>
+			`This hands ${[holders && `the key of ${holders}`, controller && "a controller's key"].filter(Boolean).join(" and ")} to ${who}, who can use it on ${machine}.`,
 		newly: "Newly allowed",
 		noLonger: "No longer allowed",
 		later: "if members join or change later",

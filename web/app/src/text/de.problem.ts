@@ -50,6 +50,10 @@ export const problems: Problems = {
 	"log-went-back": (name, now, before) => [`${name} fehlt ein Teil vom Verlauf des Mesh: Es hat ${now} Einträge und hatte ${before}`, "Seine Festplatte wurde auf einen älteren Stand zurückgesetzt, oder jemand hält Neuigkeiten von ihm fern."],
 	"older-controllers": (names) => ["Aktualisieren Sie alle Controller, um Namen, Tags und Standorte zu bearbeiten", `Hier läuft eine ältere Version von warren: ${names}.`],
 	"locked-out": (names) => ["Aktualisieren Sie warren auf Geräten, die zu einer älteren Version zurückgekehrt sind", `Diese können die Richtlinie nicht lesen, erlauben deshalb nichts und müssen vor Ort aktualisiert werden: ${names}.`],
+	"unprotected-keys": (names) => [
+		"Aktualisieren Sie die Geräte, auf denen Schlüssel liegen",
+		`Hier liegt der Schlüssel einer Person oder eines Controllers, und es ist nicht bekannt, dass warren ihn dort vor Freigaben mit Platzhaltern schützt: ${names}.`,
+	],
 	"older-jobs": (names) => ["Aktualisieren Sie alle Controller, um Jobs zu planen und Skripte zu speichern", `Hier läuft eine ältere Version von warren: ${names}.`],
 	"older-monitoring": (names) => ["Aktualisieren Sie alle Controller, um Alarmregeln, Empfänger und Stummschaltungen zu ändern", `Hier läuft eine ältere Version von warren: ${names}.`],
 	"secrets-unreadable": (command) => ["Dieser Controller kann einige Monitoring-Einstellungen noch nicht lesen", `Starten Sie die anderen Controller, oder wenden Sie die Datei erneut an: ${command}.`],

@@ -164,6 +164,10 @@ export const said: Said = {
 	"no-grant": ["Die Richtlinie gibt Ihnen keinen Zugriff auf dieses Gerät.", policy],
 	"no-grant-verb": (verb) => [`Die Richtlinie erlaubt Ihnen „${verb}“ auf diesem Gerät nicht.`, policy],
 	"no-grant-user": (verb, user) => [`Die Richtlinie erlaubt Ihnen „${verb}“ als Benutzer ${user} auf diesem Gerät nicht.`, "Wählen Sie einen anderen Benutzer, oder fragen Sie einen Admin."],
+	"holds-keys": (verb) => [
+		`Auf diesem Gerät liegt der Schlüssel einer anderen Person oder eines Controllers. Für „${verb}“ muss die Richtlinie es deshalb beim Namen nennen.`,
+		"Bitten Sie einen Admin um Zugriff auf genau dieses Gerät.",
+	],
 	"not-offered": (verb) => [`Dieses Gerät unterstützt „${verb}“ nicht.`, "Vielleicht läuft dort eine ältere Version von warren."],
 	"no-user": (user) => [`Den Benutzer ${user} gibt es auf diesem Gerät nicht.`, "Wählen Sie einen anderen Benutzer."],
 	"no-login": (user) => [`Der Benutzer ${user} darf sich auf diesem Gerät nicht anmelden.`, "Wählen Sie einen anderen Benutzer."],

@@ -54,6 +54,10 @@ export const problems = {
 	"log-went-back": (name, now, before) => [`${name} has lost part of the mesh's history: it has ${now} entries and had ${before}`, "Its disk was restored to an older state, or somebody is withholding updates from it."],
 	"older-controllers": (names) => ["Update all controllers to edit names, tags and sites", `These run an older version of warren: ${names}.`],
 	"locked-out": (names) => ["Update warren on machines that have gone back to an older version", `These cannot read the policy, so they allow nothing and have to be updated on the spot: ${names}.`],
+	"unprotected-keys": (names) => [
+		"Update the devices that hold keys",
+		`These hold a person's or a controller's key, and are not known to run a version of warren that keeps wildcard grants from it: ${names}.`,
+	],
 	"older-jobs": (names) => ["Update all controllers to schedule jobs and save scripts", `These run an older version of warren: ${names}.`],
 	"older-monitoring": (names) => ["Update all controllers to change alert rules, receivers and silences", `These run an older version of warren: ${names}.`],
 	"secrets-unreadable": (command) => ["This controller cannot read some monitoring settings yet", `Start the other controllers, or apply the file again: ${command}.`],

@@ -168,6 +168,10 @@ export const said = {
 	"no-grant": ["The policy does not give you access to this device.", policy],
 	"no-grant-verb": (verb) => [`The policy does not allow you “${verb}” on this device.`, policy],
 	"no-grant-user": (verb, user) => [`The policy does not allow you “${verb}” as user ${user} on this device.`, "Choose another user, or ask an admin."],
+	"holds-keys": (verb) => [
+		`This device holds another person's or a controller's key, so “${verb}” needs a grant that names it.`,
+		"Ask an admin for access to this one device.",
+	],
 	"not-offered": (verb) => [`This device does not support “${verb}”.`, "It may run an older version of warren."],
 	"no-user": (user) => [`This device has no user ${user}.`, "Choose another user."],
 	"no-login": (user) => [`The user ${user} is not allowed to log in on this device.`, "Choose another user."],
