@@ -57,6 +57,10 @@ export function useMayWrite(code?: string): boolean {
 	return code === undefined && chosen === "" ? writable.length > 0 : writable.includes(code ?? chosen);
 }
 
+/** Whose a new row is at first: the chosen customer's, the provider's, or that of the only one whose rows the person may write. */
+export const firstWritable = (writable: readonly string[], chosen: string): string | undefined =>
+	writable.includes(chosen) ? chosen : writable.length > 1 ? undefined : (writable[0] ?? "");
+
 export interface RowQuery {
 	table?: string;
 	/** The default is the switch's. */

@@ -3,7 +3,9 @@ import { oversight } from "../api/oversight";
 import { useTechnicians, useWhoami } from "../api/queries";
 import { useText } from "../text";
 import { Confirm, Dialog } from "../ui/Dialog";
-import { Await, Button, Field, Note } from "../ui/parts";
+import { FormDialog } from "../ui/FormDialog";
+import { Await, Button, Note } from "../ui/parts";
+import { Select, soleOf } from "../ui/Select";
 import { resumeTerminal, type Tab } from "./tabs";
 
 /** Tells the owner who watches, and to whom the terminal is offered. It is part of the bar, since a line of its own would resize the terminal. */
@@ -77,9 +79,9 @@ function ChooseColleague({ tab, close }: { tab: Tab; close: () => void }): React
 	const technicians = useTechnicians();
 	const names = (technicians.data ?? []).filter((one) => !one.revoked && one.name !== tab.state?.owner).map((one) => one.name);
 	const [chosen, setChosen] = useState<string>();
-	const to = chosen ?? names[0];
+	const to = chosen ?? soleOf(names);
 	const title = t.terminal.handOverTitle(tab.name);
-	if (to === undefined) {
+	if (names.length === 0) {
 		return (
 			<Dialog open close={close} title={title}>
 				<Await query={technicians}>{() => <Note>{t.terminal.noColleagues}</Note>}</Await>
@@ -87,17 +89,9 @@ function ChooseColleague({ tab, close }: { tab: Tab; close: () => void }): React
 		);
 	}
 	return (
-		<Confirm open close={close} title={title} verb={t.terminal.handOver} act={() => offer(tab, to)}>
+		<FormDialog close={close} title={title} verb={t.terminal.handOver} submit={async () => offer(tab, to ?? "")}>
 			<p>{t.terminal.handOverWhat}</p>
-			<Field label={t.terminal.colleague} note={t.terminal.colleagueNote(tab.osUser)}>
-				{(id, noteId) => (
-					<select id={id} className="input" aria-describedby={noteId} value={to} onChange={(e) => setChosen(e.target.value)}>
-						{names.map((name) => (
-							<option key={name}>{name}</option>
-						))}
-					</select>
-				)}
-			</Field>
-		</Confirm>
+			<Select label={t.terminal.colleague} note={t.terminal.colleagueNote(tab.osUser)} value={to} set={setChosen} options={names.map((name) => [name, name])} />
+		</FormDialog>
 	);
 }

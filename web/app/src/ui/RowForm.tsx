@@ -1,6 +1,6 @@
 import { type ReactElement, useId, useState } from "react";
 import { useCustomerNames } from "../api/customers";
-import { addRow, setFields, undoChange, useTables } from "../api/register";
+import { addRow, firstWritable, setFields, undoChange, useTables } from "../api/register";
 import type { Conflict, Row, Table } from "../gen/register_pb";
 import { useAct } from "../lib/act";
 import { useCustomer } from "../lib/customer";
@@ -72,7 +72,8 @@ function Form(props: Props & { title: string; described: Table; writable: string
 	const { busy, error, run } = useAct();
 	// The row as the person saw it, whatever is fetched while they type.
 	const [row] = useState(props.row);
-	const [customer, setCustomer] = useState(row?.customer ?? props.customer ?? (writable.includes(chosen) ? chosen : (writable[0] ?? "")));
+	const [owner, setOwner] = useState(row?.customer ?? props.customer ?? firstWritable(writable, chosen));
+	const customer = owner ?? "";
 	const [typed, setTyped] = useState(new Map<string, string>());
 	const [names, setNames] = useState({ ...row?.names, ...props.names });
 	const [added, setAdded] = useState<{ key: string; value: string }[]>([]);
@@ -175,7 +176,7 @@ function Form(props: Props & { title: string; described: Table; writable: string
 					<>
 						<div className="row-fields">
 							{row === undefined && props.customer === undefined && writable.length > 1 && (
-								<Select label={t.customers.one} value={customer} set={setCustomer} options={writable.map((code) => [code, code === "" ? t.customers.own : customerName(code)])} />
+								<Select label={t.customers.one} value={owner} set={setOwner} options={writable.map((code) => [code, code === "" ? t.customers.own : customerName(code)])} />
 							)}
 							{fields.filter((f) => first.includes(f.key)).map(control)}
 						</div>

@@ -2,7 +2,7 @@ import { createClient } from "@connectrpc/connect";
 import { type ReactElement, useId, useState } from "react";
 import { useListed } from "../../api/agentless";
 import { transport } from "../../api/clients";
-import { useCustomerNames } from "../../api/customers";
+import { useCustomerNames, useCustomers } from "../../api/customers";
 import { refresh, usePolled } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import { type Adjustment, type RuleThreshold, ThresholdService } from "../../gen/threshold_pb";
@@ -15,7 +15,7 @@ import { Answer } from "../../ui/Answer";
 import { CustomerField } from "../../ui/CustomerField";
 import { FormDialog } from "../../ui/FormDialog";
 import { Badge, Button, Card, Empty, Fault, Name, Note, Search, TextField } from "../../ui/parts";
-import { Select } from "../../ui/Select";
+import { Select, soleOf } from "../../ui/Select";
 import { say } from "../../ui/toast";
 import { useText } from "./text";
 
@@ -136,9 +136,11 @@ function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold
 	const t = useText();
 	const w = t.thresholds;
 	const who = useWhoami().data;
-	const customer = useCustomer() || (who?.mandates[0]?.customer ?? "");
+	const customer = useCustomer() || (soleOf(who?.mandates ?? [])?.customer ?? "");
 	const { where, what, title } = useWords();
-	const [level, setLevel] = useState(rule.sensorLimit ? "device" : customer === "" ? "" : "customer");
+	// Among customers, an adjustment is for everything only if somebody chooses that.
+	const unnamed = useCustomers().data?.boundaries ? "device" : "";
+	const [level, setLevel] = useState(rule.sensorLimit ? "device" : customer === "" ? unnamed : "customer");
 	const [name, setName] = useState(rule.sensorLimit ? "" : customer);
 	const [mode, setMode] = useState(rule.missing ? "" : old?.off || (!old && rule.name === "") ? "off" : (old && old.value === undefined) || rule.name === "" ? "on" : "value");
 	const [number, setNumber] = useState(String(old?.value ?? (rule.sensorLimit ? "" : rule.defaultValue)));

@@ -1,9 +1,10 @@
 import { create } from "@bufbuild/protobuf";
 import { type ReactElement, useState } from "react";
+import { useDevices } from "../../api/queries";
 import { snapshots } from "../../api/snapshots";
 import { type Plan, PlanSchema, type Progress, type Store } from "../../gen/snapshots_pb";
 import { Lines } from "../../jobs/fields";
-import { customerSelector, useCustomer } from "../../lib/customer";
+import { customerCode, customerSelector, useCustomer } from "../../lib/customer";
 import { selectorOf } from "../../search/query";
 import { SelectorField } from "../../search/SelectorField";
 import { FormDialog } from "../../ui/FormDialog";
@@ -21,12 +22,17 @@ const inSeconds = (text: string, unit: number): bigint => BigInt(Math.round(Numb
 export function PlanDialog({ saved, stores, warn, close }: { saved?: Plan; stores: Store[]; warn: (warning: string) => void; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.backups;
-	const selector = customerSelector(useCustomer());
-	const first = saved ?? create(PlanSchema, { selector, store: stores[0]?.name, every: "0 2 * * *" });
+	const customer = useCustomer();
+	const selector = customerSelector(customer);
+	const devices = useDevices().data ?? [];
+	const storesOf = (code: string): Store[] => stores.filter((s) => devices.some((d) => d.id === s.node && customerCode(d.customer) === code));
+	// A store on another customer's machine is never preselected.
+	const nearest = storesOf(customer)[0] ?? storesOf("")[0];
+	const first = saved ?? create(PlanSchema, { selector, every: "0 2 * * *" });
 	const [name, setName] = useState(first.name);
 	const [machines, setMachines] = useState(first.selector.join(", "));
 	const [paths, setPaths] = useState(first.paths.join("\n"));
-	const [store, setStore] = useState(first.store);
+	const [store = saved?.store ?? nearest?.name, setStore] = useState<string>();
 	const [every, setEvery] = useState(first.every);
 	const [hours, setHours] = useState(inUnits(first.maxAgeSeconds, 3600));
 	const [minutes, setMinutes] = useState(inUnits(first.maxRestoreSeconds, 60));
@@ -45,7 +51,7 @@ export function PlanDialog({ saved, stores, warn, close }: { saved?: Plan; store
 			...first,
 			...(!keepsMachines && { selector: selectorOf(machines), scope: undefined }),
 			name,
-			store,
+			store: store ?? "",
 			every,
 			paths: paths.split("\n").map((p) => p.trim()).filter(Boolean),
 			maxAgeSeconds: inSeconds(hours, 3600),
@@ -58,7 +64,7 @@ export function PlanDialog({ saved, stores, warn, close }: { saved?: Plan; store
 		await follow(() => snapshots.savePlan({ plan, replace: saved !== undefined }), heard).finally(() => setProgress(undefined));
 	};
 
-	const storeNames = [...new Set([first.store, ...stores.map((s) => s.name)])];
+	const storeNames = [...new Set([first.store, ...stores.map((s) => s.name)])].filter(Boolean);
 	return (
 		<FormDialog title={saved ? t.edit.title(saved.name) : w.plan.add} verb={t.edit.sign} close={close} submit={submit}>
 			{!saved && <TextField label={t.common.name} note={w.nameNote} value={name} set={setName} required autoFocus />}

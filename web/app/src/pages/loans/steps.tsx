@@ -4,7 +4,7 @@ import { useCustomerNames } from "../../api/customers";
 import { problemOf, Told } from "../../api/fault";
 import { loans } from "../../api/loans";
 import { useWhoami } from "../../api/queries";
-import { refreshRegister, useTables } from "../../api/register";
+import { firstWritable, refreshRegister, useTables } from "../../api/register";
 import type { LoanStepRequestSchema, LoanStepResponse } from "../../gen/loans_pb";
 import type { Row } from "../../gen/register_pb";
 import { useCustomer } from "../../lib/customer";
@@ -49,7 +49,7 @@ export function RequestDialog({ close }: { close: () => void }): ReactElement {
 	const customerName = useCustomerNames();
 	const writable = useTables().data?.writable ?? [];
 	const chosen = useCustomer();
-	const [customer, setCustomer] = useState(writable.includes(chosen) ? chosen : (writable[0] ?? ""));
+	const [customer, setCustomer] = useState(firstWritable(writable, chosen));
 	const [person, setPerson] = useState<Picked[]>([]);
 	const [note, setNote] = useState("");
 	return (
@@ -57,7 +57,7 @@ export function RequestDialog({ close }: { close: () => void }): ReactElement {
 			{chosen === "" && writable.length > 1 && (
 				<Select label={t.common.customer} value={customer} set={(code) => (setCustomer(code), setPerson([]))} options={writable.map((code) => [code, code === "" ? t.loans.yourFirm : customerName(code)])} />
 			)}
-			<RowPicker label={words.field("person")} table="people" customer={customer} value={person} set={setPerson} />
+			<RowPicker label={words.field("person")} table="people" customer={customer ?? ""} value={person} set={setPerson} />
 			<TextField label={words.field("note")} value={note} set={setNote} />
 		</FormDialog>
 	);

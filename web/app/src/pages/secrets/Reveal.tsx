@@ -4,14 +4,14 @@ import type { Secret } from "../../gen/secrets_pb";
 import { Dialog } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
 import { Command, Field, TextField } from "../../ui/parts";
-import { Select } from "../../ui/Select";
+import { Select, soleOf } from "../../ui/Select";
 import { useText } from "./text";
 
 /** Opens a secret, or passes a share of it on. The answer is in no cache, and goes with the dialog. */
 export function Reveal({ me, secret, passing, close }: { me: string; secret: Secret; passing: boolean; close: () => void }): ReactElement {
 	const { secrets: w, common } = useText();
 	const others = secret.readers.filter((name) => name !== me);
-	const [to, setTo] = useState(others[0] ?? "");
+	const [to, setTo] = useState(soleOf(others));
 	const [reason, setReason] = useState("");
 	const [shares, setShares] = useState("");
 	const [text, setText] = useState<string>();
@@ -19,7 +19,7 @@ export function Reveal({ me, secret, passing, close }: { me: string; secret: Sec
 	if (text !== undefined) {
 		return (
 			<Dialog open close={close} title={title} className="revealed">
-				{passing && <p>{w.passed(to)}</p>}
+				{passing && <p>{w.passed(to ?? "")}</p>}
 				<Command text={text} />
 			</Dialog>
 		);

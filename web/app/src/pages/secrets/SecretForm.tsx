@@ -5,6 +5,7 @@ import { ownerWord, useReadsRegister } from "../../api/register";
 import { secretService } from "../../api/secrets";
 import type { Secret } from "../../gen/secrets_pb";
 import { useCustomer } from "../../lib/customer";
+import { useFirstAudience } from "../../ui/Audience";
 import { CustomerField } from "../../ui/CustomerField";
 import { FormDialog } from "../../ui/FormDialog";
 import { Fault, Name, TextField } from "../../ui/parts";
@@ -15,7 +16,8 @@ import { useText } from "./text";
 /** Adds a secret, or changes the old one. */
 export function SecretForm({ me, old, close }: { me: string; old?: Secret; close: () => void }): ReactElement {
 	const w = useText().secrets;
-	const chosen = useCustomer();
+	const audience = useFirstAudience();
+	const chosen = useCustomer() || audience;
 	const readsRegister = useReadsRegister();
 	const people = usePolled(["secret readers"], (call) => api.node.technicians({}, call), { every: 30_000 });
 	const [name, setName] = useState(old?.name ?? "");
