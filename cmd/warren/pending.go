@@ -233,7 +233,7 @@ signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 				a.say("To let it read a customer: %s technicians grant %s --on customer:CODE --monitor read", a.self(), printable(r.GetPerson()))
 			}
 			if r.GetOffer() != nil {
-				return a.offer(ctx, c, r.GetOffer())
+				a.sayHowToGrant(r.GetPerson(), claim.GetCustomer())
 			}
 			return nil
 		}),

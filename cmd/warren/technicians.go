@@ -1,14 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -91,28 +92,12 @@ word: nobody can check it from another machine.`,
 	return cmd
 }
 
-// offer asks whether a new technician gets the grant that lets them work, or says
-// how to give it.
-func (a *app) offer(ctx context.Context, c *client.Local, offer *warrenv1.GrantRequest) error {
-	name := printable(offer.GetTechnician())
+// sayHowToGrant tells how a new technician gets access. customer is that of their invite, or empty.
+func (a *app) sayHowToGrant(name, customer string) {
+	name = printable(name)
+	code := cmp.Or(identity.CustomerCode(customer), "CODE")
 	a.say("%s has no access yet: no grant in the policy applies to them.", name)
-	asks := !a.yes && a.interactive()
-	if asks {
-		dry := proto.CloneOf(offer)
-		dry.DryRun = true
-		preview, _ := c.Policy.Grant(ctx, dry) // the grant itself reports an error
-		a.notes(&warrenv1.ApplyPolicyResponse{Notes: preview.GetNotes()})
-	}
-	if asks && a.confirm("Let "+name+" open terminals and use screens on every machine, but not as root?") == nil {
-		r, err := c.Policy.Grant(ctx, offer)
-		if err != nil {
-			return err
-		}
-		a.say("Granted (policy revision %d).", r.GetRevision())
-		return nil
-	}
-	a.say("To give them access: %s technicians grant %s --on tag:TAG, or --on '*' for all machines", a.self(), name)
-	return nil
+	a.say("To choose their machines: %s technicians grant %s --on customer:%s, or --on tag:TAG, or --on MACHINE", a.self(), name, code)
 }
 
 func newTechniciansGrant(a *app) *cobra.Command {

@@ -28,6 +28,10 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 		return nil, fault.New(fault.Denied, "only an admin can give access").Try("warren technicians, to see who is one")
 	}
 
+	if len(req.GetDst()) == 0 {
+		return nil, fault.New(fault.Invalid, "the grant names no machines").Try("warren technicians grant %s --on SELECTOR", req.GetTechnician())
+	}
+
 	period, err := periodOf(req.GetFrom(), req.GetUntil())
 	if err != nil {
 		return nil, err
@@ -37,16 +41,11 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 		return nil, err
 	}
 
-	orDefault := func(values []string, defaults ...string) []string {
-		if len(values) == 0 {
-			return defaults
-		}
-		return values
-	}
 	// A grant that is only for the register or the monitoring gets no default verbs.
 	verbs := req.GetVerbs()
-	if req.GetRegister()+req.GetMonitor() == "" || len(req.GetUsers()) > 0 {
-		verbs = orDefault(verbs, defaultVerbs()...)
+	isForSessions := req.GetRegister()+req.GetMonitor() == "" || len(req.GetUsers()) > 0
+	if isForSessions && len(verbs) == 0 {
+		verbs = defaultVerbs()
 	}
 
 	if t, _ := current.log.TechnicianByName(req.GetTechnician()); t.ServiceAccount && len(verbs) > 0 {
@@ -54,7 +53,7 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 	}
 
 	out := &warrenv1.GrantResponse{Notes: notes}
-	out.Text = period.NewGrant([]string{req.GetTechnician()}, orDefault(dst, "*"), verbs, req.GetUsers(), req.GetRegister(), req.GetMonitor())
+	out.Text = period.NewGrant([]string{req.GetTechnician()}, dst, verbs, req.GetUsers(), req.GetRegister(), req.GetMonitor())
 	revision := current.revision
 	alreadyGranted := slices.Contains(policy.GrantTexts(current.text), out.GetText())
 	out.Held = alreadyGranted
@@ -76,6 +75,9 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 	}
 	out.Revision = applied.GetRevision()
 	out.Notes = append(out.Notes, current.keyNotes(out.GetText())...)
+	if req.GetDryRun() {
+		out.Policy = text
+	}
 	return out, nil
 }
 
@@ -110,17 +112,12 @@ func (m *Member) resolveDestinations(ctx context.Context, current shownPolicy, s
 // defaultVerbs returns the verbs of a grant that names none: the kinds of sessions that people use.
 func defaultVerbs() []string { return []string{"shell", "view", "control", "ping"} }
 
-// suggestGrant returns a grant to suggest for a new technician. It returns nil if the policy
-// already gives them access, for a service account, and for a customer's own technician, to whom the
-// grant would open all other customers.
+// suggestGrant returns a grant to suggest for a new technician, without machines: the admin chooses
+// those. It returns nil if the policy already gives them access, and for a service account.
 func (m *Member) suggestGrant(t trust.Technician) *warrenv1.GrantRequest {
 	p := m.View.Now().Policy
-	machine, _ := m.visibleLog().Device(t.Node)
 	if p == nil || t.ServiceAccount || p.Gives(m.visibleLog(), t, time.Now()) {
 		return nil
 	}
-	if separatesCustomers := p.HasBoundaries(); separatesCustomers && machine.Customer != "" {
-		return nil
-	}
-	return &warrenv1.GrantRequest{Technician: t.Name, Dst: []string{"*"}, Verbs: defaultVerbs()}
+	return &warrenv1.GrantRequest{Technician: t.Name, Verbs: defaultVerbs()}
 }

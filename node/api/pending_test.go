@@ -61,4 +61,7 @@ func TestApprovalOffersWhatIsMissing(t *testing.T) {
 		!slices.Equal(got.GetOffer().GetVerbs(), []string{"shell", "view", "control", "ping"}) {
 		t.Errorf("approved: %v, %v", got, err)
 	}
+	if chosen := got.GetOffer().GetDst(); len(chosen) > 0 {
+		t.Errorf("the offer has chosen the machines %q", chosen)
+	}
 }

@@ -3005,8 +3005,8 @@ type ApproveResponse struct {
 	Addresses []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// The new technician's name; empty where a machine alone came in.
 	Person string `protobuf:"bytes,4,opt,name=person,proto3" json:"person,omitempty"`
-	// Ready for PolicyService.Grant, or to be changed before: set where the policy
-	// lets the new technician do nothing yet.
+	// Set where the policy lets the new technician do nothing yet. It is for
+	// PolicyService.Grant, once the admin has chosen its machines.
 	Offer *GrantRequest `protobuf:"bytes,5,opt,name=offer,proto3" json:"offer,omitempty"`
 	// The end that was signed, in Unix seconds; 0 is none.
 	Until int64 `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
@@ -3537,7 +3537,7 @@ type GrantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The technician's name.
 	Technician string `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
-	// As policies write them; empty is "*", every machine.
+	// As policies write them, and at least one.
 	Dst []string `protobuf:"bytes,2,rep,name=dst,proto3" json:"dst,omitempty"`
 	// Empty is shell, view, control and ping.
 	Verbs []string `protobuf:"bytes,3,rep,name=verbs,proto3" json:"verbs,omitempty"`
@@ -3658,7 +3658,9 @@ type GrantResponse struct {
 	// The policy has this very grant already, and stays as it is.
 	Held bool `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
 	// What may not be meant, in words.
-	Notes         []string `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Of a dry run: the whole policy with the grant, to compare with the one in force.
+	Policy        []byte `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3717,6 +3719,13 @@ func (x *GrantResponse) GetHeld() bool {
 func (x *GrantResponse) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *GrantResponse) GetPolicy() []byte {
+	if x != nil {
+		return x.Policy
 	}
 	return nil
 }
@@ -4992,12 +5001,13 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x04from\x18\x06 \x01(\x03R\x04from\x12\x14\n" +
 	"\x05until\x18\a \x01(\x03R\x05until\x12\x1a\n" +
 	"\bregister\x18\b \x01(\tR\bregister\x12\x18\n" +
-	"\amonitor\x18\t \x01(\tR\amonitor\"i\n" +
+	"\amonitor\x18\t \x01(\tR\amonitor\"\x81\x01\n" +
 	"\rGrantResponse\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12\x14\n" +
-	"\x05notes\x18\x04 \x03(\tR\x05notes\"\xf6\x01\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\x12\x16\n" +
+	"\x06policy\x18\x05 \x01(\fR\x06policy\"\xf6\x01\n" +
 	"\n" +
 	"ShellInput\x12*\n" +
 	"\x04open\x18\x01 \x01(\v2\x14.warren.v1.ShellOpenH\x00R\x04open\x12\x16\n" +

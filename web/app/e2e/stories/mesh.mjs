@@ -54,6 +54,7 @@ export const mesh = {
 		await offer.getByRole("radio", { name: "One machine" }).check();
 		await offer.getByRole("combobox", { name: "One machine" }).selectOption("kiosk-1");
 		await offer.getByRole("checkbox", { name: "control screens" }).uncheck();
+		await offer.getByRole("status").getByText("kiosk-1").first().waitFor();
 		await s.show(page, "grant-offer");
 		await offer.getByRole("button", { name: "Grant access" }).click();
 		await visible(page, "bob now has access");

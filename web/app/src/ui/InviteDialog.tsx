@@ -72,6 +72,9 @@ export function JoinCommand({ link }: { link: string }): ReactElement {
 
 const words = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
 
+/** A machine that holds a person's or a controller's key starts without a customer, whatever the switch says. */
+const holdsKey = (role: string): boolean => role === "technician" || role === "controller";
+
 function Form({ role: first, made }: { role: string; made: (i: Invite) => void }): ReactElement {
 	const t = useJoiningText();
 	const admin = useWhoami().data?.admin ?? false;
@@ -82,7 +85,8 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 	const [asAdmin, setAsAdmin] = useState(false);
 	const [tags, setTags] = useState("");
 	const [site, setSite] = useState("");
-	const [customer, setCustomer] = useState(useCustomer());
+	const switched = useCustomer();
+	const [customer = holdsKey(role) ? "" : switched, setCustomer] = useState<string>();
 	const [wantsLasting, setLasting] = useState(false);
 	const [level, setLevel] = useState("");
 	const [services, setServices] = useState("");
@@ -112,6 +116,13 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 	const lives = request.noApproval ? { ...t.invites.hours, ...t.joining.longLives } : t.invites.hours;
 	const life = chosenLife in lives ? chosenLife : 3600;
 	const grants = shown?.request === JSON.stringify(request) ? shown.grants : undefined;
+	const chooseRole = (to: string): void => {
+		setRole(to);
+		if (holdsKey(to) !== holdsKey(role)) {
+			setCustomer(undefined);
+			setSite(""); // a site can imply its customer
+		}
+	};
 	const make = async (): Promise<void> => {
 		const expires = BigInt(life);
 		if (request.services.length > 0 && grants === undefined) {
@@ -132,7 +143,7 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 					<div className="radio-row">
 						{roles.map((r) => (
 							<label key={r}>
-								<input type="radio" name="role" value={r} checked={role === r} onChange={() => setRole(r)} />
+								<input type="radio" name="role" value={r} checked={role === r} onChange={() => chooseRole(r)} />
 								{t.invites.roles[r]}
 							</label>
 						))}

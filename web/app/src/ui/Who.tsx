@@ -4,9 +4,10 @@ import type { PendingClaim } from "../gen/local_pb";
 import { shortSite } from "../lib/customer";
 import { roleWord } from "../text";
 import { useJoiningText } from "../text/joining";
-import { Badge, Name, Time } from "./parts";
+import { inWords } from "../text/said";
+import { Badge, Name, Note, Time } from "./parts";
 
-/** The machine that asks to join, as it describes itself. */
+/** The machine that asks to join, as it describes itself, and what an approver has to know of it. */
 export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
 	const t = useJoiningText();
 	const nameOf = useCustomerNames();
@@ -18,6 +19,7 @@ export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
 					<Name>{c.name}</Name>
 				</strong>
 				<Badge>{c.serviceAccount ? t.common.serviceAccount : roleWord(c.role, t)}</Badge>
+				{c.said.some((s) => s.code === "makes-admin") && <Badge tone="accent">{t.common.admin}</Badge>}
 				{c.unconfirmed && <Badge tone="warn">{t.state.unconfirmed}</Badge>}
 				{c.person !== "" && c.person !== c.name && <span className="dim">{t.invites.person(c.person)}</span>}
 				{c.ownership === "byod" && <Badge tone="accent">{t.device.byod}</Badge>}
@@ -38,6 +40,11 @@ export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
 					</span>
 				))}
 			</div>
+			{c.warnings.map((warning, i) => (
+				<Note key={warning} tone="warn">
+					<bdi>{inWords(c.said[i], warning, t)}</bdi>
+				</Note>
+			))}
 		</div>
 	);
 }

@@ -10,10 +10,9 @@ import { recoveryFile, showing } from "../../lib/recovery";
 import { go } from "../../lib/router";
 import { keep, kept } from "../../lib/settings";
 import { openTerminal } from "../../term/tabs";
-import { inWords } from "../../text/said";
 import { Alone } from "../../ui/Alone";
 import { JoinCommand } from "../../ui/InviteDialog";
-import { Button, Command, Copy, Fault, Loading, Note, TextField } from "../../ui/parts";
+import { Button, Command, Copy, Fault, Loading, TextField } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
 import { Who } from "../../ui/Who";
 import { foundService } from "./queries";
@@ -209,11 +208,6 @@ function Asks({ claim, admitted }: { claim: PendingClaim; admitted: (d: { id: st
 			<Who claim={claim} />
 			<p>{t.invites.compare}</p>
 			<Phrase words={claim.phrase} big />
-			{claim.warnings.map((w, i) => (
-				<Note key={w} tone="warn">
-					<bdi>{inWords(claim.said[i], w, t)}</bdi>
-				</Note>
-			))}
 			{error !== null && <Fault error={error} />}
 			<div className="bar">
 				<Button

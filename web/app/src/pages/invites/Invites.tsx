@@ -9,12 +9,11 @@ import { manages } from "../../lib/manages";
 import { go, useRoute } from "../../lib/router";
 import { roleWord } from "../../text";
 import { useJoiningText } from "../../text/joining";
-import { inWords } from "../../text/said";
 import { Confirm, Dialog } from "../../ui/Dialog";
 import { InstallCommands, installerLink } from "../../ui/InstallerLink";
 import { InviteDialog } from "../../ui/InviteDialog";
 import { List } from "../../ui/List";
-import { Await, Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Time, type Tone } from "../../ui/parts";
+import { Await, Badge, Button, Card, Empty, Fault, Name, PageHead, Time, type Tone } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
 import { say } from "../../ui/toast";
 import { Who } from "../../ui/Who";
@@ -74,6 +73,7 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 		}
 		return invites?.some((i) => i.id === c.invite && i.lasting) ? w.rejectWhat : t.invites.rejectWhat;
 	};
+	const hidden = pending.data?.filter((c) => !ofCustomer(c.customer)).length ?? 0;
 	const plain = pending.data?.filter((c) => c.plain && c.approvable && ofCustomer(c.customer)) ?? [];
 	const [all, setAll] = useState<PendingClaim[]>();
 	const approveAll = plain.length > 1 && <Button onClick={() => setAll(plain)}>{t.invites.approveAll(plain.length)}</Button>;
@@ -91,11 +91,6 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 								<div className="stack">
 									<Who claim={c} />
 									{!c.unconfirmed && <Phrase words={c.phrase} />}
-									{c.warnings.map((warning, i) => (
-										<Note key={warning} tone="warn">
-											<bdi>{inWords(c.said[i], warning, t)}</bdi>
-										</Note>
-									))}
 								</div>
 								{c.approvable && (
 									<div className="acts">
@@ -112,6 +107,7 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 					)
 				}
 			</Await>
+			{hidden > 0 && <p className="pad dim">{t.invites.hidden(hidden)}</p>}
 			{approving && (
 				<Confirm
 					open

@@ -1,6 +1,8 @@
-import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
+import { Meaning } from "../../access/Meaning";
 import { api } from "../../api/clients";
+import { customerName, refreshCustomers, useCustomers } from "../../api/customers";
+import { usePolled } from "../../api/polled";
 import { cache, useDevices } from "../../api/queries";
 import type { GrantRequest } from "../../gen/local_pb";
 import { useAct } from "../../lib/act";
@@ -10,32 +12,50 @@ import { Button, Fault } from "../../ui/parts";
 import { say } from "../../ui/toast";
 import { useText } from "./text";
 
-type Where = "all" | "tag" | "one";
+/** A way to choose machines. Each option is a selector and its label. */
+interface Way {
+	word: string;
+	options: [string, string][];
+}
 
-/** Offers the grant without which a technician who was just let in may do nothing. */
+/** Offers the grant without which a technician who was just let in may do nothing. The admin chooses its machines. */
 export function OfferGrant({ offer, close }: { offer: GrantRequest; close: () => void }): ReactElement {
 	const t = useText();
 	const devices = (useDevices().data ?? []).filter((d) => !d.revoked && d.role !== "technician");
-	const tags = [...new Set(devices.flatMap((d) => d.tags))].sort();
-	const names = devices.map((d) => d.name).sort();
-	const [where, setWhere] = useState<Where>("all");
-	const [tag, setTag] = useState("");
-	const [one, setOne] = useState("");
+	const customers = useCustomers().data?.customers ?? [];
+	const ways: Way[] = [
+		{ word: t.customers.one, options: customers.map((c) => [`customer:${c.code}`, customerName(c)]) },
+		{ word: t.offer.tag, options: [...new Set(devices.flatMap((d) => d.tags))].sort().map((tag) => [`tag:${tag}`, tag]) },
+		{ word: t.offer.one, options: devices.map((d) => d.name).sort().map((name) => [name, name]) },
+	];
+	const [chosenWay, setWay] = useState("");
+	const [dst, setDst] = useState("");
 	const [verbs, setVerbs] = useState<ReadonlySet<string>>(new Set(offer.verbs));
 	const { busy, error, run } = useAct();
-	const preview = useQuery({ queryKey: ["offer", offer.technician], queryFn: () => api.policy.grant({ ...offer, dryRun: true }) });
-	const dst = { all: "*", tag: `tag:${tag || tags[0] || ""}`, one: one || names[0] || "" }[where];
+	const way = ways.find(({ word }) => word === chosenWay);
+
+	const request = { technician: offer.technician, dst: [dst], verbs: offer.verbs.filter((v) => verbs.has(v)), users: offer.users };
+	const preview = usePolled(
+		["offer", JSON.stringify(request)],
+		async (call) => {
+			const { policy, notes, held } = await api.policy.grant({ ...request, dryRun: true }, call);
+			return { notes, compared: held ? undefined : await api.meaning.compare({ policy }, call) };
+		},
+		{ every: 60_000, enabled: dst !== "" && verbs.size > 0 },
+	);
 	const give = async (): Promise<void> => {
-		await api.policy.grant({ technician: offer.technician, dst: [dst], verbs: offer.verbs.filter((v) => verbs.has(v)), users: offer.users });
+		await api.policy.grant(request);
 		void cache.invalidateQueries({ queryKey: ["policy"] });
+		void refreshCustomers();
 		say(t.offer.given(offer.technician));
 		close();
 	};
-	const places: [Where, string, boolean][] = [
-		["all", t.offer.all, true],
-		["tag", t.offer.tag, tags.length > 0],
-		["one", t.offer.one, names.length > 0],
-	];
+	const radio = (word: string, selector: string): ReactElement => (
+		<label key={word}>
+			<input type="radio" name="where" checked={chosenWay === word} onChange={() => (setWay(word), setDst(selector))} />
+			{word}
+		</label>
+	);
 	return (
 		<Dialog
 			open
@@ -44,7 +64,7 @@ export function OfferGrant({ offer, close }: { offer: GrantRequest; close: () =>
 			footer={
 				<>
 					<Button onClick={close}>{t.offer.later}</Button>
-					<Button look="main" disabled={busy || verbs.size === 0} onClick={() => void run(give)}>
+					<Button look="main" disabled={busy || preview.data === undefined} onClick={() => void run(give)}>
 						{t.offer.give}
 					</Button>
 				</>
@@ -55,18 +75,19 @@ export function OfferGrant({ offer, close }: { offer: GrantRequest; close: () =>
 				<legend>{t.offer.where}</legend>
 				<div className="stack">
 					<div className="radio-row three">
-						{places.map(
-							([w, word, there]) =>
-								there && (
-									<label key={w}>
-										<input type="radio" name="where" checked={where === w} onChange={() => setWhere(w)} />
-										{word}
-									</label>
-								),
-						)}
+						{ways.map(({ word, options }) => options.length > 0 && radio(word, ""))}
+						{radio(t.offer.all, "*")}
 					</div>
-					{where === "tag" && <Choice label={t.offer.tag} list={tags} value={tag} set={setTag} />}
-					{where === "one" && <Choice label={t.offer.one} list={names} value={one} set={setOne} />}
+					{way && (
+						<select className="input" aria-label={way.word} value={dst} onChange={(e) => setDst(e.target.value)}>
+							<option value="">{t.common.choose}</option>
+							{way.options.map(([selector, label]) => (
+								<option key={selector} value={selector}>
+									{label}
+								</option>
+							))}
+						</select>
+					)}
 				</div>
 			</fieldset>
 			<fieldset>
@@ -89,18 +110,10 @@ export function OfferGrant({ offer, close }: { offer: GrantRequest; close: () =>
 					))}
 				</div>
 			</fieldset>
+			<div role="status">{preview.data?.compared && <Meaning compared={preview.data.compared} />}</div>
+			{preview.error !== undefined && <Fault error={preview.error} />}
 			<EndedGrants notes={preview.data?.notes ?? []} />
 			{error !== null && <Fault error={error} />}
 		</Dialog>
-	);
-}
-
-function Choice(props: { label: string; list: string[]; value: string; set: (v: string) => void }): ReactElement {
-	return (
-		<select className="input" aria-label={props.label} value={props.value || props.list[0]} onChange={(e) => props.set(e.target.value)}>
-			{props.list.map((x) => (
-				<option key={x}>{x}</option>
-			))}
-		</select>
 	);
 }
