@@ -48,8 +48,9 @@ func newAudit(a *app) *cobra.Command {
 and after, and every session. The order is the one the controllers agreed on.
 Admins read the whole log, and managers the records of their customers.
 
---customer, --person and --machine narrow it, before --limit counts. A machine's
-records belong to the customer that it had at the time.`,
+--customer, --person, --machine and --search narrow it, before --limit counts. A
+machine's records belong to the customer that it had at the time. The opening of
+a secret or a backup belongs to the customer whose it is.`,
 		Example: "  warren audit\n  warren audit --since 2h\n  warren audit --customer acme --person anna\n  warren audit --since 2026-11-27T08:00:00Z --limit 0 --json\n  warren audit verify",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
@@ -80,6 +81,7 @@ records belong to the customer that it had at the time.`,
 	cmd.Flags().StringVar(&req.Customer, "customer", "", "only records about the customer with this code")
 	cmd.Flags().StringVar(&req.Person, "person", "", "only what this technician did, and what was done to them")
 	cmd.Flags().StringVar(&req.Machine, "machine", "", "only what was done to, on or from this machine")
+	cmd.Flags().StringVar(&req.Search, "search", "", "only records that have all these words, such as a secret's name")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
 	a.completeFlag(cmd, "person", technicians)
 	a.completeFlag(cmd, "machine", devices)

@@ -75,6 +75,7 @@ func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 		r.Statement = r.GetTarget().GetId()
 	}
 	restoreChange(r) // edits of machines and sites are disguised in a similar way
+	restoreCustomer(r)
 	return r
 }
 

@@ -55,6 +55,9 @@ type Event struct {
 	Reason     string
 	Cause      string
 	Time       time.Time
+	// Customer is the code of the customer whom the event concerns, where that need not be the
+	// customer of this machine.
+	Customer string
 	// Routine marks a run of a job that the audit log need not retain.
 	Routine bool
 }
@@ -234,7 +237,7 @@ func (q *Queue) Add(e Event) {
 	e.Session = audit.MarkSession(e.Session, e.Verb, e.Routine) // encodes Routine in the ID
 	n := &warrenv1.Note{
 		Kind: e.Kind, Session: e.Session[:], Technician: e.Technician, From: e.From[:], Verb: e.Verb, OsUser: e.OSUser,
-		Reason: e.Reason, Cause: e.Cause, Time: max(0, e.Time.UnixMilli()), Unnoted: q.skipped,
+		Reason: e.Reason, Cause: audit.MarkCustomer(e.Customer, e.Cause), Time: max(0, e.Time.UnixMilli()), Unnoted: q.skipped,
 	}
 	q.skipped = 0
 

@@ -31,11 +31,11 @@ type moves struct {
 
 func (m moves) signSources(ctx context.Context, client *documents.Client) error {
 	for _, source := range m.sources {
-		body, err := proto.MarshalOptions{Deterministic: true}.Marshal(source)
+		draft, err := client.SourceDraft(source)
 		if err != nil {
 			return err
 		}
-		if _, err := client.Put(ctx, document.Source, source.GetName(), body); err != nil {
+		if _, err := client.Write(ctx, draft); err != nil {
 			return err
 		}
 	}

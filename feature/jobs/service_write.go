@@ -26,6 +26,7 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/directory"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -75,7 +76,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	if err := cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, j), js.checkUndo(j)); err != nil {
 		return nil, err
 	}
-	draft := document.Draft{Kind: document.Job, Name: j.ID.String()}
+	draft := document.Draft{Kind: document.Job, Name: j.ID.String(), Customer: documents.OnlyCustomer(d.customerCodes()...)}
 	if draft.Body, err = proto.Marshal(j.Signed); err != nil {
 		return nil, err
 	}
@@ -135,7 +136,8 @@ func hasEnded(j *jobv1.Job) error {
 }
 
 // attach writes a document that belongs to a job.
-func (js *Jobs) attach(ctx context.Context, d document.Draft, body proto.Message) (err error) {
+func (js *Jobs) attach(ctx context.Context, to *jobv1.Job, d document.Draft, body proto.Message) (err error) {
+	d.Customer = documents.OnlyCustomer(to.GetCustomers()...)
 	if d.Body, err = proto.Marshal(body); err == nil {
 		_, err = js.documents.Write(ctx, d)
 	}
@@ -183,7 +185,7 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 	case j.GetDirect():
 		return shown, js.cancelOnMachines(ctx, j.shown.GetResults(), cancellation)
 	}
-	if err := js.attach(ctx, document.Draft{Kind: document.JobCancellation, Name: j.ID.String(), Expires: time.Now().Add(document.JobRetention)}, cancellation); err != nil {
+	if err := js.attach(ctx, shown, document.Draft{Kind: document.JobCancellation, Name: j.ID.String(), Expires: time.Now().Add(document.JobRetention)}, cancellation); err != nil {
 		return nil, err
 	}
 	shown.State = jobv1.JobState_JOB_STATE_CANCELLED
@@ -236,7 +238,7 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 		return nil, fault.New(fault.Denied, "job %s is your own, and needs the signature of another admin", j.ID.Short()).Try("warren technicians")
 	}
 	signatures := identity.Countersign(j.whole.Signed.GetManifest(), key).GetSignatures()
-	if err := js.attach(ctx, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1]); err != nil {
+	if err := js.attach(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1]); err != nil {
 		return nil, err
 	}
 	shown.State = jobv1.JobState_JOB_STATE_WAITING

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -187,8 +188,31 @@ func (m *monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence,
 	if silence.GetEvery() != "" {
 		expires = time.Time{}
 	}
-	v, err := m.documents.Write(ctx, document.Draft{Kind: fleet.SilenceDocument, Name: id, Body: body, Expires: expires})
+	v, err := m.documents.Write(ctx, document.Draft{Kind: fleet.SilenceDocument, Name: id, Customer: m.customerOf(ctx, silence), Body: body, Expires: expires})
 	return keptSilence{silence, v}, err
+}
+
+// customerOf returns the code of the one customer whom a silence concerns, or "".
+func (m *monitor) customerOf(ctx context.Context, silence *fleetv1.Silence) string {
+	if silence.Register != nil || len(silence.GetTags()) > 0 { // any customer may get a tag
+		return documents.OnlyCustomer(silence.GetRegister())
+	}
+
+	labels := slices.Clone(silence.GetCustomers())
+	for _, site := range silence.GetSites() {
+		labels = append(labels, documents.CustomerOfSite(site))
+	}
+	polled := sync.OnceValue(func() *fleet.Roster { return m.agentless(ctx, keptSilence{Silence: silence}) })
+	for _, id := range silence.GetMachines() {
+		if fleet.SourceOf(id) != "" {
+			labels = append(labels, polled().Machine(id).GetCustomer())
+			continue
+		}
+		node, _ := identity.ParseNodeID(id) // an unknown machine has no customer
+		member, _ := m.machine.Shown().Device(node)
+		labels = append(labels, member.Customer)
+	}
+	return documents.OnlyCustomer(labels...)
 }
 
 // Maintenance implements SilenceService.

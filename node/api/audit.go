@@ -87,7 +87,7 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 	out := &warrenv1.ListAuditResponse{}
 	complete := false
 	add := func(r *warrenv1.AuditRecord) {
-		if !complete && (filter == nil || filter.matches(r)) {
+		if !complete && (filter == nil || filter.matches(r) && filter.hasWords(r)) {
 			out.Records = append(out.Records, r)
 			complete = len(out.GetRecords()) == int(req.GetLimit())
 		}

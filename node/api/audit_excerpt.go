@@ -9,6 +9,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -80,7 +81,12 @@ func (s WitnessService) Excerpt(ctx context.Context, req *warrenv1.ExcerptReques
 	}
 
 	state := s.Replica.State().Snapshot()
-	filter.narrowTo(codes, log.Unfiltered(), proposer.LedgerOf(state, proposer.AllClaims))
+	filter.narrowTo(codes, log.Unfiltered(), proposer.LedgerOf(state, proposer.AllClaims), func(name string) string {
+		if versions := state.Documents().History(document.Secret, name); len(versions) > 0 {
+			return versions[0].Customer
+		}
+		return ""
+	})
 	return reader.readPage(state.Audit(), filter, req)
 }
 
@@ -110,6 +116,10 @@ func (e excerptReader) readPage(log audit.Log, filter *auditFilter, req *warrenv
 		if !filter.matches(displayed) {
 			continue
 		}
+		e.redactRecord(r) // first, or a search would tell what is hidden
+		if !filter.hasWords(r) {
+			continue
+		}
 
 		matched++
 		if req.GetBefore() != 0 && r.GetSequence() >= req.GetBefore() {
@@ -121,7 +131,6 @@ func (e excerptReader) readPage(log audit.Log, filter *auditFilter, req *warrenv
 			out.More = true
 			return out, nil
 		}
-		e.redactRecord(r)
 		out.Records = append(out.Records, r)
 	}
 
@@ -144,11 +153,19 @@ func (e excerptReader) redactRecord(r *warrenv1.AuditRecord) {
 
 	// Drop the free text if an actor is hidden, or if the record is of a job (the verb Run). A job
 	// may be for several customers, and its name and reason may say so.
+	// The text of a note that names its customer is about that customer's thing, whoever wrote it.
 	keepsText := valueOf(r.GetAfter(), "verb") != string(policy.Run)
+	namesCustomer := r.GetNote() != nil && valueOf(r.GetAfter(), "customer") != ""
+	if namesCustomer && e.isHidden(r.GetTarget()) {
+		r.Target = &warrenv1.AuditParty{Kind: r.GetTarget().GetKind(), Name: "(hidden)"}
+	}
+	if namesCustomer {
+		r.Note = nil // it has the key of the machine, and the mark
+	}
 	for i, actor := range r.GetActors() {
 		if e.isHidden(actor) {
 			r.Actors[i] = &warrenv1.AuditParty{Kind: actor.GetKind(), Name: "(hidden)"}
-			keepsText = false
+			keepsText = keepsText && namesCustomer
 		}
 	}
 	if !keepsText && !e.visible.All {

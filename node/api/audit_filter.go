@@ -3,12 +3,14 @@ package api
 import (
 	"bytes"
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
@@ -33,13 +35,18 @@ type auditFilter struct {
 	// the text that marks its sessions in a record's "cause".
 	host string
 	// customerLabels has the labels that log cannot supply: by ID for invites, for machines that
-	// only asked to join and for machines before a move, and by "site NAME" for sites.
+	// only asked to join and for machines before a move, by "site NAME" for sites, and by "secret NAME"
+	// for secrets.
 	customerLabels map[string]string
+	// secretCustomer returns the customer that a secret has now.
+	secretCustomer func(name string) string
+	// words are those of a search, in lower case.
+	words []string
 }
 
 // auditFilter returns the filter for req, or nil if req selects everything.
 func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
-	if req.GetCustomer() == "" && req.GetPerson() == "" && req.GetMachine() == "" {
+	if req.GetCustomer()+req.GetPerson()+req.GetMachine()+req.GetSearch() == "" {
 		return nil, nil
 	}
 
@@ -53,13 +60,16 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 		return nil, err
 	}
 	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
-	f.narrowTo([]string{code}, m.visibleLog(), ledger)
+	f.narrowTo([]string{code}, m.visibleLog(), ledger, func(name string) string {
+		stored, _ := m.Documents.Read(ctx, document.Secret, &name) // an unknown secret is nobody's
+		return stored.InForce().GetCustomer()
+	})
 	return f, err
 }
 
 // newAuditFilter returns a filter for the person and the machine in req, which it looks up in log.
 func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
-	f := &auditFilter{log: log, customerLabels: map[string]string{}}
+	f := &auditFilter{log: log, customerLabels: map[string]string{}, words: strings.Fields(strings.ToLower(req.GetSearch()))}
 	if name := req.GetPerson(); name != "" {
 		t, ok := f.log.TechnicianByName(name)
 		if !ok {
@@ -82,8 +92,9 @@ func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilt
 
 // narrowTo restricts the filter to the customers with these codes. whole is the unfiltered trust
 // log, and ledger has the invites and the requests to join.
-func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warrenv1.LedgerResponse) {
+func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warrenv1.LedgerResponse, secretCustomer func(string) string) {
 	f.customers = codes
+	f.secretCustomer = secretCustomer
 	f.log = whole
 
 	for _, s := range ledger.GetInvites() {
@@ -119,7 +130,8 @@ func (m *Member) auditCustomer(ctx context.Context, name string) (string, error)
 	return code, err
 }
 
-// matches reports whether the filter selects r, which must be in display form (audit.Shown).
+// matches reports whether the filter selects r, which must be in display form (audit.Shown). It
+// leaves the search to hasWords.
 func (f *auditFilter) matches(r *warrenv1.AuditRecord) bool {
 	parties := append(slices.Clip(r.GetActors()), r.GetTarget())
 	switch {
@@ -139,12 +151,33 @@ func (f *auditFilter) matches(r *warrenv1.AuditRecord) bool {
 	return true
 }
 
+// hasWords reports whether r has every word of the search.
+func (f *auditFilter) hasWords(r *warrenv1.AuditRecord) bool {
+	if len(f.words) == 0 {
+		return true
+	}
+
+	parts := []string{audit.Word(r.GetAct()), r.GetReason(), r.GetTarget().GetName()}
+	for _, actor := range r.GetActors() {
+		parts = append(parts, actor.GetName())
+	}
+	for _, v := range slices.Concat(r.GetBefore(), r.GetAfter()) {
+		parts = append(parts, v.GetName(), v.GetValue())
+	}
+	text := strings.ToLower(strings.Join(parts, "\n"))
+	return !slices.ContainsFunc(f.words, func(word string) bool { return !strings.Contains(text, word) })
+}
+
 func (f *auditFilter) isPerson(p *warrenv1.AuditParty) bool {
 	return p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN && p.GetName() == f.person
 }
 
 // matchesCustomer reports whether r concerns a selected customer. A move concerns both customers.
 func (f *auditFilter) matchesCustomer(r *warrenv1.AuditRecord) bool {
+	if code, ok := f.customerOfNote(r); ok {
+		return slices.Contains(f.customers, code)
+	}
+
 	before := valueOf(r.GetBefore(), "customer")
 	after := valueOf(r.GetAfter(), "customer")
 	target := r.GetTarget()
@@ -170,10 +203,44 @@ func (f *auditFilter) matchesCustomer(r *warrenv1.AuditRecord) bool {
 		if code, ok := strings.CutPrefix(target.GetName(), document.Customer+" "); ok {
 			labels = append(labels, code)
 		}
+		if strings.HasPrefix(target.GetName(), document.Secret+" ") { // for the notes before it
+			f.customerLabels[target.GetName()] = after
+		}
 	default: // other targets have no customer
 	}
 
 	return slices.ContainsFunc(labels, func(label string) bool { return slices.Contains(f.customers, identity.CustomerCode(label)) })
+}
+
+// secretInCause finds the name of the secret in the cause of a note about one.
+var secretInCause = regexp.MustCompile(`\bsecret \S+`)
+
+// customerOfNote returns the customer of a note that is not about the machine that signed it, and
+// whether r has such a note. A note about a secret may name no customer. The secret's is then added to r.
+func (f *auditFilter) customerOfNote(r *warrenv1.AuditRecord) (code string, ok bool) {
+	if r.GetNote() == nil || r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_REFUSED { // anybody can claim a verb
+		return "", false
+	}
+	if code = valueOf(r.GetAfter(), "customer"); code != "" {
+		return code, true
+	}
+
+	switch valueOf(r.GetAfter(), "verb") {
+	case "assist", "passkey": // a technician's own machine notes these, about a guest or a phone
+		return "", true
+	case document.Secret:
+		key := secretInCause.FindString(valueOf(r.GetAfter(), "cause"))
+		code, known := f.customerLabels[key]
+		if !known && key != "" {
+			code = f.secretCustomer(strings.TrimPrefix(key, document.Secret+" "))
+			f.customerLabels[key] = code
+		}
+		if code != "" {
+			r.After = append(r.After, &warrenv1.AuditValue{Name: "customer", Value: code})
+		}
+		return code, true
+	}
+	return "", false
 }
 
 // customerOfSite derives a site's customer from its name (CODE/SITE), or else from its gateways,

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/mesh/identity"
@@ -64,6 +66,46 @@ func TestNarrowedAuditReadsBackUntilTheLimit(t *testing.T) {
 		}
 		if err != nil || !slices.Equal(got, test.want) || p.asked > test.pages || out.GetHashesOnly() != 0 {
 			t.Errorf("%s: %v in %d pages, want %v in %d: %v", what, got, p.asked, test.want, test.pages, err)
+		}
+	}
+}
+
+func TestANoteIsFiledUnderTheCustomerOfWhatItIsAbout(t *testing.T) {
+	w := newWorld(t)
+	laptop := w.Device("laptop", "laptop", func(r *warrenv1.DeviceRecord) { r.Customer = "acme" })
+	note := func(verb, cause string) *warrenv1.AuditRecord {
+		return &warrenv1.AuditRecord{
+			Act: warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED, Target: audit.Machine(w.Log(), laptop.ID), Note: &warrenv1.Statement{},
+			After: []*warrenv1.AuditValue{{Name: "verb", Value: verb}, {Name: "cause", Value: cause}},
+		}
+	}
+	deletion := &warrenv1.AuditRecord{
+		Target: &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT, Name: "secret vpn"},
+		After:  []*warrenv1.AuditValue{{Name: "customer", Value: "acme"}},
+	}
+	newestFirst := []*warrenv1.AuditRecord{
+		0: note("shell", "ended"),
+		1: note("files", audit.MarkCustomer("globex", "")),
+		2: note("assist", "the link was not used"),
+		3: note("passkey", "added"),
+		4: note("secret", "opened secret ours"),
+		5: note("secret", "opened secret vpn"),
+		6: deletion, // of an earlier secret with that name
+		7: note("secret", "passed a share of secret vpn to ben"),
+	}
+
+	for customer, want := range map[string][]int{"acme": {0, 6, 7}, "globex": {1, 5}} {
+		log := w.Log().Unfiltered()
+		f, _ := newAuditFilter(log, nil)
+		f.narrowTo([]string{customer}, log, nil, func(name string) string { return map[string]string{"vpn": "globex"}[name] })
+		var got []int
+		for i, r := range newestFirst {
+			if f.matches(audit.Shown(proto.CloneOf(r))) {
+				got = append(got, i)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s has the records %v, want %v", customer, got, want)
 		}
 	}
 }

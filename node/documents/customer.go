@@ -5,7 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/fleet"
 	"warren/mesh/identity"
@@ -43,6 +47,46 @@ func (c *Client) CustomerFor(ctx context.Context, requested *string, old *fleetv
 	return code, nil
 }
 
+// OnlyCustomer returns the code of the customer that all labels stand for, or "" if there is no such
+// customer. The audit log files a document under the customer that its draft names.
+func OnlyCustomer(labels ...string) string {
+	if len(labels) == 0 || slices.ContainsFunc(labels, func(label string) bool { return !identity.SameCustomer(label, labels[0]) }) {
+		return ""
+	}
+	if code := identity.CustomerCode(labels[0]); identity.ValidName(code) {
+		return code
+	}
+	return ""
+}
+
+// CustomerOfSite returns the code in a site's name, such as "acme/Main Office", or "".
+func CustomerOfSite(site string) string {
+	if code, _, ok := strings.Cut(site, "/"); ok {
+		return code
+	}
+	return ""
+}
+
+// SourceDraft returns the draft of the document that holds a polling source.
+func (c *Client) SourceDraft(source *agentlessv1.Source) (document.Draft, error) {
+	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(source)
+	draft := document.Draft{Kind: document.Source, Name: source.GetName(), Body: body}
+	// An older controller shows managers every source whose document names their customer.
+	if source.GetDelegated() || len(c.View.ControllersBefore(command.KeyProtectionSince)) == 0 {
+		draft.Customer = OnlyCustomer(source.GetCustomer())
+	}
+	return draft, err
+}
+
+// isAdminsSource reports whether v is a polling source that no manager has added.
+func isAdminsSource(v *document.Version) bool {
+	if v.Kind != document.Source || v.Deleted {
+		return false
+	}
+	var source agentlessv1.Source
+	return proto.Unmarshal(v.Body, &source) != nil || !source.GetDelegated()
+}
+
 // isHiddenFrom reports whether a version of a document is hidden from a reader.
 func isHiddenFrom(v *document.Version, reader fleet.Scope) bool {
 	switch kind, _ := document.KindOf(v.Kind); {
@@ -50,11 +94,13 @@ func isHiddenFrom(v *document.Version, reader fleet.Scope) bool {
 		return false
 	case kind.Delegable && kind.Readers == document.Admins && reader.Name != "" && !reader.Admin:
 		// Of the kinds that admins delegate, a manager sees only the managed customers' documents.
-		return !slices.Contains(reader.Manages, v.Customer)
+		return !slices.Contains(reader.Manages, v.Customer) || isAdminsSource(v)
 	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer:
 		return false
 	case forEveryTechnician(v.Kind): // such as the provider's name and logo
 		return false
+	case v.Kind == document.Job: // others read it through JobStoreService
+		return true
 	case v.Kind == fleet.SilenceDocument: // filtered separately, by the machines that it covers
 		return false
 	case v.Kind == document.Customer: // a customer's profile is named by the customer's code

@@ -22,7 +22,7 @@ func CheckMayWrite(v *view.Cache, author trust.Technician, kind, customer string
 		allowed = !rights.Observer || !rights.Write.None()
 	case rules.Observers:
 		allowed = true
-	case customer == "" || customer == document.EveryCustomer:
+	case rules.Job, customer == "", customer == document.EveryCustomer: // each machine decides on a job
 		allowed = !rights.Observer
 	default:
 		allowed = !rights.OnlyWatches(customer)

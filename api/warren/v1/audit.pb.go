@@ -1964,12 +1964,14 @@ type ListAuditRequest struct {
 	// The newest of that many; 0 is all.
 	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Those that are set narrow the records, before the limit counts. A record is a customer's
-	// if it is about a machine, invite, site or document that was theirs at the time.
+	// if it is about a machine, invite, site, document, secret or backup that was theirs at the time.
 	Customer string `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
 	// A technician's name: what they did, and what was done to them.
 	Person string `protobuf:"bytes,4,opt,name=person,proto3" json:"person,omitempty"`
 	// A member or an adopted host: what was done to it, on it or from it.
-	Machine       string `protobuf:"bytes,5,opt,name=machine,proto3" json:"machine,omitempty"`
+	Machine string `protobuf:"bytes,5,opt,name=machine,proto3" json:"machine,omitempty"`
+	// Words that all have to occur in a record's act, parties, values or reason, in any case.
+	Search        string `protobuf:"bytes,6,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2035,6 +2037,13 @@ func (x *ListAuditRequest) GetPerson() string {
 func (x *ListAuditRequest) GetMachine() string {
 	if x != nil {
 		return x.Machine
+	}
+	return ""
+}
+
+func (x *ListAuditRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
 	}
 	return ""
 }
@@ -2778,13 +2787,14 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\arecords\x18\x01 \x03(\v2\x19.warren.v1.ExportedRecordR\arecords\"\\\n" +
 	"\x0eExportedRecord\x12,\n" +
 	"\x05shown\x18\x01 \x01(\v2\x16.warren.v1.AuditRecordR\x05shown\x12\x1c\n" +
-	"\tcanonical\x18\x02 \x01(\fR\tcanonical\"\x8c\x01\n" +
+	"\tcanonical\x18\x02 \x01(\fR\tcanonical\"\xa4\x01\n" +
 	"\x10ListAuditRequest\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1a\n" +
 	"\bcustomer\x18\x03 \x01(\tR\bcustomer\x12\x16\n" +
 	"\x06person\x18\x04 \x01(\tR\x06person\x12\x18\n" +
-	"\amachine\x18\x05 \x01(\tR\amachine\"\x86\x01\n" +
+	"\amachine\x18\x05 \x01(\tR\amachine\x12\x16\n" +
+	"\x06search\x18\x06 \x01(\tR\x06search\"\x86\x01\n" +
 	"\x11ListAuditResponse\x120\n" +
 	"\arecords\x18\x01 \x03(\v2\x16.warren.v1.AuditRecordR\arecords\x12\x1e\n" +
 	"\n" +

@@ -11,11 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/source"
@@ -73,16 +70,13 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 // write signs and stores a source, if its current revision is the given revision. That is 0 for a
 // new source.
 func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision uint64, dryRun bool) (*fleetv1.DocumentVersion, error) {
-	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(draft)
+	doc, err := s.documents.SourceDraft(draft)
 	if err != nil {
 		return nil, err
 	}
-	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: document.Source, Name: draft.GetName(), Body: body})
+	w, err := s.documents.NewWriter(ctx, doc)
 	if err != nil {
 		return nil, err
-	}
-	if draft.GetDelegated() {
-		w.Draft.Customer = draft.GetCustomer()
 	}
 	w.IfRevision = &revision
 	w.DryRun = dryRun

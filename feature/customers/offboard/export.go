@@ -234,11 +234,27 @@ func (e *export) addAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, record := range list.GetRecords() { // a shared job's reason, or a move, may name another customer
+	for _, record := range list.GetRecords() {
+		values := map[string]string{}
+		for _, v := range record.GetAfter() {
+			values[v.GetName()] = v.GetValue()
+		}
+
+		// A note that names the customer is about their secret, backup or polled device. The machine
+		// that signed it may be another customer's.
+		namesCustomer := record.GetNote() != nil && values["customer"] != ""
+		record.Note = nil
+		if namesCustomer {
+			record.Target = nil
+		}
+		if namesCustomer && values["verb"] != job.Verb {
+			continue
+		}
+
+		// A shared job's reason, or a move, may name another customer.
 		record.Before = nil
 		record.After = nil
 		record.Reason = ""
-		record.Note = nil
 	}
 	return host.WriteJSON(e.addFile, "audit.json", list.GetRecords())
 }

@@ -17,6 +17,7 @@ import (
 	"warren/fleet/receivers"
 	"warren/mesh/identity"
 	"warren/node/client"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -60,6 +61,9 @@ func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun boo
 		return nil
 	}
 	after.Adjustments = slices.DeleteFunc(after.Adjustments, func(a *fleetv1.Adjustment) bool { return e.adjusted(a).Revoked })
+	if customer == "" {
+		w.Draft.Customer = e.customerOfChange(before.GetAdjustments(), after.GetAdjustments())
+	}
 	if w.Draft.Body, err = proto.Marshal(after); err != nil {
 		return err
 	}
@@ -71,6 +75,31 @@ func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun boo
 	w.Known = &stored
 	_, err = w.Write(ctx)
 	return err
+}
+
+// customerOfChange returns the code of the one customer whose adjustments differ in two lists, or "".
+func (e *Editor) customerOfChange(before, after []*fleetv1.Adjustment) string {
+	type key struct{ rule, on string }
+	changed := map[key]*fleetv1.Adjustment{}
+	for _, a := range slices.Concat(before, after) {
+		if k := (key{a.GetRule(), a.GetOn()}); proto.Equal(changed[k], a) {
+			delete(changed, k)
+		} else {
+			changed[k] = a
+		}
+	}
+
+	var labels []string
+	for _, a := range changed {
+		label := e.adjusted(a).Customer
+		if code, ok := strings.CutPrefix(a.GetOn(), fleet.OnCustomer); ok {
+			label = code
+		} else if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok {
+			label = documents.CustomerOfSite(site)
+		}
+		labels = append(labels, label)
+	}
+	return documents.OnlyCustomer(labels...)
 }
 
 // adjusted is the member that an adjustment is for, or zero.

@@ -141,7 +141,7 @@ func (r *request) reseal(ctx context.Context, next sealed, old secret, req *cont
 		if oldPassword == "" {
 			return fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("again with --secret-file FILE")
 		}
-		if err := r.noteInAuditLog("sealed secret "+old.name+" anew with its password unchanged", ""); err != nil {
+		if err := r.noteInAuditLog(old.customer, "sealed secret "+old.name+" anew with its password unchanged", ""); err != nil {
 			return err
 		}
 		password = oldPassword

@@ -235,7 +235,7 @@ func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, wo
 	}
 	text, action, err := work(call, o)
 	if err == nil {
-		err = call.noteInAuditLog(action, req.GetReason())
+		err = call.noteInAuditLog(target.customer, action, req.GetReason())
 	}
 	if err != nil {
 		return nil, err
@@ -274,9 +274,9 @@ func (s service) Share(ctx context.Context, req *continuityv1.SecretRequest) (*c
 	})
 }
 
-// noteInAuditLog queues a note for the audit log. It returns an error instead if there were so many
-// notes lately that the queue might leave this one out.
-func (r *request) noteInAuditLog(action, reason string) error {
+// noteInAuditLog queues a note about a customer's secret. It returns an error instead if there were so
+// many notes lately that the queue might leave this one out.
+func (r *request) noteInAuditLog(customer, action, reason string) error {
 	now := time.Now()
 	r.mu.Lock()
 	r.noteTimes = slices.DeleteFunc(r.noteTimes, func(t time.Time) bool { return now.Sub(t) > time.Minute })
@@ -290,6 +290,7 @@ func (r *request) noteInAuditLog(action, reason string) error {
 	}
 	event := auditqueue.Event{
 		Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Technician: r.caller.Key, From: r.Host.Machine.ID, Verb: document.Secret, Reason: reason, Cause: action, Time: now,
+		Customer: customer,
 	}
 	_, _ = rand.Read(event.Session[:]) // never fails
 	r.Host.Activity.Note(event)

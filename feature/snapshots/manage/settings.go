@@ -21,6 +21,7 @@ import (
 	"warren/feature/snapshots/signed"
 	"warren/fleet/search"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -51,10 +52,11 @@ func (s Service) prepareToSign(ctx context.Context) error {
 }
 
 // signDocument signs and publishes a document, and then syncs, so that this machine holds it at once.
-func (s Service) signDocument(ctx context.Context, kind, name string, body proto.Message) error {
+// customers are those whom it concerns.
+func (s Service) signDocument(ctx context.Context, kind, name string, body proto.Message, customers ...string) error {
 	raw, err := proto.Marshal(body)
 	if err == nil {
-		_, err = s.Host.Documents.Put(ctx, kind, name, raw)
+		_, err = s.Host.Documents.Write(ctx, document.Draft{Kind: kind, Name: name, Customer: documents.OnlyCustomer(customers...), Body: raw})
 	}
 	s.SyncNow(ctx)
 	return err
@@ -125,7 +127,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 		return nil, explainOldVersion(err, storeMachine.Name)
 	}
 	draft.Inheritances = old.GetInheritances()
-	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), draft)
+	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), draft, storeMachine.Customer)
 }
 
 // checkMove refuses to move a store to a machine that may not have its backups.
@@ -240,7 +242,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	if outcome.GetUnchanged() {
 		return stream.Send(outcome)
 	}
-	if err := s.signDocument(ctx, document.BackupPlan, plan.GetName(), plan); err != nil {
+	if err := s.signDocument(ctx, document.BackupPlan, plan.GetName(), plan, s.customersOf(plan)...); err != nil {
 		return err
 	}
 	return stream.Send(outcome)

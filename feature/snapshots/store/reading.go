@@ -12,7 +12,9 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/policy"
+	"warren/consensus/trust"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
@@ -57,7 +59,16 @@ func errNotInBackup(path string) error {
 func (req authorisedRequest) audit(format string) (end func(error)) {
 	owner, _, _ := signed.ParseRepositoryName(req.GetRepository())
 	m := req.repo.stores.member
-	return req.Audit(m.Host.Activity.Note, policy.Files, req.run.GetUser(), fmt.Sprintf(format, m.Host.Devices.NameOf(owner)))
+	machine, _ := m.Trust().Device(owner)
+	return req.Audit(noteAbout(m.Host.Activity.Note, machine), policy.Files, req.run.GetUser(), fmt.Sprintf(format, m.Host.Devices.NameOf(owner)))
+}
+
+// noteAbout returns note for events that concern the customer of the machine whose backups they touch.
+func noteAbout(note func(auditqueue.Event), owner trust.Device) func(auditqueue.Event) {
+	return func(e auditqueue.Event) {
+		e.Customer = identity.CustomerCode(owner.Customer)
+		note(e)
+	}
 }
 
 func describeRun(run *snapshotv1.Run) *snapshotv1.Backup {

@@ -10,6 +10,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/mesh/identity"
 )
 
 // A job can run on thousands of sensors or virtual machines; each such run is an order, and an
@@ -25,6 +26,9 @@ const (
 	burstNotes       = 8
 	slowNoteInterval = 10 * time.Minute
 
+	// maxCustomerMark is how much of a note its customer can take.
+	maxCustomerMark = identity.MaxName + 12
+
 	// noteBatchDelay is how long device names are collected so that they share a note.
 	noteBatchDelay = time.Second
 )
@@ -38,6 +42,7 @@ type auditSession struct {
 	notes    int // how many notes have listed devices
 	lastNote time.Time
 	ends     map[jobv1.State]int // how many orders have ended in each state
+	customer string              // see Note.Customer
 }
 
 // countEnd counts the final state of an order that had started.
@@ -55,7 +60,7 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 	note := func(kind NoteKind, what string) {
 		r.cfg.Note(Note{
 			Kind: kind, Session: s.id, Author: set.job.GetAuthor(), From: set.from, User: set.job.GetUser(), Reason: set.job.GetTerms().GetReason(), What: what, Time: p.now,
-			Routine: set.job.Schedule.Recurs() || set.job.GetTerms().GetTrigger() != nil,
+			Customer: s.customer, Routine: set.job.Schedule.Recurs() || set.job.GetTerms().GetTrigger() != nil,
 		})
 	}
 
@@ -63,6 +68,7 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 		if len(s.unlisted) == 0 {
 			return
 		}
+		s.customer = set.otherCustomer(r.cfg.Plan())
 		copy(s.id[:4], set.job.ID[:]) // the short job ID that users know
 		rand.Read(s.id[4:])           // never fails, see crypto/rand
 		first := set.job
@@ -83,6 +89,9 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 		return
 	}
 
+	if s.customer != "" && len(s.unlisted) > 0 { // devices of others may have joined the set
+		s.customer = set.otherCustomer(r.cfg.Plan())
+	}
 	for len(s.unlisted) > 0 {
 		s.notes++
 		s.lastNote = p.now
@@ -102,13 +111,31 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 	}
 }
 
+// otherCustomer returns the code of the customer of all the set's devices. It is empty if they have
+// several, or that of this machine.
+func (set *orderSet) otherCustomer(plan job.Plan) string {
+	var label string
+	for device := range set.orders {
+		next := plan.GroupsOf(device).Customer
+		if identity.SameCustomer(next, plan.Self.Customer) || label != "" && !identity.SameCustomer(next, label) {
+			return ""
+		}
+		label = next
+	}
+	return identity.CustomerCode(label)
+}
+
 // takeNames removes as many orders from unlisted as fit into a note, and returns the note's text.
 // If mustTakeAll is set and not all fit, it removes them all, and the text counts them by source
 // (their broker or cloud account) instead.
 func (s *auditSession) takeNames(id string, mustTakeAll bool) string {
 	text := "job " + id + " also on"
+	room := maxNoteText
+	if s.customer != "" {
+		room -= maxCustomerMark
+	}
 	n := 0
-	for ; n < len(s.unlisted) && (n == 0 || len(text)+len(s.unlisted[n].GetName())+1 <= maxNoteText); n++ {
+	for ; n < len(s.unlisted) && (n == 0 || len(text)+len(s.unlisted[n].GetName())+1 <= room); n++ {
 		text += " " + s.unlisted[n].GetName()
 	}
 	if n == len(s.unlisted) || !mustTakeAll {

@@ -49,6 +49,9 @@ type Note struct {
 	Reason string          // the author's reason for the job
 	What   string          // the work, or how it ended
 	Time   time.Time
+	// Customer is the code of the customer of the devices without an agent that the note is about.
+	// It is empty if they belong to several, or to this machine's own.
+	Customer string
 	// Routine marks a run that a schedule has repeated, or that an alert has started.
 	Routine bool
 	// Unlogged notes only say that the machine is at work, and are not for the audit log.

@@ -108,10 +108,11 @@ export async function endTerminal(device: string, id: string): Promise<void> {
 /** How many of the newest records the pages show. */
 export const auditShown = 2000;
 
-export const useAudit = ({ customer = "", person = "", machine = "", limit = auditShown } = {}): UseQueryResult<ListAuditResponse> =>
+export const useAudit = ({ customer = "", person = "", machine = "", search = "", limit = auditShown, enabled = true } = {}): UseQueryResult<ListAuditResponse> =>
 	useQuery({
-		queryKey: ["audit", customer, person, machine, limit],
-		queryFn: ({ signal }) => api.audit.list({ limit, customer, person, machine }, { signal }),
+		queryKey: ["audit", customer, person, machine, search, limit],
+		enabled,
+		queryFn: ({ signal }) => api.audit.list({ limit, customer, person, machine, search }, { signal }),
 	});
 
 export const useTechnicians = (): UseQueryResult<Technician[]> =>

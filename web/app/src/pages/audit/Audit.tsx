@@ -1,7 +1,7 @@
 import { type ReactElement, useCallback, useDeferredValue, useEffect, useMemo, useState } from "react";
 import { api } from "../../api/clients";
 import { auditShown, useAudit, useWhoami } from "../../api/queries";
-import type { AuditRecord, AuditValue, VerifyAuditResponse } from "../../gen/audit_pb";
+import { AuditAct, type AuditRecord, type AuditValue, type VerifyAuditResponse } from "../../gen/audit_pb";
 import { useAct } from "../../lib/act";
 import { csvOf } from "../../lib/csv";
 import { useCustomer } from "../../lib/customer";
@@ -11,9 +11,11 @@ import { manages } from "../../lib/manages";
 import { useNarrow } from "../../lib/narrow";
 import { go, href, useRoute } from "../../lib/router";
 import { recordingOf, withoutMark } from "../../lib/sessions";
+import { useSettled } from "../../lib/settled";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute, whenMs } from "../../lib/time";
 import { changeOf, valueSaid, valueWord } from "../../lib/values";
+import type { Text } from "../../text";
 import { actTone, actWord, hex, partyName, targetName } from "../../ui/AuditLines";
 import { Dialog } from "../../ui/Dialog";
 import { Await, Badge, Button, Empty, Fault, Name, Note, PageHead, Search } from "../../ui/parts";
@@ -28,6 +30,13 @@ interface Row {
 	who: string;
 	target: string;
 	what: string;
+}
+
+/** A record's values and its reason. What was noted comes first, since a long line is clipped. */
+function detailOf({ act, before, after, reason }: AuditRecord, t: Text): string {
+	const values = after.map((v) => withoutMark(v, t.common));
+	const noted = act === AuditAct.SESSION_NOTED ? values.find((v) => v.name === "cause") : undefined;
+	return [noted?.value, reason, changeOf(before, values.filter((v) => v !== noted), t)].filter(Boolean).join(" · ");
 }
 
 export default function Audit(): ReactElement {
@@ -60,22 +69,27 @@ function Log(): ReactElement {
 	const [act, setAct] = useState(0);
 	const [shown, setShown] = useState<Row>();
 	const wanted = useDeferredValue(filter);
+	// The page holds only the newest records, so the node searches the older ones.
+	const search = useSettled(filter).split(/\s+/).filter((word) => !word.startsWith("-")).join(" ").trim();
+	const newest = audit.data?.records;
+	const found = useAudit({ customer, ...narrowed, search, enabled: search !== "" && newest?.length === auditShown });
+	const older = found.data?.records;
 	const words = useMemo(
-		() => new Haystack<Row>((r) => [actWord(r.record, t), r.who, r.target, r.what, r.record.reason, recordingOf(r.record)].join("\n")),
+		() => new Haystack<Row>((r) => [actWord(r.record, t), r.who, r.target, r.what, ...[...r.record.before, ...r.record.after].map((v) => v.value)].join("\n")),
 		[t],
 	);
 	const all = useMemo(
 		() =>
-			(audit.data?.records ?? [])
+			[...(older ?? []).filter((r) => r.sequence < (newest?.[0]?.sequence ?? 0n)), ...(newest ?? [])]
 				.map((record) => ({
 					id: String(record.sequence),
 					record,
 					who: record.actors.map(partyName).filter(Boolean).join(", "),
 					target: targetName(record.target, t),
-					what: record.reason || changeOf(record.before, record.after.map((v) => withoutMark(v, t.common)), t),
+					what: detailOf(record, t),
 				}))
 				.reverse(),
-		[audit.data, t],
+		[newest, older, t],
 	);
 	const keep = useMemo(() => {
 		const match = words.matcher(wanted);
@@ -191,7 +205,8 @@ function Log(): ReactElement {
 						/>
 					)}
 				</Await>
-				{all.length >= auditShown && <footer className="pad dim small">{t.audit.newest(auditShown)}</footer>}
+				{found.error !== null && <Fault error={found.error} />}
+				{all.length >= auditShown && search === "" && <footer className="pad dim small">{t.audit.newest(auditShown)}</footer>}
 				{Number(audit.data?.hashesOnly) > 0 && <footer className="pad dim small">{t.audit.hashesOnly(Number(audit.data?.hashesOnly))}</footer>}
 			</section>
 			{shown && <Record row={shown} close={() => setShown(undefined)} />}
