@@ -157,13 +157,15 @@ type scheduleJSON struct {
 	Author   string   `json:"author"`
 	Next     string   `json:"next"`
 	Language string   `json:"language"`
+	// Problem says why a receiver would not get the report.
+	Problem string `json:"problem,omitempty"`
 }
 
 func scheduleOf(s *fleetv1.ReportSchedule) scheduleJSON {
 	return scheduleJSON{
 		Name: s.GetName(), Report: s.GetReport(), Selector: nonNil(s.GetSelector()), Format: s.GetFormat(), To: nonNil(s.GetTo()),
 		Every: s.GetEvery(), At: s.GetAt(), Timezone: s.GetTimezone(), Author: s.GetAuthor(), Next: stamp(millis(s.GetNext())),
-		Language: s.GetLanguage(),
+		Language: s.GetLanguage(), Problem: s.GetProblem(),
 	}
 }
 
@@ -177,7 +179,10 @@ func newReportSchedule(a *app) *cobra.Command {
 month. SCHEDULE is a name of your choice; using it again replaces that schedule.
 The controllers send the report, of the machines that you have access to at that
 time. A summary is sent monthly, and covers the calendar month before. Only admins
-can schedule reports.`,
+can schedule reports.
+
+A receiver whose routes are all for certain customers gets only reports that
+cover nobody else. That is checked now, and whenever the report is due.`,
 		Example: `  warren report schedule monday health --to desk
   warren report schedule acme summary customer:acme --to acme`,
 		ValidArgsFunction: func(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -246,7 +251,13 @@ func newReportSchedules(a *app) *cobra.Command {
 				a.say("No reports are scheduled. To add one: %s report schedule monday health --to RECEIVER", a.self())
 				return nil
 			}
-			return a.table([]string{"SCHEDULE", "REPORT", "MACHINES", "TO", "EVERY", "NEXT", "BY"}, rows)
+			err = a.table([]string{"SCHEDULE", "REPORT", "MACHINES", "TO", "EVERY", "NEXT", "BY"}, rows)
+			for _, s := range out {
+				if s.Problem != "" {
+					a.say("warning: %s is not sent: %s. Change it with: %s report schedule", s.Name, printable(s.Problem), a.self())
+				}
+			}
+			return err
 		}),
 	}
 }

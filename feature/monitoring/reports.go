@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +11,11 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/node/controller"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -46,16 +47,43 @@ func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportS
 		return nil, err
 	}
 	out := &fleetv1.ReportSchedules{}
+	known, unknown := s.receivers(ctx) // the schedules are listed in any case
 	for _, doc := range docs {
-		out.Schedules = append(out.Schedules, scheduleOf(doc))
+		schedule := scheduleOf(doc)
+		if unknown != nil {
+			schedule.Problem = "its receivers cannot be checked: " + fault.Of(unknown).Message
+		} else if err := s.checkReceivers(ctx, known, schedule); err != nil {
+			schedule.Problem = fault.Of(err).Message
+		}
+		out.Schedules = append(out.Schedules, schedule)
 	}
 	return out, nil
+}
+
+func (s reportService) receivers(ctx context.Context) (*fleetv1.ReceiverList, error) {
+	notifier, err := controller.ClientFor(ctx, s.monitor.caller, s.monitor.controllers, fleetv1connect.NewNotifyServiceClient)
+	if err != nil {
+		return nil, err
+	}
+	return notifier.ListReceivers(ctx, &fleetv1.ListReceiversRequest{})
+}
+
+// checkReceivers makes the check that a controller repeats whenever the report is due.
+func (s reportService) checkReceivers(ctx context.Context, known *fleetv1.ReceiverList, schedule *fleetv1.ReportSchedule) error {
+	src := report.Source{Search: s.monitor.devices.SearchAll}
+	for _, name := range schedule.GetTo() {
+		if err := src.CheckReceiver(ctx, known, name, schedule.GetSelector()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSchedule) (*fleetv1.ReportSchedule, error) {
 	req.Format = cmp.Or(req.GetFormat(), "html")
 	req.Author = ""
 	req.Next = 0
+	req.Problem = ""
 	if _, err := report.NewSchedule(req); err != nil {
 		return nil, err
 	}
@@ -72,27 +100,28 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 		}
 	}
 	req.Timezone = cmp.Or(req.GetTimezone(), "UTC")
-	notifier, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewNotifyServiceClient)
+	known, err := s.receivers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	known, err := notifier.ListReceivers(ctx, &fleetv1.ListReceiversRequest{})
+	if err := s.checkReceivers(ctx, known, req); err != nil {
+		return nil, err
+	}
+	selected, err := m.devices.SearchAll(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true})
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range req.GetTo() {
-		if !slices.ContainsFunc(known.GetReceivers(), func(r *fleetv1.ReceiverState) bool { return r.GetName() == name && r.GetKind() == "mail" }) {
-			return nil, fault.New(fault.NotFound, "there is no mail receiver named %q", name).Try("warren alerts notify show, or add one with warren alerts notify apply FILE")
-		}
+	var labels []string
+	for _, hit := range selected.GetHits() {
+		labels = append(labels, hit.GetRecord().GetCustomer())
 	}
-	if _, err := m.devices.SearchAll(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true, Limit: 1}); err != nil {
-		return nil, err
-	}
+	customer := cmp.Or(documents.OnlyCustomer(report.CustomerOf(req.GetSelector())), documents.OnlyCustomer(labels...))
+
 	body, err := proto.Marshal(req)
 	if err != nil {
 		return nil, fmt.Errorf("encode schedule: %w", err)
 	}
-	doc, err := m.documents.Put(ctx, fleet.ReportDocument, req.GetName(), body)
+	doc, err := m.documents.Write(ctx, document.Draft{Kind: fleet.ReportDocument, Name: req.GetName(), Customer: customer, Body: body})
 	if err != nil {
 		return nil, err
 	}

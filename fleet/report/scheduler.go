@@ -142,6 +142,9 @@ func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (se
 	for _, receiver := range i.GetTo() {
 		answer, err := notifier.Mail(ctx, &fleetv1.MailReportRequest{Id: i.id, Receiver: receiver, DryRun: true})
 		if answer.GetDue() {
+			err = s.checkReceiver(ctx, roster, notifier, i, receiver)
+		}
+		if answer.GetDue() && err == nil {
 			if mail == nil {
 				if mail, err = s.compose(ctx, roster, i); err != nil {
 					return false, err
@@ -156,22 +159,30 @@ func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (se
 	return sent, failure
 }
 
-// compose makes the report with the rights that its author has today.
-func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) (*fleetv1.MailReportRequest, error) {
-	at := slices.IndexFunc(roster.GetReaders(), func(r *fleetv1.Reader) bool { return r.GetName() == i.GetAuthor() })
-	if at < 0 {
-		return nil, fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", i.GetAuthor())
+// checkReceiver refuses a receiver whom the issue is not for. Routes and machines may have changed
+// since the schedule was signed.
+func (s *Scheduler) checkReceiver(ctx context.Context, roster *fleet.Roster, notifier fleetv1connect.NotifyServiceClient, i issue, name string) error {
+	src, err := s.sourceFor(roster, i.GetAuthor())
+	if err != nil {
+		return err
 	}
+	known, err := notifier.ListReceivers(ctx, &fleetv1.ListReceiversRequest{})
+	if err != nil {
+		return err
+	}
+	return src.CheckReceiver(ctx, known, name, i.GetSelector())
+}
+
+// sourceFor returns a Source with the rights that a schedule's author has today.
+func (s *Scheduler) sourceFor(roster *fleet.Roster, name string) (Source, error) {
+	at := slices.IndexFunc(roster.GetReaders(), func(r *fleetv1.Reader) bool { return r.GetName() == name })
+	if at < 0 {
+		return Source{}, fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", name)
+	}
+
 	author := withHeader{s.cfg.Controller, fleet.CallerHeader, roster.GetReaders()[at].GetNode()}
 	catalog := fleetv1connect.NewCatalogServiceClient(rpc.Client(author, controllerURL))
-	req := &fleetv1.RenderReportRequest{
-		Report: i.GetReport(), Selector: i.GetSelector(), Format: i.GetFormat(), Language: i.GetLanguage(),
-		Since: i.since.UnixMilli(), Timezone: i.until.Location().String(),
-	}
-	if i.GetReport() == Summary {
-		req.Since, req.Month = 0, i.since.Format(MonthLayout)
-	}
-	report, _, err := render(ctx, Source{
+	return Source{
 		Mesh: roster.GetMesh(), Catalog: catalog,
 		Query:     fleetv1connect.NewQueryServiceClient(rpc.Client(author, controllerURL)),
 		Alerts:    fleetv1connect.NewAlertServiceClient(rpc.Client(author, controllerURL)),
@@ -179,7 +190,23 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 		Search: func(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
 			return s.cfg.Search(ctx, catalog, req)
 		},
-	}, req, i.until, time.Now())
+	}, nil
+}
+
+// compose makes the mail of an issue.
+func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) (*fleetv1.MailReportRequest, error) {
+	src, err := s.sourceFor(roster, i.GetAuthor())
+	if err != nil {
+		return nil, err
+	}
+	req := &fleetv1.RenderReportRequest{
+		Report: i.GetReport(), Selector: i.GetSelector(), Format: i.GetFormat(), Language: i.GetLanguage(),
+		Since: i.since.UnixMilli(), Timezone: i.until.Location().String(),
+	}
+	if i.GetReport() == Summary {
+		req.Since, req.Month = 0, i.since.Format(MonthLayout)
+	}
+	report, _, err := render(ctx, src, req, i.until, time.Now())
 	if err != nil {
 		return nil, err
 	}

@@ -52,6 +52,7 @@ type fakeController struct {
 	follower, down bool
 	mails          []*fleetv1.MailReportRequest
 	callers        []string
+	deskIsFor      []string
 }
 
 func (c *fakeController) Do(r *http.Request) (*http.Response, error) {
@@ -79,6 +80,10 @@ func (c *fakeController) Mail(_ context.Context, req *fleetv1.MailReportRequest)
 	}
 	c.mails = append(c.mails, req)
 	return &fleetv1.MailReportResponse{Sent: true}, nil
+}
+
+func (c *fakeController) ListReceivers(context.Context, *fleetv1.ListReceiversRequest) (*fleetv1.ReceiverList, error) {
+	return &fleetv1.ReceiverList{Receivers: []*fleetv1.ReceiverState{{Name: "desk", Kind: "mail", Customers: c.deskIsFor}}}, nil
 }
 
 // echoedSummary is a fake that says what it was asked for.
@@ -157,7 +162,11 @@ func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
 		expect(day, 1, `"daily" was not sent: the mail server is down`)
 		c.down = false
 		expect(2*time.Hour, 2, "[]")
+		c.deskIsFor = []string{"globex"}
+		expect(day, 2, `"daily" was not sent: the receiver "desk" is only for globex, and the report covers the customer acme`)
+		c.deskIsFor = []string{"acme", "globex"}
+		expect(2*time.Hour, 3, "[]")
 		c.roster.Readers = nil
-		expect(day, 2, "ann is no longer a technician")
+		expect(day, 3, "ann is no longer a technician")
 	})
 }

@@ -3,6 +3,7 @@ package notify
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -37,6 +38,48 @@ func (names customerNames) withName(label string) string {
 		return label
 	}
 	return label + " (" + name + ")"
+}
+
+// onlyCustomers returns the codes of the customers to whom all routes to r are limited, in order. It
+// is empty if r has no route, or one that is also for others.
+func (r *receiver) onlyCustomers(roster *fleet.Roster) []string {
+	var codes []string
+	for _, to := range r.routes {
+		for _, label := range to.customerLabels(roster) {
+			codes = append(codes, identity.CustomerCode(label))
+		}
+	}
+	if slices.Contains(codes, "") {
+		return nil
+	}
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+// customerLabels returns the customers that the route names, or whose sites it names. An empty label
+// stands for the provider, who may be told of everybody.
+func (r route) customerLabels(roster *fleet.Roster) []string {
+	switch {
+	case len(r.customers) > 0:
+		return r.customers
+	case len(r.sites) == 0:
+		return []string{""}
+	}
+
+	labels := map[string]bool{}
+	for m := range roster.Devices() {
+		if r.covers(m.GetSite(), m.GetCustomer()) {
+			labels[m.GetCustomer()] = true
+		}
+	}
+	if len(labels) == 0 { // the sites have no machines yet
+		for _, site := range r.sites {
+			if code, _, ok := strings.Cut(site, "/"); ok {
+				labels[code] = true
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(labels))
 }
 
 // subjectCustomers returns the end of the message's subject, such as " at Acme Ltd". It is

@@ -53,3 +53,23 @@ func TestGermanMessagesTranslateTheAdvice(t *testing.T) {
 	down.Annotations = nil
 	contains(t, german.notice(down).Annotations["action"], "Stromversorgung")
 }
+
+func TestTheCustomersThatAReceiverIsOnlyFor(t *testing.T) {
+	roster := fleet.NewRoster(&fleetv1.Roster{Machines: []*fleetv1.Machine{
+		{Id: "a", Site: "Shop", Customer: "ACME"}, {Id: "b", Site: "Berlin"},
+	}})
+	for routes, want := range map[string]string{
+		``:                           "",
+		`{to: desk}`:                 "",
+		`{to: desk, customer: ACME}`: "acme",
+		`{to: desk, site: Shop}`:     "acme",
+		`{to: desk, site: Berlin}`:   "",
+		`{to: desk, customer: acme}, {to: desk, site: globex/Lab}`:   "acme globex",
+		`{to: desk, customer: acme}, {to: desk, severity: critical}`: "",
+	} {
+		s, _ := mustParse(t, "receivers: [{name: desk, desk: true}]\nroutes: ["+routes+"]")
+		if got := strings.Join(s.receivers[0].onlyCustomers(roster), " "); got != want {
+			t.Errorf("with the routes [%s] it is for %q, want %q", routes, got, want)
+		}
+	}
+}

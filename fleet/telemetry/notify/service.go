@@ -108,6 +108,7 @@ func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequ
 
 	known := sync.OnceValue(func() vocabulary { return vocabularyOf(roster, scope) })
 	for i, r := range shown {
+		out.Receivers[i].Customers = r.onlyCustomers(roster)
 		switch {
 		case r.customer == "" && scope.Admin:
 			out.Receivers[i].DeadRoutes = known().deadRoutes(r)

@@ -355,7 +355,10 @@ type ReceiverState struct {
 	// Why the last attempt failed, without secrets. Empty where it succeeded.
 	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	// Why routes to it can never match, each a sentence. Only for those who may read its file.
-	DeadRoutes    []string `protobuf:"bytes,6,rep,name=dead_routes,json=deadRoutes,proto3" json:"dead_routes,omitempty"`
+	DeadRoutes []string `protobuf:"bytes,6,rep,name=dead_routes,json=deadRoutes,proto3" json:"dead_routes,omitempty"`
+	// The codes of the customers to whom all its routes are limited. Empty where it has no route,
+	// or one that is also for others.
+	Customers     []string `protobuf:"bytes,7,rep,name=customers,proto3" json:"customers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +431,13 @@ func (x *ReceiverState) GetError() string {
 func (x *ReceiverState) GetDeadRoutes() []string {
 	if x != nil {
 		return x.DeadRoutes
+	}
+	return nil
+}
+
+func (x *ReceiverState) GetCustomers() []string {
+	if x != nil {
+		return x.Customers
 	}
 	return nil
 }
@@ -612,7 +622,7 @@ const file_warren_fleet_v1_notify_proto_rawDesc = "" +
 	"\breceiver\x18\x01 \x01(\tR\breceiver\"\x16\n" +
 	"\x14ListReceiversRequest\"L\n" +
 	"\fReceiverList\x12<\n" +
-	"\treceivers\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiverStateR\treceivers\"\xb4\x01\n" +
+	"\treceivers\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiverStateR\treceivers\"\xd2\x01\n" +
 	"\rReceiverState\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
@@ -620,7 +630,8 @@ const file_warren_fleet_v1_notify_proto_rawDesc = "" +
 	"\flast_success\x18\x04 \x01(\x03R\vlastSuccess\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1f\n" +
 	"\vdead_routes\x18\x06 \x03(\tR\n" +
-	"deadRoutes\"\xdf\x01\n" +
+	"deadRoutes\x12\x1c\n" +
+	"\tcustomers\x18\a \x03(\tR\tcustomers\"\xdf\x01\n" +
 	"\x11MailReportRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\breceiver\x18\x02 \x01(\tR\breceiver\x12\x17\n" +

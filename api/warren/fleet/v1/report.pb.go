@@ -420,7 +420,9 @@ type ReportSchedule struct {
 	Author string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`
 	Next   int64  `protobuf:"varint,10,opt,name=next,proto3" json:"next,omitempty"`
 	// As in RenderReportRequest.
-	Language      string `protobuf:"bytes,11,opt,name=language,proto3" json:"language,omitempty"`
+	Language string `protobuf:"bytes,11,opt,name=language,proto3" json:"language,omitempty"`
+	// In lists only: why a receiver would not get the report now, as a sentence.
+	Problem       string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -528,6 +530,13 @@ func (x *ReportSchedule) GetNext() int64 {
 func (x *ReportSchedule) GetLanguage() string {
 	if x != nil {
 		return x.Language
+	}
+	return ""
+}
+
+func (x *ReportSchedule) GetProblem() string {
+	if x != nil {
+		return x.Problem
 	}
 	return ""
 }
@@ -695,7 +704,7 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\bmachines\x18\x04 \x01(\rR\bmachines\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\x12\x1a\n" +
-	"\blanguage\x18\a \x01(\tR\blanguage\"\x8a\x02\n" +
+	"\blanguage\x18\a \x01(\tR\blanguage\"\xa4\x02\n" +
 	"\x0eReportSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06report\x18\x02 \x01(\tR\x06report\x12\x1a\n" +
@@ -708,7 +717,8 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\x06author\x18\t \x01(\tR\x06author\x12\x12\n" +
 	"\x04next\x18\n" +
 	" \x01(\x03R\x04next\x12\x1a\n" +
-	"\blanguage\x18\v \x01(\tR\blanguage\"\x1c\n" +
+	"\blanguage\x18\v \x01(\tR\blanguage\x12\x18\n" +
+	"\aproblem\x18\f \x01(\tR\aproblem\"\x1c\n" +
 	"\x1aListReportSchedulesRequest\"P\n" +
 	"\x0fReportSchedules\x12=\n" +
 	"\tschedules\x18\x01 \x03(\v2\x1f.warren.fleet.v1.ReportScheduleR\tschedules\"J\n" +

@@ -1,6 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { useListed } from "../api/agentless";
 import { customerName, useCustomerNames, useCustomers } from "../api/customers";
+import { useReceivers } from "../api/fleet";
 import type { ReceiversFile, ReceiversItem } from "../gen/receivers_pb";
 import { belongsTo } from "../lib/customer";
 import { word } from "../text/word";
@@ -29,6 +30,13 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 	const w = t.told;
 	const receiver = useDraft(item?.fields, item ? {} : { name: customer });
 	const route = useDraft({}, { customer });
+	// It gets the alerts of all customers only if somebody chooses that.
+	const hasCustomers = useCustomers().data?.boundaries;
+	const [hasAudience, setHasAudience] = useState(customer !== "" || !hasCustomers);
+	const chooseAudience = (code: string): void => {
+		setHasAudience(true);
+		route.set({ customer: code });
+	};
 	const settings = useDraft(itemsOf(file, "")[0]?.fields);
 	const [kind, setKind] = useState(kinds.find((k) => item?.fields[k]) ?? "mail");
 	const choose = (to: string): void => {
@@ -58,7 +66,7 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 			{kind !== "desk" && <TextField label={w.console} note={w.consoleNote} {...receiver.of("console")} />}
 			{!item && (
 				<>
-					<CustomerField label={tickets ? w.ticketsOf : w.alertsOf} none={t.customers.all} {...route.of("customer")} />
+					<CustomerField label={tickets ? w.ticketsOf : w.alertsOf} none={t.customers.all} value={hasAudience || kind === "desk" ? route.get("customer") : undefined} set={chooseAudience} />
 					{!tickets && <Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />}
 				</>
 			)}
@@ -74,6 +82,12 @@ export function RouteDialog({ file, item, customer, close }: Props): ReactElemen
 	const route = useDraft(item?.fields, item ? {} : { customer });
 	const customers = useCustomers().data?.customers ?? [];
 	const chosen = valuesOf(route.get("customer"));
+	const receivers = useReceivers().data ?? [];
+	// A route without customers would give some customers' receiver the alerts of all.
+	const chooseReceivers = (to: string): void => {
+		const theirs = receivers.filter((r) => valuesOf(to).includes(r.name)).flatMap((r) => r.customers);
+		route.set({ to, ...(!item && chosen.length === 0 && { customer: [...new Set(theirs)].join("\n") }) });
+	};
 	const sites = new Set(useListed().flatMap((d) => (d.site !== "" && (chosen.length === 0 || chosen.some((code) => belongsTo(code, d.customer))) ? d.site : [])));
 	const [from = "", until = ""] = route.get("hours").split("-").map(clock);
 	const setHours = (a: string, b: string): void => route.set({ hours: a + b === "" ? "" : `${a}-${b}` });
@@ -83,7 +97,7 @@ export function RouteDialog({ file, item, customer, close }: Props): ReactElemen
 	const edits = (): Edit[] => [{ section: "routes", id: item?.id, fields: { ...route.changes(), ...(timed && !fileZone ? { timezone: zone } : {}) } }];
 	return (
 		<ReceiversForm title={item ? w.changeRoute : w.addRoute} {...{ file, edits, close }}>
-			<Several label={w.to} {...route.of("to")} options={itemsOf(file, "receivers").map((r) => [r.id, r.id])} />
+			<Several label={w.to} value={route.get("to")} set={chooseReceivers} options={itemsOf(file, "receivers").map((r) => [r.id, r.id])} />
 			{customers.length + chosen.length > 0 && <Several label={w.customers} note={w.anyOf} {...route.of("customer")} options={customers.map((c) => [c.code, customerName(c)])} />}
 			{(sites.size > 0 || route.get("site") !== "") && <Several label={w.sites} note={w.anyOf} {...route.of("site")} options={[...new Set([...valuesOf(route.get("site")), ...sites])].sort().map((s) => [s, s])} />}
 			<Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />

@@ -5,7 +5,7 @@ import { belongsTo, useCustomer } from "../../lib/customer";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
-import { Button, Card, Empty, Name, Time } from "../../ui/parts";
+import { Button, Card, Empty, Name, Note, Time } from "../../ui/parts";
 import { page } from "./page";
 import { useSchedules } from "./queries";
 import { useText } from "./text";
@@ -40,6 +40,11 @@ export function Schedules(): ReactElement {
 										<p className="dim small">
 											{word(w.intervals, s.every)}, {s.at} {s.timezone || "UTC"} · {w.next} <Time ms={Number(s.next)} />
 										</p>
+										{s.problem !== "" && (
+											<Note tone="bad">
+												<strong>{w.notSent}</strong> <bdi lang="en">{s.problem}</bdi>
+											</Note>
+										)}
 									</div>
 									<Button slim icon="trash" aria-label={`${t.fleet.delete}: ${s.name}`} onClick={() => setDeleting(s.name)} />
 								</li>
