@@ -15,6 +15,7 @@ import { alerting } from "./stories/alerting.mjs";
 import { quickSupport, quickSupportInLab } from "./stories/assist.mjs";
 import { backups } from "./stories/backups.mjs";
 import { begin } from "./stories/begin.mjs";
+import { boundaries } from "./stories/boundaries.mjs";
 import { clips } from "./stories/clips.mjs";
 import { crisis } from "./stories/crisis.mjs";
 import { customers } from "./stories/customers.mjs";
@@ -70,7 +71,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -95,7 +96,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "day", "lines", "provider", "names", "forms", "proposals", "assist", "assistOutages", "phones", "oncall"];
+const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "proposals", "assist", "assistOutages", "phones", "oncall"];
 
 /** These tests get a new demo mesh, because earlier ones leave customers and rows in the register. */
 const needNewMesh = ["readiness", "continuity"];
