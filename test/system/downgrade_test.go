@@ -36,7 +36,8 @@ func (o *daemon) neededFormat() uint32 {
 func TestAnUpgradedControllerCanGoBack(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	for format, release := range map[uint32]string{9: format9, 13: format13} {
+	// Each release has the format in which it makes a mesh.
+	for release, format := range map[string]uint32{format9: 9, format13: 13, format18: 13} {
 		t.Run(release[:8], func(t *testing.T) {
 			old := meshOf(t, release).exe
 			m := newMesh(t)

@@ -16,7 +16,7 @@ import (
 // format13 is the release with backups, tickets, secrets, recordings and managers.
 const format13 = "f34fbf473a598436490048cbe43ed943f0d58eb6"
 
-// format13Upgrade is a mesh that the release of format 13 has made and filled.
+// format13Upgrade is a mesh that a release has made, and filled with what format 13 can hold.
 type format13Upgrade struct {
 	*format9Upgrade
 	ticket string
@@ -30,9 +30,15 @@ type format13Upgrade struct {
 func TestUpgradeFromFormat13(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
+	u := filledLikeFormat13(t, format13)
+	u.upgradeInTurn(u.backedUpLists(), u.keepsWorking)
+}
+
+// filledLikeFormat13 returns a mesh in which a release has stored all that format 13 can hold.
+func filledLikeFormat13(t *testing.T, release string) *format13Upgrade {
 	restictest.Program(t)
 	recordsBen := strings.Replace(format9Policy, `["customer:acme"], "verbs"`, `["customer:acme"], "record": "required", "verbs"`, 1)
-	u := &format13Upgrade{format9Upgrade: &format9Upgrade{upgrade: meshOf(t, format13), policy: recordsBen}}
+	u := &format13Upgrade{format9Upgrade: &format9Upgrade{upgrade: meshOf(t, release), policy: recordsBen}}
 	u.fill()
 
 	u.anna.succeeds("technicians", "grant", "ben", "--on", "customer:acme", "--manage", "--yes")
@@ -40,20 +46,25 @@ func TestUpgradeFromFormat13(t *testing.T) {
 	u.ticket = read[struct{ ID string }](u.acmePoller, "tickets", "ask", "The printer jams", "Since today.").ID
 	u.addFileBackup()
 	u.checkRecordings()
+	return u
+}
 
+func (u *format13Upgrade) backedUpLists() map[string][]string {
 	backedUp := backedUpLists()
 	backedUp["secrets"] = []string{`"name":"safe"`, `"ben"`}
 	backedUp["tickets show "+u.ticket] = []string{"The printer jams", "Since today."}
 	backedUp["snapshots plans"] = []string{u.savedFile}
 	backedUp["technicians"] = []string{`"customer":"acme"`}
-	u.upgradeInTurn(backedUp, func() {
-		u.keepsWorking()
-		u.ben.prints("open sesame", "secrets", "open", "safe")
-		u.checkTicket()
-		u.checkRecordings()
-		u.checkFileBackups()
-		u.checkManager()
-	})
+	return backedUp
+}
+
+func (u *format13Upgrade) keepsWorking() {
+	u.format9Upgrade.keepsWorking()
+	u.ben.prints("open sesame", "secrets", "open", "safe")
+	u.checkTicket()
+	u.checkRecordings()
+	u.checkFileBackups()
+	u.checkManager()
 }
 
 // stepText is a text that no other step writes. The release alone has written that of step 0.

@@ -4,6 +4,7 @@
 
 format9=ee2e3e5764a4935d68de8ee16210d35e39221451
 format13=f34fbf473a598436490048cbe43ed943f0d58eb6
+format18=069cf475f8f541c0f11af88a12eae96f9f9e9d3c
 newest=$(bin/warren version --format)
 cp "$(ls dist/*_"$(dpkg --print-architecture)".deb)" "$work/root/opt/new.deb"
 
@@ -48,3 +49,4 @@ rolls_back_to() {
 
 rolls_back_to 9 "$format9"
 rolls_back_to 13 "$format13"
+rolls_back_to 18 "$format18"

@@ -1,0 +1,79 @@
+//go:build linux
+
+package system
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/internal/fakefeed"
+	"warren/internal/waittest"
+)
+
+// format18 is the release with service accounts, proposed jobs, vulnerabilities and searches that alert.
+const format18 = "069cf475f8f541c0f11af88a12eae96f9f9e9d3c"
+
+// format18Upgrade is a mesh that a release has made, and filled with what format 18 can hold.
+type format18Upgrade struct {
+	*format13Upgrade
+	// bot reads the machines of acme, with a token that the release has made.
+	bot serviceAccount
+	// proposal is the bot's job that waits for the next step's approval.
+	proposal request
+}
+
+// A mesh of format 18 is upgraded like one of format 13. It also has a service account, a proposed
+// job, a threshold, a search that alerts, a feed and an accepted vulnerability, which the release
+// has made.
+func TestUpgradeFromFormat18(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	const cve = "CVE-2030-0001"
+	u := &format18Upgrade{format13Upgrade: filledLikeFormat13(t, format18)}
+	u.bot = u.joinServiceAccount(u.hq, "bot", "--on", "customer:acme", "--monitor", "read")
+	u.members = append(u.members, u.bot.daemon)
+	u.policy = u.hq.must("policy", "show")
+	u.proposal = u.bot.propose("acme-gw", "echo", stepText(0))
+
+	u.anna.must("alerts", "thresholds", "set", "DiskFull", "98", "--on", "acme-gw")
+	u.anna.must("searches", "save", "unmatched", "tag:unmatched", "--alert", "info")
+	u.anna.must("patches", "feeds", "import", u.file("debian.zip", string(fakefeed.Zip(time.Now(), fakefeed.Debian12(cve, "glibc", "99")))))
+	u.anna.must("patches", "accept", cve, "--on", "bolt-srv", "--until", "9d", "--reason", "it is isolated")
+
+	backedUp := u.backedUpLists()
+	backedUp["alerts thresholds"] = []string{"acme-gw", "98"}
+	backedUp["searches"] = []string{"tag:unmatched", `"info"`}
+	backedUp["technicians"] = append(backedUp["technicians"], `"service_account":true`)
+	backedUp["audit --limit 0"] = append(backedUp["audit --limit 0"], "acceptance "+strings.ToLower(cve))
+	u.upgradeInTurn(backedUp, func() {
+		u.keepsWorking()
+		u.checkServiceAccount()
+		u.anna.prints("debian", "patches", "feeds", "--json")
+	})
+}
+
+// checkServiceAccount reads through the API, runs the job that the step before has proposed, and
+// proposes another. The account's machine is upgraded between an old and a new controller.
+func (u *format18Upgrade) checkServiceAccount() {
+	u.t.Helper()
+	if u.runs(u.hq2) && !u.runs(u.bot.daemon) {
+		u.to(u.bot.daemon)
+	}
+
+	var answer string
+	until(u.t, timeout, "the API answers", func() bool {
+		var status int
+		status, answer = u.bot.post(fleetv1connect.SearchServiceSearchProcedure, "{}")
+		return status == http.StatusOK && strings.Contains(answer, "acme-gw")
+	})
+	if strings.Contains(answer, "bolt") {
+		u.t.Errorf("the API shows a device of another customer: %s", answer)
+	}
+
+	job := read[request](u.anna, u.proposal.approval()...).Job
+	u.anna.prints(stepText(u.step-1), "job", "logs", job)
+	u.proposal = u.bot.propose("acme-gw", "echo", stepText(u.step))
+}
