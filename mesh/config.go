@@ -104,10 +104,17 @@ type Network struct {
 	// ID is the text of the virtual prefix, or ExitNetwork.
 	ID string
 	// Prefixes are a LAN's virtual prefix and, unless another site uses it too, its real prefix.
-	// For an exit they are all public addresses that belong to no site.
+	// A private machine may have only single addresses of the virtual prefix. For an exit they are
+	// all public addresses that belong to no site.
 	Prefixes []netip.Prefix
 	// Gateways are the peers that lead to the network, in order of preference.
 	Gateways []identity.NodeID
+}
+
+// IsVirtual reports whether p lies in the network's virtual prefix.
+func (n Network) IsVirtual(p netip.Prefix) bool {
+	virtual, err := netip.ParsePrefix(n.ID)
+	return err == nil && virtual.Contains(p.Addr())
 }
 
 // Relay is a member that carries messages between members that cannot reach each other. It also

@@ -77,13 +77,9 @@ func (st *Sites) routingProblems() []problem.Problem {
 
 // hiddenProblems is silent about a LAN's own prefix: the virtual one still leads there.
 func hiddenProblems(networks []mesh.Network, hidden []netip.Prefix) []problem.Problem {
-	virtual := map[string]bool{}
-	for _, n := range networks {
-		virtual[n.ID] = true
-	}
 	var lost []string
 	for _, p := range hidden {
-		if virtual[p.String()] {
+		if slices.ContainsFunc(networks, func(n mesh.Network) bool { return n.IsVirtual(p) }) {
 			lost = append(lost, p.String())
 		}
 	}

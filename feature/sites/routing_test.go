@@ -17,6 +17,11 @@ func TestOnlyHiddenVirtualPrefixesAreReported(t *testing.T) {
 	if got := hiddenProblems(networks, prefixes); len(got) != 1 || got[0].Args[0] != "198.18.0.0/24" {
 		t.Errorf("both hidden: %v", got)
 	}
+
+	host := []netip.Prefix{netip.MustParsePrefix("198.18.0.9/32")}
+	if got := hiddenProblems([]mesh.Network{{ID: "198.18.0.0/24", Prefixes: host}}, host); len(got) != 1 || got[0].Args[0] != "198.18.0.9/32" {
+		t.Errorf("the one host of a private machine: %v", got)
+	}
 }
 
 func TestFirewallHintIsOneCommandLine(t *testing.T) {

@@ -98,13 +98,12 @@ func newRemoteConfig(cfg Config, port uint16, servers []netip.AddrPort) remoteCo
 			out.exit = n.Prefixes
 			continue
 		}
-		for at, p := range n.Prefixes {
+		for _, p := range n.Prefixes {
 			out.lans = append(out.lans, p)
 			// If any underlay address lies in p, the first one at or after the start of p does.
 			i, _ := slices.BinarySearchFunc(underlay, netip.AddrPortFrom(p.Addr(), 0), netip.AddrPort.Compare)
-			isRealPrefix := at > 0 // the virtual prefix comes first
 			containsUnderlay := i < len(underlay) && p.Contains(underlay[i].Addr())
-			if isRealPrefix || containsUnderlay {
+			if !n.IsVirtual(p) || containsUnderlay {
 				out.mayHoldUnderlay[p] = true
 			}
 		}

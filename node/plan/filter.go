@@ -42,17 +42,16 @@ func (b *builder) addFilter() {
 
 	// Allow the granted packets to this machine. A LAN host that begins a connection appears under
 	// its virtual address.
-	virtual := func(r trust.Route) []netip.Prefix { return []netip.Prefix{r.Virtual} }
 	for _, g := range b.compiled.Packets(b.self.ID) {
 		allow(devicePrefixes(g.From), ownPrefixes, g.IP)
-		if from := b.resourcePrefixes(g.From, virtual); from != nil {
+		if from := b.resourcePrefixes(g.From, virtualPrefix); from != nil {
 			allow(from, ownPrefixes, withoutMeshPorts(g.IP))
 		}
 	}
 
 	// On a gateway, allow the granted packets to the resources and clients behind it.
 	for _, g := range b.compiled.Forwarded(b.self.ID) {
-		allow(slices.Concat(devicePrefixes(g.From), b.resourcePrefixes(g.From, virtual)),
+		allow(slices.Concat(devicePrefixes(g.From), b.resourcePrefixes(g.From, virtualPrefix)),
 			slices.Concat(devicePrefixes(g.To), b.resourcePrefixes(g.To, b.lans.Routed)), g.IP)
 	}
 
@@ -60,6 +59,8 @@ func (b *builder) addFilter() {
 	allow(ownPrefixes, hostPrefixes(b.plan.Mesh.Clients), []policy.Ports{{Protocol: policy.ICMP}})
 	b.plan.Mesh.Filter = rules
 }
+
+func virtualPrefix(r trust.Route) []netip.Prefix { return []netip.Prefix{r.Virtual} }
 
 func devicePrefixes(p policy.Parties) []netip.Prefix {
 	out := make([]netip.Prefix, 0, 2*len(p.Devices))

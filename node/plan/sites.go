@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"net/netip"
 	"slices"
 	"sort"
 
@@ -83,10 +84,24 @@ func (b *builder) addRemoteNetworks() {
 		done[r.Route] = true
 		if gateways := b.peersAmong(r.Gateways); len(gateways) > 0 {
 			b.plan.Mesh.Networks = append(b.plan.Mesh.Networks, mesh.Network{
-				ID: r.Route.Virtual.String(), Prefixes: b.lans.Routed(*r.Route), Gateways: gateways,
+				ID: r.Route.Virtual.String(), Prefixes: b.routedPrefixes(r.Route, remote), Gateways: gateways,
 			})
 		}
 	}
+}
+
+// routedPrefixes returns what this machine sends to a route's gateways. A private machine sends
+// only to the virtual addresses of what is granted, because its owner's own networks may use the
+// LAN's real addresses, and that traffic must not reach the gateway.
+func (b *builder) routedPrefixes(route *trust.Route, granted policy.Parties) []netip.Prefix {
+	if b.self.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD {
+		return b.lans.Routed(*route)
+	}
+
+	inRoute := slices.DeleteFunc(slices.Clone(granted.Resources), func(r *policy.Resource) bool { return r.Route != route })
+	prefixes := b.resourcePrefixes(policy.Parties{Resources: inRoute}, virtualPrefix)
+	slices.SortFunc(prefixes, netip.Prefix.Compare)
+	return slices.Compact(prefixes) // hosts may share an address
 }
 
 // addExit routes the internet through the chosen exit gateway. If that exit is gone or not granted,

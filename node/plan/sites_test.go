@@ -184,7 +184,8 @@ func TestPacketsFollowThePolicy(t *testing.T) {
 						t.Fatalf("seed %d: %s to %s, %s: the plan differs from %v\n%s", seed, from.word, to.word, word, a.Reasons, text)
 					}
 				}
-				if taken(filter.TCP) && (to.word != "a-exit" || from.word == from.node) { // a client has no choice of exit
+				privateToRealAddress := from.word == "private" && to.word == "203.0.113.8"
+				if taken(filter.TCP) && !privateToRealAddress && (to.word != "a-exit" || from.word == from.node) { // a client has no choice of exit
 					passed++
 					if !knows(src, dst, to.address) {
 						t.Fatalf("seed %d: %s has no route to %s\n%s", seed, from.word, to.word, text)
@@ -244,6 +245,45 @@ func granted(p *policy.Policy, from, to end) bool {
 		return g.IP != nil && (g.IP[0].Protocol == policy.Any || g.IP[0].Protocol == policy.TCP) &&
 			slices.Contains(from.selectors, g.Src[0].String()) && slices.Contains(to.selectors, g.Dst[0].String())
 	})
+}
+
+func TestAPrivateMachineRoutesOnlyGrantedVirtualAddresses(t *testing.T) {
+	w := build(t, branches+`
+route a 10.10.0.0/24 198.18.3.0/24 tag:office
+host a intranet 10.10.0.5 tag:served
+host a wiki 10.10.0.6 tag:served
+host a www 10.10.0.5 tag:served
+host a files 10.10.0.7`)
+	for dst, want := range map[string]string{
+		"intranet":   "[198.18.3.5/32]",
+		"tag:served": "[198.18.3.5/32 198.18.3.6/32]",
+		"printer":    "[198.18.0.9/32 198.18.1.9/32]",
+		"tag:office": "[198.18.3.0/24]",
+		"a-lan":      "[198.18.0.0/24 198.18.2.0/24 198.18.3.0/24]",
+		"site:a":     "[198.18.0.0/24 198.18.2.0/24 198.18.3.0/24]",
+		"a-exit":     "[]",
+		"*":          "[]",
+	} {
+		view := w.view(nil, day0)
+		var err error
+		if view.Policy, err = policy.Parse(fmt.Appendf(nil, `{"grants": [{"src": ["private", "web"], "dst": [%q], "ip": ["tcp:80"]}]}`, dst)); err != nil {
+			t.Fatal(err)
+		}
+		routed := func(self plan.Self) (all []netip.Prefix) {
+			for _, n := range first(plan.For(view, self)).Mesh.Networks {
+				all = append(all, n.Prefixes...)
+			}
+			slices.SortFunc(all, netip.Prefix.Compare)
+			return all
+		}
+
+		if got := fmt.Sprint(routed(plan.Self{ID: w.ids["private"], Exit: "a-exit"})); got != want {
+			t.Errorf("with a grant on %s the private machine routes %s, want %s", dst, got, want)
+		}
+		if got := routed(plan.Self{ID: w.ids["web"]}); dst == "intranet" && fmt.Sprint(got) != "[10.10.0.0/24 198.18.3.0/24]" {
+			t.Errorf("a managed machine routes %s", got)
+		}
+	}
 }
 
 func TestInternetIsPublicSpaceOnly(t *testing.T) {
