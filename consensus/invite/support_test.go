@@ -2,6 +2,7 @@ package invite_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
@@ -39,11 +40,25 @@ func TestNewerInvites(t *testing.T) {
 		"an unknown level":           plain(withServices, func(m *warrenv1.Invite) { m.Support, m.Services = 4, nil }),
 		"services at a lower level":  plain(withServices, func(m *warrenv1.Invite) { m.Support = warrenv1.Support_SUPPORT_SCREEN }),
 		"a service without a port":   plain(withServices, func(m *warrenv1.Invite) { m.Services = []string{"intranet"} }),
+		"a service with a site":      plain(withServices, func(m *warrenv1.Invite) { m.Services = []string{"printer.paris:80"} }),
 		"a service with escape code": plain(withServices, func(m *warrenv1.Invite) { m.Services = []string{"\x1b[2J:443"} }),
 	} {
 		if _, err := invite.Open(signed(t, m), meshID, book{}); !errors.Is(err, invite.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestAnInviteKeepsTheSitesOfItsServices(t *testing.T) {
+	named := []string{"intranet:443", "printer:80", "printer.paris:80", "printer.lyon-2:80", "printer.paris:631"}
+	inv := opened(t, plain(withServices, func(m *warrenv1.Invite) {
+		for _, text := range named[1:] {
+			s, _ := invite.ParseService(text)
+			s.AddTo(m)
+		}
+	}))
+	if got := inv.ServiceNames(); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(named))) {
+		t.Errorf("got %v, want %v", got, named)
 	}
 }
 

@@ -64,12 +64,12 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if len(endpoints) == 0 {
 		return nil, fault.New(fault.Unavailable, "no controller has published an address yet").Try("again once one is up")
 	}
-	grants, policyChange, err := addServices(m.View.Now(), inv, req.GetServices())
+	services, err := addServices(m.View.Now(), inv, req.GetServices())
 	if err != nil {
 		return nil, err
 	}
 
-	out := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants, ServiceAccount: inv.GetServiceAccount()}
+	out := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: services.grants, ServiceAccount: inv.GetServiceAccount()}
 	link := invite.Link{Mesh: m.visibleLog().Mesh(), Controllers: endpoints}
 	out.OutsideMandate = outsideMandates(inviter, inv) // warns a manager who could not approve the machines
 
@@ -116,7 +116,7 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	}
 
 	// The grants come first, because without the invite they allow nothing.
-	if err := s.grantServices(ctx, policyChange, req.GetDryRun()); err != nil || req.GetDryRun() {
+	if err := s.grantServices(ctx, key, services, req.GetDryRun()); err != nil || req.GetDryRun() {
 		return out, err
 	}
 	if !out.GetAgain() {
@@ -328,7 +328,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *war
 		Id: hex.EncodeToString(inv.ID[:]), Role: inv.Role, Inviter: inv.Inviter, Tags: inv.Tags, Site: inv.Site,
 		Customer: inv.Customer, Ownership: "managed", Uses: uint32(inv.Uses), Used: used,
 		Expires: directory.UnixOrZero(inv.NotAfter), State: "open", Approval: inv.Approval, Admin: inv.Admin,
-		Lasting: inv.Lasting, Support: invite.SupportWord(inv.Support), Services: inv.Services, ServiceAccount: inv.ServiceAccount,
+		Lasting: inv.Lasting, Support: invite.SupportWord(inv.Support), Services: inv.ServiceNames(), ServiceAccount: inv.ServiceAccount,
 	}
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership = "byod"

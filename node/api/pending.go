@@ -137,7 +137,7 @@ func (m *Member) describePending(log *trust.Log, p pendingClaim, technician trus
 		Id: p.claim.Node.String(), Name: p.claim.Name, Role: p.invite.Role, Phrase: p.verificationPhrase(), From: p.from,
 		Facts: maps.Clone(p.claim.Facts), Invite: hexKey(p.invite.ID[:]), Time: p.time.UnixMilli(),
 		Tags: p.invite.Tags, Site: p.invite.Site, Customer: p.invite.Customer, Ownership: "managed",
-		Inviter: p.invite.Inviter, Shown: p.digest, Support: invite.SupportWord(p.invite.Support), Services: p.invite.Services,
+		Inviter: p.invite.Inviter, Shown: p.digest, Support: invite.SupportWord(p.invite.Support), Services: p.invite.ServiceNames(),
 		Unconfirmed: p.unconfirmed, Approvable: true, ServiceAccount: p.invite.ServiceAccount,
 	}
 	if p.invite.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
