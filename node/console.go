@@ -2,18 +2,16 @@ package node
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
-	"time"
 
-	warrenv1 "warren/api/warren/v1"
 	"warren/node/api"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/passphrase"
 	"warren/node/platform"
+	"warren/node/statedir"
 )
 
 // Console serves the local API to a browser on this machine.
@@ -100,31 +98,34 @@ func (d *daemon) awaitMesh(ctx context.Context) error {
 
 // createMesh creates a mesh with this machine as its first member. Its last step, loadIdentity,
 // closes d.inMesh and so releases awaitMesh.
-func (d *daemon) createMesh(uid int, mesh, name string) (*warrenv1.FoundResponse, error) {
+func (d *daemon) createMesh(params enrol.Founding) (statedir.Member, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.member.Mesh != "" {
-		return nil, fault.New(fault.Conflict, "this machine is already in mesh %q", d.member.MeshName)
+		return statedir.Member{}, fault.New(fault.Conflict, "this machine is already in mesh %q", d.member.MeshName)
 	}
 	if err := enrol.MayBeFirstController(); err != nil {
-		return nil, err
+		return statedir.Member{}, err
 	}
 
-	member, err := enrol.Found(d.files, enrol.Founding{Mesh: mesh, Node: name, UID: uid, Now: time.Now()})
+	member, err := enrol.Found(d.files, params)
 	if err != nil {
-		return nil, err
+		return member, err
 	}
-	recovery, err := os.ReadFile(d.cfg.Dir.Recovery())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fault.New(fault.Internal, "read the recovery key: %w", err).Try("%s", d.cfg.Dir.Recovery())
-	}
+	d.unlockNewKey(params.Passphrase)
 
 	d.member = member
-	if err := d.loadIdentity(); err != nil {
-		return nil, err
+	return member, d.loadIdentity()
+}
+
+// unlockNewKey spares the admin from typing the passphrase that they have just chosen again. If it
+// fails, the page asks for the passphrase.
+func (d *daemon) unlockNewKey(phrase string) {
+	stored, err := d.files.Technician()
+	if err != nil || stored.Sealed == nil {
+		return
 	}
-	return &warrenv1.FoundResponse{
-		Mesh: member.MeshName, MeshId: member.Mesh, Node: member.Name,
-		Recovery: string(recovery), RecoveryFile: d.cfg.Dir.Recovery(),
-	}, nil
+	if seed, err := passphrase.Open(stored.Sealed, phrase); err == nil {
+		d.unlocked.Hold(seed, passphrase.WorkingDay)
+	}
 }

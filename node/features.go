@@ -22,7 +22,6 @@ import (
 	"warren/node/documents"
 	"warren/node/host"
 	"warren/node/introduction"
-	"warren/node/passphrase"
 	"warren/node/peertls"
 	"warren/node/presence"
 	"warren/node/records"
@@ -36,7 +35,7 @@ func (m *member) openFeatures() {
 	self := m.key.ID()
 	membership := m.membership()
 	// callerKeys decides which local user may sign with the key of this machine's technician.
-	callerKeys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
+	callerKeys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: &m.unlocked}
 	links := m.links
 
 	// Track which peers are online. Gossip is opened later, so m.gossip is read at each call.

@@ -22,6 +22,7 @@ import (
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/passphrase"
 	"warren/node/peertls"
 	"warren/node/platform"
 	"warren/node/problem"
@@ -82,6 +83,8 @@ type daemon struct {
 
 	console Console       // nil without Config.Console
 	inMesh  chan struct{} // closed when the machine is in a mesh
+
+	unlocked passphrase.Unlocked // the technician's key, while it is unlocked
 
 	mu     sync.Mutex
 	member statedir.Member // the stored membership; its Mesh is "" outside a mesh

@@ -135,16 +135,7 @@ func (a *app) passphrase(file string, twice bool) (string, error) {
 	if !a.interactive() {
 		return "", fault.New(fault.Invalid, "this needs a passphrase, and there is no terminal to ask on").Try("--passphrase-file FILE")
 	}
-	ask := func(what string) (string, error) {
-		fmt.Fprint(a.err, what)
-		text, err := a.unseen()
-		fmt.Fprintln(a.err)
-		if err != nil {
-			return "", fault.New(fault.Invalid, "read the passphrase: %w", err)
-		}
-		return string(text), nil
-	}
-	text, err := ask("Passphrase: ")
+	text, err := a.askPassphrase("Passphrase: ")
 	if err != nil {
 		return "", err
 	}
@@ -152,7 +143,7 @@ func (a *app) passphrase(file string, twice bool) (string, error) {
 		return "", fault.New(fault.Invalid, "an empty passphrase protects nothing").Try("a few words")
 	}
 	if twice {
-		again, err := ask("Repeat the passphrase: ")
+		again, err := a.askPassphrase("Repeat the passphrase: ")
 		if err != nil {
 			return "", err
 		}

@@ -17,21 +17,36 @@ import (
 	"warren/node/statedir"
 )
 
+type initJSON struct {
+	Mesh   string `json:"mesh"`
+	MeshID string `json:"mesh_id"`
+	Node   string `json:"node"`
+	// Recovery is the file that has the recovery key.
+	Recovery   string `json:"recovery"`
+	Technician string `json:"technician"`
+}
+
 func newInit(a *app) *cobra.Command {
-	var mesh, name, span string
+	var params enrol.Founding
+	var span string
 	cmd := &cobra.Command{
 		Use:   "init --name MESH",
 		Short: "Create a mesh on this machine",
 		Long: `Create a mesh. This machine becomes its first controller, and you its first
-technician, "owner", with the admin role.
+technician, with the admin role.
 
-The recovery key is written to recovery.txt in the state folder. Move it off
-this machine: whoever has it controls the mesh.
+On a terminal it asks for your name, offers a passphrase for your key, and saves
+the mesh's recovery key to a file of your choice. It deletes its own copy of the
+recovery key once you confirm that you have saved it.
+
+Without a terminal, or with --yes, it asks nothing. You are then "owner", and the
+recovery key is written to recovery.txt in the state folder. Move it off this
+machine: whoever has it controls the mesh.
 
 Next: start the node with warren up, then add machines with warren invite.`,
-		Example: "  warren init --name home\n  warren init --name acme --node hq-1",
+		Example: "  warren init --name home\n  warren init --name acme --node hq-1 --person anna",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && mesh == "" {
+			if len(args) == 1 && params.Mesh == "" {
 				return fault.New(fault.Invalid, "unexpected argument %q", args[0]).Try("warren init --name %s", quoted(args[0]))
 			}
 			return noArgs(cmd, args)
@@ -41,55 +56,95 @@ Next: start the node with warren up, then add machines with warren invite.`,
 			if err != nil {
 				return err
 			}
-			m, err := a.found(d, mesh, cmp.Or(name, hostName()), span)
+			created, err := a.found(d, params, span)
 			if err != nil {
 				return err
 			}
 			if a.json {
-				return a.printJSON(map[string]string{
-					"mesh": m.MeshName, "mesh_id": m.Mesh, "node": m.Name, "technician": enrol.Owner, "recovery": d.Recovery(),
-				})
+				return a.printJSON(created)
 			}
 			a.say("You are the only admin. Add a second one in case you lose your key: %s invite --role technician --admin", a.self())
 			a.say("Next: %s up", a.self())
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&mesh, "name", "", "name of the mesh: letters, digits and dashes")
-	cmd.Flags().StringVar(&name, "node", "", "name of this machine in the mesh (default: its host name)")
+	cmd.Flags().StringVar(&params.Mesh, "name", "", "name of the mesh: letters, digits and dashes")
+	cmd.Flags().StringVar(&params.Node, "node", "", "name of this machine in the mesh (default: its host name)")
+	cmd.Flags().StringVar(&params.Person, "person", "", `your own name in the mesh (default: ask, or "owner" where nobody is asked)`)
 	cmd.Flags().StringVar(&span, "range", "", "IPv4 range of the mesh (default: one that this machine does not use)")
 	return cmd
 }
 
 // found creates a mesh in a state folder. span is its IPv4 range, or empty.
-func (a *app) found(d platform.Dir, mesh, node, span string) (m statedir.Member, err error) {
+func (a *app) found(d platform.Dir, f enrol.Founding, span string) (out initJSON, err error) {
 	if err := cmp.Or(platform.MayBe("controller"), enrol.MayBeFirstController()); err != nil {
-		return m, err
+		return out, err
 	}
-	if mesh == "" {
-		return m, fault.New(fault.Invalid, "the mesh needs a name").Try("warren init --name MESH")
+	if f.Mesh == "" {
+		return out, fault.New(fault.Invalid, "the mesh needs a name").Try("warren init --name MESH")
 	}
-	f := enrol.Founding{Mesh: mesh, Node: node, UID: platform.CallerUID(), Now: time.Now()}
+	f.Node = cmp.Or(f.Node, hostName())
+	f.UID = platform.CallerUID()
 	if span != "" {
 		if f.Range, err = netip.ParsePrefix(span); err != nil {
-			return m, fault.New(fault.Invalid, "--range %q is not a network", span).Try("--range 10.77.0.0/16")
+			return out, fault.New(fault.Invalid, "--range %q is not a network", span).Try("--range 10.77.0.0/16")
 		}
 		if err := enrol.CheckRange(f.Range); err != nil {
-			return m, err
+			return out, err
 		}
 	}
 
 	release, err := lockNew(d)
 	if err != nil {
-		return m, err
+		return out, err
 	}
 	defer release()
-	if m, err = enrol.Found(statedir.At(d), f); err != nil || a.json {
-		return m, err
+	files := statedir.At(d)
+	if err := f.Check(files); err != nil {
+		return out, err
 	}
-	a.say("Created mesh %s. This machine is its controller %s, and you are the technician %s.", m.MeshName, m.Name, enrol.Owner)
-	a.say("Recovery key: %s. Move it off this machine: whoever has it controls the mesh.", d.Recovery())
-	return m, nil
+	if a.asksQuestions() {
+		if err := a.askFounder(&f); err != nil {
+			return out, err
+		}
+	}
+
+	f.Now = time.Now()
+	m, err := enrol.Found(files, f)
+	if err != nil {
+		return out, err
+	}
+	out = initJSON{Mesh: m.MeshName, MeshID: m.Mesh, Node: m.Name, Technician: f.Admin(), Recovery: d.Recovery()}
+	if a.json && !a.asksQuestions() {
+		return out, nil
+	}
+
+	a.say("Created mesh %s. This machine is its controller %s, and you are the technician %s.", m.MeshName, m.Name, f.Admin())
+	if a.asksQuestions() {
+		out.Recovery = a.handOverRecoveryKey(files, m.MeshName)
+	}
+	if out.Recovery == d.Recovery() {
+		a.say("Recovery key: %s. Move it off this machine: whoever has it controls the mesh.", d.Recovery())
+	}
+	return out, nil
+}
+
+// askFounder asks for the first admin's name, unless it was given, and offers a passphrase.
+func (a *app) askFounder(f *enrol.Founding) (err error) {
+	for f.Person == "" {
+		name, err := a.ask("Your own name in mesh "+f.Mesh+"?", cmp.Or(personName(), enrol.Owner))
+		if err != nil {
+			return err
+		}
+		if name = strings.ToLower(name); enrol.CheckPerson(name) == nil {
+			f.Person = name
+		} else {
+			a.say("A name has only letters from a to z, digits and dashes, such as anna or anna-b.")
+		}
+	}
+
+	f.Passphrase, err = a.offerPassphrase()
+	return err
 }
 
 // newDir is dir for a machine that is to be in a mesh from now on. A shell that
@@ -135,3 +190,6 @@ func label(s string) string {
 	}, s), "-")
 	return strings.Trim(s[:min(len(s), 63)], "-")
 }
+
+// asksQuestions reports whether a person is at a terminal, and has not answered with --yes.
+func (a *app) asksQuestions() bool { return a.interactive() && !a.yes }

@@ -39,6 +39,8 @@ type joinOptions struct {
 	installing bool
 	// via is the proxy in use; join sets it.
 	via *webproxy.Proxy
+	// passphrase is the one that a joining technician has chosen; apply sets it.
+	passphrase string
 }
 
 func newJoin(a *app) *cobra.Command {
@@ -48,7 +50,8 @@ func newJoin(a *app) *cobra.Command {
 		Short: "Join a mesh with an invite link",
 		Long: `Join a mesh with an invite link. The command shows the mesh, who invited you and
 what others will see of this machine, and asks you to confirm. Then it shows six
-words and waits until an admin has compared and approved them.
+words and waits until an admin has compared and approved them. If you join as a
+technician on a terminal, it also offers a passphrase for your key.
 
 With --unattended it neither asks nor waits, and if no controller answers it
 keeps the link. The node then joins by itself as soon as it can.
@@ -119,7 +122,7 @@ func (a *app) join(ctx context.Context, h statedir.Files, text string, o joinOpt
 			a.say("This machine has already used the link and is waiting for approval.")
 		}
 	case err == nil || errors.Is(err, fs.ErrNotExist):
-		m, err = a.apply(ctx, h, text, o)
+		m, err = a.apply(ctx, h, text, &o)
 		mayRetryLater := err != nil && o.unattended && fault.KindOf(err) == fault.Unavailable
 		if mayRetryLater && ctx.Err() == nil {
 			why := fault.Of(err)
@@ -206,7 +209,7 @@ func linkArgs(cmd *cobra.Command, args []string) error {
 }
 
 // apply shows what the link leads to, asks, and hands the claim in.
-func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOptions) (statedir.Member, error) {
+func (a *app) apply(ctx context.Context, h statedir.Files, text string, o *joinOptions) (statedir.Member, error) {
 	name := o.name
 	person := o.person
 	sharing := !o.noSharing
@@ -280,7 +283,7 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 			a.say("Support    %s", supportMeans(level))
 		}
 		if len(inv.Services) > 0 {
-			a.say("Services   %s", strings.Join(inv.Services, ", "))
+			a.say("Services   %s", strings.Join(inv.ServiceNames(), ", "))
 		}
 		a.say("Others see name, system, version, addresses; never files or other programs")
 		app.Sharing = &sharing
@@ -299,6 +302,12 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 		if err := a.confirm("Join?"); err != nil {
 			return statedir.Member{}, err
 		}
+	}
+	if isPerson := inv.Role == "technician" && !inv.ServiceAccount; isPerson && a.asksQuestions() {
+		if o.passphrase, err = a.offerPassphrase(); err != nil {
+			return statedir.Member{}, err
+		}
+		app.Passphrase = o.passphrase
 	}
 	m, err := app.Claim(ctx, name, said, platform.CallerUID(), time.Now())
 	switch {
@@ -344,6 +353,9 @@ func (a *app) wait(ctx context.Context, h statedir.Files, m statedir.Member, o j
 		out.Name = m.Name
 		out.Role = m.Role
 		out.State = "joined"
+		if o.passphrase != "" {
+			_ = enrol.AddRecoveryCopy(h, m, o.passphrase) // else the first unlock does it
+		}
 	}
 	if o.installing {
 		return nil

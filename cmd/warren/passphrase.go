@@ -11,6 +11,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/passphrase"
 )
 
 func newUnlock(a *app) *cobra.Command {
@@ -155,6 +156,38 @@ func (a *app) keyPassphrase(file, flag, intro string, twice bool) (string, error
 		fmt.Fprintln(a.err, intro)
 	}
 	return a.passphrase(file, twice)
+}
+
+// askPassphrase reads one line from the terminal without showing it.
+func (a *app) askPassphrase(prompt string) (string, error) {
+	fmt.Fprint(a.err, prompt)
+	text, err := a.unseen()
+	fmt.Fprintln(a.err)
+	if err != nil {
+		return "", fault.New(fault.Invalid, "read the passphrase: %w", err)
+	}
+	return string(text), nil
+}
+
+// offerPassphrase asks for the passphrase of a new key, and returns "" if the person wants none.
+func (a *app) offerPassphrase() (string, error) {
+	a.say("A passphrase protects your key if somebody copies it. You type it once a working day.")
+	for {
+		text, err := a.askPassphrase("Passphrase (Enter for none): ")
+		if err != nil || text == "" {
+			return "", err
+		}
+		if err := passphrase.Check(text); err != nil {
+			a.say("That is too short: %s.", fault.Of(err).Error())
+			continue
+		}
+
+		again, err := a.askPassphrase("Repeat the passphrase: ")
+		if err != nil || again == text {
+			return again, err
+		}
+		a.say("The two passphrases differ.")
+	}
 }
 
 // unlock gives somebody at a terminal three attempts.

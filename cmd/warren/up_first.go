@@ -1,13 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 
 	"github.com/spf13/pflag"
 
+	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/statedir"
@@ -40,6 +40,6 @@ func (f *firstStart) enter(ctx context.Context, a *app, d platform.Dir) error {
 	if f.link != "" {
 		return a.join(ctx, files, f.link, joinOptions{name: f.name, unattended: true, installing: true})
 	}
-	_, err := a.found(d, f.mesh, cmp.Or(f.name, hostName()), "")
+	_, err := a.found(d, enrol.Founding{Mesh: f.mesh, Node: f.name}, "")
 	return err
 }

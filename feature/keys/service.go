@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"slices"
 	"time"
-	"unicode/utf8"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
@@ -18,13 +18,8 @@ import (
 	"warren/node/statedir"
 )
 
-const (
-	// workingDay is how long a key stays unlocked unless its owner says otherwise, and
-	// maxUnlocked the most that they can say.
-	workingDay, maxUnlocked = 10 * time.Hour, 7 * 24 * time.Hour
-	// minPassphrase counts characters.
-	minPassphrase = 8
-)
+// maxUnlocked is the longest time for which a key can be unlocked.
+const maxUnlocked = 7 * 24 * time.Hour
 
 type service struct{ keys *keys }
 
@@ -66,12 +61,16 @@ func (s service) Unlock(ctx context.Context, req *warrenv1.KeyRequest) (*warrenv
 	if err != nil {
 		return nil, err
 	}
-	length := cmp.Or(time.Duration(req.GetSeconds())*time.Second, workingDay)
+	length := cmp.Or(time.Duration(req.GetSeconds())*time.Second, passphrase.WorkingDay)
 	if caller.PasskeyOf(ctx).Name != "" { // a phone's sign-in lasts no longer
 		length = min(length, time.Hour)
 	}
 	k.caller.Unlocked.Hold(seed, length)
 	k.tellLater()
+
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	_ = passphrase.AddRecoveryCopy(k.caller.Files, k.caller.View.Now().Log, seed) // a full disk must not keep the key locked; the next unlock tries again
 	return k.state(ctx)
 }
 
@@ -130,8 +129,9 @@ func (k *keys) set(ctx context.Context, req *warrenv1.KeyRequest) error {
 		return fault.New(fault.Denied, "%s is a service account, and nobody would be there to unlock its key", t.Name).Try("protect the state folder instead")
 	case next == "" && kept.Sealed == nil:
 		return noPassphrase(t.Name)
-	case next != "" && utf8.RuneCountInString(next) < minPassphrase:
-		return fault.New(fault.Invalid, "a passphrase needs at least %d characters", minPassphrase).Try("a few words")
+	}
+	if err := passphrase.Check(req.GetNext()); err != nil {
+		return err
 	}
 	seed, err := k.open(ctx, kept, req)
 	if err != nil {
@@ -149,14 +149,15 @@ func (k *keys) set(ctx context.Context, req *warrenv1.KeyRequest) error {
 	if err != nil {
 		return err
 	}
-	k.caller.Unlocked.Hold(seed, workingDay)
+	k.caller.Unlocked.Hold(seed, passphrase.WorkingDay)
 	return k.caller.Files.ReplaceTechnician(statedir.Technician{Sealed: sealed, UID: kept.UID})
 }
 
 // List implements KeyService.
 func (s service) List(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.ProtectedKeys, error) {
 	k := s.keys
-	if _, err := k.caller.WhoAdmin(ctx); err != nil {
+	self, err := k.caller.WhoAdmin(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if len(k.caller.View.ControllersBefore(command.CustomersSince)) > 0 {
@@ -169,6 +170,11 @@ func (s service) List(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.Pr
 		if v.GetAuthor() == t.Name && !v.GetAuthorRevoked() && bytes.Equal(v.GetBody(), t.Key) {
 			out.Technicians = append(out.Technicians, t.Name)
 		}
+	}
+
+	// A key that has had its passphrase from the start signs its document when it is first unlocked.
+	if kept, _ := k.caller.Files.Technician(); kept.Sealed != nil && !slices.Contains(out.GetTechnicians(), self.Name) {
+		out.Technicians = append(out.Technicians, self.Name)
 	}
 	return out, err
 }

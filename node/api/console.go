@@ -56,6 +56,7 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 	if s.local.Founding() {
 		out.Suggested = s.local.Suggested // the default name for this machine
 	}
+	out.RecoveryUnsaved = s.local.isFounder(ctx) && fileExists(s.local.Files.Dir().Recovery())
 
 	m := s.local.Joined.Load()
 	if m == nil { // not running as a member yet
@@ -178,19 +179,4 @@ func (l *Local) Beginning() (procedures []string, h http.Handler) {
 	mux.Handle(path, handler)
 	mux.Handle(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts))
 	return append(browserProcedures(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
-}
-
-type foundService struct{ local *Local }
-
-// Found creates a mesh. It implements FoundService.
-func (s foundService) Found(ctx context.Context, req *warrenv1.FoundRequest) (*warrenv1.FoundResponse, error) {
-	if !s.local.Founding() {
-		return nil, fault.New(fault.NotFound, "this machine is already in a mesh")
-	}
-
-	name := req.GetNode()
-	if name == "" {
-		name = s.local.Suggested
-	}
-	return s.local.Found(caller.UID(ctx), req.GetMesh(), name)
 }

@@ -9,6 +9,7 @@ import (
 	"warren/consensus/invite"
 	"warren/internal/webproxy"
 	"warren/node/directory"
+	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/platform"
@@ -44,11 +45,14 @@ type Local struct {
 	// Console is the web console, or nil if the node has none.
 	Console Console
 	// Found creates a mesh while this machine is in none.
-	Found func(uid int, mesh, node string) (*warrenv1.FoundResponse, error)
+	Found func(enrol.Founding) (statedir.Member, error)
 	// Suggested is this machine's default name in a mesh that it creates.
 	Suggested string
 	// Stop stops the node. With leave, the machine also leaves the mesh.
 	Stop func(leave bool)
+
+	// founder is the local user who has called Found and has yet to save the recovery key, or nil.
+	founder atomic.Pointer[int]
 }
 
 // joinedMember returns the running member, or an error that says why there is none. The errors

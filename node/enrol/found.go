@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
@@ -15,12 +16,13 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/passphrase"
 	"warren/node/platform"
 	"warren/node/statedir"
 	"warren/node/view"
 )
 
-// Owner is the name of a mesh's first technician.
+// Owner is the name of a mesh's first technician, unless they give their own.
 const Owner = "owner"
 
 // Founding holds the parameters of a new mesh.
@@ -28,10 +30,28 @@ type Founding struct {
 	Mesh string // the mesh's name
 	Node string // this machine's name in the mesh
 	UID  int    // local user who may use the owner's key
+	// Person is the name of the first technician, the owner. The default is Owner.
+	Person string
+	// Passphrase encrypts the owner's key, unless it is empty.
+	Passphrase string
 	// Range is the range of overlay IPv4 addresses. The zero value picks a range that overlaps no
 	// route of this machine.
 	Range netip.Prefix
 	Now   time.Time
+}
+
+// Admin returns the name of the first technician.
+func (f Founding) Admin() string { return cmp.Or(f.Person, Owner) }
+
+// Check returns the error with which Found would refuse the parameters or the state directory.
+func (f Founding) Check(files statedir.Files) error {
+	return cmp.Or(
+		Unclaimed(files),
+		checkName("mesh name", f.Mesh, "--name NAME"),
+		checkName("node name", f.Node, "--node NAME"),
+		CheckPerson(f.Admin()),
+		passphrase.Check(f.Passphrase),
+	)
 }
 
 // Found founds a new mesh, with this machine as its only member and controller. It fills the state
@@ -41,13 +61,7 @@ func Found(files statedir.Files, params Founding) (statedir.Member, error) {
 	if err := files.Dir().Create(); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := Unclaimed(files); err != nil {
-		return statedir.Member{}, err
-	}
-	if err := checkName("mesh name", params.Mesh, "--name NAME"); err != nil {
-		return statedir.Member{}, err
-	}
-	if err := checkName("node name", params.Node, "--node NAME"); err != nil {
+	if err := params.Check(files); err != nil {
 		return statedir.Member{}, err
 	}
 
@@ -82,7 +96,11 @@ func Found(files statedir.Files, params Founding) (statedir.Member, error) {
 		return statedir.Member{}, err
 	}
 
-	if err := files.SaveTechnician(statedir.Technician{Seed: owner.Seed(), UID: params.UID}); err != nil {
+	stored, err := protectKey(owner, params.UID, params.Passphrase, recovery)
+	if err != nil {
+		return statedir.Member{}, err
+	}
+	if err := files.SaveTechnician(stored); err != nil {
 		return statedir.Member{}, err
 	}
 	if err := platform.WriteSecret(files.Dir().Recovery(), statedir.RecoveryText(params.Mesh, log.Mesh().String(), recoveryKey)); err != nil {
@@ -102,6 +120,18 @@ func Found(files statedir.Files, params Founding) (statedir.Member, error) {
 	m := statedir.Member{Mesh: log.Mesh().String(), MeshName: params.Mesh, Name: params.Node, Role: "controller", Founder: true}
 	return m, files.SaveMember(m)
 }
+
+// protectKey returns a technician's key as it is stored: encrypted, unless phrase is empty.
+func protectKey(key ed25519.PrivateKey, uid int, phrase string, recovery ed25519.PublicKey) (statedir.Technician, error) {
+	if phrase == "" {
+		return statedir.Technician{Seed: key.Seed(), UID: uid}, nil
+	}
+	sealed, err := passphrase.Seal(key.Seed(), phrase, recovery)
+	return statedir.Technician{Sealed: sealed, UID: uid}, err
+}
+
+// CheckPerson refuses a name that no technician can have.
+func CheckPerson(name string) error { return checkName("person's name", name, "--person NAME") }
 
 func checkName(what, name, hint string) error {
 	if identity.ValidName(name) {
@@ -138,7 +168,7 @@ func signFirstEntries(params Founding, node identity.NodeKey, owner ed25519.Priv
 	genesis, err := trust.SignEntry(trust.Genesis(params.Now, &warrenv1.Genesis{
 		Name: params.Mesh,
 		Founder: &warrenv1.TechnicianRecord{
-			Name: Owner, Key: ownerKey, Admin: true, Node: id[:], NotBefore: params.Now.Unix(),
+			Name: params.Admin(), Key: ownerKey, Admin: true, Node: id[:], NotBefore: params.Now.Unix(),
 		},
 		RecoveryKey: recovery,
 		Thresholds:  &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1}, // admins' signatures needed
@@ -158,7 +188,7 @@ func signFirstEntries(params Founding, node identity.NodeKey, owner ed25519.Priv
 		return nil, nil, err
 	}
 
-	policyText := policy.Default(Owner)
+	policyText := policy.Default(params.Admin())
 	hash := sha256.Sum256(policyText)
 	for _, body := range []any{
 		&warrenv1.DeviceRecord{

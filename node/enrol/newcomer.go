@@ -49,6 +49,8 @@ type Application struct {
 	// Sharing says whether a private machine's owner lets it report its inventory. It is nil if
 	// they were not asked.
 	Sharing *bool
+	// Passphrase encrypts the key of a joining technician, unless it is empty.
+	Passphrase string
 
 	files        statedir.Files
 	via          *webproxy.Proxy
@@ -223,7 +225,7 @@ func (a *Application) Close() {
 // AsPerson puts the name of a joining technician into the facts for Claim.
 func AsPerson(facts map[string]string, name string) error {
 	facts[invite.FactPerson] = name
-	return checkName("person's name", name, "--person NAME")
+	return CheckPerson(name)
 }
 
 // Claim uses the invite to ask for admission under name. If name is reserved for a machine that
@@ -323,6 +325,16 @@ func (a *Application) submitClaim(ctx context.Context, name string, facts map[st
 	}
 	if _, err := a.server.Claim(ctx, &warrenv1.ClaimRequest{Claim: statement}); err != nil {
 		return statedir.Member{}, err
+	}
+	// The key is encrypted only now, because a claim that has failed is signed again.
+	if technicianKey != nil && a.Passphrase != "" {
+		stored, err := protectKey(technicianKey, uid, a.Passphrase, nil)
+		if err == nil {
+			err = a.files.ReplaceTechnician(stored)
+		}
+		if err != nil {
+			return statedir.Member{}, err
+		}
 	}
 
 	// Keep the claim and the invite, to check later that the admission matches them.

@@ -5,11 +5,13 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"io"
+	"unicode/utf8"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
 
+	"warren/consensus/trust"
 	"warren/node/fault"
 	"warren/node/problem"
 	"warren/node/statedir"
@@ -17,6 +19,17 @@ import (
 
 // maxWorkFactor bounds the scrypt work factor that a key file may demand: 2^20 takes a gigabyte.
 const maxWorkFactor = 20
+
+// minLength counts characters.
+const minLength = 8
+
+// Check refuses a new passphrase that is too short. The empty one stands for none, and passes.
+func Check(passphrase string) error {
+	if passphrase != "" && utf8.RuneCountInString(passphrase) < minLength {
+		return fault.New(fault.Invalid, "a passphrase needs at least %d characters", minLength).Try("a few words")
+	}
+	return nil
+}
 
 // Seal encrypts the seed of a technician's key with a passphrase. Unless recovery is nil, it
 // encrypts a second copy for the mesh's recovery key.
@@ -32,16 +45,38 @@ func Seal(seed []byte, passphrase string, recovery ed25519.PublicKey) (*statedir
 		return out, err
 	}
 
+	out.Recovery, err = encryptForRecovery(seed, recovery)
+	return out, err
+}
+
+// AddRecoveryCopy gives the stored key of an admin its copy for the recovery key, if it has a
+// passphrase and lacks that copy. Somebody who sets a passphrase while they join cannot know the
+// recovery key's public half yet.
+func AddRecoveryCopy(files statedir.Files, log *trust.Log, seed []byte) error {
+	stored, err := files.Technician()
+	if err != nil || stored.Sealed == nil || stored.Sealed.Recovery != nil {
+		return err
+	}
+	if t, _ := log.Technician(stored.Public()); !t.Admin {
+		return nil
+	}
+
+	if stored.Sealed.Recovery, err = encryptForRecovery(seed, log.RecoveryKey()); err != nil {
+		return err
+	}
+	return files.ReplaceTechnician(stored)
+}
+
+func encryptForRecovery(seed []byte, recovery ed25519.PublicKey) ([]byte, error) {
 	public, err := ssh.NewPublicKey(recovery)
 	if err != nil {
 		return nil, err
 	}
-	recoveryRecipient, err := agessh.NewEd25519Recipient(public)
+	recipient, err := agessh.NewEd25519Recipient(public)
 	if err != nil {
 		return nil, err
 	}
-	out.Recovery, err = encryptSeed(seed, recoveryRecipient)
-	return out, err
+	return encryptSeed(seed, recipient)
 }
 
 func encryptSeed(seed []byte, recipient age.Recipient) ([]byte, error) {

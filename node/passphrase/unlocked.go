@@ -9,6 +9,9 @@ import (
 	"warren/internal/retry"
 )
 
+// WorkingDay is how long a key stays unlocked unless its owner says otherwise.
+const WorkingDay = 10 * time.Hour
+
 // Unlocked holds a technician's decrypted key in memory for a limited time. The zero value and nil
 // hold no key.
 type Unlocked struct {

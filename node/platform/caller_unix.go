@@ -40,5 +40,19 @@ func callerUID(uid, effective int, sudo string) int {
 	return uid
 }
 
+// giveToCaller makes the user who called sudo the owner of a file. The file stays root's where that
+// fails, as on the FAT file system of a USB stick, which knows no owners.
+func giveToCaller(f *os.File) {
+	uid := CallerUID()
+	if uid == os.Getuid() {
+		return
+	}
+	gid, err := strconv.Atoi(os.Getenv("SUDO_GID"))
+	if err != nil {
+		gid = -1 // unchanged
+	}
+	_ = f.Chown(uid, gid)
+}
+
 // LoginName returns the name that the user would have on another machine.
 func LoginName(u *user.User) string { return u.Username }

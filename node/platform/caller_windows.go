@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"os"
 	"os/user"
 	"strconv"
 	"strings"
@@ -177,3 +178,6 @@ func LoginName(u *user.User) string {
 }
 
 func closeHandle(h windows.Handle) { _ = windows.CloseHandle(h) }
+
+// giveToCaller does nothing, because CreateSecret names the caller's account in the access list.
+func giveToCaller(*os.File) {}

@@ -27,6 +27,24 @@ func WriteSecret(path string, text []byte) error {
 	return nil
 }
 
+// HandOverSecret writes text to a new file that only the user of CallerUID can read. It neither
+// replaces a file nor follows a link. When it returns nil, the text is on disk.
+func HandOverSecret(path string, text []byte) error {
+	f, err := CreateSecret(path)
+	if err != nil {
+		return explainOSError(err, "write", path)
+	}
+	giveToCaller(f)
+
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(path)
+		return explainOSError(err, "write", path)
+	}
+	_ = disk.SyncPath(filepath.Dir(path)) // not every file system can
+	return nil
+}
+
 // RemoveAll removes a folder of state with all its contents. A missing folder is not an error.
 func RemoveAll(path string) error {
 	if err := disk.Patiently(func() error { return os.RemoveAll(path) }); err != nil {

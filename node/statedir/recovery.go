@@ -11,6 +11,7 @@ import (
 
 	"warren/consensus/policy"
 	"warren/node/fault"
+	"warren/node/platform"
 )
 
 // RecoveryText returns the printable text of a recovery key, for the mesh with that name and ID.
@@ -34,6 +35,10 @@ delete this file.
 `, name, mesh, strings.Join(groups, "-"))
 }
 
+// DeleteRecoveryCopy deletes the recovery key that the creation of the mesh has left in the state
+// directory. A missing file is not an error.
+func (f Files) DeleteRecoveryCopy() error { return platform.RemoveAll(f.dir.Recovery()) }
+
 // ReadRecoveryKey finds the key in the output of RecoveryText, or in a text typed from paper. The
 // key may be on one line or several, with any separators between its groups.
 func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
@@ -47,7 +52,7 @@ func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
 	}
 
 	return nil, fault.New(fault.Invalid, "this file contains no recovery key, which has 13 groups of four letters and digits").
-		Try("the file recovery.txt that warren init wrote")
+		Try("the file with the recovery key that you saved when the mesh was created")
 }
 
 // parseSeed decodes a text that consists only of groups of four base32 characters.

@@ -96,6 +96,8 @@ func (r *reader) does(machine, line string) {
 		if err := r.open(machine, line).shown.WaitUntilReady(waittest.Context(r.t)); err != nil {
 			r.t.Fatal(err)
 		}
+	case strings.Contains(line, "warren init"):
+		r.run(machine, line, askedName, "", askedPassphrase, "", askedFile, "", askedSaved, "y")
 	case strings.Contains(line, "warren join"):
 		if r.link == "" || !strings.Contains(line, "'LINK'") {
 			r.t.Fatalf("%s: without a link: %q", line, r.link)

@@ -48,7 +48,9 @@ on hq ufw allow 41820 >/dev/null
 rules=$(on web-1 nft --stateless list ruleset 2>/dev/null)
 
 echo "systemd: the first mesh"
-readme hq 'sudo warren init --name home' 'recovery'
+keys=$'owner\n\n/root/recovery.txt\ny' # the name, no passphrase, the recovery key's file, and that it is saved
+readme hq 'sudo warren init --name home' 'Deleted the copy'
+unset keys
 readme_in_background hq 'sudo warren up'
 shows hq '^ready'
 until_true says '"leader": "hq"' hq status --json

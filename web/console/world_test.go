@@ -70,7 +70,7 @@ func newWorld(t testing.TB, founded bool) *world {
 	w.local.Found = w.found
 	w.restart()
 	if founded {
-		if _, err := w.found(technician, "firm", "hub"); err != nil {
+		if _, err := w.found(enrol.Founding{Mesh: "firm", Node: "hub", UID: technician, Now: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,12 +110,11 @@ func (w *world) pass(d time.Duration) {
 	w.now = w.now.Add(d)
 }
 
-func (w *world) found(uid int, mesh, node string) (*warrenv1.FoundResponse, error) {
-	m, err := enrol.Found(w.home, enrol.Founding{
-		Mesh: mesh, Node: node, UID: uid, Now: time.Now(), Range: netip.MustParsePrefix("10.99.0.0/16"),
-	})
+func (w *world) found(params enrol.Founding) (statedir.Member, error) {
+	params.Range = netip.MustParsePrefix("10.99.0.0/16")
+	m, err := enrol.Found(w.home, params)
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	w.mesh = hosttest.Open(w.t, w.home, m)
 	h := w.mesh.Host
@@ -135,7 +134,7 @@ func (w *world) found(uid int, mesh, node string) (*warrenv1.FoundResponse, erro
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.member = m
-	return &warrenv1.FoundResponse{Mesh: m.MeshName}, nil
+	return m, nil
 }
 
 // revokeTechnician makes the mesh revoke who joined from this machine, by the

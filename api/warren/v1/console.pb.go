@@ -168,9 +168,12 @@ type WhoamiResponse struct {
 	// What Found takes where no other name is given; empty once founded.
 	Suggested string `protobuf:"bytes,10,opt,name=suggested,proto3" json:"suggested,omitempty"`
 	// One for each customer that the technician manages.
-	Mandates      []*Mandate `protobuf:"bytes,11,rep,name=mandates,proto3" json:"mandates,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Mandates []*Mandate `protobuf:"bytes,11,rep,name=mandates,proto3" json:"mandates,omitempty"`
+	// The caller has created the mesh with Found, and has not confirmed yet that
+	// they have saved the recovery key.
+	RecoveryUnsaved bool `protobuf:"varint,20,opt,name=recovery_unsaved,json=recoveryUnsaved,proto3" json:"recovery_unsaved,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WhoamiResponse) Reset() {
@@ -278,6 +281,13 @@ func (x *WhoamiResponse) GetMandates() []*Mandate {
 		return x.Mandates
 	}
 	return nil
+}
+
+func (x *WhoamiResponse) GetRecoveryUnsaved() bool {
+	if x != nil {
+		return x.RecoveryUnsaved
+	}
+	return false
 }
 
 type WatchRequest struct {
@@ -396,7 +406,11 @@ type FoundRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Mesh  string                 `protobuf:"bytes,1,opt,name=mesh,proto3" json:"mesh,omitempty"`
 	// This machine's name in it; empty is WhoamiResponse.suggested.
-	Node          string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// The name of the first admin; empty is "owner".
+	Person string `protobuf:"bytes,3,opt,name=person,proto3" json:"person,omitempty"`
+	// Encrypts the admin's key, which is then unlocked for ten hours; empty is none.
+	Passphrase    string `protobuf:"bytes,4,opt,name=passphrase,proto3" json:"passphrase,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +459,127 @@ func (x *FoundRequest) GetNode() string {
 	return ""
 }
 
+func (x *FoundRequest) GetPerson() string {
+	if x != nil {
+		return x.Person
+	}
+	return ""
+}
+
+func (x *FoundRequest) GetPassphrase() string {
+	if x != nil {
+		return x.Passphrase
+	}
+	return ""
+}
+
+type RecoveryCopyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mesh whose key was saved. DeleteRecoveryCopy needs it.
+	MeshId        string `protobuf:"bytes,1,opt,name=mesh_id,json=meshId,proto3" json:"mesh_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryCopyRequest) Reset() {
+	*x = RecoveryCopyRequest{}
+	mi := &file_warren_v1_console_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryCopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryCopyRequest) ProtoMessage() {}
+
+func (x *RecoveryCopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_console_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryCopyRequest.ProtoReflect.Descriptor instead.
+func (*RecoveryCopyRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_console_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RecoveryCopyRequest) GetMeshId() string {
+	if x != nil {
+		return x.MeshId
+	}
+	return ""
+}
+
+// RecoveryCopy is empty where this machine has no copy.
+type RecoveryCopy struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	MeshId string                 `protobuf:"bytes,1,opt,name=mesh_id,json=meshId,proto3" json:"mesh_id,omitempty"`
+	File   string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
+	// Empty for other admins, and after a restart of the node: they read the file.
+	Text          string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryCopy) Reset() {
+	*x = RecoveryCopy{}
+	mi := &file_warren_v1_console_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryCopy) ProtoMessage() {}
+
+func (x *RecoveryCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_console_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryCopy.ProtoReflect.Descriptor instead.
+func (*RecoveryCopy) Descriptor() ([]byte, []int) {
+	return file_warren_v1_console_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RecoveryCopy) GetMeshId() string {
+	if x != nil {
+		return x.MeshId
+	}
+	return ""
+}
+
+func (x *RecoveryCopy) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *RecoveryCopy) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type FoundResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mesh   string                 `protobuf:"bytes,1,opt,name=mesh,proto3" json:"mesh,omitempty"`
@@ -452,7 +587,7 @@ type FoundResponse struct {
 	Node   string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	// The text with the recovery key, to be written down.
 	Recovery string `protobuf:"bytes,4,opt,name=recovery,proto3" json:"recovery,omitempty"`
-	// Where that text lies on this machine, until it is moved away.
+	// Where that text lies on this machine, until DeleteRecoveryCopy.
 	RecoveryFile  string `protobuf:"bytes,5,opt,name=recovery_file,json=recoveryFile,proto3" json:"recovery_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -460,7 +595,7 @@ type FoundResponse struct {
 
 func (x *FoundResponse) Reset() {
 	*x = FoundResponse{}
-	mi := &file_warren_v1_console_proto_msgTypes[7]
+	mi := &file_warren_v1_console_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +607,7 @@ func (x *FoundResponse) String() string {
 func (*FoundResponse) ProtoMessage() {}
 
 func (x *FoundResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_console_proto_msgTypes[7]
+	mi := &file_warren_v1_console_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +620,7 @@ func (x *FoundResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundResponse.ProtoReflect.Descriptor instead.
 func (*FoundResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_console_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_console_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FoundResponse) GetMesh() string {
@@ -532,7 +667,7 @@ const file_warren_v1_console_proto_rawDesc = "" +
 	"\rEnterResponse\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\"\x0f\n" +
-	"\rWhoamiRequest\"\xb6\x02\n" +
+	"\rWhoamiRequest\"\xe1\x02\n" +
 	"\x0eWhoamiResponse\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\tR\n" +
@@ -547,26 +682,39 @@ const file_warren_v1_console_proto_rawDesc = "" +
 	"\afounded\x18\t \x01(\bR\afounded\x12\x1c\n" +
 	"\tsuggested\x18\n" +
 	" \x01(\tR\tsuggested\x12.\n" +
-	"\bmandates\x18\v \x03(\v2\x12.warren.v1.MandateR\bmandates\"\x0e\n" +
+	"\bmandates\x18\v \x03(\v2\x12.warren.v1.MandateR\bmandates\x12)\n" +
+	"\x10recovery_unsaved\x18\x14 \x01(\bR\x0frecoveryUnsaved\"\x0e\n" +
 	"\fWatchRequest\"\x91\x01\n" +
 	"\rWatchResponse\x12\x18\n" +
 	"\achanged\x18\x01 \x03(\tR\achanged\x12+\n" +
 	"\adevices\x18\x02 \x03(\v2\x11.warren.v1.DeviceR\adevices\x12\x12\n" +
 	"\x04gone\x18\x03 \x03(\tR\x04gone\x12%\n" +
-	"\x05peers\x18\x04 \x03(\v2\x0f.warren.v1.PeerR\x05peers\"6\n" +
+	"\x05peers\x18\x04 \x03(\v2\x0f.warren.v1.PeerR\x05peers\"n\n" +
 	"\fFoundRequest\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\x91\x01\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
+	"\x06person\x18\x03 \x01(\tR\x06person\x12\x1e\n" +
+	"\n" +
+	"passphrase\x18\x04 \x01(\tR\n" +
+	"passphrase\".\n" +
+	"\x13RecoveryCopyRequest\x12\x17\n" +
+	"\amesh_id\x18\x01 \x01(\tR\x06meshId\"O\n" +
+	"\fRecoveryCopy\x12\x17\n" +
+	"\amesh_id\x18\x01 \x01(\tR\x06meshId\x12\x12\n" +
+	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x91\x01\n" +
 	"\rFoundResponse\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x17\n" +
 	"\amesh_id\x18\x02 \x01(\tR\x06meshId\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1a\n" +
 	"\brecovery\x18\x04 \x01(\tR\brecovery\x12#\n" +
-	"\rrecovery_file\x18\x05 \x01(\tR\frecoveryFile2\xc9\x01\n" +
+	"\rrecovery_file\x18\x05 \x01(\tR\frecoveryFile2\xe4\x02\n" +
 	"\x0eConsoleService\x12:\n" +
 	"\x05Enter\x12\x17.warren.v1.EnterRequest\x1a\x18.warren.v1.EnterResponse\x12=\n" +
 	"\x06Whoami\x12\x18.warren.v1.WhoamiRequest\x1a\x19.warren.v1.WhoamiResponse\x12<\n" +
-	"\x05Watch\x12\x17.warren.v1.WatchRequest\x1a\x18.warren.v1.WatchResponse0\x012J\n" +
+	"\x05Watch\x12\x17.warren.v1.WatchRequest\x1a\x18.warren.v1.WatchResponse0\x01\x12J\n" +
+	"\x0fGetRecoveryCopy\x12\x1e.warren.v1.RecoveryCopyRequest\x1a\x17.warren.v1.RecoveryCopy\x12M\n" +
+	"\x12DeleteRecoveryCopy\x12\x1e.warren.v1.RecoveryCopyRequest\x1a\x17.warren.v1.RecoveryCopy2J\n" +
 	"\fFoundService\x12:\n" +
 	"\x05Found\x12\x17.warren.v1.FoundRequest\x1a\x18.warren.v1.FoundResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
@@ -582,34 +730,40 @@ func file_warren_v1_console_proto_rawDescGZIP() []byte {
 	return file_warren_v1_console_proto_rawDescData
 }
 
-var file_warren_v1_console_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_warren_v1_console_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_warren_v1_console_proto_goTypes = []any{
-	(*EnterRequest)(nil),   // 0: warren.v1.EnterRequest
-	(*EnterResponse)(nil),  // 1: warren.v1.EnterResponse
-	(*WhoamiRequest)(nil),  // 2: warren.v1.WhoamiRequest
-	(*WhoamiResponse)(nil), // 3: warren.v1.WhoamiResponse
-	(*WatchRequest)(nil),   // 4: warren.v1.WatchRequest
-	(*WatchResponse)(nil),  // 5: warren.v1.WatchResponse
-	(*FoundRequest)(nil),   // 6: warren.v1.FoundRequest
-	(*FoundResponse)(nil),  // 7: warren.v1.FoundResponse
-	(*Mandate)(nil),        // 8: warren.v1.Mandate
-	(*Device)(nil),         // 9: warren.v1.Device
-	(*Peer)(nil),           // 10: warren.v1.Peer
+	(*EnterRequest)(nil),        // 0: warren.v1.EnterRequest
+	(*EnterResponse)(nil),       // 1: warren.v1.EnterResponse
+	(*WhoamiRequest)(nil),       // 2: warren.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),      // 3: warren.v1.WhoamiResponse
+	(*WatchRequest)(nil),        // 4: warren.v1.WatchRequest
+	(*WatchResponse)(nil),       // 5: warren.v1.WatchResponse
+	(*FoundRequest)(nil),        // 6: warren.v1.FoundRequest
+	(*RecoveryCopyRequest)(nil), // 7: warren.v1.RecoveryCopyRequest
+	(*RecoveryCopy)(nil),        // 8: warren.v1.RecoveryCopy
+	(*FoundResponse)(nil),       // 9: warren.v1.FoundResponse
+	(*Mandate)(nil),             // 10: warren.v1.Mandate
+	(*Device)(nil),              // 11: warren.v1.Device
+	(*Peer)(nil),                // 12: warren.v1.Peer
 }
 var file_warren_v1_console_proto_depIdxs = []int32{
-	8,  // 0: warren.v1.WhoamiResponse.mandates:type_name -> warren.v1.Mandate
-	9,  // 1: warren.v1.WatchResponse.devices:type_name -> warren.v1.Device
-	10, // 2: warren.v1.WatchResponse.peers:type_name -> warren.v1.Peer
+	10, // 0: warren.v1.WhoamiResponse.mandates:type_name -> warren.v1.Mandate
+	11, // 1: warren.v1.WatchResponse.devices:type_name -> warren.v1.Device
+	12, // 2: warren.v1.WatchResponse.peers:type_name -> warren.v1.Peer
 	0,  // 3: warren.v1.ConsoleService.Enter:input_type -> warren.v1.EnterRequest
 	2,  // 4: warren.v1.ConsoleService.Whoami:input_type -> warren.v1.WhoamiRequest
 	4,  // 5: warren.v1.ConsoleService.Watch:input_type -> warren.v1.WatchRequest
-	6,  // 6: warren.v1.FoundService.Found:input_type -> warren.v1.FoundRequest
-	1,  // 7: warren.v1.ConsoleService.Enter:output_type -> warren.v1.EnterResponse
-	3,  // 8: warren.v1.ConsoleService.Whoami:output_type -> warren.v1.WhoamiResponse
-	5,  // 9: warren.v1.ConsoleService.Watch:output_type -> warren.v1.WatchResponse
-	7,  // 10: warren.v1.FoundService.Found:output_type -> warren.v1.FoundResponse
-	7,  // [7:11] is the sub-list for method output_type
-	3,  // [3:7] is the sub-list for method input_type
+	7,  // 6: warren.v1.ConsoleService.GetRecoveryCopy:input_type -> warren.v1.RecoveryCopyRequest
+	7,  // 7: warren.v1.ConsoleService.DeleteRecoveryCopy:input_type -> warren.v1.RecoveryCopyRequest
+	6,  // 8: warren.v1.FoundService.Found:input_type -> warren.v1.FoundRequest
+	1,  // 9: warren.v1.ConsoleService.Enter:output_type -> warren.v1.EnterResponse
+	3,  // 10: warren.v1.ConsoleService.Whoami:output_type -> warren.v1.WhoamiResponse
+	5,  // 11: warren.v1.ConsoleService.Watch:output_type -> warren.v1.WatchResponse
+	8,  // 12: warren.v1.ConsoleService.GetRecoveryCopy:output_type -> warren.v1.RecoveryCopy
+	8,  // 13: warren.v1.ConsoleService.DeleteRecoveryCopy:output_type -> warren.v1.RecoveryCopy
+	9,  // 14: warren.v1.FoundService.Found:output_type -> warren.v1.FoundResponse
+	9,  // [9:15] is the sub-list for method output_type
+	3,  // [3:9] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
 	3,  // [3:3] is the sub-list for extension extendee
 	0,  // [0:3] is the sub-list for field type_name
@@ -627,7 +781,7 @@ func file_warren_v1_console_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_console_proto_rawDesc), len(file_warren_v1_console_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

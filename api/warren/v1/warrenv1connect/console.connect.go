@@ -33,6 +33,12 @@ const (
 	ConsoleServiceWhoamiProcedure = "/warren.v1.ConsoleService/Whoami"
 	// ConsoleServiceWatchProcedure is the procedure name of the ConsoleService's Watch RPC.
 	ConsoleServiceWatchProcedure = "/warren.v1.ConsoleService/Watch"
+	// ConsoleServiceGetRecoveryCopyProcedure is the procedure name of the ConsoleService's
+	// GetRecoveryCopy RPC.
+	ConsoleServiceGetRecoveryCopyProcedure = "/warren.v1.ConsoleService/GetRecoveryCopy"
+	// ConsoleServiceDeleteRecoveryCopyProcedure is the procedure name of the ConsoleService's
+	// DeleteRecoveryCopy RPC.
+	ConsoleServiceDeleteRecoveryCopyProcedure = "/warren.v1.ConsoleService/DeleteRecoveryCopy"
 	// FoundServiceFoundProcedure is the procedure name of the FoundService's Found RPC.
 	FoundServiceFoundProcedure = "/warren.v1.FoundService/Found"
 )
@@ -59,6 +65,20 @@ var (
 			Procedure:  ConsoleServiceWatchProcedure,
 		}
 	})
+	consoleServiceGetRecoveryCopySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods().ByName("GetRecoveryCopy"),
+			Procedure:  ConsoleServiceGetRecoveryCopyProcedure,
+		}
+	})
+	consoleServiceDeleteRecoveryCopySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods().ByName("DeleteRecoveryCopy"),
+			Procedure:  ConsoleServiceDeleteRecoveryCopyProcedure,
+		}
+	})
 )
 
 // ConsoleServiceClient is a client for the warren.v1.ConsoleService service.
@@ -69,6 +89,12 @@ type ConsoleServiceClient interface {
 	Whoami(context.Context, *v1.WhoamiRequest) (*v1.WhoamiResponse, error)
 	// Watch tells what has changed, as long as the page is open.
 	Watch(context.Context, *v1.WatchRequest) (ConsoleServiceWatchClientStream, error)
+	// GetRecoveryCopy gives the recovery key once more to whoever has called Found,
+	// until its copy is deleted or the node stops.
+	GetRecoveryCopy(context.Context, *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error)
+	// DeleteRecoveryCopy deletes this machine's copy of the recovery key, once an
+	// admin has confirmed that they have saved the key.
+	DeleteRecoveryCopy(context.Context, *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error)
 }
 
 // NewConsoleServiceClient constructs a client for the warren.v1.ConsoleService service. Multiple
@@ -105,6 +131,12 @@ type ConsoleServiceHandler interface {
 	Whoami(context.Context, *v1.WhoamiRequest) (*v1.WhoamiResponse, error)
 	// Watch tells what has changed, as long as the page is open.
 	Watch(context.Context, *v1.WatchRequest, ConsoleServiceWatchServerStream) error
+	// GetRecoveryCopy gives the recovery key once more to whoever has called Found,
+	// until its copy is deleted or the node stops.
+	GetRecoveryCopy(context.Context, *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error)
+	// DeleteRecoveryCopy deletes this machine's copy of the recovery key, once an
+	// admin has confirmed that they have saved the key.
+	DeleteRecoveryCopy(context.Context, *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error)
 }
 
 // RegisterConsoleServiceHandler registers svc as the warren.v1.ConsoleService implementation on
@@ -115,6 +147,8 @@ func RegisterConsoleServiceHandler(server *connect.Server, svc ConsoleServiceHan
 		connect.Method{Spec: consoleServiceEnterSpec(), Handler: adapter.enter},
 		connect.Method{Spec: consoleServiceWhoamiSpec(), Handler: adapter.whoami},
 		connect.Method{Spec: consoleServiceWatchSpec(), Handler: adapter.watch},
+		connect.Method{Spec: consoleServiceGetRecoveryCopySpec(), Handler: adapter.getRecoveryCopy},
+		connect.Method{Spec: consoleServiceDeleteRecoveryCopySpec(), Handler: adapter.deleteRecoveryCopy},
 	)
 }
 
@@ -148,6 +182,14 @@ func (UnimplementedConsoleServiceHandler) Watch(context.Context, *v1.WatchReques
 	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ConsoleService.Watch is not implemented")
 }
 
+func (UnimplementedConsoleServiceHandler) GetRecoveryCopy(context.Context, *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ConsoleService.GetRecoveryCopy is not implemented")
+}
+
+func (UnimplementedConsoleServiceHandler) DeleteRecoveryCopy(context.Context, *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ConsoleService.DeleteRecoveryCopy is not implemented")
+}
+
 type consoleServiceClient struct {
 	client *connect.Client
 }
@@ -174,6 +216,22 @@ func (c *consoleServiceClient) Watch(ctx context.Context, req *v1.WatchRequest) 
 		return ConsoleServiceWatchClientStream{}, err
 	}
 	return ConsoleServiceWatchClientStream{stream: stream}, nil
+}
+
+func (c *consoleServiceClient) GetRecoveryCopy(ctx context.Context, req *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error) {
+	var res v1.RecoveryCopy
+	if err := c.client.CallUnary(ctx, consoleServiceGetRecoveryCopySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *consoleServiceClient) DeleteRecoveryCopy(ctx context.Context, req *v1.RecoveryCopyRequest) (*v1.RecoveryCopy, error) {
+	var res v1.RecoveryCopy
+	if err := c.client.CallUnary(ctx, consoleServiceDeleteRecoveryCopySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
 }
 
 type consoleServiceHandler struct{ svc ConsoleServiceHandler }
@@ -208,6 +266,30 @@ func (h consoleServiceHandler) watch(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	return h.svc.Watch(ctx, &req, ConsoleServiceWatchServerStream{stream: stream})
+}
+
+func (h consoleServiceHandler) getRecoveryCopy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RecoveryCopyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetRecoveryCopy(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h consoleServiceHandler) deleteRecoveryCopy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RecoveryCopyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.DeleteRecoveryCopy(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }
 
 var (
