@@ -254,6 +254,7 @@ host a intranet 10.10.0.5 tag:served
 host a wiki 10.10.0.6 tag:served
 host a www 10.10.0.5 tag:served
 host a files 10.10.0.7`)
+	view := w.view(nil, day0)
 	for dst, want := range map[string]string{
 		"intranet":   "[198.18.3.5/32]",
 		"tag:served": "[198.18.3.5/32 198.18.3.6/32]",
@@ -264,7 +265,6 @@ host a files 10.10.0.7`)
 		"a-exit":     "[]",
 		"*":          "[]",
 	} {
-		view := w.view(nil, day0)
 		var err error
 		if view.Policy, err = policy.Parse(fmt.Appendf(nil, `{"grants": [{"src": ["private", "web"], "dst": [%q], "ip": ["tcp:80"]}]}`, dst)); err != nil {
 			t.Fatal(err)
