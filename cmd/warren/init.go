@@ -191,5 +191,6 @@ func label(s string) string {
 	return strings.Trim(s[:min(len(s), 63)], "-")
 }
 
-// asksQuestions reports whether a person is at a terminal, and has not answered with --yes.
-func (a *app) asksQuestions() bool { return a.interactive() && !a.yes }
+// asksQuestions reports whether a person at a terminal would see a question, and has not answered
+// with --yes. A script that was started from a terminal may have redirected its output.
+func (a *app) asksQuestions() bool { return a.interactive() && isTerminal(a.err) && !a.yes }

@@ -138,6 +138,10 @@ func TestInitKeepsItsCopyUntilItIsConfirmed(t *testing.T) {
 	if shown := r.run("script", "warren init --name home --yes"); !strings.Contains(shown, "technician owner") || !r.has("script/recovery.txt") {
 		t.Errorf("with --yes:\n%s", shown)
 	}
+	r.run("quiet", "warren init --name home >log 2>&1")
+	if !r.has("quiet/recovery.txt") {
+		t.Error("a script whose questions nobody would see has no recovery key")
+	}
 }
 
 func TestInitGivesTheFileToWhoCalledSudo(t *testing.T) {

@@ -4,7 +4,7 @@ import { useWhoami } from "./api/queries";
 import { line } from "./api/watch";
 import { later } from "./lib/later";
 import { useTitle } from "./lib/page";
-import { pageOf, useRoute } from "./lib/router";
+import { go, pageOf, useRoute } from "./lib/router";
 import { useStore } from "./lib/store";
 import { unlocking } from "./lib/unlock";
 import { pageNamed } from "./pages/table";
@@ -41,6 +41,13 @@ function Inside(): ReactElement {
 	useEffect(() => {
 		document.title = `${title} · ${who.data?.mesh || "warren"}`;
 	}, [title, who.data?.mesh]);
+	// Whoever has closed the tab before saving the recovery key comes back to that step.
+	const recoveryUnsaved = who.data?.recoveryUnsaved;
+	useEffect(() => {
+		if (recoveryUnsaved) {
+			go("#/first");
+		}
+	}, [recoveryUnsaved]);
 
 	if (who.data === undefined) {
 		return (

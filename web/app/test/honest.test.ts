@@ -9,7 +9,7 @@ import { de } from "../src/text/de";
 import { en } from "../src/text/en";
 import { rightWord, userWords } from "../src/text/rights";
 import { takesOwn } from "../src/lib/policytext";
-import { recoveryFile, showing } from "../src/lib/recovery";
+import { showing } from "../src/lib/recovery";
 import type { RightChange } from "../src/gen/meaning_pb";
 import { changeOf } from "../src/lib/values";
 
@@ -100,10 +100,7 @@ describe("a policy that takes the signer's own access", () => {
 	});
 });
 
-it("knows where the recovery key still is, and shows it in a terminal", () => {
-	const found = { code: "recovery-key", args: ["/var/lib/warren/recovery.txt"] } as unknown as Problem;
-	expect(recoveryFile([{ code: "one-admin", args: ["owner"] } as unknown as Problem, found])).toBe("/var/lib/warren/recovery.txt");
-	expect(recoveryFile(undefined)).toBe("");
+it("shows the recovery key in a terminal", () => {
 	expect(showing("/var/lib/warren/recovery.txt")).toBe("cat /var/lib/warren/recovery.txt");
 	expect(showing("/Users/kim/Anna's Mac/recovery.txt")).toBe("cat '/Users/kim/Anna'\\''s Mac/recovery.txt'");
 });

@@ -1,5 +1,5 @@
 // Where there is no mesh yet, or the machine is its owner's.
-import { rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ask, display, joined } from "../screen.mjs";
 import { assert, rows, until, visible } from "../story.mjs";
@@ -17,7 +17,7 @@ export const begin = {
 		const port = await s.freePort();
 		const up = s.start(state, "up", "--loopback", "--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${port}`);
 		await until("the node's socket", () => s.warrenIn(state, "console", "--no-open") !== "");
-		const page = await s.enter({}, state);
+		let page = await s.enter({}, state);
 		await page.getByRole("heading", { name: "Create a mesh" }).waitFor();
 		await s.show(page, "first-found");
 		await page.getByLabel("Name of the mesh").fill("Not A Name!");
@@ -25,18 +25,33 @@ export const begin = {
 		await page.getByRole("alert").getByText("“Not A Name!” is not valid").waitFor();
 		assert(!/--/.test(await page.getByRole("alert").innerText()), "a flag of the command line under a form");
 		await page.getByLabel("Name of the mesh").fill("acme");
+		await page.getByLabel("Your name").fill("Anna");
+		await page.getByLabel("Passphrase (optional)").fill("correct horse");
+		await page.getByLabel("Repeat the passphrase").fill("correct house");
+		await visible(page, "The two passphrases differ");
+		assert(await page.getByRole("button", { name: "Create mesh" }).isDisabled(), "a mistyped passphrase would lock the key");
+		await page.getByLabel("Repeat the passphrase").fill("correct horse");
+		await s.show(page, "first-passphrase");
 		await page.getByRole("button", { name: "Create mesh" }).click();
 		await page.getByRole("heading", { name: "Save your recovery key" }).waitFor();
-		await s.axe(page, "first, the key");
-		// A reload brings the step back, until somebody has said so.
-		await page.reload();
-		await page.getByRole("heading", { name: "Save your recovery key" }).waitFor();
+		await s.show(page, "first-key");
+
+		// Neither a reload nor a closed tab loses the key, and a download alone deletes nothing.
 		const file = join(state, "recovery.txt");
-		await page.getByText(`cat ${file}`).waitFor();
-		await s.show(page, "first-key-again");
+		const key = readFileSync(file, "utf8");
+		await page.reload();
+		await page.getByRole("button", { name: "Download" }).waitFor();
+		await page.close();
+		page = await s.enter({}, state);
+		const [saved] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "Download" }).click()]);
+		assert(saved.suggestedFilename() === "recovery-acme.txt" && readFileSync(await saved.path(), "utf8") === key, "the download is not the key");
 		await page.getByLabel("I have stored the key").check();
+		assert(existsSync(file), "the copy was deleted before the confirmation");
 		await page.getByRole("button", { name: "Continue" }).click();
 		await page.getByRole("heading", { name: "Add your first machine" }).waitFor();
+		assert(!existsSync(file), "the node has kept its copy of the recovery key");
+		const [admin] = JSON.parse(s.warrenIn(state, "technicians", "--json"));
+		assert(admin.name === "anna" && admin.passphrase === "set", `the first admin: ${JSON.stringify(admin)}`);
 		await s.show(page, "first-invite");
 		const command = await page.locator(".command code").first().innerText();
 		// A machine whose page offers to create a mesh joins this one instead, as that page says.
@@ -63,7 +78,8 @@ export const begin = {
 		const rules = "groups:\n  - name: presence\n    rules:\n      - alert: Down\n        expr: warren_up == 0\n        for: 5m\n";
 		s.warrenIn(state, "alerts", "rules", "apply", s.file(rules));
 
-		// The overview is not content while the key is on this machine.
+		// The overview is not content while the key is on this machine, as after init in a script.
+		writeFileSync(file, key, { mode: 0o600 });
 		await s.go(page, "#/");
 		const headline = page.locator(".health h1");
 		await headline.getByText("The recovery key is still on this machine").waitFor({ timeout: 90_000 });

@@ -26,6 +26,7 @@ export const govern = {
 		// A service's grant is shown before it is signed.
 		await s.go(page, "#/invites?make");
 		await page.getByLabel("Private machine").check();
+		assert((await page.getByLabel("Level of support").inputValue()) === "screen", "a private machine is offered more than the screen");
 		await page.getByLabel("Level of support").selectOption("services");
 		await page.getByLabel("Services", { exact: true }).fill("kiosk-1:8080");
 		await dialog.getByRole("button", { name: "Create invite" }).click();

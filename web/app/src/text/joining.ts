@@ -32,7 +32,6 @@ const en = {
 		rejectWhat: "The installer link goes on working. Revoke it if it is in the wrong hands.",
 		renamed: (name: string) => `joins as ${name}`,
 		support: "Level of support",
-		noLevel: "Whatever the policy allows on private machines",
 		levels: { inventory: "Inventory only", screen: "Screen sharing", services: "Screen sharing and company services" } as Record<string, string>,
 		means: {
 			inventory: "Nobody can ask for your screen, and this machine reaches no company service.",
@@ -41,8 +40,8 @@ const en = {
 		} as Record<string, string>,
 		noService: "None at present.",
 		services: "Services",
-		servicesNote: "Names with their TCP ports, separated by spaces, such as intranet:443.",
-		grants: "The machine gets a tag for each service, and the policy gets these grants:",
+		servicesNote: "Names with their TCP ports, separated by spaces, such as intranet:443, or printer.paris:631 for one site's host.",
+		grants: "The machine gets a tag for each service, and so does a host that is named with its site. The policy gets these grants:",
 		sign: "Sign grants and create invite",
 	},
 };
@@ -78,7 +77,6 @@ const de: typeof en = {
 		rejectWhat: "Der Installationslink gilt weiter. Widerrufen Sie ihn, wenn er in falschen Händen ist.",
 		renamed: (name) => `tritt als ${name} bei`,
 		support: "Umfang der Betreuung",
-		noLevel: "Was die Richtlinie auf privaten Geräten erlaubt",
 		levels: { inventory: "Nur Inventar", screen: "Bildschirmfreigabe", services: "Bildschirmfreigabe und Firmendienste" },
 		means: {
 			inventory: "Niemand kann Ihren Bildschirm anfragen, und dieses Gerät erreicht keinen Firmendienst.",
@@ -87,8 +85,8 @@ const de: typeof en = {
 		},
 		noService: "Zurzeit keine.",
 		services: "Dienste",
-		servicesNote: "Namen mit ihren TCP-Ports, durch Leerzeichen getrennt, etwa intranet:443.",
-		grants: "Das Gerät erhält für jeden Dienst ein Tag, und die Richtlinie diese Berechtigungen:",
+		servicesNote: "Namen mit ihren TCP-Ports, durch Leerzeichen getrennt, etwa intranet:443, oder printer.paris:631 für den Host eines Standorts.",
+		grants: "Das Gerät erhält für jeden Dienst ein Tag, ebenso ein Host, der mit seinem Standort genannt ist. Die Richtlinie erhält diese Berechtigungen:",
 		sign: "Berechtigungen signieren und einladen",
 	},
 };

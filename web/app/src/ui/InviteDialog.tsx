@@ -88,7 +88,7 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 	const switched = useCustomer();
 	const [customer = holdsKey(role) ? "" : switched, setCustomer] = useState<string>();
 	const [wantsLasting, setLasting] = useState(false);
-	const [level, setLevel] = useState("");
+	const [level, setLevel] = useState("screen");
 	const [services, setServices] = useState("");
 	// The grants that were shown, and the request that they are for.
 	const [shown, setShown] = useState<{ request: string; grants: string[] }>();
@@ -159,7 +159,7 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 				</>
 			)}
 			{mayLast && <Check set={setLasting} on={lasting} label={t.joining.lasting} note={t.joining.lastingNote} />}
-			{ownerDevice && <Select label={t.joining.support} value={level} set={setLevel} options={[["", t.joining.noLevel], ...Object.entries(t.joining.levels)]} />}
+			{ownerDevice && <Select label={t.joining.support} value={level} set={setLevel} options={Object.entries(t.joining.levels)} />}
 			{support === "services" && <TextField label={t.joining.services} note={t.joining.servicesNote} value={services} set={setServices} />}
 			{role === "technician" && <Check set={setAsAdmin} on={asAdmin} label={t.invites.admin} />}
 			<TextField label={t.common.tags} note={t.invites.tagsNote} value={tags} set={setTags} />

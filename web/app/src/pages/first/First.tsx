@@ -2,56 +2,45 @@ import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useEffect, useState } from "react";
 import { api } from "../../api/clients";
 import { problemOf } from "../../api/fault";
-import { cache, useStatus } from "../../api/queries";
-import type { FoundResponse, WhoamiResponse } from "../../gen/console_pb";
+import { cache } from "../../api/queries";
+import type { RecoveryCopy, WhoamiResponse } from "../../gen/console_pb";
 import type { CreateInviteResponse, PendingClaim } from "../../gen/local_pb";
 import { useAct } from "../../lib/act";
-import { recoveryFile, showing } from "../../lib/recovery";
+import { download } from "../../lib/download";
+import { showing } from "../../lib/recovery";
 import { go } from "../../lib/router";
-import { keep, kept } from "../../lib/settings";
 import { openTerminal } from "../../term/tabs";
+import { useKeyText } from "../../text/key";
 import { Alone } from "../../ui/Alone";
 import { JoinCommand } from "../../ui/InviteDialog";
-import { Button, Command, Copy, Fault, Loading, TextField } from "../../ui/parts";
+import { Button, Command, Copy, Fault, Loading, Note, TextField } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
 import { Who } from "../../ui/Who";
 import { foundService } from "./queries";
 import { useText } from "./text";
 
-type Key = Pick<FoundResponse, "meshId" | "recovery" | "recoveryFile">;
-
 /**
  * The first minute, on a machine in no mesh:
  *
- *	found ──> keep the key ──> invite ──> approve ──> terminal
+ *	found ──> save the key ──> invite ──> approve ──> terminal
  *
- * After a reload the second step comes back, without the key itself, until its
- * file is gone or somebody has said that the key is stored.
+ * The second step comes back, also in another tab, for as long as the node has its copy of the
+ * recovery key. Only the person's confirmation deletes that copy.
  */
 export default function First({ who }: { who: WhoamiResponse }): ReactElement {
 	const t = useText();
-	const [founded, setFounded] = useState<FoundResponse>();
-	const [stored, setStored] = useState(() => kept("recovery"));
 	const [admitted, setAdmitted] = useState<{ id: string; name: string }>();
 	const [asking, setAsking] = useState(false);
-	const reloaded = who.founded && founded === undefined;
-	const status = useStatus(reloaded);
-	const file = recoveryFile(status.data?.problems);
-	const key: Key | undefined =
-		founded ?? (reloaded && file !== "" ? { meshId: status.data?.meshId ?? "", recovery: "", recoveryFile: file } : undefined);
-	const toInvite = key === undefined ? who.founded : stored === key.meshId;
-	const step = admitted !== undefined ? 4 : toInvite ? (asking ? 3 : 2) : key !== undefined ? 1 : 0;
-	if (reloaded && status.isPending) {
-		return (
-			<Alone>
-				<Loading />
-			</Alone>
-		);
+	const recovery = useQuery({
+		queryKey: ["recovery copy"],
+		queryFn: ({ signal }) => api.console.getRecoveryCopy({}, { signal }),
+		enabled: who.founded,
+		gcTime: 0,
+	});
+	if (who.founded && recovery.data === undefined) {
+		return <Alone>{recovery.error ? <Fault error={recovery.error} again={() => void recovery.refetch()} /> : <Loading />}</Alone>;
 	}
-	const keyStored = (mesh: string): void => {
-		keep("recovery", mesh);
-		setStored(mesh);
-	};
+	const step = !who.founded ? 0 : recovery.data?.file ? 1 : admitted !== undefined ? 4 : asking ? 3 : 2;
 	return (
 		<Alone>
 			<ol className="steps" aria-label={t.first.title}>
@@ -61,8 +50,8 @@ export default function First({ who }: { who: WhoamiResponse }): ReactElement {
 					</li>
 				))}
 			</ol>
-			{step === 0 && <Found suggested={who.suggested} founded={setFounded} />}
-			{step === 1 && key && <Recovery of={key} stored={() => keyStored(key.meshId)} />}
+			{step === 0 && <Found suggested={who.suggested} />}
+			{step === 1 && recovery.data && <Recovery of={recovery.data} mesh={who.mesh} />}
 			{(step === 2 || step === 3) && <Bring admitted={setAdmitted} asks={setAsking} />}
 			{step === 4 && admitted && <Last device={admitted} />}
 			{step >= 2 && (
@@ -74,16 +63,20 @@ export default function First({ who }: { who: WhoamiResponse }): ReactElement {
 	);
 }
 
-function Found({ suggested, founded }: { suggested: string; founded: (f: FoundResponse) => void }): ReactElement {
+function Found({ suggested }: { suggested: string }): ReactElement {
 	const t = useText();
+	const w = useKeyText().key;
 	const [mesh, setMesh] = useState("");
 	const [node, setNode] = useState("");
+	const [person, setPerson] = useState("");
+	const [passphrase, setPassphrase] = useState("");
+	const [again, setAgain] = useState("");
+	const differ = passphrase !== "" && again !== passphrase;
 	const { busy, error, run } = useAct();
 	const found = async (): Promise<void> => {
-		const res = await foundService.found({ mesh: mesh.trim(), node: node.trim() });
+		await foundService.found({ mesh: mesh.trim(), node: node.trim(), person: person.trim().toLowerCase(), passphrase });
 		go("#/first");
-		founded(res);
-		void cache.invalidateQueries();
+		await cache.invalidateQueries();
 	};
 	return (
 		<form className="stack" onSubmit={(e) => (e.preventDefault(), void run(found))}>
@@ -99,8 +92,20 @@ function Found({ suggested, founded }: { suggested: string; founded: (f: FoundRe
 				required
 			/>
 			<TextField label={t.first.node} note={t.first.nodeNote(suggested)} value={node} set={setNode} placeholder={suggested} />
+			<TextField label={t.first.person} note={t.first.personNote} value={person} set={setPerson} placeholder="owner" />
+			<TextField
+				type="password"
+				label={t.first.passphrase}
+				note={t.first.passphraseNote}
+				value={passphrase}
+				set={setPassphrase}
+				minLength={8}
+				autoComplete="new-password"
+			/>
+			{passphrase !== "" && <TextField type="password" label={t.first.repeat} value={again} set={setAgain} autoComplete="new-password" />}
+			{differ && again.length >= passphrase.length && <Note tone="warn">{w.differ}</Note>}
 			{error !== null && <Fault error={error} />}
-			<Button type="submit" look="main" disabled={busy || mesh.trim() === ""}>
+			<Button type="submit" look="main" disabled={busy || mesh.trim() === "" || differ}>
 				{busy ? t.first.founding : t.first.found}
 			</Button>
 			<p className="small">{t.first.join}</p>
@@ -111,28 +116,33 @@ function Found({ suggested, founded }: { suggested: string; founded: (f: FoundRe
 	);
 }
 
-function Recovery({ of: key, stored }: { of: Key; stored: () => void }): ReactElement {
+function Recovery({ of: key, mesh }: { of: RecoveryCopy; mesh: string }): ReactElement {
 	const t = useText();
 	const [sure, setSure] = useState(false);
+	const { busy, error, run } = useAct();
+	const deleteCopy = async (): Promise<void> => {
+		cache.setQueryData(["recovery copy"], await api.console.deleteRecoveryCopy({ meshId: key.meshId }));
+		void cache.invalidateQueries();
+	};
 	return (
 		<div className="stack">
 			<h1>{t.first.recoveryTitle}</h1>
 			<p>{t.first.recoveryWhat}</p>
-			{key.recovery === "" ? (
+			{key.text === "" ? (
 				<>
 					<p>{t.first.recoveryShow}</p>
-					<Command text={showing(key.recoveryFile)} />
+					<Command text={showing(key.file)} />
 				</>
 			) : (
 				<>
 					<pre className="pasted recovery" tabIndex={0}>
-						{key.recovery}
+						{key.text}
 					</pre>
 					<div className="bar">
-						<Copy text={key.recovery}>{t.common.copy}</Copy>
-						<span className="dim small">
-							<bdi>{t.first.recoveryFile(key.recoveryFile)}</bdi>
-						</span>
+						<Button icon="save" onClick={() => download(`recovery-${mesh}.txt`, new TextEncoder().encode(key.text))}>
+							{t.first.download}
+						</Button>
+						<Copy text={key.text}>{t.common.copy}</Copy>
 					</div>
 				</>
 			)}
@@ -140,7 +150,9 @@ function Recovery({ of: key, stored }: { of: Key; stored: () => void }): ReactEl
 				<input type="checkbox" checked={sure} onChange={(e) => setSure(e.target.checked)} />
 				{t.first.kept}
 			</label>
-			<Button look="main" disabled={!sure} onClick={stored}>
+			<p className="dim small">{t.first.deletes}</p>
+			{error !== null && <Fault error={error} />}
+			<Button look="main" disabled={!sure || busy} onClick={() => void run(deleteCopy)}>
 				{t.first.goOn}
 			</Button>
 		</div>
