@@ -25,7 +25,8 @@ func findAll(t *testing.T, path, pattern string) []string {
 	return found
 }
 
-func TestEveryModuleAndTheWorkflowNameOneToolchain(t *testing.T) {
+// The workflow installs one Go, and every module names it as its toolchain.
+func TestTheWorkflowsGoBuildsEveryModule(t *testing.T) {
 	needtest.Programs(t, "git")
 	t.Chdir("../..")
 	const toolchainLine, goLine = `(?m)^toolchain go(\S+)`, `(?m)^go (\S+)`
