@@ -1,7 +1,8 @@
 // An admin, a manager and a technician are signed in at once, and the forms' defaults give nobody
 // more than the admin chose. It has a mesh of its own.
 import { readFileSync } from "node:fs";
-import { assert, until, visible } from "../story.mjs";
+import { userInfo } from "node:os";
+import { assert, rows, until, visible } from "../story.mjs";
 import { switchTo } from "./customers.mjs";
 import { button, dialog } from "./sensors.mjs";
 import { up } from "./week.mjs";
@@ -22,6 +23,21 @@ routes:
 function join(s, link, name, ...more) {
 	const state = s.folder();
 	s.warrenIn(state, "join", link, "--yes", "--no-wait", "--name", name, ...more);
+	return state;
+}
+
+const isRoot = process.getuid() === 0;
+const account = isRoot ? "ben" : userInfo().username;
+
+/** Starts a device. The offer leaves out root, so as root it gets an ordinary account in a mount namespace of its own. */
+async function upWithAccount(s, state) {
+	if (!isRoot) {
+		return up(s, state);
+	}
+	const passwd = s.file(`${readFileSync("/etc/passwd", "utf8")}${account}:*:64123:65534::/:/bin/sh\n`);
+	const node = [s.bin, "--state", state, "up", "--loopback", "--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${await s.freePort()}`];
+	s.run("unshare", ["--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"', passwd, ...node]);
+	await until("the node is ready", () => JSON.parse(s.warrenIn(state, "status", "--json")).ready);
 	return state;
 }
 
@@ -91,12 +107,37 @@ async function customersTechnician(s, { admin, warren }) {
 
 async function providersTechnician(s, { admin }) {
 	const { offer, state } = await offerFor(s, admin, "ben", "");
+	await offer.getByRole("radio", { name: "One machine" }).check();
+	await offer.getByRole("combobox", { name: "One machine" }).selectOption("office");
+	await offer.getByText("This hands the key of owner").waitFor();
+	await s.show(admin, "offer-keys");
 	await offer.getByRole("radio", { name: "All machines" }).check();
 	await offer.getByRole("status").getByText(/xray/).first().waitFor();
 	await s.show(admin, "offer-all");
 	await button(offer, "Grant access").click();
 	await visible(admin, "ben now has access");
 	return up(s, state);
+}
+
+async function openTerminal(s, page, device) {
+	await s.go(page, "#/terminal");
+	await button(page, "New terminal").first().click();
+	await page.getByRole("combobox", { name: "Device" }).fill(device);
+	await page.getByRole("textbox", { name: "User" }).fill(account);
+	await button(page, "Open").click();
+}
+
+/** A grant on all machines opens an ordinary device, and not the one with the admin's key. */
+async function terminals(s, { technician }) {
+	await openTerminal(s, technician, "till");
+	await technician.getByRole("tab", { name: /open ?till/ }).waitFor();
+	await technician.locator(".xterm-helper-textarea").focus();
+	await technician.keyboard.type('echo "here is $(id -un)"\n');
+	await rows(technician).getByText(`here is ${account}`).waitFor();
+
+	await openTerminal(s, technician, "office");
+	await visible(technician, "holds another person's or a controller's key");
+	await s.show(technician, "terminal-refused-keys");
 }
 
 async function reports(s, { admin, warren }) {
@@ -184,13 +225,14 @@ export const boundaries = {
 			warren("customers", "add", code, "--name", name, "--yes");
 			const device = join(s, JSON.parse(warren("invite", "--customer", code, "--json")).link, machine);
 			warren("approve", machine, "--yes");
-			await up(s, device);
+			await upWithAccount(s, device);
 		}
 
 		const people = { warren, admin: await s.enter({}, state) };
 		await newAdmin(s, people);
 		people.manager = await s.enter({}, await customersTechnician(s, people));
 		people.technician = await s.enter({}, await providersTechnician(s, people));
+		await terminals(s, people);
 		await reports(s, people);
 		await auditLog(s, people);
 	},
