@@ -35,7 +35,7 @@ func (s *Stores) Delete(ctx context.Context, statement *warrenv1.Statement) (*sn
 	defer s.endSession(sess)
 
 	description := fmt.Sprintf("delete the backups of %s (%s) from store %s", owner.Name, owner.ID.Short(), st.GetName())
-	auditEnd := permit.Audit(noteAbout(s.member.Host.Activity.Note, owner), policy.Files, member.OSUser(), description)
+	auditEnd := permit.Audit(noteAbout(s.member.Host.Activity.Note, permit.GetRepository()), policy.Files, member.OSUser(), description)
 	err = repo.deleteFiles(context.WithoutCancel(ctx)) // half of a repository is of no use
 	auditEnd(err)
 	if err != nil {

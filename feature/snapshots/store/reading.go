@@ -14,7 +14,6 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/auditqueue"
 	"warren/consensus/policy"
-	"warren/consensus/trust"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
@@ -59,14 +58,13 @@ func errNotInBackup(path string) error {
 func (req authorisedRequest) audit(format string) (end func(error)) {
 	owner, _, _ := signed.ParseRepositoryName(req.GetRepository())
 	m := req.repo.stores.member
-	machine, _ := m.Trust().Device(owner)
-	return req.Audit(noteAbout(m.Host.Activity.Note, machine), policy.Files, req.run.GetUser(), fmt.Sprintf(format, m.Host.Devices.NameOf(owner)))
+	return req.Audit(noteAbout(m.Host.Activity.Note, req.GetRepository()), policy.Files, req.run.GetUser(), fmt.Sprintf(format, m.Host.Devices.NameOf(owner)))
 }
 
-// noteAbout returns note for events that concern the customer of the machine whose backups they touch.
-func noteAbout(note func(auditqueue.Event), owner trust.Device) func(auditqueue.Event) {
+// noteAbout returns note for events that concern the customer whose backups a repository holds.
+func noteAbout(note func(auditqueue.Event), repository string) func(auditqueue.Event) {
 	return func(e auditqueue.Event) {
-		e.Customer = identity.CustomerCode(owner.Customer)
+		_, e.Customer, _ = signed.ParseRepositoryName(repository)
 		note(e)
 	}
 }

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { assert, rows, until, visible } from "../story.mjs";
 import { switchTo } from "./customers.mjs";
+import { fake } from "./jobs.mjs";
 import { button, dialog } from "./sensors.mjs";
 import { up } from "./week.mjs";
 
@@ -213,6 +214,14 @@ async function auditLog(s, { admin, manager, technician, warren }) {
 	const [file] = await Promise.all([admin.waitForEvent("download"), admin.getByRole("button", { name: /^Export/ }).click()]);
 	const csv = readFileSync(await file.path(), "utf8");
 	assert(csv.includes("opened secret globex-vpn") && !csv.includes("acme-vpn"), `the export is ${csv}`);
+
+	// In this fake, newer records have pushed the opening off the page. The search still finds it.
+	const records = Array.from({ length: 2000 }, (_, i) => ({ sequence: BigInt(10_000 + i), act: 8 }));
+	await fake(admin, "audit", "AuditService/List", "ListAuditResponseSchema", { records });
+	await admin.route("**/*AuditService/List", (route) => (route.request().postDataBuffer().includes("globex-vpn") ? route.continue() : route.fallback()));
+	await admin.reload();
+	await admin.getByRole("row").filter({ hasText: "11999" }).waitFor();
+	await found(s, admin, "globex-vpn", /the tunnel is down/);
 }
 
 export const boundaries = {
