@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -95,7 +94,7 @@ word: nobody can check it from another machine.`,
 // sayHowToGrant tells how a new technician gets access. customer is that of their invite, or empty.
 func (a *app) sayHowToGrant(name, customer string) {
 	name = printable(name)
-	code := cmp.Or(identity.CustomerCode(customer), "CODE")
+	code := cmp.Or(client.CustomerCode(customer), "CODE")
 	a.say("%s has no access yet: no grant in the policy applies to them.", name)
 	a.say("To choose their machines: %s technicians grant %s --on customer:%s, or --on tag:TAG, or --on MACHINE", a.self(), name, code)
 }
