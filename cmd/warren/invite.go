@@ -64,7 +64,7 @@ monitoring and the register, and never opens a session or signs a job.
 Next: run the printed command on the other machine. It shows six words and waits
 until you let it in with warren approve.`,
 		Example: "  warren invite\n  warren invite --role technician --expires 1d\n  warren invite --no-approval --tag server --uses 10\n" +
-			"  warren invite --lasting --customer acme --site 'Main Office'\n  warren invite --owner-device --support services --service intranet:443",
+			"  warren invite --lasting --customer acme --site 'Main Office'\n  warren invite --owner-device --service intranet:443 --service printer.paris:631",
 		Args: noArgs,
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
@@ -132,8 +132,8 @@ until you let it in with warren approve.`,
 	f.Uint32Var(&req.Uses, "uses", 1, "how many machines may use the link")
 	f.Var(&expires, "expires", "how long the link works, at most 7d, or 90d with --no-approval; never is --lasting")
 	f.BoolVar(&req.Lasting, "lasting", false, "an installer link, which works until it is revoked")
-	f.StringVar(&req.Support, "support", "", "level of support of a private machine: inventory, screen or services")
-	f.StringSliceVar(&req.Services, "service", nil, "NAME:PORT of a service that the private machine may reach; repeatable")
+	f.StringVar(&req.Support, "support", "", "level of support of a private machine: inventory, screen or services (default: screen, or services with --service)")
+	f.StringSliceVar(&req.Services, "service", nil, "NAME:PORT or HOST.SITE:PORT that the private machine may reach; repeatable")
 	f.Lookup("expires").DefValue = "1h" // as people write it
 	f.BoolVar(&req.NoApproval, "no-approval", false, "admit devices without approval")
 	f.BoolVar(&req.Admin, "admin", false, "with --role technician: also give the admin role")

@@ -6,12 +6,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
 )
 
-// confirmSupport shows the grants that an invite's services add to the policy, and asks.
+// confirmSupport shows what an invite's services match and the grants that they add, and asks.
 func (a *app) confirmSupport(ctx context.Context, c *client.Local, req *warrenv1.CreateInviteRequest) error {
 	if req.GetSupport() == "" && len(req.GetServices()) == 0 {
 		return nil
@@ -24,14 +25,45 @@ func (a *app) confirmSupport(ctx context.Context, c *client.Local, req *warrenv1
 		return err
 	case r.GetLink() != "": // it has ignored the dry run and the level, and nobody gets to see that link
 		return fault.New(fault.Unavailable, "the running node is older than this program, and knows no levels of support").Try("restart it")
-	case len(r.GetGrants()) == 0:
-		return nil
 	}
-	a.say("The machine gets a tag for each service. The policy gets these grants:")
+
+	if err := a.sayMatchingHosts(ctx, c, req.GetServices()); err != nil || len(r.GetGrants()) == 0 {
+		return err
+	}
+	a.say("The machine gets a tag for each service, and so does a host that is named with its site. The policy gets these grants:")
 	for _, grant := range r.GetGrants() {
 		a.say("    %s", grant)
 	}
 	return a.confirm("Sign them, and make the link?")
+}
+
+// sayMatchingHosts lists the hosts that each service without a site stands for.
+func (a *app) sayMatchingHosts(ctx context.Context, c *client.Local, services []string) error {
+	if len(services) == 0 {
+		return nil
+	}
+	all, err := c.Names.List(ctx, &gatewayv1.ListNamesRequest{})
+	if err != nil {
+		return err
+	}
+
+	domain := "." + all.GetDomain()
+	for _, service := range services {
+		name, port, _ := strings.Cut(strings.ToLower(service), ":")
+		name = strings.TrimSuffix(strings.TrimSuffix(name, "."), domain)
+
+		var hosts []string
+		for _, record := range all.GetNames() {
+			host := strings.TrimSuffix(record.GetName(), domain)
+			if isRouted := len(record.GetAddresses()) > 0; isRouted && strings.HasPrefix(host, name+".") {
+				hosts = append(hosts, host)
+			}
+		}
+		if hosts != nil {
+			a.say("%s:%s matches %s, and later hosts of that name. To open only one, name it as in %s:%s.", name, port, strings.Join(hosts, ", "), hosts[0], port)
+		}
+	}
+	return nil
 }
 
 // withSupport puts a level of support and its services, if there is one, behind a word.

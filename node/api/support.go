@@ -55,9 +55,6 @@ type serviceDraft struct {
 	// grants are those that the policy lacks, and policy adds them. It is nil if none is missing.
 	grants []string
 	policy *warrenv1.ApplyPolicyRequest
-	// matches has what each service opens whose name is not the full name of one machine or host, such as
-	// "printer:80 (printer.lyon, printer.paris)".
-	matches []string
 }
 
 // addServices adds services to an invite, with a tag for each.
@@ -87,8 +84,7 @@ func addServices(snapshot view.Now, inv *warrenv1.Invite, specs []string) (draft
 		_, revision := snapshot.Log.Policy()
 		draft.policy = &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: revision}
 	}
-	draft.matches, err = matchServices(snapshot.Log, text, inv, draft.services)
-	return draft, err
+	return draft, checkReachable(snapshot.Log, text, inv, draft.services)
 }
 
 func serviceGrant(s invite.Service) string {
@@ -177,19 +173,19 @@ func hasGrant(snapshot view.Now, grant string) bool {
 	return false
 }
 
-// matchServices returns serviceDraft.matches. It refuses services that a machine joining with inv
-// could not reach under the policy text.
-func matchServices(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []invite.Service) (matches []string, err error) {
+// checkReachable refuses services that a machine joining with inv could not reach under the policy
+// text.
+func checkReachable(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []invite.Service) error {
 	if len(wanted) == 0 {
-		return nil, nil
+		return nil
 	}
 	p, err := policy.Parse(text)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
+		return fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
 	}
 	if change := tagHosts(log, wanted); change.Sites != nil {
 		if log, err = change.Preview(log); err != nil {
-			return nil, err
+			return err
 		}
 	}
 
@@ -203,23 +199,19 @@ func matchServices(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []i
 
 	reached := reachedBy(policy.Compile(p, members), newcomer.ID)
 	for _, s := range wanted {
-		targets := findTargets(reached, s)
-		if len(targets) == 0 {
-			return nil, fault.New(fault.NotFound, "there is no machine or host %q that the invited machine could reach", s.Target()).
+		if !isReached(reached, s) {
+			return fault.New(fault.NotFound, "there is no machine or host %q that the invited machine could reach", s.Target()).
 				Try("a name from warren names, of the invite's customer")
 		}
 		if err := checkHostTag(members, s); err != nil {
-			return nil, err
-		}
-		if !slices.Equal(targets, []string{s.Target()}) {
-			matches = append(matches, fmt.Sprintf("%s (%s)", s, strings.Join(targets, ", ")))
+			return err
 		}
 	}
-	return matches, nil
+	return nil
 }
 
-// findTargets returns the full names of the receivers that s names and whose port is reached.
-func findTargets(reached map[receiver][]policy.Ports, s invite.Service) (targets []string) {
+// isReached reports whether the port of s is reached on something that s names.
+func isReached(reached map[receiver][]policy.Ports, s invite.Service) bool {
 	hasPort := func(p policy.Ports) bool {
 		inRange := p.First <= s.Port && s.Port <= p.Last
 		return p.Protocol == policy.Any || (p.Protocol == policy.TCP && inRange)
@@ -227,11 +219,10 @@ func findTargets(reached map[receiver][]policy.Ports, s invite.Service) (targets
 	for to, ports := range reached {
 		isNamed := to.name == s.Target() || to.fullName == s.Target()
 		if isNamed && slices.ContainsFunc(ports, hasPort) {
-			targets = append(targets, to.fullName)
+			return true
 		}
 	}
-	slices.Sort(targets)
-	return targets
+	return false
 }
 
 // checkHostTag fails if the grant for one site's host would open something else too.

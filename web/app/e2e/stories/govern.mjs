@@ -28,6 +28,8 @@ export const govern = {
 		await page.getByLabel("Private machine").check();
 		assert((await page.getByLabel("Level of support").inputValue()) === "screen", "a private machine is offered more than the screen");
 		await page.getByLabel("Level of support").selectOption("services");
+		await page.getByLabel("Services", { exact: true }).fill("printer:80");
+		await visible(page, "printer:80 matches printer.paris");
 		await page.getByLabel("Services", { exact: true }).fill("kiosk-1:8080");
 		await dialog.getByRole("button", { name: "Create invite" }).click();
 		await visible(page, "tag:to-kiosk-1-8080");

@@ -1,6 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../api/clients";
 import { cache, useWhoami } from "../api/queries";
+import { useSites } from "../api/sites";
 import type { CreateInviteResponse } from "../gen/local_pb";
 import { useAct } from "../lib/act";
 import { useCustomer } from "../lib/customer";
@@ -161,6 +162,7 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 			{mayLast && <Check set={setLasting} on={lasting} label={t.joining.lasting} note={t.joining.lastingNote} />}
 			{ownerDevice && <Select label={t.joining.support} value={level} set={setLevel} options={Object.entries(t.joining.levels)} />}
 			{support === "services" && <TextField label={t.joining.services} note={t.joining.servicesNote} value={services} set={setServices} />}
+			{request.services.length > 0 && <MatchingHosts services={request.services} />}
 			{role === "technician" && <Check set={setAsAdmin} on={asAdmin} label={t.invites.admin} />}
 			<TextField label={t.common.tags} note={t.invites.tagsNote} value={tags} set={setTags} />
 			<div className="two">
@@ -200,6 +202,18 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 			</Button>
 		</form>
 	);
+}
+
+/** Lists the hosts that each service without a site stands for. */
+function MatchingHosts({ services }: { services: string[] }): ReactElement {
+	const t = useJoiningText();
+	const sites = useSites().data ?? [];
+	const notes = [...new Set(services)].map((service) => {
+		const [name] = service.toLowerCase().split(":");
+		const hosts = sites.flatMap((s) => s.hosts.filter((h) => h.name === name && h.virtual !== "").map((h) => `${h.name}.${s.label}`));
+		return hosts.length > 0 && <Note key={service}>{t.joining.matches(service, hosts.join(", "))}</Note>;
+	});
+	return <>{notes}</>;
 }
 
 function Check(props: { on: boolean; set: (on: boolean) => void; label: string; note?: string }): ReactElement {

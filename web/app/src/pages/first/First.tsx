@@ -139,7 +139,7 @@ function Recovery({ of: key, mesh }: { of: RecoveryCopy; mesh: string }): ReactE
 						{key.text}
 					</pre>
 					<div className="bar">
-						<Button icon="save" onClick={() => download(`recovery-${mesh}.txt`, new TextEncoder().encode(key.text))}>
+						<Button slim icon="save" onClick={() => download(`recovery-${mesh}.txt`, new TextEncoder().encode(key.text))}>
 							{t.first.download}
 						</Button>
 						<Copy text={key.text}>{t.common.copy}</Copy>

@@ -8,7 +8,7 @@ export const de: Words = {
 		node: "Name dieses Geräts",
 		nodeNote: (name) => `Ohne Angabe: ${name}.`,
 		person: "Ihr Name",
-		personNote: "Sie sind der erste Admin, und das Protokoll zeigt diesen Namen. Erlaubt sind a-z, 0-9 und Bindestriche.",
+		personNote: "Unter ihm stehen Sie im Protokoll. Buchstaben, Ziffern und Bindestriche.",
 		passphrase: "Passphrase (optional)",
 		passphraseNote: "Sie schützt Ihren Schlüssel, falls ihn jemand kopiert, und wird einmal pro Arbeitstag abgefragt. Mindestens 8 Zeichen.",
 		repeat: "Passphrase wiederholen",

@@ -6,7 +6,7 @@ export const en = {
 		node: "Name of this machine",
 		nodeNote: (name: string) => `Leave this empty to use ${name}.`,
 		person: "Your name",
-		personNote: "You are the first admin, and the audit log shows this name. Use a-z, 0-9 and dashes.",
+		personNote: "The audit log shows you by it. Letters, digits and hyphens.",
 		passphrase: "Passphrase (optional)",
 		passphraseNote: "It protects your key if somebody copies it. You type it once a working day. At least 8 characters.",
 		repeat: "Repeat the passphrase",
