@@ -66,6 +66,8 @@ const (
 	CauseDirectory
 	// CauseHoldsKeys: the device holds the key of another, and no grant with the verb names it.
 	CauseHoldsKeys
+	// CauseRestricted: the account's login shell is restricted, and the verb would bypass it.
+	CauseRestricted
 )
 
 // Refusal is the error with which a device denies a known technician. It says what is missing.
@@ -124,6 +126,8 @@ func (r *Refusal) Error() string {
 		return "only root may log in on this device, because of " + r.Detail
 	case CauseDirectory:
 		return fmt.Sprintf("this device's user directory did not answer about the user %q", r.User)
+	case CauseRestricted:
+		return fmt.Sprintf("the user %q has a restricted login shell on this device, and may not copy files", r.User)
 	default:
 		return "not granted"
 	}

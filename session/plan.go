@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"crypto/ed25519"
+	"net/netip"
 	"runtime"
 	"slices"
 	"strings"
@@ -66,6 +67,8 @@ type Technician struct {
 	Name string
 	// Node is the machine the technician works from.
 	Node identity.NodeID
+	// Address is that machine's address in the mesh, by IPv4 if it has one.
+	Address netip.Addr
 }
 
 // Grant lets a technician use the listed verbs as the listed OS users on this device.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"warren/mesh/identity"
@@ -61,7 +62,8 @@ type Request struct {
 	Technician     string
 	TechnicianKey  ed25519.PublicKey
 	TechnicianNode identity.NodeID
-	Reason         string // the technician's own words on why they open the session
+	From           netip.Addr // the mesh address of TechnicianNode
+	Reason         string     // the technician's own words on why they open the session
 	// Host is the machine in this gateway's LAN that the session is for, or nil for the device
 	// itself. It is always set for the kinds that serve such hosts, and never for other kinds.
 	Host *Host

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"warren/api/warren/job/v1/jobv1connect"
@@ -27,11 +28,12 @@ import (
 	"warren/session"
 	"warren/session/account"
 	"warren/session/detach"
+	"warren/session/pam"
 )
 
 func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
 	return runner.New(runner.Config{
-		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Permit: js.permitWork, Confine: detach.Confine,
+		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Admit: js.admitUser, Permit: js.permitWork, Confine: detach.Confine,
 		Files: js.jobFiles, Act: js.act, Carry: js.carry, Reachable: js.reachable, FirewallOpen: js.firewallOpen, FirewallLetsOut: js.firewallLetsOut,
 		OrdersReboot: action.OrdersReboot, AnnounceReboot: func() func() { return js.activity.AnnounceReboot() },
 		Caller: func(ctx context.Context) (identity.NodeID, bool) {
@@ -149,6 +151,17 @@ func (js *Jobs) groupsOf(device string) job.Machine { return js.Agentless.Groups
 
 func (js *Jobs) carry(ctx context.Context, use func(job.Program) error) error {
 	return js.Agentless.Carry(ctx, use)
+}
+
+// admitUser asks PAM about a run, as about a login from its author's machine.
+func (js *Jobs) admitUser(ctx context.Context, user string, author ed25519.PublicKey) error {
+	technician, _ := js.machine.Plan().Session.Technician(author)
+	err := pam.Check(ctx, session.Request{OSUser: user, From: technician.Address}, js.machine.Options.HostFiles)
+	if end, ok := errors.AsType[*session.EndError](err); ok {
+		reason, hint, _ := strings.Cut(end.Reason, "; ")
+		return &runner.Refusal{Reason: reason, Hint: hint}
+	}
+	return err
 }
 
 // jobUser finds the account that a terminal would run as.

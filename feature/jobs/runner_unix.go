@@ -30,7 +30,12 @@ func (js *Jobs) runAs(a account.Account) (runner.User, error) {
 		})
 		return p, err
 	}
-	return runner.User{UID: int(a.UID), Environment: v.List(), Start: start, Home: a.Home}, nil
+
+	user := runner.User{UID: int(a.UID), Environment: v.List(), Start: start, Home: a.Home}
+	if a.Restricted() {
+		user.Restrict = func(argv []string) []string { return a.ThroughShell(account.ShellLine(argv...)) }
+	}
+	return user, nil
 }
 
 // jobFiles runs f where the programs of jobs see their files.

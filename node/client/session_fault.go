@@ -19,7 +19,8 @@ func SessionFault(err error) error {
 		code, args := refusalCode(refusal)
 		f := fault.New(fault.Denied, "%w", err).Because("refused").Says(code, args...)
 		switch refusal.Cause {
-		case session.CauseUser, session.CauseNoUser, session.CauseNoLogin, session.CauseOtherUser, session.CauseNotLoggedIn, session.CauseAmbiguous:
+		case session.CauseUser, session.CauseNoUser, session.CauseNoLogin, session.CauseOtherUser, session.CauseNotLoggedIn, session.CauseAmbiguous,
+			session.CauseRestricted:
 			return f.Try("%s", refusal.UserFlag()) // suggests another OS user
 		case session.CauseExpired:
 			return f.Try("--user NAME, or have root renew the account with chage")
@@ -71,6 +72,8 @@ func refusalCode(r *session.Refusal) (fault.Code, []string) {
 		return fault.NoUser, []string{r.User}
 	case session.CauseNoLogin, session.CauseExpired, session.CauseLoginsClosed:
 		return fault.NoLogin, []string{r.User}
+	case session.CauseRestricted:
+		return fault.RestrictedShell, []string{r.User}
 	case session.CauseOtherUser:
 		return fault.OwnUserOnly, []string{r.Offered, r.User}
 	case session.CauseUnsupported:

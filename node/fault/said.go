@@ -34,14 +34,15 @@ const (
 	NotAdmin          Code = "not-admin"
 
 	NoGrant         Code = "no-grant"
-	NoGrantVerb     Code = "no-grant-verb" // verb
-	NoGrantUser     Code = "no-grant-user" // verb, user
-	HoldsKeys       Code = "holds-keys"    // verb
-	NotOffered      Code = "not-offered"   // verb
-	NoUser          Code = "no-user"       // user
-	NoLogin         Code = "no-login"      // user
-	NotLoggedIn     Code = "not-logged-in" // requested user, logged-in user
-	OwnUserOnly     Code = "own-user-only" // available user, requested user
+	NoGrantVerb     Code = "no-grant-verb"    // verb
+	NoGrantUser     Code = "no-grant-user"    // verb, user
+	HoldsKeys       Code = "holds-keys"       // verb
+	NotOffered      Code = "not-offered"      // verb
+	NoUser          Code = "no-user"          // user
+	RestrictedShell Code = "restricted-shell" // user
+	NoLogin         Code = "no-login"         // user
+	NotLoggedIn     Code = "not-logged-in"    // requested user, logged-in user
+	OwnUserOnly     Code = "own-user-only"    // available user, requested user
 	ChooseUser      Code = "choose-user"
 	NotSupported    Code = "not-supported" // verb
 	OfferRefused    Code = "offer-refused"

@@ -1,9 +1,12 @@
 package plan
 
 import (
+	"cmp"
+	"net/netip"
 	"slices"
 
 	"warren/consensus/policy"
+	"warren/mesh/identity"
 	"warren/session"
 )
 
@@ -19,7 +22,7 @@ func (b *builder) addSessions() {
 
 	for _, t := range b.dir.Technicians {
 		if b.compiled.Has(t.Node) && !t.ServiceAccount {
-			b.plan.Session.Technicians = append(b.plan.Session.Technicians, session.Technician{Key: t.Key, Name: t.Name, Node: t.Node})
+			b.plan.Session.Technicians = append(b.plan.Session.Technicians, session.Technician{Key: t.Key, Name: t.Name, Node: t.Node, Address: b.addressOf(t.Node)})
 		}
 	}
 
@@ -58,6 +61,12 @@ func (b *builder) addWithheld() {
 			b.plan.Session.Grants = append(b.plan.Session.Grants, withheld)
 		}
 	}
+}
+
+// addressOf returns a member's address in the mesh, by IPv4 if it has one.
+func (b *builder) addressOf(id identity.NodeID) netip.Addr {
+	d, _ := b.view.Log.Device(id)
+	return cmp.Or(d.IPv4, b.view.Log.Mesh().Address(id))
 }
 
 // splitGrant converts a policy grant into session grants. It groups the verbs (kinds of session) by

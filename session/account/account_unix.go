@@ -18,6 +18,9 @@ import (
 // errDirectoryTimeout means that the system's directory service is down or too slow.
 var errDirectoryTimeout = errors.New("the user directory did not answer")
 
+// filesVerb is the verb of copies, which no login shell could restrict.
+const filesVerb = "files"
+
 // userEntry is a user's record in the system's user database.
 type userEntry struct {
 	*user.User
@@ -102,6 +105,9 @@ func admitUser(r session.Request, e userEntry, switchUser bool) (Account, error)
 	if !path.IsAbs(a.Home) {
 		a.Home = "/"
 	}
+	if r.Verb == filesVerb && a.Restricted() {
+		return Account{}, newRefusal(r, session.CauseRestricted)
+	}
 	if a.UID, err = parseID(e.Uid); err != nil {
 		return a, err
 	}
@@ -111,6 +117,15 @@ func admitUser(r session.Request, e userEntry, switchUser bool) (Account, error)
 
 func newRefusal(r session.Request, cause session.Cause) *session.Refusal {
 	return &session.Refusal{Cause: cause, Verb: r.Verb, User: r.OSUser}
+}
+
+// UIDOf returns a user's number, whether or not the user may log in.
+func UIDOf(name string) (uint32, error) {
+	e, err := lookupUser(name)
+	if err != nil {
+		return 0, err
+	}
+	return parseID(e.Uid)
 }
 
 // Groups returns all of a user's groups, including those of a directory service.

@@ -9,6 +9,7 @@ import (
 
 	"warren/session"
 	"warren/session/account"
+	"warren/session/pam"
 )
 
 // bufferSize is how much SFTP traffic moves at a time.
@@ -30,13 +31,14 @@ type Config struct {
 type Kind struct {
 	cfg         Config
 	findAccount func(session.Request) (account.Account, error)
+	askPAM      func(ctx context.Context, r session.Request, hostFiles bool) error
 	// copies maps a technician and copy ID to the *context.CancelCauseFunc of the running session,
 	// so that a resumed copy can end its predecessor.
 	copies sync.Map
 }
 
 // New makes the kind.
-func New(cfg Config) *Kind { return &Kind{cfg: cfg, findAccount: account.Find} }
+func New(cfg Config) *Kind { return &Kind{cfg: cfg, findAccount: account.Find, askPAM: pam.Check} }
 
 // Verb implements session.Kind.
 func (*Kind) Verb() string { return Verb }
@@ -63,6 +65,9 @@ func (k *Kind) checkRequest(r session.Request, find func(session.Request) (accou
 func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) error {
 	protocol, user, err := k.checkRequest(r, k.findAccount)
 	if err != nil {
+		return err
+	}
+	if err := k.askPAM(ctx, r, k.cfg.HostFiles); err != nil {
 		return err
 	}
 

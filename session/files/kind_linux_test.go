@@ -51,6 +51,7 @@ func unprivileged(t *testing.T) (*Kind, account.Account) {
 	t.Chdir(a.Home)
 	k := newKind()
 	k.findAccount = func(session.Request) (account.Account, error) { return a, nil }
+	k.askPAM = func(context.Context, session.Request, bool) error { return nil } // PAM does not know the user
 	return k, a
 }
 

@@ -13,6 +13,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/session"
 	"warren/session/account"
+	"warren/session/pam"
 )
 
 // Kind serves port forwards on a device, one for each session. The device connects to a fixed
@@ -50,6 +51,17 @@ func (*Kind) Admit(r session.Request) error {
 	return account.CheckOpen(r)
 }
 
+// checkAccount applies PAM's account rules to the user that ssh has named. A forward runs as no
+// user, so it also takes a name that has no login here.
+func (k *Kind) checkAccount(ctx context.Context, r session.Request) error {
+	if r.OSUser != "" && r.Host == nil {
+		if _, err := account.Identify(r); err == nil {
+			return pam.Check(ctx, r, k.network.HostFiles)
+		}
+	}
+	return nil
+}
+
 // deviceForward is the device's state of one forward.
 type deviceForward struct {
 	Request
@@ -69,6 +81,9 @@ func (k *Kind) Serve(ctx context.Context, stream session.Stream, r session.Reque
 	}
 	if overTCP := r.Accept != nil; !overTCP {
 		return &session.EndError{Reason: "forwards need a session over TCP"}
+	}
+	if err := k.checkAccount(ctx, r); err != nil {
+		return err
 	}
 
 	f := &deviceForward{Request: request, kind: k, sessionRequest: r, stream: stream, audit: newAuditor(r.Note, request.UDP)}

@@ -29,6 +29,8 @@ type Network struct {
 	// MeshPorts are reserved on every overlay address, ConsolePort on loopback.
 	MeshPorts   []uint16
 	ConsolePort uint16
+	// HostFiles lets PAM see the files as process 1 does, when it is asked about a forward's user.
+	HostFiles bool
 }
 
 func (n Network) inOverlay(a netip.Addr) bool { return n.InOverlay != nil && n.InOverlay(a) }

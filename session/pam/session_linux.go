@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,14 @@ const (
 	closeTimeout = time.Minute
 )
 
+// errNotPreloaded means that the system's security settings have kept the library out of su.
+var errNotPreloaded = errors.New("su did not load the library that tells PAM the remote host")
+
+// suMessage is what su has printed before it exited.
+type suMessage string
+
+func (m suMessage) Error() string { return string(m) }
+
 // Session is a PAM session that an su process keeps open. It is not safe for concurrent use.
 type Session struct {
 	// Environment has the variables that PAM has set, as NAME=value.
@@ -47,28 +56,70 @@ type Session struct {
 // Open opens a session, and needs root. ctx limits only the opening. The error is
 // errors.ErrUnsupported on a system without PAM, and otherwise ErrNoSession.
 func Open(ctx context.Context, cfg Config) (*Session, error) {
-	su := firstExisting("/usr/bin/su", "/bin/su")
-	if su == "" || firstExisting("/etc/pam.d/su", "/usr/lib/pam.d/su", "/usr/etc/pam.d/su") == "" {
+	su := findSu()
+	if su == "" {
 		return nil, errors.ErrUnsupported
 	}
 
 	s := &Session{cfg: cfg}
-	if err := s.startSu(su); err != nil {
+	if err := s.startSu(su, 0); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 
-	_ = s.socket.SetReadDeadline(time.Now().Add(cfg.Timeout)) // this end supports deadlines
-	stop := context.AfterFunc(ctx, func() { _ = s.socket.SetReadDeadline(time.Now()) })
-	defer stop()
-	if err := s.readReport(); err != nil {
-		_ = unix.Kill(-s.su.Pid, unix.SIGKILL)
-		s.Close()
+	err := s.awaitReport(ctx)
+	if err == nil && cfg.Remote != "" && !s.isPreloaded() {
+		err = errNotPreloaded
+	}
+	if err != nil {
+		s.abort()
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 	return s, nil
 }
 
-func (s *Session) startSu(su string) error {
+// findSu returns the path of su, or "" if the system has no su with PAM.
+func findSu() string {
+	if stackOfSu() == "" {
+		return ""
+	}
+	return firstExisting("/usr/bin/su", "/bin/su")
+}
+
+func stackOfSu() string {
+	return firstExisting("/etc/pam.d/su", "/usr/lib/pam.d/su", "/usr/etc/pam.d/su")
+}
+
+// callerUID returns the real user ID with which su applies the account rules. The stacks of Red Hat
+// and SUSE skip these rules if root calls su, so there the user seems to call it.
+func callerUID(name string) (uint32, error) {
+	stack, _ := os.ReadFile(stackOfSu()) // su fails if it cannot read the file
+	if !regexp.MustCompile(`(?m)^\s*account\s+sufficient\s+pam_(rootok\.so|succeed_if\.so.*use_uid)`).Match(stack) {
+		return 0, nil
+	}
+	return account.UIDOf(name)
+}
+
+func (s *Session) isPreloaded() bool {
+	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", s.su.Pid))
+	return strings.Contains(string(maps), "/memfd:"+preloadName)
+}
+
+// awaitReport is readReport within the timeout and ctx.
+func (s *Session) awaitReport(ctx context.Context) error {
+	_ = s.socket.SetReadDeadline(time.Now().Add(s.cfg.Timeout)) // this end supports deadlines
+	stop := context.AfterFunc(ctx, func() { _ = s.socket.SetReadDeadline(time.Now()) })
+	defer stop()
+	return s.readReport()
+}
+
+// abort ends su and the programs that PAM has started.
+func (s *Session) abort() {
+	_ = unix.Kill(-s.su.Pid, unix.SIGKILL)
+	s.Close()
+}
+
+// startSu starts su. Unless exitCode is 0, su exits with it once PAM has admitted a remote user.
+func (s *Session) startSu(su string, exitCode uint32) error {
 	// su passes PAM the name of the terminal on its standard input. The terminal is opened for
 	// writing only, so a module that asks for a password fails at once.
 	inputName := os.DevNull
@@ -81,17 +132,33 @@ func (s *Session) startSu(su string) error {
 	}
 	defer input.Close()
 
+	// Without a terminal, pam_systemd would otherwise treat the session like a cron job's.
+	environment := []string{"XDG_SESSION_TYPE=tty", "XDG_SESSION_CLASS=user", s.cfg.Mark}
+	var preload *os.File
+	if s.cfg.Remote != "" {
+		uid, err := callerUID(s.cfg.Account.Name)
+		if err != nil {
+			return err
+		}
+		if preload, err = openPreload(s.cfg.Remote, uid, exitCode); err != nil {
+			return err
+		}
+		defer preload.Close()
+		environment = append(environment, "LD_PRELOAD="+preloadPath)
+	}
+
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return err
 	}
 	defer theirs.Close()
 
-	argv := append(leaveOwnLogin(), su, "-s", "/bin/sh", "-c", placeholder, "--", s.cfg.Account.Name)
+	argv := []string{su, "-s", "/bin/sh", "-c", placeholder, "--", s.cfg.Account.Name}
+	if opensSession := exitCode == 0; opensSession {
+		argv = append(leaveOwnLogin(), argv...)
+	}
 	s.su, err = account.Account{Home: "/"}.Start(account.Command{
-		Path: argv[0], Argv: argv, Files: []*os.File{input, theirs, theirs},
-		// Without a terminal, pam_systemd would otherwise treat the session like a cron job's.
-		Env: []string{"XDG_SESSION_TYPE=tty", "XDG_SESSION_CLASS=user", s.cfg.Mark},
+		Path: argv[0], Argv: argv, Files: []*os.File{input, theirs, theirs, preload}, Env: environment,
 	})
 	if err != nil {
 		_ = ours.Close()
@@ -125,7 +192,7 @@ func (s *Session) readReport() error {
 		if err != nil {
 			// In the reason for a session's end, a semicolon would begin the hint.
 			message := strings.Join(strings.Fields(strings.ReplaceAll(field, ";", ",")), " ")
-			return fmt.Errorf("%.150s", cmp.Or(message, "su ended without a message"))
+			return suMessage(fmt.Sprintf("%.150s", cmp.Or(message, "su ended without a message")))
 		}
 		fields = append(fields, strings.TrimSuffix(field, "\x00"))
 	}
@@ -142,7 +209,7 @@ func (s *Session) readReport() error {
 // describesPlaceholder reports whether a variable comes from su, sh or systemd-run.
 func describesPlaceholder(pair string) bool {
 	name, _, _ := strings.Cut(pair, "=")
-	return slices.Contains([]string{"SHELL", "PWD", "OLDPWD", "SHLVL", "_", "INVOCATION_ID"}, name)
+	return pair == "LD_PRELOAD="+preloadPath || slices.Contains([]string{"SHELL", "PWD", "OLDPWD", "SHLVL", "_", "INVOCATION_ID"}, name)
 }
 
 // Close logs the user out. It does not wait for PAM, so that a hanging module cannot delay the

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 
+	"warren/session"
 	"warren/session/account"
 )
 
@@ -15,6 +16,9 @@ type Session struct{ Environment []string }
 
 // Open returns errors.ErrUnsupported.
 func Open(context.Context, Config) (*Session, error) { return nil, errors.ErrUnsupported }
+
+// Check admits every user.
+func Check(context.Context, session.Request, bool) error { return nil }
 
 // Start returns errors.ErrUnsupported.
 func (*Session) Start(account.Command) (*os.Process, error) { return nil, errors.ErrUnsupported }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"image"
+	"net/netip"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/session"
@@ -70,6 +71,8 @@ type Want struct {
 	// Host is nil for this machine's own displays. Otherwise it is another computer in this
 	// machine's LAN, whose VNC server is shown.
 	Host *session.Host
+	// From is the mesh address of the technician's machine.
+	From netip.Addr
 	// Consent means that the person at the display has to agree first. A backend that
 	// cannot ask that person must refuse in Open.
 	Consent bool

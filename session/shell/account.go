@@ -2,7 +2,6 @@ package shell
 
 import (
 	"fmt"
-	"strings"
 
 	"warren/session"
 	"warren/session/account"
@@ -27,14 +26,5 @@ func (k *Kind) Admit(r session.Request) error {
 
 // commandHint returns the end of an error message that suggests a warren shell command.
 func (a runAs) commandHint(args string) string {
-	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, shellQuote(a.Name), args)
-}
-
-// shellQuote quotes a word for a shell if necessary. The names of domain users contain backslashes
-// and spaces.
-func shellQuote(word string) string {
-	if strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, account.ShellLine(a.Name), args)
 }

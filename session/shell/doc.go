@@ -37,5 +37,6 @@
 // second warren process creates as the OS user.
 //
 // On Linux a root node runs the program in a PAM session (session/pam). If PAM fails,
-// root goes on without one, and everybody else is refused.
+// root goes on without one, and everybody else is refused. A restricted login shell gets every
+// command as its -c.
 package shell

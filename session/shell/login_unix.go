@@ -28,7 +28,7 @@ func (p *process) logInAndRun(ctx context.Context, req request, as runAs, r sess
 	}
 
 	if as.UID != 0 {
-		return &session.EndError{Reason: err.Error() + "; --user root, and read the device's authentication log"}
+		return pam.Refusal(err)
 	}
 	p.logOut()
 	p.warnings = fmt.Sprintf("warren: %v; root continues without one. Check /etc/pam.d/su and the authentication log\n", err)
@@ -47,6 +47,8 @@ func (p *process) logIn(ctx context.Context, as runAs, r session.Request, input 
 	cfg := pam.Config{Account: as.Account, From: "warren/" + r.Technician, Mark: "WARREN_SESSION=" + r.ID.String(), Helper: as.helper, Timeout: pamTimeout}
 	if as.UID == 0 {
 		cfg.Timeout = rootPAMTimeout
+	} else {
+		cfg.Remote = pam.RemoteHost(r)
 	}
 	if p.terminal != nil {
 		cfg.Terminal = input

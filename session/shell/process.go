@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"warren/session/pam"
 )
 
 // After a hang-up, a process has this long to save its work before SIGTERM and before SIGKILL. Both
@@ -15,7 +17,7 @@ const (
 
 // How long PAM may take to open a session. Root waits less, and then continues without a session.
 const (
-	pamTimeout     = 30 * time.Second
+	pamTimeout     = pam.Timeout
 	rootPAMTimeout = 5 * time.Second
 )
 

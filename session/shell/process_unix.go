@@ -305,7 +305,7 @@ func (a runAs) shellLineHint(argv []string) string {
 	if len(argv) != 1 || len(argv[0]) > 1000 || !strings.ContainsAny(argv[0], " \t\n;&|<>$`*?") {
 		return ""
 	}
-	return a.commandHint("-- sh -c " + shellQuote(argv[0]))
+	return a.commandHint("-- sh -c " + account.ShellLine(argv[0]))
 }
 
 func fileExists(path string) bool {

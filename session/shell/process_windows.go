@@ -279,7 +279,7 @@ func (a runAs) shellLineHint(argv []string) string {
 
 	words := "-- cmd /c"
 	for _, word := range argv[:min(len(argv), 8)] {
-		words += " " + shellQuote(word)
+		words += " " + account.ShellLine(word)
 	}
 	if len(argv) > 8 || len(words) > 1000 {
 		words = "-- cmd /c ..."

@@ -138,7 +138,7 @@ func (ts *Terminals) openInHolder(ctx context.Context, r session.Request, req re
 	}
 
 	response, err := roundTrip(ctx, c, &holderv1.Request{Request: &holderv1.Request_Open{Open: &holderv1.Open{
-		Payload: r.Payload, Session: r.ID.String(),
+		Payload: r.Payload, Session: r.ID.String(), From: r.From.AsSlice(),
 		Owner:   &holderv1.Owner{Key: r.TechnicianKey, Node: r.TechnicianNode[:], Name: r.Technician},
 		Account: &holderv1.Account{Name: a.Name, Uid: a.UID, Gid: a.GID, Groups: a.Groups, Home: a.Home, Shell: a.Shell, Change: a.Change},
 	}}})

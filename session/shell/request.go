@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/session"
+	"warren/session/account"
 )
 
 // Limits and defaults of a shell request.
@@ -116,6 +118,25 @@ func decodeRequest(b []byte) (request, error) {
 		r.rows = defaultRows
 	}
 	return r, nil
+}
+
+// throughShell rewrites a request and its payload so that the user's login shell runs the command.
+func throughShell(req request, payload []byte, user account.Account) (request, []byte, error) {
+	line := cmp.Or(req.command, account.ShellLine(req.argv...))
+	if line == "" {
+		return req, payload, nil
+	}
+	req.argv = user.ThroughShell(line)
+	req.command = ""
+
+	var m warrenv1.ShellRequest
+	if err := proto.Unmarshal(payload, &m); err != nil {
+		return req, nil, err
+	}
+	m.Argv = req.argv
+	m.Command = nil
+	payload, err := proto.Marshal(&m)
+	return req, payload, err
 }
 
 func invalidRequest(format string, a ...any) error {

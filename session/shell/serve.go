@@ -16,6 +16,7 @@ import (
 	"warren/session/account"
 	"warren/session/detach"
 	"warren/session/login"
+	"warren/session/pam"
 )
 
 // readSize is how many bytes are read from a PTY or pipe at a time: two full messages.
@@ -34,6 +35,19 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	user, err := account.Find(r)
 	if err != nil {
 		return err
+	}
+
+	// A program's own PAM session applies the account rules, but these start none here. The holder
+	// may also be of an older version.
+	if req.agentListener || req.hold || req.resume != nil {
+		if err := pam.Check(ctx, r, k.hostFiles); err != nil {
+			return err
+		}
+	}
+	if user.Restricted() {
+		if req, r.Payload, err = throughShell(req, r.Payload, user); err != nil {
+			return err
+		}
 	}
 
 	if req.agentListener { // the session only forwards an SSH agent

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -179,7 +180,8 @@ func (s *terminalSet) startTerminal(ctx context.Context, req request, open *hold
 	if err := s.reserveID(open.GetSession()); err != nil {
 		return nil, nil, err
 	}
-	r := session.Request{ID: id, Verb: Verb, OSUser: as.Name, Technician: open.GetOwner().GetName()}
+	from, _ := netip.AddrFromSlice(open.GetFrom()) // an older node sends none
+	r := session.Request{ID: id, Verb: Verb, From: from, OSUser: as.Name, Technician: open.GetOwner().GetName()}
 	p, err := startProcess(ctx, req, as, r)
 	if err != nil {
 		s.remove(open.GetSession())

@@ -141,6 +141,9 @@ func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.D
 	if err != nil {
 		return j, refusalResult(err)
 	}
+	if refusal := r.admitUser(ctx, j); refusal != nil {
+		return j, refusal
+	}
 
 	opts := launchOptions{timeout: j.Timeout(), confined: confined}
 	if j.GetTerms().GetTimeoutSeconds() == 0 {

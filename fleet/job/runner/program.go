@@ -42,6 +42,31 @@ type launchOptions struct {
 	confined     bool // run in a control group
 }
 
+// admitUser returns the result of a run whose user the machine does not let in now, or nil.
+func (r *Runner) admitUser(ctx context.Context, j job.Accepted) *jobv1.Result {
+	var err error
+	if user, missing := r.cfg.User(j.GetUser()); missing == nil { // prepareProcess reports a missing user
+		err = checkRestriction(user, j.Work)
+		if err == nil && r.cfg.Admit != nil {
+			err = r.cfg.Admit(ctx, j.GetUser(), j.Author.Key)
+		}
+	}
+
+	if err != nil {
+		return refusalResult(err)
+	}
+	return nil
+}
+
+// checkRestriction refuses work that would get around a restricted login shell. A variable such as
+// BASH_ENV takes control of a shell, and an undo script is checked by its own interpreter.
+func checkRestriction(user User, work *jobv1.Work) error {
+	if user.Restrict == nil || len(work.GetParameters())+len(work.GetSecrets()) == 0 && work.GetUndo() == nil {
+		return nil
+	}
+	return &Refusal{Reason: "the user has a restricted login shell, and gets no parameters, secrets or undo script", Hint: "--user NAME, or a job without them"}
+}
+
 // prepareProcess sets up the process of a job's program, which then waits for allowStart.
 func (r *Runner) prepareProcess(j job.Accepted, opts launchOptions) (*process, error) {
 	user, err := r.cfg.User(j.GetUser())

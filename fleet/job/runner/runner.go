@@ -34,6 +34,9 @@ type Config struct {
 	// User looks up an OS user. Its errors, and the errors of Plan's Authorise, are shown to the
 	// technician, and may be a *Refusal.
 	User func(name string) (User, error)
+	// Admit applies the machine's own rules for logins before each run, and may take a while. Its
+	// error may be a *Refusal. Admit may be nil.
+	Admit func(ctx context.Context, user string, author ed25519.PublicKey) error
 	// Permit lets the machine refuse work that the policy allows. It may be nil.
 	Permit func(*jobv1.Work) error
 	// Confine moves a process into the named control group, with a limit of tasks, if the system
@@ -93,6 +96,9 @@ type User struct {
 	LookPath func(command string, environment []string) (string, error)
 	// Home is the working directory of a job on Unix. If it is empty, Start chooses one.
 	Home string
+	// Restrict is set if the user has a restricted login shell. It returns the command with which
+	// that shell runs argv.
+	Restrict func(argv []string) []string
 }
 
 // Refusal is an error with a hint about what the technician can do.

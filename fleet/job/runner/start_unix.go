@@ -26,6 +26,10 @@ func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, _ st
 		return nil, err
 	}
 
+	if user.Restrict != nil {
+		argv = user.Restrict(argv)
+	}
+
 	output, err := opts.output.resetStatus()
 	if err == nil {
 		_, err = output.Seek(0, io.SeekStart)

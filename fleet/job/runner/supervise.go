@@ -165,6 +165,14 @@ func (a *attempt) launchProgram(ctx context.Context) *jobv1.Result {
 		return refusalResult(a.refusal)
 	case a.run.GetResumed() == 0 && a.job.Expired(a.now()):
 		return expiredResult()
+	default:
+		refusal := a.admitUser(ctx, a.job)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if refusal != nil {
+			return refusal
+		}
 	}
 
 	if a.output == nil {

@@ -92,8 +92,12 @@ func (a *attempt) runWithProbation(ctx context.Context) *jobv1.Result {
 func (a *attempt) prepareProbation(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Result {
 	limit, _ := a.probation(a.job.Work)
 	err := probation.Await(ctx, limit, 0, a.checkReachability)
+	refusal := a.admitUser(ctx, a.job) // the check of the undo script runs as that user
 	if ctx.Err() != nil {
 		return nil
+	}
+	if refusal != nil {
+		return refusal
 	}
 	if err != nil {
 		return newOutcome(failed, "warren doctor on "+a.cfg.Name(), "not started: the machine %v even before the job, so it would have undone it", err)

@@ -3,12 +3,13 @@ package virtual
 import (
 	"context"
 	"errors"
-	"image"
 	"log/slog"
+	"strings"
 	"sync"
 
 	"warren/session"
 	"warren/session/account"
+	"warren/session/pam"
 	"warren/session/screen"
 	"warren/session/screen/words"
 )
@@ -61,7 +62,7 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	}
 
 	// The user may have lost the right to log in since another session started the display.
-	if err := b.cfg.checkAccount(); err != nil {
+	if err := b.cfg.checkAccount(ctx, want); err != nil {
 		_ = d.Close()
 		return nil, err
 	}
@@ -69,8 +70,18 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 }
 
 // checkAccount refuses a desktop user who may not log in now.
-func (cfg Config) checkAccount() error {
-	if err := account.CheckOpen(session.Request{OSUser: cfg.User}); err != nil {
+func (cfg Config) checkAccount(ctx context.Context, want screen.Want) error {
+	r := session.Request{OSUser: cfg.User, From: want.From}
+	err := account.CheckOpen(r)
+	if err == nil {
+		err = pam.Check(ctx, r, cfg.HostFiles)
+	}
+
+	if refusal, ok := errors.AsType[*session.EndError](err); ok {
+		reason, _, _ := strings.Cut(refusal.Reason, "; ") // its advice is for terminals
+		return &screen.Unavailable{Said: words.VirtualFailed.Say(reason)}
+	}
+	if err != nil {
 		return &screen.Unavailable{Said: words.VirtualFailed.Say(err.Error())}
 	}
 	return nil
@@ -120,7 +131,7 @@ const virtualName = "virtual"
 
 // openVirtual opens the virtual display, and starts it first if necessary.
 func (b *Backend) openVirtual(ctx context.Context, want screen.Want) (screen.Display, error) {
-	name, started, release, err := b.leaseOrStart(ctx, want.Size)
+	name, started, release, err := b.leaseOrStart(ctx, want)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +185,7 @@ func (b *Backend) leaseIfVirtual(d screen.Display) screen.Display {
 
 // leaseOrStart takes a lease on the virtual display, and reports whether it had to start it. The
 // caller calls release when its session ends.
-func (b *Backend) leaseOrStart(ctx context.Context, size image.Point) (name string, started bool, release func(), err error) {
+func (b *Backend) leaseOrStart(ctx context.Context, want screen.Want) (name string, started bool, release func(), err error) {
 	if err := b.lockLifecycle(ctx); err != nil {
 		return "", false, nil, err
 	}
@@ -184,7 +195,7 @@ func (b *Backend) leaseOrStart(ctx context.Context, size image.Point) (name stri
 	s := b.running
 	b.mu.Unlock()
 	if s == nil || s.hasEnded() {
-		if s, err = startServer(ctx, b.cfg, size); err != nil {
+		if s, err = startServer(ctx, b.cfg, want); err != nil {
 			return "", false, nil, err
 		}
 		started = true

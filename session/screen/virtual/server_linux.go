@@ -140,7 +140,7 @@ func resolveUser(name string, nodeUID int) (desktopUser, error) {
 }
 
 // startServer starts a display that runs until stop is called. ctx limits only the start.
-func startServer(ctx context.Context, cfg Config, size image.Point) (*server, error) {
+func startServer(ctx context.Context, cfg Config, want screen.Want) (*server, error) {
 	xvfb, manager, err := findPrograms()
 	if err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func startServer(ctx context.Context, cfg Config, size image.Point) (*server, er
 	if err != nil {
 		return nil, err
 	}
-	if err := cfg.checkAccount(); err != nil {
+	if err := cfg.checkAccount(ctx, want); err != nil {
 		return nil, err
 	}
 
@@ -161,7 +161,7 @@ func startServer(ctx context.Context, cfg Config, size image.Point) (*server, er
 			return err
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
-		return s.run(cfg, owner, dir, xvfb, manager, size, started)
+		return s.run(cfg, owner, dir, xvfb, manager, want.Size, started)
 	}
 
 	go func() { // ends after quit, or when Xvfb does; stop waits for it

@@ -4,7 +4,6 @@ package virtual
 
 import (
 	"context"
-	"image"
 
 	"warren/session/screen"
 	"warren/session/screen/words"
@@ -19,6 +18,6 @@ func (*server) stop()          {}
 // Missing returns an error which says that virtual displays need Linux.
 func Missing() error { return &screen.Unavailable{Said: words.VirtualOnLinux.Say()} }
 
-func startServer(context.Context, Config, image.Point) (*server, error) {
+func startServer(context.Context, Config, screen.Want) (*server, error) {
 	return nil, &screen.Unavailable{Said: words.VirtualOnLinux.Say()}
 }

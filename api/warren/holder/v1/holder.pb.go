@@ -226,10 +226,12 @@ func (x *HandOver) GetAtOnce() bool {
 type Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A warren.v1.ShellRequest.
-	Payload       []byte   `protobuf:"bytes,1,opt,name=payload,proto3" json:"payload,omitempty"`
-	Session       string   `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
-	Owner         *Owner   `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	Account       *Account `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
+	Payload []byte   `protobuf:"bytes,1,opt,name=payload,proto3" json:"payload,omitempty"`
+	Session string   `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
+	Owner   *Owner   `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Account *Account `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
+	// The mesh address of the technician's machine, as 4 or 16 bytes.
+	From          []byte `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +290,13 @@ func (x *Open) GetOwner() *Owner {
 func (x *Open) GetAccount() *Account {
 	if x != nil {
 		return x.Account
+	}
+	return nil
+}
+
+func (x *Open) GetFrom() []byte {
+	if x != nil {
+		return x.From
 	}
 	return nil
 }
@@ -594,12 +603,13 @@ const file_warren_holder_v1_holder_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\fR\x04from\x12'\n" +
 	"\x02to\x18\x03 \x01(\v2\x17.warren.holder.v1.OwnerR\x02to\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x17\n" +
-	"\aat_once\x18\x05 \x01(\bR\x06atOnce\"\x9e\x01\n" +
+	"\aat_once\x18\x05 \x01(\bR\x06atOnce\"\xb2\x01\n" +
 	"\x04Open\x12\x18\n" +
 	"\apayload\x18\x01 \x01(\fR\apayload\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12-\n" +
 	"\x05owner\x18\x03 \x01(\v2\x17.warren.holder.v1.OwnerR\x05owner\x123\n" +
-	"\aaccount\x18\x04 \x01(\v2\x19.warren.holder.v1.AccountR\aaccount\"A\n" +
+	"\aaccount\x18\x04 \x01(\v2\x19.warren.holder.v1.AccountR\aaccount\x12\x12\n" +
+	"\x04from\x18\x05 \x01(\fR\x04from\"A\n" +
 	"\x05Owner\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\fR\x04node\x12\x12\n" +

@@ -86,6 +86,14 @@ export const said: Said = {
 	"not-blocked": (why) => [`Tastatur und Maus sind nicht blockiert: ${why}.`, "Versuchen Sie es gleich noch einmal."],
 	"block-ended": ["Die Person am Gerät hat die Blockierung beendet.", "In zwei Minuten lässt sie sich wieder einschalten."],
 	"monitor-off": (name) => [`Der Monitor ${name} sendet kein Bild und ist vielleicht ausgeschaltet.`],
+	"no-notice": [
+		"Es wird kein Bild gesendet, weil sich der Hinweis für die Person am Gerät nicht anzeigen lässt oder entfernt wurde.",
+		'Verbinden Sie sich erneut, oder bitten Sie einen Admin um eine Regel mit "notice": "optional".',
+	],
+	"notice-needs-xwayland": [
+		"Es wird kein Bild gesendet, weil der Hinweis für die Person am Gerät Xwayland braucht.",
+		'Installieren und aktivieren Sie Xwayland dort, oder bitten Sie einen Admin um eine Regel mit "notice": "optional".',
+	],
 	"no-xwayland": ["Die Person am Gerät kann weder gefragt noch informiert werden, weil dem Desktop Xwayland fehlt.", "Installieren und aktivieren Sie Xwayland dort."],
 	"no-virtual-input": ["Tastatur und Maus funktionieren nicht, weil der Compositor des Geräts keine virtuellen anbietet."],
 	"no-clipboard": ["Kopieren ist nicht möglich, weil der Compositor des Geräts keinen Zugriff auf die Zwischenablage bietet."],
@@ -170,6 +178,7 @@ export const said: Said = {
 	],
 	"not-offered": (verb) => [`Dieses Gerät unterstützt „${verb}“ nicht.`, "Vielleicht läuft dort eine ältere Version von warren."],
 	"no-user": (user) => [`Den Benutzer ${user} gibt es auf diesem Gerät nicht.`, "Wählen Sie einen anderen Benutzer."],
+	"restricted-shell": (user) => [`Der Benutzer ${user} hat auf diesem Gerät eine eingeschränkte Shell und darf keine Dateien kopieren.`, "Wählen Sie einen anderen Benutzer."],
 	"no-login": (user) => [`Der Benutzer ${user} darf sich auf diesem Gerät nicht anmelden.`, "Wählen Sie einen anderen Benutzer."],
 	"not-logged-in": (user, there) => [`${user} ist auf diesem Gerät nicht angemeldet.`, `Wählen Sie den Benutzer ${there}.`],
 	"own-user-only": (own, user) => [`Auf diesem Gerät können Sie nur als ${own} arbeiten, nicht als ${user}, weil warren dort als gewöhnlicher Benutzer läuft.`, `Wählen Sie den Benutzer ${own}.`],

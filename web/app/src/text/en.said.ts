@@ -90,6 +90,14 @@ export const said = {
 	"not-blocked": (why) => [`The keyboard and mouse are not blocked: ${why}.`, "Try again in a moment."],
 	"block-ended": ["The person at the device has ended the block.", "It can be set again in two minutes."],
 	"monitor-off": (name) => [`Monitor ${name} sends no picture, and may be switched off.`],
+	"no-notice": [
+		"No picture is sent, because the notice for the person at the device cannot be shown or was taken away.",
+		'Connect again, or ask an admin for a grant with "notice": "optional".',
+	],
+	"notice-needs-xwayland": [
+		"No picture is sent, because the notice for the person at the device needs Xwayland.",
+		'Install and enable Xwayland there, or ask an admin for a grant with "notice": "optional".',
+	],
 	"no-xwayland": ["The person at the device can be neither asked nor told, because the desktop has no Xwayland.", "Install and enable Xwayland there."],
 	"no-virtual-input": ["Keyboard and mouse do not work, because the device's compositor offers no virtual ones."],
 	"no-clipboard": ["Nothing can be copied, because the device's compositor offers no access to its clipboard."],
@@ -174,6 +182,7 @@ export const said = {
 	],
 	"not-offered": (verb) => [`This device does not support “${verb}”.`, "It may run an older version of warren."],
 	"no-user": (user) => [`This device has no user ${user}.`, "Choose another user."],
+	"restricted-shell": (user) => [`The user ${user} has a restricted login shell on this device, and may not copy files.`, "Choose another user."],
 	"no-login": (user) => [`The user ${user} is not allowed to log in on this device.`, "Choose another user."],
 	"not-logged-in": (user, there) => [`${user} is not logged in on this device.`, `Choose the user ${there}.`],
 	"own-user-only": (own, user) => [`On this device you can only work as ${own}, not as ${user}, because warren runs as an ordinary user there.`, `Choose the user ${own}.`],

@@ -60,7 +60,7 @@ export function UserField(props: { device: string; verb?: Target["verb"]; user: 
 	);
 }
 
-const aboutUser = ["choose-user", "no-grant-user", "no-user", "no-login", "not-logged-in", "own-user-only"];
+const aboutUser = ["choose-user", "no-grant-user", "no-user", "no-login", "restricted-shell", "not-logged-in", "own-user-only"];
 
 /** Whether a session only waits for a user to be chosen, which is no fault. */
 export const asksForUser = (problem: Problem): boolean => problem.said?.code === "choose-user";
