@@ -23,6 +23,9 @@ const (
 	nobody = 65534
 )
 
+// withoutNoticePolicy shows the compositors, which run without Xwayland and so without a notice.
+const withoutNoticePolicy = `{"grants": [{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "notice": "optional"}]}`
+
 // login is a user's runtime folder, in which a desktop's programs run.
 type login struct {
 	kids   *children
@@ -76,6 +79,14 @@ func onCompositor(ctx context.Context, logs, warren, name string, base, rounds i
 	if err != nil {
 		return nil, err
 	}
+	policy, err := user.write("policy", withoutNoticePolicy)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.ask(ctx, at.viewer, nil, "policy", "apply", policy, "--yes"); err != nil {
+		return nil, err
+	}
+
 	all := []*tool{m.tool(at)}
 	all[0].name = name
 	if name == oursOnSway {

@@ -37,7 +37,7 @@ func (ss *Sessions) forwardNetwork() forward.Network {
 			inRange := slices.ContainsFunc(ss.machine.Plan().Mesh.Routes, func(route netip.Prefix) bool { return route.Contains(a) })
 			return inRange && ss.tunnel.Routed(a)
 		},
-		HostFiles: ss.machine.Options.HostFiles,
+		HostFiles:   ss.machine.Options.HostFiles,
 		DialOverlay: ss.tunnel.Dial,
 		Routed:      ss.tunnel.Routed,
 		Resolve:     ss.resolveName,

@@ -57,12 +57,14 @@ type Person interface {
 	// ErrNoConsent for no, and ErrNoAnswer after AskTime.
 	Ask(ctx context.Context, w Watching) error
 	// Tell shows a notice about w until ctx ends. It returns ErrStopped if the person stops the
-	// session. It needs no network.
-	Tell(ctx context.Context, w Watching) error
+	// session. It calls shown with true once the notice is on the screen, and with false while it
+	// has to open it again. It needs no network.
+	Tell(ctx context.Context, w Watching, shown func(bool)) error
 }
 
 // askAndNotify asks the person at the display for consent, if the policy requires that. It then
-// shows a notice of who is watching until ctx ends. noticeGone is closed when the notice is gone.
+// shows a notice of who is watching until ctx ends. Unless noticeGone is nil, it is closed when the
+// notice is gone, also after an error.
 func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, err error) {
 	if err := v.kind.viewers.checkNotBlocked(v.request.Technician); err != nil {
 		return nil, err
@@ -109,31 +111,10 @@ func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, 
 		details.Since = time.Now()
 	}
 
-	// Show the notice. Its failure ends the session only if the policy requires consent.
-	gone := make(chan struct{})
 	if !hasPerson {
-		close(gone)
-		return gone, nil
+		return nil, nil
 	}
-
-	go func() { // ends with ctx; the caller waits for it
-		defer close(gone)
-		err := person.Tell(ctx, details)
-		switch {
-		case errors.Is(err, ErrStopped):
-			v.kind.viewers.blockTechnician(details.Technician)
-			v.cancel(&endError{message: words.Stopped.Say()})
-		case err != nil && ctx.Err() == nil && v.request.Rights.Consent:
-			v.cancel(fmt.Errorf("the notice cannot be shown: %w", err))
-		case errors.Is(err, ErrUnable):
-			v.auditNote("the notice cannot be shown")
-			v.queueNote(SentenceOf(err))
-		case err != nil && ctx.Err() == nil:
-			v.auditNote("the notice was taken away")
-			v.kind.viewers.cfg.Log.Warn("notice of a session was not shown", "session", v.request.ID.String(), "err", err)
-		}
-	}()
-	return gone, nil
+	return v.showNotice(ctx, person, details)
 }
 
 // consentError turns the error of a consent prompt into the error that the technician is shown.

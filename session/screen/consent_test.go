@@ -60,7 +60,8 @@ func (p *peopled) Ask(ctx context.Context, w screen.Watching) error {
 	}
 }
 
-func (p *peopled) Tell(ctx context.Context, w screen.Watching) error {
+func (p *peopled) Tell(ctx context.Context, w screen.Watching, shown func(bool)) error {
+	shown(true)
 	p.mu.Lock()
 	p.told = append(p.told, w)
 	p.now++

@@ -146,7 +146,7 @@ func (v *viewer) releaseInput(ctx context.Context) error {
 func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error {
 	v.seatMu.Lock()
 	defer v.seatMu.Unlock()
-	if v.seat == nil {
+	if v.seat == nil || v.held.Load() {
 		return nil
 	}
 

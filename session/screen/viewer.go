@@ -85,6 +85,9 @@ type viewer struct {
 	inputBlocked  atomic.Bool // it is in force
 	toldBlocked   bool        // what the page knows of that
 
+	held    atomic.Bool // the session needs a notice that is not on the screen
+	wasHeld bool        // since the last update
+
 	sendMu sync.Mutex // one message at a time
 
 	inputs      chan *warrenv1.ScreenInput // queued for the seat
@@ -173,14 +176,15 @@ func (v *viewer) run(ctx context.Context) (err error) {
 	// activeCtx cancels calls that block on the page before the seat and the display close.
 	activeCtx, cancelActive := context.WithCancel(ctx)
 	noticeGone, err := v.askAndNotify(activeCtx)
-	if err != nil {
-		cancelActive()
-		return err
-	}
 	defer func() {
 		cancelActive()
-		<-noticeGone
+		if noticeGone != nil {
+			<-noticeGone
+		}
 	}()
+	if err != nil {
+		return err
+	}
 
 	// Announce the session to the display's other viewers, and name the display in its details.
 	leave := v.kind.viewers.addViewer(v)
@@ -264,6 +268,14 @@ func (v *viewer) closeSeat() {
 
 // sendUpdates sends the events and frames that are due, and returns the time until more are due.
 func (v *viewer) sendUpdates(ctx context.Context, now time.Time) (time.Duration, error) {
+	if v.held.Load() {
+		return v.followHeldDisplay()
+	}
+	if v.wasHeld { // its damage was dropped
+		v.wasHeld = false
+		return 0, v.restartPicture(ctx)
+	}
+
 	if err := v.sendPendingEvents(ctx, now); err != nil {
 		return 0, err
 	}

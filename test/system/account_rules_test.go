@@ -76,7 +76,15 @@ func TestAccountRulesOfPAMHoldForEveryAccess(t *testing.T) {
 
 	const rules = "account required pam_access.so accessfile=/home/access.conf"
 	hq := withAccounts(t, rules, map[string]string{"gone": "/bin/sh", "clerk": "/bin/sh", "remote": "/bin/sh"})
-	address := read[struct{ IPv4 string }](hq, "device", "hq").IPv4
+	var address string
+	for _, d := range read[[]struct {
+		Name      string
+		Addresses []string
+	}](hq, "devices") {
+		if d.Name == "hq" {
+			address = d.Addresses[len(d.Addresses)-1]
+		}
+	}
 	putFile(t, "/home/access.conf", "-:gone root:ALL\n+:clerk:LOCAL\n-:clerk:ALL\n+:remote:"+address+"\n-:remote:ALL\n")
 	check := func(admitted []string, refused ...string) {
 		t.Helper()

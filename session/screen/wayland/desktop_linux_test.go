@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,6 +48,8 @@ type desktop struct {
 	// wanted is the display that technicians ask for. Without one, a desktop that is refused gives
 	// way to any X display of the machine, such as another test's.
 	wanted string
+	// withoutXwayland gives all technicians a grant in which the notice is optional.
+	withoutXwayland bool
 	// window is what KWin shows in place of its monitor. painted is called with each painter's title.
 	window  string
 	painted func(title string)
@@ -267,6 +270,7 @@ func (g *services) startPipeWire() {
 }
 
 func (g *services) startCompositor(args ...string) {
+	g.withoutXwayland = slices.Contains(args, "--no-x11")
 	g.compositor = g.start(args...)
 	g.listens("wayland-0")
 	g.awaitName("org.gnome.Mutter.RemoteDesktop")

@@ -50,8 +50,9 @@ type display struct {
 	stoppedByUser   bool           // the person at the desktop has ended the capture
 	damage          []image.Rectangle
 	pointer         image.Point
-	cursor          *screen.Cursor // nil once Cursor has returned it
-	seat            *seat          // keyboard, pointer and clipboard; nil in a view-only session
+	cursor          *screen.Cursor   // nil once Cursor has returned it
+	seat            *seat            // keyboard, pointer and clipboard; nil in a view-only session
+	onBanner        func(shown bool) // set by Tell
 }
 
 // openDesktop starts a helper for a compositor, and has it check that the desktop can be shown.
@@ -152,6 +153,9 @@ func (d *display) handleReport(r report) {
 	}
 	if r.Cursor != nil {
 		d.cursor = r.Cursor
+	}
+	if r.BannerShown != nil && d.onBanner != nil {
+		d.onBanner(*r.BannerShown)
 	}
 	if d.seat != nil {
 		d.seat.handleReport(r)
@@ -285,9 +289,13 @@ func (d *display) Ask(ctx context.Context, w screen.Watching) error {
 }
 
 // Tell implements screen.Person. It shows the banner that names the technician.
-func (d *display) Tell(ctx context.Context, w screen.Watching) error {
+func (d *display) Tell(ctx context.Context, w screen.Watching, shown func(bool)) error {
 	row, release := d.backend.bannerRows.Take(d.Name())
 	defer release()
+
+	d.mu.Lock()
+	d.onBanner = shown
+	d.mu.Unlock()
 
 	_, err := d.helper.sendAndWait(ctx, request{Op: opShowBanner, Watching: w, Row: row})
 	if d.helper.connectionError() != nil {

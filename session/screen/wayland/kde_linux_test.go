@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +33,7 @@ func newKDE(t *testing.T, layouts string) *services {
 
 // runKWin starts KWin as Plasma does, through its wrapper.
 func (s *services) runKWin(options ...string) {
+	s.withoutXwayland = !slices.Contains(options, "--xwayland")
 	s.compositor = s.start(append([]string{"kwin_wayland_wrapper", "--virtual", "--width", "800", "--height", "600", "--no-lockscreen"}, options...)...)
 	s.listens("wayland-0")
 	s.awaitName("org.kde.KWin")

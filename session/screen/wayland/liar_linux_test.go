@@ -39,7 +39,9 @@ func lie(fields string) {
 			fmt.Fprint(conn, strings.Repeat(" ", 2*maxLine))
 		case r.Op == opLayout:
 			fmt.Fprintf(conn, "{%s}\n{\"ID\":%d,%s}\n", fields, r.ID, fields)
-		case r.Op != opShowBanner:
+		case r.Op == opShowBanner:
+			node.send(report{BannerShown: new(true)})
+		default:
 			node.send(report{ID: r.ID})
 		}
 	}

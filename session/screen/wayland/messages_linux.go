@@ -79,6 +79,8 @@ type report struct {
 	Cursor  *screen.Cursor    `json:",omitzero"`
 	Copy    copies.Content    `json:",omitzero"` // the desktop's new clipboard content
 	Note    words.Sentence    `json:",omitzero"` // a message to show to the technician
+
+	BannerShown *bool `json:",omitzero"` // whether the banner of opShowBanner is on the screen
 }
 
 // validate refuses a report that the node could not safely act on.

@@ -106,7 +106,7 @@ func (h *helper) startWindow(r request) {
 		if r.Op == opAskConsent {
 			err = xwayland.Ask(ctx, r.Watching)
 		} else {
-			err = xwayland.Tell(ctx, r.Watching, r.Row)
+			err = xwayland.Tell(ctx, r.Watching, r.Row, func(shown bool) { h.node.send(report{BannerShown: &shown}) })
 		}
 		h.node.send(report{ID: r.ID, Outcome: outcomeOf(err)})
 	}()

@@ -101,10 +101,16 @@ func TestSwayWithoutAMonitorSaysSo(t *testing.T) {
 	d.connect(view, session.Rights{}).endsWith(words.NoMonitors)
 }
 
-func TestWithoutXwaylandConsentIsRefusedAndTheMissingNoticeIsNamed(t *testing.T) {
+func TestWithoutXwaylandOnlyAnOptionalNoticeGivesAPicture(t *testing.T) {
 	d := startSway(t, 1, "xwayland disable")
-	d.control().isTold(words.NoXwayland)
 	view, _ := kindsOf(d.backend())
+	refused := d.connect(view, session.Rights{})
+	refused.endsWith(words.NoticeNeedsXwayland)
+	refused.until("no picture", func() bool { return refused.picture == nil })
+
+	allowed := d.connect(view, session.Rights{NoticeOptional: true})
+	allowed.until("a picture", func() bool { return allowed.picture != nil })
+	allowed.isTold(words.NoXwayland)
 	d.connect(view, session.Rights{Consent: true}).endsWith(words.NoXwayland)
 }
 

@@ -66,6 +66,7 @@ func (d *desktop) connect(kind session.Kind, rights session.Rights) *technician 
 			w.picture = &image.NRGBA{Pix: slices.Clone(p.Pix), Stride: p.Stride, Rect: p.Rect}
 		}
 	}})
+	rights.NoticeOptional = rights.NoticeOptional || d.withoutXwayland
 	request := session.Request{ID: session.NewID(), Verb: kind.Verb(), Technician: "tess", Payload: payload, Rights: rights, Note: func(text string) {
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -52,9 +52,10 @@ type display struct {
 	layoutChanged   bool // since Layout
 	damage          []image.Rectangle
 	pointer         image.Point
-	cursor          *screen.Cursor // a new shape that Cursor has not returned yet
-	seat            *seat          // keyboard, pointer and clipboard; nil if the viewer may only look
-	onBlocked       func()         // set while Block runs
+	cursor          *screen.Cursor   // a new shape that Cursor has not returned yet
+	seat            *seat            // keyboard, pointer and clipboard; nil if the viewer may only look
+	onBlocked       func()           // set while Block runs
+	onBanner        func(shown bool) // set by Tell
 }
 
 func (d *display) wake() {
@@ -141,6 +142,9 @@ func (d *display) handleReport(r report) {
 
 	if r.Blocked && d.onBlocked != nil {
 		d.onBlocked()
+	}
+	if r.BannerShown != nil && d.onBanner != nil {
+		d.onBanner(*r.BannerShown)
 	}
 	if d.seat != nil {
 		d.seat.handleReport(r)
@@ -275,9 +279,14 @@ func (d *display) checkUserPresent() error {
 }
 
 // Tell implements screen.Person. It shows the banner that names the technician.
-func (d *display) Tell(ctx context.Context, w screen.Watching) error {
+func (d *display) Tell(ctx context.Context, w screen.Watching, shown func(bool)) error {
 	row, freeRow := d.backend.bannerRows.Take(d.Name())
 	defer freeRow()
+
+	d.mu.Lock()
+	d.onBanner = shown
+	d.mu.Unlock()
+
 	err := d.showWindow(ctx, request{Op: opShowBanner, Watching: w, Row: row})
 	if errors.Is(err, screen.ErrGone) {
 		// The viewer is about to end with its display. Wait for that, or the caller would report
@@ -286,6 +295,9 @@ func (d *display) Tell(ctx context.Context, w screen.Watching) error {
 	}
 	return err
 }
+
+// AtLoginScreen implements screen.LoginScreen. A login ends the display.
+func (d *display) AtLoginScreen() bool { return d.session.user == "" }
 
 // showWindow has the helper show a window until it is answered, or ctx or the display ends.
 func (d *display) showWindow(ctx context.Context, r request) error {

@@ -130,12 +130,13 @@ type banner struct {
 }
 
 // showBanner shows the banner in a row until ctx ends or the user clicks Stop.
-func showBanner(ctx context.Context, watching screen.Watching, row int) error {
+func showBanner(ctx context.Context, watching screen.Watching, row int, shown func(bool)) error {
 	b, err := notice.NewBanner(watching)
 	if err != nil {
 		return err
 	}
 	w := &window{class: bannerClass, title: watching.Technician + " sees this screen", units: b.Size, onAllDesktops: true, content: &banner{Banner: b, row: row}}
+	w.onShown = shown
 	return w.run(ctx)
 }
 

@@ -162,7 +162,7 @@ func startWindow(node *reporter, r request) context.CancelFunc {
 		case opBlock:
 			node.sendResponse(r, blockInput(ctx, r, func() { node.sendReport(report{Blocked: true}) }))
 		default:
-			node.sendResponse(r, showBanner(ctx, r.Watching, r.Row))
+			node.sendResponse(r, showBanner(ctx, r.Watching, r.Row, func(shown bool) { node.sendReport(report{BannerShown: &shown}) }))
 		}
 	}()
 	return cancel

@@ -66,6 +66,8 @@ type window struct {
 	// keyboard focus. Otherwise the window is only on the user's desktop.
 	onAllDesktops bool
 	content       content
+	// onShown, unless it is nil, is told when the window has opened, and when it has failed.
+	onShown func(bool)
 
 	handle     uintptr
 	workArea   image.Rectangle // of the monitor
@@ -116,6 +118,10 @@ func (w *window) run(ctx context.Context) error {
 		last.close() // its thread has ended by now
 		last = attached
 
+		if err != nil && w.onShown != nil {
+			w.onShown(false)
+		}
+
 		failures++
 		if err == nil {
 			failures = 0
@@ -158,6 +164,9 @@ func (w *window) runOnDesktop(ctx context.Context, attached *desktop) error {
 		w.fitToMonitor()
 		w.content.refreshWindow(w, opened)
 		w.moveTo(w.bounds.Min) // back on top
+		if opened && !w.done && w.onShown != nil {
+			w.onShown(true)
+		}
 		if opened && !w.onAllDesktops {
 			callProc(setForegroundWindow, w.handle) // if this is refused, the user can still click
 		}

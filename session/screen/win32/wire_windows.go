@@ -59,6 +59,8 @@ type report struct {
 	Note    words.Sentence    `json:",omitzero"` // a message to show to the technician
 	Log     string            `json:",omitzero"` // how the screen is captured now
 	Blocked bool              `json:",omitzero"` // opBlock has taken effect
+
+	BannerShown *bool `json:",omitzero"` // whether the banner of opShowBanner is on the screen
 }
 
 // picture is the response to opLayout.

@@ -27,6 +27,8 @@ func (c Code) englishFormat() string {
 		return "somebody at the device has to agree, and nobody can be asked on this display"
 	case NotAsked:
 		return "nobody at the device could be asked"
+	case NoNotice:
+		return `no picture is sent, since the notice for the person at the device cannot be shown or was taken away; try: connect again, or ask an admin for a grant with "notice": "optional"`
 	case OnlyView:
 		return "only looking is granted here, and the viewer sent input"
 	case DisplayEnded:
@@ -104,6 +106,8 @@ func (c Code) englishFormat() string {
 		return "monitor %s sends no picture, and may be switched off"
 	case NoXwayland:
 		return "the person at the device can be neither asked nor told, since the desktop has no Xwayland; try: install and enable it there"
+	case NoticeNeedsXwayland:
+		return `no picture is sent, since the notice for the person at the device needs Xwayland; try: install and enable it there, or ask an admin for a grant with "notice": "optional"`
 	case NoVirtualInput:
 		return "keyboard and pointer cannot be used: the compositor offers no virtual ones"
 	case NoClipboard:

@@ -19,6 +19,7 @@ const (
 	Stopped      Code = "stopped"
 	NotAsked     Code = "not-asked"
 	NobodyToAsk  Code = "nobody-to-ask"
+	NoNotice     Code = "no-notice"
 	OnlyView     Code = "only-view"
 	DisplayEnded Code = "display-ended"
 )
@@ -64,20 +65,21 @@ const (
 
 // Problems with a Wayland desktop.
 const (
-	Locked            Code = "screen-locked"
-	LoginScreen       Code = "login-screen"
-	UnknownCompositor Code = "unknown-compositor" // name
-	NoMonitors        Code = "no-monitors"
-	NoPicture         Code = "no-picture"
-	Asleep            Code = "screen-asleep"
-	MonitorOff        Code = "monitor-off" // name
-	NoXwayland        Code = "no-xwayland"
-	NoVirtualInput    Code = "no-virtual-input"
-	NoClipboard       Code = "no-clipboard"
-	LayoutOnly        Code = "layout-only"
-	NoLayout          Code = "no-layout"
-	KDENeedsOpenGL    Code = "kde-needs-opengl"
-	KDERefuses        Code = "kde-refuses"
+	Locked              Code = "screen-locked"
+	LoginScreen         Code = "login-screen"
+	UnknownCompositor   Code = "unknown-compositor" // name
+	NoMonitors          Code = "no-monitors"
+	NoPicture           Code = "no-picture"
+	Asleep              Code = "screen-asleep"
+	MonitorOff          Code = "monitor-off" // name
+	NoXwayland          Code = "no-xwayland"
+	NoticeNeedsXwayland Code = "notice-needs-xwayland"
+	NoVirtualInput      Code = "no-virtual-input"
+	NoClipboard         Code = "no-clipboard"
+	LayoutOnly          Code = "layout-only"
+	NoLayout            Code = "no-layout"
+	KDENeedsOpenGL      Code = "kde-needs-opengl"
+	KDERefuses          Code = "kde-refuses"
 )
 
 // Problems with a Windows device.

@@ -16,7 +16,7 @@ import (
 func TestTheNoticeFollowsTheMonitor(t *testing.T) {
 	s := startServer(t, "-screen", "0", "2560x1440x24")
 	d := s.open(t)
-	go func() { _ = d.Tell(t.Context(), anna(true)) }()
+	go func() { _ = d.Tell(t.Context(), anna(true), func(bool) {}) }()
 	waittest.Until(t, "the notice is there", func() bool { return len(s.own(t)) == 1 })
 
 	for _, size := range []image.Point{{1060, 700}, {320, 480}} {

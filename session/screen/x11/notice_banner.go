@@ -24,14 +24,14 @@ type banner struct {
 }
 
 // Tell implements screen.Person. It shows the banner until ctx ends or the user clicks Stop.
-func (d *Display) Tell(ctx context.Context, w screen.Watching) error {
+func (d *Display) Tell(ctx context.Context, w screen.Watching, shown func(bool)) error {
 	row, freeRow := d.bannerRows.Take(d.Name())
 	defer freeRow()
-	return d.showBanner(ctx, w, row)
+	return d.showBanner(ctx, w, row, shown)
 }
 
 // showBanner shows the banner in a row, counted from the top of the monitor.
-func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int) error {
+func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int, shown func(bool)) error {
 	b, err := notice.NewBanner(w)
 	if err != nil {
 		return err
@@ -43,6 +43,7 @@ func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int) er
 		return err
 	}
 	defer win.Close()
+	shown(true)
 
 	ticker := time.NewTicker(restoreInterval)
 	defer ticker.Stop()

@@ -216,7 +216,7 @@ func TestNotice(t *testing.T) {
 		}
 		t.Cleanup(func() { d.Close() })
 		out := make(chan error, 1)
-		go func() { out <- d.(*Display).Tell(ctx, anna(control)) }()
+		go func() { out <- d.(*Display).Tell(ctx, anna(control), func(bool) {}) }()
 		return out, cancel
 	}
 	first, _ := tell(true)
@@ -256,7 +256,7 @@ func TestDisplayGoneUnderTheNotice(t *testing.T) {
 	s := startServer(t, "-screen", "0", "640x480x24")
 	d, e := s.open(t), s.open(t)
 	told, answer := make(chan error, 1), make(chan error, 1)
-	go func() { told <- d.Tell(t.Context(), anna(true)) }()
+	go func() { told <- d.Tell(t.Context(), anna(true), func(bool) {}) }()
 	go func() { answer <- e.Ask(t.Context(), anna(true)) }()
 	waittest.Until(t, "both are there", func() bool { return len(s.own(t)) == 2 })
 	_ = s.process.Process.Kill()

@@ -90,8 +90,7 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, position fun
 		if err := xproto.MapWindowChecked(w.Conn, w.id).Check(); err != nil {
 			return err
 		}
-		w.remapUntilShown(ctx)
-		return nil
+		return w.remapUntilShown(ctx)
 	})
 	if err != nil {
 		w.Close()
@@ -157,7 +156,7 @@ func (w *window) keepVisible(e event) error {
 	switch e := e.Event.(type) {
 	case xproto.ExposeEvent:
 		return w.runRequests(w.paint)
-	case xproto.DestroyNotifyEvent:
+	case xproto.DestroyNotifyEvent, xproto.ReparentNotifyEvent:
 		return errHidden
 	case xproto.UnmapNotifyEvent:
 		w.timesHidden++

@@ -5,6 +5,7 @@ package x11
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/jezek/xgb/xproto"
@@ -15,25 +16,29 @@ import (
 // remapUntilShown maps the window again if a wlroots compositor does not show it. On a busy machine
 // sway 1.10 misses about one new window in ten, and no repaint brings it up. wlroots lists the
 // windows that it shows in _NET_CLIENT_LIST, including unmanaged ones.
-func (w *window) remapUntilShown(ctx context.Context) {
+func (w *window) remapUntilShown(ctx context.Context) error {
 	const (
 		attempts        = 8
 		pollsPerAttempt = 25
 		pollInterval    = 20 * time.Millisecond
 	)
 	if !w.isManagedByWlroots() {
-		return
+		return nil
 	}
 
 	for range attempts {
 		for range pollsPerAttempt {
-			if w.isInClientList() || !retry.Pause(ctx, pollInterval) {
-				return
+			if w.isInClientList() {
+				return nil
+			}
+			if !retry.Pause(ctx, pollInterval) {
+				return context.Cause(ctx)
 			}
 		}
 		xproto.UnmapWindow(w.Conn, w.id)
 		xproto.MapWindow(w.Conn, w.id)
 	}
+	return errors.New("the compositor does not show the window")
 }
 
 func (w *window) isManagedByWlroots() bool {

@@ -61,3 +61,21 @@ func displayOwner(raw net.Conn, display string, folders ...string) string {
 	}
 	return fmt.Sprintf("user %d", uid)
 }
+
+// AtLoginScreen implements screen.LoginScreen.
+func (d *Display) AtLoginScreen() bool { return showsGreeter(d.Name(), logind.Folders()...) }
+
+// showsGreeter reports whether logind's files in folders have a login screen on a display, and no
+// other session.
+func showsGreeter(display string, folders ...string) (found bool) {
+	for _, s := range logind.Sessions(folders...) {
+		if s.Display != display {
+			continue
+		}
+		if s.Class != "greeter" {
+			return false
+		}
+		found = true
+	}
+	return found
+}

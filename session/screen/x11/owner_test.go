@@ -5,6 +5,7 @@ package x11
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 
@@ -47,5 +48,20 @@ func TestWhoseDisplay(t *testing.T) {
 	}
 	if got := displayOwner(ours.raw, ours.Name(), folder); got != "user 4000000000" {
 		t.Errorf("a user without a name is %q", got)
+	}
+}
+
+func TestOnlyAGreeterAloneIsALoginScreen(t *testing.T) {
+	folder := t.TempDir()
+	for i, step := range []struct {
+		session string
+		want    bool
+	}{{"CLASS=user\nDISPLAY=:1", false}, {"CLASS=greeter\nDISPLAY=:0", true}, {"CLASS=user\nDISPLAY=:0", false}} {
+		if err := os.WriteFile(filepath.Join(folder, strconv.Itoa(i)), []byte("UID=1\n"+step.session), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := showsGreeter(":0", folder); got != step.want {
+			t.Errorf("after %q: got %v", step.session, got)
+		}
 	}
 }

@@ -36,8 +36,8 @@ func (x Xwayland) Ask(ctx context.Context, w screen.Watching) error {
 
 // Tell shows the session banner until ctx ends or the user clicks Stop. row is its place among the
 // stacked banners of concurrent sessions.
-func (x Xwayland) Tell(ctx context.Context, w screen.Watching, row int) error {
-	return x.withConnection(ctx, func(l *link) error { return (&Display{endpoint: l.endpoint}).showBanner(ctx, w, row) })
+func (x Xwayland) Tell(ctx context.Context, w screen.Watching, row int, shown func(bool)) error {
+	return x.withConnection(ctx, func(l *link) error { return (&Display{endpoint: l.endpoint}).showBanner(ctx, w, row, shown) })
 }
 
 // Layout reads the keyboard layouts, which Xwayland has from the compositor.

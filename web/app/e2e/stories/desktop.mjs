@@ -50,6 +50,19 @@ export const desktop = {
 		await until("the same picture", () => same(page, x));
 		assert((await page.getByRole("button", { name: "Special keys" }).count()) === 0, "a watcher is offered keys");
 
+		// Neither a reload nor Back takes control again.
+		const stillWatches = async (after) => {
+			await opened(page);
+			await visible(page, "watching only");
+			const verbs = () => JSON.parse(s.warrenIn(device.state, "sessions", "--json")).map((one) => one.verb);
+			await until(`only a watcher is left after ${after}`, () => verbs().join() === "view");
+		};
+		await page.reload();
+		await stillWatches("a reload");
+		await s.go(page, "#/devices");
+		await page.goBack();
+		await stillWatches("Back");
+
 		// The device goes, and comes back.
 		device.node.kill("SIGTERM");
 		await until("it has ended", () => device.node.exitCode !== null || device.node.signalCode !== null, 30_000);
@@ -59,6 +72,7 @@ export const desktop = {
 			await page.getByRole("img", { name: "open", exact: true }).waitFor({ timeout: 3000 });
 			return same(page, x);
 		}, 90_000);
+		await stillWatches("a new connection");
 	},
 
 	/** The demo's machines have no display, and make one. */

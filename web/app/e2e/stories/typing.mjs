@@ -78,7 +78,7 @@ export const typing = {
 		shell("Main.overview.hide()");
 
 		const title = () => /^\(true, '"(.*)"'\)$/m.exec(shell("Main.inputMethod.currentFocus && global.display.focus_window?.title"))?.[1] ?? "";
-		const page = await shown(s, "till-45", join(user.dir, "wayland-0"));
+		const page = await shown(s, "till-45", join(user.dir, "wayland-0"), { xwayland: false });
 		await typesIntoBoth(page, {
 			dir: user.dir,
 			start: (...command) => user.start("env", "WAYLAND_DISPLAY=wayland-0", ...command),

@@ -28,10 +28,22 @@ export function login(s, env) {
 	};
 }
 
+async function makeNoticeOptional(s, name, device) {
+	const before = s.warren("policy", "show");
+	const grant = `{"src": ["role:admin"], "dst": ["${name}"], "verbs": ["view", "control"], "notice": "optional"},`;
+	const file = s.file(before.replace(/^\s*"grants": \[/m, `$&\n${grant}`));
+	await until("the policy is applied", () => s.warren("policy", "apply", file, "--yes") !== undefined);
+	s.endings.unshift(() => s.warren("policy", "apply", s.file(before), "--yes"));
+	await until("the device has the policy", () => s.warrenIn(device.state, "policy", "show").includes(grant));
+}
+
 /** Opens the desktop of a new machine whose node was started on a compositor, without naming a display. */
-export async function shown(s, name, socket) {
-	await joined(s, name, "", [], [], { WAYLAND_DISPLAY: socket });
+export async function shown(s, name, socket, { xwayland = true } = {}) {
+	const device = await joined(s, name, "", [], [], { WAYLAND_DISPLAY: socket });
 	await until("the device is there", () => JSON.parse(s.warren("ping", name, "--json")).ok, 60_000);
+	if (!xwayland) {
+		await makeNoticeOptional(s, name, device);
+	}
 	const page = await (await s.context()).newPage();
 	page.setDefaultTimeout(patience);
 	await page.goto(s.warren("desktop", name, "--no-open"));
@@ -120,7 +132,7 @@ export const wayland = {
 		const unlock = "Main.screenShield.deactivate(false)";
 		const locked = "The device's screen is locked or blanked, and GNOME lets nobody see it then.";
 		shell(lock);
-		const page = await shown(s, "till-11", join(user.dir, "wayland-0"));
+		const page = await shown(s, "till-11", join(user.dir, "wayland-0"), { xwayland: false });
 		await visible(page, locked);
 		assert(shell("Main.screenShield.locked").includes("(true, 'true')"), "the session has unlocked the screen");
 		shell(unlock);

@@ -8,6 +8,7 @@ import { Clipboard } from "./Clipboard";
 import { Menu, Screens, Specials, whyOf } from "./menus";
 import { Safeguards } from "./Safeguards";
 import { useText } from "./text";
+import { chooseVerb } from "./verb";
 
 // The dialog of jobs is large, so the first picture does not wait for it.
 const Restart = later(
@@ -83,7 +84,7 @@ export function Bar(props: {
 				slim
 				icon={shown.verb === "control" ? "eye" : "hand"}
 				aria-label={shown.verb === "control" ? t.desk.watch : t.desk.control}
-				onClick={() => desk.as(shown.verb === "control" ? "view" : "control")}
+				onClick={() => chooseVerb(shown.verb === "control" ? "view" : "control")}
 			/>
 			{controls && (
 				<>

@@ -6,6 +6,7 @@ import { inWords, saidOf } from "../../text/said";
 import { Button, Name, Note, TextField, Wrong } from "../../ui/parts";
 import { whose } from "./menus";
 import { type Text, useText } from "./text";
+import { chooseVerb } from "./verb";
 
 /** What lies over the picture while there is none, or something is to be said. */
 export function Over(props: { desk: Desk; shown: Shown; choose: (display: string) => void }): ReactElement | null {
@@ -85,7 +86,7 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 						<Why problem={shown.problem} />
 					)}
 					{shown.problem?.kind === "denied" && shown.verb === "control" && !shown.begun && shown.ready === undefined && (
-						<Button slim icon="eye" onClick={() => desk.as("view")}>
+						<Button slim icon="eye" onClick={() => chooseVerb("view")}>
 							{t.desk.openView}
 						</Button>
 					)}

@@ -1,7 +1,7 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { Desk, type Shown, type Verb } from "../../desk/desk";
 import { Drop } from "../../files/Drop";
-import { go, href } from "../../lib/router";
+import { changeQuery, href } from "../../lib/router";
 import { kept } from "../../lib/settings";
 import { createStore, useStore } from "../../lib/store";
 import { hostPage } from "../../site/model";
@@ -33,6 +33,8 @@ export function DesktopView(props: {
 	// Outlives a desktop: the next display is asked for with the same reason.
 	const reason = useRef(props.reason);
 	reason.current = shown?.reason ?? reason.current;
+	const firstVerb = useRef(props.verb);
+	firstVerb.current = props.verb;
 
 	useEffect(() => {
 		const parent = box.current;
@@ -40,7 +42,7 @@ export function DesktopView(props: {
 			return;
 		}
 		const asks = (verb: Verb): boolean => consent.current.includes(verb);
-		const d = new Desk(props.device, props.display, props.verb, asks, reason.current, t.desk.keys(props.name), parent);
+		const d = new Desk(props.device, props.display, firstVerb.current, asks, reason.current, t.desk.keys(props.name), parent);
 		d.mapCommand(!props.isMac && kept("command-key") !== "super");
 		setDesk(d);
 		const watch = new ResizeObserver(() => d.measure());
@@ -50,8 +52,15 @@ export function DesktopView(props: {
 			setDesk(undefined);
 			d.dispose();
 		};
-		// Only another device, or display, or another right, is another desktop.
-	}, [props.device, props.display, props.verb]);
+		// Only another device, or display, is another desktop.
+	}, [props.device, props.display]);
+
+	useEffect(() => {
+		// One that has just been replaced is no longer on the page.
+		if (desk?.host.isConnected === true && desk.shown.get().verb !== props.verb) {
+			desk.as(props.verb);
+		}
+	}, [desk, props.verb]);
 
 	const open = shown?.phase === "open";
 	useEffect(() => {
@@ -60,7 +69,8 @@ export function DesktopView(props: {
 		}
 	}, [desk, open]);
 
-	const choose = (display: string): void => go(`${href("devices", props.device, "desktop")}?${askFor(display, shown?.verb ?? props.verb)}`);
+	// All displays share one step of the browser's history, or Back could take control again.
+	const choose = (display: string): void => changeQuery({ display });
 
 	return (
 		<div className="desk-page">
@@ -86,9 +96,4 @@ export function DesktopView(props: {
 			</div>
 		</div>
 	);
-}
-
-/** An address's question for a display. */
-function askFor(display: string, verb: Verb): string {
-	return new URLSearchParams(verb === "view" ? { display, view: "" } : { display }).toString();
 }
