@@ -137,6 +137,9 @@ func (t *localTerminal) finished(err error) error {
 		return err
 	}
 	t.tidy()
+	if fault.Of(err).Reason == client.NoLogin {
+		return err
+	}
 	f := fault.New(fault.Unavailable, "the session was lost: %w", err).Try("again")
 	switch code := fault.Of(err).Said.Code; {
 	case code == fault.TerminalHanded:

@@ -276,7 +276,7 @@ func endedBy(ctx context.Context, err error) error {
 			return advised(fault.Conflict, end.Reason)
 		}
 		if strings.HasPrefix(end.Reason, session.ReasonNoPAM) {
-			return advised(fault.Denied, end.Reason)
+			return advised(fault.Denied, end.Reason).Because(client.NoLogin)
 		}
 		if strings.HasPrefix(end.Reason, session.ReasonNotRecorded) || end.Reason == session.ReasonRecordNow {
 			return advised(fault.Denied, end.Reason).Because(client.MustRecord)

@@ -69,6 +69,9 @@ type Session interface {
 // MustRecord is the error reason for a session that has ended because it could not be recorded.
 const MustRecord = "must-record"
 
+// NoLogin is the error reason for a session whose user PAM has not admitted.
+const NoLogin = "no-login"
+
 // RecordedNotice is the message that the CLI prints when Recorded is true.
 const RecordedNotice = "This session is recorded."
 

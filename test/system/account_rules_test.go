@@ -4,7 +4,9 @@ package system
 
 import (
 	"fmt"
+	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -12,6 +14,7 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // withAccounts starts a mesh on a machine whose accounts, homes and PAM stack are the test's own.
@@ -56,6 +59,16 @@ func putFile(t *testing.T, path, text string) {
 	}
 }
 
+// openSSH runs ssh or sftp through the node's proxy.
+func (o *daemon) openSSH(args ...string) harness.Result {
+	t := o.mesh.t
+	t.Helper()
+	putFile(t, "/home/ssh.conf", o.must("ssh-config"))
+	r, err := harness.Run(exec.CommandContext(waittest.Context(t), args[0], append([]string{"-F", "/home/ssh.conf"}, args[1:]...)...))
+	o.mesh.check(err)
+	return r
+}
+
 // waysIn returns a command for each kind of access as a user.
 func waysIn(t *testing.T, user string) [][]string {
 	return [][]string{
@@ -69,7 +82,7 @@ func waysIn(t *testing.T, user string) [][]string {
 func TestAccountRulesOfPAMHoldForEveryAccess(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	needtest.Programs(t, "su")
+	needtest.Programs(t, "su", "ssh", "sftp")
 	if !apart(t) {
 		return
 	}
@@ -103,6 +116,17 @@ func TestAccountRulesOfPAMHoldForEveryAccess(t *testing.T) {
 	}
 	check([]string{"remote", "root"}, "gone", "clerk")
 
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	for _, args := range [][]string{{"ssh", "gone@web", "true"}, {"sftp", "-b", os.DevNull, "gone@web"}, {"ssh", "-W", listener.Addr().String(), "gone@web"}} {
+		if r := hq.openSSH(args...); r.Code == 0 || !strings.Contains(r.Stderr, "PAM") {
+			t.Errorf("%q gives %v, want PAM's refusal", args, r)
+		}
+	}
+
 	// Red Hat's stack skips the rules if root calls su.
 	putFile(t, "/etc/pam.d/su", suStack("account sufficient pam_succeed_if.so uid = 0 use_uid quiet\n"+rules))
 	check([]string{"remote"}, "gone")
@@ -114,7 +138,7 @@ func TestAccountRulesOfPAMHoldForEveryAccess(t *testing.T) {
 func TestARestrictedShellStaysRestricted(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	needtest.Programs(t, "su", "rbash")
+	needtest.Programs(t, "su", "rbash", "ssh", "sftp")
 	if !apart(t) {
 		return
 	}
@@ -141,6 +165,13 @@ func TestARestrictedShellStaysRestricted(t *testing.T) {
 				t.Errorf("%q prints %q, want %q", way, c.got, c.want)
 			}
 		}
+	}
+
+	if r := hq.openSSH("ssh", "support@web", "bash -c id"); !strings.Contains(r.Stderr, "command not found") {
+		t.Errorf("ssh gives %v", r)
+	}
+	if r := hq.openSSH("sftp", "-b", os.DevNull, "support@web"); !strings.Contains(r.Stderr, "restricted login shell") {
+		t.Errorf("sftp gives %v", r)
 	}
 
 	putFile(t, "/home/script.sh", "#!/bin/sh\nid\n")

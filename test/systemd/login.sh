@@ -131,6 +131,14 @@ same "... but not of jobs" "$(tech run box --user lena -- id -un)" lena
 root_gets_in "... and lets root in"
 rm "$machine/etc/nologin"
 
+# PAM's account rules, for a remote login.
+echo 'account required pam_access.so' >>"$machine/etc/pam.d/common-account"
+printf '%s\n' +:lena:LOCAL -:lena:ALL >>"$machine/etc/security/access.conf"
+refused "a user who may only log in locally gets no terminal" 3 PAM sees lena id
+refused "... nor a copy" 3 PAM tech cp --user lena /etc/hostname box:copied
+refused "... nor a job" 3 PAM tech run box --user lena -- id
+sed -i '$d' "$machine/etc/pam.d/common-account"
+
 # PAM fails.
 echo 'session required pam_missing.so' >>"$machine/etc/pam.d/common-session"
 refused "a broken PAM refuses a user" 3 'PAM opened no session: .*Module is unknown' sees lena id
