@@ -80,8 +80,7 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, position fun
 			return err
 		}
 
-		const name = "warren"
-		xproto.ChangeProperty(w.Conn, xproto.PropModeReplace, w.id, xproto.AtomWmName, xproto.AtomString, 8, uint32(len(name)), []byte(name))
+		w.setName()
 		if err := w.markAsNotification(); err != nil {
 			return err
 		}
@@ -97,6 +96,11 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, position fun
 		return nil, err
 	}
 	return w, nil
+}
+
+func (w *window) setName() {
+	const name = "warren"
+	xproto.ChangeProperty(w.Conn, xproto.PropModeReplace, w.id, xproto.AtomWmName, xproto.AtomString, 8, uint32(len(name)), []byte(name))
 }
 
 // markAsNotification sets the window's type. Without that, the sway compositor would give this

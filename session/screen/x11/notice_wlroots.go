@@ -31,6 +31,7 @@ func (w *window) remapUntilShown(ctx context.Context) error {
 			if w.isInClientList() {
 				return nil
 			}
+			w.setName() // sway 1.7 sends the new list only when it next gets an event
 			if !retry.Pause(ctx, pollInterval) {
 				return context.Cause(ctx)
 			}
