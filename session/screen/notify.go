@@ -116,8 +116,8 @@ func (v *viewer) endWithoutNotice(ctx context.Context, err error) {
 	message := words.NoNotice.Say()
 	if SentenceOf(err).Code == words.NoXwayland {
 		message = words.NoticeNeedsXwayland.Say()
-	} else {
-		retry.Pause(ctx, displayEndDelay)
+	} else if !retry.Pause(ctx, displayEndDelay) {
+		return
 	}
 	v.cancel(&endError{message: message, cause: err})
 }
