@@ -63,7 +63,9 @@ func (u *format13Upgrade) keepsWorking() {
 	u.ben.prints("open sesame", "secrets", "open", "safe")
 	u.checkTicket()
 	u.checkRecordings()
-	u.checkFileBackups()
+	if u.runs(u.hq2) { // until the store is upgraded, only the release takes part in a backup
+		u.checkFileBackups()
+	}
 	u.checkManager()
 }
 

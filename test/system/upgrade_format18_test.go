@@ -36,7 +36,7 @@ func TestUpgradeFromFormat18(t *testing.T) {
 	u.bot = u.joinServiceAccount(u.hq, "bot", "--on", "customer:acme", "--monitor", "read")
 	u.members = append(u.members, u.bot.daemon)
 	u.policy = u.hq.must("policy", "show")
-	u.proposal = u.bot.propose("acme-gw", "echo", stepText(0))
+	u.proposal = u.bot.propose("acme-gw", "echo", "it was approved")
 
 	u.anna.must("alerts", "thresholds", "set", "DiskFull", "98", "--on", "acme-gw")
 	u.anna.must("searches", "save", "unmatched", "tag:unmatched", "--alert", "info")
@@ -50,16 +50,18 @@ func TestUpgradeFromFormat18(t *testing.T) {
 	backedUp["audit --limit 0"] = append(backedUp["audit --limit 0"], "acceptance "+strings.ToLower(cve))
 	u.upgradeInTurn(backedUp, func() {
 		u.keepsWorking()
-		u.checkServiceAccount()
-		u.anna.prints("debian", "patches", "feeds", "--json")
+		if u.runs(u.hq2) { // until a controller is upgraded, only the release takes part in these
+			u.checkServiceAccount()
+			u.anna.prints("debian", "patches", "feeds", "--json")
+		}
 	})
 }
 
-// checkServiceAccount reads through the API, runs the job that the step before has proposed, and
-// proposes another. The account's machine is upgraded between an old and a new controller.
+// checkServiceAccount reads through the API, runs the job that was proposed earlier, and proposes
+// another. The account's machine is upgraded after both controllers.
 func (u *format18Upgrade) checkServiceAccount() {
 	u.t.Helper()
-	if u.runs(u.hq2) && !u.runs(u.bot.daemon) {
+	if u.runs(u.hq) && !u.runs(u.bot.daemon) {
 		u.to(u.bot.daemon)
 	}
 
@@ -74,6 +76,6 @@ func (u *format18Upgrade) checkServiceAccount() {
 	}
 
 	job := read[request](u.anna, u.proposal.approval()...).Job
-	u.anna.prints(stepText(u.step-1), "job", "logs", job)
-	u.proposal = u.bot.propose("acme-gw", "echo", stepText(u.step))
+	u.anna.prints("it was approved", "job", "logs", job)
+	u.proposal = u.bot.propose("acme-gw", "echo", "it was approved")
 }
