@@ -61,6 +61,7 @@ func (js *Jobs) serveSelf(ctx context.Context) error {
 // it. Checks make no notes, or they would keep a machine awake for good.
 func (js *Jobs) onRun(n runner.Note) {
 	e := auditqueue.Event{Session: n.Session, Technician: n.Author, From: n.From, Verb: job.Verb, OSUser: n.User, Reason: n.Reason, Cause: n.What, Time: n.Time, Routine: n.Routine}
+	e.Customer = n.Customer
 	if r := n.Repeats; r != nil {
 		e.Cause = audit.RepeatsCause(r.GetCount(), time.UnixMilli(r.GetSince()), job.Word(r.GetLast().GetState()), n.What)
 	}
