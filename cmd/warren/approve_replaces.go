@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	customerv1 "warren/api/warren/customer/v1"
 	warrenv1 "warren/api/warren/v1"
@@ -36,7 +37,7 @@ func (a *app) approveReplacing(ctx context.Context, c *client.Local, successor, 
 		return client.ExplainOlder(err)
 	}
 
-	a.sayItems(fmt.Sprintf("%.8s takes the place of %s (%.8s):", preview.GetSuccessor(), printable(preview.GetName()), preview.GetOld()), preview.GetItems())
+	a.sayItems(fmt.Sprintf("%.8s takes the place of %s (%.8s):", preview.GetSuccessor(), printable(cmp.Or(preview.GetPerson(), preview.GetName())), preview.GetOld()), preview.GetItems())
 	a.sayItems("These are not handed over:", preview.GetLeft())
 	if d, _ := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: preview.GetOld()}); d.GetDevice().GetOnline() {
 		a.say("warning: the old machine is online, and will be shut out. Check that you have named the right one.")
@@ -48,6 +49,12 @@ func (a *app) approveReplacing(ctx context.Context, c *client.Local, successor, 
 	a.sayOnlyPoller(ctx, c, preview.GetName())
 	question := "Replace it?"
 	if claim != nil && !a.yes {
+		if claim.GetPerson() != "" {
+			claim.Person = preview.GetPerson()
+			if i := namesakeWarning(claim); i >= 0 {
+				claim.Warnings = slices.Delete(claim.Warnings, i, i+1)
+			}
+		}
 		a.printClaim(claim)
 		question = onlyIf(!claim.GetUnconfirmed(), "The new machine's screen has to show the same six words. ") + question
 	}
@@ -78,7 +85,7 @@ func (a *app) sayItems(heading string, items []*endedItem) {
 
 // finishReplacement prints the outcome. It returns an error if an item has failed.
 func (a *app) finishReplacement(r *customerv1.Replacement, dry bool) (failure error) {
-	out := replacedJSON{ID: r.GetSuccessor(), Name: r.GetName(), Addresses: nonNil(r.GetAddresses()), Replaces: r.GetOld(), DryRun: dry, Items: []standingJSON{}}
+	out := replacedJSON{ID: r.GetSuccessor(), Name: r.GetName(), Addresses: nonNil(r.GetAddresses()), Person: r.GetPerson(), Replaces: r.GetOld(), DryRun: dry, Items: []standingJSON{}}
 	items := append(r.GetItems(), r.GetLeft()...)
 	for i, one := range endedItemsJSON(items) {
 		out.Items = append(out.Items, standingJSON{one, items[i].GetTaken()})
@@ -95,8 +102,16 @@ func (a *app) finishReplacement(r *customerv1.Replacement, dry bool) (failure er
 		a.say("%s (%.8s) is a member, and has nothing more to take over from %.8s.", printable(r.GetName()), r.GetSuccessor(), r.GetOld())
 	case dry:
 		a.say("Nothing was changed.")
+	case r.GetPerson() != "":
+		a.say("%s now works from %s (%.8s).", printable(r.GetPerson()), printable(r.GetName()), r.GetSuccessor())
 	default:
 		a.say("%s is now the machine %.8s.", printable(r.GetName()), r.GetSuccessor())
 	}
 	return failure
+}
+
+// namesakeWarning returns the index of a claim's warning that a revoked technician had its person's
+// name, or -1.
+func namesakeWarning(p *warrenv1.PendingClaim) int {
+	return slices.IndexFunc(p.GetSaid(), func(s *warrenv1.Said) bool { return s.GetCode() == string(fault.RevokedNamesake) })
 }

@@ -120,6 +120,9 @@ func (a *app) printClaim(p *warrenv1.PendingClaim) {
 	for _, w := range p.GetWarnings() {
 		fmt.Fprintf(a.out, "  warning %s\n", printable(w))
 	}
+	if p.GetNamesake() != "" {
+		fmt.Fprintf(a.out, "          to hand that access over: %s approve %.8s --replaces %s\n", a.self(), p.GetId(), printable(p.GetNamesake()))
+	}
 }
 
 // record is what will be signed of a claim beside its name and role.
@@ -171,6 +174,10 @@ the new one its name, tags, backups, backup plans, recurring jobs and row in the
 register. The new one may be a member already. If this is interrupted, run it
 again.
 
+A technician never gets the name or the access of a revoked one, but joins as
+NAME-2. For somebody who is back with a new key, --replaces NAME revokes the old
+key if need be, and hands over the name with its grants.
+
 With --request it shows all that a proposed job would run, and where, and then
 signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve pc-2 --replaces pc\n  warren approve --all --customer acme\n  warren approve --request 5e6f7a8b",
@@ -218,6 +225,9 @@ signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 			if err != nil {
 				return err
 			}
+			if i := namesakeWarning(claim); i >= 0 {
+				a.say("note: %s", printable(claim.GetWarnings()[i]))
+			}
 			if a.json {
 				return a.printApproved(r)
 			}
@@ -240,8 +250,8 @@ signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 	}
 	cmd.Flags().Var(&stay, "for", "let them in for this long only, such as 4h or 3d")
 	a.completeFlag(cmd, "for", oneOf("1h", "4h", "1d", "7d"))
-	cmd.Flags().StringVar(&replaces, "replaces", "", "the name or ID of the machine whose place it takes")
-	a.completeFlag(cmd, "replaces", devices)
+	cmd.Flags().StringVar(&replaces, "replaces", "", "the name or ID of the machine or technician whose place it takes")
+	a.completeFlag(cmd, "replaces", both(devices, technicians))
 	cmd.Flags().StringVar(&request.id, "request", "", "the `ID` of a proposed job, from warren pending --requests")
 	cmd.Flags().StringVar(&request.digest, "digest", "", "with --request: sign only if the request has this digest")
 	bulk.addTo(a, cmd)
@@ -315,7 +325,7 @@ func findClaim(ctx context.Context, pending pendingCall, word string) (*warrenv1
 	}
 	var found []*warrenv1.PendingClaim
 	for _, p := range r.GetPending() {
-		matchesPerson := word != "" && p.GetPerson() == word
+		matchesPerson := word != "" && (p.GetPerson() == word || p.GetNamesake() == word)
 		matchesID := len(word) >= 8 && strings.HasPrefix(p.GetId(), strings.ToLower(word))
 		if p.GetName() == word || matchesPerson || matchesID {
 			found = append(found, p)

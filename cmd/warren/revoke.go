@@ -24,17 +24,37 @@ type revokedJSON struct {
 	DryRun  bool   `json:"dry_run"`
 	Outcome string `json:"outcome"`
 	leavingJSON
+	Machine *workplaceJSON `json:"machine,omitempty"`
+}
+
+// workplaceJSON is the machine that a revoked technician works from.
+type workplaceJSON struct {
+	ID      string `json:"id"`
+	Name    string `json:"name"`
+	Revoked bool   `json:"revoked"`
+	Stays   string `json:"stays"`
+}
+
+func newRevokedJSON(r *warrenv1.RevokeResponse, dry bool, leaving leavingJSON) revokedJSON {
+	out := revokedJSON{Kind: r.GetKind(), Name: r.GetName(), ID: r.GetId(), DryRun: dry, Outcome: r.GetOutcome(), leavingJSON: leaving}
+	if m := r.GetMachine(); m != nil {
+		out.Machine = &workplaceJSON{ID: m.GetId(), Name: m.GetName(), Revoked: takesMachine(r), Stays: m.GetStays()}
+	}
+	return out
 }
 
 func newRevoke(a *app) *cobra.Command {
 	var reason string
-	var dry bool
+	var dry, keepMachine bool
 	cmd := &cobra.Command{
 		Use:   "revoke NODE|TECHNICIAN|tag:T|site:S|customer:C --reason TEXT",
 		Short: "Remove a machine or technician from the mesh for good",
 		Long: `Remove a machine or a technician from the mesh for good, for example after a
 theft. Their tunnels and sessions end, and the key can never be used again. To
 return, they need a new invite.
+
+A technician and the machine that they work from are revoked together. If you
+name the person, a controller, a gateway or a store for backups stays.
 
 tag:T, site:S and customer:C stand for all their members, with the technicians
 who work from them. The command lists them first. It leaves controllers and the
@@ -53,39 +73,73 @@ controller, and the name stays taken until an admin revokes the machine.`,
 			if reason == "" {
 				return fault.New(fault.Invalid, "a revocation needs a reason").Try("warren revoke %s --reason TEXT", args[0])
 			}
+			if namesGroup(args[0]) && keepMachine {
+				return fault.New(fault.Invalid, "--keep-machine goes with the name of a technician").Try("warren technicians")
+			}
 			if namesGroup(args[0]) {
 				return a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 					return a.revokeGroup(ctx, c, args[0], reason, dry)
 				})(cmd, args)
 			}
-			return a.revoke(cmd, &warrenv1.RevokeRequest{Target: args[0], Reason: reason}, dry)
+			return a.revoke(cmd, &warrenv1.RevokeRequest{Target: args[0], Reason: reason, Technician: keepMachine, KeepMachine: keepMachine}, dry)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason, recorded in the log that all members hold")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be revoked, change nothing")
+	cmd.Flags().BoolVar(&keepMachine, "keep-machine", false, "revoke a technician, but not the machine that they work from")
 	return cmd
 }
 
-// sayWhatOutlasts tells that a technician's changes and machine outlast their revocation.
-func (a *app) sayWhatOutlasts(ctx context.Context, c *client.Local, r *warrenv1.RevokeResponse) {
+// sayWhatOutlasts tells that a technician's changes outlast their revocation, and whether their
+// machine does.
+func (a *app) sayWhatOutlasts(r *warrenv1.RevokeResponse) {
 	if changed := r.GetChanged(); len(changed) > 0 {
 		a.say("Their latest changes to %s stay in force, and you vouch for them. If the key was stolen, check them with %s audit.", printable(fault.FirstNames(changed)), a.self())
 	}
-	if r.GetKind() != "technician" {
+	if r.GetMachine() == nil {
 		return
 	}
-	name := printable(r.GetName())
-	if all, err := c.Node.Technicians(ctx, &warrenv1.TechniciansRequest{}); err == nil {
-		for _, t := range all.GetTechnicians() {
-			if t.GetKey() != r.GetId() {
-				continue
-			}
-			if d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: t.GetNode()}); err == nil && !d.GetDevice().GetRevoked() && d.GetDevice().GetRole() != "controller" {
-				node := printable(t.GetNode())
-				a.say("%s, the machine that %s works from, stays in the mesh. To remove it too: %s revoke %s --reason TEXT", node, name, a.self(), node)
-			}
-		}
+
+	machine := printable(r.GetMachine().GetName())
+	subject := fmt.Sprintf("%s, the machine that %s works from,", machine, printable(r.GetName()))
+	if r.GetMachine().GetStays() == "" {
+		a.say("%s is revoked too. With --keep-machine it stays in the mesh.", subject)
+		return
 	}
+	because := map[string]string{
+		"controller": ", because it is a controller",
+		"gateway":    ", because it is a gateway",
+		"store":      ", because it is a store for backups",
+		"unknown":    ", because no controller says whether it is a store for backups",
+	}
+	a.say("%s stays in the mesh%s. To remove it too: %s revoke %s --reason TEXT", subject, because[r.GetMachine().GetStays()], a.self(), machine)
+}
+
+// revokeAsPreviewed repeats a dry run in earnest. A technician's machine that the preview has spared
+// stays, whatever the controllers say of it now.
+func (a *app) revokeAsPreviewed(ctx context.Context, c *client.Local, req *warrenv1.RevokeRequest, preview *warrenv1.RevokeResponse) (*warrenv1.RevokeResponse, error) {
+	req.DryRun = false
+	req.KeepMachine = !takesMachine(preview)
+	r, err := c.Node.Revoke(ctx, req)
+	switch {
+	case err != nil:
+		return nil, err
+	case req.GetKeepMachine():
+		r.Machine = preview.GetMachine() // with the reason that was shown
+	case !takesMachine(r):
+		a.sayWhatOutlasts(&warrenv1.RevokeResponse{Name: r.GetName(), Machine: r.GetMachine()})
+	}
+	return r, nil
+}
+
+// takesMachine reports whether a revocation includes the machine that its technician works from.
+func takesMachine(r *warrenv1.RevokeResponse) bool {
+	return r.GetMachine() != nil && r.GetMachine().GetStays() == ""
+}
+
+// andMachine continues a sentence about a technician with the machine that is revoked with them.
+func andMachine(r *warrenv1.RevokeResponse) string {
+	return onlyIf(takesMachine(r), " and the machine "+printable(r.GetMachine().GetName()))
 }
 
 // sayWhatGoes tells whoever revokes this very machine what the mesh loses with it.
@@ -135,7 +189,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		return a.orWaiting(cmd.Context(), c, err)
 	}
 	if !a.json {
-		a.sayWhatOutlasts(cmd.Context(), c, r)
+		a.sayWhatOutlasts(r)
 		a.sayWhatGoes(r)
 		if r.GetKind() != "technician" {
 			a.sayCustomersOf(cmd.Context(), c, r.GetId())
@@ -154,6 +208,9 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		if !a.json && target.GetKind() != "technician" {
 			a.sayOnlyPoller(cmd.Context(), c, target.GetName())
 		}
+		if !a.json && takesMachine(target) {
+			a.sayOnlyPoller(cmd.Context(), c, target.GetMachine().GetName())
+		}
 	}()
 	if a.yes && !dry {
 		retry.PauseOrWake(cmd.Context(), decidedWait, said)
@@ -161,18 +218,17 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		<-said
 	}
 	if !dry {
-		if err := a.confirm(fmt.Sprintf("Revoke %s %s (%.8s) for good?", r.GetKind(), printable(r.GetName()), r.GetId())); err != nil {
+		if err := a.confirm(fmt.Sprintf("Revoke %s %s (%.8s)%s for good?", r.GetKind(), printable(r.GetName()), r.GetId(), andMachine(r))); err != nil {
 			return err
 		}
-		req.DryRun = false
-		r, err = c.Node.Revoke(cmd.Context(), req)
+		r, err = a.revokeAsPreviewed(cmd.Context(), c, req, r)
 		<-said
 		if err != nil {
 			return err
 		}
 	}
 	if a.json {
-		return a.printJSON(revokedJSON{Kind: r.GetKind(), Name: r.GetName(), ID: r.GetId(), DryRun: dry, Outcome: r.GetOutcome(), leavingJSON: leaving})
+		return a.printJSON(newRevokedJSON(r, dry, leaving))
 	}
 	a.sayRevoked(r, dry)
 	if d, err := c.Node.Device(cmd.Context(), &warrenv1.DeviceRequest{Device: r.GetId()}); err == nil && r.GetOutcome() != "spreading" && d.GetDevice().GetRole() == "controller" {
@@ -204,7 +260,7 @@ func (a *app) sayRevoked(r *warrenv1.RevokeResponse, dry bool) {
 	if dry {
 		word = "Would revoke"
 	}
-	a.say("%s %s %s (%.8s).", word, r.GetKind(), printable(r.GetName()), r.GetId())
+	a.say("%s %s %s (%.8s)%s.", word, r.GetKind(), printable(r.GetName()), r.GetId(), andMachine(r))
 	if r.GetOutcome() == "spreading" {
 		a.say("No controller answers. The revocation applies on this machine and is spreading from machine to machine; the controllers record it when they are back.")
 	}

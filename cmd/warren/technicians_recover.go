@@ -99,7 +99,7 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 	}
 	for _, who := range r.GetRevoked() {
 		a.say("The key of %s will be revoked. The jobs, backup plans and stores that it has signed stop, and secrets that only it can open are lost. They are listed afterwards.", who.GetName())
-		a.sayWhatOutlasts(ctx, c, who)
+		a.sayWhatOutlasts(who)
 	}
 	if others := r.GetOtherAdmins(); len(others) > 0 {
 		a.say("These stay admins: %s. Name with --revoke anybody whom you do not trust.", strings.Join(others, ", "))

@@ -43,6 +43,7 @@ type technicianRemoval struct {
 	*app
 	reason        string
 	dry, takeOver bool
+	keepMachine   bool
 	known         knownSecretsJSON
 }
 
@@ -51,15 +52,16 @@ func newTechniciansRemove(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a technician for good",
-		Long: `Revoke a technician's key, take their name out of the policy, and free their
-tickets.
+		Long: `Revoke a technician's key and the machine that they work from, take their name
+out of the policy, and free their tickets. The machine stays if it is a
+controller, a gateway or a store for backups, or with --keep-machine.
 
 Their standing jobs, checks, remediations, maintenance windows, report
 schedules, backup plans and stores stop, and no new poller takes their sources
 and SNMP profiles. The command lists them, and offers to sign them again as
 yours. With --yes it does that only if --take-over is given too. You can also
-run it with --take-over after they have been removed. If a namesake has joined
-since, give the key from warren technicians --json in place of NAME.
+run it with --take-over after they have been removed. If somebody has replaced
+them since, give the key from warren technicians --json in place of NAME.
 
 It also lists the secrets that they could read, until each password is changed.
 Use --dry-run first: it names the secrets that nobody can open without them.`,
@@ -71,6 +73,7 @@ Use --dry-run first: it names the secrets that nobody can open without them.`,
 	cmd.Flags().StringVar(&r.reason, "reason", "removed", "reason, recorded in the log that all members hold")
 	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show who would be removed and what would stop, change nothing")
 	cmd.Flags().BoolVar(&r.takeOver, "take-over", false, "sign their jobs, checks, windows, schedules and sources again as yours")
+	cmd.Flags().BoolVar(&r.keepMachine, "keep-machine", false, "leave the machine that they work from in the mesh")
 	return cmd
 }
 
@@ -90,7 +93,7 @@ func itemsOfKind(all *customerv1.Offboarding, kind string) []*endedItem {
 }
 
 func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []string) error {
-	req := &warrenv1.RevokeRequest{Target: args[0], Reason: r.reason, Technician: true, DryRun: true}
+	req := &warrenv1.RevokeRequest{Target: args[0], Reason: r.reason, Technician: true, KeepMachine: r.keepMachine, DryRun: true}
 	who, gone := c.Node.Revoke(ctx, req)
 	if kind := fault.KindOf(gone); gone != nil && kind != fault.Conflict && kind != fault.NotFound {
 		return gone
@@ -114,13 +117,16 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 		return unknown
 	}
 	name := printable(who.GetName())
-	r.sayWhatOutlasts(ctx, c, who)
+	r.sayWhatOutlasts(who)
+	if takesMachine(who) {
+		r.sayOnlyPoller(ctx, c, who.GetMachine().GetName())
+	}
 	r.sayStanding(name, all, unknown)
 	if len(itemsOfKind(all, "ticket")) > 0 {
 		r.say("Their tickets are freed for others to take.")
 	}
 	if edits := itemsOfKind(all, "policy"); len(edits) > 0 && edits[0].GetNote() != "unsettled" {
-		r.say("The name %s is taken out of the policy, so that no namesake gets their access.", name)
+		r.say("The name %s is taken out of the policy.", name)
 	}
 	if r.takeOver && len(work) > 0 {
 		r.say("With --take-over you sign %s anew, which keeps that work going.", count(uint64(len(work)), "item"))
@@ -131,13 +137,12 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 	if offered && !r.takeOver {
 		r.takeOver = r.confirm("Take these over, and sign them as yours?") == nil
 	}
-	if err := r.confirm("Remove technician " + name + " for good?"); err != nil {
+	if err := r.confirm("Remove technician " + name + andMachine(who) + " for good?"); err != nil {
 		return err
 	}
 	if gone == nil {
-		req.DryRun = false
 		var err error
-		if who, err = c.Node.Revoke(ctx, req); err != nil {
+		if who, err = r.revokeAsPreviewed(ctx, c, req, who); err != nil {
 			return err
 		}
 	}
@@ -189,7 +194,7 @@ func (r *technicianRemoval) finish(who *warrenv1.RevokeResponse, all *customerv1
 		r.sayRevoked(who, r.dry)
 		return nil
 	}
-	return r.printJSON(revokedJSON{who.GetKind(), who.GetName(), who.GetId(), r.dry, who.GetOutcome(), leavingOf(all, r.known)})
+	return r.printJSON(newRevokedJSON(who, r.dry, leavingOf(all, r.known)))
 }
 
 // sayStanding lists what stops without a technician, or why that is not known.
@@ -250,7 +255,7 @@ func (a *app) sayWhatStops(ctx context.Context, c *client.Local, technician stri
 	}
 	known := a.saySecretsKnownTo(ctx, c, technician, group...)
 	if p, err := c.Policy.Get(ctx, &warrenv1.GetPolicyRequest{}); err == nil && (len(itemsOfKind(all, "policy")) > 0 || client.NamesTechnician(p.GetPolicy(), technician)) {
-		a.say("The policy still names %s: whoever joins under that name gets the same access. To change that: %s technicians remove %[1]s", name, a.self())
+		a.say("The policy still names %s. That gives nobody access, unless an approval hands it over: %s approve NEW --replaces %[1]s. To take the name out: %[2]s technicians remove %[1]s", name, a.self())
 	}
 
 	return leavingOf(all, known)

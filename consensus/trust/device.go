@@ -263,6 +263,10 @@ func (t Technician) HasID(id string) bool {
 	return len(id) >= 8 && strings.HasPrefix(hex.EncodeToString(t.Key), id)
 }
 
+// GoesWith reports whether revoking d, the machine that t works from, revokes t too. The exception is
+// an admin who joined without an invite, such as the founder when the first controller is revoked.
+func (t Technician) GoesWith(d Device) bool { return t.Name == d.Name || len(t.Invite) > 0 }
+
 // NameOrID returns how to refer to a technician in a command: by name, or by ID once somebody else
 // has joined under that name.
 func (l *Log) NameOrID(t Technician) string {

@@ -24,15 +24,22 @@ func (l *Log) FreeName(name string, folding bool) string {
 	return l.firstFreeName(name, func(name string) bool { return !isTaken(l.names, name) && !isTaken(l.changes.names, name) })
 }
 
-// FreeTechnicianName returns name, or else name-2 and so on, for a new technician. The name of a
-// technician who was admitted for a limited time is never free again, so that nobody inherits the
-// grants and documents that were left behind.
+// FreeTechnicianName returns name, or else name-2 and so on, for a new technician. It returns no
+// name that a technician has ever had, so that nobody inherits the grants, tickets and documents that
+// go by that name. An admin can hand such a name over; see Technician.CheckSuccessor.
 func (l *Log) FreeTechnicianName(name string) string {
-	return l.firstFreeName(name, func(name string) bool {
-		key, ok := l.technicianNames.get([]byte(name))
-		t, _ := l.Technician([]byte(key))
-		return !ok || (t.Revoked && t.NotAfter.IsZero())
-	})
+	return l.firstFreeName(name, func(name string) bool { return !l.technicianNames.has([]byte(name)) })
+}
+
+// CheckSuccessor returns why a new person, or a new service account, may not get t's name.
+func (t Technician) CheckSuccessor(serviceAccount bool) error {
+	switch {
+	case !t.NotAfter.IsZero():
+		return fmt.Errorf("%s was let in for a time, so nobody gets that name again", t.Name)
+	case t.ServiceAccount != serviceAccount:
+		return fmt.Errorf("only a person replaces a person, and only a service account a service account, so this one cannot replace %s", t.Name)
+	}
+	return nil
 }
 
 // firstFreeName returns the first of name, name-2, name-3 and so on that isFree accepts and that no

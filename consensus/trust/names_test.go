@@ -38,6 +38,10 @@ func TestFreeName(t *testing.T) {
 	if got := l.FreeTechnicianName("ben"); got != "ben-2" {
 		t.Errorf("a second ben is %s", got)
 	}
+	l = revokeTechnician(t, l, ben, ann)
+	if got := l.FreeTechnicianName("ben"); got != "ben-2" {
+		t.Errorf("a ben after the revoked one is %s", got)
+	}
 	if got := l.FreeTechnicianName("zoe"); got != "zoe" {
 		t.Errorf("zoe is %s", got)
 	}

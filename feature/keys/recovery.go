@@ -120,6 +120,9 @@ func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *war
 
 	for _, t := range leaving {
 		who := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
+		if d, _ := log.Device(t.Node); !d.Revoked && !log.IsController(d.ID) && d.ID != k.caller.Self {
+			who.Machine = &warrenv1.Workplace{Id: d.ID.String(), Name: d.Name, Stays: "kept"}
+		}
 		isNamed := slices.ContainsFunc(named, func(name string) bool { return strings.EqualFold(name, t.Name) })
 		switch {
 		case revokedInMesh(log, t):

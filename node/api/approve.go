@@ -64,12 +64,36 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	if a.duration, err = a.accessDuration(ctx, p, req.GetSeconds()); err != nil {
 		return nil, err
 	}
+	if err := a.checkReplaces(p, req.GetReplaces()); err != nil {
+		return nil, err
+	}
+	p.replaces = req.GetReplaces()
 
 	approved, err := a.approveAtomically(ctx, p)
 	if err != nil {
 		return nil, err
 	}
 	return approved[0], nil
+}
+
+// checkReplaces refuses to give the technician of a claim the name of an earlier one, unless that
+// one is revoked and of the same kind. name may be empty. Only admins can approve technicians.
+func (a approver) checkReplaces(p pendingClaim, name string) error {
+	old, known := a.visibleLog().TechnicianByName(name)
+	switch {
+	case name == "":
+		return nil
+	case !known || old.Name != name:
+		return fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians")
+	case p.claim.Technician == nil:
+		return fault.New(fault.Invalid, "%s joins without a technician, so it cannot replace one", p.claim.Name).Try("warren invite --role technician")
+	case !old.Revoked:
+		return fault.New(fault.Conflict, "%s is still a technician", name).Try("warren revoke %s --reason TEXT", name)
+	}
+	if err := old.CheckSuccessor(p.invite.ServiceAccount); err != nil {
+		return fault.New(fault.Invalid, "%w", err).Try("warren approve %s", p.claim.Node.Short())
+	}
+	return nil
 }
 
 func changedSinceShownError(req *warrenv1.ApproveRequest) *fault.Error {
@@ -205,7 +229,7 @@ func (a approver) admitNewcomers(ctx context.Context, batch []pendingClaim) (aft
 			if err != nil {
 				return nil, err
 			}
-			entries, err := enrol.AdmitFor(after, p.invite, p.claim, a.key, time.Now(), a.duration)
+			entries, err := enrol.Terms{Lifetime: a.duration, Replaces: p.replaces}.Admit(after, p.invite, p.claim, a.key, time.Now())
 			if err != nil {
 				return nil, fault.New(fault.Conflict, "%q cannot join: %w", p.claim.Name, err).Try(renameHint, p.claim.Node.Short())
 			}

@@ -9,9 +9,20 @@ import (
 	"warren/node/enrol"
 )
 
-// nameFor returns the name that a machine waiting to join gets if approvedBy adds it to log. That
-// is the name that the machine has asked for, with two exceptions.
+// nameFor returns the name that a machine waiting to join gets if approvedBy adds it to log. It
+// does not get the name of somebody else who has grants.
 func (m *Member) nameFor(log *trust.Log, p pendingClaim, approvedBy trust.Technician) string {
+	name := m.freeNameFor(log, p, approvedBy)
+	t, _ := log.TechnicianByName(name)
+	isTemporary := !t.NotAfter.IsZero() // checkInheritedGrants refuses such a name
+	if name == p.replaces || isTemporary || p.claim.Format() < command.CustomersSince {
+		return name
+	}
+	return enrol.NameWithoutGrants(log, m.View.Now().Policy, name)
+}
+
+// freeNameFor returns the name that a machine has asked for, with two exceptions.
+func (m *Member) freeNameFor(log *trust.Log, p pendingClaim, approvedBy trust.Technician) string {
 	hasCustomers := m.View.Now().Policy.HasBoundaries()
 	_, isMember := log.Device(p.claim.Node)
 

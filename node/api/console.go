@@ -96,7 +96,8 @@ func (l *Local) Admit(uid int) error {
 	return l.checkTechnicianNotRevoked()
 }
 
-// checkTechnicianNotRevoked fails if the technician who joined from this machine has been revoked.
+// checkTechnicianNotRevoked fails if the technician who joined from this machine has been revoked,
+// or their access has ended.
 func (l *Local) checkTechnicianNotRevoked() error {
 	m := l.Joined.Load()
 	if m == nil || m.View.Now().Log == nil {
@@ -111,10 +112,8 @@ func (l *Local) checkTechnicianNotRevoked() error {
 		return err
 	}
 
-	if t, ok := m.visibleLog().Technician(stored.Public()); ok && t.Revoked {
-		return fault.New(fault.Denied, "technician %q was revoked", t.Name).Because("revoked").Try("ask an admin for a new invite").Says(fault.TechnicianRevoked, t.Name)
-	}
-	return nil
+	t, _ := m.View.Now().Log.Technician(stored.Public())
+	return m.Caller.CheckNotRemoved(t)
 }
 
 // Sessions returns the opener of the web console's sessions. It fails until this machine is a

@@ -31,6 +31,8 @@ type pendingClaim struct {
 	// unconfirmed is set if the machine is already a restricted member that awaits confirmation.
 	// The name in claim, and the tags, site and customer in invite, then come from its record.
 	unconfirmed bool
+	// replaces is the revoked technician whose name the approval hands over, if any.
+	replaces string
 }
 
 // verificationPhrase returns the six words that the joining machine shows too, for comparison.
@@ -149,12 +151,20 @@ func (m *Member) describePending(log *trust.Log, p pendingClaim, technician trus
 	}
 
 	// Each warning comes as an English sentence, and as a code that the console translates (Said).
-	warn := func(sentence string, code fault.Code) {
+	warn := func(sentence string, code fault.Code, args ...string) {
 		out.Warnings = append(out.Warnings, sentence)
-		out.Said = append(out.Said, fault.Said{Code: code}.Wire())
+		out.Said = append(out.Said, fault.Said{Code: code, Args: args}.Wire())
 	}
 	if p.invite.Admin {
 		warn("this makes an admin: all rights on every machine", fault.MakesAdmin)
+	}
+
+	if old, _ := m.visibleLog().TechnicianByName(p.claim.Person()); old.Revoked && p.claim.Technician != nil {
+		sentence := fmt.Sprintf("a technician named %s was revoked; this one joins as %s, and gets none of that access", old.Name, out.GetPerson())
+		warn(sentence, fault.RevokedNamesake, old.Name, out.GetPerson())
+		if old.CheckSuccessor(p.invite.ServiceAccount) == nil {
+			out.Namesake = old.Name
+		}
 	}
 
 	name := m.nameFor(log, p, technician)

@@ -25,6 +25,8 @@ import (
 type revokeTarget struct {
 	device     *trust.Device
 	technician *trust.Technician
+	// workplace is the machine that the technician works from, if that is a member and not device.
+	workplace *trust.Device
 }
 
 // findRevokeTarget resolves name to a machine and a technician, leaving out any that is already
@@ -45,11 +47,9 @@ func (m *Member) findRevokeTarget(name string, technicianOnly bool) (revokeTarge
 		switch {
 		case err == nil:
 			target.device = &d
-			// Revoking a lost machine also revokes its technician. The exception is the founder,
-			// who joined without an invite, when the first controller is revoked.
 			tech, ok := log.TechnicianOfNode(d.ID)
-			goesWithMachine := ok && (tech.Name == d.Name || len(tech.Invite) > 0)
-			if goesWithMachine && target.technician == nil {
+			goesWithMachine := ok && tech.GoesWith(d)
+			if goesWithMachine && (target.technician == nil || target.technician.Revoked) {
 				target.technician = &tech
 			}
 		case target.technician == nil:
@@ -57,22 +57,38 @@ func (m *Member) findRevokeTarget(name string, technicianOnly bool) (revokeTarge
 		}
 	}
 
-	// A controller's restore can lose a revocation that this machine still remembers (OnlyKeeps).
-	// Such a target may be revoked again.
-	fullLog := m.View.Now().Log
-	if target.device != nil && target.device.Revoked && !fullLog.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.device.ID[:]) {
+	if target.device != nil && m.isRevokedInMesh(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.device.ID[:]) {
 		target.device = nil
 	}
-	if target.technician != nil && target.technician.Revoked && !fullLog.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, target.technician.Key) {
+	if target.technician != nil && (target.device == nil || target.device.ID != target.technician.Node) {
+		target.workplace = m.workplaceOf(*target.technician)
+	}
+
+	// Somebody who was revoked without their machine remains a target as long as that is a member.
+	hasOnlyWorkplace := target.device == nil && target.workplace != nil
+	if target.technician != nil && m.isRevokedInMesh(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, target.technician.Key) && !hasOnlyWorkplace {
 		target.technician = nil
+		target.workplace = nil
 	}
 	if target.device == nil && target.technician == nil {
-		return target, fault.New(fault.Conflict, "%q is already revoked", name).Try("warren devices, warren technicians")
+		return target, alreadyRevokedError(name)
 	}
 	return target, nil
 }
 
-// Revoke expels a machine, a technician or both from the mesh for good. An admin signs revocations,
+// isRevokedInMesh is false for a revocation that a controller's restore has lost, and that only this
+// machine remembers. Such a target may be revoked again.
+func (m *Member) isRevokedInMesh(kind warrenv1.RevocationKind, id []byte) bool {
+	log := m.View.Now().Log
+	return log.Revoked(kind, id) && !log.OnlyKeeps(kind, id)
+}
+
+func alreadyRevokedError(name string) error {
+	return fault.New(fault.Conflict, "%q is already revoked", name).Try("warren devices, warren technicians")
+}
+
+// Revoke expels a machine, a technician or both from the mesh for good. A technician's machine goes
+// with them, unless the request keeps it or the mesh depends on it. An admin signs revocations,
 // which take effect on every machine that they reach, even without a controller. The outcome is
 // "entered" once the controllers have committed them, and "spreading" if only gossip carries them
 // so far. It implements NodeService.
@@ -117,6 +133,15 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		}
 	}
 
+	if target.workplace != nil {
+		out.Machine = m.describeWorkplace(ctx, *target.workplace, req.GetKeepMachine())
+		if out.GetMachine().GetStays() != "" {
+			target.workplace = nil
+		} else if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.workplace.ID[:]); err != nil {
+			return nil, err
+		}
+	}
+
 	if target.technician != nil {
 		out.Changed = m.View.Now().Log.LastChangedBy(target.technician.Key) // the records that they edited last
 		if target.device != nil {
@@ -126,9 +151,14 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 			out.Name = target.technician.Name
 			out.Id = hexKey(target.technician.Key)
 		}
+	}
+	if target.technician != nil && !m.isRevokedInMesh(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, target.technician.Key) {
 		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, target.technician.Key); err != nil {
 			return nil, err
 		}
+	}
+	if len(revocations) == 0 {
+		return nil, alreadyRevokedError(req.GetTarget())
 	}
 
 	if req.GetDryRun() {
@@ -139,7 +169,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		return out, nil
 	}
 
-	committed, err := m.publishRevocations(ctx, revocations, target.device)
+	committed, err := m.publishRevocations(ctx, revocations, target)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +182,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		// End their rights as a manager, and countersign their last edits so that these stay valid.
 		m.Records.FollowRevocation(ctx, key)
 	}
-	if committed && target.device != nil {
+	if committed && (target.device != nil || target.workplace != nil) {
 		m.Records.FreeAddresses(ctx, key)
 	}
 	return out, nil
@@ -211,8 +241,9 @@ const commitTimeout = 3 * time.Second
 //
 // In two cases the controllers are asked before the revocations apply locally: for this machine,
 // which can send nothing afterwards, and for a controller, which must leave the Raft cluster first.
-func (m *Member) publishRevocations(ctx context.Context, revocations []*warrenv1.Statement, device *trust.Device) (committed bool, err error) {
-	isSelf := device != nil && device.ID == m.Self
+func (m *Member) publishRevocations(ctx context.Context, revocations []*warrenv1.Statement, target revokeTarget) (committed bool, err error) {
+	device := target.device
+	isSelf := (device != nil && device.ID == m.Self) || (target.workplace != nil && target.workplace.ID == m.Self)
 	isController := device != nil && m.visibleLog().IsController(device.ID)
 
 	if !isController {

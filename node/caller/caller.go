@@ -116,17 +116,28 @@ func (k Keys) Kept(ctx context.Context) (technician trust.Technician, noKey stat
 	}
 
 	technician, ok := k.View.Now().Log.Technician(stored.Public())
-	switch {
-	case !ok:
+	if !ok {
 		return technician, noKey, fault.New(fault.Denied, "the mesh does not know this machine's technician yet").Because("no-technician").Try("again in a moment, then warren status").Says(fault.UnknownTechnician)
-	case technician.Revoked:
-		return technician, noKey, fault.New(fault.Denied, "technician %q was revoked", technician.Name).Because("revoked").Try("ask an admin for a new invite").Says(fault.TechnicianRevoked, technician.Name)
-	case technician.Ended(time.Now()):
-		end := technician.NotAfter.UTC().Format(time.RFC3339)
-		return technician, noKey, fault.New(fault.Denied, "the access of technician %q ended at %s", technician.Name, end).Because("ended").
-			Try("ask an admin for a new invite; if that time has not come yet, set this machine's clock").Says(fault.AccessEnded, technician.Name, end)
+	}
+	if err := k.CheckNotRemoved(technician); err != nil {
+		return technician, noKey, err
 	}
 	return technician, stored, nil
+}
+
+// CheckNotRemoved fails for a technician who was revoked, or whose access has ended. A machine
+// that was revoked with its technician may hear only of its own revocation, so that counts too.
+func (k Keys) CheckNotRemoved(technician trust.Technician) error {
+	machine, _ := k.View.Now().Log.Device(technician.Node)
+	switch {
+	case technician.Revoked || (machine.Revoked && technician.GoesWith(machine)):
+		return fault.New(fault.Denied, "technician %q was revoked", technician.Name).Because("revoked").Try("ask an admin for a new invite").Says(fault.TechnicianRevoked, technician.Name)
+	case technician.Ended(time.Now()):
+		end := technician.NotAfter.UTC().Format(time.RFC3339)
+		return fault.New(fault.Denied, "the access of technician %q ended at %s", technician.Name, end).Because("ended").
+			Try("ask an admin for a new invite; if that time has not come yet, set this machine's clock").Says(fault.AccessEnded, technician.Name, end)
+	}
+	return nil
 }
 
 // Who returns the technician whom the caller may act as, for requests that need no signature. It

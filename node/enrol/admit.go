@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"slices"
 	"time"
@@ -14,15 +15,23 @@ import (
 // entries that continue log: the machine's record and, depending on the invite's role, a
 // technician's or a controller's record.
 func Admit(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
-	return AdmitFor(log, inv, claim, approver, now, 0)
+	return Terms{}.Admit(log, inv, claim, approver, now)
 }
 
-// AdmitFor approves a claim for a limited time: the records end after lifetime, and cannot be
-// renewed. A lifetime of 0 sets no such limit.
-func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time, lifetime time.Duration) ([]*warrenv1.Statement, error) {
+// Terms are what an approver decides beyond the invite.
+type Terms struct {
+	// Lifetime is the time after which the records end, and cannot be renewed. 0 sets no such limit.
+	Lifetime time.Duration
+	// Replaces is the name of a revoked technician, which the new technician gets. If it is empty,
+	// they get a name that nobody has had.
+	Replaces string
+}
+
+// Admit approves a claim on these terms.
+func (t Terms) Admit(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
 	var end int64
-	if lifetime > 0 {
-		end = now.Add(lifetime).Round(time.Second).Unix()
+	if t.Lifetime > 0 {
+		end = now.Add(t.Lifetime).Round(time.Second).Unix()
 	}
 
 	var entries []*warrenv1.Statement
@@ -39,7 +48,7 @@ func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed
 				record.Final = true // not renewable
 			}
 		case *warrenv1.TechnicianRecord: // one person may work from several machines
-			record.Name = log.FreeTechnicianName(claim.Person())
+			record.Name = cmp.Or(t.Replaces, log.FreeTechnicianName(claim.Person()))
 			record.NotAfter = end
 		}
 

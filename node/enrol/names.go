@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"strconv"
 	"strings"
 
 	"warren/consensus/invite"
@@ -19,7 +20,7 @@ import (
 // the invite needs approval, since an admin's approval also frees the names of revoked machines.
 
 // Renamed is the error reason with which a controller offers a joining machine another name,
-// because a different customer has the requested name.
+// because a different customer or a technician has the requested name.
 const Renamed = "renamed"
 
 // FreeName returns the name under which a machine that asks for name can join. If the policy
@@ -30,6 +31,23 @@ func FreeName(log *trust.Log, inv invite.Invite, name string, separatesCustomers
 		name = withCustomerCode(inv, name)
 	}
 	return log.FreeName(name, inv.Approval)
+}
+
+// NameWithoutGrants returns name, unless that is a technician's name to which the policy grants
+// something. A machine of that name would get those grants once the technician is revoked, so it
+// becomes NAME-2 or the next name that is free and has no grants.
+func NameWithoutGrants(log *trust.Log, p *policy.Policy, name string) string {
+	if _, isTechnician := log.TechnicianByName(name); !isTechnician || !p.Names(name) {
+		return name
+	}
+
+	const folding = false
+	for n := 2; ; n++ {
+		candidate := identity.Suffixed(name, "-"+strconv.Itoa(n))
+		if !p.Names(candidate) && log.FreeName(candidate, folding) == candidate {
+			return candidate
+		}
+	}
 }
 
 func withCustomerCode(inv invite.Invite, name string) string {
@@ -79,7 +97,27 @@ func (s *Server) checkName(row state.InviteRow, claim invite.Claim) error {
 	if err := s.checkNameNotTaken(row, claim); err != nil {
 		return err
 	}
+	if err := checkNameHasNoGrants(view, inv, claim); err != nil {
+		return err
+	}
 	return s.checkNameNotReserved(row, claim)
+}
+
+// checkNameHasNoGrants offers another name to a machine that would join without approval under a
+// technician's name; see NameWithoutGrants. With approval, the approver gives it that other name.
+func checkNameHasNoGrants(view state.View, inv invite.Invite, claim invite.Claim) error {
+	log := view.Log()
+	_, isMember := log.Device(claim.Node)
+	_, isTechnicianName := log.TechnicianByName(claim.Name)
+	if inv.Approval || isMember || !isTechnicianName {
+		return nil
+	}
+
+	p, _ := policy.Parse(view.Policy()) // a policy that cannot be read grants nothing
+	if free := NameWithoutGrants(log, p, claim.Name); free != claim.Name {
+		return fault.New(fault.Conflict, "this machine can join as %s", free).Because(Renamed).Try("--name %s", free).Says(fault.NameHeld, claim.Name, free)
+	}
+	return nil
 }
 
 func policySeparatesCustomers(view state.View) bool {

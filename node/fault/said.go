@@ -76,6 +76,8 @@ const (
 	MakesAdmin   Code = "makes-admin"
 	LeftToAdmins Code = "left-to-admins"
 	NameTaken    Code = "name-taken" // when sent to a joining machine: name, a free name
+
+	RevokedNamesake Code = "revoked-namesake" // the revoked technician's name, the name that the new one gets
 )
 
 // Invalid input.

@@ -82,6 +82,7 @@ func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string
 
 // CheckNames rejects a change that gives something the name of a source, since a grant on that name
 // would cover both. If no controller responds, the check passes and the change itself will fail.
+// It also rejects the name of a revoked technician who still has grants, which would pass to it.
 func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error {
 	old := Names(before)
 	added := Names(after)
@@ -91,6 +92,10 @@ func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error
 	for _, name := range slices.Sorted(maps.Keys(added)) {
 		if isSource(name) {
 			return fault.New(fault.Conflict, "%s cannot be called %q, which is the name of a source", added[name], name).Try("another name")
+		}
+		if t, _ := after.TechnicianByName(name); t.Revoked && e.View.Now().Policy.Names(name) {
+			return fault.New(fault.Conflict, "%s called %q would get the grants of the revoked technician of that name", added[name], name).
+				Try("another name, or first warren technicians remove %s", name)
 		}
 	}
 	return nil

@@ -1387,7 +1387,9 @@ type RevokeRequest struct {
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	DryRun bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Only technicians are meant.
-	Technician    bool `protobuf:"varint,4,opt,name=technician,proto3" json:"technician,omitempty"`
+	Technician bool `protobuf:"varint,4,opt,name=technician,proto3" json:"technician,omitempty"`
+	// The machine that the technician works from stays in the mesh.
+	KeepMachine   bool `protobuf:"varint,5,opt,name=keep_machine,json=keepMachine,proto3" json:"keep_machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1450,6 +1452,13 @@ func (x *RevokeRequest) GetTechnician() bool {
 	return false
 }
 
+func (x *RevokeRequest) GetKeepMachine() bool {
+	if x != nil {
+		return x.KeepMachine
+	}
+	return false
+}
+
 type RevokeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -1462,7 +1471,9 @@ type RevokeResponse struct {
 	// The caller is a manager, so the machine's record ends and its name stays taken.
 	Removal bool `protobuf:"varint,5,opt,name=removal,proto3" json:"removal,omitempty"`
 	// The machines and sites that the technician was the last to change. Those changes stay in force.
-	Changed       []string `protobuf:"bytes,6,rep,name=changed,proto3" json:"changed,omitempty"`
+	Changed []string `protobuf:"bytes,6,rep,name=changed,proto3" json:"changed,omitempty"`
+	// The machine that the technician works from, unless it is the target or was revoked before.
+	Machine       *Workplace `protobuf:"bytes,7,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1539,6 +1550,76 @@ func (x *RevokeResponse) GetChanged() []string {
 	return nil
 }
 
+func (x *RevokeResponse) GetMachine() *Workplace {
+	if x != nil {
+		return x.Machine
+	}
+	return nil
+}
+
+// Workplace is the machine that a technician works from.
+type Workplace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Empty if it is revoked with them. Otherwise why it stays: "controller", "gateway", "store",
+	// "kept" on request, or "unknown" if no controller says whether it is a store.
+	Stays         string `protobuf:"bytes,3,opt,name=stays,proto3" json:"stays,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Workplace) Reset() {
+	*x = Workplace{}
+	mi := &file_warren_v1_local_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Workplace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Workplace) ProtoMessage() {}
+
+func (x *Workplace) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Workplace.ProtoReflect.Descriptor instead.
+func (*Workplace) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Workplace) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Workplace) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Workplace) GetStays() string {
+	if x != nil {
+		return x.Stays
+	}
+	return ""
+}
+
 type TechniciansRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1547,7 +1628,7 @@ type TechniciansRequest struct {
 
 func (x *TechniciansRequest) Reset() {
 	*x = TechniciansRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[20]
+	mi := &file_warren_v1_local_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1640,7 @@ func (x *TechniciansRequest) String() string {
 func (*TechniciansRequest) ProtoMessage() {}
 
 func (x *TechniciansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[20]
+	mi := &file_warren_v1_local_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1653,7 @@ func (x *TechniciansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TechniciansRequest.ProtoReflect.Descriptor instead.
 func (*TechniciansRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{21}
 }
 
 type TechniciansResponse struct {
@@ -1584,7 +1665,7 @@ type TechniciansResponse struct {
 
 func (x *TechniciansResponse) Reset() {
 	*x = TechniciansResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[21]
+	mi := &file_warren_v1_local_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1677,7 @@ func (x *TechniciansResponse) String() string {
 func (*TechniciansResponse) ProtoMessage() {}
 
 func (x *TechniciansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[21]
+	mi := &file_warren_v1_local_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1690,7 @@ func (x *TechniciansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TechniciansResponse.ProtoReflect.Descriptor instead.
 func (*TechniciansResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TechniciansResponse) GetTechnicians() []*Technician {
@@ -1637,7 +1718,7 @@ type Technician struct {
 
 func (x *Technician) Reset() {
 	*x = Technician{}
-	mi := &file_warren_v1_local_proto_msgTypes[22]
+	mi := &file_warren_v1_local_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1730,7 @@ func (x *Technician) String() string {
 func (*Technician) ProtoMessage() {}
 
 func (x *Technician) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[22]
+	mi := &file_warren_v1_local_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1743,7 @@ func (x *Technician) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Technician.ProtoReflect.Descriptor instead.
 func (*Technician) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Technician) GetName() string {
@@ -1733,7 +1814,7 @@ type Mandate struct {
 
 func (x *Mandate) Reset() {
 	*x = Mandate{}
-	mi := &file_warren_v1_local_proto_msgTypes[23]
+	mi := &file_warren_v1_local_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1826,7 @@ func (x *Mandate) String() string {
 func (*Mandate) ProtoMessage() {}
 
 func (x *Mandate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[23]
+	mi := &file_warren_v1_local_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1839,7 @@ func (x *Mandate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mandate.ProtoReflect.Descriptor instead.
 func (*Mandate) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Mandate) GetCustomer() string {
@@ -1795,7 +1876,7 @@ type SetMandateRequest struct {
 
 func (x *SetMandateRequest) Reset() {
 	*x = SetMandateRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[24]
+	mi := &file_warren_v1_local_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1888,7 @@ func (x *SetMandateRequest) String() string {
 func (*SetMandateRequest) ProtoMessage() {}
 
 func (x *SetMandateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[24]
+	mi := &file_warren_v1_local_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1901,7 @@ func (x *SetMandateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMandateRequest.ProtoReflect.Descriptor instead.
 func (*SetMandateRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetMandateRequest) GetTechnician() string {
@@ -1865,7 +1946,7 @@ type SetMandateResponse struct {
 
 func (x *SetMandateResponse) Reset() {
 	*x = SetMandateResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[25]
+	mi := &file_warren_v1_local_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +1958,7 @@ func (x *SetMandateResponse) String() string {
 func (*SetMandateResponse) ProtoMessage() {}
 
 func (x *SetMandateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[25]
+	mi := &file_warren_v1_local_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +1971,7 @@ func (x *SetMandateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMandateResponse.ProtoReflect.Descriptor instead.
 func (*SetMandateResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetMandateResponse) GetMandate() *Mandate {
@@ -1943,7 +2024,7 @@ type CreateInviteRequest struct {
 
 func (x *CreateInviteRequest) Reset() {
 	*x = CreateInviteRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[26]
+	mi := &file_warren_v1_local_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2036,7 @@ func (x *CreateInviteRequest) String() string {
 func (*CreateInviteRequest) ProtoMessage() {}
 
 func (x *CreateInviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[26]
+	mi := &file_warren_v1_local_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2049,7 @@ func (x *CreateInviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInviteRequest.ProtoReflect.Descriptor instead.
 func (*CreateInviteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateInviteRequest) GetRole() string {
@@ -2091,7 +2172,7 @@ type CreateInviteResponse struct {
 
 func (x *CreateInviteResponse) Reset() {
 	*x = CreateInviteResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[27]
+	mi := &file_warren_v1_local_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2184,7 @@ func (x *CreateInviteResponse) String() string {
 func (*CreateInviteResponse) ProtoMessage() {}
 
 func (x *CreateInviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[27]
+	mi := &file_warren_v1_local_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2197,7 @@ func (x *CreateInviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInviteResponse.ProtoReflect.Descriptor instead.
 func (*CreateInviteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateInviteResponse) GetId() string {
@@ -2183,7 +2264,7 @@ type ListInvitesRequest struct {
 
 func (x *ListInvitesRequest) Reset() {
 	*x = ListInvitesRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[28]
+	mi := &file_warren_v1_local_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2276,7 @@ func (x *ListInvitesRequest) String() string {
 func (*ListInvitesRequest) ProtoMessage() {}
 
 func (x *ListInvitesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[28]
+	mi := &file_warren_v1_local_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2289,7 @@ func (x *ListInvitesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitesRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{28}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{29}
 }
 
 type ListInvitesResponse struct {
@@ -2220,7 +2301,7 @@ type ListInvitesResponse struct {
 
 func (x *ListInvitesResponse) Reset() {
 	*x = ListInvitesResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[29]
+	mi := &file_warren_v1_local_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2313,7 @@ func (x *ListInvitesResponse) String() string {
 func (*ListInvitesResponse) ProtoMessage() {}
 
 func (x *ListInvitesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[29]
+	mi := &file_warren_v1_local_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2326,7 @@ func (x *ListInvitesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitesResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{29}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListInvitesResponse) GetInvites() []*InviteInfo {
@@ -2282,7 +2363,7 @@ type InviteInfo struct {
 
 func (x *InviteInfo) Reset() {
 	*x = InviteInfo{}
-	mi := &file_warren_v1_local_proto_msgTypes[30]
+	mi := &file_warren_v1_local_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2294,7 +2375,7 @@ func (x *InviteInfo) String() string {
 func (*InviteInfo) ProtoMessage() {}
 
 func (x *InviteInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[30]
+	mi := &file_warren_v1_local_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2307,7 +2388,7 @@ func (x *InviteInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteInfo.ProtoReflect.Descriptor instead.
 func (*InviteInfo) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{30}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *InviteInfo) GetId() string {
@@ -2438,7 +2519,7 @@ type RevokeInviteRequest struct {
 
 func (x *RevokeInviteRequest) Reset() {
 	*x = RevokeInviteRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[31]
+	mi := &file_warren_v1_local_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2531,7 @@ func (x *RevokeInviteRequest) String() string {
 func (*RevokeInviteRequest) ProtoMessage() {}
 
 func (x *RevokeInviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[31]
+	mi := &file_warren_v1_local_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2544,7 @@ func (x *RevokeInviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeInviteRequest.ProtoReflect.Descriptor instead.
 func (*RevokeInviteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{31}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RevokeInviteRequest) GetId() string {
@@ -2483,7 +2564,7 @@ type RevokeInviteResponse struct {
 
 func (x *RevokeInviteResponse) Reset() {
 	*x = RevokeInviteResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[32]
+	mi := &file_warren_v1_local_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2576,7 @@ func (x *RevokeInviteResponse) String() string {
 func (*RevokeInviteResponse) ProtoMessage() {}
 
 func (x *RevokeInviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[32]
+	mi := &file_warren_v1_local_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2589,7 @@ func (x *RevokeInviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeInviteResponse.ProtoReflect.Descriptor instead.
 func (*RevokeInviteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{32}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RevokeInviteResponse) GetId() string {
@@ -2526,7 +2607,7 @@ type PendingRequest struct {
 
 func (x *PendingRequest) Reset() {
 	*x = PendingRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[33]
+	mi := &file_warren_v1_local_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2538,7 +2619,7 @@ func (x *PendingRequest) String() string {
 func (*PendingRequest) ProtoMessage() {}
 
 func (x *PendingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[33]
+	mi := &file_warren_v1_local_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2551,7 +2632,7 @@ func (x *PendingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingRequest.ProtoReflect.Descriptor instead.
 func (*PendingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{33}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{34}
 }
 
 type PendingResponse struct {
@@ -2563,7 +2644,7 @@ type PendingResponse struct {
 
 func (x *PendingResponse) Reset() {
 	*x = PendingResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[34]
+	mi := &file_warren_v1_local_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2575,7 +2656,7 @@ func (x *PendingResponse) String() string {
 func (*PendingResponse) ProtoMessage() {}
 
 func (x *PendingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[34]
+	mi := &file_warren_v1_local_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2588,7 +2669,7 @@ func (x *PendingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingResponse.ProtoReflect.Descriptor instead.
 func (*PendingResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{34}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PendingResponse) GetPending() []*PendingClaim {
@@ -2635,13 +2716,15 @@ type PendingClaim struct {
 	// The caller is an admin, or a manager who may approve it.
 	Approvable     bool `protobuf:"varint,23,opt,name=approvable,proto3" json:"approvable,omitempty"`
 	ServiceAccount bool `protobuf:"varint,24,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The revoked technician whose name the person has asked for, if they may replace them.
+	Namesake      string `protobuf:"bytes,25,opt,name=namesake,proto3" json:"namesake,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PendingClaim) Reset() {
 	*x = PendingClaim{}
-	mi := &file_warren_v1_local_proto_msgTypes[35]
+	mi := &file_warren_v1_local_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2736,7 @@ func (x *PendingClaim) String() string {
 func (*PendingClaim) ProtoMessage() {}
 
 func (x *PendingClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[35]
+	mi := &file_warren_v1_local_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2749,7 @@ func (x *PendingClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingClaim.ProtoReflect.Descriptor instead.
 func (*PendingClaim) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{35}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PendingClaim) GetId() string {
@@ -2837,6 +2920,13 @@ func (x *PendingClaim) GetServiceAccount() bool {
 	return false
 }
 
+func (x *PendingClaim) GetNamesake() string {
+	if x != nil {
+		return x.Namesake
+	}
+	return ""
+}
+
 type ApproveManyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each with its whole ID, and without seconds.
@@ -2847,7 +2937,7 @@ type ApproveManyRequest struct {
 
 func (x *ApproveManyRequest) Reset() {
 	*x = ApproveManyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[36]
+	mi := &file_warren_v1_local_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2949,7 @@ func (x *ApproveManyRequest) String() string {
 func (*ApproveManyRequest) ProtoMessage() {}
 
 func (x *ApproveManyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[36]
+	mi := &file_warren_v1_local_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +2962,7 @@ func (x *ApproveManyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveManyRequest.ProtoReflect.Descriptor instead.
 func (*ApproveManyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{36}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ApproveManyRequest) GetClaims() []*ApproveRequest {
@@ -2893,7 +2983,7 @@ type ApproveManyResponse struct {
 
 func (x *ApproveManyResponse) Reset() {
 	*x = ApproveManyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[37]
+	mi := &file_warren_v1_local_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2905,7 +2995,7 @@ func (x *ApproveManyResponse) String() string {
 func (*ApproveManyResponse) ProtoMessage() {}
 
 func (x *ApproveManyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[37]
+	mi := &file_warren_v1_local_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2918,7 +3008,7 @@ func (x *ApproveManyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveManyResponse.ProtoReflect.Descriptor instead.
 func (*ApproveManyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{37}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ApproveManyResponse) GetApproved() []*ApproveResponse {
@@ -2942,14 +3032,16 @@ type ApproveRequest struct {
 	// PendingClaim.shown; refused where another claim waits by now.
 	Shown string `protobuf:"bytes,2,opt,name=shown,proto3" json:"shown,omitempty"`
 	// For how long they are let in, from now on; 0 is without end.
-	Seconds       int64 `protobuf:"varint,3,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	Seconds int64 `protobuf:"varint,3,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	// The name of a revoked technician, which the new one gets with its grants.
+	Replaces      string `protobuf:"bytes,4,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApproveRequest) Reset() {
 	*x = ApproveRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[38]
+	mi := &file_warren_v1_local_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3053,7 @@ func (x *ApproveRequest) String() string {
 func (*ApproveRequest) ProtoMessage() {}
 
 func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[38]
+	mi := &file_warren_v1_local_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3066,7 @@ func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
 func (*ApproveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{38}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ApproveRequest) GetId() string {
@@ -2998,6 +3090,13 @@ func (x *ApproveRequest) GetSeconds() int64 {
 	return 0
 }
 
+func (x *ApproveRequest) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
 type ApproveResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3018,7 +3117,7 @@ type ApproveResponse struct {
 
 func (x *ApproveResponse) Reset() {
 	*x = ApproveResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[39]
+	mi := &file_warren_v1_local_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3129,7 @@ func (x *ApproveResponse) String() string {
 func (*ApproveResponse) ProtoMessage() {}
 
 func (x *ApproveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[39]
+	mi := &file_warren_v1_local_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3142,7 @@ func (x *ApproveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveResponse.ProtoReflect.Descriptor instead.
 func (*ApproveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{39}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ApproveResponse) GetId() string {
@@ -3105,7 +3204,7 @@ type RenewExpiredRequest struct {
 
 func (x *RenewExpiredRequest) Reset() {
 	*x = RenewExpiredRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3216,7 @@ func (x *RenewExpiredRequest) String() string {
 func (*RenewExpiredRequest) ProtoMessage() {}
 
 func (x *RenewExpiredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3229,7 @@ func (x *RenewExpiredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewExpiredRequest.ProtoReflect.Descriptor instead.
 func (*RenewExpiredRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RenewExpiredRequest) GetDevice() string {
@@ -3160,7 +3259,7 @@ type RenewExpiredResponse struct {
 
 func (x *RenewExpiredResponse) Reset() {
 	*x = RenewExpiredResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3271,7 @@ func (x *RenewExpiredResponse) String() string {
 func (*RenewExpiredResponse) ProtoMessage() {}
 
 func (x *RenewExpiredResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3284,7 @@ func (x *RenewExpiredResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewExpiredResponse.ProtoReflect.Descriptor instead.
 func (*RenewExpiredResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RenewExpiredResponse) GetMachine() *ApproveResponse {
@@ -3218,7 +3317,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3329,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3342,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RejectRequest) GetId() string {
@@ -3263,7 +3362,7 @@ type RejectResponse struct {
 
 func (x *RejectResponse) Reset() {
 	*x = RejectResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3275,7 +3374,7 @@ func (x *RejectResponse) String() string {
 func (*RejectResponse) ProtoMessage() {}
 
 func (x *RejectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3288,7 +3387,7 @@ func (x *RejectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectResponse.ProtoReflect.Descriptor instead.
 func (*RejectResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RejectResponse) GetId() string {
@@ -3313,7 +3412,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3424,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3437,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
 type GetPolicyResponse struct {
@@ -3356,7 +3455,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3368,7 +3467,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3381,7 +3480,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetPolicyResponse) GetPolicy() []byte {
@@ -3431,7 +3530,7 @@ type ApplyPolicyRequest struct {
 
 func (x *ApplyPolicyRequest) Reset() {
 	*x = ApplyPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3443,7 +3542,7 @@ func (x *ApplyPolicyRequest) String() string {
 func (*ApplyPolicyRequest) ProtoMessage() {}
 
 func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3456,7 +3555,7 @@ func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ApplyPolicyRequest) GetPolicy() []byte {
@@ -3491,7 +3590,7 @@ type ApplyPolicyResponse struct {
 
 func (x *ApplyPolicyResponse) Reset() {
 	*x = ApplyPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3503,7 +3602,7 @@ func (x *ApplyPolicyResponse) String() string {
 func (*ApplyPolicyResponse) ProtoMessage() {}
 
 func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3516,7 +3615,7 @@ func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ApplyPolicyResponse) GetRevision() uint64 {
@@ -3558,7 +3657,7 @@ type GrantRequest struct {
 
 func (x *GrantRequest) Reset() {
 	*x = GrantRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3570,7 +3669,7 @@ func (x *GrantRequest) String() string {
 func (*GrantRequest) ProtoMessage() {}
 
 func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3583,7 +3682,7 @@ func (x *GrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
 func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GrantRequest) GetTechnician() string {
@@ -3667,7 +3766,7 @@ type GrantResponse struct {
 
 func (x *GrantResponse) Reset() {
 	*x = GrantResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3778,7 @@ func (x *GrantResponse) String() string {
 func (*GrantResponse) ProtoMessage() {}
 
 func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3791,7 @@ func (x *GrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
 func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GrantResponse) GetText() string {
@@ -3748,7 +3847,7 @@ type ShellInput struct {
 
 func (x *ShellInput) Reset() {
 	*x = ShellInput{}
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3760,7 +3859,7 @@ func (x *ShellInput) String() string {
 func (*ShellInput) ProtoMessage() {}
 
 func (x *ShellInput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3773,7 +3872,7 @@ func (x *ShellInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellInput.ProtoReflect.Descriptor instead.
 func (*ShellInput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ShellInput) GetInput() isShellInput_Input {
@@ -3923,7 +4022,7 @@ type ShellOpen struct {
 
 func (x *ShellOpen) Reset() {
 	*x = ShellOpen{}
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4034,7 @@ func (x *ShellOpen) String() string {
 func (*ShellOpen) ProtoMessage() {}
 
 func (x *ShellOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4047,7 @@ func (x *ShellOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpen.ProtoReflect.Descriptor instead.
 func (*ShellOpen) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ShellOpen) GetDevice() string {
@@ -4059,7 +4158,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4071,7 +4170,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4084,7 +4183,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WindowSize) GetColumns() uint32 {
@@ -4119,7 +4218,7 @@ type ShellOutput struct {
 
 func (x *ShellOutput) Reset() {
 	*x = ShellOutput{}
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4230,7 @@ func (x *ShellOutput) String() string {
 func (*ShellOutput) ProtoMessage() {}
 
 func (x *ShellOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4243,7 @@ func (x *ShellOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOutput.ProtoReflect.Descriptor instead.
 func (*ShellOutput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ShellOutput) GetOutput() isShellOutput_Output {
@@ -4280,7 +4379,7 @@ type ShellOpened struct {
 
 func (x *ShellOpened) Reset() {
 	*x = ShellOpened{}
-	mi := &file_warren_v1_local_proto_msgTypes[54]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4292,7 +4391,7 @@ func (x *ShellOpened) String() string {
 func (*ShellOpened) ProtoMessage() {}
 
 func (x *ShellOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[54]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4305,7 +4404,7 @@ func (x *ShellOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpened.ProtoReflect.Descriptor instead.
 func (*ShellOpened) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ShellOpened) GetSession() string {
@@ -4354,7 +4453,7 @@ type ShellExit struct {
 
 func (x *ShellExit) Reset() {
 	*x = ShellExit{}
-	mi := &file_warren_v1_local_proto_msgTypes[55]
+	mi := &file_warren_v1_local_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4465,7 @@ func (x *ShellExit) String() string {
 func (*ShellExit) ProtoMessage() {}
 
 func (x *ShellExit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[55]
+	mi := &file_warren_v1_local_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4478,7 @@ func (x *ShellExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellExit.ProtoReflect.Descriptor instead.
 func (*ShellExit) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ShellExit) GetCode() int32 {
@@ -4404,7 +4503,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[56]
+	mi := &file_warren_v1_local_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4515,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[56]
+	mi := &file_warren_v1_local_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4528,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{56}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{57}
 }
 
 type ListSessionsResponse struct {
@@ -4442,7 +4541,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[57]
+	mi := &file_warren_v1_local_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4454,7 +4553,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[57]
+	mi := &file_warren_v1_local_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4467,7 +4566,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{57}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListSessionsResponse) GetSessions() []*Session {
@@ -4506,7 +4605,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_warren_v1_local_proto_msgTypes[58]
+	mi := &file_warren_v1_local_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4518,7 +4617,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[58]
+	mi := &file_warren_v1_local_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4531,7 +4630,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{58}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Session) GetId() string {
@@ -4627,7 +4726,7 @@ type EndSessionRequest struct {
 
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[59]
+	mi := &file_warren_v1_local_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4738,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[59]
+	mi := &file_warren_v1_local_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4751,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{59}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *EndSessionRequest) GetId() string {
@@ -4670,7 +4769,7 @@ type EndSessionResponse struct {
 
 func (x *EndSessionResponse) Reset() {
 	*x = EndSessionResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[60]
+	mi := &file_warren_v1_local_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4682,7 +4781,7 @@ func (x *EndSessionResponse) String() string {
 func (*EndSessionResponse) ProtoMessage() {}
 
 func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[60]
+	mi := &file_warren_v1_local_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4695,7 +4794,7 @@ func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
 func (*EndSessionResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{60}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{61}
 }
 
 var File_warren_v1_local_proto protoreflect.FileDescriptor
@@ -4810,21 +4909,27 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"may_be_off\x18\x16 \x01(\bR\bmayBeOff\x12 \n" +
 	"\vunconfirmed\x18\x17 \x01(\bR\vunconfirmed\x12\x18\n" +
-	"\aremoved\x18\x18 \x01(\bR\aremoved\"x\n" +
+	"\aremoved\x18\x18 \x01(\bR\aremoved\"\x9b\x01\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x04 \x01(\bR\n" +
-	"technician\"\x96\x01\n" +
+	"technician\x12!\n" +
+	"\fkeep_machine\x18\x05 \x01(\bR\vkeepMachine\"\xc6\x01\n" +
 	"\x0eRevokeResponse\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x18\n" +
 	"\aremoval\x18\x05 \x01(\bR\aremoval\x12\x18\n" +
-	"\achanged\x18\x06 \x03(\tR\achanged\"\x14\n" +
+	"\achanged\x18\x06 \x03(\tR\achanged\x12.\n" +
+	"\amachine\x18\a \x01(\v2\x14.warren.v1.WorkplaceR\amachine\"E\n" +
+	"\tWorkplace\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05stays\x18\x03 \x01(\tR\x05stays\"\x14\n" +
 	"\x12TechniciansRequest\"N\n" +
 	"\x13TechniciansResponse\x127\n" +
 	"\vtechnicians\x18\x01 \x03(\v2\x15.warren.v1.TechnicianR\vtechnicians\"\xe5\x01\n" +
@@ -4910,7 +5015,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x10\n" +
 	"\x0ePendingRequest\"D\n" +
 	"\x0fPendingResponse\x121\n" +
-	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xce\x05\n" +
+	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xea\x05\n" +
 	"\fPendingClaim\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4938,7 +5043,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"approvable\x18\x17 \x01(\bR\n" +
 	"approvable\x12'\n" +
-	"\x0fservice_account\x18\x18 \x01(\bR\x0eserviceAccount\x1a8\n" +
+	"\x0fservice_account\x18\x18 \x01(\bR\x0eserviceAccount\x12\x1a\n" +
+	"\bnamesake\x18\x19 \x01(\tR\bnamesake\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4950,11 +5056,12 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06failed\x18\x02 \x03(\v2*.warren.v1.ApproveManyResponse.FailedEntryR\x06failed\x1a9\n" +
 	"\vFailedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"l\n" +
 	"\x0eApproveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05shown\x18\x02 \x01(\tR\x05shown\x12\x18\n" +
-	"\aseconds\x18\x03 \x01(\x03R\aseconds\"\xce\x01\n" +
+	"\aseconds\x18\x03 \x01(\x03R\aseconds\x12\x1a\n" +
+	"\breplaces\x18\x04 \x01(\tR\breplaces\"\xce\x01\n" +
 	"\x0fApproveResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -5123,7 +5230,7 @@ func file_warren_v1_local_proto_rawDescGZIP() []byte {
 	return file_warren_v1_local_proto_rawDescData
 }
 
-var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_warren_v1_local_proto_goTypes = []any{
 	(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
 	(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
@@ -5145,54 +5252,55 @@ var file_warren_v1_local_proto_goTypes = []any{
 	(*Device)(nil),               // 17: warren.v1.Device
 	(*RevokeRequest)(nil),        // 18: warren.v1.RevokeRequest
 	(*RevokeResponse)(nil),       // 19: warren.v1.RevokeResponse
-	(*TechniciansRequest)(nil),   // 20: warren.v1.TechniciansRequest
-	(*TechniciansResponse)(nil),  // 21: warren.v1.TechniciansResponse
-	(*Technician)(nil),           // 22: warren.v1.Technician
-	(*Mandate)(nil),              // 23: warren.v1.Mandate
-	(*SetMandateRequest)(nil),    // 24: warren.v1.SetMandateRequest
-	(*SetMandateResponse)(nil),   // 25: warren.v1.SetMandateResponse
-	(*CreateInviteRequest)(nil),  // 26: warren.v1.CreateInviteRequest
-	(*CreateInviteResponse)(nil), // 27: warren.v1.CreateInviteResponse
-	(*ListInvitesRequest)(nil),   // 28: warren.v1.ListInvitesRequest
-	(*ListInvitesResponse)(nil),  // 29: warren.v1.ListInvitesResponse
-	(*InviteInfo)(nil),           // 30: warren.v1.InviteInfo
-	(*RevokeInviteRequest)(nil),  // 31: warren.v1.RevokeInviteRequest
-	(*RevokeInviteResponse)(nil), // 32: warren.v1.RevokeInviteResponse
-	(*PendingRequest)(nil),       // 33: warren.v1.PendingRequest
-	(*PendingResponse)(nil),      // 34: warren.v1.PendingResponse
-	(*PendingClaim)(nil),         // 35: warren.v1.PendingClaim
-	(*ApproveManyRequest)(nil),   // 36: warren.v1.ApproveManyRequest
-	(*ApproveManyResponse)(nil),  // 37: warren.v1.ApproveManyResponse
-	(*ApproveRequest)(nil),       // 38: warren.v1.ApproveRequest
-	(*ApproveResponse)(nil),      // 39: warren.v1.ApproveResponse
-	(*RenewExpiredRequest)(nil),  // 40: warren.v1.RenewExpiredRequest
-	(*RenewExpiredResponse)(nil), // 41: warren.v1.RenewExpiredResponse
-	(*RejectRequest)(nil),        // 42: warren.v1.RejectRequest
-	(*RejectResponse)(nil),       // 43: warren.v1.RejectResponse
-	(*GetPolicyRequest)(nil),     // 44: warren.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),    // 45: warren.v1.GetPolicyResponse
-	(*ApplyPolicyRequest)(nil),   // 46: warren.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),  // 47: warren.v1.ApplyPolicyResponse
-	(*GrantRequest)(nil),         // 48: warren.v1.GrantRequest
-	(*GrantResponse)(nil),        // 49: warren.v1.GrantResponse
-	(*ShellInput)(nil),           // 50: warren.v1.ShellInput
-	(*ShellOpen)(nil),            // 51: warren.v1.ShellOpen
-	(*WindowSize)(nil),           // 52: warren.v1.WindowSize
-	(*ShellOutput)(nil),          // 53: warren.v1.ShellOutput
-	(*ShellOpened)(nil),          // 54: warren.v1.ShellOpened
-	(*ShellExit)(nil),            // 55: warren.v1.ShellExit
-	(*ListSessionsRequest)(nil),  // 56: warren.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil), // 57: warren.v1.ListSessionsResponse
-	(*Session)(nil),              // 58: warren.v1.Session
-	(*EndSessionRequest)(nil),    // 59: warren.v1.EndSessionRequest
-	(*EndSessionResponse)(nil),   // 60: warren.v1.EndSessionResponse
-	nil,                          // 61: warren.v1.PendingClaim.FactsEntry
-	nil,                          // 62: warren.v1.ApproveManyResponse.FailedEntry
-	nil,                          // 63: warren.v1.ShellOpen.EnvironmentEntry
-	(*Said)(nil),                 // 64: warren.v1.Said
-	(*ShellResume)(nil),          // 65: warren.v1.ShellResume
-	(*TerminalState)(nil),        // 66: warren.v1.TerminalState
-	(*ShellAttached)(nil),        // 67: warren.v1.ShellAttached
+	(*Workplace)(nil),            // 20: warren.v1.Workplace
+	(*TechniciansRequest)(nil),   // 21: warren.v1.TechniciansRequest
+	(*TechniciansResponse)(nil),  // 22: warren.v1.TechniciansResponse
+	(*Technician)(nil),           // 23: warren.v1.Technician
+	(*Mandate)(nil),              // 24: warren.v1.Mandate
+	(*SetMandateRequest)(nil),    // 25: warren.v1.SetMandateRequest
+	(*SetMandateResponse)(nil),   // 26: warren.v1.SetMandateResponse
+	(*CreateInviteRequest)(nil),  // 27: warren.v1.CreateInviteRequest
+	(*CreateInviteResponse)(nil), // 28: warren.v1.CreateInviteResponse
+	(*ListInvitesRequest)(nil),   // 29: warren.v1.ListInvitesRequest
+	(*ListInvitesResponse)(nil),  // 30: warren.v1.ListInvitesResponse
+	(*InviteInfo)(nil),           // 31: warren.v1.InviteInfo
+	(*RevokeInviteRequest)(nil),  // 32: warren.v1.RevokeInviteRequest
+	(*RevokeInviteResponse)(nil), // 33: warren.v1.RevokeInviteResponse
+	(*PendingRequest)(nil),       // 34: warren.v1.PendingRequest
+	(*PendingResponse)(nil),      // 35: warren.v1.PendingResponse
+	(*PendingClaim)(nil),         // 36: warren.v1.PendingClaim
+	(*ApproveManyRequest)(nil),   // 37: warren.v1.ApproveManyRequest
+	(*ApproveManyResponse)(nil),  // 38: warren.v1.ApproveManyResponse
+	(*ApproveRequest)(nil),       // 39: warren.v1.ApproveRequest
+	(*ApproveResponse)(nil),      // 40: warren.v1.ApproveResponse
+	(*RenewExpiredRequest)(nil),  // 41: warren.v1.RenewExpiredRequest
+	(*RenewExpiredResponse)(nil), // 42: warren.v1.RenewExpiredResponse
+	(*RejectRequest)(nil),        // 43: warren.v1.RejectRequest
+	(*RejectResponse)(nil),       // 44: warren.v1.RejectResponse
+	(*GetPolicyRequest)(nil),     // 45: warren.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),    // 46: warren.v1.GetPolicyResponse
+	(*ApplyPolicyRequest)(nil),   // 47: warren.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),  // 48: warren.v1.ApplyPolicyResponse
+	(*GrantRequest)(nil),         // 49: warren.v1.GrantRequest
+	(*GrantResponse)(nil),        // 50: warren.v1.GrantResponse
+	(*ShellInput)(nil),           // 51: warren.v1.ShellInput
+	(*ShellOpen)(nil),            // 52: warren.v1.ShellOpen
+	(*WindowSize)(nil),           // 53: warren.v1.WindowSize
+	(*ShellOutput)(nil),          // 54: warren.v1.ShellOutput
+	(*ShellOpened)(nil),          // 55: warren.v1.ShellOpened
+	(*ShellExit)(nil),            // 56: warren.v1.ShellExit
+	(*ListSessionsRequest)(nil),  // 57: warren.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil), // 58: warren.v1.ListSessionsResponse
+	(*Session)(nil),              // 59: warren.v1.Session
+	(*EndSessionRequest)(nil),    // 60: warren.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),   // 61: warren.v1.EndSessionResponse
+	nil,                          // 62: warren.v1.PendingClaim.FactsEntry
+	nil,                          // 63: warren.v1.ApproveManyResponse.FailedEntry
+	nil,                          // 64: warren.v1.ShellOpen.EnvironmentEntry
+	(*Said)(nil),                 // 65: warren.v1.Said
+	(*ShellResume)(nil),          // 66: warren.v1.ShellResume
+	(*TerminalState)(nil),        // 67: warren.v1.TerminalState
+	(*ShellAttached)(nil),        // 68: warren.v1.ShellAttached
 }
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
@@ -5200,88 +5308,89 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	2,  // 2: warren.v1.StatusResponse.problems:type_name -> warren.v1.Problem
 	9,  // 3: warren.v1.PeersResponse.peers:type_name -> warren.v1.Peer
 	10, // 4: warren.v1.Peer.path:type_name -> warren.v1.Path
-	64, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
+	65, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
 	10, // 6: warren.v1.PingResponse.path:type_name -> warren.v1.Path
 	17, // 7: warren.v1.DevicesResponse.devices:type_name -> warren.v1.Device
 	17, // 8: warren.v1.DeviceResponse.device:type_name -> warren.v1.Device
 	10, // 9: warren.v1.Device.path:type_name -> warren.v1.Path
-	22, // 10: warren.v1.TechniciansResponse.technicians:type_name -> warren.v1.Technician
-	23, // 11: warren.v1.Technician.mandates:type_name -> warren.v1.Mandate
-	23, // 12: warren.v1.SetMandateRequest.mandate:type_name -> warren.v1.Mandate
-	23, // 13: warren.v1.SetMandateResponse.mandate:type_name -> warren.v1.Mandate
-	30, // 14: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
-	35, // 15: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
-	61, // 16: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
-	64, // 17: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
-	38, // 18: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
-	39, // 19: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
-	62, // 20: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
-	48, // 21: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
-	39, // 22: warren.v1.RenewExpiredResponse.machine:type_name -> warren.v1.ApproveResponse
-	51, // 23: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
-	52, // 24: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
-	52, // 25: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
-	63, // 26: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
-	65, // 27: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
-	54, // 28: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
-	55, // 29: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
-	10, // 30: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	66, // 31: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
-	10, // 32: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	67, // 33: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
-	58, // 34: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 35: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 36: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 37: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 38: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 39: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 40: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 41: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 42: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	20, // 43: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	26, // 44: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	28, // 45: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	31, // 46: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	33, // 47: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	38, // 48: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	36, // 49: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
-	42, // 50: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	40, // 51: warren.v1.InviteService.RenewExpired:input_type -> warren.v1.RenewExpiredRequest
-	44, // 52: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	46, // 53: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	48, // 54: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	24, // 55: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
-	50, // 56: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	56, // 57: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	59, // 58: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 59: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 60: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 61: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 62: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 63: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 64: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 65: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	21, // 66: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	27, // 67: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	29, // 68: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	32, // 69: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	34, // 70: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	39, // 71: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	37, // 72: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
-	43, // 73: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	41, // 74: warren.v1.InviteService.RenewExpired:output_type -> warren.v1.RenewExpiredResponse
-	45, // 75: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	47, // 76: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	49, // 77: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	25, // 78: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
-	53, // 79: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	57, // 80: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	60, // 81: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	59, // [59:82] is the sub-list for method output_type
-	36, // [36:59] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	20, // 10: warren.v1.RevokeResponse.machine:type_name -> warren.v1.Workplace
+	23, // 11: warren.v1.TechniciansResponse.technicians:type_name -> warren.v1.Technician
+	24, // 12: warren.v1.Technician.mandates:type_name -> warren.v1.Mandate
+	24, // 13: warren.v1.SetMandateRequest.mandate:type_name -> warren.v1.Mandate
+	24, // 14: warren.v1.SetMandateResponse.mandate:type_name -> warren.v1.Mandate
+	31, // 15: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
+	36, // 16: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
+	62, // 17: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
+	65, // 18: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
+	39, // 19: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
+	40, // 20: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
+	63, // 21: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
+	49, // 22: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
+	40, // 23: warren.v1.RenewExpiredResponse.machine:type_name -> warren.v1.ApproveResponse
+	52, // 24: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
+	53, // 25: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
+	53, // 26: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
+	64, // 27: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
+	66, // 28: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
+	55, // 29: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
+	56, // 30: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
+	10, // 31: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
+	67, // 32: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
+	10, // 33: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	68, // 34: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	59, // 35: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 36: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 37: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 38: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 39: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 40: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 41: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 42: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 43: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	21, // 44: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	27, // 45: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	29, // 46: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	32, // 47: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	34, // 48: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	39, // 49: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	37, // 50: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
+	43, // 51: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	41, // 52: warren.v1.InviteService.RenewExpired:input_type -> warren.v1.RenewExpiredRequest
+	45, // 53: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	47, // 54: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	49, // 55: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	25, // 56: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
+	51, // 57: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	57, // 58: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	60, // 59: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 60: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 61: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 62: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 63: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 64: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 65: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 66: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	22, // 67: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	28, // 68: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	30, // 69: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	33, // 70: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	35, // 71: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	40, // 72: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	38, // 73: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
+	44, // 74: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	42, // 75: warren.v1.InviteService.RenewExpired:output_type -> warren.v1.RenewExpiredResponse
+	46, // 76: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	48, // 77: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	50, // 78: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	26, // 79: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
+	54, // 80: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	58, // 81: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	61, // 82: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	60, // [60:83] is the sub-list for method output_type
+	37, // [37:60] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }
@@ -5291,7 +5400,7 @@ func file_warren_v1_local_proto_init() {
 	}
 	file_warren_v1_said_proto_init()
 	file_warren_v1_terminal_proto_init()
-	file_warren_v1_local_proto_msgTypes[50].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[51].OneofWrappers = []any{
 		(*ShellInput_Open)(nil),
 		(*ShellInput_Stdin)(nil),
 		(*ShellInput_StdinEnd)(nil),
@@ -5300,7 +5409,7 @@ func file_warren_v1_local_proto_init() {
 		(*ShellInput_Acked)(nil),
 		(*ShellInput_HangUp)(nil),
 	}
-	file_warren_v1_local_proto_msgTypes[53].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[54].OneofWrappers = []any{
 		(*ShellOutput_Opened)(nil),
 		(*ShellOutput_Stdout)(nil),
 		(*ShellOutput_Stderr)(nil),
@@ -5315,7 +5424,7 @@ func file_warren_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_local_proto_rawDesc), len(file_warren_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   64,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

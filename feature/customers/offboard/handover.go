@@ -61,8 +61,8 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	return &customerv1.Offboarding{Code: hex.EncodeToString(technician.Key), Name: technician.Name, Items: h.plan.items, Left: h.plan.kept}, nil
 }
 
-// findTechnician returns the last technician to get a name. There may be several, since a
-// revocation frees the name. An earlier one is found by their ID.
+// findTechnician returns the last technician to get a name. There may be several, since an
+// approval can hand the name over. An earlier one is found by their ID.
 func (a *admin) findTechnician(nameOrID string) (trust.Technician, bool) {
 	if t, found := a.log().TechnicianByName(nameOrID); found {
 		return t, true

@@ -35,6 +35,9 @@ func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*
 	if err := r.findSuccessor(ctx, req); err != nil {
 		return nil, err
 	}
+	if r.claim.GetPerson() != "" {
+		return r.replacePerson(ctx, req)
+	}
 	if err := r.findOld(req.GetOld()); err != nil {
 		return nil, err
 	}
@@ -158,7 +161,7 @@ func (r *replacement) checkPair() error {
 		isUnmanaged := d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 		if !isPlain || hasPerson || isTemporary || isUnmanaged {
 			return fault.New(fault.Invalid, "--replaces is for managed devices and gateways that were let in without an end, and %s is none", d.Name).
-				Try("warren revoke, and warren approve without --replaces")
+				Try("warren revoke, and warren approve without --replaces; a technician replaces another only while waiting for approval")
 		}
 	}
 

@@ -223,7 +223,7 @@ func (a *admin) revokeOneByOne(ctx context.Context, targets revocations, reason 
 		})
 	}
 	for _, t := range targets.technicians {
-		start(&warrenv1.RevokeRequest{Target: t.Name, Technician: true, Reason: reason})
+		start(&warrenv1.RevokeRequest{Target: t.Name, Technician: true, KeepMachine: true, Reason: reason})
 	}
 	for _, d := range targets.members {
 		start(&warrenv1.RevokeRequest{Target: d.ID.String(), Reason: reason})

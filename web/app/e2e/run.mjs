@@ -48,6 +48,7 @@ import { provider } from "./stories/provider.mjs";
 import { mesh as mates, via } from "./stories/mesh.mjs";
 import { readiness } from "./stories/readiness.mjs";
 import { register } from "./stories/register.mjs";
+import { removal } from "./stories/removal.mjs";
 import { reports } from "./stories/reports.mjs";
 import { people } from "./stories/people.mjs";
 import { recordings } from "./stories/recordings.mjs";
@@ -71,7 +72,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...removal, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -96,7 +97,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "proposals", "assist", "assistOutages", "phones", "oncall"];
+const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "removal", "proposals", "assist", "assistOutages", "phones", "oncall"];
 
 /** These tests get a new demo mesh, because earlier ones leave customers and rows in the register. */
 const needNewMesh = ["readiness", "continuity"];

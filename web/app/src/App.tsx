@@ -12,6 +12,7 @@ import { Alone } from "./ui/Alone";
 import { Frame } from "./ui/Frame";
 import { Gate, GateDialog } from "./ui/Gate";
 import { Fault, Loading } from "./ui/parts";
+import { Removed } from "./ui/Removed";
 import { Toasts } from "./ui/toast";
 import { Waiting } from "./ui/Waiting";
 
@@ -21,6 +22,9 @@ const UnlockDialog = later(() => import("./ui/UnlockDialog"), () => null);
 export function App(): ReactElement {
 	const way = useStore(access);
 	const unlocked = useStore(unlocking);
+	if (way.kind === "removed") {
+		return <Removed problem={way.problem} />;
+	}
 	return (
 		<>
 			{way.kind === "in" || way.kind === "expired" ? <Inside /> : <Gate way={way} />}

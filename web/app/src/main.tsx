@@ -45,11 +45,13 @@ const root = document.getElementById("root");
 if (root === null) {
 	throw new Error("no #root in the page");
 }
-// Who comes back in asks anew for what was refused meanwhile.
+// Who comes back in asks anew for what was refused meanwhile. The tab of somebody who was removed forgets what it has read.
 access.subscribe(() => {
 	if (access.get().kind === "in") {
 		void cache.invalidateQueries();
 		prefetchPage();
+	} else if (access.get().kind === "removed") {
+		cache.clear();
 	}
 });
 openSignedIn();

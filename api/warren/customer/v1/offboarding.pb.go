@@ -29,7 +29,7 @@ type ReplaceRequest struct {
 	Successor string `protobuf:"bytes,1,opt,name=successor,proto3" json:"successor,omitempty"`
 	// Of a machine that waits: as in warren.v1.PendingClaim.
 	ClaimShown string `protobuf:"bytes,2,opt,name=claim_shown,json=claimShown,proto3" json:"claim_shown,omitempty"`
-	// The name or ID of the machine that is replaced.
+	// The name or ID of the machine or the technician that is replaced.
 	Old    string `protobuf:"bytes,3,opt,name=old,proto3" json:"old,omitempty"`
 	DryRun bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// As in OffboardRequest.
@@ -112,9 +112,11 @@ type Replacement struct {
 	Name      string   `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Addresses []string `protobuf:"bytes,4,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// What is done, in that order, and what is not handed over. Each note is a sentence in English.
-	Items         []*OffboardingItem `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`
-	Left          []*OffboardingItem `protobuf:"bytes,6,rep,name=left,proto3" json:"left,omitempty"`
-	Shown         string             `protobuf:"bytes,7,opt,name=shown,proto3" json:"shown,omitempty"`
+	Items []*OffboardingItem `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`
+	Left  []*OffboardingItem `protobuf:"bytes,6,rep,name=left,proto3" json:"left,omitempty"`
+	Shown string             `protobuf:"bytes,7,opt,name=shown,proto3" json:"shown,omitempty"`
+	// The name that a new technician takes over. old is then the key of the one who had it.
+	Person        string `protobuf:"bytes,8,opt,name=person,proto3" json:"person,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,6 +196,13 @@ func (x *Replacement) GetLeft() []*OffboardingItem {
 func (x *Replacement) GetShown() string {
 	if x != nil {
 		return x.Shown
+	}
+	return ""
+}
+
+func (x *Replacement) GetPerson() string {
+	if x != nil {
+		return x.Person
 	}
 	return ""
 }
@@ -738,7 +747,7 @@ const file_warren_customer_v1_offboarding_proto_rawDesc = "" +
 	"claimShown\x12\x10\n" +
 	"\x03old\x18\x03 \x01(\tR\x03old\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05shown\x18\x05 \x01(\tR\x05shown\"\xf9\x01\n" +
+	"\x05shown\x18\x05 \x01(\tR\x05shown\"\x91\x02\n" +
 	"\vReplacement\x12\x1c\n" +
 	"\tsuccessor\x18\x01 \x01(\tR\tsuccessor\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x12\n" +
@@ -746,7 +755,8 @@ const file_warren_customer_v1_offboarding_proto_rawDesc = "" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\x129\n" +
 	"\x05items\x18\x05 \x03(\v2#.warren.customer.v1.OffboardingItemR\x05items\x127\n" +
 	"\x04left\x18\x06 \x03(\v2#.warren.customer.v1.OffboardingItemR\x04left\x12\x14\n" +
-	"\x05shown\x18\a \x01(\tR\x05shown\"W\n" +
+	"\x05shown\x18\a \x01(\tR\x05shown\x12\x16\n" +
+	"\x06person\x18\b \x01(\tR\x06person\"W\n" +
 	"\x0fOffboardRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12\x14\n" +

@@ -1,11 +1,13 @@
+import { Code, ConnectError } from "@connectrpc/connect";
 import { createStore } from "../lib/store";
 import { pageIn, tokenIn } from "../lib/token";
-import { objectOf, toldIn } from "./fault";
+import { objectOf, type Problem, problemOf, toldIn } from "./fault";
 
 /**
  * How this page may speak to the node.
  *
  *	none ──token──> entering ──> in ──401──> expired ──token──> entering
+ *	                    │         └──> removed
  *	                    └──> refused
  *
  * The bearer lies in sessionStorage: it ends with the tab, and no other
@@ -16,7 +18,8 @@ export type Access =
 	| { kind: "entering" }
 	| { kind: "in" }
 	| { kind: "expired" }
-	| { kind: "refused"; error: unknown };
+	| { kind: "refused"; error: unknown }
+	| { kind: "removed"; problem: Problem };
 
 const key = "warren.bearer";
 const endKey = "warren.bearer.end";
@@ -108,5 +111,15 @@ export function expire(): void {
 		bearer = "";
 		sessionStorage.removeItem(key);
 		access.set({ kind: "expired" });
+	}
+}
+
+/** Takes note of an error by which the node refuses this page as a whole. */
+export function noteRefusal(e: unknown): void {
+	const problem = problemOf(e);
+	if (e instanceof ConnectError && e.code === Code.Unauthenticated) {
+		expire();
+	} else if (["technician-revoked", "access-ended"].includes(problem.said?.code ?? "") && access.get().kind === "in") {
+		access.set({ kind: "removed", problem });
 	}
 }

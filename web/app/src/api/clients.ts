@@ -1,4 +1,4 @@
-import { Code, ConnectError, createClient, type Interceptor, type Transport } from "@connectrpc/connect";
+import { createClient, type Interceptor, type Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { AlertService } from "../gen/alert_pb";
 import { AuditService } from "../gen/audit_pb";
@@ -17,7 +17,7 @@ import { TerminalService } from "../gen/terminal_pb";
 import { RescueService } from "../gen/rescue_pb";
 import { UserService } from "../gen/users_pb";
 import { askToUnlock, isLocked } from "../lib/unlock";
-import { currentBearer, expire } from "./bearer";
+import { currentBearer, noteRefusal } from "./bearer";
 import { problemOf } from "./fault";
 
 const authorize: Interceptor = (next) => async (req) => {
@@ -25,9 +25,7 @@ const authorize: Interceptor = (next) => async (req) => {
 	try {
 		return await next(req);
 	} catch (e) {
-		if (e instanceof ConnectError && e.code === Code.Unauthenticated) {
-			expire();
-		}
+		noteRefusal(e);
 		throw e;
 	}
 };

@@ -1,7 +1,6 @@
-import { Code, ConnectError } from "@connectrpc/connect";
 import type { QueryClient } from "@tanstack/react-query";
 import { createStore } from "../lib/store";
-import { access, expire } from "./bearer";
+import { access, noteRefusal } from "./bearer";
 import { api } from "./clients";
 import { take } from "./take";
 
@@ -38,9 +37,7 @@ export async function follow(cache: QueryClient, stop: AbortSignal): Promise<voi
 			await listen(cache, hidden.signal);
 		} catch (e) {
 			// Whatever else it was: it shows as "lost", and is tried again.
-			if (e instanceof ConnectError && e.code === Code.Unauthenticated) {
-				expire();
-			}
+			noteRefusal(e);
 		}
 		removeEventListener("visibilitychange", hide);
 		stop.removeEventListener("abort", hide);

@@ -14,6 +14,7 @@ import { page as terminal } from "../pages/terminal/page";
 import { page as tickets } from "../pages/tickets/page";
 import { Icon, Mark } from "../ui/Icon";
 import { Await, Button, Empty, Name } from "../ui/parts";
+import { Removed } from "../ui/Removed";
 import { Toasts } from "../ui/toast";
 import { Alerts } from "./Alerts";
 import { signOut } from "./passkey";
@@ -25,11 +26,14 @@ const UnlockDialog = later(() => import("../ui/UnlockDialog"), () => null);
 const pages = new Map<string, Page>(Object.entries({ alerts: { ...allAlerts, View: Alerts }, tickets, terminal, assist }));
 
 export function OnCall(): ReactElement {
-	const { kind } = useStore(access);
+	const way = useStore(access);
 	const unlocked = useStore(unlocking);
 	const token = /^pair=(\w+)$/.exec(useRoute().page)?.[1];
-	if (kind !== "in" || token !== undefined) {
-		return <SignIn token={token} expired={kind === "expired"} />;
+	if (way.kind === "removed") {
+		return <Removed problem={way.problem} />;
+	}
+	if (way.kind !== "in" || token !== undefined) {
+		return <SignIn token={token} expired={way.kind === "expired"} />;
 	}
 	return (
 		<>

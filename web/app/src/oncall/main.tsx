@@ -16,7 +16,7 @@ if (root === null) {
 }
 // A tab that is signed out forgets what it has read.
 access.subscribe(() => {
-	if (access.get().kind === "expired") {
+	if (access.get().kind !== "in") {
 		cache.clear();
 	}
 });

@@ -175,6 +175,7 @@ export const de: Text = {
 		refused: "Dieses Token wurde nicht angenommen",
 		bad: "Das ist keine Adresse von `warren console`",
 		entering: "Sie werden angemeldet…",
+		removed: "Sie wurden aus diesem Mesh entfernt",
 		ending: (minutes) => `Ihre Anmeldung läuft in ${minutes} min ab. Offene Terminals werden dann geschlossen.`,
 		stay: "Angemeldet bleiben",
 		stayWhat: "Offene Terminals laufen weiter, und auf dieser Seite ändert sich nichts. Führen Sie auf diesem Gerät aus:",

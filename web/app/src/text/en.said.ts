@@ -221,6 +221,7 @@ export const said = {
 	"bad-tag": (tag) => [`The tag “${tag}” is not valid.`, "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"name-held": (name, free) => [`The name ${name} is still reserved for a machine that left.`, `Choose another one: ${free} is free.`],
 	"left-to-admins": ["An admin has to approve this machine, because your mandate does not cover its customer, role, tags or site."],
+	"revoked-namesake": (name, given) => [`A technician named ${name} was revoked. This one joins as ${given} and gets none of that access, unless an admin hands it over with the approval.`],
 	"makes-admin": ["This person becomes an admin, with full access to every machine."],
 	// Who approves reads it without the names.
 	"name-taken": (name, free) =>

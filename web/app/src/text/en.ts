@@ -173,6 +173,7 @@ export const en = {
 		refused: "The node did not accept this token",
 		bad: "This is not an address from `warren console`",
 		entering: "Signing in…",
+		removed: "You were removed from this mesh",
 		ending: (minutes: number) => `Your sign-in expires in ${minutes} min. Open terminals close then.`,
 		stay: "Stay signed in",
 		stayWhat: "Open terminals continue, and nothing on this page changes. Run this command on this machine:",

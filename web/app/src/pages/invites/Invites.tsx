@@ -60,6 +60,7 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 	const ofCustomer = (label: string): boolean => belongsTo(customer, label);
 	const [approving, setApproving] = useState<PendingClaim>();
 	const [stay, setStay] = useState(0);
+	const [handOver, setHandOver] = useState(false);
 	const [rejecting, setRejecting] = useState<PendingClaim>();
 	const [offer, setOffer] = useState<GrantRequest>();
 	const refresh = (): void => {
@@ -97,7 +98,7 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 										<Button icon="close" onClick={() => setRejecting(c)}>
 											{t.invites.reject}
 										</Button>
-										<Button look="main" icon="check" onClick={() => (setStay(0), setApproving(c))}>
+										<Button look="main" icon="check" onClick={() => (setStay(0), setHandOver(false), setApproving(c))}>
 											{c.unconfirmed ? t.invites.confirm : t.invites.approve}
 										</Button>
 									</div>
@@ -115,13 +116,13 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 					title={t.invites.approveTitle(approving.name)}
 					verb={approving.unconfirmed ? t.invites.confirmVerb : t.invites.approveVerb}
 					act={async () => {
-						const res = await api.invites.approve({ id: approving.id, shown: approving.shown, seconds: BigInt(stay) });
+						const res = await api.invites.approve({ id: approving.id, shown: approving.shown, seconds: BigInt(stay), replaces: handOver ? approving.namesake : "" });
 						say(res.confirmed ? t.invites.confirmed(res.name) : t.invites.approved(res.name));
 						setOffer(res.offer);
 						refresh();
 					}}
 				>
-					<Who claim={approving} />
+					<Who claim={handOver ? { ...approving, person: approving.namesake } : approving} />
 					{approving.unconfirmed ? (
 						<p>{w.unconfirmed}</p>
 					) : (
@@ -129,6 +130,12 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 							<p>{t.invites.approveWhat}</p>
 							<Phrase words={approving.phrase} big />
 							<Stay claim={approving} seconds={stay} set={setStay} />
+							{approving.namesake !== "" && (
+								<label className="check">
+									<input type="checkbox" checked={handOver} onChange={(e) => setHandOver(e.target.checked)} />
+									<Name className="whole">{t.invites.handOver(approving.namesake)}</Name>
+								</label>
+							)}
 						</>
 					)}
 				</Confirm>

@@ -24,6 +24,7 @@ export const de: Words = {
 		noneHint: "Erstellen Sie eine, und öffnen Sie sie auf dem Gerät, das Sie hinzufügen möchten.",
 		approve: "Genehmigen",
 		approveTitle: (name) => `Beitritt von ${name} genehmigen?`,
+		handOver: (name) => `Das ist ${name} mit einem neuen Schlüssel: den Namen ${name} samt Zugriff übergeben`,
 		approveWhat: "Zeigt das Gerät genau diese Wörter?",
 		approved: (name) => `${name} ist beigetreten`,
 		approveAll: (n) => `${n} ${n === 1 ? "Gerät" : "Geräte"} genehmigen`,

@@ -24,6 +24,7 @@ export const en = {
 		noneHint: "Create one and open it on the machine you want to add.",
 		approve: "Approve",
 		approveTitle: (name: string) => `Approve ${name}?`,
+		handOver: (name: string) => `This is ${name} with a new key: hand over the name ${name} and its access`,
 		approveWhat: "Does the machine show exactly these words?",
 		approved: (name: string) => `${name} has joined`,
 		approveAll: (n: number) => `Approve ${n} machines`,

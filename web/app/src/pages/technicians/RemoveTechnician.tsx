@@ -4,7 +4,7 @@ import { offboarding } from "../../api/offboarding";
 import { usePolled } from "../../api/polled";
 import { cache } from "../../api/queries";
 import { useSecrets } from "../../api/secrets";
-import type { Technician } from "../../gen/local_pb";
+import type { Technician, Workplace } from "../../gen/local_pb";
 import type { OffboardingItem } from "../../gen/offboarding_pb";
 import { useMutedWords } from "../../text/muted";
 import { useOffboardText } from "../../text/offboard";
@@ -17,7 +17,7 @@ import { useText } from "./text";
 /** The policy is edited and tickets are freed in any case. */
 const isOptional = (it: OffboardingItem): boolean => it.kind !== "policy" && it.kind !== "ticket";
 
-/** Revokes a technician unless they are, takes their name out of the policy, and takes over what is chosen of their work. */
+/** Revokes a technician and their machine unless they are, takes their name out of the policy, and takes over what is chosen of their work. */
 export function RemoveTechnician({ technician: { name, key, revoked }, close }: { technician: Technician; close: () => void }): ReactElement {
 	const t = useText();
 	const w = useOffboardText();
@@ -27,15 +27,24 @@ export function RemoveTechnician({ technician: { name, key, revoked }, close }: 
 	const [failed, setFailed] = useState<OffboardingItem[]>([]);
 	const stay = useRef(false);
 	const { data, error } = usePolled(["hand-over", key, gone], (call) => offboarding.handOver({ technician: key, dryRun: true }, call), { every: 10_000, keep: true });
+	const preview = usePolled(["revocation", key], (call) => api.node.revoke({ target: name, technician: true, dryRun: true }, call), { every: 10_000, enabled: !gone });
+	const machine = preview.data?.machine;
+	const [keepMachine, setKeepMachine] = useState(false);
 	const known = useSecrets({ knownTo: name });
 	const unreadable = known.data?.secrets.filter((s) => s.readers.filter((reader) => reader !== name).length < s.needs) ?? [];
 	const atRisk = unreadable.filter((s) => !gone && s.readers.length >= s.needs);
 	const work = data?.items.filter(isOptional) ?? [];
+	const stays = (m: Workplace): string => t.technicians.machineStays(m.name, t.technicians.staysBecause[m.stays] ?? "");
 	const remove = async (reason: string): Promise<void> => {
 		if (!gone) {
-			await api.node.revoke({ target: name, technician: true, reason });
+			const done = await api.node.revoke({ target: name, technician: true, keepMachine: keepMachine || Boolean(machine?.stays), reason });
 			setGone(true);
 			say(t.technicians.revoked(name));
+			if (done.machine?.stays === "") {
+				say(t.device.revoked(done.machine.name));
+			} else if (done.machine !== undefined && done.machine.stays !== "kept") {
+				say(stays(done.machine));
+			}
 			void cache.invalidateQueries({ queryKey: ["technicians"] });
 		}
 		const { items } = await offboarding.handOver({ technician: key, take });
@@ -57,6 +66,18 @@ export function RemoveTechnician({ technician: { name, key, revoked }, close }: 
 	return (
 		<Confirm open close={() => !stay.current && close()} title={revoked ? w.takeOverTitle(name) : t.technicians.revokeTitle(name)} verb={gone ? w.takeOver : t.device.revoke} danger={!gone} reasoned={!gone} act={remove}>
 			{!gone && <p>{t.technicians.revokeWhat}</p>}
+			{!gone && preview.at === 0 && preview.error === undefined && <Loading rows={1} />}
+			{machine?.stays === "" && (
+				<label className="check">
+					<input type="checkbox" checked={!keepMachine} onChange={(e) => setKeepMachine(!e.target.checked)} />
+					<Name className="whole">{t.technicians.revokeMachine(machine.name)}</Name>
+				</label>
+			)}
+			{machine !== undefined && machine.stays !== "" && (
+				<Note tone="warn">
+					<Name className="whole">{stays(machine)}</Name>
+				</Note>
+			)}
 			<Secrets title={w.atRisk(name)} secrets={atRisk} advice={w.handOver} />
 			<Secrets title={w.unreadable} secrets={unreadable.filter((s) => !atRisk.includes(s))} advice={w.reset} />
 			{data === undefined && error === undefined && <Loading rows={1} />}
