@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"crypto/ed25519"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -157,6 +155,7 @@ func newTechniciansReplaceRecoveryKey(a *app) *cobra.Command {
 		Short: "Replace the mesh's recovery key",
 		Long: `Write a new recovery key to FILE, and make the old one invalid. This needs an
 admin and the old key together, and this version of warren on every machine.
+FILE has to be new, and outside the state folder.
 
 Backups that were made before still open with the old key, and only with that or
 an admin's key.`,
@@ -180,11 +179,12 @@ an admin's key.`,
 }
 
 func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed []byte, file string, dry bool) error {
-	if _, err := os.Lstat(file); err == nil {
-		return fault.New(fault.Conflict, "%s already exists", file).Try("another file name")
+	state, err := a.dir()
+	if err != nil {
+		return err
 	}
-	if _, err := os.Stat(filepath.Dir(file)); err != nil {
-		return fault.New(fault.Invalid, "the folder of %s cannot be used: %w", file, err).Try("a file in a folder that exists")
+	if err := checkRecoveryFile(file, state); err != nil {
+		return err
 	}
 	r, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, DryRun: true})
 	if err != nil {
@@ -205,7 +205,7 @@ func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed [
 	if err != nil {
 		return err
 	}
-	if err := platform.WriteSecret(file, statedir.RecoveryText(r.GetMesh(), r.GetMeshId(), key)); err != nil {
+	if err := platform.HandOverSecret(file, statedir.RecoveryText(r.GetMesh(), r.GetMeshId(), key)); err != nil {
 		return err
 	}
 	if _, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, Next: public}); err != nil {

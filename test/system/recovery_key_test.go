@@ -102,6 +102,7 @@ func TestABackupFromBeforeTheRecoveryKeyWasReplaced(t *testing.T) {
 	oldKey, newKey := s.takeRecoveryKey(), filepath.Join(s.dir, "new.txt")
 	pc := s.join(s.hq, "pc")
 	s.backUp()
+	s.hq.refused(2, "state folder", "technicians", "replace-recovery-key", filepath.Join(s.hq.dir, "new.txt"), "--recovery-key", oldKey, "--yes")
 	s.hq.must("technicians", "replace-recovery-key", newKey, "--recovery-key", oldKey, "--yes")
 	s.applyPolicy("after the replacement", pc)
 
