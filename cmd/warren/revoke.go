@@ -110,7 +110,6 @@ func (a *app) sayWhatOutlasts(r *warrenv1.RevokeResponse) {
 		"controller": ", because it is a controller",
 		"gateway":    ", because it is a gateway",
 		"store":      ", because it is a store for backups",
-		"unknown":    ", because no controller says whether it is a store for backups",
 	}
 	a.say("%s stays in the mesh%s. To remove it too: %s revoke %s --reason TEXT", subject, because[r.GetMachine().GetStays()], a.self(), machine)
 }

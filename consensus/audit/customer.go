@@ -14,8 +14,11 @@ import (
 const markStart, markEnd = "[customer:", "] "
 
 // MarkCustomer returns the cause of a note that concerns the customer with that code. With an
-// empty code it returns cause.
+// empty code it returns cause, quoted if it would pass for a mark: it may be a person's text.
 func MarkCustomer(code, cause string) string {
+	if code == "" && strings.HasPrefix(cause, markStart) {
+		return `"` + cause + `"`
+	}
 	if code == "" {
 		return cause
 	}

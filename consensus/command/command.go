@@ -89,9 +89,13 @@ const Newest = 19
 // release.
 const NewestWritten = ProvidersSince
 
-// KeyProtectionSince is the first format whose members refuse sessions and jobs that lead to another
-// person's key.
-const KeyProtectionSince = 19
+// NamedKeyHoldersSince is the first format whose members let only a grant that names a machine lead to
+// the keys on it.
+const NamedKeyHoldersSince = 19
+
+// FiledSourcesSince is the first format whose controllers keep an admin's source from the managers of
+// the customer that its document names.
+const FiledSourcesSince = 19
 
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19

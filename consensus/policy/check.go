@@ -56,7 +56,7 @@ func (p *Policy) expectsAllowed(test Test, dst Selector) bool {
 // nobody yet.
 func (d Directory) withImaginedMembers(p *Policy) Directory {
 	x := newIndex(d)
-	out := Directory{Devices: slices.Clone(d.Devices), Technicians: slices.Clone(d.Technicians), Resources: d.Resources, Clock: d.Clock}
+	out := Directory{Devices: slices.Clone(d.Devices), Technicians: slices.Clone(d.Technicians), Former: d.Former, Resources: d.Resources, Clock: d.Clock}
 	done := map[string]bool{}
 	addDevice := func(s Selector, dev Device) {
 		if !done[s.String()] {
@@ -342,7 +342,7 @@ func (c *Compiled) verbTargets(technician int, verb Verb, user string) (allowed,
 		}
 
 		var withheld bitSet
-		if verbsWithoutName()&verb.bit() == 0 {
+		if verb.needsName() {
 			withheld = c.index.withheldTargets(g, technician)
 		}
 		for kind := range numKinds {

@@ -102,7 +102,7 @@ func CompareMembers(p *Policy, before, after Directory) Comparison {
 	for i := range after.Devices {
 		indexByID[after.Devices[i].ID] = i
 	}
-	aligned := Directory{Devices: make([]Device, 0, len(before.Devices)), Technicians: before.Technicians, Clock: before.Clock}
+	aligned := Directory{Devices: make([]Device, 0, len(before.Devices)), Technicians: before.Technicians, Former: before.Former, Clock: before.Clock}
 	for _, d := range before.Devices {
 		if i, ok := indexByID[d.ID]; ok {
 			d = after.Devices[i]

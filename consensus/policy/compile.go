@@ -192,7 +192,7 @@ func (c *Compiled) decideVerb(technician, device int, verb Verb, user string) De
 		}
 
 		isWithheld := c.index.isWithheld(g, technician, device)
-		if isWithheld && verbsWithoutName()&bit == 0 {
+		if isWithheld && verb.needsName() {
 			needsName = true
 			continue
 		}

@@ -17,6 +17,8 @@ import (
 type Directory struct {
 	Devices     []Device
 	Technicians []Technician
+	// Former has the names of the technicians whose record is revoked or not valid now.
+	Former []string
 	// Resources are the routes, hosts and exits behind gateways. They are grouped by site, with a
 	// site's routes before its hosts.
 	Resources []Resource
@@ -295,17 +297,17 @@ func (x *index) selectTechnicians(p *Policy, s Selector) bitSet {
 
 // selectSenders returns the machines that s selects as a source of packets. A technician stands for
 // their node, and hides a machine of the same name: a machine that joins under a technician's name
-// must not inherit the technician's rights.
+// must not inherit the technician's rights, even after the technician has left.
 func (x *index) selectSenders(p *Policy, s Selector) bitSet {
 	switch s.Kind {
 	case Everyone, WithTag, OfCustomer, AtSite:
 		return x.selectTargets(s)
 	case Name:
-		if _, ok := x.technicians[s.Name]; !ok {
+		if !x.isTechnician(s.Name) && !slices.Contains(x.dir.Former, s.Name) {
 			return x.selectByName(s.Name)
 		}
 		out := x.nodesOf(x.selectTechnicians(p, s))
-		out.addAll(x.setOf(x.resources[s.Name]...)) // only imagined members share a technician's name
+		out.addAll(x.setOf(x.resources[s.Name]...)) // routes and hosts keep their names, as do imagined members
 		return out
 	case InGroup, InRole: // these select technicians, who stand for their machines
 	}

@@ -291,7 +291,7 @@ func (e *explainer) needsName(src, dst int) bool {
 	if e.test.Verb == "" {
 		return x.kindAt(dst) == kindBYOD
 	}
-	return verbsWithoutName()&e.test.Verb.bit() == 0 && x.hasOthersKey(dst, src)
+	return e.test.Verb.needsName() && x.hasOthersKey(dst, src)
 }
 
 // noGrantHelps reports whether a pair is denied by a rule that overrides every policy.

@@ -79,6 +79,9 @@ func KeyHolders(log trust.Records, now time.Time) Directory {
 	return dir
 }
 
+// needsName reports whether a withheld grant does not give the verb at all.
+func (v Verb) needsName() bool { return verbsWithoutName()&v.bit() == 0 }
+
 // verbsWithoutName returns the verbs that a withheld grant still gives. The screen needs consent.
 func verbsWithoutName() verbSet { return Ping.bit() | View.bit() | Control.bit() }
 
@@ -124,7 +127,7 @@ func (c *Compiled) denyForKeys(technician, device int, verb Verb, user string) D
 
 // survivesWithholding reports whether a withheld grant still gives the right.
 func (r right) survivesWithholding() bool {
-	return verbsWithoutName()&r.verb.bit() != 0 && !r.unattended && !r.block && !r.withoutNotice
+	return !r.verb.needsName() && !r.unattended && !r.block && !r.withoutNotice
 }
 
 // leadsToKeys reports whether the grant gives more on a machine that it names than where it is

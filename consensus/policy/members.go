@@ -105,6 +105,8 @@ func filteredMembers(log trust.Records, now time.Time, keep func(trust.Device) b
 		}
 		if Admits(log, t, now) {
 			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node, Manages: t.Managed(), ServiceAccount: t.ServiceAccount})
+		} else {
+			dir.Former = append(dir.Former, t.Name)
 		}
 	}
 	return dir, until

@@ -76,6 +76,8 @@ func (p *Policy) Warnings(dir Directory, sources ...Source) []Warning {
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
 				warn(s.Place, "no device carries %s", s)
 			case s.Kind != Name || x.isTechnician(s.Name): // fine; the cases below are for other bare names
+			case slices.Contains(dir.Former, s.Name):
+				warn(s.Place, "%s is no longer a technician, and no machine of that name gets this grant", s)
 			case named.overlaps(x.exits):
 				warn(s.Place, "%s is an exit, and nothing comes in through an exit", s)
 			case g.IP == nil && named.overlaps(x.byKind[kindLAN]):

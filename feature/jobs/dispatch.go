@@ -134,7 +134,7 @@ func (c *jobMembers) now() *dispatch.Members {
 		}
 		return ""
 	}
-	out.IgnoresKeys = c.view.BeforeKeyProtection
+	out.IgnoresKeys = c.view.BeforeNamedKeyHolders
 	for _, t := range v.Log.Technicians() {
 		out.Known[[32]byte(t.Key)] = t.Name
 	}

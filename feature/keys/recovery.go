@@ -20,7 +20,7 @@ import (
 // validRecoveryKey returns the key of a seed if that is this mesh's recovery key.
 func (k *keys) validRecoveryKey(seed []byte) (ed25519.PrivateKey, error) {
 	if len(seed) != ed25519.SeedSize {
-		return nil, fault.New(fault.Invalid, "this needs the mesh's recovery key").Try("--recovery-key FILE, with the recovery.txt that warren init wrote")
+		return nil, fault.New(fault.Invalid, "this needs the mesh's recovery key").Try("--recovery-key FILE, with the recovery key that you saved when the mesh was created")
 	}
 	key := ed25519.NewKeyFromSeed(seed)
 	log := k.caller.View.Now().Log

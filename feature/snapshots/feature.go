@@ -30,13 +30,14 @@ type Snapshots struct {
 // Feature returns the declaration that the node mounts.
 func (s *Snapshots) Feature() host.Feature {
 	return host.Feature{
-		Open:        s.open,
-		Parts:       s.parts,
-		Wants:       s.member.Wants,
-		Local:       s.localRoutes,
-		Peer:        s.peerRoutes,
-		Controller:  func() []controller.Route { return s.status.Routes() }, // status is set only in open
-		Offboarding: manage.Offboarding(&s.member),
+		Open:         s.open,
+		Parts:        s.parts,
+		Wants:        s.member.Wants,
+		BackupStores: s.member.StoreMachines,
+		Local:        s.localRoutes,
+		Peer:         s.peerRoutes,
+		Controller:   func() []controller.Route { return s.status.Routes() }, // status is set only in open
+		Offboarding:  manage.Offboarding(&s.member),
 	}
 }
 

@@ -15,7 +15,7 @@ func (m *Member) nameFor(log *trust.Log, p pendingClaim, approvedBy trust.Techni
 	name := m.freeNameFor(log, p, approvedBy)
 	t, _ := log.TechnicianByName(name)
 	isTemporary := !t.NotAfter.IsZero() // checkInheritedGrants refuses such a name
-	if name == p.replaces || isTemporary || p.claim.Format() < command.CustomersSince {
+	if name == p.replaces || isTemporary {
 		return name
 	}
 	return enrol.NameWithoutGrants(log, m.View.Now().Policy, name)

@@ -9,6 +9,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/policy"
+	"warren/consensus/trust"
 	"warren/node/fault"
 	"warren/node/problem"
 )
@@ -43,6 +44,28 @@ func (s shownPolicy) keyNotes(grant string) (notes []string) {
 	return notes
 }
 
+// keysHandedByName returns who would reach the keys on a machine that waits for approval, because a
+// grant already has the name that it is to get.
+func (m *Member) keysHandedByName(log *trust.Log, p pendingClaim, name, person string) (policy.KeyAccess, bool) {
+	newcomer := policy.Device{ID: p.claim.Node, Name: name, Customer: p.invite.Customer, Candidate: p.invite.Role == trust.RoleController}
+	if person != "" {
+		newcomer.Technicians = []string{person}
+	}
+	rules := m.View.Now().Policy
+	if rules == nil || !newcomer.Keys().Any() {
+		return policy.KeyAccess{}, false
+	}
+
+	members := policy.KeyHolders(log, time.Now())
+	members.Devices = append(members.Devices, newcomer)
+	for _, access := range policy.KeysHandedOver(nil, rules, members) {
+		if access.Machine.ID == newcomer.ID {
+			return access, true
+		}
+	}
+	return policy.KeyAccess{}, false
+}
+
 func machineNames(list []policy.KeyAccess) (names []string) {
 	for _, a := range list {
 		names = append(names, a.Machine.Name)
@@ -52,13 +75,14 @@ func machineNames(list []policy.KeyAccess) (names []string) {
 
 // unprotectedKeyProblems names the machines that hold keys, and whose version of warren lets any grant
 // that selects them reach those. One that has reported no version is named only if there is such a
-// grant. The problem is shown on technicians' machines and controllers.
+// grant. A store for backups counts too, since it decides who reads the backups of such machines. The
+// problem is shown on technicians' machines and controllers.
 func (m *Member) unprotectedKeyProblems() []problem.Problem {
 	log := m.visibleLog()
 	if t, ok := log.TechnicianOfNode(m.Self); (!ok || t.Revoked) && !log.IsController(m.Self) {
 		return nil
 	}
-	older, unknown := m.View.Unready(command.KeyProtectionSince, m.Self)
+	older, unknown := m.View.Unready(command.NamedKeyHoldersSince, m.Self)
 	if len(older)+len(unknown) == 0 {
 		return nil
 	}
@@ -75,6 +99,14 @@ func (m *Member) unprotectedKeyProblems() []problem.Problem {
 		}
 		if isExposed {
 			severity = problem.Warning
+		}
+	}
+	for _, name := range older {
+		if d, ok := log.DeviceByName(name); ok && m.isKnownStore(d.ID) && !slices.Contains(names, name) {
+			names = append(names, name)
+			if len(exposed) > 0 {
+				severity = problem.Warning
+			}
 		}
 	}
 	if len(names) == 0 {

@@ -6,6 +6,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/mesh/identity"
 	"warren/node/problem"
 )
 
@@ -24,21 +25,27 @@ func TestStatusNamesOlderMachinesThatHoldKeys(t *testing.T) {
 		}
 	}
 
-	w.View.Heard(w.Device("till", "till").ID, command.KeyProtectionSince-1, time.Now())
+	w.View.Heard(w.Device("till", "till").ID, command.NamedKeyHoldersSince-1, time.Now())
 	if found := w.member().unprotectedKeyProblems(); found != nil {
 		t.Errorf("a machine without keys is named, or one that no grant selects: %+v", found)
 	}
 
-	w.View.Heard(laptop.ID, command.KeyProtectionSince-1, time.Now())
+	w.View.Heard(laptop.ID, command.NamedKeyHoldersSince-1, time.Now())
 	expect("laptop", problem.Info)
 
 	// desk has not reported its version.
 	w.policy([]byte(`{"grants": [{"src": ["*"], "dst": ["*"], "verbs": ["shell"]}]}`))
 	expect("desk, laptop", problem.Warning)
 
-	w.View.Heard(laptop.ID, command.KeyProtectionSince, time.Now().Add(time.Second))
-	w.View.Heard(desk.ID, command.KeyProtectionSince, time.Now())
+	w.View.Heard(laptop.ID, command.NamedKeyHoldersSince, time.Now().Add(time.Second))
+	w.View.Heard(desk.ID, command.NamedKeyHoldersSince, time.Now())
 	if found := w.member().unprotectedKeyProblems(); found != nil {
 		t.Errorf("upgraded machines are named: %+v", found)
+	}
+
+	m := w.member()
+	m.BackupStores = func() []identity.NodeID { return []identity.NodeID{w.Node("till").ID()} }
+	if found := m.unprotectedKeyProblems(); len(found) != 1 || found[0].Args[0] != "till" {
+		t.Errorf("an older store is not named: %+v", found)
 	}
 }

@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
@@ -38,26 +40,28 @@ func (m *Member) describeWorkplace(ctx context.Context, d trust.Device, keep boo
 		out.Stays = "gateway"
 	case keep:
 		out.Stays = "kept"
-	default:
-		if isStore, err := m.hasBackupStore(ctx, d.ID); err != nil {
-			out.Stays = "unknown"
-		} else if isStore {
-			out.Stays = "store"
-		}
+	case m.hasBackupStore(ctx, d.ID):
+		out.Stays = "store"
 	}
 	return out
 }
 
-// hasBackupStore asks the controllers whether a machine holds a store for backups.
-func (m *Member) hasBackupStore(ctx context.Context, id identity.NodeID) (bool, error) {
+// hasBackupStore reports whether a machine holds a store for backups. While no controller answers, it
+// goes by this machine's copy of the stores.
+func (m *Member) hasBackupStore(ctx context.Context, id identity.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
 	versions, err := m.Documents.ListIfSupported(ctx, document.BackupStore)
-	for _, v := range versions {
-		var store snapshotv1.Store
-		if proto.Unmarshal(v.GetBody(), &store) == nil && store.GetNode() == id.String() {
-			return true, nil
-		}
+	if err != nil {
+		return m.isKnownStore(id)
 	}
-	return false, err
+
+	return slices.ContainsFunc(versions, func(v *fleetv1.DocumentVersion) bool {
+		var store snapshotv1.Store
+		return proto.Unmarshal(v.GetBody(), &store) == nil && store.GetNode() == id.String()
+	})
+}
+
+func (m *Member) isKnownStore(id identity.NodeID) bool {
+	return m.BackupStores != nil && slices.Contains(m.BackupStores(), id)
 }

@@ -72,7 +72,7 @@ func (c *Client) SourceDraft(source *agentlessv1.Source) (document.Draft, error)
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(source)
 	draft := document.Draft{Kind: document.Source, Name: source.GetName(), Body: body}
 	// An older controller shows managers every source whose document names their customer.
-	if source.GetDelegated() || len(c.View.ControllersBefore(command.KeyProtectionSince)) == 0 {
+	if source.GetDelegated() || len(c.View.ControllersBefore(command.FiledSourcesSince)) == 0 {
 		draft.Customer = OnlyCustomer(source.GetCustomer())
 	}
 	return draft, err

@@ -77,6 +77,7 @@ const (
 	LeftToAdmins Code = "left-to-admins"
 	NameTaken    Code = "name-taken" // when sent to a joining machine: name, a free name
 
+	NamedByGrant    Code = "named-by-grant"   // the machine's name, the technicians who would reach its keys
 	RevokedNamesake Code = "revoked-namesake" // the revoked technician's name, the name that the new one gets
 )
 

@@ -12,6 +12,7 @@ import (
 	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/plan"
@@ -66,6 +67,9 @@ type Feature struct {
 	LastSeen func(node string) time.Time
 	// Chassis returns the chassis type that a machine has reported to this controller, or "".
 	Chassis func(node string) string
+	// BackupStores returns the machines that are stores for backups, as far as this machine's own copy
+	// of the documents says. An admin's machine has all of them.
+	BackupStores func() []identity.NodeID
 	// Agentless returns the polled devices, such as switches, that a controller adds to its roster
 	// (its list of machines). It is called for every request, and returns the same pointer until
 	// the devices change.
@@ -101,6 +105,16 @@ func (all Features) Actions() (out []job.Action) {
 	for _, f := range all {
 		if f.Actions != nil {
 			out = append(out, f.Actions()...)
+		}
+	}
+	return out
+}
+
+// BackupStores returns the stores that any feature knows.
+func (all Features) BackupStores() (out []identity.NodeID) {
+	for _, f := range all {
+		if f.BackupStores != nil {
+			out = append(out, f.BackupStores()...)
 		}
 	}
 	return out

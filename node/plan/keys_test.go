@@ -11,6 +11,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/internal/faulttest"
 	"warren/internal/waittest"
 	"warren/node/plan"
@@ -182,6 +183,16 @@ func TestOnlyAGrantThatNamesAMachineLeadsToItsKeys(t *testing.T) {
 
 	if len(seen) < 4 {
 		t.Errorf("the meshes are too plain to tell: %v", seen)
+	}
+}
+
+func TestAMachineInheritsNoPortsOfARevokedNamesake(t *testing.T) {
+	w := build(t, "device hq controller\ndevice bob technician\ndevice db\ntechnician bob on bob\nrevoke technician bob")
+	view := w.view([]byte(`{"grants": [{"src": ["bob"], "dst": ["db"], "ip": ["tcp:5432"]}]}`), day0)
+
+	rules := policy.Compile(view.Policy, first(policy.Members(view.Log, day0)))
+	if decision := rules.IP(w.ids["bob"], w.ids["db"], policy.TCP, 5432); decision.Allowed {
+		t.Error(decision.Reason)
 	}
 }
 

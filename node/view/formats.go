@@ -294,10 +294,10 @@ func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {
 	return !c.readsFormat(id, command.RecoverySince)
 }
 
-// BeforeKeyProtection reports whether a member's reported format is too old to keep grants that do not
+// BeforeNamedKeyHolders reports whether a member's reported format is too old to keep grants that do not
 // name it from its keys.
-func (c *Cache) BeforeKeyProtection(id identity.NodeID) bool {
-	return !c.readsFormat(id, command.KeyProtectionSince)
+func (c *Cache) BeforeNamedKeyHolders(id identity.NodeID) bool {
+	return !c.readsFormat(id, command.NamedKeyHoldersSince)
 }
 
 func (c *Cache) readsFormat(id identity.NodeID, format uint32) bool {

@@ -1563,7 +1563,7 @@ type Workplace struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Empty if it is revoked with them. Otherwise why it stays: "controller", "gateway", "store",
-	// "kept" on request, or "unknown" if no controller says whether it is a store.
+	// or "kept" on request.
 	Stays         string `protobuf:"bytes,3,opt,name=stays,proto3" json:"stays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -137,6 +137,14 @@ func (m *Member) Save(name string, message proto.Message) {
 // Documents returns the stores, plans and programs that this machine holds now.
 func (m *Member) Documents() *signed.Set { return m.current.Load().Set }
 
+// StoreMachines returns the machines that serve the stores in Documents.
+func (m *Member) StoreMachines() (ids []identity.NodeID) {
+	for _, store := range m.Documents().Stores {
+		ids = append(ids, store.Member)
+	}
+	return ids
+}
+
 // Watch returns a channel that is closed when Documents changes.
 func (m *Member) Watch() <-chan struct{} { return m.current.Load().replaced }
 

@@ -83,10 +83,16 @@ export function RouteDialog({ file, item, customer, close }: Props): ReactElemen
 	const customers = useCustomers().data?.customers ?? [];
 	const chosen = valuesOf(route.get("customer"));
 	const receivers = useReceivers().data ?? [];
-	// A route without customers would give some customers' receiver the alerts of all.
+	// A route without customers would give some customers' receiver the alerts of all. So the customers
+	// of a new route follow its receivers, until the person chooses them.
+	const [followsReceivers, setFollowsReceivers] = useState(!item);
 	const chooseReceivers = (to: string): void => {
 		const theirs = receivers.filter((r) => valuesOf(to).includes(r.name)).flatMap((r) => r.customers);
-		route.set({ to, ...(!item && chosen.length === 0 && { customer: [...new Set(theirs)].join("\n") }) });
+		route.set({ to, ...(followsReceivers && { customer: [...new Set(theirs)].join("\n") || (customer ?? "") }) });
+	};
+	const chooseCustomers = (codes: string): void => {
+		setFollowsReceivers(false);
+		route.set({ customer: codes });
 	};
 	const sites = new Set(useListed().flatMap((d) => (d.site !== "" && (chosen.length === 0 || chosen.some((code) => belongsTo(code, d.customer))) ? d.site : [])));
 	const [from = "", until = ""] = route.get("hours").split("-").map(clock);
@@ -98,7 +104,7 @@ export function RouteDialog({ file, item, customer, close }: Props): ReactElemen
 	return (
 		<ReceiversForm title={item ? w.changeRoute : w.addRoute} {...{ file, edits, close }}>
 			<Several label={w.to} value={route.get("to")} set={chooseReceivers} options={itemsOf(file, "receivers").map((r) => [r.id, r.id])} />
-			{customers.length + chosen.length > 0 && <Several label={w.customers} note={w.anyOf} {...route.of("customer")} options={customers.map((c) => [c.code, customerName(c)])} />}
+			{customers.length + chosen.length > 0 && <Several label={w.customers} note={w.anyOf} value={route.get("customer")} set={chooseCustomers} options={customers.map((c) => [c.code, customerName(c)])} />}
 			{(sites.size > 0 || route.get("site") !== "") && <Several label={w.sites} note={w.anyOf} {...route.of("site")} options={[...new Set([...valuesOf(route.get("site")), ...sites])].sort().map((s) => [s, s])} />}
 			<Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />
 			<ListField label={w.rules} note={w.emptyIsAll} {...route.of("alert")} />

@@ -52,7 +52,7 @@ export const problems: Problems = {
 	"locked-out": (names) => ["Aktualisieren Sie warren auf Geräten, die zu einer älteren Version zurückgekehrt sind", `Diese können die Richtlinie nicht lesen, erlauben deshalb nichts und müssen vor Ort aktualisiert werden: ${names}.`],
 	"unprotected-keys": (names) => [
 		"Aktualisieren Sie die Geräte, auf denen Schlüssel liegen",
-		`Hier liegt der Schlüssel einer Person oder eines Controllers, und es ist nicht bekannt, dass warren ihn dort vor Freigaben mit Platzhaltern schützt: ${names}.`,
+		`Hier liegt der Schlüssel einer Person oder eines Controllers oder ein Backup solcher Geräte, und es ist nicht bekannt, dass warren ihn dort vor Freigaben mit Platzhaltern schützt: ${names}.`,
 	],
 	"older-jobs": (names) => ["Aktualisieren Sie alle Controller, um Jobs zu planen und Skripte zu speichern", `Hier läuft eine ältere Version von warren: ${names}.`],
 	"older-monitoring": (names) => ["Aktualisieren Sie alle Controller, um Alarmregeln, Empfänger und Stummschaltungen zu ändern", `Hier läuft eine ältere Version von warren: ${names}.`],

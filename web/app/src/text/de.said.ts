@@ -218,6 +218,10 @@ export const said: Said = {
 	"name-held": (name, free) => [`Der Name ${name} ist noch für ein Gerät reserviert, das das Mesh verlassen hat.`, `Wählen Sie einen anderen: ${free} ist frei.`],
 	"left-to-admins": ["Dieses Gerät muss ein Admin genehmigen, weil Ihr Mandat seinen Kunden, seine Rolle, seine Tags oder seinen Standort nicht umfasst."],
 	"revoked-namesake": (name, given) => [`Eine Person namens ${name} wurde gesperrt. Die neue tritt als ${given} bei und erhält nichts von diesem Zugriff, außer ein Admin übergibt ihn mit der Genehmigung.`],
+	"named-by-grant": (name, who) => [
+		`Die Richtlinie nennt ${name} bereits. Der Schlüssel auf diesem Gerät wäre deshalb zugänglich für: ${who}.`,
+		"Ändern Sie zuerst die Richtlinie, oder lassen Sie es unter einem anderen Namen beitreten.",
+	],
 	"makes-admin": ["Diese Person wird Admin und hat vollen Zugriff auf alle Geräte."],
 	"name-taken": (name, free) =>
 		name ? [`Ein anderes Gerät im Mesh heißt bereits ${name}.`, `Wählen Sie einen anderen Namen: ${free} ist frei.`] : ["Ein anderes Gerät im Mesh hat diesen Namen bereits."],

@@ -56,7 +56,7 @@ export const problems = {
 	"locked-out": (names) => ["Update warren on machines that have gone back to an older version", `These cannot read the policy, so they allow nothing and have to be updated on the spot: ${names}.`],
 	"unprotected-keys": (names) => [
 		"Update the devices that hold keys",
-		`These hold a person's or a controller's key, and are not known to run a version of warren that keeps wildcard grants from it: ${names}.`,
+		`These hold a person's or a controller's key, or backups of such devices, and are not known to run a version of warren that keeps wildcard grants from it: ${names}.`,
 	],
 	"older-jobs": (names) => ["Update all controllers to schedule jobs and save scripts", `These run an older version of warren: ${names}.`],
 	"older-monitoring": (names) => ["Update all controllers to change alert rules, receivers and silences", `These run an older version of warren: ${names}.`],

@@ -222,6 +222,7 @@ export const said = {
 	"name-held": (name, free) => [`The name ${name} is still reserved for a machine that left.`, `Choose another one: ${free} is free.`],
 	"left-to-admins": ["An admin has to approve this machine, because your mandate does not cover its customer, role, tags or site."],
 	"revoked-namesake": (name, given) => [`A technician named ${name} was revoked. This one joins as ${given} and gets none of that access, unless an admin hands it over with the approval.`],
+	"named-by-grant": (name, who) => [`A grant already names ${name}, so ${who} could use the key on this device.`, "Change the policy first, or have it join under another name."],
 	"makes-admin": ["This person becomes an admin, with full access to every machine."],
 	// Who approves reads it without the names.
 	"name-taken": (name, free) =>

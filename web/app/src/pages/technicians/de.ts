@@ -16,7 +16,6 @@ export const de: Words = {
 			controller: ", weil es ein Controller ist",
 			gateway: ", weil es ein Gateway ist",
 			store: ", weil es ein Speicher für Backups ist",
-			unknown: ", weil kein Controller sagt, ob es ein Speicher für Backups ist",
 		},
 		revoked: (name) => `${name} ist gesperrt`,
 		keysWhat: "Ihr Techniker-Schlüssel ist auf diesem Gerät gespeichert und wird nur vom warren-Dienst verwendet. Der Browser sieht ihn nie.",

@@ -14,7 +14,6 @@ export const en = {
 			controller: ", because it is a controller",
 			gateway: ", because it is a gateway",
 			store: ", because it is a store for backups",
-			unknown: ", because no controller says whether it is a store for backups",
 		} as Record<string, string>,
 		revoked: (name: string) => `${name} is revoked`,
 		keysWhat: "Your technician's key is stored on this machine and used only by its node. The browser never sees it.",
