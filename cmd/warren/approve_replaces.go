@@ -42,6 +42,9 @@ func (a *app) approveReplacing(ctx context.Context, c *client.Local, successor, 
 	if d, _ := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: preview.GetOld()}); d.GetDevice().GetOnline() {
 		a.say("warning: the old machine is online, and will be shut out. Check that you have named the right one.")
 	}
+	if preview.GetPerson() != "" && len(preview.GetItems()) > 0 {
+		a.saySecretsKnownTo(ctx, c, preview.GetPerson())
+	}
 	if dry || len(preview.GetItems()) == 0 {
 		return a.finishReplacement(preview, dry)
 	}

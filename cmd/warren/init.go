@@ -39,9 +39,9 @@ On a terminal it asks for your name, offers a passphrase for your key, and saves
 the mesh's recovery key to a file of your choice. It deletes its own copy of the
 recovery key once you confirm that you have saved it.
 
-Without a terminal, or with --yes, it asks nothing. You are then "owner", and the
-recovery key is written to recovery.txt in the state folder. Move it off this
-machine: whoever has it controls the mesh.
+Without a terminal, or with --yes, it asks nothing. You are then "owner", and
+the recovery key is written to recovery.txt in the state folder. Move it off
+this machine: whoever has it controls the mesh.
 
 Next: start the node with warren up, then add machines with warren invite.`,
 		Example: "  warren init --name home\n  warren init --name acme --node hq-1 --person anna",

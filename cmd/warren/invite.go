@@ -64,7 +64,7 @@ monitoring and the register, and never opens a session or signs a job.
 Next: run the printed command on the other machine. It shows six words and waits
 until you let it in with warren approve.`,
 		Example: "  warren invite\n  warren invite --role technician --expires 1d\n  warren invite --no-approval --tag server --uses 10\n" +
-			"  warren invite --lasting --customer acme --site 'Main Office'\n  warren invite --owner-device --service intranet:443 --service printer.paris:631",
+			"  warren invite --lasting --customer acme --site 'Main Office'\n  warren invite --owner-device --service wiki:443 --service printer.paris:631",
 		Args: noArgs,
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {

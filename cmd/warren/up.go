@@ -49,11 +49,11 @@ creates one, provided it runs in a terminal or with --console.`,
 					return a.up(ctx, cmd, d, given, debug, sessions)
 				})
 			}
-			ctx, stop := untilSignal(cmd.Context())
-			defer stop()
-			if err := first.enter(ctx, a, d); err != nil {
+			if err := first.enter(cmd.Context(), a, d); err != nil {
 				return err
 			}
+			ctx, stop := untilSignal(cmd.Context())
+			defer stop()
 			return a.up(ctx, cmd, d, given, debug, nil)
 		},
 	}

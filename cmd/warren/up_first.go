@@ -38,6 +38,8 @@ func (f *firstStart) enter(ctx context.Context, a *app, d platform.Dir) error {
 	}
 
 	if f.link != "" {
+		ctx, stop := untilSignal(ctx) // not for creating a mesh, whose questions Ctrl-C has to end
+		defer stop()
 		return a.join(ctx, files, f.link, joinOptions{name: f.name, unattended: true, installing: true})
 	}
 	_, err := a.found(d, enrol.Founding{Mesh: f.mesh, Node: f.name}, "")

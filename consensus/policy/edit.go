@@ -296,8 +296,8 @@ func RemoveCustomer(text []byte, code string, also ...string) ([]byte, error) {
 }
 
 // RemoveTechnician returns a policy's text without a technician, and without the groups, grants
-// and tests that this leaves empty.
-func RemoveTechnician(text []byte, name string) ([]byte, error) {
+// and tests that this leaves empty. machines are the names of machines that leave with the technician.
+func RemoveTechnician(text []byte, name string, machines ...string) ([]byte, error) {
 	return editText(text, func(root *hujson.Object) error {
 		removed := []string{name}
 		isRemoved := func(v hujson.ValueTrimmed) bool { return slices.Contains(removed, asString(v)) }
@@ -312,7 +312,8 @@ func RemoveTechnician(text []byte, name string) ([]byte, error) {
 		for _, c := range membersOf(asObject(valueOf(root, "customers"))) {
 			dropElements(asList(valueOf(asObject(c.Value.Value), "technicians")), isRemoved)
 		}
-		dropSelectors(root, isRemoved, func(hujson.ValueTrimmed) bool { return false })
+		isMachine := func(v hujson.ValueTrimmed) bool { return slices.Contains(machines, asString(v)) }
+		dropSelectors(root, func(v hujson.ValueTrimmed) bool { return isRemoved(v) || isMachine(v) }, isMachine)
 		return nil
 	})
 }

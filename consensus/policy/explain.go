@@ -360,6 +360,8 @@ func (e *explainer) explainNearMisses(src, dst int) {
 			e.addDenial("%s gives %s on *, which does not include routes, hosts and exits", c.grantName(i), what)
 		case lacksOnlyTarget:
 			e.addDenial("%s gives %s on %s, not on %s", c.grantName(i), what, joinWithCommas(g.Dst, Selector.String), where)
+		case !hasSource && hasRight && hasTarget && e.test.Verb != "" && !g.named.has(dst) && e.needsName(src, dst) && !g.isForAdmins():
+			continue // it lacks the name too
 		case !hasSource && hasRight && hasTarget:
 			e.addDenial("%s gives %s on %s to %s", c.grantName(i), what, where, joinWithCommas(g.Src, Selector.String))
 		case !hasRight && hasTarget && slices.Contains(g.Verbs, e.test.Verb):

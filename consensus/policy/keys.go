@@ -138,6 +138,11 @@ func (g *compiledGrant) leadsToKeys(k targetKind) bool {
 	return verbs&^verbsWithoutName() != 0 || isUnattended
 }
 
+// isForAdmins reports whether the grant's sources include the role admin.
+func (g *Grant) isForAdmins() bool {
+	return slices.ContainsFunc(g.Src, func(s Selector) bool { return s.Kind == InRole })
+}
+
 // KeyAccess says that a grant selects a machine that holds keys of others.
 type KeyAccess struct {
 	// Who has the technicians that the grant is for.

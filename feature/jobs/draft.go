@@ -33,7 +33,7 @@ import (
 const immediateLife, jobLife = 24 * time.Hour, 7 * 24 * time.Hour
 
 // jobDraft is a job that a local person asks for, ready to be signed. Its Targets
-// are only those on which the policy lets the author run it.
+// are those on which the policy lets the author run it; but see jobTarget.refusesItself.
 type jobDraft struct {
 	job.Draft
 	jobs   *Jobs
@@ -51,6 +51,9 @@ type jobTarget struct {
 	online bool
 	// refusal is why the author may not run the job there; nil where they may.
 	refusal *fault.Error
+	// refusesItself means that only its keys keep the job out, and that the machine enforces that. A
+	// stored job keeps it as a target, so that its results list the refusal.
+	refusesItself bool
 	// polled is set for a device without an agent, whose Device has only an ID, a name and a customer.
 	polled *jobv1.Polled
 }
@@ -233,6 +236,7 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 		if d.readable != nil {
 			t.refusal = proposalRefusal(*d.readable, device)
 		}
+		policyRefusal := t.refusal
 		if d.Work.GetAction().GetName() == job.PowerOn {
 			t.refusal = fault.New(fault.Denied, onlyAgentless).Try("warren wake %s", t.Name)
 		} else if job.OnlyPolled(d.Work) {
@@ -240,6 +244,9 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 		} else if !job.RunsFor(d.Work, device.Customer) {
 			code := d.Work.GetScript().GetCustomer()
 			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code)
+		}
+		if t.refusal != nil && t.refusal == policyRefusal && d.readable == nil {
+			t.refusesItself = rules.Verb(d.author.Name, device.ID, policy.Run, as).Missing != "" && !d.jobs.machine.View.BeforeNamedKeyHolders(device.ID)
 		}
 		d.matches = append(d.matches, t)
 	}
@@ -272,6 +279,8 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	var signed []string
 	for _, t := range d.matches {
 		switch {
+		case scope == nil && t.refusesItself && !d.Manifest.GetDirect():
+			d.Targets = append(d.Targets, t.Key) // not in the digest, which a direct job shares
 		case scope != nil || t.refusal != nil:
 		case t.polled != nil:
 			d.Polled = append(d.Polled, t.polled)

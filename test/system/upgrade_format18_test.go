@@ -50,10 +50,24 @@ func TestUpgradeFromFormat18(t *testing.T) {
 	backedUp["audit --limit 0"] = append(backedUp["audit --limit 0"], "acceptance "+strings.ToLower(cve))
 	u.upgradeInTurn(backedUp, func() {
 		u.keepsWorking()
+		u.checkUnprotectedKeys()
 		if u.runs(u.hq2) { // until a controller is upgraded, only the release takes part in these
 			u.checkServiceAccount()
 			u.anna.prints("debian", "patches", "feeds", "--json")
 		}
+	})
+}
+
+// checkUnprotectedKeys wants an upgraded controller to name the admin's machine until that is upgraded.
+func (u *format18Upgrade) checkUnprotectedKeys() {
+	u.t.Helper()
+	if !u.runs(u.hq2) || u.runs(u.anna) {
+		return
+	}
+	until(u.t, timeout, "status names the older machine with an admin's key", func() bool {
+		_, named, _ := strings.Cut(u.hq2.must("status"), "have reported no newer one: ")
+		named, _, _ = strings.Cut(named, "\n")
+		return strings.Contains(named, u.anna.name)
 	})
 }
 

@@ -100,7 +100,7 @@ func (h *handOver) takeOver(ctx context.Context, chosenIDs []string) {
 func (h *handOver) planPolicy() {
 	now := h.view.Now()
 	it := &item{Kind: "policy", Name: h.technician.Name}
-	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name)
+	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name, h.revokedMachine(now.Log)...)
 	if signer, unvouched := now.Log.UnvouchedSigner(); unvouched && h.hasKey(signer.Key) {
 		it.Targets = now.Log.LastChangedBy(signer.Key)
 	}
@@ -115,6 +115,18 @@ func (h *handOver) planPolicy() {
 		it.Note = "unsettled"
 		h.plan.add(it, finish)
 	}
+}
+
+// revokedMachine returns the name of the machine that the technician worked from, if it is revoked and
+// nobody else has that name. A test that names it would fail, and a grant would pass to a newcomer.
+func (h *handOver) revokedMachine(log *trust.Log) []string {
+	d, _ := log.Device(h.technician.Node)
+	holder, _ := log.DeviceByName(d.Name)
+	namesake, isTechnician := log.TechnicianByName(d.Name)
+	if !d.Revoked || !holder.Revoked || (isTechnician && !namesake.Revoked) {
+		return nil
+	}
+	return []string{d.Name}
 }
 
 // planApproved lists the machines that the technician has let in as a manager. They stay, and some may be
