@@ -32,7 +32,7 @@ type diffJSON struct {
 	Narrows  bool         `json:"narrows"`
 	Allowed  []changeJSON `json:"allowed"`
 	Denied   []changeJSON `json:"denied"`
-	Keys     []string     `json:"keys"`
+	Keys     []string     `json:"keys,omitempty"`
 }
 
 func newPolicyDiff(a *app) *cobra.Command {
@@ -66,7 +66,7 @@ Next: put the file in force with warren policy apply.`,
 			return a.printJSON(diffJSON{
 				Revision: r.GetRevision(), SameText: r.GetSameText(),
 				Widens: len(r.GetAllowed()) > 0, Narrows: len(r.GetDenied()) > 0,
-				Allowed: changesOf(r.GetAllowed()), Denied: changesOf(r.GetDenied()), Keys: nonNil(keyWarnings(r)),
+				Allowed: changesOf(r.GetAllowed()), Denied: changesOf(r.GetDenied()), Keys: keyWarnings(r),
 			})
 		}),
 	}

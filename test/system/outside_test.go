@@ -164,7 +164,7 @@ func TestOnlyTheListedRoutesAnswerFromOutside(t *testing.T) {
 	}
 	room := read[assistRoom](anna, "assist")
 	const forGuests = "/ /assist/socket "
-	const forStrangers = forGuests + "/console/terminal SignInService/Challenge SignInService/Register SignInService/SignIn "
+	const forStrangers = forGuests + "/console/terminal SignInService/Challenge SignInService/Register SignInService/SignIn SignInService/SignOut "
 	sameRoutes("a guest", phone.routesWithout(room.words(), 401, 404), forGuests)
 	phone.expect(404, "/console", "")
 
@@ -210,7 +210,7 @@ func TestOnlyTheListedRoutesAnswerFromOutside(t *testing.T) {
 		return conn
 	}
 	terminal(bearer, "hq", `"denied"`)
-	policy := fmt.Sprintf(`{"grants": [{"src": ["*"], "dst": ["*"], "verbs": ["shell"], "users": [%q]}]}`, account.Username)
+	policy := fmt.Sprintf(`{"grants": [{"src": ["*"], "dst": ["*", "hq"], "verbs": ["shell"], "users": [%q]}]}`, account.Username)
 	hq.must("policy", "apply", m.file("policy.json", policy), "--yes")
 	anna.succeeds("shell", "hq", "--", "true")
 	terminal(room.key(), "hq", "not signed in")
