@@ -45,6 +45,12 @@ func routedLaptop(t *testing.T) (*Engine, *linkRouter) {
 
 func routeBy(t *testing.T, e *Engine, cfg Config) {
 	t.Helper()
+	for i, n := range cfg.Networks {
+		if n.ID == "" { // as in a plan, the ID is the virtual prefix, which comes first
+			cfg.Networks[i].ID = n.Prefixes[0].String()
+		}
+	}
+
 	if err := e.routeNetworks(&view{cfg: cfg}); err != nil {
 		t.Fatal(err)
 	}
