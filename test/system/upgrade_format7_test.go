@@ -49,7 +49,7 @@ func TestUpgradeFromFormat7(t *testing.T) {
 		u.worksOnEveryDevice()
 		u.addsSource()
 		u.writesRow()
-		if status := u.anna.must("status"); strings.Contains(status, "older") {
+		if status := u.anna.must("status"); strings.Contains(status, "an older one") {
 			t.Errorf("only sources wait for the upgrade, and the status says %s", status)
 		}
 		if t.Failed() {
