@@ -73,10 +73,16 @@ func TestThePageWhenSomethingIsLost(t *testing.T) {
 func (r lostRow) stolenLaptop() {
 	r.join(r.hq, "bob", "--role", "technician")
 	r.hq.must("device", "set", "bob", "--name", "bobs-laptop", "--yes")
-	r.follow(r.hq)
+	revoking, returning, _ := strings.Cut(r.text, "Invite them again")
+	lostRow{r.restoreScenario, revoking}.follow(r.hq)
 	if !hasRevokedBob(r.hq) || !read[struct{ Revoked bool }](r.hq, "device", "bobs-laptop").Revoked {
 		r.t.Error("bob or his laptop is still in the mesh")
 	}
+
+	link := read[struct{ Link string }](r.hq, "invite", "--role", "technician").Link
+	r.at("new-laptop").must("join", link, "--name", "new-laptop", "--person", "bob", "--yes", "--no-wait")
+	lostRow{r.restoreScenario, returning}.follow(r.hq)
+	r.hq.must("technicians", "grant", "bob", "--on", "tag:office", "--dry-run") // it refuses a revoked name
 }
 
 func (r lostRow) scrappedMachine() {
