@@ -366,6 +366,6 @@ func (m *member) forAPI() *api.Member {
 		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.forAPI(), Retention: m.retention,
 		Controllers: m.controllerStates, Contact: m.follower.lastContact, Clocks: m.queryClocks, Backup: m.backupState, Problems: m.listProblems,
 		LogFormat: m.logFormat, AwaitCatchUp: m.awaitCatchUp, ExamineFeatures: m.cfg.Features.Examine,
-		BackupStores: m.cfg.Features.BackupStores, Log: m.log.With("part", "api"),
+		Log: m.log.With("part", "api"),
 	}
 }

@@ -54,7 +54,7 @@ func (a *app) approveReplacing(ctx context.Context, c *client.Local, successor, 
 	if claim != nil && !a.yes {
 		if claim.GetPerson() != "" {
 			claim.Person = preview.GetPerson()
-			if i := namesakeWarning(claim); i >= 0 {
+			if i := indexOfWarning(claim, fault.RevokedNamesake); i >= 0 {
 				claim.Warnings = slices.Delete(claim.Warnings, i, i+1)
 			}
 		}
@@ -113,8 +113,7 @@ func (a *app) finishReplacement(r *customerv1.Replacement, dry bool) (failure er
 	return failure
 }
 
-// namesakeWarning returns the index of a claim's warning that a revoked technician had its person's
-// name, or -1.
-func namesakeWarning(p *warrenv1.PendingClaim) int {
-	return slices.IndexFunc(p.GetSaid(), func(s *warrenv1.Said) bool { return s.GetCode() == string(fault.RevokedNamesake) })
+// indexOfWarning returns the index of a claim's warning with that code, or -1.
+func indexOfWarning(p *warrenv1.PendingClaim, code fault.Code) int {
+	return slices.IndexFunc(p.GetSaid(), func(s *warrenv1.Said) bool { return s.GetCode() == string(code) })
 }

@@ -128,7 +128,7 @@ func valuesOf(list []*warrenv1.AuditValue) map[string]string {
 
 func (a *app) printRecords(list []*warrenv1.AuditRecord, silences map[silenceVersion]string) error {
 	if len(list) == 0 {
-		a.say("There are no records from that time.")
+		a.say("No record matches.")
 		return nil
 	}
 	var rows [][]string

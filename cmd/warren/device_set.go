@@ -38,6 +38,7 @@ type editedJSON struct {
 	Behind      []string           `json:"behind"`
 	StoppedJobs []stoppedJobJSON   `json:"stopped_jobs,omitempty"`
 	MovedStores []movedStoreJSON   `json:"moved_stores,omitempty"`
+	Keys        []string           `json:"keys,omitempty"`
 }
 
 func newDeviceSet(a *app) *cobra.Command {
@@ -206,6 +207,7 @@ func editedOf(e *warrenv1.RecordEffect, revision uint64, dry bool) editedJSON {
 	out := editedJSON{
 		DryRun: dry, Revision: revision, Records: []recordChangeJSON{}, Access: []string{},
 		Allowed: changesOf(e.GetAllowed()), Denied: changesOf(e.GetDenied()), Behind: nonNil(e.GetBehind()),
+		Keys: mapped(e.GetKeys(), (*warrenv1.HandedKeys).GetText),
 	}
 	for _, r := range e.GetRecords() {
 		one := recordChangeJSON{ID: r.GetId(), Name: r.GetName(), Fields: []fieldJSON{}}
@@ -237,6 +239,9 @@ func (a *app) printEffect(w io.Writer, e *warrenv1.RecordEffect) {
 	}
 	for _, c := range e.GetAccess() {
 		fmt.Fprintln(w, printable(c.GetText()))
+	}
+	for _, keys := range e.GetKeys() {
+		fmt.Fprintf(w, "warning: a grant has the new name, so %s\n", printable(keys.GetText()))
 	}
 	if old := e.GetBehind(); len(old) > 0 {
 		fmt.Fprintf(w, "%s an older version of warren: access that this takes away stays possible there until you upgrade\n", runs(old))

@@ -225,8 +225,10 @@ signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 			if err != nil {
 				return err
 			}
-			if i := namesakeWarning(claim); i >= 0 {
-				a.say("note: %s", printable(claim.GetWarnings()[i]))
+			for _, code := range []fault.Code{fault.RevokedNamesake, fault.NamedByGrant} {
+				if i := indexOfWarning(claim, code); i >= 0 {
+					a.say("note: %s", printable(claim.GetWarnings()[i]))
+				}
 			}
 			if a.json {
 				return a.printApproved(r)

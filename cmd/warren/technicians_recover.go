@@ -34,13 +34,17 @@ when no admin's key is left, on a member from which nobody works. A controller
 has to be up. Every admin sees the appointment in warren status for 30 days.
 
 If a key was stolen, name its owner with --revoke, or the thief could revoke the
-new admin. A key that this machine has lost is always revoked, and NAME takes
-over the jobs, backup plans and other standing work that it had signed.`,
+new admin. The machine that they work from is revoked too, unless it is a
+controller, a gateway or a store for backups, or with --keep-machine.
+
+A key that this machine has lost is always revoked, and NAME takes over the
+jobs, backup plans and other standing work that it had signed.`,
 		Example: "  warren technicians recover anna --recovery-key recovery.txt\n  warren technicians recover anna --recovery-key recovery.txt --revoke anna",
 		Args:    exactArgs("NAME"),
 	}
 	file := cmd.Flags().String("recovery-key", "", "file with the mesh's recovery key")
 	revoke := cmd.Flags().StringSlice("revoke", nil, "technician whose key is lost or stolen; repeatable")
+	keepMachine := cmd.Flags().Bool("keep-machine", false, "leave the machines of those whom --revoke names in the mesh")
 	dry := cmd.Flags().Bool("dry-run", false, "check the key and show what would happen, change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("revoke", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		return technicians(a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
@@ -51,7 +55,9 @@ over the jobs, backup plans and other standing work that it had signed.`,
 		if err != nil {
 			return err
 		}
-		req := &warrenv1.RecoverRequest{Name: validText(args[0]), Recovery: seed, Revoke: mapped(*revoke, validText), Uid: int64(platform.CallerUID())}
+		req := &warrenv1.RecoverRequest{
+			Name: validText(args[0]), Recovery: seed, Revoke: mapped(*revoke, validText), KeepMachine: *keepMachine, Uid: int64(platform.CallerUID()),
+		}
 		return a.recoverAdmin(ctx, c, req, *dry)
 	})
 	return cmd
@@ -73,11 +79,16 @@ func (a *app) recoverAdmin(ctx context.Context, c *client.Local, req *warrenv1.R
 			return err
 		}
 		req.DryRun = false
+		preview := r
 		if r, err = c.Keys.Recover(ctx, req); err != nil {
 			return err
 		}
 		a.say("%s is an admin now. Take the recovery key off this machine again.", req.GetName())
+		err = a.revokeWorkplaces(ctx, c, preview)
 		a.finishRecovery(ctx, c, r)
+		if err != nil {
+			return err
+		}
 	}
 	if !a.json {
 		return nil
@@ -99,6 +110,12 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 		a.say("The key of %s will be revoked. The jobs, backup plans and stores that it has signed stop, and secrets that only it can open are lost. They are listed afterwards.", who.GetName())
 		a.sayWhatOutlasts(who)
 	}
+	for _, who := range r.GetRevokedBefore() {
+		a.sayWhatOutlasts(&warrenv1.RevokeResponse{Name: who.GetName(), Machine: who.GetMachine()})
+	}
+	for _, keys := range r.GetKeys() {
+		a.say("warning: a grant names this machine, so %s. Choose another member, or take the name out of the grant afterwards.", printable(keys.GetText()))
+	}
 	if others := r.GetOtherAdmins(); len(others) > 0 {
 		a.say("These stay admins: %s. Name with --revoke anybody whom you do not trust.", strings.Join(others, ", "))
 	}
@@ -108,6 +125,23 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 		a.say("warning: no other member is online. After a restore, wait until one is: this change gives up the machines, people and policy that are newer than the backup, and newer revocations have to be signed again.")
 		a.say("If this controller has a new address, run warren controllers find HOST:PORT on the members first.")
 	}
+}
+
+// revokeWorkplaces has the new admin revoke the machines that the preview did not spare.
+func (a *app) revokeWorkplaces(ctx context.Context, c *client.Local, preview *warrenv1.RecoverResponse) (failed error) {
+	for _, who := range slices.Concat(preview.GetRevoked(), preview.GetRevokedBefore()) {
+		if !takesMachine(who) {
+			continue
+		}
+		machine := who.GetMachine()
+		r, err := c.Node.Revoke(ctx, &warrenv1.RevokeRequest{Target: machine.GetId(), Reason: "lost or stolen"})
+		if err != nil {
+			failed = fault.New(fault.KindOf(err), "%s is still a member: %w", machine.GetName(), err).Try("warren revoke %.8s --reason TEXT", machine.GetId())
+			continue
+		}
+		a.sayRevoked(r, false)
+	}
+	return failed
 }
 
 // finishRecovery takes over the work of the lost key. What a stolen key has signed needs a look first.

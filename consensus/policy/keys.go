@@ -182,6 +182,17 @@ func KeysHandedOver(before, after *Policy, dir Directory) []KeyAccess {
 	})
 }
 
+// KeysReachedOn says who would get at the keys on a machine, because a grant names it. The machine
+// takes the place of its record in dir, if there is one. p may be nil.
+func (p *Policy) KeysReachedOn(machine Device, dir Directory) []KeyAccess {
+	if p == nil || !machine.Keys().Any() {
+		return nil
+	}
+	others := slices.DeleteFunc(slices.Clone(dir.Devices), func(d Device) bool { return d.ID == machine.ID })
+	dir.Devices = append(others, machine)
+	return slices.DeleteFunc(KeysHandedOver(nil, p, dir), func(a KeyAccess) bool { return a.Machine.ID != machine.ID })
+}
+
 // KeysWithheld lists the machines on which the rule about keys takes something from a grant that has
 // not ended. p may be nil.
 func (p *Policy) KeysWithheld(dir Directory) []KeyAccess {

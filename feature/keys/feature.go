@@ -13,6 +13,7 @@ import (
 	"warren/internal/retry"
 	"warren/internal/rpc"
 	"warren/node/caller"
+	"warren/node/directory"
 	"warren/node/documents"
 	"warren/node/host"
 	"warren/node/records"
@@ -20,6 +21,7 @@ import (
 
 type keys struct {
 	caller    caller.Keys
+	devices   *directory.Devices
 	documents *documents.Client
 	records   *records.Editor
 	// changed has one where what admins see may be out of date.
@@ -34,6 +36,7 @@ func Feature() host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) {
 			k.caller = h.Caller
+			k.devices = h.Devices
 			k.documents = h.Documents
 			k.records = h.Records
 		},

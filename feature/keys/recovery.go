@@ -10,6 +10,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/node/caller"
 	"warren/node/fault"
@@ -44,7 +45,7 @@ func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*wa
 		return nil, err
 	}
 
-	out := k.describeRecovery(leaving, req.GetRevoke())
+	out := k.describeRecovery(ctx, leaving, req)
 	if req.GetDryRun() {
 		return out, nil
 	}
@@ -109,9 +110,9 @@ func revokedInMesh(log *trust.Log, t trust.Technician) bool {
 	return t.Revoked && !log.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key)
 }
 
-func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *warrenv1.RecoverResponse {
+func (k *keys) describeRecovery(ctx context.Context, leaving []trust.Technician, req *warrenv1.RecoverRequest) *warrenv1.RecoverResponse {
 	log := k.caller.View.Now().Log
-	out := &warrenv1.RecoverResponse{}
+	out := &warrenv1.RecoverResponse{Keys: k.keysInReach(req.GetName())}
 	for _, t := range log.Technicians() {
 		if t.Admin && !t.Revoked && !includes(leaving, t) {
 			out.OtherAdmins = append(out.OtherAdmins, t.Name)
@@ -120,10 +121,11 @@ func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *war
 
 	for _, t := range leaving {
 		who := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
-		if d, _ := log.Device(t.Node); !d.Revoked && !log.IsController(d.ID) && d.ID != k.caller.Self {
-			who.Machine = &warrenv1.Workplace{Id: d.ID.String(), Name: d.Name, Stays: "kept"}
+		last, _ := log.TechnicianOfNode(t.Node)
+		if d, _ := log.Device(t.Node); !d.Revoked && d.ID != k.caller.Self && last.Key.Equal(t.Key) {
+			who.Machine = k.devices.DescribeWorkplace(ctx, d, req.GetKeepMachine())
 		}
-		isNamed := slices.ContainsFunc(named, func(name string) bool { return strings.EqualFold(name, t.Name) })
+		isNamed := slices.ContainsFunc(req.GetRevoke(), func(name string) bool { return strings.EqualFold(name, t.Name) })
 		switch {
 		case revokedInMesh(log, t):
 			out.RevokedBefore = append(out.RevokedBefore, who)
@@ -134,6 +136,14 @@ func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *war
 		}
 	}
 	return out
+}
+
+// keysInReach says who could use the key of a new admin on this machine.
+func (k *keys) keysInReach(admin string) []*warrenv1.HandedKeys {
+	now := k.caller.View.Now()
+	self, _ := now.Log.Device(k.caller.Self)
+	machine := policy.Device{ID: self.ID, Name: self.Name, Customer: self.Customer, Technicians: []string{admin}}
+	return records.HandedKeysOf(now.Policy.KeysReachedOn(machine, policy.KeyHolders(now.Log, time.Now())))
 }
 
 func (k *keys) revokeAll(ctx context.Context, technicians []trust.Technician, recoveryKey ed25519.PrivateKey) error {

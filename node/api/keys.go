@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
@@ -16,16 +15,6 @@ import (
 
 // Somebody who is no admin reaches a machine with the key of another only through a grant that names
 // it (see policy.Keys). This file tells admins what that means for a grant and for their fleet.
-
-// handedKeys lists the keys that the policy after hands over, and the policy before did not.
-func handedKeys(before, after *policy.Policy, members policy.Directory) (out []*warrenv1.HandedKeys) {
-	for _, a := range policy.KeysHandedOver(before, after, members) {
-		out = append(out, &warrenv1.HandedKeys{
-			Who: a.Who, Machine: a.Machine.Name, Holders: a.Keys.Technicians, Controller: a.Keys.Controller, Text: a.Warning(),
-		})
-	}
-	return out
-}
 
 // keyNotes says whose keys one grant hands over, and which machines it leaves out because of their
 // keys. The grant is in policy syntax, and names its technician.
@@ -46,24 +35,12 @@ func (s shownPolicy) keyNotes(grant string) (notes []string) {
 
 // keysHandedByName returns who would reach the keys on a machine that waits for approval, because a
 // grant already has the name that it is to get.
-func (m *Member) keysHandedByName(log *trust.Log, p pendingClaim, name, person string) (policy.KeyAccess, bool) {
+func (m *Member) keysHandedByName(log *trust.Log, p pendingClaim, name, person string) []policy.KeyAccess {
 	newcomer := policy.Device{ID: p.claim.Node, Name: name, Customer: p.invite.Customer, Candidate: p.invite.Role == trust.RoleController}
 	if person != "" {
 		newcomer.Technicians = []string{person}
 	}
-	rules := m.View.Now().Policy
-	if rules == nil || !newcomer.Keys().Any() {
-		return policy.KeyAccess{}, false
-	}
-
-	members := policy.KeyHolders(log, time.Now())
-	members.Devices = append(members.Devices, newcomer)
-	for _, access := range policy.KeysHandedOver(nil, rules, members) {
-		if access.Machine.ID == newcomer.ID {
-			return access, true
-		}
-	}
-	return policy.KeyAccess{}, false
+	return m.View.Now().Policy.KeysReachedOn(newcomer, policy.KeyHolders(log, time.Now()))
 }
 
 func machineNames(list []policy.KeyAccess) (names []string) {
@@ -102,7 +79,7 @@ func (m *Member) unprotectedKeyProblems() []problem.Problem {
 		}
 	}
 	for _, name := range older {
-		if d, ok := log.DeviceByName(name); ok && m.isKnownStore(d.ID) && !slices.Contains(names, name) {
+		if d, ok := log.DeviceByName(name); ok && m.Devices.IsKnownStore(d.ID) && !slices.Contains(names, name) {
 			names = append(names, name)
 			if len(exposed) > 0 {
 				severity = problem.Warning

@@ -44,7 +44,7 @@ func TestStatusNamesOlderMachinesThatHoldKeys(t *testing.T) {
 	}
 
 	m := w.member()
-	m.BackupStores = func() []identity.NodeID { return []identity.NodeID{w.Node("till").ID()} }
+	m.Devices.BackupStores = func() []identity.NodeID { return []identity.NodeID{w.Node("till").ID()} }
 	if found := m.unprotectedKeyProblems(); len(found) != 1 || found[0].Args[0] != "till" {
 		t.Errorf("an older store is not named: %+v", found)
 	}

@@ -258,7 +258,7 @@ func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareReques
 	return &warrenv1.CompareResponse{
 		Allowed: records.ChangesOf(diff.Allowed), Denied: records.ChangesOf(diff.Denied),
 		Revision: current.revision, SameText: bytes.Equal(current.text, text),
-		Devices: uint32(len(current.members.Devices)), Keys: handedKeys(before, p, current.members),
+		Devices: uint32(len(current.members.Devices)), Keys: records.HandedKeysOf(policy.KeysHandedOver(before, p, current.members)),
 	}, nil
 }
 

@@ -61,9 +61,6 @@ type Member struct {
 	AwaitCatchUp func(ctx context.Context)
 	// ExamineFeatures runs the checks that features add to warren doctor.
 	ExamineFeatures func(ctx context.Context) []*warrenv1.Finding
-	// BackupStores returns the stores for backups that this machine knows without a controller. It may
-	// be nil.
-	BackupStores func() []identity.NodeID
 	// LogFormat returns the storage format version of this controller's Raft log. It may be nil.
 	LogFormat func() uint32
 	// Problems polls the parts of the node for their current problems.

@@ -180,8 +180,10 @@ func (m *Member) describePending(log *trust.Log, p pendingClaim, technician trus
 		warn("the mesh has a machine of that name already", fault.NameTaken)
 	}
 
-	if access, ok := m.keysHandedByName(log, p, name, out.GetPerson()); ok && technician.Admin {
-		warn("a grant names "+name+", so "+access.Warning(), fault.NamedByGrant, name, strings.Join(access.Who, ", "))
+	if technician.Admin {
+		for _, access := range m.keysHandedByName(log, p, name, out.GetPerson()) {
+			warn("a grant names "+name+", so "+access.Warning(), fault.NamedByGrant, name, strings.Join(access.Who, ", "))
+		}
 	}
 
 	// A plain claim may be approved in bulk.

@@ -76,6 +76,18 @@ func (m *Member) findRevokeTarget(name string, technicianOnly bool) (revokeTarge
 	return target, nil
 }
 
+// workplaceOf returns the member that a technician works from. It returns nil if that is revoked,
+// or if somebody else works from it by now.
+func (m *Member) workplaceOf(t trust.Technician) *trust.Device {
+	log := m.visibleLog()
+	d, known := log.Device(t.Node)
+	last, _ := log.TechnicianOfNode(t.Node)
+	if !known || !last.Key.Equal(t.Key) || m.isRevokedInMesh(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:]) {
+		return nil
+	}
+	return &d
+}
+
 // isRevokedInMesh is false for a revocation that a controller's restore has lost, and that only this
 // machine remembers. Such a target may be revoked again.
 func (m *Member) isRevokedInMesh(kind warrenv1.RevocationKind, id []byte) bool {
@@ -134,7 +146,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 	}
 
 	if target.workplace != nil {
-		out.Machine = m.describeWorkplace(ctx, *target.workplace, req.GetKeepMachine())
+		out.Machine = m.Devices.DescribeWorkplace(ctx, *target.workplace, req.GetKeepMachine())
 		if out.GetMachine().GetStays() != "" {
 			target.workplace = nil
 		} else if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.workplace.ID[:]); err != nil {

@@ -26,6 +26,9 @@ type Devices struct {
 	Documents *documents.Client
 	// Controllers is the transport to the controllers, which hold the catalogue of inventories.
 	Controllers rpc.HTTPClient
+	// BackupStores returns the stores for backups that this machine knows without a controller. It may
+	// be nil.
+	BackupStores func() []identity.NodeID
 
 	mirrors mirrors
 }

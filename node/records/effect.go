@@ -46,12 +46,27 @@ func (m *Machines) effectOf(snapshot view.Now, after *trust.Log, visible policy.
 	out.Devices = uint32(len(membersBefore.Devices))
 	const gained, lost = false, true
 	out.Access = append(AccessOf(diff.Allowed, gained), AccessOf(diff.Denied, lost)...)
+	for _, d := range membersAfter.Devices {
+		if old, _ := snapshot.Log.Device(d.ID); old.Name != d.Name {
+			out.Keys = append(out.Keys, HandedKeysOf(snapshot.Policy.KeysReachedOn(d, membersAfter))...)
+		}
+	}
 
 	// List the machines that should deny access now, but whose version is too old for the change.
 	for _, name := range m.Editor.View.Behind() {
 		if slices.ContainsFunc(diff.Denied, func(c policy.Change) bool { return slices.Contains(c.On, name) }) {
 			out.Behind = append(out.Behind, name)
 		}
+	}
+	return out
+}
+
+// HandedKeysOf converts access to the keys of others for the API.
+func HandedKeysOf(list []policy.KeyAccess) (out []*warrenv1.HandedKeys) {
+	for _, a := range list {
+		out = append(out, &warrenv1.HandedKeys{
+			Who: a.Who, Machine: a.Machine.Name, Holders: a.Keys.Technicians, Controller: a.Keys.Controller, Text: a.Warning(),
+		})
 	}
 	return out
 }

@@ -31,8 +31,11 @@ type RecoverRequest struct {
 	// The names of the technicians to revoke.
 	Revoke []string `protobuf:"bytes,3,rep,name=revoke,proto3" json:"revoke,omitempty"`
 	// The local user who gets the key, if the caller is root.
-	Uid           int64 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
-	DryRun        bool  `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Uid    int64 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
+	DryRun bool  `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The machines of the revoked technicians are to stay in the mesh. The response says which would
+	// not, and the new admin revokes those.
+	KeepMachine   bool `protobuf:"varint,6,opt,name=keep_machine,json=keepMachine,proto3" json:"keep_machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,6 +105,13 @@ func (x *RecoverRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *RecoverRequest) GetKeepMachine() bool {
+	if x != nil {
+		return x.KeepMachine
+	}
+	return false
+}
+
 type RecoverResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Revoked []*RevokeResponse      `protobuf:"bytes,1,rep,name=revoked,proto3" json:"revoked,omitempty"`
@@ -110,6 +120,8 @@ type RecoverResponse struct {
 	OtherAdmins []string        `protobuf:"bytes,3,rep,name=other_admins,json=otherAdmins,proto3" json:"other_admins,omitempty"`
 	// Those who would be revoked, but are already. Their work may be left.
 	RevokedBefore []*RevokeResponse `protobuf:"bytes,4,rep,name=revoked_before,json=revokedBefore,proto3" json:"revoked_before,omitempty"`
+	// Who could use the new key, because a grant names this machine.
+	Keys          []*HandedKeys `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -168,6 +180,13 @@ func (x *RecoverResponse) GetOtherAdmins() []string {
 func (x *RecoverResponse) GetRevokedBefore() []*RevokeResponse {
 	if x != nil {
 		return x.RevokedBefore
+	}
+	return nil
+}
+
+func (x *RecoverResponse) GetKeys() []*HandedKeys {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -484,18 +503,20 @@ var File_warren_v1_key_proto protoreflect.FileDescriptor
 
 const file_warren_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x13warren/v1/key.proto\x12\twarren.v1\x1a\x15warren/v1/local.proto\"\x83\x01\n" +
+	"\x13warren/v1/key.proto\x12\twarren.v1\x1a\x15warren/v1/local.proto\x1a\x17warren/v1/meaning.proto\"\xa6\x01\n" +
 	"\x0eRecoverRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brecovery\x18\x02 \x01(\fR\brecovery\x12\x16\n" +
 	"\x06revoke\x18\x03 \x03(\tR\x06revoke\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\x03R\x03uid\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xda\x01\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12!\n" +
+	"\fkeep_machine\x18\x06 \x01(\bR\vkeepMachine\"\x85\x02\n" +
 	"\x0fRecoverResponse\x123\n" +
 	"\arevoked\x18\x01 \x03(\v2\x19.warren.v1.RevokeResponseR\arevoked\x12-\n" +
 	"\x04lost\x18\x02 \x01(\v2\x19.warren.v1.RevokeResponseR\x04lost\x12!\n" +
 	"\fother_admins\x18\x03 \x03(\tR\votherAdmins\x12@\n" +
-	"\x0erevoked_before\x18\x04 \x03(\v2\x19.warren.v1.RevokeResponseR\rrevokedBefore\"d\n" +
+	"\x0erevoked_before\x18\x04 \x03(\v2\x19.warren.v1.RevokeResponseR\rrevokedBefore\x12)\n" +
+	"\x04keys\x18\x05 \x03(\v2\x15.warren.v1.HandedKeysR\x04keys\"d\n" +
 	"\x19ReplaceRecoveryKeyRequest\x12\x1a\n" +
 	"\brecovery\x18\x01 \x01(\fR\brecovery\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x17\n" +
@@ -553,30 +574,32 @@ var file_warren_v1_key_proto_goTypes = []any{
 	(*KeyState)(nil),                   // 5: warren.v1.KeyState
 	(*ProtectedKeys)(nil),              // 6: warren.v1.ProtectedKeys
 	(*RevokeResponse)(nil),             // 7: warren.v1.RevokeResponse
+	(*HandedKeys)(nil),                 // 8: warren.v1.HandedKeys
 }
 var file_warren_v1_key_proto_depIdxs = []int32{
 	7,  // 0: warren.v1.RecoverResponse.revoked:type_name -> warren.v1.RevokeResponse
 	7,  // 1: warren.v1.RecoverResponse.lost:type_name -> warren.v1.RevokeResponse
 	7,  // 2: warren.v1.RecoverResponse.revoked_before:type_name -> warren.v1.RevokeResponse
-	4,  // 3: warren.v1.KeyService.Get:input_type -> warren.v1.KeyRequest
-	4,  // 4: warren.v1.KeyService.Unlock:input_type -> warren.v1.KeyRequest
-	4,  // 5: warren.v1.KeyService.Lock:input_type -> warren.v1.KeyRequest
-	4,  // 6: warren.v1.KeyService.SetPassphrase:input_type -> warren.v1.KeyRequest
-	4,  // 7: warren.v1.KeyService.List:input_type -> warren.v1.KeyRequest
-	0,  // 8: warren.v1.KeyService.Recover:input_type -> warren.v1.RecoverRequest
-	2,  // 9: warren.v1.KeyService.ReplaceRecoveryKey:input_type -> warren.v1.ReplaceRecoveryKeyRequest
-	5,  // 10: warren.v1.KeyService.Get:output_type -> warren.v1.KeyState
-	5,  // 11: warren.v1.KeyService.Unlock:output_type -> warren.v1.KeyState
-	5,  // 12: warren.v1.KeyService.Lock:output_type -> warren.v1.KeyState
-	5,  // 13: warren.v1.KeyService.SetPassphrase:output_type -> warren.v1.KeyState
-	6,  // 14: warren.v1.KeyService.List:output_type -> warren.v1.ProtectedKeys
-	1,  // 15: warren.v1.KeyService.Recover:output_type -> warren.v1.RecoverResponse
-	3,  // 16: warren.v1.KeyService.ReplaceRecoveryKey:output_type -> warren.v1.ReplaceRecoveryKeyResponse
-	10, // [10:17] is the sub-list for method output_type
-	3,  // [3:10] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	8,  // 3: warren.v1.RecoverResponse.keys:type_name -> warren.v1.HandedKeys
+	4,  // 4: warren.v1.KeyService.Get:input_type -> warren.v1.KeyRequest
+	4,  // 5: warren.v1.KeyService.Unlock:input_type -> warren.v1.KeyRequest
+	4,  // 6: warren.v1.KeyService.Lock:input_type -> warren.v1.KeyRequest
+	4,  // 7: warren.v1.KeyService.SetPassphrase:input_type -> warren.v1.KeyRequest
+	4,  // 8: warren.v1.KeyService.List:input_type -> warren.v1.KeyRequest
+	0,  // 9: warren.v1.KeyService.Recover:input_type -> warren.v1.RecoverRequest
+	2,  // 10: warren.v1.KeyService.ReplaceRecoveryKey:input_type -> warren.v1.ReplaceRecoveryKeyRequest
+	5,  // 11: warren.v1.KeyService.Get:output_type -> warren.v1.KeyState
+	5,  // 12: warren.v1.KeyService.Unlock:output_type -> warren.v1.KeyState
+	5,  // 13: warren.v1.KeyService.Lock:output_type -> warren.v1.KeyState
+	5,  // 14: warren.v1.KeyService.SetPassphrase:output_type -> warren.v1.KeyState
+	6,  // 15: warren.v1.KeyService.List:output_type -> warren.v1.ProtectedKeys
+	1,  // 16: warren.v1.KeyService.Recover:output_type -> warren.v1.RecoverResponse
+	3,  // 17: warren.v1.KeyService.ReplaceRecoveryKey:output_type -> warren.v1.ReplaceRecoveryKeyResponse
+	11, // [11:18] is the sub-list for method output_type
+	4,  // [4:11] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_key_proto_init() }
@@ -585,6 +608,7 @@ func file_warren_v1_key_proto_init() {
 		return
 	}
 	file_warren_v1_local_proto_init()
+	file_warren_v1_meaning_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

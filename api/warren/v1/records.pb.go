@@ -356,7 +356,9 @@ type RecordEffect struct {
 	Devices uint32 `protobuf:"varint,5,opt,name=devices,proto3" json:"devices,omitempty"`
 	// Names of machines on which a right that is taken away still holds, for they
 	// run an older version of warren.
-	Behind        []string `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
+	Behind []string `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
+	// The keys that come within somebody's reach, because a grant has a machine's new name.
+	Keys          []*HandedKeys `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -429,6 +431,13 @@ func (x *RecordEffect) GetDevices() uint32 {
 func (x *RecordEffect) GetBehind() []string {
 	if x != nil {
 		return x.Behind
+	}
+	return nil
+}
+
+func (x *RecordEffect) GetKeys() []*HandedKeys {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -677,14 +686,15 @@ const file_warren_v1_records_proto_rawDesc = "" +
 	"\x05shown\x18\x02 \x01(\tR\x05shown\"d\n" +
 	"\x15ChangeRecordsResponse\x12/\n" +
 	"\x06effect\x18\x01 \x01(\v2\x17.warren.v1.RecordEffectR\x06effect\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\x86\x02\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\xb1\x02\n" +
 	"\fRecordEffect\x121\n" +
 	"\arecords\x18\x01 \x03(\v2\x17.warren.v1.RecordChangeR\arecords\x12/\n" +
 	"\x06access\x18\x02 \x03(\v2\x17.warren.v1.AccessChangeR\x06access\x120\n" +
 	"\aallowed\x18\x03 \x03(\v2\x16.warren.v1.RightChangeR\aallowed\x12.\n" +
 	"\x06denied\x18\x04 \x03(\v2\x16.warren.v1.RightChangeR\x06denied\x12\x18\n" +
 	"\adevices\x18\x05 \x01(\rR\adevices\x12\x16\n" +
-	"\x06behind\x18\x06 \x03(\tR\x06behind\"b\n" +
+	"\x06behind\x18\x06 \x03(\tR\x06behind\x12)\n" +
+	"\x04keys\x18\a \x03(\v2\x15.warren.v1.HandedKeysR\x04keys\"b\n" +
 	"\fRecordChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12.\n" +
@@ -728,6 +738,7 @@ var file_warren_v1_records_proto_goTypes = []any{
 	(*FieldChange)(nil),            // 7: warren.v1.FieldChange
 	(*AccessChange)(nil),           // 8: warren.v1.AccessChange
 	(*RightChange)(nil),            // 9: warren.v1.RightChange
+	(*HandedKeys)(nil),             // 10: warren.v1.HandedKeys
 }
 var file_warren_v1_records_proto_depIdxs = []int32{
 	0,  // 0: warren.v1.PreviewRecordsRequest.edit:type_name -> warren.v1.RecordEdit
@@ -738,16 +749,17 @@ var file_warren_v1_records_proto_depIdxs = []int32{
 	8,  // 5: warren.v1.RecordEffect.access:type_name -> warren.v1.AccessChange
 	9,  // 6: warren.v1.RecordEffect.allowed:type_name -> warren.v1.RightChange
 	9,  // 7: warren.v1.RecordEffect.denied:type_name -> warren.v1.RightChange
-	7,  // 8: warren.v1.RecordChange.fields:type_name -> warren.v1.FieldChange
-	1,  // 9: warren.v1.RecordService.Preview:input_type -> warren.v1.PreviewRecordsRequest
-	3,  // 10: warren.v1.RecordService.Change:input_type -> warren.v1.ChangeRecordsRequest
-	2,  // 11: warren.v1.RecordService.Preview:output_type -> warren.v1.PreviewRecordsResponse
-	4,  // 12: warren.v1.RecordService.Change:output_type -> warren.v1.ChangeRecordsResponse
-	11, // [11:13] is the sub-list for method output_type
-	9,  // [9:11] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 8: warren.v1.RecordEffect.keys:type_name -> warren.v1.HandedKeys
+	7,  // 9: warren.v1.RecordChange.fields:type_name -> warren.v1.FieldChange
+	1,  // 10: warren.v1.RecordService.Preview:input_type -> warren.v1.PreviewRecordsRequest
+	3,  // 11: warren.v1.RecordService.Change:input_type -> warren.v1.ChangeRecordsRequest
+	2,  // 12: warren.v1.RecordService.Preview:output_type -> warren.v1.PreviewRecordsResponse
+	4,  // 13: warren.v1.RecordService.Change:output_type -> warren.v1.ChangeRecordsResponse
+	12, // [12:14] is the sub-list for method output_type
+	10, // [10:12] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_records_proto_init() }

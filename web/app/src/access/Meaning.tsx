@@ -1,10 +1,20 @@
 import type { ReactElement } from "react";
-import type { CompareResponse, RightChange } from "../gen/meaning_pb";
+import type { CompareResponse, HandedKeys, RightChange } from "../gen/meaning_pb";
 import { type Language, useLanguage } from "../lib/settings";
 import { whenMs } from "../lib/time";
 import { userWords, verbWord } from "../text/rights";
 import { Note } from "../ui/parts";
 import { type Text, useText } from "./text";
+
+/** Whose keys a change hands to whom. */
+export function KeyWarnings({ keys }: { keys: HandedKeys[] }): ReactElement[] {
+	const t = useText();
+	return keys.map((k) => (
+		<Note key={k.machine} tone="warn">
+			{t.access.handsOver(k.who.join(", "), k.machine, k.holders.join(", "), k.controller)}
+		</Note>
+	));
+}
 
 /** What a policy would change in what is allowed, in words. */
 export function Meaning({ compared: c }: { compared: CompareResponse }): ReactElement {
@@ -15,11 +25,7 @@ export function Meaning({ compared: c }: { compared: CompareResponse }): ReactEl
 	}
 	return (
 		<div className="stack meaning">
-			{c.keys.map((k) => (
-				<Note key={k.machine} tone="warn">
-					{t.access.handsOver(k.who.join(", "), k.machine, k.holders.join(", "), k.controller)}
-				</Note>
-			))}
+			<KeyWarnings keys={c.keys} />
 			{c.allowed.length > 0 && (
 				<>
 					<h3>{t.access.newly}</h3>

@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useDeferredValue, useState } from "react";
+import { KeyWarnings } from "../access/Meaning";
 import { api } from "../api/clients";
 import { cache } from "../api/queries";
 import type { Device } from "../gen/local_pb";
@@ -173,6 +174,7 @@ function Effect({ effect: e, many }: { effect: RecordEffect; many: boolean }): R
 					</ul>
 				</Note>
 			)}
+			<KeyWarnings keys={e.keys} />
 			<StoppedJobs records={e.records} />
 			<MovedStores records={e.records} />
 			{e.behind.length > 0 && <Note tone="warn">{t.edit.behind(e.behind.join(", "))}</Note>}
