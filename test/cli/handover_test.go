@@ -3,6 +3,8 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -141,6 +143,18 @@ func TestInitKeepsItsCopyUntilItIsConfirmed(t *testing.T) {
 	r.run("quiet", "warren init --name home >log 2>&1")
 	if !r.has("quiet/recovery.txt") {
 		t.Error("a script whose questions nobody would see has no recovery key")
+	}
+}
+
+func TestCtrlCEndsTheQuestionsOfUp(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	o := r.open("hq", "warren up --init home --loopback")
+	o.until(t, "the first question", regexp.MustCompile(askedName).MatchString)
+	o.types(t, "\x03")
+
+	if err := o.wait(t); err == nil || errors.Is(err, context.DeadlineExceeded) || r.has("hq/technician.key") {
+		t.Errorf("it ends with %v:\n%s", err, o.text())
 	}
 }
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"time"
 )
@@ -140,6 +141,32 @@ func branchAtHome() scenario {
 			laptop.stop()
 			laptop.up("--accept-routes=true")
 			laptop.fetches(httpURL(paris.web4, 80), "paris-web")
+		},
+	}
+}
+
+func branchPrivateMachine() scenario {
+	return scenario{
+		id: "branch-private-machine", about: "a private machine routes its one service, and none of its owner's own traffic", limit: 3 * time.Minute,
+		run: func(t *runner) {
+			c := t.company()
+			paris := c.office("paris")
+			paris.adopt("intranet", paris.web)
+			other := paris.v4.at(paris.host("payroll", 20).nginx().address)
+
+			// The owner's own server has an address of the firm's LAN, and lies behind the default route.
+			home := t.router("home", PortRestricted)
+			nas := &host{machine: &machine{t: t, name: home.name, address: paris.web.address}}
+			t.check(os.Mkdir(nas.state(), 0o700))
+			t.ip("-n", home.name, "addr", "add", nas.address+"/32", "dev", "lo")
+			nas.nginx()
+
+			pc := t.enrol(c.c1, "pc", home.lan, "--owner-device", "--service", "intranet:80", "--yes")
+			pc.up()
+			pc.fetches(httpURL(paris.web4, 80), "paris-web")
+			pc.cannotFetch(httpURL(paris.web4, 8080), "outside the service's port")
+			pc.fetches(httpURL(nas.address, 80), "home")
+			pc.mustNotTunnel(nas.address, paris.web.address6, paris.gw.address, other)
 		},
 	}
 }

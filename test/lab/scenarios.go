@@ -56,6 +56,7 @@ func allScenarios() []scenario {
 		branchOverlap(),
 		branchSiteToSite(),
 		branchAtHome(),
+		branchPrivateMachine(),
 		branchNames(),
 		branchBadRoutes(),
 		branchSpoofing(),

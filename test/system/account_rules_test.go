@@ -127,6 +127,14 @@ func TestAccountRulesOfPAMHoldForEveryAccess(t *testing.T) {
 		}
 	}
 
+	// A terminal that outlives its user's right is not resumed.
+	terminal := hq.talkThrough("shell", "web", "--user", "remote", "-t", "--", "cat")
+	terminal.types("first words")
+	id := read[[]struct{ ID string }](hq, "shell", "web", "--list")[0].ID
+	putFile(t, "/home/access.conf", "-:remote:ALL\n")
+	hq.refused(3, "PAM", "shell", "web", "--resume", id)
+	putFile(t, "/home/access.conf", "-:gone:ALL\n")
+
 	// Red Hat's stack skips the rules if root calls su.
 	putFile(t, "/etc/pam.d/su", suStack("account sufficient pam_succeed_if.so uid = 0 use_uid quiet\n"+rules))
 	check([]string{"remote"}, "gone")

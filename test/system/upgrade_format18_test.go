@@ -4,6 +4,7 @@ package system
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,11 +52,23 @@ func TestUpgradeFromFormat18(t *testing.T) {
 	u.upgradeInTurn(backedUp, func() {
 		u.keepsWorking()
 		u.checkUnprotectedKeys()
+		u.checkNoticeWaits()
 		if u.runs(u.hq2) { // until a controller is upgraded, only the release takes part in these
 			u.checkServiceAccount()
 			u.anna.prints("debian", "patches", "feeds", "--json")
 		}
 	})
+}
+
+// checkNoticeWaits wants an upgraded admin's machine to refuse "notice" while a member could not read it.
+func (u *format18Upgrade) checkNoticeWaits() {
+	u.t.Helper()
+	isOlder := func(member *daemon) bool { return !u.runs(member) }
+	if !u.runs(u.anna) || !slices.ContainsFunc(u.members, isOlder) {
+		return
+	}
+	policy := u.file("notice", `{"grants": [{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "notice": "optional"}]}`)
+	u.anna.refused(6, `"notice" once every machine has this version`, "policy", "apply", policy, "--yes")
 }
 
 // checkUnprotectedKeys wants an upgraded controller to name the admin's machine until that is upgraded.

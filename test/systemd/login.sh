@@ -133,10 +133,16 @@ rm "$machine/etc/nologin"
 
 # PAM's account rules, for a remote login.
 echo 'account required pam_access.so' >>"$machine/etc/pam.d/common-account"
-printf '%s\n' +:lena:LOCAL -:lena:ALL >>"$machine/etc/security/access.conf"
+printf '%s\n' +:lena:LOCAL -:lena:ALL -:gone:ALL >>"$machine/etc/security/access.conf"
 refused "a user who may only log in locally gets no terminal" 3 PAM sees lena id
 refused "... nor a copy" 3 PAM tech cp --user lena /etc/hostname box:copied
 refused "... nor a job" 3 PAM tech run box --user lena -- id
+tech job create box --name probe --check 10s --user lena -- true >/dev/null 2>&1
+until_true says PAM tech job show probe
+echo "ok  ... nor a check"
+tech job cancel probe --yes >/dev/null 2>&1
+box chage -d 19000 gone
+refused "a user whom PAM refuses gets no virtual desktop" 1 PAM box timeout 30 /opt/look "$(tech desktop box --no-open)" box
 sed -i '$d' "$machine/etc/pam.d/common-account"
 
 # PAM fails.

@@ -179,6 +179,33 @@ async function reports(s, { admin, warren }) {
 	await admin.keyboard.press("Escape");
 }
 
+const chosen = (page, label) => field(page, label).locator("option:checked").innerText();
+
+/** With several owners to choose from, no form begins with the first of them. */
+async function preselections(s, { admin, manager, warren }) {
+	warren("snapshots", "stores", "add", "bakery", "--on", "till", "--dir", s.folder());
+	await s.go(admin, "#/backups");
+	await button(admin, "Add a plan").click();
+	assert((await chosen(admin, "Store")) === "Choose…", "a plan for anybody begins with Acme's store");
+	await admin.keyboard.press("Escape");
+
+	await s.go(admin, "#/alerts/thresholds");
+	await button(admin.getByRole("listitem").filter({ hasText: "DiskFull" }).first(), "Adjust").click();
+	assert((await chosen(admin, "For")) === "One device", "a threshold begins with all customers");
+	await admin.keyboard.press("Escape");
+
+	for (const customer of ["acme", "globex"]) {
+		warren("technicians", "grant", "dora", "--on", `customer:${customer}`, "--register", "write", "--yes");
+	}
+	await manager.reload();
+	for (const [page, add] of [["#/register/components", "Add"], ["#/loans", "New request"]]) {
+		await s.go(manager, page);
+		await manager.getByRole("button", { name: add }).first().click();
+		assert((await chosen(manager, "Customer")) === "Choose…", `${page} begins with one of two customers`);
+		await manager.keyboard.press("Escape");
+	}
+}
+
 async function openSecret(s, page, name, reason) {
 	await s.go(page, "#/secrets");
 	await button(page, `Open: ${name}`).click();
@@ -244,5 +271,7 @@ export const boundaries = {
 		await terminals(s, people);
 		await reports(s, people);
 		await auditLog(s, people);
+		await showAll(people.admin);
+		await preselections(s, people);
 	},
 };
