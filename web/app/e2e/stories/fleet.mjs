@@ -211,6 +211,7 @@ async function receivers(s, page) {
 
 	await s.go(page, "#/reports");
 	await button(page, "Send on a schedule").click();
+	await page.getByRole("dialog").getByLabel("Receiver", { exact: true }).selectOption("office");
 	await sign(page);
 	await card(page, "Scheduled reports").getByText("Every Monday, 07:00").waitFor();
 	await button(page, "Delete: health").click();
