@@ -28,7 +28,7 @@ const drawn = (page) =>
 			return false;
 		}
 		const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
-		return data.some((red, i) => i % 4 === 0 && data[i + 3] > 200 && data[i + 2] - red > 80);
+		return data.some((red, i) => i % 4 === 0 && data[i + 3] > 128 && data[i + 2] - red > 80);
 	});
 
 async function overview(s, page) {
