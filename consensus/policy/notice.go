@@ -17,12 +17,14 @@ func (r *reader) readNotice(v *hujson.Value) bool {
 }
 
 // canSkipNotice reports whether a grant may make the notice optional on this kind of target. A
-// private machine always shows it, and a host behind a gateway has none.
-func (k targetKind) canSkipNotice() bool { return k != kindBYOD && k != kindLAN }
+// private machine always shows it.
+func (k targetKind) canSkipNotice() bool { return k != kindBYOD }
 
-// describeNotice returns the end of a decision's reason, if a grant makes the notice optional.
+// describeNotice returns the end of a decision's reason, if a grant makes the notice optional, or
+// if a host behind a gateway, which cannot show it, lacks such a grant.
 func (c *Compiled) describeNotice(technician, device int, verb Verb) string {
-	if !verb.Watches() || !c.index.kindAt(device).canSkipNotice() {
+	kind := c.index.kindAt(device)
+	if !verb.Watches() || !kind.canSkipNotice() {
 		return ""
 	}
 
@@ -31,6 +33,9 @@ func (c *Compiled) describeNotice(technician, device int, verb Verb) string {
 		if g.NoticeOptional && g.verbs&verb.bit() != 0 && c.givesInFull(g, technician, device) {
 			return "; its screen is shown even without the notice"
 		}
+	}
+	if kind == kindLAN {
+		return `; it cannot show the notice, so no picture is sent without "notice": "optional"`
 	}
 	return ""
 }

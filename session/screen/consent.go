@@ -112,6 +112,9 @@ func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, 
 	}
 
 	if !hasPerson {
+		if v.request.Rights.NoticeOptional {
+			v.auditNote("the notice cannot be shown")
+		}
 		return nil, nil
 	}
 	return v.showNotice(ctx, person, details)

@@ -76,6 +76,9 @@ type Want struct {
 	// Consent means that the person at the display has to agree first. A backend that
 	// cannot ask that person must refuse in Open.
 	Consent bool
+	// NoticeOptional means that the grant allows a session without the notice. Otherwise a backend
+	// that can show none must refuse in Open, unless it knows that nobody sits at the display.
+	NoticeOptional bool
 	// Password asks the technician for the host's password, and may take minutes. wrong
 	// says that the last one was refused.
 	Password func(ctx context.Context, wrong bool) (string, error)

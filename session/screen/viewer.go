@@ -153,7 +153,8 @@ func (v *viewer) run(ctx context.Context) (err error) {
 	wasJustRefused := v.kind.viewers.checkNotBlocked(v.request.Technician) != nil
 	v.display, err = v.kind.viewers.cfg.Backend.Open(ctx, Want{
 		Display: v.options.GetDisplay(), Virtual: v.options.GetVirtual(), Size: size, Host: v.request.Host, Password: v.askPassword,
-		From: v.request.From, Consent: v.request.Rights.Consent, Wake: v.kind.verb == Control && !wasJustRefused,
+		From: v.request.From, Consent: v.request.Rights.Consent, NoticeOptional: v.request.Rights.NoticeOptional,
+		Wake: v.kind.verb == Control && !wasJustRefused,
 	})
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ func lanHosts() scenario {
 			paris.adopt("nas", nas)
 			c.c1.must("gateway", "adopt", "itself", gw2.address, "--site", "paris")
 			c.grant(`{"src": ["laptop"], "dst": ["nas", "itself"], "verbs": ["*"], "users": ["*", "root"]}`,
-				`{"src": ["guest"], "dst": ["nas"], "verbs": ["view"]}`)
+				`{"src": ["guest"], "dst": ["nas"], "verbs": ["view"], "notice": "optional"}`)
 			for _, gateway := range []string{"gw1", "gw2"} {
 				c.laptop.reaches(gateway, readyTime, "by any path", func(path) bool { return true })
 			}
@@ -100,7 +100,7 @@ func lanHostIPv6() scenario {
 				h.echoServer()
 				paris.adopt(h.name, h, "--tag", "office")
 			}
-			c.grant(`{"src": ["laptop"], "dst": ["tag:office"], "verbs": ["*"], "users": ["*", "root"]}`)
+			c.grant(`{"src": ["laptop"], "dst": ["tag:office"], "verbs": ["*"], "users": ["*", "root"], "notice": "optional"}`)
 			laptop.reaches("gw", readyTime, "by any path", func(path) bool { return true })
 
 			laptop.must("ping", nas.address)

@@ -84,6 +84,9 @@ func (s server) openDisplay(ctx context.Context, want screen.Want) (screen.Displ
 	if want.Consent { // the local user's consent is required, and VNC has no way to ask
 		return nil, screen.Denied(s.cannotAskConsent)
 	}
+	if !want.NoticeOptional { // VNC does not say whether somebody is logged in
+		return nil, screen.Denied(words.VNCNotice.Say())
+	}
 
 	for try := range passwordTries {
 		var password string

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,5 +80,27 @@ func TestMacSaysWhyItShowsNoScreen(t *testing.T) {
 	withConsent := session.Request{Verb: screen.View, Rights: session.Rights{Consent: true}}
 	if got := openWith(t, fakeMac(t, ready), withConsent).reason(); !strings.Contains(got, "nobody can be asked on a Mac") {
 		t.Errorf("a session that needs consent is told %q", got)
+	}
+}
+
+func TestNoPictureIsSentUnlessTheNoticeIsOptional(t *testing.T) {
+	for name, backendAt := range map[string]func(address string) screen.Backend{
+		"host": func(string) screen.Backend { return Backend{} },
+		"Mac":  func(address string) screen.Backend { return ScreenSharing{Address: address} },
+	} {
+		at, _ := fakeServer(t, greeting)
+		address := netip.MustParseAddrPort(at.String())
+		request := session.Request{Verb: screen.View, Host: &session.Host{Name: "pc", Site: "paris", Address: address.Addr(), VNC: address.Port()}}
+		if got := startSession(t, backendAt(at.String()), request).reason(); !strings.Contains(got, `"notice": "optional"`) {
+			t.Errorf("a session on a %s under a default grant is told %q", name, got)
+		}
+
+		allowed := openWith(t, backendAt(at.String()), request)
+		allowed.sees(1, 1, 0)
+		allowed.with(func() {
+			if !slices.Contains(allowed.audit, "the notice cannot be shown") {
+				t.Errorf("the audit log of a session on a %s has %q", name, allowed.audit)
+			}
+		})
 	}
 }

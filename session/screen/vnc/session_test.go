@@ -48,7 +48,13 @@ func open(t *testing.T, server net.Addr, verb string, rights session.Rights, pas
 	return openWith(t, Backend{}, session.Request{Verb: verb, Rights: rights, Host: host}, passwords...)
 }
 
+// openWith opens a session under a grant that makes the notice optional.
 func openWith(t *testing.T, backend screen.Backend, request session.Request, passwords ...string) *technician {
+	request.Rights.NoticeOptional = !request.Rights.Consent
+	return startSession(t, backend, request, passwords...)
+}
+
+func startSession(t *testing.T, backend screen.Backend, request session.Request, passwords ...string) *technician {
 	near, far, cut := sessiontest.Pipe()
 	v := &technician{t: t, ended: make(chan error, 1), cut: cut}
 	v.client = screentest.NewClient(near, screentest.Output{

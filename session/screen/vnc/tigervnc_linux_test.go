@@ -128,7 +128,10 @@ func TestTigerVNC(t *testing.T) {
 	v.cut()
 	waittest.Until(t, "their release", func() bool { return held() == 0 })
 	v.with(func() {
-		want := []string{"the VNC password was wrong", "display printer.paris is shown", "copied text, 14 bytes, to the host", "copied text, 11 bytes, from the host"}
+		want := []string{
+			"the VNC password was wrong", "the notice cannot be shown", "display printer.paris is shown",
+			"copied text, 14 bytes, to the host", "copied text, 11 bytes, from the host",
+		}
 		if !slices.Equal(v.audit, want) {
 			t.Errorf("audit: %q", v.audit)
 		}

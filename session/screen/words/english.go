@@ -48,6 +48,8 @@ func (c Code) englishFormat() string {
 		return "the host does not follow the VNC protocol: %s; try: check the host's VNC port"
 	case VNCConsent:
 		return "the policy requires consent, and nobody can be asked over VNC; try: a grant on this host without consent"
+	case VNCNotice:
+		return `no picture is sent, since a Mac or VNC host cannot show the notice; try: ask an admin for a grant on it with "notice": "optional"`
 	case SharingOff:
 		return "Screen Sharing is off on this Mac; try: have somebody switch it on in System Settings, General, Sharing"
 	case SharingConsent:

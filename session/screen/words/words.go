@@ -53,6 +53,7 @@ const (
 	VNCNoPassword    Code = "vnc-no-password"
 	VNCProtocol      Code = "vnc-protocol" // violation
 	VNCConsent       Code = "vnc-consent"
+	VNCNotice        Code = "vnc-notice"
 	VNCTextOnly      Code = "vnc-text-only"
 )
 

@@ -105,7 +105,16 @@ async function hosts(s, page) {
 	await button(row(page, nas), "Wake").click();
 	await visible(page, "Wake-on-LAN packet sent to nas");
 
+	// A VNC host can show no notice, so its screen needs a grant that says so.
 	await button(row(page, nas), "Desktop").click();
+	await visible(page, "a Mac or VNC host cannot show the notice");
+	const unnoticed = '{"src": ["role:admin"], "dst": ["nas"], "verbs": ["view", "control"], "notice": "optional"}';
+	s.warren("policy", "apply", s.file(s.warren("policy", "show").replace('"grants": [', `"grants": [${unnoticed},`)), "--yes");
+	await until("the gateway asks for the password", async () => {
+		await page.reload();
+		await page.getByLabel("VNC password").or(page.getByText("cannot show the notice")).first().waitFor();
+		return page.getByLabel("VNC password").isVisible();
+	});
 	await page.getByLabel("VNC password").fill("wrong");
 	await page.keyboard.press("Enter");
 	await visible(page, "The host rejected this password");

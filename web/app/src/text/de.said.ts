@@ -48,6 +48,7 @@ export const said: Said = {
 	"vnc-wrong-password": ["Das VNC-Passwort war dreimal falsch.", "Prüfen Sie das Passwort und öffnen Sie den Desktop erneut."],
 	"vnc-no-password": ["Das VNC-Passwort wurde nicht rechtzeitig eingegeben.", "Öffnen Sie den Desktop erneut."],
 	"vnc-protocol": (what) => [`Der Host hält sich nicht an das VNC-Protokoll: ${what}.`, "Prüfen Sie den VNC-Port des Hosts."],
+	"vnc-notice": ["Es wird kein Bild gesendet, weil ein Mac oder VNC-Host den Hinweis nicht zeigen kann.", 'Bitten Sie einen Admin um eine Regel dafür mit "notice": "optional".'],
 	"vnc-consent": ["Die Richtlinie verlangt eine Zustimmung, aber über VNC kann niemand gefragt werden.", "Ein Admin kann den Zugriff auf diesen Host ohne Zustimmung erlauben."],
 	"sharing-off": ["Auf diesem Mac ist die Bildschirmfreigabe ausgeschaltet.", "Lassen Sie sie in den Systemeinstellungen unter Allgemein, Teilen einschalten."],
 	"sharing-consent": ["Die Sitzung braucht eine Zustimmung, aber auf einem Mac kann niemand gefragt werden.", "Verwenden Sie ein Terminal. Auf einem Firmen-Mac kann ein Admin den Zugriff ohne Zustimmung erlauben."],

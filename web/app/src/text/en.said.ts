@@ -52,6 +52,7 @@ export const said = {
 	"vnc-wrong-password": ["The VNC password was wrong three times.", "Check the password, then open the desktop again."],
 	"vnc-no-password": ["No VNC password was entered in time.", "Open the desktop again."],
 	"vnc-protocol": (what) => [`The host does not follow the VNC protocol: ${what}.`, "Check the host's VNC port."],
+	"vnc-notice": ["No picture is sent, because a Mac or VNC host cannot show the notice.", 'Ask an admin for a grant on it with "notice": "optional".'],
 	"vnc-consent": ["The policy requires consent, but nobody can be asked over VNC.", "An admin can grant access to this host without consent."],
 	"sharing-off": ["Screen Sharing is off on this Mac.", "Have somebody switch it on in System Settings, General, Sharing."],
 	"sharing-consent": ["The session needs consent, but nobody can be asked on a Mac.", "Use a terminal. On a company's Mac, an admin can grant access without consent."],
