@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -25,7 +26,8 @@ func newNotifyAdd(a *app) *cobra.Command {
 		Long: `Add a receiver to the file in force, with a route to it. KIND is mail, webhook,
 teams, or url for a chat or push service. Mail takes addresses, and needs the
 file's smtp section. The URL of the others is a secret, so it is asked for or read
-from --secret-file. Without conditions the receiver gets every alert.
+from --secret-file. Without conditions the receiver gets every alert, of every
+customer, which you confirm on a terminal.
 
 The kind desk takes no address: it opens a ticket of the help desk for each
 alert. Any other receiver with --tickets gets the desk's tickets in place of
@@ -79,6 +81,11 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 					return fault.New(fault.Invalid, "--%s is empty", key).Try("a value, or leave it out to match all")
 				}
 			}
+			if isForAll := route["customer"] == "" && route["site"] == ""; isForAll && kind != "desk" {
+				if err := a.confirmAllCustomers(ctx, c, name, dry); err != nil {
+					return err
+				}
+			}
 			receiver := map[string]string{"name": name, kind: string(to), "language": language, "console": console}
 			if tickets {
 				receiver["tickets"] = "true"
@@ -107,6 +114,24 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 		return a.completing(thresholdRules)(cmd, nil, typed)
 	}) // the flag is there
 	return cmd
+}
+
+// confirmAllCustomers tells an admin whose mesh has customers that a receiver is for all of them,
+// and asks if there is a terminal. A manager's receiver is for one customer anyway.
+func (a *app) confirmAllCustomers(ctx context.Context, c *client.Local, receiver string, dry bool) error {
+	if helper(ctx, c) != "" {
+		return nil
+	}
+	all, err := c.Customers.List(ctx, &customerv1.ListCustomersRequest{})
+	if err != nil || len(all.GetCustomers()) == 0 {
+		return err
+	}
+
+	a.say("note: %s is told about every customer. For one customer's receiver, add --customer CODE.", printable(receiver))
+	if dry || !a.interactive() {
+		return nil
+	}
+	return a.confirm("Add it for all customers?")
 }
 
 func newNotifyRemove(a *app) *cobra.Command {
