@@ -226,6 +226,8 @@ func (a *app) tryThis(s demo.Status) {
 	if slices.ContainsFunc(s.Nodes, func(n demo.Node) bool { return n.Name == demo.JuniorNode }) {
 		a.say("  # see both customers, and then what a technician sees who works for only one")
 		a.say("  %s customers; %s --state %s devices", exe, exe, quoted(filepath.Join(s.Dir, demo.JuniorNode)))
+		a.say("  # preview a grant on your own machine, which no wildcard gives: it says whose key that hands over")
+		a.say("  %s technicians grant %s --on %s --dry-run", exe, demo.JuniorNode, demo.TechnicianNode)
 	}
 	a.say("  # stop all controllers, then open a shell on %s: it needs none", other)
 	a.say("  %s demo stop controllers%s", exe, folder)
