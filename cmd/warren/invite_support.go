@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -27,7 +29,7 @@ func (a *app) confirmSupport(ctx context.Context, c *client.Local, req *warrenv1
 		return fault.New(fault.Unavailable, "the running node is older than this program, and knows no levels of support").Try("restart it")
 	}
 
-	if err := a.sayMatchingHosts(ctx, c, req.GetServices()); err != nil || len(r.GetGrants()) == 0 {
+	if err := a.sayMatchingHosts(ctx, c, req.GetServices(), req.GetCustomer()); err != nil || len(r.GetGrants()) == 0 {
 		return err
 	}
 	a.say("The machine gets a tag for each service, and so does a host that is named with its site. The policy gets these grants:")
@@ -37,26 +39,30 @@ func (a *app) confirmSupport(ctx context.Context, c *client.Local, req *warrenv1
 	return a.confirm("Sign them, and make the link?")
 }
 
-// sayMatchingHosts lists the hosts that each service without a site stands for.
-func (a *app) sayMatchingHosts(ctx context.Context, c *client.Local, services []string) error {
+// sayMatchingHosts lists the hosts that each service without a site stands for. Those of another
+// customer are out of the invited machine's reach.
+func (a *app) sayMatchingHosts(ctx context.Context, c *client.Local, services []string, customer string) error {
 	if len(services) == 0 {
 		return nil
 	}
-	all, err := c.Names.List(ctx, &gatewayv1.ListNamesRequest{})
+	all, err := c.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true})
 	if err != nil {
 		return err
 	}
+	isOtherCustomer := func(code string) bool { return customer != "" && !identity.SameCustomer(code, customer) }
+	sites := slices.DeleteFunc(all.GetSites(), func(s *gatewayv1.Site) bool { return slices.ContainsFunc(s.GetCustomers(), isOtherCustomer) })
 
-	domain := "." + all.GetDomain()
 	for _, service := range services {
 		name, port, _ := strings.Cut(strings.ToLower(service), ":")
-		name = strings.TrimSuffix(strings.TrimSuffix(name, "."), domain)
+		name = strings.TrimSuffix(name, ".")
 
 		var hosts []string
-		for _, record := range all.GetNames() {
-			host := strings.TrimSuffix(record.GetName(), domain)
-			if isRouted := len(record.GetAddresses()) > 0; isRouted && strings.HasPrefix(host, name+".") {
-				hosts = append(hosts, host)
+		for _, site := range sites {
+			for _, h := range site.GetHosts() {
+				fullName := h.GetName() + strings.TrimPrefix(site.GetDomain(), site.GetLabel())
+				if isRouted := h.GetVirtual() != ""; isRouted && (name == h.GetName() || name == fullName) {
+					hosts = append(hosts, h.GetName()+"."+site.GetLabel())
+				}
 			}
 		}
 		if hosts != nil {

@@ -75,6 +75,8 @@ type siteIndex struct {
 	lans       plan.LANs
 	policy     *policy.Compiled
 	technician string // who works from this machine
+	// hasBoundaries is set if the policy separates customers.
+	hasBoundaries bool
 	// By label:
 	names   map[string]string
 	members map[string]uint32
@@ -84,6 +86,7 @@ func newSiteIndex(log trust.Shown, p *policy.Policy, self identity.NodeID) siteI
 	dir, _ := policy.Members(log, time.Now())
 	x := siteIndex{log: log, sites: log.Sites(), policy: policy.Compile(p, dir), names: map[string]string{}, members: map[string]uint32{}}
 	x.lans = plan.NewLANs(x.sites)
+	x.hasBoundaries = p.HasBoundaries()
 	if t, ok := log.TechnicianOfNode(self); ok && !t.Revoked {
 		x.technician = t.Name
 	}
@@ -110,6 +113,9 @@ func (x siteIndex) site(label string) *gatewayv1.Site {
 	out := &gatewayv1.Site{Name: cmp.Or(x.names[label], label), Label: label, Domain: label + "." + names.Domain(x.log), Members: x.members[label]}
 	for _, d := range x.log.Gateways(label) {
 		out.Gateways = append(out.Gateways, &gatewayv1.Gateway{Id: d.ID.String(), Name: d.Name, State: presence.StateUnknown})
+		if code := identity.CustomerCode(d.Customer); x.hasBoundaries && code != "" && !slices.Contains(out.GetCustomers(), code) {
+			out.Customers = append(out.Customers, code)
+		}
 	}
 	for _, r := range s.Routes {
 		out.Routes = append(out.Routes, x.route(s, r))

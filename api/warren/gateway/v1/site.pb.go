@@ -134,7 +134,9 @@ type Site struct {
 	Hosts    []*Host    `protobuf:"bytes,6,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	Exit     *Exit      `protobuf:"bytes,7,opt,name=exit,proto3" json:"exit,omitempty"`
 	// How many members have this site in their record.
-	Members       uint32 `protobuf:"varint,8,opt,name=members,proto3" json:"members,omitempty"`
+	Members uint32 `protobuf:"varint,8,opt,name=members,proto3" json:"members,omitempty"`
+	// The codes of its gateways' customers, if the policy separates customers.
+	Customers     []string `protobuf:"bytes,9,rep,name=customers,proto3" json:"customers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -223,6 +225,13 @@ func (x *Site) GetMembers() uint32 {
 		return x.Members
 	}
 	return 0
+}
+
+func (x *Site) GetCustomers() []string {
+	if x != nil {
+		return x.Customers
+	}
+	return nil
 }
 
 type Gateway struct {
@@ -987,7 +996,7 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12!\n" +
 	"\frecords_only\x18\x02 \x01(\bR\vrecordsOnly\"B\n" +
 	"\x11ListSitesResponse\x12-\n" +
-	"\x05sites\x18\x01 \x03(\v2\x17.warren.gateway.v1.SiteR\x05sites\"\xa8\x02\n" +
+	"\x05sites\x18\x01 \x03(\v2\x17.warren.gateway.v1.SiteR\x05sites\"\xc6\x02\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x16\n" +
@@ -996,7 +1005,8 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"\x06routes\x18\x05 \x03(\v2\x18.warren.gateway.v1.RouteR\x06routes\x12-\n" +
 	"\x05hosts\x18\x06 \x03(\v2\x17.warren.gateway.v1.HostR\x05hosts\x12+\n" +
 	"\x04exit\x18\a \x01(\v2\x17.warren.gateway.v1.ExitR\x04exit\x12\x18\n" +
-	"\amembers\x18\b \x01(\rR\amembers\"\xe1\x01\n" +
+	"\amembers\x18\b \x01(\rR\amembers\x12\x1c\n" +
+	"\tcustomers\x18\t \x03(\tR\tcustomers\"\xe1\x01\n" +
 	"\aGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

@@ -4,7 +4,7 @@ import { cache, useWhoami } from "../api/queries";
 import { useSites } from "../api/sites";
 import type { CreateInviteResponse } from "../gen/local_pb";
 import { useAct } from "../lib/act";
-import { useCustomer } from "../lib/customer";
+import { belongsTo, customerCode, useCustomer } from "../lib/customer";
 import { useText } from "../text";
 import { useJoiningText } from "../text/joining";
 import { CustomerField } from "./CustomerField";
@@ -162,7 +162,7 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 			{mayLast && <Check set={setLasting} on={lasting} label={t.joining.lasting} note={t.joining.lastingNote} />}
 			{ownerDevice && <Select label={t.joining.support} value={level} set={setLevel} options={Object.entries(t.joining.levels)} />}
 			{support === "services" && <TextField label={t.joining.services} note={t.joining.servicesNote} value={services} set={setServices} />}
-			{request.services.length > 0 && <MatchingHosts services={request.services} />}
+			{request.services.length > 0 && <MatchingHosts services={request.services} customer={request.customer} />}
 			{role === "technician" && <Check set={setAsAdmin} on={asAdmin} label={t.invites.admin} />}
 			<TextField label={t.common.tags} note={t.invites.tagsNote} value={tags} set={setTags} />
 			<div className="two">
@@ -204,10 +204,10 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 	);
 }
 
-/** Lists the hosts that each service without a site stands for. */
-function MatchingHosts({ services }: { services: string[] }): ReactElement {
+/** Lists the hosts that each service without a site stands for. Those of another customer are out of reach. */
+function MatchingHosts({ services, customer }: { services: string[]; customer: string }): ReactElement {
 	const t = useJoiningText();
-	const sites = useSites().data ?? [];
+	const sites = (useSites().data ?? []).filter((s) => s.customers.every((code) => belongsTo(customerCode(customer), code)));
 	const notes = [...new Set(services)].map((service) => {
 		const [name] = service.toLowerCase().split(":");
 		const hosts = sites.flatMap((s) => s.hosts.filter((h) => h.name === name && h.virtual !== "").map((h) => `${h.name}.${s.label}`));
