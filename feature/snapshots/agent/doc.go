@@ -7,6 +7,6 @@
 // a backup also runs if the backup has failed, and at the next start if the node was killed.
 //
 // A backup counts as complete only if every path yields a file, the disks of earlier backups are
-// mounted, restic has reported no error, and every dump has succeeded. Otherwise it is partial, and says
-// what it lacks.
+// mounted, no user's link leads to what that user cannot read, restic has reported no error, and every
+// dump has succeeded. Otherwise it is partial, and says what it lacks.
 package agent

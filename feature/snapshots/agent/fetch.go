@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +36,8 @@ type stagedTree struct {
 	staging.Tree
 	stage    *staging.Stage
 	snapshot string
+	// described is set once the snapshot's first tree is fetched.
+	described restic.Snapshot
 }
 
 func (r *restore) fetchAll(ctx context.Context) error {
@@ -71,6 +72,9 @@ func (r *restore) fetch(ctx context.Context, tree stagedTree) error {
 	repo.Cache = tree.stage.Path("cache")
 
 	restored, err := repo.Restore(ctx, tree.snapshot, tree.Wanted, tree.Dir, r.reportProgress)
+	if err == nil && tree.described.ID == "" {
+		err = r.describe(ctx, repo, &tree)
+	}
 	if errors.Is(err, restic.ErrFailed) {
 		r.reportSnapshot(ctx, tree, err)
 		return nil
@@ -85,9 +89,8 @@ func (r *restore) fetch(ctx context.Context, tree stagedTree) error {
 	if err := tree.stage.Discard(tree.Dir, restored); err != nil {
 		return err
 	}
-	if err := r.protectDump(ctx, tree); err != nil {
-		return err
-	}
+	tree.Unowned = restored.Unowned
+	r.protectDump(tree)
 	r.trees = append(r.trees, tree)
 	return r.fetchLinkTargets(ctx, tree)
 }
@@ -120,71 +123,134 @@ func (r *restore) reportSnapshot(ctx context.Context, tree stagedTree, cause err
 // reportAbsent fails the paths that no tree has. restic passes over those without a word.
 func (r *restore) reportAbsent(paths []string) {
 	for _, path := range paths {
-		hasPath := func(tree stagedTree) bool {
-			_, err := os.Lstat(tree.File(path))
-			return err == nil
-		}
-		if !slices.ContainsFunc(r.trees, hasPath) {
+		if !r.hasFetched(path) {
 			r.report.Fail(path, "nothing of that name could be fetched from the backup")
 		}
 	}
 }
 
-// protectDump closes a dump to other users. restic saves every stream as readable by all.
-func (r *restore) protectDump(ctx context.Context, tree stagedTree) error {
-	entries, err := os.ReadDir(tree.Dir)
-	if err != nil || len(entries) != 1 || !entries[0].Type().IsRegular() {
-		return err
-	}
-	snapshot, err := r.repo.Describe(ctx, tree.snapshot)
-	if err != nil || !snapshot.IsDump() {
-		return err
-	}
-
-	if staging.MakePrivate(tree.File(entries[0].Name()), false) != nil {
-		r.report.Warn("this disk cannot keep other users from reading a dump", entries[0].Name())
-	}
-	return nil
+func (r *restore) hasFetched(path string) bool {
+	return slices.ContainsFunc(r.trees, func(tree stagedTree) bool { return tree.has(path) })
 }
 
-// fetchLinkTargets fetches the files that were saved because a path of the plan is a link to them. Each
-// follows its link among the snapshot's paths.
-func (r *restore) fetchLinkTargets(ctx context.Context, tree stagedTree) error {
-	if len(tree.Wanted) == 0 || !tree.hasLink() {
-		return nil
-	}
-	snapshot, err := r.repo.Describe(ctx, tree.snapshot)
-	if err != nil {
+// describe adds to a fetched tree what its snapshot says about it.
+func (r *restore) describe(ctx context.Context, repo restic.Repository, tree *stagedTree) (err error) {
+	if tree.described, err = repo.Describe(ctx, tree.snapshot); err != nil {
 		return err
 	}
+	if r.goesByName() {
+		tree.Accounts, err = r.savedAccounts(ctx, repo, tree.described)
+	}
 
-	for i := 1; i < len(snapshot.Paths); i++ {
-		link := restic.SnapshotPath(snapshot.Paths[i-1])
-		target := restic.SnapshotPath(snapshot.Paths[i])
-		info, err := os.Lstat(tree.File(link))
-		isPair := err == nil && pointsTo(tree, link, target) && restic.Contains(tree.Top, target)
-		isFetched := slices.ContainsFunc(r.trees, func(other stagedTree) bool { return other.Wants(target) })
-		if !isPair || isFetched {
+	// The folders above the plan's paths are only on the way, also in a restore of everything.
+	if len(tree.Wanted) == 0 && !tree.described.IsDump() {
+		tree.Wanted = tree.savedPaths()
+	}
+	return err
+}
+
+func (t stagedTree) savedPaths() (paths []string) {
+	for _, path := range t.described.Paths {
+		paths = append(paths, restic.SnapshotPath(path))
+	}
+	return paths
+}
+
+func (t stagedTree) has(path string) bool {
+	_, err := os.Lstat(t.File(path))
+	return err == nil
+}
+
+// protectDump closes a dump to other users. restic saves every stream as readable by all.
+func (r *restore) protectDump(tree stagedTree) {
+	if !tree.described.IsDump() {
+		return
+	}
+	dumps, _ := os.ReadDir(tree.Dir) // what cannot be read cannot be placed
+	for _, dump := range dumps {
+		if dump.Type().IsRegular() && staging.MakePrivate(tree.File(dump.Name()), false) != nil {
+			r.report.Warn("this disk cannot keep other users from reading a dump", dump.Name())
+		}
+	}
+}
+
+// savedLink is a path of the plan that is a link to a file. The target follows it among the snapshot's paths.
+type savedLink struct {
+	staging.Link
+	target string
+}
+
+// savedLinks returns those that the tree has.
+func (t stagedTree) savedLinks() (links []savedLink) {
+	paths := t.savedPaths()
+	for i := 1; i < len(paths); i++ {
+		link, err := staging.LinkAt(t.File(paths[i-1]), paths[i-1])
+		if err == nil && pointsTo(t, link.Path, paths[i]) && restic.Contains(t.Top, paths[i]) {
+			links = append(links, savedLink{link, paths[i]})
+		}
+	}
+	return links
+}
+
+// dropUsersTargets takes the files out of a tree that only a user's link has brought into the backup,
+// unless they were named. fetchLinkTargets gets them again, bound by the rights of that user.
+func (r *restore) dropUsersTargets(tree stagedTree, links []savedLink) (remaining []savedLink, _ error) {
+	ofPlan := tree.savedPaths()
+	for _, link := range links {
+		if i := slices.Index(ofPlan, link.target); i >= 0 {
+			ofPlan = slices.Delete(ofPlan, i, i+1)
+		}
+	}
+
+	var dropped []string
+	for _, link := range links {
+		isBehindUser := slices.Contains(dropped, link.Path)
+		if !isBehindUser {
+			remaining = append(remaining, link)
+		}
+		info, err := os.Lstat(tree.File(link.target))
+		isAskedFor := slices.Contains(r.permit.GetPaths(), link.target) ||
+			slices.ContainsFunc(ofPlan, func(path string) bool { return restic.Contains(path, link.target) })
+		if err != nil || info.IsDir() || isAskedFor || (!link.IsUsers() && !isBehindUser) {
 			continue
 		}
+		if err := tree.Drop(link.target); err != nil {
+			return nil, err
+		}
+		dropped = append(dropped, link.target)
+	}
+	return remaining, nil
+}
 
+// fetchLinkTargets fetches the files that were saved because a path of the plan is a link to them.
+func (r *restore) fetchLinkTargets(ctx context.Context, tree stagedTree) (err error) {
+	links := tree.savedLinks()
+	if r.isInPlace() {
+		if links, err = r.dropUsersTargets(tree, links); err != nil {
+			return err
+		}
+	}
+
+	for _, link := range links {
+		if r.hasFetched(link.target) || r.report.Failed[link.target] != "" {
+			continue
+		}
 		isFolder := false
-		err = r.repo.List(ctx, tree.snapshot, []string{target}, func(_ string, entry *snapshotv1.Entry) { isFolder = isFolder || entry.GetType() == "dir" })
+		err := r.repo.List(ctx, tree.snapshot, []string{link.target}, func(_ string, entry *snapshotv1.Entry) { isFolder = isFolder || entry.GetType() == "dir" })
 		if err == nil && isFolder {
 			continue // it is the plan's next path
 		}
 
 		next := tree
-		next.Wanted = []string{target}
-		if inPlace := filepath.Clean(r.permit.GetDir()) == "/"; inPlace {
-			next.Links = map[string]fs.FileInfo{link: info}
-			maps.Copy(next.Links, tree.Links)
+		next.Wanted = []string{link.target}
+		if r.isInPlace() {
+			next.Links = slices.Concat(tree.Links, []staging.Link{link.Link})
 		}
 		if err := r.fetch(ctx, next); err != nil {
 			return err
 		}
 		r.reportAbsent(next.Wanted)
-		r.report.Warn("the restore includes what links point to", link+" -> "+target)
+		r.report.Warn("the restore includes what links point to", link.Path+" -> "+link.target)
 	}
 	return nil
 }
@@ -200,17 +266,9 @@ func pointsTo(tree stagedTree, link, target string) bool {
 	return filepath.Base(saved) == filepath.Base(target) || live == target
 }
 
-func (t stagedTree) hasLink() bool {
-	return t.hasEntry(func(kind fs.FileMode) bool { return kind == fs.ModeSymlink })
-}
-
-func (t stagedTree) hasFile() bool {
-	return t.hasEntry(func(kind fs.FileMode) bool { return !kind.IsDir() })
-}
-
-func (t stagedTree) hasEntry(matches func(kind fs.FileMode) bool) (found bool) {
+func (t stagedTree) hasFile() (found bool) {
 	_ = filepath.WalkDir(t.Dir, func(_ string, entry fs.DirEntry, err error) error { // it returns no error
-		if err == nil && matches(entry.Type()) {
+		if err == nil && !entry.IsDir() {
 			found = true
 			return fs.SkipAll
 		}

@@ -19,6 +19,8 @@ type source struct {
 	path string
 	// target is the path without links.
 	target string
+	// links are the users' links on the way to the target.
+	links []staging.Link
 }
 
 // saveFiles makes one snapshot of the plan's paths, and picks the samples that the store will compare.
@@ -27,6 +29,9 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 	var resticPaths []string
 	for _, path := range s.plan.GetPaths() {
 		found, err := s.resolve(path)
+		if err == nil {
+			err = s.limitToLinkOwners(ctx, found)
+		}
 		if err != nil {
 			s.addOmission(err)
 			continue
@@ -42,11 +47,13 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 	}
 
 	samples := pickSamples(resticPaths, s.excludes)
+	s.label.Accounts = staging.LocalAccounts()
 	result, err := repo.Backup(ctx, s.label, resticPaths, s.excludes, s.reportProgress)
 	if err != nil {
 		return err
 	}
 	s.checkMounts(ctx, sources)
+	s.checkLinks(sources)
 	if result.Complaints != "" {
 		s.addOmission(errors.New(result.Complaints))
 	}
@@ -71,6 +78,10 @@ func (s *saver) resolve(path string) (source, error) {
 	} else if err != nil {
 		return source{}, err
 	}
+	links, err := staging.UsersLinks(path)
+	if err != nil {
+		return source{}, fmt.Errorf("%w (to save what it leads to, make that a path of the plan)", err)
+	}
 
 	for _, protected := range s.protected {
 		if _, inside := relativeInside(protected, target); inside {
@@ -81,7 +92,7 @@ func (s *saver) resolve(path string) (source, error) {
 			s.excludes = append(s.excludes, restic.LiteralPattern(filepath.Join(path, relative)))
 		}
 	}
-	return source{path: path, target: target}, nil
+	return source{path: path, target: target, links: links}, nil
 }
 
 // resticPaths returns the paths that restic has to be given for a source. It fails for one that yields

@@ -134,6 +134,10 @@ func (c comparison) checkWanted() {
 
 		switch {
 		case saved.mode.IsDir() && ledToFolder:
+			if isWanted && c.permit.GetOverwrite() {
+				folder, _ = filepath.EvalSymlinks(place)
+				c.before[folder] = entry{mode: saved.mode, inode: c.before[folder].inode} // checkOthers expects that
+			}
 		case old.mode.IsDir(), saved.mode.IsDir() && wasLink, existed && !isWanted:
 			leftOut = append(leftOut, path)
 			if c.report.Failed[path] == "" {

@@ -63,8 +63,15 @@ func (r *restore) run(ctx context.Context) error {
 	if r.incomplete && !slices.ContainsFunc(r.trees, stagedTree.hasFile) {
 		return nil // the folders alone would look like a restore
 	}
+
+	overwrite := r.permit.GetOverwrite() && !r.keepsExisting()
+	if r.goesByName() {
+		if err := r.matchOwners(ctx, overwrite); err != nil {
+			return fault.New(fault.Internal, "the files were not restored, since they cannot get their owners: %w", err).Try("again, or --numeric-owners")
+		}
+	}
 	for _, tree := range r.trees {
-		tree.stage.Place(ctx, tree.Tree, r.permit.GetOverwrite() && !r.keepsExisting())
+		tree.stage.Place(ctx, tree.Tree, overwrite)
 	}
 	return nil
 }

@@ -165,7 +165,7 @@ func TestAUserCannotRedirectARunningRestore(t *testing.T) {
 	t.Parallel()
 	w := newWorkbench(t)
 	w.sh(`mkdir data etc; echo backup >data/f
-echo 'cd '$PWD'; stage=$(echo .warren-restore-*); mv $stage moved; ln -s etc $stage; exec "$@"' >swap`)
+echo 'cd '$PWD'; stage=$(echo .warren-restore-*); test -e moved || { mv $stage moved; ln -s etc $stage; }; exec "$@"' >swap`)
 	w.backUp(&snapshotv1.Plan{Paths: w.paths("data")})
 	w.sh(`rm data/f`)
 

@@ -72,6 +72,9 @@ type Member struct {
 	mu sync.Mutex
 	// tunnelRequests has one entry for each call of KeepTunnel that has not been released.
 	tunnelRequests []identity.NodeID
+	// spareFolder takes restic while the state folder cannot, until Run ends. spareInfo identifies it.
+	spareFolder string
+	spareInfo   fs.FileInfo
 }
 
 // assignment is the verified documents that a controller has sent to this machine. It is immutable.
@@ -185,6 +188,7 @@ func (m *Member) releaseTunnel(id identity.NodeID) {
 // Run syncs with the controllers, fetches restic, and answers this machine's calls to itself, until
 // ctx ends.
 func (m *Member) Run(ctx context.Context) error {
+	defer m.removeSpareFolder()
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer m.bulkTransport.CloseIdleConnections()

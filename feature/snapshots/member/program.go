@@ -18,6 +18,7 @@ import (
 	"warren/api/warren/job/v1/jobv1connect"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/document"
+	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
 	"warren/fleet/update"
 	"warren/internal/disk"
@@ -61,12 +62,48 @@ func (m *Member) Restic(ctx context.Context, programs *document.Version, stores 
 	if bySystem[System] == nil {
 		return "", fault.New(fault.NotFound, "no admin has signed a restic for %s", System).Try(uploadHint)
 	}
-	return m.fetch(ctx, bySystem[System], stores)
+
+	path, err := m.fetch(ctx, m.StatePath(ProgramsFolder), bySystem[System], stores)
+	if !disk.Unwritable(err) {
+		return path, err
+	}
+	if spare := m.makeSpareFolder(); spare != "" {
+		path, err = m.fetch(ctx, spare, bySystem[System], stores)
+	}
+	if disk.Unwritable(err) {
+		return "", fault.New(fault.Conflict, "%s has no place to put restic: %w", m.Self().Name, err).Try("again after making room on its disk")
+	}
+	return path, err
 }
 
-// fetch returns the path of one build of restic, and downloads the build first if it is missing.
-func (m *Member) fetch(ctx context.Context, program *snapshotv1.Program, stores []identity.NodeID) (string, error) {
-	path := m.StatePath(ProgramsFolder, filepath.Base(program.GetSha256()))
+// makeSpareFolder returns a private folder outside the state folder's disk, or "" if none can be made.
+func (m *Member) makeSpareFolder() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if info, err := os.Lstat(m.spareFolder); err == nil && os.SameFile(info, m.spareInfo) {
+		return m.spareFolder // others could make one of that name once the system has cleared it away
+	}
+
+	for _, parent := range append(restic.MemoryFolders(), os.TempDir()) {
+		if folder, err := os.MkdirTemp(parent, "warren-restic-"); err == nil {
+			m.spareFolder = folder
+			m.spareInfo, _ = os.Lstat(folder) // SameFile is false for nil
+			return folder
+		}
+	}
+	return ""
+}
+
+func (m *Member) removeSpareFolder() {
+	m.mu.Lock()
+	folder := m.spareFolder
+	m.mu.Unlock()
+	_ = os.RemoveAll(folder) // the system clears what is left
+}
+
+// fetch returns the path of one build of restic in a folder, and downloads the build first if it is missing.
+func (m *Member) fetch(ctx context.Context, folder string, program *snapshotv1.Program, stores []identity.NodeID) (string, error) {
+	path := filepath.Join(folder, filepath.Base(program.GetSha256()))
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
@@ -86,7 +123,7 @@ func (m *Member) fetch(ctx context.Context, program *snapshotv1.Program, stores 
 	if present() { // another call has downloaded it meanwhile
 		return path, nil
 	}
-	err := os.MkdirAll(filepath.Dir(path), 0o700)
+	err := os.MkdirAll(folder, 0o700)
 	if err == nil {
 		err = update.Download(ctx, m.newMirrors(stores), program.GetSha256(), program.GetSize(), path+".part")
 	}
@@ -95,7 +132,9 @@ func (m *Member) fetch(ctx context.Context, program *snapshotv1.Program, stores 
 		moveErr := disk.Move(path+".part", path)
 		err = errors.Join(chmodErr, moveErr)
 	}
-	if err != nil && !disk.Unwritable(err) {
+	if disk.Unwritable(err) {
+		_ = os.Remove(path + ".part") // it would keep the disk full
+	} else if err != nil {
 		m.Log.Debug("restic was not fetched", "err", err)
 		return "", fault.New(fault.Unavailable, "no controller or store in reach has the signed restic").Try("again later, or " + uploadHint)
 	}
@@ -181,13 +220,13 @@ func (m *Member) fetchNeeded(ctx context.Context) error {
 	isBackedUp := len(stores) > 0
 	isStore := slices.ContainsFunc(documents.Stores, func(store signed.Store) bool { return store.Member == self.ID })
 	if bySystem[System] != nil && (isStore || isBackedUp) {
-		_, err = m.fetch(ctx, bySystem[System], stores)
+		_, err = m.fetch(ctx, m.StatePath(ProgramsFolder), bySystem[System], stores)
 	}
 	var signedSums []string
 	for _, program := range bySystem {
 		signedSums = append(signedSums, program.GetSha256())
 		if isStore && err == nil {
-			_, err = m.fetch(ctx, program, nil)
+			_, err = m.fetch(ctx, m.StatePath(ProgramsFolder), program, nil)
 		}
 	}
 	m.removeProgramsExcept(signedSums)

@@ -11,6 +11,7 @@ import (
 	"io"
 	"path"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,25 +69,36 @@ type Label struct {
 	// Parent is the snapshot whose unchanged files Backup need not read. If it is empty, that is the
 	// last one with the same paths. The tag alone would also match the plan's dumps.
 	Parent string
+	// Accounts are the machine's, for Repository.Accounts.
+	Accounts Accounts
 }
 
 // Backup saves files and folders. On Windows it reads them from a shadow copy, and leaves out those
 // that are only in a cloud.
 func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []string, progress func(Result)) (Result, error) {
+	r = r.avoidFullDisks()
 	r.background = true
 	args := []string{"backup", "--host=" + label.Host, "--tag=" + label.Plan, "--parent=" + label.Parent, "--group-by=host,tags,paths", "--files-from-raw=-"}
 	if runtime.GOOS == "windows" {
 		args = append(args, "--use-fs-snapshot", "--exclude-cloud-files")
 	}
-	for _, pattern := range excludes {
+	for _, pattern := range slices.Concat(excludes, label.Accounts.patterns()) {
 		args = append(args, "--exclude="+pattern)
 	}
-	return r.runWithProgress(ctx, strings.NewReader(strings.Join(paths, "\x00")+"\x00"), progress, args...)
+
+	list := strings.Join(paths, "\x00") + "\x00"
+	result, err := r.runWithProgress(ctx, strings.NewReader(list), progress, args...)
+	if r.Cache != "" && errors.Is(err, ErrFailed) && strings.Contains(err.Error(), r.Cache) { // its disk has failed meanwhile
+		r.Cache = ""
+		return r.Backup(ctx, label, paths, excludes, progress)
+	}
+	return result, err
 }
 
 // BackupStream saves a stream as one file with the given name. restic takes any end of the stream
 // for success, so a stream that breaks has to cancel ctx before it returns its error.
 func (r Repository) BackupStream(ctx context.Context, label Label, name string, stream io.Reader, progress func(Result)) (Result, error) {
+	r = r.avoidFullDisks()
 	r.background = true
 	return r.runWithProgress(ctx, stream, progress, "backup", "--host="+label.Host, "--tag="+label.Plan+","+dumpTag, "--stdin", "--stdin-filename="+name)
 }
@@ -129,7 +141,7 @@ type Snapshot struct {
 	ID   string `json:"-"`
 	Time time.Time
 	// Paths are in the order in which Backup has got them.
-	Paths, Tags []string
+	Paths, Tags, Excludes []string
 	// Original is set for a snapshot that a person has rewritten or repaired.
 	Original string
 	Summary  struct {

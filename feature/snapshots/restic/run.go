@@ -59,6 +59,8 @@ type Repository struct {
 
 	// errorOutput, if set, gets a copy of restic's standard error.
 	errorOutput io.Writer
+	// variables are added to restic's environment.
+	variables []string
 	// background runs restic at a lower priority. restic takes all cores for as long as it can, which
 	// would slow the machine's own work and make the node miss its heartbeats.
 	background bool
@@ -194,6 +196,7 @@ func (r Repository) command(ctx context.Context, server net.Addr, secret string,
 	cmd.Env = append(cmd.Env,
 		"RESTIC_REPOSITORY=rest:http://"+server.String()+"/", "RESTIC_PASSWORD="+r.Password,
 		"RESTIC_REST_USERNAME=warren", "RESTIC_REST_PASSWORD="+secret, "RESTIC_PROGRESS_FPS=2")
+	cmd.Env = append(cmd.Env, r.variables...)
 	return cmd
 }
 
@@ -253,14 +256,16 @@ func (c *complaints) String() string {
 // lineWriter calls onLine for each complete line that is written to it.
 type lineWriter struct {
 	// onLine must not keep the slice, which is used again.
-	onLine  func([]byte) error
+	onLine func([]byte) error
+	// end is the byte that ends a line. The default is a newline.
+	end     string
 	pending []byte
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {
 	unread := p
 	for {
-		part, rest, endsLine := bytes.Cut(unread, []byte("\n"))
+		part, rest, endsLine := bytes.Cut(unread, []byte(cmp.Or(w.end, "\n")))
 		w.pending = append(w.pending, part...)
 		if len(w.pending) > maxLineBytes {
 			return 0, errors.New("restic wrote a line of more than 1 MiB")

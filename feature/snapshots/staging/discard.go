@@ -9,7 +9,10 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-const metadataWarning = "some owners, modes or extended attributes could not be restored"
+const (
+	metadataWarning = "some owners, modes or extended attributes could not be restored"
+	setID           = fs.ModeSetuid | fs.ModeSetgid
+)
 
 // Discard removes from a tree what restic has left incomplete, and reports it. Such a file has its full
 // length, with holes in it. After an error the tree must not be placed.
@@ -34,7 +37,6 @@ func (s *Stage) Discard(tree string, restored restic.Restored) error {
 		inode, hardLinked := inodeOf(info)
 		reason := cmp.Or(restored.Failed[path], reasonByInode[inode])
 
-		const setID = fs.ModeSetuid | fs.ModeSetgid
 		switch {
 		case reason != "" && info.IsDir():
 			_ = removeEntry(file) // it stays if some of its entries were read
@@ -49,6 +51,16 @@ func (s *Stage) Discard(tree string, restored restic.Restored) error {
 		}
 		return nil
 	})
+}
+
+// Drop takes a file out of the tree, with the folders that held nothing else.
+func (t Tree) Drop(path string) error {
+	file := t.File(path)
+	err := removeEntry(file)
+	for folder := filepath.Dir(file); len(folder) > len(t.Dir) && removeEntry(folder) == nil; {
+		folder = filepath.Dir(folder)
+	}
+	return err
 }
 
 // removeEntry removes a file or an empty folder, also from a folder that was restored as read-only.

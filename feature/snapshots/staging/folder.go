@@ -20,21 +20,11 @@ type folder struct {
 	// path is where it was when it was opened, without links.
 	path string
 	// links are the users' links through which it was reached.
-	links []userLink
+	links []Link
 	// writable is set once the owners of those links are known to have the right to write here.
 	writable bool
 	// sameDisk is a hidden folder from which files can be renamed into this one, once one is needed.
 	sameDisk *hiddenFolder
-}
-
-// userLink is a link that belongs neither to root nor to this node's user.
-type userLink struct {
-	path string
-	uid  uint32
-}
-
-func (l userLink) errDenied(place string) error {
-	return fmt.Errorf("the link %s belongs to user %d, who may not write to %s", l.path, l.uid, place)
 }
 
 // at returns a path to an entry that holds even if the folder is renamed.
@@ -91,7 +81,7 @@ func (f *folder) openStart(volume, names string) (*folder, error) {
 func (f *folder) enter(ctx context.Context, name string, linksPassed *int) (*folder, error) {
 	path := filepath.Join(f.path, name)
 	for _, link := range f.links {
-		if !userMay(ctx, link.uid, f, "-x") {
+		if !userMay(ctx, link.UID, f, "-x") {
 			return nil, link.errDenied(path)
 		}
 	}
@@ -101,14 +91,14 @@ func (f *folder) enter(ctx context.Context, name string, linksPassed *int) (*fol
 
 	*linksPassed++
 	if *linksPassed > maxLinks {
-		return nil, errors.New("the links form a loop")
+		return nil, errLoop
 	}
 	isFirst := *linksPassed == 1
 	target, uid, err := readLink(f.at(name))
 	if err != nil {
 		return nil, fmt.Errorf("the link %s was not followed: %w", path, withoutPath(err))
 	}
-	reached, err := f.through(userLink{path, uid}).walk(ctx, target, linksPassed)
+	reached, err := f.through(Link{path, uid}).walk(ctx, target, linksPassed)
 	if err != nil && isFirst {
 		err = fmt.Errorf("%s is a link to %s, and cannot be followed: %w", path, target, err)
 	}
@@ -116,8 +106,8 @@ func (f *folder) enter(ctx context.Context, name string, linksPassed *int) (*fol
 }
 
 // through returns the same handle, bound by the rights of a link's owner.
-func (f *folder) through(link userLink) *folder {
-	if link.uid == 0 || int(link.uid) == os.Geteuid() {
+func (f *folder) through(link Link) *folder {
+	if !link.IsUsers() {
 		return f
 	}
 	return &folder{file: f.file, path: f.path, links: append(slices.Clip(f.links), link)}
@@ -131,11 +121,11 @@ func (f *folder) checkWrite(ctx context.Context, existing fs.FileInfo) error {
 		if err != nil {
 			return err
 		}
-		if !f.writable && !userMay(ctx, link.uid, f, "-w") {
+		if !f.writable && !userMay(ctx, link.UID, f, "-w") {
 			return link.errDenied(f.path)
 		}
-		onlyOwnFiles := info.Mode()&fs.ModeSticky != 0 && ownerOf(info) != link.uid
-		if onlyOwnFiles && existing != nil && ownerOf(existing) != link.uid {
+		onlyOwnFiles := info.Mode()&fs.ModeSticky != 0 && ownerOf(info) != link.UID
+		if onlyOwnFiles && existing != nil && ownerOf(existing) != link.UID {
 			return link.errDenied(filepath.Join(f.path, existing.Name()))
 		}
 	}

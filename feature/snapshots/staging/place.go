@@ -26,7 +26,11 @@ type Tree struct {
 	Wanted []string
 	// Links are the links for whose sake the tree was fetched, by their paths in the backup. The tree is
 	// placed only where their owners could write.
-	Links map[string]fs.FileInfo
+	Links []Link
+	// Accounts has the names behind the numbers of the tree's owners.
+	Accounts restic.Accounts
+	// Unowned is that of restic.Restored.
+	Unowned map[string]bool
 }
 
 // File returns where a path of the backup lies in the tree.
@@ -47,6 +51,8 @@ type placer struct {
 	behindLinks []string
 	// placed has the paths, without links, of the files and the whole folders that were put in place.
 	placed map[string]bool
+	// settled has the paths, without links, of the existing folders whose permissions have been dealt with.
+	settled map[string]bool
 	// unlinked has a replaced name of each existing file that still has other names, by its inode.
 	unlinked map[uint64]string
 	// copyOf has, for each inode of the tree with hard links, a label of the file that its latest name has
@@ -60,12 +66,16 @@ const (
 	existingCopy = "existing"
 )
 
-// Place moves a tree into the target. It replaces existing files and links only with overwrite.
+// Place moves a tree into the target. It replaces existing files and links, and the permissions of
+// existing folders, only with overwrite.
 func (s *Stage) Place(ctx context.Context, tree Tree, overwrite bool) {
-	p := &placer{Stage: s, tree: tree, overwrite: overwrite, placed: map[string]bool{}, unlinked: map[uint64]string{}, copyOf: map[uint64]string{}}
+	p := &placer{
+		Stage: s, tree: tree, overwrite: overwrite,
+		placed: map[string]bool{}, settled: map[string]bool{}, unlinked: map[uint64]string{}, copyOf: map[uint64]string{},
+	}
 	target := s.target
-	for path, info := range tree.Links {
-		target = target.through(userLink{path, ownerOf(info)})
+	for _, link := range tree.Links {
+		target = target.through(link)
 	}
 	p.merge(ctx, tree.Top, target)
 
@@ -155,7 +165,12 @@ func (p *placer) mergeIntoExisting(ctx context.Context, name string, parent *fol
 	}
 	defer existing.close()
 
+	finish, err := p.restorePermissions(name, existing)
+	if err != nil {
+		return err
+	}
 	p.merge(ctx, name, existing)
+	finish()
 	return nil
 }
 

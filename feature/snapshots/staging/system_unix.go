@@ -6,14 +6,19 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"os/exec"
 	"os/user"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"warren/feature/snapshots/restic"
 )
+
+// unusedID is the number of no user and no group.
+const unusedID = 65533
 
 func ownerOf(info fs.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }
 
@@ -30,24 +35,72 @@ func userMay(ctx context.Context, uid uint32, f *folder, option string) bool {
 		return true // the owner can change the mode
 	}
 
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `test "$0" "$1"`, option, f.at("."))
-	cmd.Env = []string{}
-	cmd.Dir = "/"
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: credentialOf(uid)}
+	cmd := commandOf(ctx, uid, `test "$0" "$1"`, option, f.at("."))
 	restic.Inherit(cmd, f.file)
 	return cmd.Run() == nil
 }
 
-// credentialOf gives no group to a user whom the system's files do not list.
-func credentialOf(uid uint32) *syscall.Credential {
-	const unusedGroup = 65533
-	credential := &syscall.Credential{Uid: uid, Gid: unusedGroup}
-	account, err := user.LookupId(fmt.Sprint(uid))
-	if err != nil {
-		return credential
+// Unreadable returns those of the files and folders that exist and that a user cannot read. A folder has
+// to come before what is in it, and stands for all of that.
+func Unreadable(ctx context.Context, uid uint32, files iter.Seq[string]) (unreadable []string, _ error) {
+	const (
+		batchBytes = 64 << 10
+		script     = `for f; do if [ -r "$f" ] && { [ ! -d "$f" ] || [ -x "$f" ]; }; then :; else printf '%s\000' "$f"; fi; done`
+	)
+	isCovered := func(file string) bool {
+		return len(unreadable) > 0 && restic.Contains(unreadable[len(unreadable)-1], file)
+	}
+	var batch []string
+	var size int
+	testBatch := func() error {
+		output, err := commandOf(ctx, uid, script, append([]string{"sh"}, batch...)...).Output()
+		for file := range strings.SplitSeq(string(output), "\x00") {
+			if _, statErr := os.Lstat(file); statErr == nil && !isCovered(file) {
+				unreadable = append(unreadable, file)
+			}
+		}
+		batch = nil
+		size = 0
+		return err
 	}
 
-	groups, _ := account.GroupIds() // without them, less is allowed
+	for file := range files {
+		if isCovered(file) {
+			continue
+		}
+		batch = append(batch, file)
+		size += len(file)
+		if size < batchBytes {
+			continue
+		}
+		if err := testBatch(); err != nil {
+			return nil, err
+		}
+	}
+	err := testBatch()
+	return unreadable, err
+}
+
+// commandOf prepares a shell script that runs with a user's rights.
+func commandOf(ctx context.Context, uid uint32, script string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "/bin/sh", append([]string{"-c", script}, args...)...)
+	cmd.Env = []string{}
+	cmd.Dir = "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: credentialOf(ctx, uid)}
+	return cmd
+}
+
+// credentialOf gives no group to a user whom the system does not know.
+func credentialOf(ctx context.Context, uid uint32) *syscall.Credential {
+	var groups []string // without them, less is allowed
+	if account, err := user.LookupId(fmt.Sprint(uid)); err == nil {
+		groups, _ = account.GroupIds()
+	} else {
+		listed, _ := askDirectory(ctx, "id", "-G", fmt.Sprint(uid))
+		groups = strings.Fields(listed)
+	}
+
+	credential := &syscall.Credential{Uid: uid, Gid: unusedID}
 	for _, group := range groups {
 		if gid, err := strconv.ParseUint(group, 10, 32); err == nil {
 			credential.Groups = append(credential.Groups, uint32(gid))

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"iter"
 	"os"
 
+	"warren/feature/snapshots/restic"
 	"warren/internal/disk"
 	"warren/node/platform"
 )
@@ -43,6 +45,21 @@ func ownerOf(fs.FileInfo) uint32 { return 0 }
 func inodeOf(fs.FileInfo) (inode uint64, hardLinked bool) { return 0, false }
 
 func userMay(context.Context, uint32, *folder, string) bool { return false }
+
+// Unreadable is never asked on Windows, where UsersLinks returns no link.
+func Unreadable(context.Context, uint32, iter.Seq[string]) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// LocalAccounts returns nothing, since Windows saves owners by IDs that are never used again.
+func LocalAccounts() restic.Accounts { return restic.Accounts{} }
+
+// MatchOwners has nothing to do, for the same reason.
+func (*Stage) MatchOwners(context.Context, Tree) error { return nil }
+
+// restorePermissions leaves a folder as it is. Windows goes by each file's own access list, which is
+// restored with the file, and the saved list of a folder would lock its user out after a reinstall.
+func (*placer) restorePermissions(string, *folder) (finish func(), _ error) { return func() {}, nil }
 
 // MakePrivate closes a file or an empty folder to other users.
 func MakePrivate(path string, isFolder bool) error { return platform.Restrict(path, isFolder) }

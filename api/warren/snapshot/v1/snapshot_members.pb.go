@@ -1320,6 +1320,7 @@ type Permit struct {
 	// As in RestoreRequest and ListRequest. An older member refuses a permit that has one of these.
 	KeepGoing     bool `protobuf:"varint,17,opt,name=keep_going,json=keepGoing,proto3" json:"keep_going,omitempty"`
 	ForgetMounts  bool `protobuf:"varint,18,opt,name=forget_mounts,json=forgetMounts,proto3" json:"forget_mounts,omitempty"`
+	NumericOwners bool `protobuf:"varint,19,opt,name=numeric_owners,json=numericOwners,proto3" json:"numeric_owners,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1480,6 +1481,13 @@ func (x *Permit) GetForgetMounts() bool {
 	return false
 }
 
+func (x *Permit) GetNumericOwners() bool {
+	if x != nil {
+		return x.NumericOwners
+	}
+	return false
+}
+
 var File_warren_snapshot_v1_snapshot_members_proto protoreflect.FileDescriptor
 
 const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
@@ -1594,7 +1602,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12)\n" +
 	"\x03run\x18\x02 \x01(\v2\x17.warren.snapshot.v1.RunR\x03run\x12\x1d\n" +
 	"\n" +
-	"read_error\x18\x03 \x01(\tR\treadError\"\xe8\x03\n" +
+	"read_error\x18\x03 \x01(\tR\treadError\"\x8f\x04\n" +
 	"\x06Permit\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\x12,\n" +
@@ -1618,7 +1626,8 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x04near\x18\x10 \x01(\tR\x04near\x12\x1d\n" +
 	"\n" +
 	"keep_going\x18\x11 \x01(\bR\tkeepGoing\x12#\n" +
-	"\rforget_mounts\x18\x12 \x01(\bR\fforgetMounts*\x82\x01\n" +
+	"\rforget_mounts\x18\x12 \x01(\bR\fforgetMounts\x12%\n" +
+	"\x0enumeric_owners\x18\x13 \x01(\bR\rnumericOwners*\x82\x01\n" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_PREPARE\x10\x01\x12\r\n" +

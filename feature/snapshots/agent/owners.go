@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+
+	"warren/feature/snapshots/restic"
+	"warren/feature/snapshots/staging"
+)
+
+// goesByName is false on Windows, whose accounts have IDs that are never used again.
+func (r *restore) goesByName() bool { return runtime.GOOS != "windows" && !r.permit.GetNumericOwners() }
+
+func (r *restore) isInPlace() bool { return filepath.Clean(r.permit.GetDir()) == "/" }
+
+// savedAccounts returns the names behind the numbers in a snapshot.
+func (r *restore) savedAccounts(ctx context.Context, repo restic.Repository, snapshot restic.Snapshot) (restic.Accounts, error) {
+	saved, complete, err := repo.Accounts(ctx, snapshot)
+	if err != nil || complete || r.permit.GetNode() != r.permit.GetTarget() {
+		return saved, err
+	}
+
+	// An account that is only in ACLs has no name in such a snapshot, but its own machine still knows it.
+	local := staging.LocalAccounts()
+	if len(local.Users) > 0 {
+		maps.Copy(local.Users, saved.Users)
+		maps.Copy(local.Groups, saved.Groups)
+		saved = local
+	}
+	return saved, nil
+}
+
+// matchOwners gives the fetched files to the accounts that have the saved names. If the restore brings
+// the machine's lists of accounts back, those are placed first, since their numbers count afterwards.
+func (r *restore) matchOwners(ctx context.Context, overwrite bool) error {
+	for _, tree := range r.trees {
+		if overwrite && r.isInPlace() {
+			if err := placeAccountFiles(ctx, tree); err != nil {
+				return err
+			}
+		}
+	}
+	for _, tree := range r.trees {
+		if err := tree.stage.MatchOwners(ctx, tree.Tree); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func placeAccountFiles(ctx context.Context, from stagedTree) error {
+	const folder = "/etc"
+	info, err := os.Lstat(from.File(folder))
+	if err != nil || !info.IsDir() {
+		return nil //nolint:nilerr // the tree has no such files
+	}
+
+	files := staging.Tree{Dir: from.Dir + "-accounts", Top: "/", Wanted: []string{path.Join(folder, "passwd"), path.Join(folder, "group")}}
+	if err := os.MkdirAll(files.File(folder), 0o700); err != nil {
+		return err
+	}
+	if err := os.Chmod(files.File(folder), info.Mode()); err != nil {
+		return err
+	}
+	for _, file := range files.Wanted {
+		_ = os.Rename(from.File(file), files.File(file)) // it may not be there
+	}
+	from.stage.Place(ctx, files, true)
+	return nil
+}
