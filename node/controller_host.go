@@ -44,6 +44,7 @@ func (m *member) openControllerHost() *controllerHost {
 	h.followers = followers.New(followers.Config{
 		Self: m.key.ID(), View: m.view, Presence: m.presence, Attending: h.heartbeats.Attending(),
 		Checkpoints: m.auditor.witness.Statements, Resumed: m.auditor.restoreStatements, DiscardsNewer: m.membership().Rescue.DiscardNewer,
+		AwaitsMembers: func() bool { return m.membership().Rescue.Pending },
 	})
 
 	h.documents = documents.New(documents.Config{
@@ -75,7 +76,10 @@ func (h *controllerHost) Backup(ctx context.Context) ([]byte, error) {
 		return nil, errors.New("the controller has not opened its log yet")
 	}
 
-	h.member.awaitCatchUp(ctx)                   // or a restored controller would save its old state as the newest
+	// A restored controller must not save its old state as the newest.
+	if err := h.member.awaitCatchUp(ctx); err != nil {
+		return nil, err
+	}
 	encoded, _, err := h.member.backupState(ctx) // also if it may be stale for lack of a leader
 	return encoded, err
 }

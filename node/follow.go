@@ -42,6 +42,8 @@ type follower struct {
 	// busy is set if the last controller tried had too many handshakes, so probes would only harm
 	// it.
 	busy atomic.Bool
+	// awaited says whom the restored controller that this machine follows waits for, or is nil.
+	awaited atomic.Pointer[warrenv1.AwaitedMembers]
 
 	mu            sync.Mutex
 	reached       map[identity.NodeID]bool
@@ -162,8 +164,9 @@ func (f *follower) tryController(ctx context.Context, controller proposer.Contro
 	}
 
 	// A controller that was restored from an old backup may not know this machine. Offer it the
-	// entries that it lacks.
-	if !f.isFollowing(controller.Node) && wasTurnedAway(err) {
+	// entries that it lacks. It may also wait for a machine whose access has ended since.
+	hasEnded := err != nil && fault.Of(err).Reason == "ended"
+	if !f.isFollowing(controller.Node) && (wasTurnedAway(err) || hasEnded) {
 		f.offerAsStranger(ctx, controller)
 	}
 
@@ -317,14 +320,11 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 	defer stream.Close()
 
 	// Meanwhile, send this machine's own facts in the other direction.
-	done := make(chan struct{})
-	go func() { // ends with ctx
-		defer close(done)
-		end(f.sendFactChanges(ctx, c, factsChanged, pool))
-	}()
+	var beside sync.WaitGroup
+	beside.Go(func() { end(f.sendFactChanges(ctx, c, factsChanged, pool)) })
 	defer func() {
 		cancel()
-		<-done
+		beside.Wait()
 	}()
 
 	// Leave a controller that stays without a Raft leader, since it has no updates.
@@ -358,6 +358,9 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 		grace.observeView(v)
 		if err := history.applyMessage(ctx, v, isInitial); err != nil {
 			return err
+		}
+		if v.GetAwaitsMembers() && !v.GetMore() && f.member.view.Now().Log != nil {
+			beside.Go(func() { f.watchAwaited(ctx, controller) })
 		}
 
 		// Record who is online, and the audit log's checkpoints.

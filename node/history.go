@@ -162,13 +162,14 @@ func (f *follower) offerAsStranger(ctx context.Context, controller proposer.Cont
 	}
 }
 
-// listProblems reports a controller that has no record of this machine even after the offer.
+// listProblems reports a controller that waits for its members, or that has no record of this
+// machine even after the offer.
 func (f *follower) listProblems() []problem.Problem {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	controller, ok := f.member.view.Now().Log.Device(f.unknownTo)
 	if !ok {
-		return nil
+		return catchup.AwaitedProblems(f.awaited.Load(), f.member.view.Shown(f.member.key.ID()))
 	}
 
 	return []problem.Problem{{

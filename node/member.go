@@ -365,7 +365,7 @@ func (m *member) forAPI() *api.Member {
 		Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents, Records: h.Records,
 		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.forAPI(), Retention: m.retention,
 		Controllers: m.controllerStates, Contact: m.follower.lastContact, Clocks: m.queryClocks, Backup: m.backupState, Problems: m.listProblems,
-		LogFormat: m.logFormat, AwaitCatchUp: m.awaitCatchUp, ExamineFeatures: m.cfg.Features.Examine,
+		LogFormat: m.logFormat, AwaitCatchUp: m.awaitCatchUp, GiveUp: m.giveUpOnMembers, ExamineFeatures: m.cfg.Features.Examine,
 		Log: m.log.With("part", "api"),
 	}
 }

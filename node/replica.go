@@ -129,7 +129,7 @@ func (m *member) openReplica() error {
 	})
 
 	// Other goroutines read Local only after they have seen the replica, so it needs no lock.
-	m.cluster.Local = proposer.Local{Store: s, Founded: r.caughtUp, Hold: r.catchUp.Hold}
+	m.cluster.Local = proposer.Local{Store: s, Founded: r.caughtUp, Hold: r.catchUp.Hold, Defer: r.catchUp.Defer}
 	m.replica.Store(r)
 	return nil
 }

@@ -3,10 +3,16 @@ package node
 import (
 	"context"
 	"slices"
+	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/internal/retry"
 	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/peertls"
+	"warren/node/proposer"
 	"warren/node/statedir"
 )
 
@@ -36,9 +42,53 @@ func (m *member) fetchFromMember(ctx context.Context, id identity.NodeID, req *w
 }
 
 // awaitCatchUp blocks while this machine is a restored controller that still expects a newer policy
-// from its members.
-func (m *member) awaitCatchUp(ctx context.Context) {
+// from its members, and returns an error if they have not answered.
+func (m *member) awaitCatchUp(ctx context.Context) error {
 	if r := m.replica.Load(); r != nil && r.isController() {
-		_ = r.catchUp.Hold(ctx, command.PolicyReplaced) // a later proposal gets the same error
+		return r.catchUp.Hold(ctx, command.Command{Kind: command.PolicyReplaced})
+	}
+	return nil
+}
+
+// giveUpOnMembers returns whom a restored controller waits for, and ends its wait if statement is
+// not nil. Such a controller is the only one, but may be listed beside others that are lost.
+func (m *member) giveUpOnMembers(ctx context.Context, statement *warrenv1.Statement) (*warrenv1.AwaitedMembers, error) {
+	if r := m.replica.Load(); r != nil && r.isController() {
+		return r.catchUp.GiveUp(ctx, statement)
+	}
+
+	for _, controller := range m.knownControllers() {
+		if m.follower.isFollowing(controller.Node) {
+			return m.askAwaited(ctx, controller, statement)
+		}
+	}
+	return nil, fault.New(fault.Unavailable, "no controller answers").Try("again in a moment, or on the controller; warren controllers find HOST:PORT if it has a new address")
+}
+
+func (m *member) askAwaited(ctx context.Context, controller proposer.Controller, giveUp *warrenv1.Statement) (*warrenv1.AwaitedMembers, error) {
+	c, done := client.NewCatchUp(m.proxy, m.key, controller.Node, peertls.Node, controller.Addresses)
+	defer done()
+	ctx, cancel := context.WithTimeout(ctx, proposer.CatchUpTime)
+	defer cancel()
+	return c.Awaited(ctx, &warrenv1.AwaitedRequest{GiveUp: giveUp})
+}
+
+// watchAwaited keeps asking a restored controller whom it waits for, so that status can say so on
+// a technician's machine. It returns when the wait or ctx ends.
+func (f *follower) watchAwaited(ctx context.Context, controller proposer.Controller) {
+	m := f.member
+	if _, hasTechnician := m.view.Now().Log.TechnicianOfNode(m.key.ID()); !hasTechnician {
+		return
+	}
+
+	defer f.awaited.Store(nil)
+	for ctx.Err() == nil {
+		if awaited, err := m.askAwaited(ctx, controller, nil); err == nil {
+			if awaited.GetNeeded() == 0 {
+				return
+			}
+			f.awaited.Store(awaited)
+		}
+		retry.Pause(ctx, time.Second)
 	}
 }

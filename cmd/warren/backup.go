@@ -303,8 +303,9 @@ func (a *app) sayLosses(r *recovery.Restoration) {
 			a.say("Newer changes to machines, people, tags, sites and the policy will be lost, and newer machines have to join again. Revocations stay.")
 			a.say("If the recovery key was replaced since, the old one is valid again: replace it once more.")
 		} else {
-			a.say("Members will bring back newer machines, people, revocations, tags, sites and the policy. Keep them running: what none of them brings back before the next change is lost.")
+			a.say("Members will bring back newer machines, people, revocations, tags, sites and the policy.")
 		}
+		a.say("The controller takes no change, join or renewal until most members have answered. If they are lost, give up on them: %s controllers give-up", a.self())
 		a.say("Newer changes to invites, jobs, rules, sources, backup plans, secrets, tickets and the register are lost, as are newer audit records of sessions.")
 	}
 	if r.LeavesNoAdmin() {

@@ -55,7 +55,7 @@ the machine has joined, make it a voter with warren controllers add.`,
 			return a.table([]string{"NAME", "STATE", "ONLINE", "ID"}, rows)
 		}),
 	}
-	cmd.AddCommand(newControllersAdd(a), newControllersRemove(a), newControllersRecover(a), newControllersFind(a))
+	cmd.AddCommand(newControllersAdd(a), newControllersRemove(a), newControllersRecover(a), newControllersFind(a), newControllersGiveUp(a))
 	return cmd
 }
 

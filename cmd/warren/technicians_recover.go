@@ -64,6 +64,13 @@ jobs, backup plans and other standing work that it had signed.`,
 }
 
 func (a *app) recoverAdmin(ctx context.Context, c *client.Local, req *warrenv1.RecoverRequest, dry bool) error {
+	// A lost key is not revoked before the controller has taken back what it has signed. A stolen
+	// one is revoked at once.
+	if !dry && len(req.GetRevoke()) == 0 {
+		if err := awaitRestoredController(ctx, c, req.GetRecovery()); err != nil {
+			return err
+		}
+	}
 	// A restored controller answers this only once it has caught up with its members.
 	_, _ = c.Policy.Get(ctx, &warrenv1.GetPolicyRequest{})
 
@@ -122,7 +129,7 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 
 	status, _ := c.Node.Status(ctx, &warrenv1.StatusRequest{})
 	if status.GetPeersTotal() > 0 && status.GetPeersOnline() == 0 {
-		a.say("warning: no other member is online. After a restore, wait until one is: this change gives up the machines, people and policy that are newer than the backup, and newer revocations have to be signed again.")
+		a.say("warning: no other member is online. A restored controller appoints nobody until most members have answered, or you give up on them with warren controllers give-up.")
 		a.say("If this controller has a new address, run warren controllers find HOST:PORT on the members first.")
 	}
 }

@@ -18,25 +18,12 @@ import (
 	"warren/node/statedir"
 )
 
-// validRecoveryKey returns the key of a seed if that is this mesh's recovery key.
-func (k *keys) validRecoveryKey(seed []byte) (ed25519.PrivateKey, error) {
-	if len(seed) != ed25519.SeedSize {
-		return nil, fault.New(fault.Invalid, "this needs the mesh's recovery key").Try("--recovery-key FILE, with the recovery key that you saved when the mesh was created")
-	}
-	key := ed25519.NewKeyFromSeed(seed)
-	log := k.caller.View.Now().Log
-	if err := log.CheckRecoveryKey(key); err != nil {
-		return nil, fault.New(fault.Denied, "%w", err).Try("the newest recovery key of the mesh %s", log.Name())
-	}
-	return key, nil
-}
-
 // Recover implements KeyService. It can be repeated after a failure.
 func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*warrenv1.RecoverResponse, error) {
 	k := s.keys
 	k.changing.Lock()
 	defer k.changing.Unlock()
-	recoveryKey, err := k.validRecoveryKey(req.GetRecovery())
+	recoveryKey, err := k.caller.Recovery(req.GetRecovery())
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +184,7 @@ func (s service) ReplaceRecoveryKey(ctx context.Context, req *warrenv1.ReplaceRe
 	if err != nil {
 		return nil, err
 	}
-	oldKey, err := k.validRecoveryKey(req.GetRecovery())
+	oldKey, err := k.caller.Recovery(req.GetRecovery())
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ const (
 	TypeCheckpoint Type = "warren/checkpoint/v1" // the size and root of an audit log
 	TypeChange     Type = "warren/change/v1"     // edits members' records
 	TypeResumed    Type = "warren/resumed/v1"    // an audit log continues from an older state
+	TypeGiveUp     Type = "warren/give-up/v1"    // a restored controller waits no longer for members
 
 	TypeDocument    Type = "warren/document/v1"
 	TypeDocumentKey Type = "warren/document-key/v1"

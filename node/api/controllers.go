@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/ed25519"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/caller"
+	"warren/node/catchup"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/proposer"
@@ -158,6 +160,37 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 	}
 	m.awaitView(ctx, func() bool { return !m.visibleLog().IsController(d.ID) })
 	return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(voters)}, nil
+}
+
+// GiveUp lets a restored controller go on without the members that have not answered. It implements
+// ControllersService.
+func (s controllersService) GiveUp(ctx context.Context, req *warrenv1.GiveUpRequest) (*warrenv1.GiveUpResponse, error) {
+	m := memberOf(ctx)
+	var key ed25519.PrivateKey
+	var err error
+	if len(req.GetRecovery()) > 0 {
+		key, err = m.Caller.Recovery(req.GetRecovery())
+	} else {
+		_, key, err = m.Caller.Admin(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	awaited, err := m.GiveUp(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	out := &warrenv1.GiveUpResponse{Waited: awaited.GetNeeded() > 0, Missing: catchup.MissingNames(awaited, m.visibleLog())}
+	if req.GetDryRun() || !out.GetWaited() {
+		return out, nil
+	}
+
+	statement, err := catchup.SignGiveUp(m.View.Now().Log.Mesh(), awaited, key)
+	if err == nil {
+		_, err = m.GiveUp(ctx, statement)
+	}
+	return out, err
 }
 
 // backupChunkSize is how many bytes of a backup are sent in one message.

@@ -58,7 +58,9 @@ type Member struct {
 	Backup func(ctx context.Context) (part []byte, stale bool, err error)
 	// AwaitCatchUp waits while a controller that has just started may get a newer policy from its
 	// members. It may be nil.
-	AwaitCatchUp func(ctx context.Context)
+	AwaitCatchUp func(ctx context.Context) error
+	// GiveUp returns whom a restored controller waits for. With a statement it also ends the wait.
+	GiveUp func(ctx context.Context, statement *warrenv1.Statement) (*warrenv1.AwaitedMembers, error)
 	// ExamineFeatures runs the checks that features add to warren doctor.
 	ExamineFeatures func(ctx context.Context) []*warrenv1.Finding
 	// LogFormat returns the storage format version of this controller's Raft log. It may be nil.

@@ -29,7 +29,7 @@ type policyService struct{}
 // members.
 func (m *Member) currentPolicy(ctx context.Context) shownPolicy {
 	if m.AwaitCatchUp != nil {
-		m.AwaitCatchUp(ctx)
+		_ = m.AwaitCatchUp(ctx) // a later proposal gets the same error
 	}
 	return m.shownPolicy(ctx)
 }

@@ -17,7 +17,7 @@ import (
 // the trust log (the signed history of the mesh's members). Members still hold that end, called a
 // tail. This file finishes a round of asking them: it compares their tails, adopts the result, and
 // releases the Raft commands that were held back meanwhile. The "rescue" is the stored record of an
-// admin's last restore or recovery; it is pending until the members have been asked.
+// admin's last restore or recovery; it is pending until most members have answered.
 
 // resolveTails compares the tails fetched in a round, and adopts them if they agree.
 func (c *Collector) resolveTails(ctx context.Context) {
@@ -40,14 +40,14 @@ func (c *Collector) resolveTails(ctx context.Context) {
 	case disagreement != nil && slices.ContainsFunc(tails, isWanted):
 		longer := c.nameOf(disagreement.longer)
 		other := c.nameOf(disagreement.other)
-		c.giveUp(disagreement.longer, fault.New(fault.Conflict, "%s and %s disagree about the changes that this controller has lost: %w", longer, other, disagreement).
+		c.refuseTail(disagreement.longer, fault.New(fault.Conflict, "%s and %s disagree about the changes that this controller has lost: %w", longer, other, disagreement).
 			Try("on the controller: warren down, warren controllers recover --from MEMBER with the member that you trust, and warren up"))
 	case disagreement != nil:
 		// No tail is wanted, so do nothing. Each member keeps its own revocations, and reports
 		// them.
 	case isWanted(merged):
 		if err := c.adoptTail(ctx, merged, localLog); err != nil && ctx.Err() == nil {
-			c.giveUp(merged.member, err)
+			c.refuseTail(merged.member, err)
 		}
 	default:
 		// There is nothing to adopt, but the members' revocations must stay in force.
@@ -146,13 +146,13 @@ func (c *Collector) saveRescue(rescue statedir.Rescue) error {
 	return c.cfg.SaveRescue(rescue)
 }
 
-// giveUp records that a verified tail cannot be adopted. At startup this blocks changes, since they
-// would fork the log. Later it does not, or anybody who can sign a change could stop a healthy
-// mesh.
-func (c *Collector) giveUp(member identity.NodeID, cause *fault.Error) {
+// refuseTail records that a verified tail cannot be adopted. At startup and while a restore is pending
+// this blocks changes, since they would fork the log. Later it does not, or anybody who can sign a
+// change could stop a healthy mesh.
+func (c *Collector) refuseTail(member identity.NodeID, cause *fault.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.starting {
+	if !c.starting && !c.rescue.Pending {
 		c.recordRefusal(member, cause)
 		return
 	}
@@ -165,14 +165,11 @@ func (c *Collector) giveUp(member identity.NodeID, cause *fault.Error) {
 func (c *Collector) finishRound(ctx context.Context) {
 	mayAdopt := c.mayAdopt()
 	// Commit the revocations learnt from members before any command that was held back.
-	if mayAdopt && c.Holding() {
+	switch {
+	case mayAdopt && c.currentRescue().Pending:
+		c.advanceRescue(ctx)
+	case mayAdopt && c.Holding():
 		_ = c.cfg.EnterRevocations(ctx) // the leader retries, and logs failures
-	}
-	if rescue := c.currentRescue(); mayAdopt && rescue.Pending {
-		rescue.Pending = false
-		if err := c.saveRescue(rescue); err != nil {
-			c.cfg.Log.Warn("end of the restore was not stored", "err", err)
-		}
 	}
 
 	c.mu.Lock()

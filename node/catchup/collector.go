@@ -9,7 +9,6 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/store"
 	"warren/consensus/trust"
 	"warren/internal/retry"
@@ -24,7 +23,8 @@ import (
 // backup, or whose disk was rolled back, has lost its end. Members still hold that end, called a
 // tail, and anything that the controller appended without it would fork the log. So at every start
 // the controller holds changes back for one round, in which it fetches tails from the members and
-// adopts them if they agree. A member's position is the length and the last hashes of its log.
+// adopts them if they agree. After a restore the rounds go on until most members have answered. A
+// member's position is the length and the last hashes of its log.
 
 const (
 	// These are the times to wait for members at startup, unless all have connected sooner. After a
@@ -79,13 +79,17 @@ type Collector struct {
 	memberSlots, strangerSlots chan struct{}
 
 	mu       sync.Mutex
-	rescue   statedir.Rescue // Pending until the members have been asked after a restore
+	rescue   statedir.Rescue // Pending until most members have answered after a restore
 	starting bool            // the first round has not ended
 	holding  bool            // changes are held back until the round ends
 	// blocked, if set, is the error with which changes are refused until an admin has acted.
 	blocked *fault.Error
 	members map[identity.NodeID]*memberReport
 	tails   []tail
+	// answered has the machines that hold nothing which this controller has not looked at.
+	answered map[identity.NodeID]bool
+	// givenUp says that an admin has chosen to go on without the other members.
+	givenUp bool
 	// refused has the reason for each member whose tail was not taken.
 	refused map[identity.NodeID]error
 	// rollbackRevealedBy is the member whose tail has shown a rollback that no admin has announced.
@@ -95,6 +99,8 @@ type Collector struct {
 // memberReport is the log position that a member has reported.
 type memberReport struct {
 	position *warrenv1.NewerRequest
+	// since is when the member first reported.
+	since time.Time
 	// attempts counts the requests for its tail. It is maxAttempts once the member has answered.
 	attempts int
 }
@@ -102,10 +108,17 @@ type memberReport struct {
 // New returns a Collector, which holds changes back until Run has asked the members.
 func New(cfg Config) *Collector {
 	cfg.Log = cfg.Log.With("part", "catch-up")
+	answered := map[identity.NodeID]bool{}
+	for _, text := range cfg.Rescue.Answered {
+		if id, err := identity.ParseNodeID(text); err == nil {
+			answered[id] = true
+		}
+	}
+
 	return &Collector{
 		cfg: cfg, started: time.Now(), loaded: make(chan struct{}),
 		memberSlots: make(chan struct{}, witnesses), strangerSlots: make(chan struct{}, witnesses),
-		rescue: cfg.Rescue, starting: true, holding: true,
+		rescue: cfg.Rescue, starting: true, holding: true, answered: answered,
 		members: map[identity.NodeID]*memberReport{}, refused: map[identity.NodeID]error{},
 	}
 }
@@ -117,61 +130,16 @@ func (c *Collector) Hear(member identity.NodeID, position *warrenv1.NewerRequest
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.members[member] = &memberReport{position: position}
+	report := &memberReport{position: position, since: time.Now()}
+	if earlier := c.members[member]; earlier != nil {
+		report.since = earlier.since
+	}
+	c.members[member] = report
 	if ahead {
 		c.tailAvailable.Raise()
 	} else {
 		delete(c.refused, member)
 	}
-}
-
-// Holding reports whether changes to the trust log are currently held back.
-func (c *Collector) Holding() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.holding || c.blocked != nil
-}
-
-// Hold waits, and returns nil once this controller may commit a command of that kind.
-func (c *Collector) Hold(ctx context.Context, kind command.Kind) error {
-	for {
-		released := c.released.Watch()
-		if wait, err := c.checkHold(kind); !wait {
-			return err
-		}
-		select {
-		case <-released:
-		case <-ctx.Done():
-			return fault.New(fault.Unavailable, "the controller is still asking its members for changes that it may have lost").
-				Try("again in a minute").Because("no-leader")
-		}
-	}
-}
-
-// checkHold reports whether a command of that kind must wait, or returns the error that refuses it.
-func (c *Collector) checkHold(kind command.Kind) (wait bool, refusal error) {
-	if !c.Holding() || c.isFollower() {
-		return false, nil
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch kind {
-	case command.EntriesAppended, command.PolicyReplaced, command.MembersChanged:
-		// These could fork the log, so they always wait.
-	case command.Revoked, command.DocumentChanged, command.RowsChanged:
-		// These fork nothing, but their signer may have been revoked since the backup.
-		if !c.rescue.Pending {
-			return false, nil
-		}
-	default:
-		return false, nil
-	}
-
-	if c.blocked != nil {
-		return false, c.blocked
-	}
-	return c.holding, nil
 }
 
 // Run asks the members once at the start, and again whenever one of them holds more than this
@@ -193,6 +161,10 @@ func (c *Collector) Run(ctx context.Context) error {
 		}
 		c.finishRound(ctx)
 
+		if c.currentRescue().Pending {
+			retry.Pause(ctx, retryPause)
+			continue
+		}
 		retry.Pause(ctx, roundPause)
 		select {
 		case <-ctx.Done():
@@ -276,7 +248,7 @@ func (c *Collector) hasWaited(began time.Time) bool {
 	waited := time.Since(began)
 	anyConnected := len(c.members)+len(c.tails) > 0
 	switch {
-	case !c.starting:
+	case !c.starting, c.givenUp:
 		return true
 	case c.rescue.Pending: // if the backup has no members, they may all have joined since
 		return waited >= waitAfterRescue || anyConnected && c.allConnected()
@@ -296,17 +268,11 @@ func (c *Collector) allConnected() bool {
 }
 
 // unconnectedMembers lists the other nodes that have not connected since the start. c.mu is held.
-func (c *Collector) unconnectedMembers() (ids []identity.NodeID) {
+func (c *Collector) unconnectedMembers() []identity.NodeID {
 	log := c.cfg.View.Now().Log
-	for d := range log.DevicesByID() {
-		isRemoved := d.Gone() || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:])
-		runsWarren := d.Client == nil // otherwise it is a stock WireGuard client
-		isOtherNode := runsWarren && d.ID != c.cfg.Self
-		if !isRemoved && isOtherNode && c.members[d.ID] == nil {
-			ids = append(ids, d.ID)
-		}
-	}
-	return ids
+	return slices.DeleteFunc(c.otherMembers(), func(id identity.NodeID) bool {
+		return c.members[id] != nil || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:])
+	})
 }
 
 // pickMembers chooses the members to ask next: members that hold something new, and a few more as
@@ -317,8 +283,8 @@ func (c *Collector) pickMembers(witnessesLeft *int) map[identity.NodeID]*warrenv
 	defer c.mu.Unlock()
 
 	// After a restore a member may hold revocations and nothing else, which its position does not
-	// show.
-	needsWitnesses := c.rescue.Pending || slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(log) })
+	// show. One that connects after the first round offers them itself.
+	needsWitnesses := c.starting && c.rescue.Pending || slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(log) })
 
 	picked := map[identity.NodeID]*warrenv1.NewerRequest{}
 	for member, report := range c.members {
@@ -370,6 +336,9 @@ func (c *Collector) fetchAndRecordTail(member identity.NodeID, position *warrenv
 	defer c.mu.Unlock()
 	if report := c.members[member]; report != nil && (err != nil || fetched.extends(base.Log())) {
 		report.attempts = maxAttempts // do not ask this member again
+	}
+	if _, known := base.Log().Device(member); known || err == nil {
+		c.answered[member] = true
 	}
 	if err != nil {
 		c.recordRefusal(member, err)

@@ -7,7 +7,9 @@
 //
 // A controller cannot know that its disk was rolled back, so it asks at every start. Its first own
 // entry would fork the log, so Hold keeps changes back until members have answered, and for a
-// minute at most. A tail that turns up later is still taken if it continues the log.
+// minute at most. After an admin's restore or recovery it keeps them back until most members have
+// answered, however long that takes, or until GiveUp. A tail that turns up later is still taken if
+// it continues the log.
 //
 // The tails carry people's signatures, so neither the controller nor a member gains any authority.
 // But an admin who was revoked after the backup can sign a tail that verifies. Therefore several

@@ -17,6 +17,7 @@ const shownRefusals = 3
 // Problems returns what warren status should show about this controller's catch-up. After a restore
 // or a rollback, a controller fetches the lost end of the trust log back from its members.
 func (c *Collector) Problems() []problem.Problem {
+	awaited := AwaitedProblems(c.Awaited(), c.cfg.View.Shown(c.cfg.Self))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := slices.Concat(c.refusalProblems(), c.fenceProblems())
@@ -27,6 +28,8 @@ func (c *Collector) Problems() []problem.Problem {
 			Code: problem.CatchUpBlocked, Severity: problem.Critical, Target: problem.Here, Args: []string{c.blocked.Error(), c.blocked.Hint},
 			Summary: "nothing can be changed or renewed, because " + c.blocked.Error(), Hint: c.blocked.Hint,
 		})
+	case len(awaited) > 0:
+		out = append(out, awaited...)
 	case c.rescue.Pending: // an admin has restored it, and the members are not all asked yet
 		out = append(out, problem.Problem{
 			Code: problem.CatchingUp, Severity: problem.Warning, Target: problem.Here,

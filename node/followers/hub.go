@@ -60,6 +60,9 @@ type Config struct {
 	// DiscardsNewer tells members to give up what was signed between this controller's backup and
 	// its restore.
 	DiscardsNewer bool
+	// AwaitsMembers reports whether this controller was restored, and waits for its members. It may
+	// be nil.
+	AwaitsMembers func() bool
 }
 
 // Hub streams one controller's updates to the members that follow it. It wakes only the streams

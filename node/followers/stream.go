@@ -213,6 +213,7 @@ func (s *stream) nextMessage(flush bool) (message *warrenv1.View, hasUpdates boo
 	if first && cfg.Resumed != nil {
 		message.Resumed = cfg.Resumed()
 		message.DiscardsNewer = cfg.DiscardsNewer
+		message.AwaitsMembers = cfg.AwaitsMembers != nil && cfg.AwaitsMembers()
 	}
 	if message.GetMore() { // facts and presence have to wait for the rest of the log
 		return message, true

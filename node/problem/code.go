@@ -110,6 +110,7 @@ const (
 // Problems with a controller that was restored or rolled back.
 const (
 	CatchingUp        Code = "catching-up"
+	AwaitingMembers   Code = "awaiting-members"    // their names, how many of them have to answer
 	CatchUpBlocked    Code = "catch-up-blocked"    // why, what to do; both in English
 	HistoryRefused    Code = "history-refused"     // member, why in English
 	RolledBack        Code = "rolled-back"         // the member that held more

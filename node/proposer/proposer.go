@@ -53,9 +53,12 @@ type Local struct {
 	// Founded is closed once the store holds everything that this machine has seen of the mesh.
 	// Before that, there is nothing that a command could refer to.
 	Founded <-chan struct{}
-	// Hold waits until a command of that kind may be committed, or returns why it may not. A
+	// Hold waits until a command may be committed, or returns why it may not. A
 	// restored controller waits while it collects lost changes from the members. Hold may be nil.
-	Hold func(context.Context, command.Kind) error
+	Hold func(context.Context, command.Command) error
+	// Defer reports that it has put revocations into force, and will have them committed later. It
+	// may be nil.
+	Defer func(*warrenv1.Revoked) bool
 }
 
 // awaitCommitAllowed waits for Hold, up to limit.
@@ -67,7 +70,7 @@ func (l Local) awaitCommitAllowed(ctx context.Context, body proto.Message, limit
 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return l.Hold(ctx, c.Kind)
+	return l.Hold(ctx, c)
 }
 
 // Propose commits a command on the leader.
@@ -84,6 +87,9 @@ func (l Local) Propose(ctx context.Context, body proto.Message) (uint64, error) 
 	}
 	if err := l.awaitCommitAllowed(ctx, body, leaderWait); err != nil {
 		return 0, err
+	}
+	if revoked, ok := body.(*warrenv1.Revoked); ok && l.Defer != nil && l.Defer(revoked) {
+		return l.Store.State().Revision(), nil
 	}
 
 	revision, err := l.Store.Propose(ctx, c)

@@ -212,6 +212,6 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	// Rescue has the node ask the members, at its next start, for changes since the backup.
 	return dir.SaveMember(statedir.Member{
 		Mesh: trustLog.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,
-		Rescue: statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer},
+		Rescue: statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer, Removed: deviceIDs(r.others)},
 	})
 }

@@ -39,6 +39,14 @@ func deviceNames(list []trust.Device) []string {
 	return out
 }
 
+func deviceIDs(list []trust.Device) []string {
+	var out []string
+	for _, d := range list {
+		out = append(out, d.ID.String())
+	}
+	return out
+}
+
 // fenceControllers signs a revocation of the controller role for each machine in list. It needs
 // either recoveryKey, or a technicianSeed that is an admin's.
 func fenceControllers(log *trust.Log, list []trust.Device, reason string, technicianSeed []byte, recoveryKey ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {

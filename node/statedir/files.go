@@ -89,8 +89,13 @@ type Member struct {
 // Such a controller may have lost the latest signed changes, and collects them from the members.
 type Rescue struct {
 	Time time.Time `json:"time"`
-	// Pending is set until the node has asked the members for the changes signed before Time.
+	// Pending is set until most members have answered, or an admin has given up on them.
 	Pending bool `json:"pending,omitempty"`
+	// Answered are the IDs of the members that have answered while Pending is set.
+	Answered []string `json:"answered,omitempty"`
+	// Removed are the IDs of the controllers that the restore has removed. They have to stay off,
+	// so nobody waits for them.
+	Removed []string `json:"removed,omitempty"`
 	// DiscardNewer says that only revocations are accepted from the members.
 	DiscardNewer bool `json:"discard_newer,omitempty"`
 	// From is the ID of the one member whose history counts, if an admin has chosen one.

@@ -66,6 +66,7 @@ func TestRandomHistoriesKeepRevocationsAndAgree(t *testing.T) {
 	}
 	clear(h.absent)
 	h.recoverController() // status advises this after a rollback
+	h.hq.succeeds("controllers", "give-up", "--yes")
 	policy := h.changePolicy()
 	h.checkRevokedAreRefused()
 	h.checkAllAgree(policy)
@@ -113,7 +114,7 @@ func (h *randomHistory) tagDevice() {
 
 func (h *randomHistory) restoreController() {
 	h.restore(fmt.Sprintf("--discard-newer=%t", h.random.IntN(3) == 0))
-	h.hq.up()
+	h.goOnWithoutMembers()
 	h.changePolicy()
 }
 

@@ -190,7 +190,7 @@ func TestAMemberThatReturnsLateKeepsItsRevocations(t *testing.T) {
 	pc.stop()
 
 	s.restore()
-	s.hq.up()
+	s.goOnWithoutMembers()
 	bob.up()
 	s.applyPolicy("after the restore", bob)
 	pc.up()
@@ -210,7 +210,7 @@ func TestTagsAgreeAfterTheChangesHaveForked(t *testing.T) {
 	pc.stop()
 
 	s.restore()
-	s.hq.up()
+	s.goOnWithoutMembers()
 	s.hq.must("device", "set", "pc", "--tag", "-desk,+new", "--yes")
 	pc.up()
 	awaitTags(pc, "new")

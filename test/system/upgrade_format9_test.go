@@ -135,6 +135,7 @@ func (u *format9Upgrade) upgradeInTurn(backedUp map[string][]string, keepsWorkin
 	restored.exe = u.now
 	restored.must("restore", "--passphrase-file", passphrase, backup, "--yes")
 	restored.up()
+	restored.succeeds("controllers", "give-up", "--yes")
 	restored.stillAnswers(inBackup)
 	restored.succeeds("register", "set", "vendors", "Acme Supplies", "note=restored")
 	restored.succeeds("audit", "verify")

@@ -410,6 +410,8 @@ type View struct {
 	Kept []*KeptRevocation `protobuf:"bytes,23,rep,name=kept,proto3" json:"kept,omitempty"`
 	// What other members say that they refuse. It is sent to admins' machines, and only shown.
 	KeptElsewhere []*KeptRevocation `protobuf:"bytes,24,rep,name=kept_elsewhere,json=keptElsewhere,proto3" json:"kept_elsewhere,omitempty"`
+	// The sender was restored, and waits for its members; see CatchUpService.Awaited.
+	AwaitsMembers bool `protobuf:"varint,25,opt,name=awaits_members,json=awaitsMembers,proto3" json:"awaits_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -584,6 +586,13 @@ func (x *View) GetKeptElsewhere() []*KeptRevocation {
 	return nil
 }
 
+func (x *View) GetAwaitsMembers() bool {
+	if x != nil {
+		return x.AwaitsMembers
+	}
+	return false
+}
+
 // KeptRevocation is the target of a revocation that a member verified in a history that
 // was given up. Nobody else can verify it.
 type KeptRevocation struct {
@@ -591,7 +600,11 @@ type KeptRevocation struct {
 	Kind   RevocationKind         `protobuf:"varint,1,opt,name=kind,proto3,enum=warren.v1.RevocationKind" json:"kind,omitempty"`
 	Target []byte                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// In kept_elsewhere, the NodeID of a member that has reported it.
-	Reporter      []byte `protobuf:"bytes,3,opt,name=reporter,proto3" json:"reporter,omitempty"`
+	Reporter []byte `protobuf:"bytes,3,opt,name=reporter,proto3" json:"reporter,omitempty"`
+	// For a recovery key, the entry that has replaced it.
+	Replacement *Statement `protobuf:"bytes,4,opt,name=replacement,proto3" json:"replacement,omitempty"`
+	// For a policy, the text that has replaced it. Only a stored View has it.
+	Policy        []byte `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -643,6 +656,20 @@ func (x *KeptRevocation) GetTarget() []byte {
 func (x *KeptRevocation) GetReporter() []byte {
 	if x != nil {
 		return x.Reporter
+	}
+	return nil
+}
+
+func (x *KeptRevocation) GetReplacement() *Statement {
+	if x != nil {
+		return x.Replacement
+	}
+	return nil
+}
+
+func (x *KeptRevocation) GetPolicy() []byte {
+	if x != nil {
+		return x.Policy
 	}
 	return nil
 }
@@ -1426,7 +1453,7 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\b_entries\"a\n" +
 	"\rAwaitResponse\x12+\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x15.warren.v1.ClaimStateR\x05state\x12#\n" +
-	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\xa6\x06\n" +
+	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\xcd\x06\n" +
 	"\x04View\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12#\n" +
@@ -1450,11 +1477,14 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\x04more\x18\x15 \x01(\bR\x04more\x12%\n" +
 	"\x0ediscards_newer\x18\x16 \x01(\bR\rdiscardsNewer\x12-\n" +
 	"\x04kept\x18\x17 \x03(\v2\x19.warren.v1.KeptRevocationR\x04kept\x12@\n" +
-	"\x0ekept_elsewhere\x18\x18 \x03(\v2\x19.warren.v1.KeptRevocationR\rkeptElsewhere\"s\n" +
+	"\x0ekept_elsewhere\x18\x18 \x03(\v2\x19.warren.v1.KeptRevocationR\rkeptElsewhere\x12%\n" +
+	"\x0eawaits_members\x18\x19 \x01(\bR\rawaitsMembers\"\xc3\x01\n" +
 	"\x0eKeptRevocation\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.warren.v1.RevocationKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\fR\x06target\x12\x1a\n" +
-	"\breporter\x18\x03 \x01(\fR\breporter\"n\n" +
+	"\breporter\x18\x03 \x01(\fR\breporter\x126\n" +
+	"\vreplacement\x18\x04 \x01(\v2\x14.warren.v1.StatementR\vreplacement\x12\x16\n" +
+	"\x06policy\x18\x05 \x01(\fR\x06policy\"n\n" +
 	"\x0eMemberPresence\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06online\x18\x02 \x01(\bR\x06online\x12\x14\n" +
@@ -1572,35 +1602,36 @@ var file_warren_v1_controller_proto_depIdxs = []int32{
 	7,  // 14: warren.v1.View.kept:type_name -> warren.v1.KeptRevocation
 	7,  // 15: warren.v1.View.kept_elsewhere:type_name -> warren.v1.KeptRevocation
 	23, // 16: warren.v1.KeptRevocation.kind:type_name -> warren.v1.RevocationKind
-	21, // 17: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
-	21, // 18: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
-	21, // 19: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
-	21, // 20: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
-	21, // 21: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
-	24, // 22: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
-	0,  // 23: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
-	2,  // 24: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
-	4,  // 25: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
-	10, // 26: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
-	11, // 27: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
-	13, // 28: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
-	15, // 29: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
-	17, // 30: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
-	19, // 31: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
-	1,  // 32: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
-	3,  // 33: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
-	5,  // 34: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
-	6,  // 35: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
-	12, // 36: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
-	14, // 37: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
-	16, // 38: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
-	18, // 39: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
-	20, // 40: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
-	32, // [32:41] is the sub-list for method output_type
-	23, // [23:32] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	21, // 17: warren.v1.KeptRevocation.replacement:type_name -> warren.v1.Statement
+	21, // 18: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
+	21, // 19: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
+	21, // 20: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
+	21, // 21: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
+	21, // 22: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
+	24, // 23: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
+	0,  // 24: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
+	2,  // 25: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
+	4,  // 26: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
+	10, // 27: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
+	11, // 28: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
+	13, // 29: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
+	15, // 30: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
+	17, // 31: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
+	19, // 32: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
+	1,  // 33: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
+	3,  // 34: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
+	5,  // 35: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
+	6,  // 36: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
+	12, // 37: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
+	14, // 38: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
+	16, // 39: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
+	18, // 40: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
+	20, // 41: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
+	33, // [33:42] is the sub-list for method output_type
+	24, // [24:33] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_controller_proto_init() }

@@ -23,6 +23,114 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type GiveUpRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The seed of the recovery key. Without it the caller has to be an admin.
+	Recovery []byte `protobuf:"bytes,1,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// Say what would happen, and change nothing.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveUpRequest) Reset() {
+	*x = GiveUpRequest{}
+	mi := &file_warren_v1_controllers_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveUpRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveUpRequest) ProtoMessage() {}
+
+func (x *GiveUpRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_controllers_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveUpRequest.ProtoReflect.Descriptor instead.
+func (*GiveUpRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GiveUpRequest) GetRecovery() []byte {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+func (x *GiveUpRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type GiveUpResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The controller was waiting.
+	Waited bool `protobuf:"varint,1,opt,name=waited,proto3" json:"waited,omitempty"`
+	// The names of the members that had not answered.
+	Missing       []string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveUpResponse) Reset() {
+	*x = GiveUpResponse{}
+	mi := &file_warren_v1_controllers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveUpResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveUpResponse) ProtoMessage() {}
+
+func (x *GiveUpResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_controllers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveUpResponse.ProtoReflect.Descriptor instead.
+func (*GiveUpResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GiveUpResponse) GetWaited() bool {
+	if x != nil {
+		return x.Waited
+	}
+	return false
+}
+
+func (x *GiveUpResponse) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
 type SnapshotRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -31,7 +139,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[0]
+	mi := &file_warren_v1_controllers_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +151,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[0]
+	mi := &file_warren_v1_controllers_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +164,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{2}
 }
 
 type SnapshotPart struct {
@@ -71,7 +179,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[1]
+	mi := &file_warren_v1_controllers_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -83,7 +191,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[1]
+	mi := &file_warren_v1_controllers_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -96,7 +204,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SnapshotPart) GetData() []byte {
@@ -121,7 +229,7 @@ type ListControllersRequest struct {
 
 func (x *ListControllersRequest) Reset() {
 	*x = ListControllersRequest{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[2]
+	mi := &file_warren_v1_controllers_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -133,7 +241,7 @@ func (x *ListControllersRequest) String() string {
 func (*ListControllersRequest) ProtoMessage() {}
 
 func (x *ListControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[2]
+	mi := &file_warren_v1_controllers_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -146,7 +254,7 @@ func (x *ListControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControllersRequest.ProtoReflect.Descriptor instead.
 func (*ListControllersRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{4}
 }
 
 type ListControllersResponse struct {
@@ -158,7 +266,7 @@ type ListControllersResponse struct {
 
 func (x *ListControllersResponse) Reset() {
 	*x = ListControllersResponse{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[3]
+	mi := &file_warren_v1_controllers_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +278,7 @@ func (x *ListControllersResponse) String() string {
 func (*ListControllersResponse) ProtoMessage() {}
 
 func (x *ListControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[3]
+	mi := &file_warren_v1_controllers_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +291,7 @@ func (x *ListControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControllersResponse.ProtoReflect.Descriptor instead.
 func (*ListControllersResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListControllersResponse) GetControllers() []*ListedController {
@@ -206,7 +314,7 @@ type ListedController struct {
 
 func (x *ListedController) Reset() {
 	*x = ListedController{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[4]
+	mi := &file_warren_v1_controllers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -218,7 +326,7 @@ func (x *ListedController) String() string {
 func (*ListedController) ProtoMessage() {}
 
 func (x *ListedController) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[4]
+	mi := &file_warren_v1_controllers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -231,7 +339,7 @@ func (x *ListedController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedController.ProtoReflect.Descriptor instead.
 func (*ListedController) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListedController) GetId() string {
@@ -278,7 +386,7 @@ type AddControllerRequest struct {
 
 func (x *AddControllerRequest) Reset() {
 	*x = AddControllerRequest{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[5]
+	mi := &file_warren_v1_controllers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -290,7 +398,7 @@ func (x *AddControllerRequest) String() string {
 func (*AddControllerRequest) ProtoMessage() {}
 
 func (x *AddControllerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[5]
+	mi := &file_warren_v1_controllers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -303,7 +411,7 @@ func (x *AddControllerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddControllerRequest.ProtoReflect.Descriptor instead.
 func (*AddControllerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AddControllerRequest) GetNode() string {
@@ -323,7 +431,7 @@ type AddControllerResponse struct {
 
 func (x *AddControllerResponse) Reset() {
 	*x = AddControllerResponse{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[6]
+	mi := &file_warren_v1_controllers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +443,7 @@ func (x *AddControllerResponse) String() string {
 func (*AddControllerResponse) ProtoMessage() {}
 
 func (x *AddControllerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[6]
+	mi := &file_warren_v1_controllers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +456,7 @@ func (x *AddControllerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddControllerResponse.ProtoReflect.Descriptor instead.
 func (*AddControllerResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AddControllerResponse) GetController() *ListedController {
@@ -377,7 +485,7 @@ type RemoveControllerRequest struct {
 
 func (x *RemoveControllerRequest) Reset() {
 	*x = RemoveControllerRequest{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[7]
+	mi := &file_warren_v1_controllers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +497,7 @@ func (x *RemoveControllerRequest) String() string {
 func (*RemoveControllerRequest) ProtoMessage() {}
 
 func (x *RemoveControllerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[7]
+	mi := &file_warren_v1_controllers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +510,7 @@ func (x *RemoveControllerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveControllerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveControllerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveControllerRequest) GetNode() string {
@@ -437,7 +545,7 @@ type RemoveControllerResponse struct {
 
 func (x *RemoveControllerResponse) Reset() {
 	*x = RemoveControllerResponse{}
-	mi := &file_warren_v1_controllers_proto_msgTypes[8]
+	mi := &file_warren_v1_controllers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +557,7 @@ func (x *RemoveControllerResponse) String() string {
 func (*RemoveControllerResponse) ProtoMessage() {}
 
 func (x *RemoveControllerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controllers_proto_msgTypes[8]
+	mi := &file_warren_v1_controllers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +570,7 @@ func (x *RemoveControllerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveControllerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveControllerResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_controllers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RemoveControllerResponse) GetController() *ListedController {
@@ -483,7 +591,13 @@ var File_warren_v1_controllers_proto protoreflect.FileDescriptor
 
 const file_warren_v1_controllers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bwarren/v1/controllers.proto\x12\twarren.v1\"\x11\n" +
+	"\x1bwarren/v1/controllers.proto\x12\twarren.v1\"D\n" +
+	"\rGiveUpRequest\x12\x1a\n" +
+	"\brecovery\x18\x01 \x01(\fR\brecovery\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"B\n" +
+	"\x0eGiveUpResponse\x12\x16\n" +
+	"\x06waited\x18\x01 \x01(\bR\x06waited\x12\x18\n" +
+	"\amissing\x18\x02 \x03(\tR\amissing\"\x11\n" +
 	"\x0fSnapshotRequest\"8\n" +
 	"\fSnapshotPart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x14\n" +
@@ -512,12 +626,13 @@ const file_warren_v1_controllers_proto_rawDesc = "" +
 	"\n" +
 	"controller\x18\x01 \x01(\v2\x1b.warren.v1.ListedControllerR\n" +
 	"controller\x12\x16\n" +
-	"\x06voters\x18\x02 \x01(\rR\x06voters2\xc3\x02\n" +
+	"\x06voters\x18\x02 \x01(\rR\x06voters2\x82\x03\n" +
 	"\x12ControllersService\x12M\n" +
 	"\x04List\x12!.warren.v1.ListControllersRequest\x1a\".warren.v1.ListControllersResponse\x12H\n" +
 	"\x03Add\x12\x1f.warren.v1.AddControllerRequest\x1a .warren.v1.AddControllerResponse\x12Q\n" +
 	"\x06Remove\x12\".warren.v1.RemoveControllerRequest\x1a#.warren.v1.RemoveControllerResponse\x12A\n" +
-	"\bSnapshot\x12\x1a.warren.v1.SnapshotRequest\x1a\x17.warren.v1.SnapshotPart0\x01B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\bSnapshot\x12\x1a.warren.v1.SnapshotRequest\x1a\x17.warren.v1.SnapshotPart0\x01\x12=\n" +
+	"\x06GiveUp\x12\x18.warren.v1.GiveUpRequest\x1a\x19.warren.v1.GiveUpResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_controllers_proto_rawDescOnce sync.Once
@@ -531,35 +646,39 @@ func file_warren_v1_controllers_proto_rawDescGZIP() []byte {
 	return file_warren_v1_controllers_proto_rawDescData
 }
 
-var file_warren_v1_controllers_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_warren_v1_controllers_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_warren_v1_controllers_proto_goTypes = []any{
-	(*SnapshotRequest)(nil),          // 0: warren.v1.SnapshotRequest
-	(*SnapshotPart)(nil),             // 1: warren.v1.SnapshotPart
-	(*ListControllersRequest)(nil),   // 2: warren.v1.ListControllersRequest
-	(*ListControllersResponse)(nil),  // 3: warren.v1.ListControllersResponse
-	(*ListedController)(nil),         // 4: warren.v1.ListedController
-	(*AddControllerRequest)(nil),     // 5: warren.v1.AddControllerRequest
-	(*AddControllerResponse)(nil),    // 6: warren.v1.AddControllerResponse
-	(*RemoveControllerRequest)(nil),  // 7: warren.v1.RemoveControllerRequest
-	(*RemoveControllerResponse)(nil), // 8: warren.v1.RemoveControllerResponse
+	(*GiveUpRequest)(nil),            // 0: warren.v1.GiveUpRequest
+	(*GiveUpResponse)(nil),           // 1: warren.v1.GiveUpResponse
+	(*SnapshotRequest)(nil),          // 2: warren.v1.SnapshotRequest
+	(*SnapshotPart)(nil),             // 3: warren.v1.SnapshotPart
+	(*ListControllersRequest)(nil),   // 4: warren.v1.ListControllersRequest
+	(*ListControllersResponse)(nil),  // 5: warren.v1.ListControllersResponse
+	(*ListedController)(nil),         // 6: warren.v1.ListedController
+	(*AddControllerRequest)(nil),     // 7: warren.v1.AddControllerRequest
+	(*AddControllerResponse)(nil),    // 8: warren.v1.AddControllerResponse
+	(*RemoveControllerRequest)(nil),  // 9: warren.v1.RemoveControllerRequest
+	(*RemoveControllerResponse)(nil), // 10: warren.v1.RemoveControllerResponse
 }
 var file_warren_v1_controllers_proto_depIdxs = []int32{
-	4, // 0: warren.v1.ListControllersResponse.controllers:type_name -> warren.v1.ListedController
-	4, // 1: warren.v1.AddControllerResponse.controller:type_name -> warren.v1.ListedController
-	4, // 2: warren.v1.RemoveControllerResponse.controller:type_name -> warren.v1.ListedController
-	2, // 3: warren.v1.ControllersService.List:input_type -> warren.v1.ListControllersRequest
-	5, // 4: warren.v1.ControllersService.Add:input_type -> warren.v1.AddControllerRequest
-	7, // 5: warren.v1.ControllersService.Remove:input_type -> warren.v1.RemoveControllerRequest
-	0, // 6: warren.v1.ControllersService.Snapshot:input_type -> warren.v1.SnapshotRequest
-	3, // 7: warren.v1.ControllersService.List:output_type -> warren.v1.ListControllersResponse
-	6, // 8: warren.v1.ControllersService.Add:output_type -> warren.v1.AddControllerResponse
-	8, // 9: warren.v1.ControllersService.Remove:output_type -> warren.v1.RemoveControllerResponse
-	1, // 10: warren.v1.ControllersService.Snapshot:output_type -> warren.v1.SnapshotPart
-	7, // [7:11] is the sub-list for method output_type
-	3, // [3:7] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	6,  // 0: warren.v1.ListControllersResponse.controllers:type_name -> warren.v1.ListedController
+	6,  // 1: warren.v1.AddControllerResponse.controller:type_name -> warren.v1.ListedController
+	6,  // 2: warren.v1.RemoveControllerResponse.controller:type_name -> warren.v1.ListedController
+	4,  // 3: warren.v1.ControllersService.List:input_type -> warren.v1.ListControllersRequest
+	7,  // 4: warren.v1.ControllersService.Add:input_type -> warren.v1.AddControllerRequest
+	9,  // 5: warren.v1.ControllersService.Remove:input_type -> warren.v1.RemoveControllerRequest
+	2,  // 6: warren.v1.ControllersService.Snapshot:input_type -> warren.v1.SnapshotRequest
+	0,  // 7: warren.v1.ControllersService.GiveUp:input_type -> warren.v1.GiveUpRequest
+	5,  // 8: warren.v1.ControllersService.List:output_type -> warren.v1.ListControllersResponse
+	8,  // 9: warren.v1.ControllersService.Add:output_type -> warren.v1.AddControllerResponse
+	10, // 10: warren.v1.ControllersService.Remove:output_type -> warren.v1.RemoveControllerResponse
+	3,  // 11: warren.v1.ControllersService.Snapshot:output_type -> warren.v1.SnapshotPart
+	1,  // 12: warren.v1.ControllersService.GiveUp:output_type -> warren.v1.GiveUpResponse
+	8,  // [8:13] is the sub-list for method output_type
+	3,  // [3:8] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_controllers_proto_init() }
@@ -573,7 +692,7 @@ func file_warren_v1_controllers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_controllers_proto_rawDesc), len(file_warren_v1_controllers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,170 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type AwaitedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A GiveUp, signed by an admin or with the recovery key.
+	GiveUp        *Statement `protobuf:"bytes,1,opt,name=give_up,json=giveUp,proto3" json:"give_up,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedRequest) Reset() {
+	*x = AwaitedRequest{}
+	mi := &file_warren_v1_news_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedRequest) ProtoMessage() {}
+
+func (x *AwaitedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_news_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedRequest.ProtoReflect.Descriptor instead.
+func (*AwaitedRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *AwaitedRequest) GetGiveUp() *Statement {
+	if x != nil {
+		return x.GiveUp
+	}
+	return nil
+}
+
+// GiveUp lets a restored controller go on without the members that have not answered
+// (type "warren/give-up/v1").
+type GiveUp struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Mesh  []byte                 `protobuf:"bytes,1,opt,name=mesh,proto3" json:"mesh,omitempty"`
+	// As in AwaitedMembers, so that the statement counts for one restore only.
+	Restored      int64 `protobuf:"varint,2,opt,name=restored,proto3" json:"restored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveUp) Reset() {
+	*x = GiveUp{}
+	mi := &file_warren_v1_news_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveUp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveUp) ProtoMessage() {}
+
+func (x *GiveUp) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_news_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveUp.ProtoReflect.Descriptor instead.
+func (*GiveUp) Descriptor() ([]byte, []int) {
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GiveUp) GetMesh() []byte {
+	if x != nil {
+		return x.Mesh
+	}
+	return nil
+}
+
+func (x *GiveUp) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+// AwaitedMembers is empty unless the controller waits.
+type AwaitedMembers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the controller was restored, in Unix milliseconds.
+	Restored int64 `protobuf:"varint,1,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The NodeIDs of the members that have not answered.
+	Missing [][]byte `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty"`
+	// How many of them still have to.
+	Needed        uint32 `protobuf:"varint,3,opt,name=needed,proto3" json:"needed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedMembers) Reset() {
+	*x = AwaitedMembers{}
+	mi := &file_warren_v1_news_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedMembers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedMembers) ProtoMessage() {}
+
+func (x *AwaitedMembers) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_news_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedMembers.ProtoReflect.Descriptor instead.
+func (*AwaitedMembers) Descriptor() ([]byte, []int) {
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AwaitedMembers) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+func (x *AwaitedMembers) GetMissing() [][]byte {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *AwaitedMembers) GetNeeded() uint32 {
+	if x != nil {
+		return x.Needed
+	}
+	return 0
+}
+
 type OfferMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first message has these three. The revocations are those that the controller lacks.
@@ -37,7 +201,7 @@ type OfferMessage struct {
 
 func (x *OfferMessage) Reset() {
 	*x = OfferMessage{}
-	mi := &file_warren_v1_news_proto_msgTypes[0]
+	mi := &file_warren_v1_news_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +213,7 @@ func (x *OfferMessage) String() string {
 func (*OfferMessage) ProtoMessage() {}
 
 func (x *OfferMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[0]
+	mi := &file_warren_v1_news_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +226,7 @@ func (x *OfferMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferMessage.ProtoReflect.Descriptor instead.
 func (*OfferMessage) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *OfferMessage) GetHeld() *NewerRequest {
@@ -103,7 +267,7 @@ type VisitRequest struct {
 
 func (x *VisitRequest) Reset() {
 	*x = VisitRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[1]
+	mi := &file_warren_v1_news_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -115,7 +279,7 @@ func (x *VisitRequest) String() string {
 func (*VisitRequest) ProtoMessage() {}
 
 func (x *VisitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[1]
+	mi := &file_warren_v1_news_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -128,7 +292,7 @@ func (x *VisitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VisitRequest.ProtoReflect.Descriptor instead.
 func (*VisitRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VisitRequest) GetNews() *View {
@@ -153,7 +317,7 @@ type VisitResponse struct {
 
 func (x *VisitResponse) Reset() {
 	*x = VisitResponse{}
-	mi := &file_warren_v1_news_proto_msgTypes[2]
+	mi := &file_warren_v1_news_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -165,7 +329,7 @@ func (x *VisitResponse) String() string {
 func (*VisitResponse) ProtoMessage() {}
 
 func (x *VisitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[2]
+	mi := &file_warren_v1_news_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -178,7 +342,7 @@ func (x *VisitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VisitResponse.ProtoReflect.Descriptor instead.
 func (*VisitResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VisitResponse) GetHeld() *NewerRequest {
@@ -227,7 +391,7 @@ type NewerRequest struct {
 
 func (x *NewerRequest) Reset() {
 	*x = NewerRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[3]
+	mi := &file_warren_v1_news_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -239,7 +403,7 @@ func (x *NewerRequest) String() string {
 func (*NewerRequest) ProtoMessage() {}
 
 func (x *NewerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[3]
+	mi := &file_warren_v1_news_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -252,7 +416,7 @@ func (x *NewerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewerRequest.ProtoReflect.Descriptor instead.
 func (*NewerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NewerRequest) GetMesh() []byte {
@@ -313,7 +477,7 @@ type AbsentRequest struct {
 
 func (x *AbsentRequest) Reset() {
 	*x = AbsentRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[4]
+	mi := &file_warren_v1_news_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +489,7 @@ func (x *AbsentRequest) String() string {
 func (*AbsentRequest) ProtoMessage() {}
 
 func (x *AbsentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[4]
+	mi := &file_warren_v1_news_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +502,7 @@ func (x *AbsentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentRequest.ProtoReflect.Descriptor instead.
 func (*AbsentRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AbsentRequest) GetMachines() []*AbsentMachine {
@@ -359,7 +523,7 @@ type AbsentMachine struct {
 
 func (x *AbsentMachine) Reset() {
 	*x = AbsentMachine{}
-	mi := &file_warren_v1_news_proto_msgTypes[5]
+	mi := &file_warren_v1_news_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +535,7 @@ func (x *AbsentMachine) String() string {
 func (*AbsentMachine) ProtoMessage() {}
 
 func (x *AbsentMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[5]
+	mi := &file_warren_v1_news_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +548,7 @@ func (x *AbsentMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentMachine.ProtoReflect.Descriptor instead.
 func (*AbsentMachine) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AbsentMachine) GetNode() []byte {
@@ -411,7 +575,7 @@ type AbsentResponse struct {
 
 func (x *AbsentResponse) Reset() {
 	*x = AbsentResponse{}
-	mi := &file_warren_v1_news_proto_msgTypes[6]
+	mi := &file_warren_v1_news_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +587,7 @@ func (x *AbsentResponse) String() string {
 func (*AbsentResponse) ProtoMessage() {}
 
 func (x *AbsentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[6]
+	mi := &file_warren_v1_news_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +600,7 @@ func (x *AbsentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentResponse.ProtoReflect.Descriptor instead.
 func (*AbsentResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AbsentResponse) GetMetadata() [][]byte {
@@ -450,7 +614,16 @@ var File_warren_v1_news_proto protoreflect.FileDescriptor
 
 const file_warren_v1_news_proto_rawDesc = "" +
 	"\n" +
-	"\x14warren/v1/news.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"\xcb\x01\n" +
+	"\x14warren/v1/news.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"?\n" +
+	"\x0eAwaitedRequest\x12-\n" +
+	"\agive_up\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06giveUp\"8\n" +
+	"\x06GiveUp\x12\x12\n" +
+	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x1a\n" +
+	"\brestored\x18\x02 \x01(\x03R\brestored\"^\n" +
+	"\x0eAwaitedMembers\x12\x1a\n" +
+	"\brestored\x18\x01 \x01(\x03R\brestored\x12\x18\n" +
+	"\amissing\x18\x02 \x03(\fR\amissing\x12\x16\n" +
+	"\x06needed\x18\x03 \x01(\rR\x06needed\"\xcb\x01\n" +
 	"\fOfferMessage\x12+\n" +
 	"\x04held\x18\x01 \x01(\v2\x17.warren.v1.NewerRequestR\x04held\x126\n" +
 	"\vrevocations\x18\x02 \x03(\v2\x14.warren.v1.StatementR\vrevocations\x12-\n" +
@@ -482,9 +655,10 @@ const file_warren_v1_news_proto_rawDesc = "" +
 	"\vNewsService\x121\n" +
 	"\x05Newer\x12\x17.warren.v1.NewerRequest\x1a\x0f.warren.v1.View\x12=\n" +
 	"\x06Absent\x12\x18.warren.v1.AbsentRequest\x1a\x19.warren.v1.AbsentResponse\x12:\n" +
-	"\x05Visit\x12\x17.warren.v1.VisitRequest\x1a\x18.warren.v1.VisitResponse2O\n" +
+	"\x05Visit\x12\x17.warren.v1.VisitRequest\x1a\x18.warren.v1.VisitResponse2\x90\x01\n" +
 	"\x0eCatchUpService\x12=\n" +
-	"\x05Offer\x12\x17.warren.v1.OfferMessage\x1a\x17.warren.v1.NewerRequest(\x010\x01B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x05Offer\x12\x17.warren.v1.OfferMessage\x1a\x17.warren.v1.NewerRequest(\x010\x01\x12?\n" +
+	"\aAwaited\x12\x19.warren.v1.AwaitedRequest\x1a\x19.warren.v1.AwaitedMembersB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_news_proto_rawDescOnce sync.Once
@@ -498,43 +672,49 @@ func file_warren_v1_news_proto_rawDescGZIP() []byte {
 	return file_warren_v1_news_proto_rawDescData
 }
 
-var file_warren_v1_news_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_warren_v1_news_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_warren_v1_news_proto_goTypes = []any{
-	(*OfferMessage)(nil),   // 0: warren.v1.OfferMessage
-	(*VisitRequest)(nil),   // 1: warren.v1.VisitRequest
-	(*VisitResponse)(nil),  // 2: warren.v1.VisitResponse
-	(*NewerRequest)(nil),   // 3: warren.v1.NewerRequest
-	(*AbsentRequest)(nil),  // 4: warren.v1.AbsentRequest
-	(*AbsentMachine)(nil),  // 5: warren.v1.AbsentMachine
-	(*AbsentResponse)(nil), // 6: warren.v1.AbsentResponse
-	(*Statement)(nil),      // 7: warren.v1.Statement
-	(*KeptRevocation)(nil), // 8: warren.v1.KeptRevocation
-	(*View)(nil),           // 9: warren.v1.View
-	(*MemberPresence)(nil), // 10: warren.v1.MemberPresence
+	(*AwaitedRequest)(nil), // 0: warren.v1.AwaitedRequest
+	(*GiveUp)(nil),         // 1: warren.v1.GiveUp
+	(*AwaitedMembers)(nil), // 2: warren.v1.AwaitedMembers
+	(*OfferMessage)(nil),   // 3: warren.v1.OfferMessage
+	(*VisitRequest)(nil),   // 4: warren.v1.VisitRequest
+	(*VisitResponse)(nil),  // 5: warren.v1.VisitResponse
+	(*NewerRequest)(nil),   // 6: warren.v1.NewerRequest
+	(*AbsentRequest)(nil),  // 7: warren.v1.AbsentRequest
+	(*AbsentMachine)(nil),  // 8: warren.v1.AbsentMachine
+	(*AbsentResponse)(nil), // 9: warren.v1.AbsentResponse
+	(*Statement)(nil),      // 10: warren.v1.Statement
+	(*KeptRevocation)(nil), // 11: warren.v1.KeptRevocation
+	(*View)(nil),           // 12: warren.v1.View
+	(*MemberPresence)(nil), // 13: warren.v1.MemberPresence
 }
 var file_warren_v1_news_proto_depIdxs = []int32{
-	3,  // 0: warren.v1.OfferMessage.held:type_name -> warren.v1.NewerRequest
-	7,  // 1: warren.v1.OfferMessage.revocations:type_name -> warren.v1.Statement
-	8,  // 2: warren.v1.OfferMessage.kept:type_name -> warren.v1.KeptRevocation
-	9,  // 3: warren.v1.OfferMessage.answer:type_name -> warren.v1.View
-	9,  // 4: warren.v1.VisitRequest.news:type_name -> warren.v1.View
-	3,  // 5: warren.v1.VisitResponse.held:type_name -> warren.v1.NewerRequest
-	10, // 6: warren.v1.VisitResponse.presence:type_name -> warren.v1.MemberPresence
-	7,  // 7: warren.v1.VisitResponse.facts:type_name -> warren.v1.Statement
-	5,  // 8: warren.v1.AbsentRequest.machines:type_name -> warren.v1.AbsentMachine
-	3,  // 9: warren.v1.NewsService.Newer:input_type -> warren.v1.NewerRequest
-	4,  // 10: warren.v1.NewsService.Absent:input_type -> warren.v1.AbsentRequest
-	1,  // 11: warren.v1.NewsService.Visit:input_type -> warren.v1.VisitRequest
-	0,  // 12: warren.v1.CatchUpService.Offer:input_type -> warren.v1.OfferMessage
-	9,  // 13: warren.v1.NewsService.Newer:output_type -> warren.v1.View
-	6,  // 14: warren.v1.NewsService.Absent:output_type -> warren.v1.AbsentResponse
-	2,  // 15: warren.v1.NewsService.Visit:output_type -> warren.v1.VisitResponse
-	3,  // 16: warren.v1.CatchUpService.Offer:output_type -> warren.v1.NewerRequest
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 0: warren.v1.AwaitedRequest.give_up:type_name -> warren.v1.Statement
+	6,  // 1: warren.v1.OfferMessage.held:type_name -> warren.v1.NewerRequest
+	10, // 2: warren.v1.OfferMessage.revocations:type_name -> warren.v1.Statement
+	11, // 3: warren.v1.OfferMessage.kept:type_name -> warren.v1.KeptRevocation
+	12, // 4: warren.v1.OfferMessage.answer:type_name -> warren.v1.View
+	12, // 5: warren.v1.VisitRequest.news:type_name -> warren.v1.View
+	6,  // 6: warren.v1.VisitResponse.held:type_name -> warren.v1.NewerRequest
+	13, // 7: warren.v1.VisitResponse.presence:type_name -> warren.v1.MemberPresence
+	10, // 8: warren.v1.VisitResponse.facts:type_name -> warren.v1.Statement
+	8,  // 9: warren.v1.AbsentRequest.machines:type_name -> warren.v1.AbsentMachine
+	6,  // 10: warren.v1.NewsService.Newer:input_type -> warren.v1.NewerRequest
+	7,  // 11: warren.v1.NewsService.Absent:input_type -> warren.v1.AbsentRequest
+	4,  // 12: warren.v1.NewsService.Visit:input_type -> warren.v1.VisitRequest
+	3,  // 13: warren.v1.CatchUpService.Offer:input_type -> warren.v1.OfferMessage
+	0,  // 14: warren.v1.CatchUpService.Awaited:input_type -> warren.v1.AwaitedRequest
+	12, // 15: warren.v1.NewsService.Newer:output_type -> warren.v1.View
+	9,  // 16: warren.v1.NewsService.Absent:output_type -> warren.v1.AbsentResponse
+	5,  // 17: warren.v1.NewsService.Visit:output_type -> warren.v1.VisitResponse
+	6,  // 18: warren.v1.CatchUpService.Offer:output_type -> warren.v1.NewerRequest
+	2,  // 19: warren.v1.CatchUpService.Awaited:output_type -> warren.v1.AwaitedMembers
+	15, // [15:20] is the sub-list for method output_type
+	10, // [10:15] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_news_proto_init() }
@@ -550,7 +730,7 @@ func file_warren_v1_news_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_news_proto_rawDesc), len(file_warren_v1_news_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

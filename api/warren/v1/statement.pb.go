@@ -139,6 +139,10 @@ const (
 	RevocationKind_REVOCATION_KIND_INVITE      RevocationKind = 3
 	// The right to order what all agree on; the machine stays in the mesh.
 	RevocationKind_REVOCATION_KIND_CONTROLLER RevocationKind = 4
+	// These two are never signed, and only occur in a KeptRevocation: a recovery key and the
+	// hash of a policy that were replaced in a history that was given up.
+	RevocationKind_REVOCATION_KIND_RECOVERY_KEY RevocationKind = 5
+	RevocationKind_REVOCATION_KIND_POLICY       RevocationKind = 6
 )
 
 // Enum value maps for RevocationKind.
@@ -149,13 +153,17 @@ var (
 		2: "REVOCATION_KIND_TECHNICIAN",
 		3: "REVOCATION_KIND_INVITE",
 		4: "REVOCATION_KIND_CONTROLLER",
+		5: "REVOCATION_KIND_RECOVERY_KEY",
+		6: "REVOCATION_KIND_POLICY",
 	}
 	RevocationKind_value = map[string]int32{
-		"REVOCATION_KIND_UNSPECIFIED": 0,
-		"REVOCATION_KIND_NODE":        1,
-		"REVOCATION_KIND_TECHNICIAN":  2,
-		"REVOCATION_KIND_INVITE":      3,
-		"REVOCATION_KIND_CONTROLLER":  4,
+		"REVOCATION_KIND_UNSPECIFIED":  0,
+		"REVOCATION_KIND_NODE":         1,
+		"REVOCATION_KIND_TECHNICIAN":   2,
+		"REVOCATION_KIND_INVITE":       3,
+		"REVOCATION_KIND_CONTROLLER":   4,
+		"REVOCATION_KIND_RECOVERY_KEY": 5,
+		"REVOCATION_KIND_POLICY":       6,
 	}
 )
 
@@ -556,7 +564,10 @@ func (*Entry_LateRenewal) isEntry_Body() {}
 type RecoveryKeyRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The new Ed25519 public key.
-	Key           []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// From format 19 on: the entry that has made this replacement in a history that a restore has
+	// lost. Its signatures count, and a controller signs only the new place in the chain.
+	Original      *Statement `protobuf:"bytes,2,opt,name=original,proto3" json:"original,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +605,13 @@ func (*RecoveryKeyRecord) Descriptor() ([]byte, []int) {
 func (x *RecoveryKeyRecord) GetKey() []byte {
 	if x != nil {
 		return x.Key
+	}
+	return nil
+}
+
+func (x *RecoveryKeyRecord) GetOriginal() *Statement {
+	if x != nil {
+		return x.Original
 	}
 	return nil
 }
@@ -3257,9 +3275,10 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\amandate\x18\x11 \x01(\v2\x18.warren.v1.MandateRecordH\x00R\amandate\x12A\n" +
 	"\frecovery_key\x18\x12 \x01(\v2\x1c.warren.v1.RecoveryKeyRecordH\x00R\vrecoveryKey\x12;\n" +
 	"\flate_renewal\x18\x13 \x01(\v2\x16.warren.v1.LateRenewalH\x00R\vlateRenewalB\x06\n" +
-	"\x04body\"%\n" +
+	"\x04body\"W\n" +
 	"\x11RecoveryKeyRecord\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\fR\x03key\"\xe3\x01\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x120\n" +
+	"\boriginal\x18\x02 \x01(\v2\x14.warren.v1.StatementR\boriginal\"\xe3\x01\n" +
 	"\aGenesis\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\afounder\x18\x02 \x01(\v2\x1b.warren.v1.TechnicianRecordR\afounder\x12!\n" +
@@ -3516,13 +3535,15 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x13SUPPORT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11SUPPORT_INVENTORY\x10\x01\x12\x12\n" +
 	"\x0eSUPPORT_SCREEN\x10\x02\x12\x14\n" +
-	"\x10SUPPORT_SERVICES\x10\x03*\xa7\x01\n" +
+	"\x10SUPPORT_SERVICES\x10\x03*\xe5\x01\n" +
 	"\x0eRevocationKind\x12\x1f\n" +
 	"\x1bREVOCATION_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REVOCATION_KIND_NODE\x10\x01\x12\x1e\n" +
 	"\x1aREVOCATION_KIND_TECHNICIAN\x10\x02\x12\x1a\n" +
 	"\x16REVOCATION_KIND_INVITE\x10\x03\x12\x1e\n" +
-	"\x1aREVOCATION_KIND_CONTROLLER\x10\x04B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x1aREVOCATION_KIND_CONTROLLER\x10\x04\x12 \n" +
+	"\x1cREVOCATION_KIND_RECOVERY_KEY\x10\x05\x12\x1a\n" +
+	"\x16REVOCATION_KIND_POLICY\x10\x06B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_statement_proto_rawDescOnce sync.Once
@@ -3589,33 +3610,34 @@ var file_warren_v1_statement_proto_depIdxs = []int32{
 	10, // 8: warren.v1.Entry.mandate:type_name -> warren.v1.MandateRecord
 	6,  // 9: warren.v1.Entry.recovery_key:type_name -> warren.v1.RecoveryKeyRecord
 	16, // 10: warren.v1.Entry.late_renewal:type_name -> warren.v1.LateRenewal
-	9,  // 11: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
-	8,  // 12: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
-	0,  // 13: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
-	1,  // 14: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
-	3,  // 15: warren.v1.Admission.invite:type_name -> warren.v1.Statement
-	3,  // 16: warren.v1.Admission.claim:type_name -> warren.v1.Statement
-	3,  // 17: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
-	19, // 18: warren.v1.Change.members:type_name -> warren.v1.MemberChange
-	22, // 19: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
-	26, // 20: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
-	26, // 21: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
-	21, // 22: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
-	20, // 23: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
-	23, // 24: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
-	24, // 25: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
-	25, // 26: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
-	2,  // 27: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
-	30, // 28: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
-	0,  // 29: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
-	1,  // 30: warren.v1.Invite.support:type_name -> warren.v1.Support
-	3,  // 31: warren.v1.Claim.keys:type_name -> warren.v1.Statement
-	36, // 32: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	3,  // 11: warren.v1.RecoveryKeyRecord.original:type_name -> warren.v1.Statement
+	9,  // 12: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
+	8,  // 13: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
+	0,  // 14: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
+	1,  // 15: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
+	3,  // 16: warren.v1.Admission.invite:type_name -> warren.v1.Statement
+	3,  // 17: warren.v1.Admission.claim:type_name -> warren.v1.Statement
+	3,  // 18: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
+	19, // 19: warren.v1.Change.members:type_name -> warren.v1.MemberChange
+	22, // 20: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
+	26, // 21: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
+	26, // 22: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
+	21, // 23: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
+	20, // 24: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
+	23, // 25: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
+	24, // 26: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
+	25, // 27: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
+	2,  // 28: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
+	30, // 29: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
+	0,  // 30: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
+	1,  // 31: warren.v1.Invite.support:type_name -> warren.v1.Support
+	3,  // 32: warren.v1.Claim.keys:type_name -> warren.v1.Statement
+	36, // 33: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_statement_proto_init() }

@@ -995,7 +995,9 @@ type ReadDocumentsRequest struct {
 	// With the sealed part of the receivers file, which only controllers can open.
 	Sealed bool `protobuf:"varint,3,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// Without a name: only those that were stored at most so long ago. 0 is all.
-	MaxAgeMs      int64 `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
+	MaxAgeMs int64 `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
+	// Without a name: also the deletions that the controller still keeps.
+	WithDeletions bool `protobuf:"varint,5,opt,name=with_deletions,json=withDeletions,proto3" json:"with_deletions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1058,6 +1060,13 @@ func (x *ReadDocumentsRequest) GetMaxAgeMs() int64 {
 	return 0
 }
 
+func (x *ReadDocumentsRequest) GetWithDeletions() bool {
+	if x != nil {
+		return x.WithDeletions
+	}
+	return false
+}
+
 type ReadDocumentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each a warren.v1.StoredDocument without its sealed part, for the reader to
@@ -1068,7 +1077,9 @@ type ReadDocumentsResponse struct {
 	// The controller's clock.
 	Now int64 `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
 	// The names of hidden sources that the reader, as a manager, could otherwise give to a machine.
-	TakenNames    []string `protobuf:"bytes,4,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`
+	TakenNames []string `protobuf:"bytes,4,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`
+	// This controller was restored, and most members have not answered, so it may lack versions.
+	AwaitsMembers bool `protobuf:"varint,5,opt,name=awaits_members,json=awaitsMembers,proto3" json:"awaits_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1129,6 +1140,13 @@ func (x *ReadDocumentsResponse) GetTakenNames() []string {
 		return x.TakenNames
 	}
 	return nil
+}
+
+func (x *ReadDocumentsResponse) GetAwaitsMembers() bool {
+	if x != nil {
+		return x.AwaitsMembers
+	}
+	return false
 }
 
 type AwaitDocumentsRequest struct {
@@ -1291,20 +1309,22 @@ const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"\x14ListSilencesResponse\x129\n" +
 	"\bsilences\x18\x01 \x03(\v2\x1d.warren.fleet.v1.SilenceEntryR\bsilences\"#\n" +
 	"\x11EndSilenceRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\x82\x01\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xa9\x01\n" +
 	"\x14ReadDocumentsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x16\n" +
 	"\x06sealed\x18\x03 \x01(\bR\x06sealed\x12\x1c\n" +
 	"\n" +
-	"max_age_ms\x18\x04 \x01(\x03R\bmaxAgeMsB\a\n" +
-	"\x05_name\"\x82\x01\n" +
+	"max_age_ms\x18\x04 \x01(\x03R\bmaxAgeMs\x12%\n" +
+	"\x0ewith_deletions\x18\x05 \x01(\bR\rwithDeletionsB\a\n" +
+	"\x05_name\"\xa9\x01\n" +
 	"\x15ReadDocumentsResponse\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x10\n" +
 	"\x03now\x18\x03 \x01(\x03R\x03now\x12\x1f\n" +
 	"\vtaken_names\x18\x04 \x03(\tR\n" +
-	"takenNames\"3\n" +
+	"takenNames\x12%\n" +
+	"\x0eawaits_members\x18\x05 \x01(\bR\rawaitsMembers\"3\n" +
 	"\x15AwaitDocumentsRequest\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\x18\n" +
 	"\x16AwaitDocumentsResponse2\xb8\x03\n" +

@@ -34,6 +34,8 @@ const (
 	// ControllersServiceSnapshotProcedure is the procedure name of the ControllersService's Snapshot
 	// RPC.
 	ControllersServiceSnapshotProcedure = "/warren.v1.ControllersService/Snapshot"
+	// ControllersServiceGiveUpProcedure is the procedure name of the ControllersService's GiveUp RPC.
+	ControllersServiceGiveUpProcedure = "/warren.v1.ControllersService/GiveUp"
 )
 
 var (
@@ -65,6 +67,13 @@ var (
 			Procedure:  ControllersServiceSnapshotProcedure,
 		}
 	})
+	controllersServiceGiveUpSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods().ByName("GiveUp"),
+			Procedure:  ControllersServiceGiveUpProcedure,
+		}
+	})
 )
 
 // ControllersServiceClient is a client for the warren.v1.ControllersService service.
@@ -76,6 +85,8 @@ type ControllersServiceClient interface {
 	Remove(context.Context, *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error)
 	// Snapshot sends what a backup is made of, in parts to be joined.
 	Snapshot(context.Context, *v1.SnapshotRequest) (ControllersServiceSnapshotClientStream, error)
+	// GiveUp lets a restored controller go on without the members that have not answered.
+	GiveUp(context.Context, *v1.GiveUpRequest) (*v1.GiveUpResponse, error)
 }
 
 // NewControllersServiceClient constructs a client for the warren.v1.ControllersService service.
@@ -114,6 +125,8 @@ type ControllersServiceHandler interface {
 	Remove(context.Context, *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error)
 	// Snapshot sends what a backup is made of, in parts to be joined.
 	Snapshot(context.Context, *v1.SnapshotRequest, ControllersServiceSnapshotServerStream) error
+	// GiveUp lets a restored controller go on without the members that have not answered.
+	GiveUp(context.Context, *v1.GiveUpRequest) (*v1.GiveUpResponse, error)
 }
 
 // RegisterControllersServiceHandler registers svc as the warren.v1.ControllersService
@@ -125,6 +138,7 @@ func RegisterControllersServiceHandler(server *connect.Server, svc ControllersSe
 		connect.Method{Spec: controllersServiceAddSpec(), Handler: adapter.add},
 		connect.Method{Spec: controllersServiceRemoveSpec(), Handler: adapter.remove},
 		connect.Method{Spec: controllersServiceSnapshotSpec(), Handler: adapter.snapshot},
+		connect.Method{Spec: controllersServiceGiveUpSpec(), Handler: adapter.giveUp},
 	)
 }
 
@@ -163,6 +177,10 @@ func (UnimplementedControllersServiceHandler) Snapshot(context.Context, *v1.Snap
 	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllersService.Snapshot is not implemented")
 }
 
+func (UnimplementedControllersServiceHandler) GiveUp(context.Context, *v1.GiveUpRequest) (*v1.GiveUpResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllersService.GiveUp is not implemented")
+}
+
 type controllersServiceClient struct {
 	client *connect.Client
 }
@@ -197,6 +215,14 @@ func (c *controllersServiceClient) Snapshot(ctx context.Context, req *v1.Snapsho
 		return ControllersServiceSnapshotClientStream{}, err
 	}
 	return ControllersServiceSnapshotClientStream{stream: stream}, nil
+}
+
+func (c *controllersServiceClient) GiveUp(ctx context.Context, req *v1.GiveUpRequest) (*v1.GiveUpResponse, error) {
+	var res v1.GiveUpResponse
+	if err := c.client.CallUnary(ctx, controllersServiceGiveUpSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
 }
 
 type controllersServiceHandler struct{ svc ControllersServiceHandler }
@@ -243,4 +269,16 @@ func (h controllersServiceHandler) snapshot(ctx context.Context, _ connect.Spec,
 		return err
 	}
 	return h.svc.Snapshot(ctx, &req, ControllersServiceSnapshotServerStream{stream: stream})
+}
+
+func (h controllersServiceHandler) giveUp(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GiveUpRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GiveUp(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -35,6 +35,8 @@ const (
 	NewsServiceVisitProcedure = "/warren.v1.NewsService/Visit"
 	// CatchUpServiceOfferProcedure is the procedure name of the CatchUpService's Offer RPC.
 	CatchUpServiceOfferProcedure = "/warren.v1.CatchUpService/Offer"
+	// CatchUpServiceAwaitedProcedure is the procedure name of the CatchUpService's Awaited RPC.
+	CatchUpServiceAwaitedProcedure = "/warren.v1.CatchUpService/Awaited"
 )
 
 var (
@@ -190,6 +192,13 @@ var (
 			Procedure:  CatchUpServiceOfferProcedure,
 		}
 	})
+	catchUpServiceAwaitedSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_news_proto.Services().ByName("CatchUpService").Methods().ByName("Awaited"),
+			Procedure:  CatchUpServiceAwaitedProcedure,
+		}
+	})
 )
 
 // CatchUpServiceClient is a client for the warren.v1.CatchUpService service.
@@ -197,6 +206,9 @@ type CatchUpServiceClient interface {
 	// Offer begins with what the caller holds. The caller then answers each request as it
 	// would answer NewsService.Newer, until the controller ends the stream.
 	Offer(context.Context) (CatchUpServiceOfferClientStream, error)
+	// Awaited tells a member whom a restored controller waits for. With a statement it also ends
+	// the wait, and then says whom it has given up on.
+	Awaited(context.Context, *v1.AwaitedRequest) (*v1.AwaitedMembers, error)
 }
 
 // NewCatchUpServiceClient constructs a client for the warren.v1.CatchUpService service. Multiple
@@ -246,6 +258,9 @@ type CatchUpServiceHandler interface {
 	// Offer begins with what the caller holds. The caller then answers each request as it
 	// would answer NewsService.Newer, until the controller ends the stream.
 	Offer(context.Context, CatchUpServiceOfferServerStream) error
+	// Awaited tells a member whom a restored controller waits for. With a statement it also ends
+	// the wait, and then says whom it has given up on.
+	Awaited(context.Context, *v1.AwaitedRequest) (*v1.AwaitedMembers, error)
 }
 
 // RegisterCatchUpServiceHandler registers svc as the warren.v1.CatchUpService implementation on
@@ -254,6 +269,7 @@ func RegisterCatchUpServiceHandler(server *connect.Server, svc CatchUpServiceHan
 	adapter := catchUpServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: catchUpServiceOfferSpec(), Handler: adapter.offer},
+		connect.Method{Spec: catchUpServiceAwaitedSpec(), Handler: adapter.awaited},
 	)
 }
 
@@ -288,6 +304,10 @@ func (UnimplementedCatchUpServiceHandler) Offer(context.Context, CatchUpServiceO
 	return connect.NewError(connect.CodeUnimplemented, "warren.v1.CatchUpService.Offer is not implemented")
 }
 
+func (UnimplementedCatchUpServiceHandler) Awaited(context.Context, *v1.AwaitedRequest) (*v1.AwaitedMembers, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CatchUpService.Awaited is not implemented")
+}
+
 type catchUpServiceClient struct {
 	client *connect.Client
 }
@@ -300,8 +320,28 @@ func (c *catchUpServiceClient) Offer(ctx context.Context) (CatchUpServiceOfferCl
 	return CatchUpServiceOfferClientStream{stream: stream}, nil
 }
 
+func (c *catchUpServiceClient) Awaited(ctx context.Context, req *v1.AwaitedRequest) (*v1.AwaitedMembers, error) {
+	var res v1.AwaitedMembers
+	if err := c.client.CallUnary(ctx, catchUpServiceAwaitedSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type catchUpServiceHandler struct{ svc CatchUpServiceHandler }
 
 func (h catchUpServiceHandler) offer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
 	return h.svc.Offer(ctx, CatchUpServiceOfferServerStream{stream: stream})
+}
+
+func (h catchUpServiceHandler) awaited(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AwaitedRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Awaited(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -125,6 +125,7 @@ export const problems: Problems = {
 	"audit-unsettled": (name) => [`Das Protokoll von Controller ${name} konnte noch nicht verglichen werden`, "Der Vergleich wird wiederholt, wenn die Controller online sind."],
 	"audit-gap": (day) => [`Dieses Gerät konnte die Protokolleinträge seit ${day} nicht prüfen`, "Nach langer Abwesenheit ist das normal. War es durchgehend online, lassen Sie einen Admin das Protokoll prüfen."],
 	"audit-dropped": (n) => [n === "1" ? "1 Eintrag zu Sitzungen auf diesem Gerät ist verloren" : `${n} Einträge zu Sitzungen auf diesem Gerät sind verloren`, "Kein Controller hat sie rechtzeitig angenommen."],
+	"awaiting-members": (names, needed) => [`Der wiederhergestellte Controller nimmt erst Änderungen an, wenn noch ${needed} seiner Geräte geantwortet haben`, `Er wartet auf ${names}. Starten Sie diese Geräte. Sind sie verloren, führen Sie warren controllers give-up aus.`],
 	"catching-up": ["Dieser Controller fragt die Geräte nach verlorenen Änderungen", "Seine Listen können eine Minute lang veraltet sein."],
 	"catch-up-blocked": ["Dieser Controller lehnt Änderungen ab, weil er Verlorenes nicht zurückholen kann", "Ursache und Abhilfe zeigt dort warren status."],
 	"history-refused": (name) => [`Dieser Controller hat den längeren Verlauf von ${name} abgelehnt`, "Den Grund zeigt warren status auf dem Controller."],

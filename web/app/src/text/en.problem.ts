@@ -129,6 +129,7 @@ export const problems = {
 	"audit-unsettled": (name) => [`The audit log of controller ${name} could not be compared yet`, "This is repeated when the controllers are online."],
 	"audit-gap": (day) => [`This machine could not check what the audit log has gained since ${day}`, "That is normal after a long absence. If it was online all the time, have an admin verify the log."],
 	"audit-dropped": (n) => [`${n} session record${s(Number(n))} of this machine ${n === "1" ? "is" : "are"} lost`, "No controller accepted them in time."],
+	"awaiting-members": (names, needed) => [`The restored controller takes no changes until ${needed} more of its members have answered`, `It waits for ${names}. Start them. If they are lost, run warren controllers give-up.`],
 	"catching-up": ["This controller is asking its members for lost changes", "Its lists may be outdated for a minute."],
 	"catch-up-blocked": ["This controller refuses changes, because it cannot take back what it has lost", "Run warren status on it to see the cause and the remedy."],
 	"history-refused": (name) => [`This controller has refused the longer log of ${name}`, "Run warren status on the controller to see why."],
