@@ -3,6 +3,7 @@ package sessions
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"time"
 
@@ -26,6 +27,7 @@ import (
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/holder"
+	"warren/session/screen"
 	"warren/session/shell"
 )
 
@@ -71,6 +73,8 @@ type Sessions struct {
 
 	hub    *broker.Hub
 	broker *broker.Broker
+	// screens opens this machine's displays.
+	screens screen.Backend
 	// terminals are those held on this machine; terminalHosts hold ours.
 	terminals     *shell.Terminals
 	terminalHosts *terminalHosts
@@ -129,7 +133,7 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 	}
 	return []host.Part{
 		{Name: "session socket", Run: ss.hub.Run},
-		{Name: "sessions", Run: ss.broker.Run, Apply: func(_ view.Now, p plan.Plan) error {
+		{Name: "sessions", Run: ss.runBroker, Apply: func(_ view.Now, p plan.Plan) error {
 			ss.broker.Apply(p.Session)
 			return nil
 		}},
@@ -139,6 +143,14 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 		}},
 		ss.forwardsPart(),
 	}, nil
+}
+
+// runBroker also stops a virtual display, which outlasts its sessions.
+func (ss *Sessions) runBroker(ctx context.Context) error {
+	if screens, ok := ss.screens.(io.Closer); ok {
+		defer screens.Close()
+	}
+	return ss.broker.Run(ctx)
 }
 
 func (ss *Sessions) localRoutes(l host.Local) []host.Route {

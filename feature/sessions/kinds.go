@@ -22,7 +22,8 @@ func (ss *Sessions) kinds() (own, onHosts []session.Kind) {
 		options = append(options, shell.HostFiles)
 	}
 	log := ss.machine.Log.With("part", "screen")
-	screens := screen.Config{Backend: ss.displays(log), Mesh: ss.machine.MeshName, Log: log, ProgramDir: ss.machine.Files.Dir().Path(), Private: ss.machine.Private}
+	ss.screens = ss.displays(log)
+	screens := screen.Config{Backend: ss.screens, Mesh: ss.machine.MeshName, Log: log, ProgramDir: ss.machine.Files.Dir().Path(), Private: ss.machine.Private}
 	return append(screen.Kinds(screens), shell.New(options...), forward.New(ss.forwardNetwork()), ss.neighbour,
 		files.New(files.Config{Helper: ss.machine.Helper, HostFiles: ss.machine.Options.HostFiles})), nil
 }

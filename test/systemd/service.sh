@@ -63,9 +63,9 @@ echo "ok  a virtual desktop opens"
 until_true box test -s /home/lena/saved
 same "its programs can save" "$(box stat -c %U /home/lena/saved) $(box cat /home/lena/saved)" "lena my work"
 box pkill -x look
-emptied() { ! box pgrep -x Xvfb; }
-until_true emptied
-echo "ok  it ends with who looks"
+sleep 3 # for its session to end
+same "it outlasts its viewer" "$(box pgrep -cx Xvfb)" 1
+box pkill -x Xvfb
 
 # The node itself is confined.
 main() { box systemctl show -P MainPID warren; }

@@ -1,11 +1,13 @@
 package virtual
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	"warren/session"
 	"warren/session/account"
@@ -13,6 +15,10 @@ import (
 	"warren/session/screen"
 	"warren/session/screen/words"
 )
+
+// defaultLinger is long enough to restart a laptop, and short enough that open programs are seldom
+// left to the next technician. The backdrop names it.
+const defaultLinger = 15 * time.Minute
 
 // Config configures a Backend.
 type Config struct {
@@ -24,15 +30,17 @@ type Config struct {
 	// HostFiles is for a node whose service manager hides part of the file system. Programs on the
 	// display then have the same access to files as the machine's other programs.
 	HostFiles bool
+	// Linger is how long the display goes on without a session. Zero is 15 minutes.
+	Linger time.Duration
 	// Log is the device's own log. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
 // Backend opens displays for remote desktop sessions. It wraps another backend, and starts a
 // virtual display (Xvfb) if the machine has none. Each session holds a lease on the virtual
-// display, which stops when the last lease is released:
+// display, which stops once it has had no lease for Config.Linger:
 //
-//	none --first lease--> starting --> running --last lease released--> stopping --> none
+//	none --first lease--> starting --> running <--> idle --Linger has passed--> stopping --> none
 //
 // lifecycle is a lock that is held while the display starts or stops. It is a channel, so that a
 // waiting caller can be cancelled.
@@ -43,6 +51,8 @@ type Backend struct {
 	mu      sync.Mutex
 	running *server
 	leases  int
+	// idle stops the running display. It is nil while that has a lease.
+	idle *time.Timer
 }
 
 // New returns a backend.
@@ -50,7 +60,14 @@ func New(cfg Config) *Backend {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	cfg.Linger = cmp.Or(cfg.Linger, defaultLinger)
 	return &Backend{cfg: cfg, lifecycle: make(chan struct{}, 1)}
+}
+
+// Close stops the virtual display, if it runs. No session may be using it.
+func (b *Backend) Close() error {
+	b.stopIf(func() bool { return true })
+	return nil
 }
 
 // Open connects a session to the display that want names, or to the machine's default. It may start
@@ -144,7 +161,7 @@ func (b *Backend) openVirtual(ctx context.Context, want screen.Want) (screen.Dis
 	}
 
 	if desktop, ok := d.(backdropPainter); ok && started {
-		if err := desktop.Backdrop("A virtual desktop", "Right-click for programs. It ends when nobody looks any more."); err != nil {
+		if err := desktop.Backdrop("A virtual desktop", "Right-click for programs. It ends 15 minutes after the last viewer has left."); err != nil {
 			b.cfg.Log.Warn("backdrop of the virtual display was not painted", "err", err)
 		}
 	}
@@ -222,40 +239,51 @@ func (b *Backend) lockLifecycle(ctx context.Context) error {
 
 func (b *Backend) unlockLifecycle() { <-b.lifecycle }
 
-// addLease counts a lease on s. Releasing the last lease stops s. The caller holds b.mu.
+// addLease counts a lease on s. The caller holds b.mu.
 func (b *Backend) addLease(s *server) (release func()) {
 	b.leases++
-	return sync.OnceFunc(func() {
-		if !b.dropLease(s) {
-			return
-		}
-
-		b.lifecycle <- struct{}{}
-		defer b.unlockLifecycle()
-
-		b.mu.Lock()
-		last := b.running == s && b.leases == 0 // a new session may have arrived meanwhile
-		if last {
-			b.running = nil
-		}
-		b.mu.Unlock()
-
-		if last {
-			s.stop()
-		}
-	})
+	if b.idle != nil {
+		b.idle.Stop()
+		b.idle = nil
+	}
+	return sync.OnceFunc(func() { b.dropLease(s) })
 }
 
-// dropLease removes a lease on s, and reports whether it was the last.
-func (b *Backend) dropLease(s *server) (last bool) {
+// dropLease removes a lease on s, and starts the time of lingering if it was the last.
+func (b *Backend) dropLease(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.running != s { // s has exited and been replaced, so its leases no longer count
-		return false
+		return
 	}
 
 	b.leases--
-	return b.leases == 0
+	if b.leases > 0 {
+		return
+	}
+	var idle *time.Timer
+	idle = time.AfterFunc(b.cfg.Linger, func() {
+		b.stopIf(func() bool { return b.idle == idle }) // a new session may have arrived meanwhile
+	})
+	b.idle = idle
+}
+
+// stopIf stops the running display if isDue, which is called with b.mu held, says so.
+func (b *Backend) stopIf(isDue func() bool) {
+	b.lifecycle <- struct{}{}
+	defer b.unlockLifecycle()
+
+	b.mu.Lock()
+	s := b.running
+	stops := s != nil && isDue()
+	if stops {
+		b.running = nil
+	}
+	b.mu.Unlock()
+
+	if stops {
+		s.stop()
+	}
 }
 
 // leasedDisplay is a connection to the virtual display. It has no local user to ask for consent or

@@ -33,12 +33,14 @@ func (b bare) Open(ctx context.Context, want screen.Want) (screen.Display, error
 
 // newBackend makes displays as whoever runs the tests, and for root as a user that
 // every Debian has.
-func newBackend() *Backend {
+func newBackend(t *testing.T) *Backend {
 	name := "games"
 	if me, err := user.Current(); err == nil && me.Uid != "0" {
 		name = me.Username
 	}
-	return New(Config{Inner: bare{x11.New(x11.Config{})}, User: name})
+	k := New(Config{Inner: bare{x11.New(x11.Config{})}, User: name})
+	t.Cleanup(func() { k.Close() })
+	return k
 }
 
 func open(t *testing.T, k *Backend, want screen.Want) screen.Display {
@@ -80,10 +82,10 @@ func managed(t *testing.T, display string) {
 }
 
 // TestDisplayOnDemand: a display of the viewer's size comes when it is needed,
-// is one for all, belongs to another user than root, and goes with the last.
+// is one for all, belongs to another user than root, and outlasts them for a while.
 func TestDisplayOnDemand(t *testing.T) {
 	needtest.Programs(t, "Xvfb", "openbox", "xterm", "xclip")
-	k := newBackend()
+	k := newBackend(t)
 	if _, err := k.Open(t.Context(), screen.Want{}); err == nil {
 		t.Fatal("a display came unasked")
 	}
@@ -120,9 +122,15 @@ func TestDisplayOnDemand(t *testing.T) {
 	}
 	third.Close()
 	third.Close() // twice is once
-	if n, _ := processes(t, first.Name()); n != 0 {
-		t.Errorf("%d processes are left", n)
+
+	// A page that is reloaded ends its session before it opens the next.
+	k.cfg.Linger = time.Millisecond
+	reloaded := open(t, k, screen.Want{Virtual: true, Size: image.Pt(640, 480)})
+	if l, err := reloaded.Layout(); err != nil || l.Size != image.Pt(801, 603) {
+		t.Errorf("after a reload the display has the size %v, so it is another: %v", l.Size, err)
 	}
+	reloaded.Close()
+	waittest.Until(t, "its programs have ended", func() bool { n, _ := processes(t, first.Name()); return n == 0 })
 	again := open(t, k, screen.Want{Virtual: true})
 	if l, err := again.Layout(); err != nil || l.Size != image.Pt(1920, 1080) {
 		t.Errorf("%v, %v", l.Size, err)
@@ -169,18 +177,15 @@ func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 	}
 	trapped := filepath.Join(dir, "trapped")
 	programsOf(t, map[string]string{"openbox": "trap '' TERM\n: > '" + trapped + "'\nwhile :; do sleep 1; done\n"}) // it takes its time
-	k := newBackend()
+	k := newBackend(t)
+	k.cfg.Linger = time.Millisecond
 	first := open(t, k, screen.Want{Virtual: true})
 	waittest.Until(t, "the window manager ignores SIGTERM", func() bool {
 		_, err := os.Stat(trapped)
 		return err == nil
 	})
 	old := k.running
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		first.Close()
-	}()
+	first.Close()
 	for ending := false; !ending; time.Sleep(time.Millisecond) {
 		k.mu.Lock()
 		ending = k.running == nil
@@ -196,13 +201,12 @@ func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 	} else if !errors.As(err, &none) {
 		t.Errorf("a display that has ended: %v", err)
 	}
-	<-closed
 }
 
 // TestWaitingForAStartEnds: with whoever waits.
 func TestWaitingForAStartEnds(t *testing.T) {
 	programsOf(t, map[string]string{"Xvfb": "sleep 600\n", "openbox": ""})
-	k := newBackend()
+	k := newBackend(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan error, 1)
 	go func() {
@@ -227,7 +231,7 @@ func TestNotInstalled(t *testing.T) {
 	t.Setenv("PATH", dir)
 	fails := func(word string) {
 		t.Helper()
-		_, err := newBackend().Open(t.Context(), screen.Want{Virtual: true})
+		_, err := newBackend(t).Open(t.Context(), screen.Want{Virtual: true})
 		var none *screen.Unavailable
 		if !errors.As(err, &none) || !strings.Contains(none.Error(), "install "+word) || !strings.Contains(none.Error(), "openbox") {
 			t.Errorf("%v", err)
@@ -241,7 +245,7 @@ func TestNotInstalled(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "openbox"), []byte("#!/bin/sh\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := newBackend().Open(t.Context(), screen.Want{Virtual: true}); err == nil || !strings.Contains(err.Error(), "did not start") {
+	if _, err := newBackend(t).Open(t.Context(), screen.Want{Virtual: true}); err == nil || !strings.Contains(err.Error(), "did not start") {
 		t.Errorf("an Xvfb that ends at once: %v", err)
 	}
 }
@@ -285,7 +289,7 @@ func (l locked) Open(ctx context.Context, want screen.Want) (screen.Display, err
 
 func TestALockedDesktopIsNamedAndTheVirtualDisplayOffered(t *testing.T) {
 	needtest.Programs(t, "Xvfb", "openbox")
-	k := newBackend()
+	k := newBackend(t)
 	k.cfg.Inner = locked{x11.New(x11.Config{})}
 	var no *screen.Unavailable
 	if _, err := k.Open(t.Context(), screen.Want{Virtual: true}); !errors.As(err, &no) || no.Said.Code != words.Locked || len(no.Displays) != 1 {

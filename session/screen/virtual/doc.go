@@ -1,5 +1,6 @@
 // Package virtual starts a display on a machine that has none: Xvfb with a light window manager, at
-// the viewer's size, for as long as a session uses it.
+// the viewer's size. It outlasts its sessions by Config.Linger, so that a viewer who reloads the
+// page, changes the kind of session or loses the connection finds the same programs.
 //
 //	Backend.Open --the machine has a display--> inner Backend
 //	          \--none, and the session allows one--> Xvfb + window manager --> inner Backend
@@ -11,6 +12,6 @@
 // The background explains that the desktop is virtual, because an empty one looks like a fault.
 //
 // Guarantees: the display admits only clients with its cookie, which is in a folder private to that
-// user. The display ends with its last session, and with the node. It has no local user to ask or
+// user. The display ends after that time, and with the node. It has no local user to ask or
 // to notify, so a session that requires consent is refused.
 package virtual

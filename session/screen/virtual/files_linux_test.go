@@ -30,6 +30,7 @@ func TestProgramsCanSave(t *testing.T) {
 			t.Fatalf("the node itself can write there: %v", err)
 		}
 		k := New(Config{Inner: bare{x11.New(x11.Config{})}, User: "games", HostFiles: true})
+		t.Cleanup(func() { k.Close() })
 		d := open(t, k, screen.Want{Virtual: true})
 		var saved []byte
 		waittest.Until(t, "the program has saved something", func() bool {
