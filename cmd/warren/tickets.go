@@ -292,11 +292,16 @@ func (a *app) printSent(t *deskv1.Ticket, err error) error {
 }
 
 func (a *app) printOutcome(t *deskv1.Ticket, summary string, err error) error {
+	if t.GetUnsaved() {
+		a.say("warning: this machine's disk is full or read-only, so it forgets the ticket if it restarts before that is mended.")
+	}
 	switch {
 	case err != nil:
 		return err
 	case a.json:
 		return a.printJSON(ticketOf(t))
+	case t.GetUnsent() && t.GetUnsaved():
+		a.say("The ticket is sent as soon as the help desk can be reached.")
 	case t.GetUnsent():
 		a.say("The ticket is saved, and is sent as soon as the help desk can be reached.")
 	default:

@@ -4,20 +4,17 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/api/warren/desk/v1/deskv1connect"
 	"warren/consensus/trust"
 	"warren/feature/desk/ticket"
 	"warren/fleet/changefeed"
 	"warren/internal/retry"
 	"warren/mesh/identity"
-	"warren/node/controller"
 )
 
 const (
@@ -42,13 +39,9 @@ func (k *keeper) copyFromOthers(ctx context.Context) error {
 		}
 		var failed []string
 		log := k.host.Machine.Trust()
-		for _, id := range log.Controllers() {
-			if id == k.host.Machine.ID {
-				continue
-			}
+		for _, id := range k.others() {
 			if peers[id] == nil {
-				way := &http.Client{Transport: k.host.Controllers.To(id)}
-				peers[id] = &peer{client: controller.Client(way, deskv1connect.NewTicketStoreServiceClient)}
+				peers[id] = &peer{client: k.clientOf(id)}
 			}
 			before := store.Version()
 			if err := peers[id].copyTo(ctx, store, log); err != nil {
@@ -77,7 +70,8 @@ type peer struct {
 	client source
 	cursor *changefeed.Cursor
 	// losses is what the store's Losses were when the cursor was last at the beginning.
-	losses uint64
+	losses   uint64
+	verifier ticket.Verifier
 }
 
 // copyTo copies the tickets that have changed. An event that cannot be verified yet is no error:
@@ -119,7 +113,7 @@ func (p *peer) fetch(ctx context.Context, ids []string, store *ticket.Store, log
 		if err != nil {
 			return err
 		}
-		records, invalid := verified(got.GetRecords(), log)
+		records, invalid := p.verifier.Valid(got.GetRecords(), log)
 		if invalid != nil {
 			incomplete = changefeed.ErrIncomplete
 		}
@@ -140,18 +134,6 @@ func naming(ids []string) *deskv1.TicketDigests {
 		out.Tickets[id] = 0
 	}
 	return out
-}
-
-// verified returns the records that are valid, and why the last of the others is not.
-func verified(all []*deskv1.TicketRecord, log *trust.Log) (valid []ticket.Record, invalid error) {
-	for _, m := range all {
-		if r, err := ticket.Verify(m, log); err != nil {
-			invalid = err
-		} else {
-			valid = append(valid, r)
-		}
-	}
-	return valid, invalid
 }
 
 // Index implements TicketStoreService.
@@ -175,6 +157,9 @@ func (k *keeper) Fetch(_ context.Context, req *deskv1.TicketDigests) (*deskv1.Ti
 		if size >= answerBytes {
 			out.LeftOut = append(out.LeftOut, id)
 			continue
+		}
+		if !ticket.ValidID(id) {
+			id, _ = find(store, id, func(*deskv1.TicketEvent) bool { return true }) // no ticket has the empty id
 		}
 		records, _ := store.Records(id) // one damaged file must not hold up the others
 		for _, m := range messages(records) {

@@ -6,9 +6,10 @@
 //	                                                               +--> notifier --> mail, webhook
 //
 // Tickets stay out of Raft, so one controller is enough to read and write them. The controller
-// that first takes an event checks its author's rights. Controllers then follow each other's
-// changes through package changefeed, and copy whatever has a valid signature. Package ticket
-// makes the same state of it everywhere.
+// that first takes an event checks its author's rights, and hands it to the others that are in
+// reach before it acknowledges it. Controllers also follow each other's changes through package
+// changefeed, and copy whatever has a valid signature. Package ticket makes the same state of it
+// everywhere.
 //
 // The machines of technicians and of requesters verify the events that they show, so a controller
 // can withhold one but not forge it. The queue, the times, and the sessions and jobs in a

@@ -42,18 +42,21 @@ type Monitoring interface {
 type desk struct {
 	host host.Host
 	// keeper is nil but on controllers.
-	keeper *keeper
+	keeper   *keeper
+	verifier ticket.Verifier
 
 	// requests has the tickets of this machine's users. writing is held from checking a user's
 	// limits until their event is stored, and asking paces the questions to controllers.
 	requests lazyStore
 	writing  sync.Mutex
 	asking   *rate.Limiter
+	// unsaved wakes saveRequests.
+	unsaved chan struct{}
 }
 
 // Feature is the help desk for one node.
 func Feature(register Register, monitoring Monitoring) host.Feature {
-	d := &desk{}
+	d := &desk{unsaved: make(chan struct{}, 1)}
 	return host.Feature{
 		Open: func(h host.Host) {
 			d.host, d.asking = h, rate.NewLimiter(5, 20)
@@ -63,11 +66,13 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			}
 		},
 		Parts: func() ([]host.Part, error) {
+			own := host.Part{Name: "own tickets", Run: d.saveRequests}
 			if d.keeper == nil {
-				return nil, nil
+				return []host.Part{own}, nil
 			}
 			notify := func(ctx context.Context) error { return d.keeper.notify(ctx, monitoring) }
 			return []host.Part{
+				own,
 				{Name: "tickets", On: host.OnController, Run: d.afterState(d.keeper.copyFromOthers), Problems: d.keeper.problems, Optional: true},
 				{Name: "ticket notifications", On: host.OnController, Run: d.afterState(notify), Optional: true},
 			}, nil

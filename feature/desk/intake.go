@@ -167,6 +167,9 @@ func (k *keeper) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.S
 	if err := k.takeFromTechnician(store, r, who); err != nil {
 		return nil, err
 	}
+	if r.GetReceived() != 0 { // it was stored
+		k.share(ctx, r)
+	}
 	return k.Read(ctx, &deskv1.TicketRequest{Ticket: r.Body.GetTicket()})
 }
 
@@ -222,8 +225,13 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 		return nil, err
 	}
 	k.intake.Lock()
-	defer k.intake.Unlock()
-	return &deskv1.TicketRecords{}, k.store(store, r)
+	err = k.store(store, r)
+	k.intake.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	k.share(ctx, r)
+	return &deskv1.TicketRecords{}, nil
 }
 
 // noteSeverity writes an alert's present severity beside an event that opens its ticket. It asks for
@@ -251,20 +259,31 @@ func (k *keeper) noteSeverity(ctx context.Context, r ticket.Record) error {
 	return nil
 }
 
-// Own implements TicketStoreService.
+// Own implements TicketStoreService. Its answer is what tells a requester that their event has arrived,
+// so it first shares those that the other controllers may not have copied yet.
 func (k *keeper) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.TicketRecords, error) {
 	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
 	out, machine := &deskv1.TicketRecords{}, k.host.Controller.Roster().Machine(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
+	var recent []ticket.Record
 	for id := range req.GetTickets() {
 		e := store.Summary(id).GetOpening()
 		if e.GetKind() != ticket.Requested || e.GetMachine() != machine.GetId() || !identity.SameCustomer(e.GetCustomer(), machine.GetCustomer()) {
 			continue
 		}
 		records, _ := store.Records(id) // the machine shows what it has of a damaged one
+		for _, r := range records {
+			if ticket.ByMachine(r.Body.GetKind()) && time.Since(time.UnixMilli(r.GetReceived())).Abs() < 2*copyEvery {
+				recent = append(recent, r)
+			}
+		}
 		out.Records = append(out.Records, messages(slices.DeleteFunc(records, func(r ticket.Record) bool { return ticket.Internal(r.Body.GetKind()) }))...)
 	}
+
+	sharing, cancel := context.WithTimeout(ctx, askTimeout*2/3) // the machine waits for askTimeout
+	defer cancel()
+	k.share(sharing, recent...)
 	return out, nil
 }

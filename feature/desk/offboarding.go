@@ -92,7 +92,7 @@ func (d *desk) recordsOf(ctx context.Context, customer string) (map[string][]tic
 		if err != nil {
 			return nil, err
 		}
-		records, err := verified(page.GetRecords(), d.host.Machine.Trust())
+		records, err := d.verifier.Valid(page.GetRecords(), d.host.Machine.Trust())
 		if err != nil {
 			return nil, err
 		}

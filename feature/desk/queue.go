@@ -34,8 +34,9 @@ type keeper struct {
 	// monitoring knows the severities of alerts.
 	monitoring Monitoring
 	// tickets is reached through open, which applies the erasures.
-	tickets lazyStore
-	eraser  eraser
+	tickets  lazyStore
+	eraser   eraser
+	verifier ticket.Verifier
 	// changed wakes notify.
 	changed chan struct{}
 	// uncopied and unsent are what went wrong last in copyFromOthers and in notify.
@@ -236,7 +237,7 @@ func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.S
 		return nil, err
 	}
 	r := k.readerOf(ctx)
-	id, err := find(store, req.GetTicket(), r.sees)
+	id, err := k.findAnywhere(ctx, store, req.GetTicket(), r)
 	if err != nil {
 		return nil, err
 	}

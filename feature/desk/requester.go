@@ -29,6 +29,8 @@ const (
 	maxMine = 50
 	// askTimeout is how long a user waits for a controller.
 	askTimeout = 3 * time.Second
+	// saveEvery is how often a full disk is tried again.
+	saveEvery = 5 * time.Second
 )
 
 // requestService implements RequestService.
@@ -88,11 +90,39 @@ func (r *requester) refresh(ctx context.Context, ids ...string) error {
 		return err
 	}
 	got, err := r.controllers().Own(ctx, naming(ids))
-	records, invalid := verified(got.GetRecords(), r.host.Machine.Trust())
+	records, invalid := r.verifier.Valid(got.GetRecords(), r.host.Machine.Trust())
 	records = slices.DeleteFunc(records, func(one ticket.Record) bool {
 		return !slices.Contains(ids, one.Body.GetTicket()) || ticket.Internal(one.Body.GetKind())
 	})
-	return cmp.Or(err, r.store.Add(records...), invalid)
+	r.keep(records...)
+	return cmp.Or(err, invalid)
+}
+
+// keep adds records to the machine's copy. While its disk is full, they stay in memory.
+func (r *requester) keep(records ...ticket.Record) {
+	r.store.AddOrHold(records...)
+	if len(r.store.Unsaved()) > 0 {
+		select {
+		case r.unsaved <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// saveRequests writes the tickets that are in memory only, once the disk takes them.
+func (d *desk) saveRequests(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-d.unsaved:
+		}
+
+		store := d.requests.opened.Load()
+		for isRunning := true; store.Flush() != nil && isRunning; {
+			isRunning = retry.Pause(ctx, saveEvery)
+		}
+	}
 }
 
 // read leaves out those that cannot be read.
@@ -159,7 +189,11 @@ func (s requestService) Send(ctx context.Context, req *deskv1.TicketEvent) (*des
 		}
 	}
 	records, err := r.store.Records(e.GetTicket())
-	return ticket.WithTimeline(ticket.Ordered(records)), err
+	t := ticket.WithTimeline(ticket.Ordered(records))
+	if t != nil {
+		t.Unsaved = slices.Contains(r.store.Unsaved(), t.GetId())
+	}
+	return t, err
 }
 
 func (r *requester) write(e *deskv1.TicketEvent) error {
@@ -183,13 +217,19 @@ func (r *requester) write(e *deskv1.TicketEvent) error {
 	if err != nil {
 		return err
 	}
-	// The outbox comes first, since nothing would send an event again that only the store has.
-	if err = r.host.Outbox.Put(lane, entry); err == nil {
-		err = r.store.Add(record)
+
+	// The outbox sends from memory if it has to, and takes nothing back. So an event that can be neither
+	// sent nor saved is refused before. Nothing would send an event that only the store has.
+	if !r.host.Controllers.Reachable() {
+		err = r.store.CheckWritable()
+	}
+	if err == nil {
+		err = r.host.Outbox.Put(lane, entry)
 	}
 	if err != nil {
-		return fault.New(fault.Unavailable, "this machine cannot save the ticket: %w", err).Try("make room on its disk, or call the help desk")
+		return fault.New(fault.Unavailable, "nothing was sent, and this machine cannot save the ticket: %w", err).Try("make room on its disk, or call the help desk")
 	}
+	r.keep(record)
 	return nil
 }
 

@@ -56,7 +56,7 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 		return nil, err
 	}
 	said := stored.GetTicket()
-	records, err := verified(stored.GetRecords(), d.host.Machine.Trust())
+	records, err := d.verifier.Valid(stored.GetRecords(), d.host.Machine.Trust())
 	if err != nil {
 		return nil, err
 	}

@@ -94,3 +94,23 @@ func TestTwoControllersTakeTicketsApartAndMerge(t *testing.T) {
 		isPosted(id, "open")
 	}
 }
+
+func TestAnAcknowledgedTicketOutlivesItsController(t *testing.T) {
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	second := m.grow(hq, "hq-2")[0]
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	agree(t, hq, second, anna)
+
+	asked := read[ticket](hq, "tickets", "ask", "From a user").ID
+	opened := read[ticket](hq, "tickets", "open", "From a technician").ID
+	hq.must("tickets", "answer", opened, "The last word.")
+	hq.crash()
+
+	anna.must("tickets", "show", asked)
+	if got := read[ticket](anna, "tickets", "show", opened); got.kinds() != "opened answer" {
+		t.Errorf("the other controller has %+v", got)
+	}
+	anna.refused(4, "another controller does not answer", "tickets", "show", "T-0000000000")
+}

@@ -167,12 +167,16 @@ func Decode(m *deskv1.TicketRecord) (Record, error) {
 // Verify checks what stays true of an event, also after its author was revoked: it is well
 // formed, and signed by a technician, machine or controller of the mesh, as its kind requires.
 func Verify(m *deskv1.TicketRecord, log *trust.Log) (Record, error) {
+	return verifyWith(ed25519.Verify, m, log)
+}
+
+func verifyWith(isSigned identity.Check, m *deskv1.TicketRecord, log *trust.Log) (Record, error) {
 	r, err := Decode(m)
 	if err != nil {
 		return r, err
 	}
 	e, mesh := r.Body, log.Mesh()
-	if _, err := identity.Verify(m.GetEvent(), identity.TypeTicketEvent); err != nil || string(e.GetMesh()) != string(mesh[:]) {
+	if _, err := identity.OpenWith(isSigned, m.GetEvent(), identity.TypeTicketEvent, e); err != nil || string(e.GetMesh()) != string(mesh[:]) {
 		return r, fault.New(fault.Denied, "an event of a ticket has no valid signature for this mesh").Try("warren status")
 	}
 	if err := check(e); err != nil {

@@ -30,9 +30,11 @@ type Store struct {
 	dir string
 	// epoch is random, so that the cursors of an earlier run start at the beginning.
 	epoch uint64
-	// files is held from reading a file until its summary is in the index. It guards erasures.
+	// files is held from reading a file until its summary is in the index. It guards erasures and unsaved.
 	files    sync.Mutex
 	erasures Erasures
+	// unsaved are the records that AddOrHold could not write, by ticket.
+	unsaved map[string][]Record
 
 	mu      sync.RWMutex
 	index   map[string]Summary
@@ -149,6 +151,54 @@ func (s *Store) Add(records ...Record) error {
 	return nil
 }
 
+// AddOrHold is Add, but keeps in memory what it cannot write. Those records count like the others, and
+// the next Add to their ticket, or Flush, writes them.
+func (s *Store) AddOrHold(records ...Record) {
+	if s.Add(records...) == nil {
+		return
+	}
+
+	s.files.Lock()
+	defer s.files.Unlock()
+	if s.unsaved == nil {
+		s.unsaved = map[string][]Record{}
+	}
+	changed := map[string]bool{}
+	for _, r := range records {
+		id := r.Body.GetTicket()
+		s.unsaved[id], _ = merge(s.unsaved[id], []Record{r})
+		changed[id] = true
+	}
+	for id := range changed {
+		_, _, _ = s.read(id) // for its summary
+	}
+}
+
+// Unsaved returns the ids of the tickets that have records in memory only.
+func (s *Store) Unsaved() []string {
+	s.files.Lock()
+	defer s.files.Unlock()
+	return slices.Collect(maps.Keys(s.unsaved))
+}
+
+// Flush writes the records that are in memory only.
+func (s *Store) Flush() error {
+	var errs []error
+	for _, id := range s.Unsaved() {
+		errs = append(errs, s.add(id, nil))
+	}
+	return errors.Join(errs...)
+}
+
+// CheckWritable returns why nothing can be written to the folder, or nil.
+func (s *Store) CheckWritable() error {
+	s.files.Lock()
+	defer s.files.Unlock()
+	probe := filepath.Join(s.dir, "probe")
+	defer os.Remove(probe)
+	return disk.Save(probe, make([]byte, 2*MaxText))
+}
+
 // add also drops the records in the file that are erased.
 func (s *Store) add(id string, records []Record) error {
 	s.files.Lock()
@@ -164,7 +214,7 @@ func (s *Store) add(id string, records []Record) error {
 	all, news := merge(slices.DeleteFunc(held, erased), slices.DeleteFunc(records, erased))
 	path := filepath.Join(s.dir, id)
 	switch {
-	case len(news) == 0 && !shrinks:
+	case len(news) == 0 && !shrinks && s.unsaved[id] == nil:
 		return nil
 	case len(all) == 0:
 		err = os.Remove(path)
@@ -178,6 +228,7 @@ func (s *Store) add(id string, records []Record) error {
 	if err != nil {
 		return err
 	}
+	delete(s.unsaved, id)
 	s.summarise(id, all, false)
 	if shrinks {
 		s.countLoss()
@@ -207,20 +258,20 @@ func merge(held, records []Record) (all, news []Record) {
 }
 
 // read renews the ticket's summary, and counts a loss if the file is no longer what was written.
-// A file is appendable if it exists and all its lines are whole.
+// A file is appendable if it exists, all its lines are whole, and it lacks no record.
 func (s *Store) read(id string) (_ []Record, appendable bool, _ error) {
 	content, err := os.ReadFile(filepath.Join(s.dir, id))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
 	lines, damaged := decode(content, id)
-	records, _ := merge(nil, lines)
+	records, _ := merge(nil, append(lines, s.unsaved[id]...))
 	before := s.Summary(id).Digest
 	s.summarise(id, records, damaged || err != nil)
 	if before != 0 && s.Summary(id).Digest != before {
 		s.countLoss()
 	}
-	return records, !damaged && bytes.HasSuffix(content, []byte("\n")), err
+	return records, !damaged && s.unsaved[id] == nil && bytes.HasSuffix(content, []byte("\n")), err
 }
 
 func (s *Store) countLoss() {

@@ -234,7 +234,9 @@ type Ticket struct {
 	// For technicians: it has a mail address, but the receivers file has no mail server.
 	NoMailServer bool `protobuf:"varint,13,opt,name=no_mail_server,json=noMailServer,proto3" json:"no_mail_server,omitempty"`
 	// That of its alert when it last fired. It is empty for other tickets, and where it is not known.
-	Severity      string `protobuf:"bytes,14,opt,name=severity,proto3" json:"severity,omitempty"`
+	Severity string `protobuf:"bytes,14,opt,name=severity,proto3" json:"severity,omitempty"`
+	// For the requester: their machine cannot write its copy to disk, and has it in memory.
+	Unsaved       bool `protobuf:"varint,15,opt,name=unsaved,proto3" json:"unsaved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -365,6 +367,13 @@ func (x *Ticket) GetSeverity() string {
 		return x.Severity
 	}
 	return ""
+}
+
+func (x *Ticket) GetUnsaved() bool {
+	if x != nil {
+		return x.Unsaved
+	}
+	return false
 }
 
 type ListTicketsRequest struct {
@@ -925,6 +934,42 @@ func (x *TicketRecords) GetLeftOut() []string {
 	return nil
 }
 
+type CopyTicketsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyTicketsResponse) Reset() {
+	*x = CopyTicketsResponse{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyTicketsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyTicketsResponse) ProtoMessage() {}
+
+func (x *CopyTicketsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyTicketsResponse.ProtoReflect.Descriptor instead.
+func (*CopyTicketsResponse) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{9}
+}
+
 type StoredTicket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its timeline has only the sessions and jobs.
@@ -936,7 +981,7 @@ type StoredTicket struct {
 
 func (x *StoredTicket) Reset() {
 	*x = StoredTicket{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +993,7 @@ func (x *StoredTicket) String() string {
 func (*StoredTicket) ProtoMessage() {}
 
 func (x *StoredTicket) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1006,7 @@ func (x *StoredTicket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTicket.ProtoReflect.Descriptor instead.
 func (*StoredTicket) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{9}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StoredTicket) GetTicket() *Ticket {
@@ -990,7 +1035,7 @@ type ExportTicketsRequest struct {
 
 func (x *ExportTicketsRequest) Reset() {
 	*x = ExportTicketsRequest{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1047,7 @@ func (x *ExportTicketsRequest) String() string {
 func (*ExportTicketsRequest) ProtoMessage() {}
 
 func (x *ExportTicketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1060,7 @@ func (x *ExportTicketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTicketsRequest.ProtoReflect.Descriptor instead.
 func (*ExportTicketsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExportTicketsRequest) GetCustomer() string {
@@ -1043,7 +1088,7 @@ type ExportedTickets struct {
 
 func (x *ExportedTickets) Reset() {
 	*x = ExportedTickets{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1100,7 @@ func (x *ExportedTickets) String() string {
 func (*ExportedTickets) ProtoMessage() {}
 
 func (x *ExportedTickets) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1113,7 @@ func (x *ExportedTickets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedTickets.ProtoReflect.Descriptor instead.
 func (*ExportedTickets) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExportedTickets) GetRecords() []*TicketRecord {
@@ -1094,7 +1139,7 @@ type TicketIndexRequest struct {
 
 func (x *TicketIndexRequest) Reset() {
 	*x = TicketIndexRequest{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1151,7 @@ func (x *TicketIndexRequest) String() string {
 func (*TicketIndexRequest) ProtoMessage() {}
 
 func (x *TicketIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1164,7 @@ func (x *TicketIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketIndexRequest.ProtoReflect.Descriptor instead.
 func (*TicketIndexRequest) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TicketIndexRequest) GetAfter() *v11.CatalogCursor {
@@ -1142,7 +1187,7 @@ type TicketIndex struct {
 
 func (x *TicketIndex) Reset() {
 	*x = TicketIndex{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1199,7 @@ func (x *TicketIndex) String() string {
 func (*TicketIndex) ProtoMessage() {}
 
 func (x *TicketIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1212,7 @@ func (x *TicketIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketIndex.ProtoReflect.Descriptor instead.
 func (*TicketIndex) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{13}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TicketIndex) GetTickets() map[string]uint64 {
@@ -1201,7 +1246,7 @@ type TicketDigests struct {
 
 func (x *TicketDigests) Reset() {
 	*x = TicketDigests{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1258,7 @@ func (x *TicketDigests) String() string {
 func (*TicketDigests) ProtoMessage() {}
 
 func (x *TicketDigests) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1271,7 @@ func (x *TicketDigests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketDigests.ProtoReflect.Descriptor instead.
 func (*TicketDigests) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{14}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TicketDigests) GetTickets() map[string]uint64 {
@@ -1252,7 +1297,7 @@ type TicketNotice struct {
 
 func (x *TicketNotice) Reset() {
 	*x = TicketNotice{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[15]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1309,7 @@ func (x *TicketNotice) String() string {
 func (*TicketNotice) ProtoMessage() {}
 
 func (x *TicketNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[15]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1322,7 @@ func (x *TicketNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNotice.ProtoReflect.Descriptor instead.
 func (*TicketNotice) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{15}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TicketNotice) GetTicket() *Ticket {
@@ -1318,7 +1363,7 @@ type TicketNoticeResponse struct {
 
 func (x *TicketNoticeResponse) Reset() {
 	*x = TicketNoticeResponse{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[16]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1375,7 @@ func (x *TicketNoticeResponse) String() string {
 func (*TicketNoticeResponse) ProtoMessage() {}
 
 func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[16]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1388,7 @@ func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNoticeResponse.ProtoReflect.Descriptor instead.
 func (*TicketNoticeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{16}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TicketNoticeResponse) GetDone() bool {
@@ -1376,7 +1421,7 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05alert\x18\x0e \x01(\tR\x05alert\x12\x12\n" +
 	"\x04mail\x18\x0f \x01(\tR\x04mail\x12\x0e\n" +
 	"\x02id\x18\x10 \x01(\tR\x02id\x12\x1a\n" +
-	"\brecorded\x18\x11 \x01(\bR\brecorded\"\xaa\x03\n" +
+	"\brecorded\x18\x11 \x01(\bR\brecorded\"\xc4\x03\n" +
 	"\x06Ticket\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\aopening\x18\x02 \x01(\v2\x1b.warren.desk.v1.TicketEventR\aopening\x12\x14\n" +
@@ -1392,7 +1437,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\btimeline\x18\v \x03(\v2\x1b.warren.desk.v1.TicketEventR\btimeline\x12\x16\n" +
 	"\x06unsent\x18\f \x01(\bR\x06unsent\x12$\n" +
 	"\x0eno_mail_server\x18\r \x01(\bR\fnoMailServer\x12\x1a\n" +
-	"\bseverity\x18\x0e \x01(\tR\bseverity\"\xd8\x01\n" +
+	"\bseverity\x18\x0e \x01(\tR\bseverity\x12\x18\n" +
+	"\aunsaved\x18\x0f \x01(\bR\aunsaved\"\xd8\x01\n" +
 	"\x12ListTicketsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x1a\n" +
 	"\bassignee\x18\x02 \x01(\tR\bassignee\x12\x10\n" +
@@ -1438,7 +1484,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\bseverity\x18\x04 \x01(\tR\bseverity\"b\n" +
 	"\rTicketRecords\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\x12\x19\n" +
-	"\bleft_out\x18\x02 \x03(\tR\aleftOut\"v\n" +
+	"\bleft_out\x18\x02 \x03(\tR\aleftOut\"\x15\n" +
+	"\x13CopyTicketsResponse\"v\n" +
 	"\fStoredTicket\x12.\n" +
 	"\x06ticket\x18\x01 \x01(\v2\x16.warren.desk.v1.TicketR\x06ticket\x126\n" +
 	"\arecords\x18\x02 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\"F\n" +
@@ -1475,7 +1522,7 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05Write\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\x90\x01\n" +
 	"\x0eRequestService\x12A\n" +
 	"\x04Mine\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1a.warren.desk.v1.TicketList\x12;\n" +
-	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\x95\x05\n" +
+	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\xe1\x05\n" +
 	"\x12TicketStoreService\x12G\n" +
 	"\x05Queue\x12\".warren.desk.v1.ListTicketsRequest\x1a\x1a.warren.desk.v1.TicketList\x12C\n" +
 	"\x04Read\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1c.warren.desk.v1.StoredTicket\x129\n" +
@@ -1483,7 +1530,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x06Export\x12$.warren.desk.v1.ExportTicketsRequest\x1a\x1f.warren.desk.v1.ExportedTickets\x12C\n" +
 	"\x03Own\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12H\n" +
 	"\x05Index\x12\".warren.desk.v1.TicketIndexRequest\x1a\x1b.warren.desk.v1.TicketIndex\x12E\n" +
-	"\x05Fetch\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12C\n" +
+	"\x05Fetch\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12J\n" +
+	"\x04Copy\x12\x1d.warren.desk.v1.TicketRecords\x1a#.warren.desk.v1.CopyTicketsResponse\x12C\n" +
 	"\x05Alert\x12\x1b.warren.desk.v1.TicketEvent\x1a\x1d.warren.desk.v1.TicketRecords\x12J\n" +
 	"\x05Count\x12#.warren.desk.v1.CountTicketsRequest\x1a\x1c.warren.desk.v1.TicketCounts2c\n" +
 	"\x13TicketNoticeService\x12L\n" +
@@ -1501,7 +1549,7 @@ func file_warren_desk_v1_tickets_proto_rawDescGZIP() []byte {
 	return file_warren_desk_v1_tickets_proto_rawDescData
 }
 
-var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*TicketEvent)(nil),          // 0: warren.desk.v1.TicketEvent
 	(*Ticket)(nil),               // 1: warren.desk.v1.Ticket
@@ -1512,32 +1560,33 @@ var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*TicketRequest)(nil),        // 6: warren.desk.v1.TicketRequest
 	(*TicketRecord)(nil),         // 7: warren.desk.v1.TicketRecord
 	(*TicketRecords)(nil),        // 8: warren.desk.v1.TicketRecords
-	(*StoredTicket)(nil),         // 9: warren.desk.v1.StoredTicket
-	(*ExportTicketsRequest)(nil), // 10: warren.desk.v1.ExportTicketsRequest
-	(*ExportedTickets)(nil),      // 11: warren.desk.v1.ExportedTickets
-	(*TicketIndexRequest)(nil),   // 12: warren.desk.v1.TicketIndexRequest
-	(*TicketIndex)(nil),          // 13: warren.desk.v1.TicketIndex
-	(*TicketDigests)(nil),        // 14: warren.desk.v1.TicketDigests
-	(*TicketNotice)(nil),         // 15: warren.desk.v1.TicketNotice
-	(*TicketNoticeResponse)(nil), // 16: warren.desk.v1.TicketNoticeResponse
-	nil,                          // 17: warren.desk.v1.TicketIndex.TicketsEntry
-	nil,                          // 18: warren.desk.v1.TicketDigests.TicketsEntry
-	(*v1.Statement)(nil),         // 19: warren.v1.Statement
-	(*v11.CatalogCursor)(nil),    // 20: warren.fleet.v1.CatalogCursor
+	(*CopyTicketsResponse)(nil),  // 9: warren.desk.v1.CopyTicketsResponse
+	(*StoredTicket)(nil),         // 10: warren.desk.v1.StoredTicket
+	(*ExportTicketsRequest)(nil), // 11: warren.desk.v1.ExportTicketsRequest
+	(*ExportedTickets)(nil),      // 12: warren.desk.v1.ExportedTickets
+	(*TicketIndexRequest)(nil),   // 13: warren.desk.v1.TicketIndexRequest
+	(*TicketIndex)(nil),          // 14: warren.desk.v1.TicketIndex
+	(*TicketDigests)(nil),        // 15: warren.desk.v1.TicketDigests
+	(*TicketNotice)(nil),         // 16: warren.desk.v1.TicketNotice
+	(*TicketNoticeResponse)(nil), // 17: warren.desk.v1.TicketNoticeResponse
+	nil,                          // 18: warren.desk.v1.TicketIndex.TicketsEntry
+	nil,                          // 19: warren.desk.v1.TicketDigests.TicketsEntry
+	(*v1.Statement)(nil),         // 20: warren.v1.Statement
+	(*v11.CatalogCursor)(nil),    // 21: warren.fleet.v1.CatalogCursor
 }
 var file_warren_desk_v1_tickets_proto_depIdxs = []int32{
 	0,  // 0: warren.desk.v1.Ticket.opening:type_name -> warren.desk.v1.TicketEvent
 	0,  // 1: warren.desk.v1.Ticket.timeline:type_name -> warren.desk.v1.TicketEvent
 	1,  // 2: warren.desk.v1.TicketList.tickets:type_name -> warren.desk.v1.Ticket
-	19, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
+	20, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
 	7,  // 4: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
 	1,  // 5: warren.desk.v1.StoredTicket.ticket:type_name -> warren.desk.v1.Ticket
 	7,  // 6: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
 	7,  // 7: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
-	20, // 8: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	17, // 9: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
-	20, // 10: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	18, // 11: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
+	21, // 8: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	18, // 9: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
+	21, // 10: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	19, // 11: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
 	1,  // 12: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
 	2,  // 13: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
 	6,  // 14: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
@@ -1546,31 +1595,33 @@ var file_warren_desk_v1_tickets_proto_depIdxs = []int32{
 	0,  // 17: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
 	2,  // 18: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
 	6,  // 19: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
-	19, // 20: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
-	10, // 21: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
-	14, // 22: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
-	12, // 23: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
-	14, // 24: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
-	0,  // 25: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
-	4,  // 26: warren.desk.v1.TicketStoreService.Count:input_type -> warren.desk.v1.CountTicketsRequest
-	15, // 27: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
-	3,  // 28: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
-	1,  // 29: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
-	1,  // 30: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
-	3,  // 31: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
-	1,  // 32: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
-	3,  // 33: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
-	9,  // 34: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
-	9,  // 35: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
-	11, // 36: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
-	8,  // 37: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
-	13, // 38: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
-	8,  // 39: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
-	8,  // 40: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
-	5,  // 41: warren.desk.v1.TicketStoreService.Count:output_type -> warren.desk.v1.TicketCounts
-	16, // 42: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
-	28, // [28:43] is the sub-list for method output_type
-	13, // [13:28] is the sub-list for method input_type
+	20, // 20: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
+	11, // 21: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
+	15, // 22: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
+	13, // 23: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
+	15, // 24: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
+	8,  // 25: warren.desk.v1.TicketStoreService.Copy:input_type -> warren.desk.v1.TicketRecords
+	0,  // 26: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
+	4,  // 27: warren.desk.v1.TicketStoreService.Count:input_type -> warren.desk.v1.CountTicketsRequest
+	16, // 28: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
+	3,  // 29: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
+	1,  // 30: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
+	1,  // 31: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
+	3,  // 32: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
+	1,  // 33: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
+	3,  // 34: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
+	10, // 35: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
+	10, // 36: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
+	12, // 37: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
+	8,  // 38: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
+	14, // 39: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
+	8,  // 40: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
+	9,  // 41: warren.desk.v1.TicketStoreService.Copy:output_type -> warren.desk.v1.CopyTicketsResponse
+	8,  // 42: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
+	5,  // 43: warren.desk.v1.TicketStoreService.Count:output_type -> warren.desk.v1.TicketCounts
+	17, // 44: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
+	29, // [29:45] is the sub-list for method output_type
+	13, // [13:29] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -1587,7 +1638,7 @@ func file_warren_desk_v1_tickets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_desk_v1_tickets_proto_rawDesc), len(file_warren_desk_v1_tickets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

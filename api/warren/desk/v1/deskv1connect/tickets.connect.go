@@ -56,6 +56,8 @@ const (
 	TicketStoreServiceIndexProcedure = "/warren.desk.v1.TicketStoreService/Index"
 	// TicketStoreServiceFetchProcedure is the procedure name of the TicketStoreService's Fetch RPC.
 	TicketStoreServiceFetchProcedure = "/warren.desk.v1.TicketStoreService/Fetch"
+	// TicketStoreServiceCopyProcedure is the procedure name of the TicketStoreService's Copy RPC.
+	TicketStoreServiceCopyProcedure = "/warren.desk.v1.TicketStoreService/Copy"
 	// TicketStoreServiceAlertProcedure is the procedure name of the TicketStoreService's Alert RPC.
 	TicketStoreServiceAlertProcedure = "/warren.desk.v1.TicketStoreService/Alert"
 	// TicketStoreServiceCountProcedure is the procedure name of the TicketStoreService's Count RPC.
@@ -362,6 +364,13 @@ var (
 			Procedure:  TicketStoreServiceFetchProcedure,
 		}
 	})
+	ticketStoreServiceCopySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Copy"),
+			Procedure:  TicketStoreServiceCopyProcedure,
+		}
+	})
 	ticketStoreServiceAlertSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType: connect.StreamTypeUnary,
@@ -390,8 +399,11 @@ type TicketStoreServiceClient interface {
 	Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Index gives another controller the digests of the tickets that have changed after a cursor.
 	Index(context.Context, *v1.TicketIndexRequest) (*v1.TicketIndex, error)
-	// Fetch gives it the records of as many of the tickets as fit an answer.
+	// Fetch gives it the records of as many of the tickets as fit an answer. The beginning of an id
+	// stands for the one ticket that has it.
 	Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
+	// Copy takes new records from the controller that is about to acknowledge them.
+	Copy(context.Context, *v1.TicketRecords) (*v1.CopyTicketsResponse, error)
 	// Alert takes an event about an alert from this controller's notifier, and signs it.
 	Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error)
 	// Count gives this controller's monthly report the figures of a period.
@@ -416,8 +428,11 @@ type TicketStoreServiceHandler interface {
 	Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Index gives another controller the digests of the tickets that have changed after a cursor.
 	Index(context.Context, *v1.TicketIndexRequest) (*v1.TicketIndex, error)
-	// Fetch gives it the records of as many of the tickets as fit an answer.
+	// Fetch gives it the records of as many of the tickets as fit an answer. The beginning of an id
+	// stands for the one ticket that has it.
 	Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
+	// Copy takes new records from the controller that is about to acknowledge them.
+	Copy(context.Context, *v1.TicketRecords) (*v1.CopyTicketsResponse, error)
 	// Alert takes an event about an alert from this controller's notifier, and signs it.
 	Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error)
 	// Count gives this controller's monthly report the figures of a period.
@@ -436,6 +451,7 @@ func RegisterTicketStoreServiceHandler(server *connect.Server, svc TicketStoreSe
 		connect.Method{Spec: ticketStoreServiceOwnSpec(), Handler: adapter.own},
 		connect.Method{Spec: ticketStoreServiceIndexSpec(), Handler: adapter.index},
 		connect.Method{Spec: ticketStoreServiceFetchSpec(), Handler: adapter.fetch},
+		connect.Method{Spec: ticketStoreServiceCopySpec(), Handler: adapter.copy},
 		connect.Method{Spec: ticketStoreServiceAlertSpec(), Handler: adapter.alert},
 		connect.Method{Spec: ticketStoreServiceCountSpec(), Handler: adapter.count},
 	)
@@ -470,6 +486,10 @@ func (UnimplementedTicketStoreServiceHandler) Index(context.Context, *v1.TicketI
 
 func (UnimplementedTicketStoreServiceHandler) Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Fetch is not implemented")
+}
+
+func (UnimplementedTicketStoreServiceHandler) Copy(context.Context, *v1.TicketRecords) (*v1.CopyTicketsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Copy is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error) {
@@ -535,6 +555,14 @@ func (c *ticketStoreServiceClient) Index(ctx context.Context, req *v1.TicketInde
 func (c *ticketStoreServiceClient) Fetch(ctx context.Context, req *v1.TicketDigests) (*v1.TicketRecords, error) {
 	var res v1.TicketRecords
 	if err := c.client.CallUnary(ctx, ticketStoreServiceFetchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Copy(ctx context.Context, req *v1.TicketRecords) (*v1.CopyTicketsResponse, error) {
+	var res v1.CopyTicketsResponse
+	if err := c.client.CallUnary(ctx, ticketStoreServiceCopySpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -636,6 +664,18 @@ func (h ticketStoreServiceHandler) fetch(ctx context.Context, _ connect.Spec, st
 		return err
 	}
 	res, err := h.svc.Fetch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) copy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketRecords
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Copy(ctx, &req)
 	if err != nil {
 		return err
 	}
