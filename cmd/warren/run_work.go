@@ -140,7 +140,7 @@ func (a *app) secretValues(names []string) (map[string]string, error) {
 		value := os.Getenv(name)
 		if value == "" && a.interactive() {
 			fmt.Fprintf(a.err, "Value of %s: ", name)
-			typed, err := a.unseen()
+			typed, err := a.unseenText()
 			fmt.Fprintln(a.err)
 			if err != nil {
 				return nil, fault.New(fault.Invalid, "read the secret %s: %w", name, err)

@@ -160,10 +160,11 @@ func (a *app) passwordToSeal(file string) (string, error) {
 	var err error
 	switch {
 	case file != "":
-		text, err = a.readSecret(file)
+		text, err = a.readSettings(file)
+		text = withoutSoleLineEnd(text)
 	case a.interactive():
 		fmt.Fprint(a.err, "Password: ")
-		text, err = a.unseen()
+		text, err = a.unseenText()
 		fmt.Fprintln(a.err)
 	default:
 		err = fault.New(fault.Invalid, "this needs the password, and there is no terminal to ask on").Try("--secret-file FILE")
@@ -222,9 +223,9 @@ func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context
 		if a.json {
 			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
 		}
-		lines := strings.Split(r.GetText(), "\n")
+		lines := strings.Split(strings.TrimSuffix(r.GetText(), "\n"), "\n")
 		if columns(a.out) > 0 { // a pipe gets it unchanged
-			lines = mapped(lines, printable)
+			lines = mapped(lines, func(line string) string { return printable(strings.TrimSuffix(line, "\r")) })
 		}
 		return writeLines(a.out, lines)
 	})

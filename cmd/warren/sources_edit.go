@@ -163,7 +163,8 @@ func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.
 func (a *app) askSecret(kind *agentlessv1.Kind) ([]byte, error) {
 	fmt.Fprintf(a.err, "Secret (%s): ", kind.GetSecret())
 	defer fmt.Fprintln(a.err)
-	return a.unseen()
+	text, err := a.unseenText()
+	return bytes.TrimSuffix(text, []byte("\n")), err
 }
 
 func newSourcesAdd(a *app) *cobra.Command {

@@ -6,6 +6,7 @@ import { useText } from "../text";
 import { useJobText } from "../text/jobs";
 import { Button, Field, TextField } from "../ui/parts";
 import { SchedulePicker } from "../ui/SchedulePicker";
+import { SecretText } from "../ui/SecretText";
 import { Select } from "../ui/Select";
 import { ArgumentFields } from "./ArgumentFields";
 import { amountPattern, type Form, isAction, isWatching, type Kind, type Shell, type Variable } from "./form";
@@ -59,7 +60,7 @@ export function WhatFields(props: Props & { windows: boolean; hasMachines: boole
 				<>
 					<Terms work={form.work} terms={undefined} user="" scope={[]} />
 					{form.variables.map((v, i) => (
-						<TextField key={v.name} label={v.name} type="password" required value={v.value} set={(value) => set({ variables: form.variables.with(i, { ...v, value }) })} />
+						<SecretText key={v.name} label={v.name} required value={v.value} set={(value) => set({ variables: form.variables.with(i, { ...v, value }) })} />
 					))}
 				</>
 			)}
@@ -135,7 +136,7 @@ function Variables({ variables, set }: { variables: Variable[]; set: (variables:
 				return (
 					<div key={i} className="variable">
 						<TextField label={w.parameter} className="mono" pattern="[A-Za-z_]\w*" value={v.name} set={(name) => change({ name })} />
-						<TextField label={w.value} type={v.secret ? "password" : "text"} required={v.secret} value={v.value} set={(value) => change({ value })} />
+						<SecretText label={w.value} plain={!v.secret} required={v.secret} value={v.value} set={(value) => change({ value })} />
 						<Check label={w.secret} checked={v.secret} set={(secret) => change({ secret })} />
 						<Button look="plain" icon="trash" aria-label={t.fleet.delete} onClick={() => set(variables.toSpliced(i, 1))} />
 					</div>

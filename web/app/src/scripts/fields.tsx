@@ -3,6 +3,7 @@ import { useScripts } from "../api/scripts";
 import type { LibraryScript } from "../gen/script_pb";
 import { useJobText } from "../text/jobs";
 import { Name, Note, TextField, Time } from "../ui/parts";
+import { SecretText } from "../ui/SecretText";
 import { Select } from "../ui/Select";
 import { System } from "./System";
 
@@ -36,17 +37,11 @@ export function ParameterFields(props: { script: LibraryScript; values: Record<s
 					set: (value: string) => props.set({ ...props.values, [p.name]: value }),
 				};
 				const choices = p.defaultValue === "" ? ["", ...p.choices] : p.choices;
+				const Input = p.secret ? SecretText : TextField;
 				return p.choices.length > 0 ? (
 					<Select key={p.name} {...field} value={values.get(p.name) ?? p.defaultValue} options={choices.map((c) => [c, c || "–"])} />
 				) : (
-					<TextField
-						key={p.name}
-						{...field}
-						value={values.get(p.name) ?? ""}
-						placeholder={p.defaultValue}
-						required={p.required}
-						{...(p.secret && { type: "password", autoComplete: "new-password" })}
-					/>
+					<Input key={p.name} {...field} value={values.get(p.name) ?? ""} placeholder={p.defaultValue || undefined} required={p.required} />
 				);
 			})}
 		</div>

@@ -108,6 +108,7 @@ export const de: Text = {
 		skip: "Zum Inhalt",
 	},
 	common: {
+		unmask: "Text anzeigen",
 		choose: "Bitte wählen …",
 		recorded: "wird aufgezeichnet",
 		recordedInPart: "aufgezeichnet, aber unvollständig",

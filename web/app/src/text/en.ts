@@ -106,6 +106,7 @@ export const en = {
 		skip: "Skip to content",
 	},
 	common: {
+		unmask: "Show the text",
 		choose: "Choose…",
 		recorded: "recorded",
 		recordedInPart: "recorded, but cut short",
