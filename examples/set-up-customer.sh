@@ -1,7 +1,7 @@
 #!/bin/sh
 # Sets up a customer's standard monitoring, patching and backups. Run it as an admin, as often
-# as you like: it changes only what differs. It expects a mail server (warren alerts notify smtp)
-# and a store for backups (warren snapshots stores add).
+# as you like: it changes only what it names, and only where that differs. It expects a mail
+# server (warren alerts notify smtp) and a store for backups (warren snapshots stores add).
 #
 #   sh set-up-customer.sh acme 'Acme Ltd' it@acme.example nas
 set -eu
@@ -13,8 +13,8 @@ store=${4:?the store for their backups is missing}
 # All their machines, also those that join later.
 machines=customer:$code
 
-warren customers add "$code" --name "$name" --replace --yes
-warren alerts notify add mail "$code-it" "$mail" --customer "$code" --severity critical --replace
+warren customers add "$code" --name "$name" --replace --keep-rest --yes
+warren alerts notify add mail "$code-it" "$mail" --customer "$code" --severity critical --replace --keep-rest
 
 # The check prints the number of failed systemd units, which becomes a metric.
 warren job create "$machines" --continuous --name failed-units --check 15m --user root --replace --yes \
@@ -24,4 +24,4 @@ warren patches apply "$machines" --continuous --name security-updates --security
 	--every '0 2 * * sun' --window 'sun 02:00-06:00' --canary 1 --replace --yes
 
 warren snapshots plans add "$code-files" "$machines" --store "$store" --path /etc --path /home --path /srv \
-	--every '0 1 * * *' --keep daily=14,monthly=12 --replace
+	--every '0 1 * * *' --keep daily=14,monthly=12 --replace --keep-rest

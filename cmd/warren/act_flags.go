@@ -70,7 +70,7 @@ func (f *actFlags) add(cmd *cobra.Command) {
 		s.BoolVar(&f.group, "group", false, "print each distinct output once, at the end")
 	}
 	s.StringVar(&f.name, "name", "", "create a job of this name, and do not wait for it")
-	s.BoolVar(&f.replace, "replace", false, "replace your own job with this --name for the same customer; if it is the same, change nothing")
+	s.BoolVar(&f.replace, "replace", false, "replace your own job with this --name for the same customer or machines; if it is the same, change nothing")
 	s.StringVar(&f.at, "at", "", "create a job that starts at this `time`: 22:00, '2030-01-31 03:00', or in 2h")
 	s.StringVar(&f.every, "every", "", "create a job that recurs on this `schedule`: '0 3 * * sun', daily, 15m")
 	s.StringVar(&f.window, "window", "", "create a job that starts only within these `hours`: 'sat,sun 01:00-06:00'")

@@ -17,7 +17,7 @@ import (
 func newNotifyAdd(a *app) *cobra.Command {
 	var secretFile, language, console string
 	var dry, tickets bool
-	var replace *bool
+	var replace, keep *bool
 	kinds := []string{"mail", "webhook", "teams", "url", "desk"}
 	conditions := map[string]*[]string{}
 	cmd := &cobra.Command{
@@ -92,7 +92,7 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 			}
 			edits := []*fleetv1.ReceiversItem{{Section: "receivers", Fields: receiver}, {Section: "routes", Fields: route}}
 			if *replace {
-				return a.sendReceiverEdits(ctx, c, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry, Replace: true}, "the receiver "+name, "set")
+				return a.sendReceiverEdits(ctx, c, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry, Replace: true, Keep: *keep}, "the receiver "+name, "set")
 			}
 			return a.editReceivers(ctx, c, dry, "the receiver "+name, "add", edits...)
 		}),
@@ -104,6 +104,7 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 	f.StringVar(&secretFile, "secret-file", "", "read the URL from this `file`, or from standard input for -")
 	f.BoolVar(&tickets, "tickets", false, "send the help desk's tickets in place of alerts")
 	replace = addReplaceFlag(cmd, "replace the receiver of this name, and its route")
+	keep = addKeepFlag(cmd)
 	f.StringVar(&language, "language", "", "of its messages: en or de (default en)")
 	f.StringVar(&console, "console", "", "link its messages to the console at this `address`, such as https://anna.help.example.org")
 	f.BoolVar(&dry, "dry-run", false, "print the file as it would be, change nothing")

@@ -45,13 +45,12 @@ edit what show prints and apply that.`,
 			return inFile(args[0], err)
 		}
 		inForce, err := c.Documents.Get(ctx, &fleetv1.GetDocumentRequest{Kind: rules.kind})
-		if err == nil {
-			req.IfRevision = new(inForce.GetRevision())
-		} else if fault.Of(err).Reason == client.NoDocument {
+		if err != nil && fault.Of(err).Reason == client.NoDocument {
 			inForce = &fleetv1.DocumentVersion{Body: []byte(noOwnRules)}
-		} else {
+		} else if err != nil {
 			return err
 		}
+		req.IfRevision = new(inForce.GetRevision())
 		if req.Body, err = mergeRules(inForce.GetBody(), added); err != nil {
 			return fault.New(fault.Invalid, "the rules cannot be added: %w", err).Try("warren alerts rules show > rules.yaml, add them there, and apply that")
 		}

@@ -55,9 +55,10 @@ Every machine has to run this version of warren by then.`,
 	p := a.profileFlags(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show what would change, change nothing")
 	replace := addReplaceFlag(cmd, "if the customer exists, give them this name and these settings")
+	keep := addKeepFlag(cmd)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		p.Name, p.Contact = validText(p.GetName()), validText(p.GetContact())
-		req := &customerv1.AddCustomerRequest{Code: validText(args[0]), Profile: p, DryRun: true, Replace: *replace}
+		req := &customerv1.AddCustomerRequest{Code: validText(args[0]), Profile: p, DryRun: true, Replace: *replace, Keep: *keep}
 		r, err := c.Customers.Add(ctx, req)
 		if err != nil {
 			return err

@@ -15,6 +15,11 @@ func addReplaceFlag(cmd *cobra.Command, usage string) *bool {
 	return cmd.Flags().Bool("replace", false, usage+"; if it is the same, change nothing")
 }
 
+// addKeepFlag adds --keep-rest, with which --replace changes only what the command names.
+func addKeepFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("keep-rest", false, "with --replace: keep the settings that the command does not name")
+}
+
 // previewReplacement says which job a spec would replace. It reports whether the job is there as it should be.
 func (a *app) previewReplacement(ctx context.Context, c *client.Local, spec *jobv1.Spec) (isDone bool, _ error) {
 	r, err := c.Jobs.Put(ctx, &jobv1.PutJobRequest{Spec: spec, DryRun: true})

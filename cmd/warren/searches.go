@@ -157,7 +157,7 @@ func newSearchesSet(a *app) *cobra.Command {
 		}
 		for _, s := range all.GetSearches() {
 			if s.GetName() == args[0] {
-				return a.saveSearch(ctx, c, &fleetv1.SaveSearchRequest{Name: s.GetName(), Query: s.GetQuery(), Customer: code, Alert: severity})
+				return a.saveSearch(ctx, c, &fleetv1.SaveSearchRequest{Name: s.GetName(), Query: s.GetQuery(), Customer: code, Alert: severity, IfRevision: &s.Revision})
 			}
 		}
 		return fault.New(fault.NotFound, "there is no search %.70q", args[0]).Try("warren searches")

@@ -257,6 +257,7 @@ func (s settingsFile) previewAndAsk(ctx context.Context, c *client.Local, file s
 		return inFile(file, err)
 	}
 
+	req.IfRevision = new(r.GetRevision()) // the answer is about these changes only
 	checked.Summary = append(s.listChanges(ctx, c, r), checked.Summary...)
 	s.sayChecked(checked)
 	if r.GetUnchanged() {

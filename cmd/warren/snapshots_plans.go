@@ -215,9 +215,12 @@ func (flags *planFlags) add(set *pflag.FlagSet) {
 // apply changes the fields of a plan whose flags were given.
 func (flags *planFlags) apply(set *pflag.FlagSet, plan *snapshotv1.Plan) (err error) {
 	if set.Changed("every") {
-		plan.MaxAgeSeconds = 0 // it gets the default for the new schedule, unless --max-age is given
+		before := plan.GetEvery()
 		if plan.Every, err = cronOf(validText(flags.every)); err != nil {
 			return err
+		}
+		if plan.GetEvery() != before {
+			plan.MaxAgeSeconds = 0 // it gets the default for the new schedule, unless --max-age is given
 		}
 	}
 	if set.Changed("keep") {
@@ -263,9 +266,10 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 	var flags planFlags
 	flags.add(cmd.Flags())
 	a.completeFlagWith(cmd, "store", storeNames)
-	repeatable := new(false)
+	repeatable, keep := new(false), new(false)
 	if !replace {
 		repeatable = addReplaceFlag(cmd, "replace the plan of this name, unless that ends a customer's backups")
+		keep = addKeepFlag(cmd)
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
@@ -277,10 +281,12 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		plan := &snapshotv1.Plan{Name: validText(args[0])}
-		if replace {
-			if plan, err = savedPlan(ctx, c, args[0]); err != nil {
+		if replace || (*repeatable && *keep) {
+			saved, err := savedPlan(ctx, c, args[0])
+			if err != nil && (replace || fault.KindOf(err) != fault.NotFound) {
 				return err
 			}
+			plan = cmp.Or(saved, plan)
 		}
 		if len(args) > 1 {
 			plan.Selector = mapped(args[1:], validText)
@@ -290,7 +296,7 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		open := func() (*progressStream, error) {
-			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: plan, Replace: replace, Repeatable: *repeatable}))
+			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: plan, Replace: replace || plan.Revision != nil, Repeatable: *repeatable}))
 		}
 		// The outcome of SavePlan has the number of covered machines in Files.
 		sayOutcome := func(outcome *snapshotv1.Progress) {

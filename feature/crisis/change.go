@@ -64,7 +64,6 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 	if err != nil {
 		return nil, err
 	}
-	w.Known = &stored
 	w.IfRevision = new(old.GetRevision())
 	w.DryRun = req.GetDryRun()
 	if _, err := w.Write(ctx); err != nil {

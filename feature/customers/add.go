@@ -13,9 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/internal/retry"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/records"
 	"warren/node/view"
@@ -36,7 +39,7 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 		return nil, err
 	}
 	if req.GetReplace() && c.view.Now().Policy.Declares(code) {
-		return c.replaceProfile(ctx, code, profile, req.GetDryRun())
+		return c.replaceProfile(ctx, code, profile, req)
 	}
 	a, err := c.planAddition(ctx, code, profile)
 	if err != nil {
@@ -59,25 +62,41 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 }
 
 // replaceProfile gives an existing customer a profile, unless they have it.
-func (c *customers) replaceProfile(ctx context.Context, code string, profile *customerv1.Profile, dryRun bool) (*customerv1.AddCustomerResponse, error) {
+func (c *customers) replaceProfile(ctx context.Context, code string, profile *customerv1.Profile, req *customerv1.AddCustomerRequest) (*customerv1.AddCustomerResponse, error) {
 	profiles, err := c.records.Profiles(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if profiles[code].GetOffboarding() != 0 {
-		return nil, fault.New(fault.Conflict, "the customer %s is being offboarded", code).Try("warren customers offboard %s, which completes that", code)
-	}
-	if err := checkNameIsFree(code, profile.GetName(), profiles); err != nil {
-		return nil, err
-	}
 
-	profile.Erased = profiles[code].GetErased()
-	changes := profileChanges(profiles[code], profile)
-	out := &customerv1.AddCustomerResponse{Code: code, Existed: true, Unchanged: len(changes) == 0, Notes: changes}
-	if dryRun || out.GetUnchanged() {
-		return out, nil
-	}
-	return out, c.saveProfile(ctx, code, profile)
+	out := &customerv1.AddCustomerResponse{Code: code, Existed: true}
+	_, err = c.editProfile(ctx, code, req.GetDryRun(), func(p *customerv1.Profile) error {
+		if p.GetOffboarding() != 0 {
+			return fault.New(fault.Conflict, "the customer %s is being offboarded", code).Try("warren customers offboard %s, which completes that", code)
+		}
+
+		before := proto.CloneOf(p)
+		if req.GetKeep() {
+			proto.Merge(p, req.GetProfile())
+		} else {
+			p.Reset()
+			proto.Merge(p, profile)
+		}
+		p.Name = cmp.Or(p.GetName(), profile.GetName())
+		p.Offboarding = 0
+		p.Offboarded = 0
+		p.Erased = before.GetErased()
+		if err := normalizeProfile(p); err != nil {
+			return err
+		}
+
+		out.Notes = profileChanges(before, p)
+		out.Unchanged = len(out.GetNotes()) == 0
+		if out.GetUnchanged() {
+			return documents.ErrUnchanged
+		}
+		return checkNameIsFree(code, p.GetName(), profiles)
+	})
+	return out, err
 }
 
 // profileChanges returns a sentence for each setting that differs.
@@ -191,7 +210,7 @@ func policyWithCustomers(now view.Now, codes []string) ([]byte, error) {
 // interrupted can be repeated.
 func (c *customers) signAddition(ctx context.Context, a *addition, key ed25519.PrivateKey) error {
 	for code, profile := range a.profiles {
-		if err := c.saveProfileAfterUpgrade(ctx, code, profile); err != nil {
+		if err := c.addProfileAfterUpgrade(ctx, code, profile); err != nil {
 			return err
 		}
 	}
@@ -205,12 +224,38 @@ func (c *customers) signAddition(ctx context.Context, a *addition, key ed25519.P
 	return err
 }
 
-// saveProfileAfterUpgrade retries saveProfile while the leader has yet to raise the format of the
+// additionTime is how long the steps of an addition may take. A profile that is older, and whose customer
+// the policy does not declare, is left over from an interrupted one.
+const additionTime = time.Minute
+
+// addProfile signs a new customer's profile, unless a colleague is adding the code with another one.
+func (c *customers) addProfile(ctx context.Context, code string, profile *customerv1.Profile) error {
+	w, err := c.documents.NewWriter(ctx, document.Draft{Kind: document.Customer, Name: code, Customer: code})
+	if err != nil {
+		return err
+	}
+	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) (err error) {
+		before := &customerv1.Profile{}
+		_ = proto.Unmarshal(old.GetBody(), before) // a profile that cannot be read orders no erasure
+		next := proto.CloneOf(profile)
+		next.Erased = before.GetErased() // a controller that has been down may have yet to carry out that erasure
+
+		isBeingAdded := before.GetOffboarding() == 0 && time.Since(time.UnixMilli(old.GetTime())) < additionTime
+		if isBeingAdded && old.GetAuthor() != w.Author.Name && !proto.Equal(before, next) {
+			return documents.Overtaken("%s has just added a customer %s", old.GetAuthor(), code)
+		}
+		w.Draft.Body, err = proto.Marshal(next)
+		return err
+	})
+	return err
+}
+
+// addProfileAfterUpgrade retries addProfile while the leader has yet to raise the format of the
 // replicated state. The leader does that some seconds after the last controller was upgraded.
-func (c *customers) saveProfileAfterUpgrade(ctx context.Context, code string, profile *customerv1.Profile) error {
+func (c *customers) addProfileAfterUpgrade(ctx context.Context, code string, profile *customerv1.Profile) error {
 	const maxAttempts = 20
 	for attempt := 1; ; attempt++ {
-		err := c.saveProfile(ctx, code, profile)
+		err := c.addProfile(ctx, code, profile)
 		tooEarly := err != nil && fault.Of(err).Reason == "early"
 		if !tooEarly || attempt == maxAttempts {
 			return err

@@ -27,6 +27,8 @@ import (
 type moves struct {
 	records records.Amendment
 	sources []*agentlessv1.Source
+	// revisions are those that the sources were read at, by name.
+	revisions map[string]uint64
 }
 
 func (m moves) signSources(ctx context.Context, client *documents.Client) error {
@@ -35,7 +37,7 @@ func (m moves) signSources(ctx context.Context, client *documents.Client) error 
 		if err != nil {
 			return err
 		}
-		if _, err := client.Write(ctx, draft); err != nil {
+		if _, err := client.Write(ctx, draft, new(m.revisions[source.GetName()])); err != nil {
 			return err
 		}
 	}
@@ -65,12 +67,14 @@ func (c *customers) carryOver(ctx context.Context, now view.Now, a *addition) ([
 		return nil, err
 	}
 	var sources []*agentlessv1.Source
+	a.moves.revisions = map[string]uint64{}
 	for _, v := range versions {
 		source := &agentlessv1.Source{}
 		if err := proto.Unmarshal(v.GetBody(), source); err != nil {
 			return nil, fmt.Errorf("read source %s: %w", v.GetName(), err)
 		}
 		sources = append(sources, source)
+		a.moves.revisions[source.GetName()] = v.GetRevision()
 	}
 	devices := slices.DeleteFunc(slices.Collect(now.Log.Devices()), func(d trust.Device) bool { return d.Revoked })
 	codes := a.carryLabels(devices, sources)

@@ -6,12 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	customerv1 "warren/api/warren/customer/v1"
 	"warren/consensus/document"
 	"warren/fleet"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -41,7 +40,20 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	p := cmp.Or(profiles[code], &customerv1.Profile{Name: code})
+	return c.editProfile(ctx, code, false, func(p *customerv1.Profile) error {
+		p.Name = cmp.Or(p.GetName(), code)
+		if seen := req.GetSeen(); seen != nil && undoesChange(req, seen, p) {
+			return documents.Overtaken("somebody else has changed the same setting of the customer %s meanwhile", code)
+		}
+		setGivenFields(p, req)
+		if err := normalizeProfile(p); err != nil {
+			return err
+		}
+		return checkNameIsFree(code, p.GetName(), profiles)
+	})
+}
+
+func setGivenFields(p *customerv1.Profile, req *customerv1.SetCustomerRequest) {
 	setIfGiven(&p.Name, req.Name)
 	setIfGiven(&p.Contact, req.Contact)
 	setIfGiven(&p.Language, req.Language)
@@ -49,13 +61,18 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	setIfGiven(&p.AvailabilityTarget, req.AvailabilityTarget)
 	setIfGiven(&p.AnswerHours, req.AnswerHours)
 	setIfGiven(&p.CriticalAnswerHours, req.CriticalAnswerHours)
-	if err := normalizeProfile(p); err != nil {
-		return nil, err
+}
+
+// undoesChange reports whether a request sets a field that differs between the profile that was seen and
+// the one in force. The fields of a request have the names of the profile's.
+func undoesChange(req *customerv1.SetCustomerRequest, seen, inForce *customerv1.Profile) bool {
+	for given := range req.ProtoReflect().Range {
+		field := seen.ProtoReflect().Descriptor().Fields().ByName(given.Name())
+		if field != nil && !seen.ProtoReflect().Get(field).Equal(inForce.ProtoReflect().Get(field)) {
+			return true
+		}
 	}
-	if err := checkNameIsFree(code, p.GetName(), profiles); err != nil {
-		return nil, err
-	}
-	return p, c.saveProfile(ctx, code, p)
+	return false
 }
 
 // setIfGiven copies an optional field of a request.
@@ -112,20 +129,14 @@ func checkNameIsFree(code, name string, profiles map[string]*customerv1.Profile)
 	return nil
 }
 
-// saveProfile signs a customer's profile. It keeps the field Erased of a former customer with that code,
-// since a controller that has been down may have yet to carry out that erasure.
-func (c *customers) saveProfile(ctx context.Context, code string, p *customerv1.Profile) error {
-	stored, err := c.documents.Read(ctx, document.Customer, &code)
+// editProfile passes a customer's profile through edit, and signs and returns the result. The profile is
+// empty if there is none.
+func (c *customers) editProfile(ctx context.Context, code string, dryRun bool, edit func(*customerv1.Profile) error) (*customerv1.Profile, error) {
+	w, err := c.documents.NewWriter(ctx, document.Draft{Kind: document.Customer, Name: code, Customer: code})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var former customerv1.Profile
-	_ = proto.Unmarshal(stored.InForce().GetBody(), &former) // a profile that cannot be read orders no erasure
-	p.Erased = former.GetErased()
-	body, err := proto.Marshal(p)
-	if err != nil {
-		return err
-	}
-	_, err = c.documents.Write(ctx, document.Draft{Kind: document.Customer, Name: code, Customer: code, Body: body})
-	return err
+	w.DryRun = dryRun
+	p := &customerv1.Profile{}
+	return p, w.EditMessage(ctx, p, func() error { return edit(p) })
 }

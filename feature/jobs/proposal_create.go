@@ -202,7 +202,7 @@ func (js *Jobs) storeProposal(ctx context.Context, p proposal, author trust.Tech
 
 // writeRequest stores a new request. If a call at the same time has stored it, it returns that one.
 func (js *Jobs) writeRequest(ctx context.Context, draft document.Draft) (proposal, error) {
-	refusal := js.writeOnce(ctx, draft)
+	_, refusal := js.documents.Write(ctx, draft, new(uint64(0)))
 	if refusal != nil && fault.Of(refusal).Reason == "full" {
 		return proposal{}, fault.New(fault.Conflict, "there is no room for another request: an author can have %d open, and 4 MiB in 90 days", document.MaxOpenRequests).
 			Because("full").Try("warren pending --requests; if few are open, wait until older ones are forgotten")
@@ -216,17 +216,6 @@ func (js *Jobs) writeRequest(ctx context.Context, draft document.Draft) (proposa
 		err = cmp.Or[error](refusal, fault.New(fault.Unavailable, "request %.8s is stored, but cannot be read yet", draft.Name).Try("the same again"))
 	}
 	return stored, err
-}
-
-// writeOnce stores a document, and fails with a conflict if it exists.
-func (js *Jobs) writeOnce(ctx context.Context, draft document.Draft) error {
-	w, err := js.documents.NewWriter(ctx, draft)
-	if err != nil {
-		return err
-	}
-	w.IfRevision = new(uint64(0))
-	_, err = w.Write(ctx)
-	return err
 }
 
 // proposalID derives an id from an author and from what tells their proposals apart.

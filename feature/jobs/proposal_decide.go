@@ -206,9 +206,9 @@ func (js *Jobs) decide(ctx context.Context, p *proposal, decider trust.Technicia
 		return err
 	}
 
-	refusal := js.writeOnce(ctx, document.Draft{
+	_, refusal := js.documents.Write(ctx, document.Draft{
 		Kind: document.RequestDecision, Name: p.request.GetName(), Customer: p.request.GetCustomer(), Body: body, Expires: time.UnixMilli(p.request.GetExpires()),
-	})
+	}, new(uint64(0)))
 	if refusal == nil {
 		p.decision = decision
 		p.decided = &fleetv1.DocumentVersion{Author: decider.Name, AuthorKey: decider.Key}

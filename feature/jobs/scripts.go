@@ -236,7 +236,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	if _, err := script.Parse(next.GetExtension(), next.GetText()); err != nil { // with the extension that it has kept
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	if err := mayReplaceScript(old, w.Author, req); err != nil {
+	if err := cmp.Or(documents.CheckRevision(fleet.ScriptDocument, next.GetName(), old, req.IfVersion), mayReplaceScript(old, w.Author, req)); err != nil {
 		return nil, err
 	}
 	if w.Draft.Body, err = proto.Marshal(&jobv1.StoredScript{Extension: next.GetExtension(), Text: []byte(next.GetText())}); err != nil {
@@ -252,7 +252,6 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 		return out, nil
 	}
 	w.IfRevision = new(old.GetRevision())
-	w.Known = &stored
 	written, err := w.Write(ctx)
 	next.Version = written.GetRevision()
 	next.Time = written.GetTime()
@@ -263,14 +262,8 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 func mayReplaceScript(old *fleetv1.DocumentVersion, by trust.Technician, req *jobv1.PutScriptRequest) error {
 	name := old.GetName()
 	owner := old.GetAuthor()
-	switch expected := req.GetIfVersion(); {
-	case old == nil && expected != 0:
-		return fault.New(fault.Conflict, "the script has been removed meanwhile").Try("add it anew")
+	switch {
 	case old == nil:
-	case req.IfVersion != nil && expected == 0:
-		return fault.New(fault.Conflict, "there is already a script %s, which belongs to %s", name, owner).Try("another name")
-	case req.IfVersion != nil && expected != old.GetRevision():
-		return fault.New(fault.Conflict, "%s has saved version %d of %s meanwhile", owner, old.GetRevision(), name).Try("again after reading that version")
 	case owner != by.Name && !by.Admin:
 		return fault.New(fault.Denied, "the script %s belongs to %s", name, owner).Because(client.OthersScript).
 			Try("ask %s or an admin, or save a copy under another name", owner)

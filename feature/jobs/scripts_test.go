@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/document"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host/hosttest"
@@ -42,7 +43,7 @@ func TestAScriptThatCannotBeReadIsShownAndNotRun(t *testing.T) {
 	w.WithDocuments("script", "odd")
 	library, ref := scriptService{jobsOf(w), func() error { return nil }}, &jobv1.ScriptRequest{Name: "odd"}
 	for _, body := range []string{"\xff", "\x12\x04\x1b[2J", "\x12\x01\xff", "\x12\x04true\x78\x01"} {
-		if _, err := w.Host.Documents.Put(ctx, "script", "odd", []byte(body)); err != nil {
+		if _, err := w.Host.Documents.Write(ctx, document.Draft{Kind: "script", Name: "odd", Body: []byte(body)}, nil); err != nil {
 			t.Fatal(err)
 		}
 		if s, err := library.Get(ctx, ref); err != nil || s.GetProblem() == "" {

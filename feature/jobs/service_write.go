@@ -91,12 +91,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	if j.GetExpires() != 0 {
 		draft.Expires = time.UnixMilli(j.GetExpires()).Add(document.JobRetention)
 	}
-	w, err := js.documents.NewWriter(ctx, draft)
-	if err != nil {
-		return nil, err
-	}
-	w.IfRevision = new(uint64(j.GetVersion() - 1))
-	if _, err := w.Write(ctx); err != nil {
+	if _, err := js.documents.Write(ctx, draft, new(uint64(j.GetVersion()-1))); err != nil {
 		return nil, err
 	}
 	state := jobv1.JobState_JOB_STATE_WAITING
@@ -136,12 +131,18 @@ func hasEnded(j *jobv1.Job) error {
 }
 
 // attach writes a document that belongs to a job.
-func (js *Jobs) attach(ctx context.Context, to *jobv1.Job, d document.Draft, body proto.Message) (err error) {
+func (js *Jobs) attach(ctx context.Context, to *jobv1.Job, d document.Draft, body proto.Message, ifRevision *uint64) (err error) {
 	d.Customer = documents.OnlyCustomer(to.GetCustomers()...)
 	if d.Body, err = proto.Marshal(body); err == nil {
-		_, err = js.documents.Write(ctx, d)
+		_, err = js.documents.Write(ctx, d, ifRevision)
 	}
 	return err
+}
+
+// storeCancellation attaches a cancellation to a job. ifRevision is as in documents.Writer.
+func (js *Jobs) storeCancellation(ctx context.Context, of *jobv1.Job, cancellation *warrenv1.Statement, ifRevision *uint64) error {
+	draft := document.Draft{Kind: document.JobCancellation, Name: of.GetId(), Expires: time.Now().Add(document.JobRetention)}
+	return js.attach(ctx, of, draft, cancellation, ifRevision)
 }
 
 // Cancel implements JobService.
@@ -185,7 +186,7 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 	case j.GetDirect():
 		return shown, js.cancelOnMachines(ctx, j.shown.GetResults(), cancellation)
 	}
-	if err := js.attach(ctx, shown, document.Draft{Kind: document.JobCancellation, Name: j.ID.String(), Expires: time.Now().Add(document.JobRetention)}, cancellation); err != nil {
+	if err := js.storeCancellation(ctx, shown, cancellation, nil); err != nil {
 		return nil, err
 	}
 	shown.State = jobv1.JobState_JOB_STATE_CANCELLED
@@ -238,7 +239,7 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 		return nil, fault.New(fault.Denied, "job %s is your own, and needs the signature of another admin", j.ID.Short()).Try("warren technicians")
 	}
 	signatures := identity.Countersign(j.whole.Signed.GetManifest(), key).GetSignatures()
-	if err := js.attach(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1]); err != nil {
+	if err := js.attach(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1], nil); err != nil {
 		return nil, err
 	}
 	shown.State = jobv1.JobState_JOB_STATE_WAITING

@@ -98,7 +98,7 @@ func (k *keys) tell(ctx context.Context) error {
 	case said:
 		_, err = k.documents.Delete(ctx, document.KeyProtection, t.Name)
 	default:
-		_, err = k.documents.Put(ctx, document.KeyProtection, t.Name, t.Key)
+		_, err = k.documents.Write(ctx, document.Draft{Kind: document.KeyProtection, Name: t.Name, Body: t.Key}, nil)
 	}
 	return err
 }

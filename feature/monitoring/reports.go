@@ -84,6 +84,9 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 	req.Author = ""
 	req.Next = 0
 	req.Problem = ""
+	req.Revision = 0
+	ifRevision := req.IfRevision
+	req.IfRevision = nil
 	if _, err := report.NewSchedule(req); err != nil {
 		return nil, err
 	}
@@ -121,7 +124,7 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 	if err != nil {
 		return nil, fmt.Errorf("encode schedule: %w", err)
 	}
-	doc, err := m.documents.Write(ctx, document.Draft{Kind: fleet.ReportDocument, Name: req.GetName(), Customer: customer, Body: body})
+	doc, err := m.documents.Write(ctx, document.Draft{Kind: fleet.ReportDocument, Name: req.GetName(), Customer: customer, Body: body}, ifRevision)
 	if err != nil {
 		return nil, err
 	}
@@ -153,5 +156,6 @@ func scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
 	}
 	out.Name = doc.GetName()
 	out.Author = doc.GetAuthor()
+	out.Revision = doc.GetRevision()
 	return out
 }

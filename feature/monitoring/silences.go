@@ -188,7 +188,7 @@ func (m *monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence,
 	if silence.GetEvery() != "" {
 		expires = time.Time{}
 	}
-	v, err := m.documents.Write(ctx, document.Draft{Kind: fleet.SilenceDocument, Name: id, Customer: m.customerOf(ctx, silence), Body: body, Expires: expires})
+	v, err := m.documents.Write(ctx, document.Draft{Kind: fleet.SilenceDocument, Name: id, Customer: m.customerOf(ctx, silence), Body: body, Expires: expires}, nil)
 	return keptSilence{silence, v}, err
 }
 

@@ -60,25 +60,27 @@ func (m *monitor) summaryZone(ctx context.Context, s reportService, req *fleetv1
 	}
 	var profile customerv1.Profile
 	if code := report.CustomerOf(req.GetSelector()); code != "" {
-		if err := m.readDocument(ctx, fleet.CustomerDocument, code, &profile); err != nil {
+		if _, err := m.readDocument(ctx, fleet.CustomerDocument, code, &profile); err != nil {
 			return "", err
 		}
 	}
 	return cmp.Or(req.GetTimezone(), profile.GetTimezone()), nil
 }
 
-// readDocument leaves body empty where there is no such document.
-func (m *monitor) readDocument(ctx context.Context, kind, name string, body proto.Message) error {
+// readDocument returns the revision in force. It leaves body empty where there is no such document.
+func (m *monitor) readDocument(ctx context.Context, kind, name string, body proto.Message) (uint64, error) {
 	doc, err := m.documents.Get(ctx, kind, name)
 	if err != nil && fault.KindOf(err) != fault.NotFound {
-		return err
+		return 0, err
 	}
-	return proto.Unmarshal(doc.GetBody(), body)
+	return doc.GetRevision(), proto.Unmarshal(doc.GetBody(), body)
 }
 
 func (s reportService) GetBranding(ctx context.Context, _ *fleetv1.GetBrandingRequest) (*fleetv1.Branding, error) {
 	out := &fleetv1.Branding{}
-	return out, s.monitor.readDocument(ctx, document.Provider, "", out)
+	revision, err := s.monitor.readDocument(ctx, document.Provider, "", out)
+	out.Revision = &revision
+	return out, err
 }
 
 func (s reportService) PutBranding(ctx context.Context, req *fleetv1.Branding) (*fleetv1.Branding, error) {
@@ -94,11 +96,14 @@ func (s reportService) PutBranding(ctx context.Context, req *fleetv1.Branding) (
 		return nil, err
 	}
 	req.LogoType = checked.GetLogoType() // the rest is signed as the admin gave it, whatever a controller says
+	ifRevision := req.Revision
+	req.Revision = nil
 	body, err := proto.Marshal(req)
 	if err != nil {
 		return nil, fmt.Errorf("encode branding: %w", err)
 	}
-	_, err = m.documents.Put(ctx, document.Provider, "", body)
+	v, err := m.documents.Write(ctx, document.Draft{Kind: document.Provider, Body: body}, ifRevision)
+	req.Revision = new(v.GetRevision())
 	return req, err
 }
 

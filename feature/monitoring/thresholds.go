@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/consensus/trust"
@@ -15,6 +17,7 @@ import (
 	"warren/fleet/search"
 	"warren/mesh/identity"
 	"warren/node/controller"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -90,16 +93,22 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		return nil, fault.New(fault.Denied, "an admin has adjusted %s for %s", rule.GetRule(), others[0].GetTarget()).Try("setting another value, or ask an admin")
 	}
 	out := &fleetv1.SetThresholdResponse{Before: rule}
+	var isOvertaken bool
 	err = m.settings.EditThresholds(ctx, customer, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
 		rule.Adjustments = slices.Clone(others)
 		out.After = nil
 		for _, a := range all {
 			if named(a) {
-				a.Target = targets[a.GetOn()]
-				rule.Adjustments = append(rule.Adjustments, a)
+				shown := proto.CloneOf(a)
+				shown.Target = targets[a.GetOn()]
+				rule.Adjustments = append(rule.Adjustments, shown)
 			} else {
 				kept = append(kept, a)
 			}
+		}
+		isOvertaken = req.GetSeen() != nil && !slices.EqualFunc(req.GetSeen().GetAdjustments(), rule.GetAdjustments(), isSameAdjustment)
+		if isOvertaken {
+			return all
 		}
 		for _, on := range slices.Sorted(maps.Keys(targets)) {
 			if !removes {
@@ -109,6 +118,9 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		}
 		return kept
 	})
+	if err == nil && isOvertaken {
+		return nil, documents.Overtaken("somebody else has changed this adjustment of %s meanwhile", rule.GetRule())
+	}
 	for _, a := range others {
 		if err == nil && who.Admin { // a manager's adjustment would override the admin's
 			err = m.settings.EditThresholds(ctx, a.GetCustomer(), req.GetDryRun(), func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
@@ -122,6 +134,8 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 	}
 	return out, err
 }
+
+func isSameAdjustment(a, b *fleetv1.Adjustment) bool { return proto.Equal(a, b) }
 
 // thresholdsOf returns the code of the customer into whose own document a manager's adjustments go. It is
 // empty for an admin. It refuses targets that are not all of one customer that they manage.

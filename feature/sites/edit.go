@@ -2,8 +2,11 @@ package sites
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/records"
 	"warren/node/view"
@@ -37,6 +41,9 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		a, err := e.draft()
 		if err != nil {
 			return a, err
+		}
+		if req.GetShown() != "" && req.GetShown() != e.digest() {
+			return a, documents.Overtaken("somebody else has changed the site %q meanwhile", e.site.Name)
 		}
 		label = e.site.Label
 		renamed = e.renamed
@@ -103,6 +110,25 @@ func (e *siteEdit) draft() (records.Amendment, error) {
 	return a, err
 }
 
+// digest identifies the site's record as it is before the edit.
+func (e *siteEdit) digest() string {
+	encoded, _ := json.Marshal(e.site) // it has only plain values
+	return fmt.Sprintf("%.16x", sha256.Sum256(encoded))
+}
+
+// replaces reports whether the site has a route, host or exit already that the edit adds.
+func (e *siteEdit) replaces() bool {
+	hasRoute := func(added *warrenv1.RouteRecord) bool {
+		return slices.ContainsFunc(e.site.Routes, func(r trust.Route) bool { return r.Prefix.String() == added.GetPrefix() })
+	}
+	hasHost := func(added *warrenv1.HostRecord) bool {
+		_, ok := e.site.Host(added.GetName())
+		return ok
+	}
+	hasExit := e.change.GetExit() != nil && e.site.Exit != nil
+	return e.renamed == "" && (hasExit || slices.ContainsFunc(e.change.GetRoutes(), hasRoute) || slices.ContainsFunc(e.change.GetHosts(), hasHost))
+}
+
 // siteEffect says what an edit does.
 func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewayv1.EditSiteResponse {
 	label := e.site.Label
@@ -114,7 +140,7 @@ func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewa
 	is, _ := after.Site(label)
 	out := &gatewayv1.EditSiteResponse{
 		Site: st.siteRecord(after.Unfiltered(), label), Changed: len(e.members) > 0 || !reflect.DeepEqual(was, is),
-		Behind: st.machine.View.WithoutSites(false),
+		Behind: st.machine.View.WithoutSites(false), Shown: e.digest(), Replaces: e.replaces(),
 	}
 	if renamed != "" && !now.Policy.HasNewerWords() { // it knows no site by name
 		return out

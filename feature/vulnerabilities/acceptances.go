@@ -20,6 +20,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/vulnerability"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -54,7 +55,11 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 	if !req.GetRemove() {
 		drafts = draftAcceptances(&fleetv1.Acceptance{Cve: cve, Until: req.GetUntil(), Reason: strings.TrimSpace(req.GetReason())}, machines)
 	}
-	withdrawals, withdrawn, err := s.draftWithdrawals(ctx, cve, machines, drafts)
+	selected := map[string]bool{}
+	for _, d := range machines {
+		selected[d.ID.String()] = true
+	}
+	earlier, withdrawn, err := s.findEarlier(ctx, cve, selected, drafts)
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +77,13 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 		return out, nil
 	}
 
-	for _, draft := range slices.Concat(drafts, withdrawals) {
-		if _, err := s.documents.Write(ctx, draft); err != nil {
+	for _, draft := range drafts {
+		if _, err := s.documents.Write(ctx, draft, nil); err != nil {
+			return nil, err
+		}
+	}
+	for _, v := range earlier {
+		if err := s.withdraw(ctx, v, selected); err != nil {
 			return nil, err
 		}
 	}
@@ -146,20 +156,15 @@ func draftOf(name, customer string, body *fleetv1.Acceptance) document.Draft {
 	return draft
 }
 
-// draftWithdrawals returns the changes that take some machines out of the stored acceptances of a CVE, and the
-// IDs of the machines that these had. It leaves out the documents that are replaced anyway.
-func (s acceptanceService) draftWithdrawals(ctx context.Context, cve string, machines []trust.Device, replacing []document.Draft) (drafts []document.Draft, withdrawn map[string]bool, _ error) {
+// findEarlier returns the stored acceptances of a CVE that have any of the selected machines, and the IDs
+// of those machines. It leaves out the documents that are replaced anyway.
+func (s acceptanceService) findEarlier(ctx context.Context, cve string, selected map[string]bool, replacing []document.Draft) (earlier []*fleetv1.DocumentVersion, accepted map[string]bool, _ error) {
 	stored, err := s.documents.ListIfSupported(ctx, fleet.AcceptanceDocument)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	selected := map[string]bool{}
-	for _, d := range machines {
-		selected[d.ID.String()] = true
-	}
-
-	withdrawn = map[string]bool{}
+	accepted = map[string]bool{}
 	for _, v := range stored {
 		body := &fleetv1.Acceptance{}
 		isReplaced := slices.ContainsFunc(replacing, func(d document.Draft) bool { return d.Name == v.GetName() })
@@ -167,20 +172,33 @@ func (s acceptanceService) draftWithdrawals(ctx context.Context, cve string, mac
 			continue
 		}
 
-		var kept []string
-		for _, id := range body.GetMachines() {
-			if selected[id] {
-				withdrawn[id] = true
-			} else {
-				kept = append(kept, id)
-			}
+		ids := slices.DeleteFunc(body.GetMachines(), func(id string) bool { return !selected[id] })
+		for _, id := range ids {
+			accepted[id] = true
 		}
-		if len(kept) < len(body.GetMachines()) {
-			body.Machines = kept
-			drafts = append(drafts, draftOf(v.GetName(), v.GetCustomer(), body))
+		if len(ids) > 0 {
+			earlier = append(earlier, v)
 		}
 	}
-	return drafts, withdrawn, nil
+	return earlier, accepted, nil
+}
+
+// withdraw takes the selected machines out of an acceptance.
+func (s acceptanceService) withdraw(ctx context.Context, v *fleetv1.DocumentVersion, selected map[string]bool) error {
+	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: v.GetKind(), Name: v.GetName(), Customer: v.GetCustomer()})
+	if err != nil {
+		return err
+	}
+	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) error {
+		body := &fleetv1.Acceptance{}
+		if old == nil || proto.Unmarshal(old.GetBody(), body) != nil {
+			return documents.ErrUnchanged
+		}
+		body.Machines = slices.DeleteFunc(body.GetMachines(), func(id string) bool { return selected[id] })
+		w.Draft = draftOf(old.GetName(), old.GetCustomer(), body)
+		return nil
+	})
+	return err
 }
 
 // listAcceptancesOf lists the acceptances of a customer who leaves.

@@ -5,11 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/consensus/command"
+	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/feed"
 	"warren/internal/destination"
@@ -48,31 +47,26 @@ func (s localFeeds) Set(ctx context.Context, req *fleetv1.SetFeedsRequest) (*fle
 		return nil, err
 	}
 
+	mirror, err := parseMirror(req.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: fleet.FeedsDocument})
+	if err != nil {
+		return nil, err
+	}
+
 	settings := &fleetv1.FeedSettings{}
-	inForce, err := s.documents.ListIfSupported(ctx, fleet.FeedsDocument)
-	if err == nil && len(inForce) > 0 {
-		err = proto.Unmarshal(inForce[0].GetBody(), settings)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	if req.Fetch != nil {
-		settings.Fetch = req.GetFetch()
-	}
-	if req.Mirror != nil {
-		if settings.Mirror, err = parseMirror(req.GetMirror()); err != nil {
-			return nil, err
+	return settings, w.EditMessage(ctx, settings, func() error {
+		if req.Fetch != nil {
+			settings.Fetch = req.GetFetch()
 		}
-	}
-	settings.Signed = max(time.Now().UnixMilli(), settings.GetSigned()+1)
-
-	body, err := proto.Marshal(settings)
-	if err != nil {
-		return nil, err
-	}
-	_, err = s.documents.Put(ctx, fleet.FeedsDocument, "", body)
-	return settings, err
+		if req.Mirror != nil {
+			settings.Mirror = mirror
+		}
+		settings.Signed = max(time.Now().UnixMilli(), settings.GetSigned()+1)
+		return nil
+	})
 }
 
 // parseMirror returns the URL of a mirror without a final slash. Empty text stays empty.

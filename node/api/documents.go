@@ -81,19 +81,17 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 		w.Draft.Body = []byte(checked.Shown)
 		w.Draft.Secret = text
 	}
-	stored, err := m.Documents.Read(ctx, req.GetKind(), new(""))
-	if err != nil {
-		return nil, m.Documents.Refused(err)
-	}
-	before := stored.InForce().GetBody()
 
 	w.IfRevision = req.IfRevision
 	w.DryRun = req.GetDryRun()
-	w.Known = &stored
-	v, err := w.Write(ctx)
+	var before *fleetv1.DocumentVersion
+	v, err := w.Edit(ctx, func(old *fleetv1.DocumentVersion) error {
+		before = old
+		return nil
+	})
 	return &fleetv1.PutDocumentResponse{
-		Revision: v.GetRevision(), Warnings: checked.Warnings, Before: string(before), Text: checked.Shown,
-		Unchanged: !w.Kind.Sealed && bytes.Equal(before, text) && v.GetRevision() == stored.InForce().GetRevision(),
+		Revision: v.GetRevision(), Warnings: checked.Warnings, Before: string(before.GetBody()), Text: checked.Shown,
+		Unchanged: !w.Kind.Sealed && bytes.Equal(before.GetBody(), text) && v.GetRevision() == before.GetRevision(),
 	}, err
 }
 

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/records"
 )
@@ -44,7 +47,12 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 	// read mandates.
 	record := records.MandateRecord(t, mandate, snapshot.Policy)
 	record.Withdrawn = req.GetWithdraw()
-	sign := func(log *trust.Log) ([]*warrenv1.Statement, error) { return records.SignMandates(log, key, record) }
+	sign := func(log *trust.Log) ([]*warrenv1.Statement, error) {
+		if req.GetSeen() != nil && !proto.Equal(req.GetSeen(), mandateInForce(log, t, mandate.Customer)) {
+			return nil, documents.Overtaken("somebody else has changed the mandate of %s for %s meanwhile", t.Name, mandate.Customer)
+		}
+		return records.SignMandates(log, key, record)
+	}
 	if _, err := sign(snapshot.Log); err != nil {
 		return nil, fault.Of(err).Try("warren technicians grant --help")
 	}
@@ -66,6 +74,15 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 		return out, nil
 	}
 	return out, m.Records.Append(ctx, sign)
+}
+
+// mandateInForce returns a technician's mandate for a customer, which is empty if there is none.
+func mandateInForce(log *trust.Log, t trust.Technician, customer string) *warrenv1.Mandate {
+	t, _ = log.Technician(t.Key)
+	if mandate, ok := t.Mandate(customer); ok {
+		return mandateMessage(mandate)
+	}
+	return &warrenv1.Mandate{}
 }
 
 // draftMandate normalises the customer, tags and sites that an admin has typed to their form in

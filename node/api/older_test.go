@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/consensus/command"
+	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/node/caller"
 	"warren/node/fault"
@@ -22,7 +23,7 @@ func TestDocumentsNameTheOlderController(t *testing.T) {
 	}
 	w.View.Heard(w.Self, 4, time.Now())
 	w.Refuse(state.ErrEarly)
-	_, err := w.Host.Documents.Put(caller.As(t.Context(), 0), "search", "tills", nil)
+	_, err := w.Host.Documents.Write(caller.As(t.Context(), 0), document.Draft{Kind: "search", Name: "tills"}, nil)
 	if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") || len(w.member().outdatedVersionProblems()) != 1 {
 		t.Errorf("%v; problems %v", err, w.member().outdatedVersionProblems())
 	}
@@ -38,7 +39,7 @@ func TestJobsNameTheOlderController(t *testing.T) {
 	}
 	w.View.Heard(w.Self, command.JobsSince-1, time.Now())
 	for _, kind := range []string{"job", "script"} {
-		_, err := w.Host.Documents.Put(caller.As(t.Context(), 0), kind, "a", nil)
+		_, err := w.Host.Documents.Write(caller.As(t.Context(), 0), document.Draft{Kind: kind, Name: "a"}, nil)
 		if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") {
 			t.Errorf("a %s: %v", kind, err)
 		}
@@ -46,7 +47,7 @@ func TestJobsNameTheOlderController(t *testing.T) {
 	if found := w.member().outdatedVersionProblems(); len(found) != 1 || found[0].Code != problem.OlderJobs {
 		t.Errorf("the problems are %v", found)
 	}
-	if _, err := w.Host.Documents.Put(caller.As(t.Context(), 0), "search", "tills", nil); err != nil {
+	if _, err := w.Host.Documents.Write(caller.As(t.Context(), 0), document.Draft{Kind: "search", Name: "tills"}, nil); err != nil {
 		t.Errorf("a search is held back too: %v", err)
 	}
 }

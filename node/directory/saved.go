@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -60,6 +61,9 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 	if err != nil {
 		return nil, err
 	}
+	if err := documents.CheckRevision(fleet.SearchDocument, name, search, req.IfRevision); err != nil {
+		return nil, err
+	}
 	draft := document.Draft{Kind: fleet.SearchDocument, Name: name, Body: []byte(query)}
 	if draft.Customer, err = dir.Documents.CustomerFor(ctx, req.Customer, search); err != nil {
 		return nil, err
@@ -70,22 +74,57 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 	if req.Alert != nil {
 		severity = req.GetAlert()
 	}
-	alertWriter, err := dir.newAlertWriter(ctx, draft, alert, severity)
-	if err != nil {
+	if _, err := dir.newAlertWriter(ctx, draft, alert, severity); err != nil {
 		return nil, err
 	}
 
 	// Leaving an unchanged search as it is lets a manager set the alert of a colleague's search.
 	onlyAlertChanges := req.Alert != nil && string(search.GetBody()) == query && search.GetCustomer() == draft.Customer
 	if !onlyAlertChanges {
-		if search, err = dir.Documents.Write(ctx, draft); err != nil {
+		if _, err := dir.Documents.Write(ctx, draft, new(search.GetRevision())); err != nil {
 			return nil, err
 		}
 	}
-	if alertWriter != nil {
-		alert, err = alertWriter.Write(ctx)
+
+	search, alert, err = dir.settleAlert(ctx, name, req.Alert)
+	if err == nil && search == nil {
+		err = documents.Overtaken("the search %s has been removed meanwhile", name)
 	}
 	return savedSearch(search, alert), err
+}
+
+// settleAlert signs the alert of a search with the query and the customer of the search in force, or
+// removes it if the search is gone. A severity of nil stays as it is. The two are separate documents, so it
+// starts again if either has changed meanwhile. It returns both as they are then.
+func (dir *Devices) settleAlert(ctx context.Context, name string, severity *string) (search, alert *fleetv1.DocumentVersion, err error) {
+	if search, alert, err = dir.readSearch(ctx, name); err != nil {
+		return nil, nil, err
+	}
+
+	for {
+		draft := document.Draft{Name: name, Customer: search.GetCustomer(), Body: search.GetBody()}
+		wanted := *cmp.Or(severity, new(alertBody(alert).GetSeverity()))
+		if search == nil {
+			draft.Customer = alert.GetCustomer()
+			wanted = ""
+		}
+		w, err := dir.newAlertWriter(ctx, draft, alert, wanted)
+		if err != nil || w == nil {
+			return search, alert, err
+		}
+		w.IfRevision = new(alert.GetRevision())
+		_, err = w.Write(ctx)
+		wasOvertaken := documents.IsOvertaken(err)
+		if err != nil && !wasOvertaken {
+			return nil, nil, err
+		}
+
+		followed := search.GetRevision()
+		search, alert, err = dir.readSearch(ctx, name)
+		if err != nil || (!wasOvertaken && search.GetRevision() == followed) {
+			return search, alert, err
+		}
+	}
 }
 
 // RemoveSearch implements SearchService.
@@ -100,7 +139,7 @@ func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequ
 		return nil, fault.New(fault.NotFound, "there is no search %.70q", name).Try("warren searches")
 	}
 
-	alertWriter, err := dir.newAlertWriter(ctx, document.Draft{Name: name, Customer: alert.GetCustomer()}, alert, "")
+	_, err = dir.newAlertWriter(ctx, document.Draft{Name: name, Customer: alert.GetCustomer()}, alert, "")
 	if err != nil || req.GetDryRun() {
 		return savedSearch(search, alert), err
 	}
@@ -109,8 +148,8 @@ func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequ
 	if search != nil {
 		_, err = dir.Documents.Delete(ctx, fleet.SearchDocument, name)
 	}
-	if err == nil && alertWriter != nil {
-		_, err = alertWriter.Write(ctx)
+	if err == nil {
+		_, _, err = dir.settleAlert(ctx, name, nil)
 	}
 	return savedSearch(search, alert), err
 }
@@ -205,6 +244,7 @@ func alertBody(v *fleetv1.DocumentVersion) *fleetv1.SearchAlert {
 func savedSearch(search, alert *fleetv1.DocumentVersion) *fleetv1.SavedSearch {
 	body := alertBody(alert)
 	query := string(search.GetBody())
+	revision := search.GetRevision()
 	if search == nil {
 		search = alert
 		query = body.GetQuery()
@@ -212,6 +252,7 @@ func savedSearch(search, alert *fleetv1.DocumentVersion) *fleetv1.SavedSearch {
 
 	out := &fleetv1.SavedSearch{
 		Name: search.GetName(), Query: query, Author: search.GetAuthor(), Time: search.GetTime(), Customer: search.GetCustomer(), Alert: body.GetSeverity(),
+		Revision: revision,
 	}
 	if body.GetQuery() != query {
 		out.AlertQuery = body.GetQuery()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/consensus/command"
+	"warren/consensus/document"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host/hosttest"
@@ -16,7 +17,7 @@ func TestDocumentsDoNotTrustTheController(t *testing.T) {
 	f := w.WithDocuments("search", "tills")
 	for _, body := range []string{"first", "second"} {
 		f.Behind = 1
-		if _, err := w.Host.Documents.Put(ctx, "search", "tills", []byte(body)); err != nil {
+		if _, err := w.Host.Documents.Write(ctx, document.Draft{Kind: "search", Name: "tills", Body: []byte(body)}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

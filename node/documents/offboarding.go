@@ -42,11 +42,6 @@ func (c *Client) SignAnew(ctx context.Context, v *fleetv1.DocumentVersion) error
 		d.Expires = time.UnixMilli(v.GetExpires())
 	}
 
-	w, err := c.NewWriter(ctx, d)
-	if err != nil {
-		return err
-	}
-	w.IfRevision = &v.Revision
-	_, err = w.Write(ctx)
+	_, err := c.Write(ctx, d, &v.Revision)
 	return err
 }

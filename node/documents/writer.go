@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
@@ -27,18 +29,20 @@ import (
 // Writing is optimistic: the Writer reads the history from any controller, signs the draft as the
 // next revision, and proposes it to the Raft leader. The leader refuses with state.ErrStale if that
 // history was outdated, and the Writer then starts again.
+//
+// So a draft that was made from an earlier version has to say so, or it would undo a colleague's
+// change. One that was made beforehand, such as in a dialog, sets IfRevision, and is refused. One
+// that can be made again is written with Edit, and both changes count. A draft with neither
+// replaces whatever is in force, which suits only a text that is given whole.
 type Writer struct {
 	client *Client
 	Author trust.Technician
 	key    ed25519.PrivateKey
 	Kind   document.Kind // the rules for the draft's kind of document
 	Draft  document.Draft
-	// IfRevision, if set, is the only revision that may be replaced.
+	// IfRevision, if set, is the only revision that may be replaced. 0 stands for no document.
 	IfRevision *uint64
 	DryRun     bool
-	// Known, if set, is the history that the caller has just read. It saves the first
-	// attempt a call.
-	Known *Stored
 	// ComparesBody says that the draft repeats the version in force if it has the same body, also
 	// for a kind that has names or secrets.
 	ComparesBody bool
@@ -47,22 +51,18 @@ type Writer struct {
 	sawNoVersion bool
 }
 
-// Put creates or replaces a document whose body the caller has checked.
-func (c *Client) Put(ctx context.Context, kind, name string, body []byte) (*fleetv1.DocumentVersion, error) {
-	return c.Write(ctx, document.Draft{Kind: kind, Name: name, Body: body})
-}
-
 // Delete removes a document.
 func (c *Client) Delete(ctx context.Context, kind, name string) (*fleetv1.DocumentVersion, error) {
-	return c.Write(ctx, document.Draft{Kind: kind, Name: name, Deleted: true})
+	return c.Write(ctx, document.Draft{Kind: kind, Name: name, Deleted: true}, nil)
 }
 
-// Write signs and stores a draft.
-func (c *Client) Write(ctx context.Context, d document.Draft) (*fleetv1.DocumentVersion, error) {
+// Write signs and stores a draft whose body the caller has checked. ifRevision is as in Writer.
+func (c *Client) Write(ctx context.Context, d document.Draft, ifRevision *uint64) (*fleetv1.DocumentVersion, error) {
 	w, err := c.NewWriter(ctx, d)
 	if err != nil {
 		return nil, err
 	}
+	w.IfRevision = ifRevision
 	return w.Write(ctx)
 }
 
@@ -101,12 +101,21 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 // controller for refusals of a seemingly new document, and concludes that its name is taken.
 const hiddenNamePause = time.Second / 2
 
-// Write commits the draft as the next revision. It signs again and retries if somebody else wrote
-// first, or if the controller that it read from was lagging.
+// Write commits the draft as the next revision.
 func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	return w.Edit(ctx, func(*fleetv1.DocumentVersion) error { return nil })
+}
+
+// ErrUnchanged is returned by an edit that leaves the document as it is. Edit then succeeds.
+var ErrUnchanged = errors.New("the document needs no change")
+
+// Edit calls edit, which completes w.Draft from the version in force or nil, and commits the draft as
+// the next revision. It starts again if somebody else wrote first, or if the controller that it read
+// from was lagging.
+func (w *Writer) Edit(ctx context.Context, edit func(old *fleetv1.DocumentVersion) error) (*fleetv1.DocumentVersion, error) {
 	timeout := time.After(proposer.Patience)
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		v, err := w.tryWrite(ctx)
+		v, err := w.tryWrite(ctx, edit)
 		if !errors.Is(err, state.ErrStale) {
 			return v, w.explainRefusal(err)
 		}
@@ -127,23 +136,53 @@ func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
 	}
 }
 
+// EditMessage is Edit for a body that is a protobuf message. It decodes the version in force into body,
+// which stays empty if there is none, and signs what edit has made of it.
+func (w *Writer) EditMessage(ctx context.Context, body proto.Message, edit func() error) error {
+	_, err := w.Edit(ctx, func(old *fleetv1.DocumentVersion) (err error) {
+		if err := proto.Unmarshal(old.GetBody(), body); err != nil {
+			return fault.New(fault.Conflict, "this machine cannot read %s: %w", titleOf(w.Draft.Kind, w.Draft.Name), err).Try("again after upgrading it")
+		}
+		if err := edit(); err != nil {
+			return err
+		}
+		w.Draft.Body, err = proto.Marshal(body)
+		return err
+	})
+	return err
+}
+
 // tryWrite reads the document's history, and signs and proposes the next revision once.
-func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	draft := w.Draft
+func (w *Writer) tryWrite(ctx context.Context, edit func(old *fleetv1.DocumentVersion) error) (*fleetv1.DocumentVersion, error) {
 	c := w.client
-	history, err := w.readHistory(ctx)
+	history, err := c.Read(ctx, w.Draft.Kind, &w.Draft.Name)
 	if err != nil {
 		return nil, err
 	}
 
 	old := history.InForce()
-	if err := w.checkMayReplace(old); err != nil {
+	if w.IfRevision != nil && *w.IfRevision > old.GetRevision() { // this controller may be behind
+		if err := w.confirmWithLeader(ctx, old); err != nil {
+			return nil, err
+		}
+	}
+	if err := CheckRevision(w.Draft.Kind, w.Draft.Name, old, w.IfRevision); err != nil {
+		return nil, err
+	}
+
+	err = edit(old)
+	needsNoChange := errors.Is(err, ErrUnchanged)
+	if err == nil {
+		err = w.checkMayReplace(old)
+	}
+	if err != nil && !needsNoChange {
 		return nil, err
 	}
 	if w.DryRun {
 		return old, nil
 	}
 
+	draft := w.Draft
 	if draft.Deleted {
 		draft.Customer = old.GetCustomer()
 	}
@@ -154,7 +193,7 @@ func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error)
 		draft.Revision = history.Versions[0].GetRevision() + 1
 	}
 
-	if w.isUnchanged(old) {
+	if needsNoChange || w.isUnchanged(old) {
 		// The write may be skipped only if the controller that returned old is not behind the
 		// leader.
 		if err := w.confirmWithLeader(ctx, old); err != nil {
@@ -182,33 +221,18 @@ func (w *Writer) tryWrite(ctx context.Context) (*fleetv1.DocumentVersion, error)
 	}, nil
 }
 
-func (w *Writer) readHistory(ctx context.Context) (Stored, error) {
-	if known := w.Known; known != nil {
-		w.Known = nil
-		return *known, nil
-	}
-	return w.client.Read(ctx, w.Draft.Kind, &w.Draft.Name)
-}
-
 // checkMayReplace returns an error if the draft may not replace old, the version in force or nil.
 func (w *Writer) checkMayReplace(old *fleetv1.DocumentVersion) error {
 	// A technician may replace only their own documents. That rule does not apply to admins, to
 	// attachments (Of), which go by their parent's author, or to kinds delegated to managers.
 	mustBeAuthor := w.Kind.Of == "" && !w.Author.Admin && !w.Kind.Delegable
 	switch d := w.Draft; {
-	case w.IfRevision != nil && *w.IfRevision != old.GetRevision():
-		return OtherRevision(old.GetRevision(), *w.IfRevision)
 	case old == nil && d.Deleted:
 		return noDocument(d.Kind, d.Name)
 	case old != nil && mustBeAuthor && old.GetAuthor() != w.Author.Name:
 		return fault.New(fault.Denied, "%s %q belongs to %s", d.Kind, d.Name, old.GetAuthor()).Try("ask %s or an admin", old.GetAuthor())
 	}
 	return nil
-}
-
-// OtherRevision returns the error for a document that has changed since the caller read it.
-func OtherRevision(inForce, expected uint64) error {
-	return fault.New(fault.Conflict, "revision %d is in force, not %d", inForce, expected).Try("again after looking at what has changed")
 }
 
 // isUnchanged reports whether the draft would only repeat old in the history. Without ComparesBody it
@@ -225,7 +249,7 @@ func (w *Writer) isUnchanged(old *fleetv1.DocumentVersion) bool {
 	return isComparable && !dependsOnAuthor && bytes.Equal(old.GetBody(), w.Draft.Body)
 }
 
-// confirmWithLeader returns state.ErrStale unless old is also in force on the leader.
+// confirmWithLeader returns state.ErrStale unless old, which may be nil, is also in force on the leader.
 func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVersion) error {
 	// Only the leader's revision is needed from this response, not the join requests that it lists.
 	ledger, err := w.client.Proposer.Ledger(ctx, proposer.PendingClaims)
@@ -236,7 +260,7 @@ func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVer
 		return err
 	}
 
-	stored, err := w.client.Read(ctx, old.GetKind(), &old.Name)
+	stored, err := w.client.Read(ctx, w.Draft.Kind, &w.Draft.Name)
 	if err == nil && stored.InForce().GetRevision() != old.GetRevision() {
 		return state.ErrStale
 	}

@@ -33,6 +33,10 @@ const (
 	WrongPassphrase   Code = "wrong-passphrase"
 	NotAdmin          Code = "not-admin"
 
+	ChangedMeanwhile Code = "changed-meanwhile"
+	RemovedMeanwhile Code = "removed-meanwhile"
+	ExistsAlready    Code = "exists-already" // name
+
 	NoGrant         Code = "no-grant"
 	NoGrantVerb     Code = "no-grant-verb"    // verb
 	NoGrantUser     Code = "no-grant-user"    // verb, user

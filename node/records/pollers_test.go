@@ -47,7 +47,7 @@ func TestOnlyAMachineThatPollsIsKeptAtItsSourcesCustomer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.Host.Documents.Put(ctx, document.Source, "web", body); err != nil {
+		if _, err := w.Host.Documents.Write(ctx, document.Draft{Kind: document.Source, Name: "web", Body: body}, nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := moveToZebra(managed.ID.String()); fault.KindOf(err) != fault.Conflict {

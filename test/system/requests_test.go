@@ -148,7 +148,7 @@ func (r request) decideOnly(ctx context.Context, h host.Host) (string, error) {
 	hash := sha256.Sum256(stored.InForce().GetBody())
 	decision := &jobv1.ProposalDecision{Request: hash[:], Job: job.ID(id[:]).String()}
 	body, _ := proto.Marshal(decision)
-	_, err = h.Documents.Write(ctx, document.Draft{Kind: document.RequestDecision, Name: r.ID, Body: body, Expires: time.UnixMilli(stored.InForce().GetExpires())})
+	_, err = h.Documents.Write(ctx, document.Draft{Kind: document.RequestDecision, Name: r.ID, Body: body, Expires: time.UnixMilli(stored.InForce().GetExpires())}, nil)
 	return decision.GetJob(), err
 }
 

@@ -1866,10 +1866,12 @@ func (x *Mandate) GetSites() []string {
 type SetMandateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The technician's name.
-	Technician    string   `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
-	Mandate       *Mandate `protobuf:"bytes,2,opt,name=mandate,proto3" json:"mandate,omitempty"`
-	Withdraw      bool     `protobuf:"varint,3,opt,name=withdraw,proto3" json:"withdraw,omitempty"`
-	DryRun        bool     `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Technician string   `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	Mandate    *Mandate `protobuf:"bytes,2,opt,name=mandate,proto3" json:"mandate,omitempty"`
+	Withdraw   bool     `protobuf:"varint,3,opt,name=withdraw,proto3" json:"withdraw,omitempty"`
+	DryRun     bool     `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The mandate that the person saw, which is empty if there was none. Refuse if it has changed since.
+	Seen          *Mandate `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1930,6 +1932,13 @@ func (x *SetMandateRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *SetMandateRequest) GetSeen() *Mandate {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
 }
 
 type SetMandateResponse struct {
@@ -4946,14 +4955,15 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aMandate\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
 	"\x04tags\x18\x02 \x03(\tR\x04tags\x12\x14\n" +
-	"\x05sites\x18\x03 \x03(\tR\x05sites\"\x96\x01\n" +
+	"\x05sites\x18\x03 \x03(\tR\x05sites\"\xbe\x01\n" +
 	"\x11SetMandateRequest\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\tR\n" +
 	"technician\x12,\n" +
 	"\amandate\x18\x02 \x01(\v2\x12.warren.v1.MandateR\amandate\x12\x1a\n" +
 	"\bwithdraw\x18\x03 \x01(\bR\bwithdraw\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"y\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12&\n" +
+	"\x04seen\x18\x05 \x01(\v2\x12.warren.v1.MandateR\x04seen\"y\n" +
 	"\x12SetMandateResponse\x12,\n" +
 	"\amandate\x18\x01 \x01(\v2\x12.warren.v1.MandateR\amandate\x12\x14\n" +
 	"\x05opens\x18\x02 \x03(\tR\x05opens\x12\x1f\n" +
@@ -5317,80 +5327,81 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	23, // 11: warren.v1.TechniciansResponse.technicians:type_name -> warren.v1.Technician
 	24, // 12: warren.v1.Technician.mandates:type_name -> warren.v1.Mandate
 	24, // 13: warren.v1.SetMandateRequest.mandate:type_name -> warren.v1.Mandate
-	24, // 14: warren.v1.SetMandateResponse.mandate:type_name -> warren.v1.Mandate
-	31, // 15: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
-	36, // 16: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
-	62, // 17: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
-	65, // 18: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
-	39, // 19: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
-	40, // 20: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
-	63, // 21: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
-	49, // 22: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
-	40, // 23: warren.v1.RenewExpiredResponse.machine:type_name -> warren.v1.ApproveResponse
-	52, // 24: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
-	53, // 25: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
-	53, // 26: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
-	64, // 27: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
-	66, // 28: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
-	55, // 29: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
-	56, // 30: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
-	10, // 31: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	67, // 32: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
-	10, // 33: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	68, // 34: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
-	59, // 35: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 36: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 37: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 38: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 39: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 40: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 41: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 42: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 43: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	21, // 44: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	27, // 45: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	29, // 46: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	32, // 47: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	34, // 48: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	39, // 49: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	37, // 50: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
-	43, // 51: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	41, // 52: warren.v1.InviteService.RenewExpired:input_type -> warren.v1.RenewExpiredRequest
-	45, // 53: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	47, // 54: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	49, // 55: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	25, // 56: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
-	51, // 57: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	57, // 58: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	60, // 59: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 60: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 61: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 62: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 63: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 64: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 65: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 66: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	22, // 67: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	28, // 68: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	30, // 69: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	33, // 70: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	35, // 71: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	40, // 72: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	38, // 73: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
-	44, // 74: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	42, // 75: warren.v1.InviteService.RenewExpired:output_type -> warren.v1.RenewExpiredResponse
-	46, // 76: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	48, // 77: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	50, // 78: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	26, // 79: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
-	54, // 80: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	58, // 81: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	61, // 82: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	60, // [60:83] is the sub-list for method output_type
-	37, // [37:60] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	24, // 14: warren.v1.SetMandateRequest.seen:type_name -> warren.v1.Mandate
+	24, // 15: warren.v1.SetMandateResponse.mandate:type_name -> warren.v1.Mandate
+	31, // 16: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
+	36, // 17: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
+	62, // 18: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
+	65, // 19: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
+	39, // 20: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
+	40, // 21: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
+	63, // 22: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
+	49, // 23: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
+	40, // 24: warren.v1.RenewExpiredResponse.machine:type_name -> warren.v1.ApproveResponse
+	52, // 25: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
+	53, // 26: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
+	53, // 27: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
+	64, // 28: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
+	66, // 29: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
+	55, // 30: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
+	56, // 31: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
+	10, // 32: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
+	67, // 33: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
+	10, // 34: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	68, // 35: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	59, // 36: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 37: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 38: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 39: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 40: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 41: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 42: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 43: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 44: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	21, // 45: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	27, // 46: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	29, // 47: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	32, // 48: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	34, // 49: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	39, // 50: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	37, // 51: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
+	43, // 52: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	41, // 53: warren.v1.InviteService.RenewExpired:input_type -> warren.v1.RenewExpiredRequest
+	45, // 54: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	47, // 55: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	49, // 56: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	25, // 57: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
+	51, // 58: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	57, // 59: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	60, // 60: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 61: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 62: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 63: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 64: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 65: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 66: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 67: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	22, // 68: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	28, // 69: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	30, // 70: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	33, // 71: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	35, // 72: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	40, // 73: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	38, // 74: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
+	44, // 75: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	42, // 76: warren.v1.InviteService.RenewExpired:output_type -> warren.v1.RenewExpiredResponse
+	46, // 77: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	48, // 78: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	50, // 79: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	26, // 80: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
+	54, // 81: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	58, // 82: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	61, // 83: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	61, // [61:84] is the sub-list for method output_type
+	38, // [38:61] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }

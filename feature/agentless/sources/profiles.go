@@ -75,6 +75,7 @@ func (s *Sources) saveProfile(ctx context.Context, p *agentlessv1.Profile) (*age
 	if err != nil {
 		return nil, s.explainOldController(err)
 	}
+	w.IfRevision = p.IfRevision
 	v, err := w.Write(ctx)
 	out := listedProfile(v)
 	out.Profile.Summary = checked.GetSummary()
@@ -97,5 +98,7 @@ func (s *Sources) removeProfile(ctx context.Context, name string, dryRun bool) (
 }
 
 func listedProfile(v *fleetv1.DocumentVersion) *agentlessv1.ListedProfile {
-	return &agentlessv1.ListedProfile{Profile: &agentlessv1.Profile{Name: v.GetName(), Text: v.GetBody()}, Author: v.GetAuthor(), Time: v.GetTime()}
+	return &agentlessv1.ListedProfile{
+		Profile: &agentlessv1.Profile{Name: v.GetName(), Text: v.GetBody()}, Author: v.GetAuthor(), Time: v.GetTime(), Revision: v.GetRevision(),
+	}
 }

@@ -13,12 +13,14 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/source"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/directory"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/records"
 )
@@ -48,11 +50,6 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 		return old.SourceStatus, nil
 	}
 	v, err := s.write(ctx, draft, req.GetRevision(), req.GetDryRun())
-	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" && req.GetRevision() == 0 {
-		if _, getErr := s.get(ctx, draft.GetName()); getErr == nil {
-			err = fault.New(fault.Conflict, "there is a source %q already", draft.GetName()).Try("another name, or warren sources set %s", draft.GetName())
-		}
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +101,9 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 	var before *agentlessv1.Source
 	if req.GetRevision() != 0 {
 		old, err := s.get(ctx, req.GetSource().GetName())
+		if fault.KindOf(err) == fault.NotFound {
+			err = documents.CheckRevision(document.Source, req.GetSource().GetName(), nil, &req.Revision)
+		}
 		if err != nil {
 			return nil, err
 		}

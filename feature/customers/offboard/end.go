@@ -1,11 +1,10 @@
 package offboard
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
 	"warren/consensus/document"
@@ -108,9 +107,10 @@ func (c *customer) begin(ctx context.Context) error {
 	if c.isBeingOffboarded() {
 		return nil
 	}
-	c.profile.Offboarding = time.Now().UnixMilli()
-	c.profile.Offboarded = 0
-	return c.saveProfile(ctx)
+	return c.editProfile(ctx, func(p *customerv1.Profile) {
+		p.Offboarding = time.Now().UnixMilli()
+		p.Offboarded = 0
+	})
 }
 
 func (c *customer) isBeingOffboarded() bool {
@@ -128,9 +128,11 @@ func (c *customer) finish(ctx context.Context) (*customerv1.Offboarding, error) 
 	}
 	if c.profile.GetOffboarded() == 0 {
 		// The erasure covers what no step has listed because only a controller that is down has it.
-		c.profile.Erased = max(c.profile.GetErased(), time.Now().UnixMilli())
-		c.profile.Offboarded = time.Now().UnixMilli()
-		if err := c.saveProfile(ctx); err != nil {
+		err := c.editProfile(ctx, func(p *customerv1.Profile) {
+			p.Erased = max(p.GetErased(), time.Now().UnixMilli())
+			p.Offboarded = time.Now().UnixMilli()
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -139,15 +141,18 @@ func (c *customer) finish(ctx context.Context) (*customerv1.Offboarding, error) 
 
 // erase has the controllers erase what they have kept of the customer outside Raft until now.
 func (c *customer) erase(ctx context.Context) error {
-	c.profile.Erased = max(c.profile.GetErased(), time.Now().UnixMilli())
-	return c.saveProfile(ctx)
+	return c.editProfile(ctx, func(p *customerv1.Profile) { p.Erased = max(p.GetErased(), time.Now().UnixMilli()) })
 }
 
-func (c *customer) saveProfile(ctx context.Context) error {
-	body, err := proto.Marshal(c.profile)
+// editProfile signs a change of the profile in force, and leaves the result in c.profile.
+func (c *customer) editProfile(ctx context.Context, edit func(*customerv1.Profile)) error {
+	w, err := c.documents.NewWriter(ctx, document.Draft{Kind: document.Customer, Name: c.code, Customer: c.code})
 	if err != nil {
 		return err
 	}
-	_, err = c.documents.Write(ctx, document.Draft{Kind: document.Customer, Name: c.code, Customer: c.code, Body: body})
-	return err
+	return w.EditMessage(ctx, c.profile, func() error {
+		c.profile.Name = cmp.Or(c.profile.GetName(), c.code)
+		edit(c.profile)
+		return nil
+	})
 }

@@ -58,23 +58,28 @@ type fileInForce struct {
 	*receivers.File
 	text     string
 	revision uint64
+	version  *fleetv1.DocumentVersion
 	// readAt is by the controller's clock.
 	readAt time.Time
 }
 
 // receiversInForce returns the mesh's file, or a customer's own.
 func (e *Editor) receiversInForce(ctx context.Context, customer string) (fileInForce, error) {
-	kind := fleet.ReceiversDocument
-	if customer != "" {
-		kind = document.CustomerReceivers
-	}
-	stored, err := e.Read(ctx, kind, &customer)
+	stored, err := e.Read(ctx, receiversKind(customer), &customer)
 	if err != nil {
 		return fileInForce{}, e.Refused(err)
 	}
 	v := stored.InForce()
 	file, err := receivers.Parse(v.GetBody())
-	return fileInForce{file, string(v.GetBody()), v.GetRevision(), stored.Now}, err
+	return fileInForce{file, string(v.GetBody()), v.GetRevision(), v, stored.Now}, err
+}
+
+// receiversKind returns the kind of a customer's own file, or of the mesh's if customer is empty.
+func receiversKind(customer string) string {
+	if customer != "" {
+		return document.CustomerReceivers
+	}
+	return fleet.ReceiversDocument
 }
 
 // EditReceivers changes the file in force key by key.
@@ -86,7 +91,7 @@ func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 	return e.editReceivers(ctx, customer, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
 		edits := req.GetEdits()
 		if req.GetReplace() && len(edits) == 2 {
-			if edits, err = file.Replacing(edits[0], edits[1]); err != nil {
+			if edits, err = file.Replacing(edits[0], edits[1], req.GetKeep()); err != nil {
 				return false, fault.New(fault.Conflict, "%w", err).Try("another name, or edit the file that warren alerts notify show prints")
 			}
 		}
@@ -106,8 +111,8 @@ func (e *Editor) editReceivers(ctx context.Context, customer string, ifRevision 
 		return nil, err
 	}
 	file, revision := old.File, old.revision
-	if ifRevision != nil && *ifRevision != revision {
-		return nil, documents.OtherRevision(revision, *ifRevision)
+	if err := documents.CheckRevision(receiversKind(customer), customer, old.version, ifRevision); err != nil {
+		return nil, err
 	}
 	file.Inherit(file, revision) // so that a renamed receiver keeps its secrets
 	before, err := file.Text()
@@ -147,8 +152,8 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		return nil, err
 	}
 	revision := old.revision
-	if ifRevision != nil && *ifRevision != revision {
-		return nil, documents.OtherRevision(revision, *ifRevision)
+	if err := documents.CheckRevision(fleet.ReceiversDocument, "", old.version, ifRevision); err != nil {
+		return nil, err
 	}
 	file, unreadable := receivers.Parse(text)
 	whole := len(e.View.ControllersBefore(command.CustomersSince)) > 0
@@ -254,7 +259,7 @@ func (e *Editor) putSecrets(ctx context.Context, secrets map[string][]byte, keep
 	g.SetLimit(secretsAtOnce)
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		g.Go(func() error {
-			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: name, Secret: secrets[name]})
+			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: name, Secret: secrets[name]}, nil)
 			return err
 		})
 	}
@@ -277,11 +282,11 @@ func (e *Editor) keepWhole(ctx context.Context, revision uint64) error {
 		}
 		v, err := document.Open(&stored, e.View.Now().Log)
 		if err == nil && v.Kind == fleet.ReceiversDocument && v.Revision == revision {
-			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: receivers.WholeName(revision), SecretOf: v})
+			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: receivers.WholeName(revision), SecretOf: v}, nil)
 			return err
 		}
 	}
-	return fault.New(fault.Conflict, "revision %d of the receivers is no longer in force", revision).Try("again after looking at what has changed")
+	return documents.Overtaken("revision %d of the receivers is no longer in force", revision)
 }
 
 // deleteSecrets deletes those that the file in force does not name. Unless the file before it

@@ -26,16 +26,6 @@ import (
 // differs. It calls edit again where somebody else came first. customer is the code of the
 // customer whose own document is meant, or empty for the mesh's.
 func (e *Editor) EditThresholds(ctx context.Context, customer string, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
-	const attempts = 3
-	for attempt := 1; ; attempt++ {
-		err := e.editThresholds(ctx, customer, dryRun, edit)
-		if err == nil || fault.KindOf(err) != fault.Conflict || attempt == attempts {
-			return err
-		}
-	}
-}
-
-func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
 	draft := document.Draft{Kind: fleet.ThresholdsDocument}
 	if customer != "" {
 		draft = document.Draft{Kind: document.CustomerThresholds, Name: customer, Customer: customer}
@@ -44,13 +34,17 @@ func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun boo
 	if err != nil {
 		return err
 	}
-	stored, err := e.Read(ctx, draft.Kind, &draft.Name)
-	if err != nil {
-		return err
-	}
+	w.DryRun = dryRun
+	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) error { return e.draftThresholds(w, old, edit) })
+	return err
+}
+
+// draftThresholds completes the writer's draft with what edit makes of the adjustments in old.
+func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersion, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) (err error) {
+	customer := w.Draft.Name
 	var before fleetv1.Adjustments
 	// A customer's document that cannot be read has no effect, and may be overwritten.
-	if err := proto.Unmarshal(stored.InForce().GetBody(), &before); err != nil && customer == "" {
+	if err := proto.Unmarshal(old.GetBody(), &before); err != nil && customer == "" {
 		return fault.New(fault.Conflict, "this machine cannot read the thresholds: %w", err).Try("again after upgrading it")
 	}
 	after := &fleetv1.Adjustments{Adjustments: edit(proto.CloneOf(&before).GetAdjustments())}
@@ -58,7 +52,7 @@ func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun boo
 		return cmp.Or(cmp.Compare(a.GetRule(), b.GetRule()), cmp.Compare(a.GetOn(), b.GetOn()))
 	})
 	if proto.Equal(&before, after) {
-		return nil
+		return documents.ErrUnchanged
 	}
 	after.Adjustments = slices.DeleteFunc(after.Adjustments, func(a *fleetv1.Adjustment) bool { return e.adjusted(a).Revoked })
 	if customer == "" {
@@ -70,11 +64,7 @@ func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun boo
 	if len(w.Draft.Body) > w.Kind.MaxBody {
 		return fault.New(fault.Invalid, "there is no room for %d adjustments of rules", len(after.GetAdjustments())).Try("one for a site or a customer in place of its machines")
 	}
-	w.IfRevision = new(stored.InForce().GetRevision())
-	w.DryRun = dryRun
-	w.Known = &stored
-	_, err = w.Write(ctx)
-	return err
+	return nil
 }
 
 // customerOfChange returns the code of the one customer whose adjustments differ in two lists, or "".

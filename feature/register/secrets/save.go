@@ -14,6 +14,7 @@ import (
 	"warren/consensus/document"
 	"warren/feature/register/book"
 	"warren/mesh/identity"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -34,6 +35,8 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	}
 	old, err := call.find(req.GetName())
 	switch {
+	case req.GetIfRevision() != 0 && fault.KindOf(err) == fault.NotFound:
+		err = documents.CheckRevision(document.Secret, req.GetName(), nil, req.IfRevision)
 	case req.GetCreate() && err == nil:
 		return nil, fault.New(fault.Conflict, "there is a secret %q already", old.name).Try("another name, or warren secrets set %s", old.name)
 	case req.GetCreate():
@@ -62,12 +65,15 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		return nil, err
 	}
 	writer.Draft.Customer = next.customer
-	writer.IfRevision = new(old.doc.GetRevision())
-	if _, err := writer.Write(ctx); err != nil {
+	writer.IfRevision = cmp.Or(req.IfRevision, new(old.doc.GetRevision()))
+	written, err := writer.Write(ctx)
+	if err != nil {
 		return nil, err
 	}
 	call.copy.refresh(ctx, false)
-	return call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil), nil
+	saved := call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
+	saved.Revision = written.GetRevision()
+	return saved, nil
 }
 
 func checkRequest(req *continuityv1.SaveSecretRequest) error {

@@ -134,7 +134,7 @@ func (s sealed) knowers() [][]byte { return slices.Concat(s.GetReaders(), s.GetK
 func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
 	message := &continuityv1.Secret{
 		Name: s.name, Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
-		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(),
+		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.doc.GetRevision(),
 	}
 	for i, key := range s.knowers() {
 		switch t := k.technician(key); {

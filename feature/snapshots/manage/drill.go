@@ -68,7 +68,7 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 			record.Technicians++
 		}
 	}
-	if err := s.signDocument(ctx, document.Drill, "", record); err != nil {
+	if err := s.signDocument(ctx, document.Drill, "", nil, record); err != nil {
 		return nil, fault.New(fault.KindOf(err), "the backup of %s opens, but the drill was not recorded: %w", opened.Name, err)
 	}
 	return record, nil

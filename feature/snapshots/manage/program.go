@@ -12,16 +12,20 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/document"
+	"warren/consensus/policy"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/fleet/update"
 	"warren/node/controller"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -65,23 +69,39 @@ func isPinnedRestic(ctx context.Context, file string) bool {
 // provideRestic uploads this machine's builds of restic to the controllers, and signs their hashes if
 // those have changed. The builds that another admin has signed for other systems stay in the document.
 func (s Service) provideRestic(ctx context.Context, stream progressStream) error {
-	signedBefore, _ := s.Programs(s.Documents().Programs) // nil if there are none, or their author has left
-	next := &snapshotv1.Programs{BySystem: map[string]*snapshotv1.Program{}}
-	maps.Copy(next.GetBySystem(), signedBefore)
+	uploaded := map[string]*snapshotv1.Program{}
 	for system, file := range localRestics(ctx) {
 		program, err := s.upload(ctx, file, stream)
 		if err != nil {
 			return err
 		}
-		next.BySystem[system] = program
+		uploaded[system] = program
 	}
-	if len(next.GetBySystem()) == 0 {
-		return fault.New(fault.NotFound, "restic %s is not beside this machine's warren", restic.Version).Try("install the package warren-restic here; make build puts restic into bin")
+
+	w, err := s.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.BackupProgram})
+	if err != nil {
+		return err
 	}
-	if proto.Equal(next, &snapshotv1.Programs{BySystem: signedBefore}) {
-		return nil
-	}
-	return s.signDocument(ctx, document.BackupProgram, "", next)
+	defer s.SyncNow(ctx)
+	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) (err error) {
+		before := &snapshotv1.Programs{}
+		if author, _ := s.Trust().Technician(old.GetAuthorKey()); policy.Admits(s.Trust(), author, time.Now()) {
+			_ = proto.Unmarshal(old.GetBody(), before) // what cannot be read is replaced
+		}
+		next := &snapshotv1.Programs{BySystem: map[string]*snapshotv1.Program{}}
+		maps.Copy(next.GetBySystem(), before.GetBySystem())
+		maps.Copy(next.GetBySystem(), uploaded)
+
+		switch {
+		case len(next.GetBySystem()) == 0:
+			return fault.New(fault.NotFound, "restic %s is not beside this machine's warren", restic.Version).Try("install the package warren-restic here; make build puts restic into bin")
+		case proto.Equal(next, before):
+			return documents.ErrUnchanged
+		}
+		w.Draft.Body, err = proto.Marshal(next)
+		return err
+	})
+	return err
 }
 
 // upload sends one build of restic to every controller, and succeeds if at least one takes it.

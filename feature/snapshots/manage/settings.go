@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
@@ -33,11 +34,15 @@ func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*
 	s.SyncNow(ctx)
 	settings := &snapshotv1.SettingsResponse{Devices: map[string]string{}}
 	for _, store := range s.Documents().Stores {
-		settings.Stores = append(settings.Stores, store.Store)
+		shown := proto.CloneOf(store.Store)
+		shown.Revision = new(store.Version.Revision)
+		settings.Stores = append(settings.Stores, shown)
 		settings.Devices[store.GetNode()] = s.Host.Devices.NameOf(store.Member)
 	}
 	for _, plan := range s.Documents().Plans {
-		settings.Plans = append(settings.Plans, s.withSelector(plan.Plan))
+		shown := s.withSelector(plan.Plan)
+		shown.Revision = new(plan.Version.Revision)
+		settings.Plans = append(settings.Plans, shown)
 	}
 	return settings, nil
 }
@@ -52,11 +57,11 @@ func (s Service) prepareToSign(ctx context.Context) error {
 }
 
 // signDocument signs and publishes a document, and then syncs, so that this machine holds it at once.
-// customers are those whom it concerns.
-func (s Service) signDocument(ctx context.Context, kind, name string, body proto.Message, customers ...string) error {
+// ifRevision is as in documents.Writer, and customers are those whom the document concerns.
+func (s Service) signDocument(ctx context.Context, kind, name string, ifRevision *uint64, body proto.Message, customers ...string) error {
 	raw, err := proto.Marshal(body)
 	if err == nil {
-		_, err = s.Host.Documents.Write(ctx, document.Draft{Kind: kind, Name: name, Customer: documents.OnlyCustomer(customers...), Body: raw})
+		_, err = s.Host.Documents.Write(ctx, document.Draft{Kind: kind, Name: name, Customer: documents.OnlyCustomer(customers...), Body: raw}, ifRevision)
 	}
 	s.SyncNow(ctx)
 	return err
@@ -73,6 +78,19 @@ func checkName(noun, name string, taken, replace bool) error {
 	return nil
 }
 
+// replacedRevision returns the revision that a store or plan replaces, which is that of old, or 0 if old
+// is nil. It refuses a replacement that was made from another one. seen is the request's field Revision.
+func replacedRevision(kind, name string, old *document.Version, replace bool, seen *uint64) (*uint64, error) {
+	var inForce *fleetv1.DocumentVersion
+	if old != nil {
+		inForce = &fleetv1.DocumentVersion{Revision: old.Revision, Author: old.Author}
+	}
+	if !replace { // an addition may be a copy of another one
+		seen = nil
+	}
+	return new(inForce.GetRevision()), documents.CheckRevision(kind, name, inForce, seen)
+}
+
 // SaveStore implements SnapshotService. It has the store's machine set the folder or bucket up, and
 // signs the store only if that succeeds.
 func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest) (*snapshotv1.Store, error) {
@@ -86,6 +104,11 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err := checkName("store", draft.GetName(), taken, req.GetReplace() || req.GetRepeatable()); err != nil {
 		return nil, err
 	}
+	revision, err := replacedRevision(document.BackupStore, draft.GetName(), old.Version, req.GetReplace(), draft.Revision)
+	if err != nil {
+		return nil, err
+	}
+	draft.Revision = nil
 	draft.Inheritances = nil // an older store refuses a permit that has them
 	storeMachine, err := s.Host.Devices.Live(draft.GetNode())
 	if err != nil {
@@ -127,7 +150,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 		return nil, explainOldVersion(err, storeMachine.Name)
 	}
 	draft.Inheritances = old.GetInheritances()
-	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), draft, storeMachine.Customer)
+	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), revision, draft, storeMachine.Customer)
 }
 
 // checkMove refuses to move a store to a machine that may not have its backups.
@@ -201,6 +224,11 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	if err := checkName("plan", plan.GetName(), taken, req.GetReplace() || req.GetRepeatable()); err != nil {
 		return err
 	}
+	revision, err := replacedRevision(document.BackupPlan, plan.GetName(), old.Version, req.GetReplace(), plan.Revision)
+	if err != nil {
+		return err
+	}
+	plan.Revision = nil
 	if err := signed.CompletePlan(plan, time.Now()); err != nil {
 		return err
 	}
@@ -242,7 +270,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	if outcome.GetUnchanged() {
 		return stream.Send(outcome)
 	}
-	if err := s.signDocument(ctx, document.BackupPlan, plan.GetName(), plan, s.customersOf(plan)...); err != nil {
+	if err := s.signDocument(ctx, document.BackupPlan, plan.GetName(), revision, plan, s.customersOf(plan)...); err != nil {
 		return err
 	}
 	return stream.Send(outcome)

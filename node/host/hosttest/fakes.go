@@ -134,7 +134,7 @@ func (w *World) WithLeader() *FakeLeader {
 }
 
 // FakeDocuments acts as a leader that stores documents, and as a follower that responds to every
-// read with the history of one fixed document.
+// read of a kind with the history of one fixed document.
 type FakeDocuments struct {
 	// Behind is how many more reads return nothing, as from a lagging controller.
 	Behind int
@@ -161,7 +161,11 @@ func (w *World) WithDocuments(kind, name string) *FakeDocuments {
 }
 
 // Read implements DocumentStoreService.
-func (f *FakeDocuments) Read(context.Context, *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
+func (f *FakeDocuments) Read(_ context.Context, req *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
+	if req.GetKind() != f.kind {
+		return &fleetv1.ReadDocumentsResponse{}, nil
+	}
+
 	f.Behind--
 	if f.Behind >= 0 {
 		return &fleetv1.ReadDocumentsResponse{}, nil

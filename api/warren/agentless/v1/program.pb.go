@@ -199,7 +199,9 @@ type Profile struct {
 	// YAML.
 	Text []byte `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	// What it reads, in English. The program fills it in.
-	Summary       string `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary string `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	// For SaveProfile only. Refuse unless this revision is in force; 0 stands for none.
+	IfRevision    *uint64 `protobuf:"varint,4,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +255,13 @@ func (x *Profile) GetSummary() string {
 		return x.Summary
 	}
 	return ""
+}
+
+func (x *Profile) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
+	}
+	return 0
 }
 
 type ApplyResponse struct {
@@ -894,11 +903,14 @@ const file_warren_agentless_v1_program_proto_rawDesc = "" +
 	"\x04Task\x123\n" +
 	"\x06source\x18\x01 \x01(\v2\x1b.warren.agentless.v1.SourceR\x06source\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x12\n" +
-	"\x04held\x18\x03 \x01(\bR\x04held\"K\n" +
+	"\x04held\x18\x03 \x01(\bR\x04held\"\x81\x01\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\fR\x04text\x12\x18\n" +
-	"\asummary\x18\x03 \x01(\tR\asummary\"\x0f\n" +
+	"\asummary\x18\x03 \x01(\tR\asummary\x12$\n" +
+	"\vif_revision\x18\x04 \x01(\x04H\x00R\n" +
+	"ifRevision\x88\x01\x01B\x0e\n" +
+	"\f_if_revision\"\x0f\n" +
 	"\rApplyResponse\"\x10\n" +
 	"\x0eReportsRequest\"<\n" +
 	"\vTestRequest\x12-\n" +
@@ -1029,6 +1041,7 @@ func file_warren_agentless_v1_program_proto_init() {
 	}
 	file_warren_agentless_v1_poll_proto_init()
 	file_warren_agentless_v1_source_proto_init()
+	file_warren_agentless_v1_program_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -556,8 +556,10 @@ type ListedProfile struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Profile *Profile               `protobuf:"bytes,1,opt,name=profile,proto3" json:"profile,omitempty"`
 	// Empty for a built-in profile.
-	Author        string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
-	Time          int64  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	Author string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	Time   int64  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	// 0 for a built-in profile.
+	Revision      uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -613,6 +615,13 @@ func (x *ListedProfile) GetTime() int64 {
 	return 0
 }
 
+func (x *ListedProfile) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 var File_warren_agentless_v1_sources_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_sources_proto_rawDesc = "" +
@@ -646,11 +655,12 @@ const file_warren_agentless_v1_sources_proto_rawDesc = "" +
 	"\x04poll\x18\x02 \x01(\v2\x19.warren.agentless.v1.PollR\x04poll\"\x11\n" +
 	"\x0fProfilesRequest\"R\n" +
 	"\x10ProfilesResponse\x12>\n" +
-	"\bprofiles\x18\x01 \x03(\v2\".warren.agentless.v1.ListedProfileR\bprofiles\"s\n" +
+	"\bprofiles\x18\x01 \x03(\v2\".warren.agentless.v1.ListedProfileR\bprofiles\"\x8f\x01\n" +
 	"\rListedProfile\x126\n" +
 	"\aprofile\x18\x01 \x01(\v2\x1c.warren.agentless.v1.ProfileR\aprofile\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x03R\x04time2\x97\x05\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision2\x97\x05\n" +
 	"\rSourceService\x12N\n" +
 	"\x05Kinds\x12!.warren.agentless.v1.KindsRequest\x1a\".warren.agentless.v1.KindsResponse\x12K\n" +
 	"\x04List\x12 .warren.agentless.v1.ListRequest\x1a!.warren.agentless.v1.ListResponse\x12K\n" +

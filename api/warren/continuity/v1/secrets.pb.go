@@ -145,7 +145,9 @@ type Secret struct {
 	ExposedTo []string `protobuf:"bytes,8,rep,name=exposed_to,json=exposedTo,proto3" json:"exposed_to,omitempty"`
 	Author    string   `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`
 	// Unix milliseconds.
-	Changed       int64 `protobuf:"varint,10,opt,name=changed,proto3" json:"changed,omitempty"`
+	Changed int64 `protobuf:"varint,10,opt,name=changed,proto3" json:"changed,omitempty"`
+	// It counts the changes.
+	Revision      uint64 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -250,18 +252,27 @@ func (x *Secret) GetChanged() int64 {
 	return 0
 }
 
+func (x *Secret) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 // SaveSecretRequest leaves as it is what it does not have.
 type SaveSecretRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The secret is new. Only then does customer count.
-	Create        bool     `protobuf:"varint,2,opt,name=create,proto3" json:"create,omitempty"`
-	Customer      string   `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
-	Component     *string  `protobuf:"bytes,4,opt,name=component,proto3,oneof" json:"component,omitempty"`
-	Note          *string  `protobuf:"bytes,5,opt,name=note,proto3,oneof" json:"note,omitempty"`
-	Password      string   `protobuf:"bytes,6,opt,name=password,proto3" json:"password,omitempty"`
-	Readers       []string `protobuf:"bytes,7,rep,name=readers,proto3" json:"readers,omitempty"`
-	Needs         uint32   `protobuf:"varint,8,opt,name=needs,proto3" json:"needs,omitempty"`
+	Create    bool     `protobuf:"varint,2,opt,name=create,proto3" json:"create,omitempty"`
+	Customer  string   `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
+	Component *string  `protobuf:"bytes,4,opt,name=component,proto3,oneof" json:"component,omitempty"`
+	Note      *string  `protobuf:"bytes,5,opt,name=note,proto3,oneof" json:"note,omitempty"`
+	Password  string   `protobuf:"bytes,6,opt,name=password,proto3" json:"password,omitempty"`
+	Readers   []string `protobuf:"bytes,7,rep,name=readers,proto3" json:"readers,omitempty"`
+	Needs     uint32   `protobuf:"varint,8,opt,name=needs,proto3" json:"needs,omitempty"`
+	// Refuse unless this revision is in force.
+	IfRevision    *uint64 `protobuf:"varint,9,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +359,13 @@ func (x *SaveSecretRequest) GetReaders() []string {
 func (x *SaveSecretRequest) GetNeeds() uint32 {
 	if x != nil {
 		return x.Needs
+	}
+	return 0
+}
+
+func (x *SaveSecretRequest) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
 	}
 	return 0
 }
@@ -726,7 +744,7 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\bknown_to\x18\x02 \x01(\tR\aknownTo\"\x8a\x01\n" +
 	"\x13ListSecretsResponse\x126\n" +
 	"\asecrets\x18\x01 \x03(\v2\x1c.warren.continuity.v1.SecretR\asecrets\x12;\n" +
-	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\x92\x02\n" +
+	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xae\x02\n" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x1c\n" +
@@ -739,7 +757,8 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"exposed_to\x18\b \x03(\tR\texposedTo\x12\x16\n" +
 	"\x06author\x18\t \x01(\tR\x06author\x12\x18\n" +
 	"\achanged\x18\n" +
-	" \x01(\x03R\achanged\"\xfa\x01\n" +
+	" \x01(\x03R\achanged\x12\x1a\n" +
+	"\brevision\x18\v \x01(\x04R\brevision\"\xb0\x02\n" +
 	"\x11SaveSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12\x1a\n" +
@@ -748,10 +767,13 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\x04note\x18\x05 \x01(\tH\x01R\x04note\x88\x01\x01\x12\x1a\n" +
 	"\bpassword\x18\x06 \x01(\tR\bpassword\x12\x18\n" +
 	"\areaders\x18\a \x03(\tR\areaders\x12\x14\n" +
-	"\x05needs\x18\b \x01(\rR\x05needsB\f\n" +
+	"\x05needs\x18\b \x01(\rR\x05needs\x12$\n" +
+	"\vif_revision\x18\t \x01(\x04H\x02R\n" +
+	"ifRevision\x88\x01\x01B\f\n" +
 	"\n" +
 	"_componentB\a\n" +
-	"\x05_note\"|\n" +
+	"\x05_noteB\x0e\n" +
+	"\f_if_revision\"|\n" +
 	"\rSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +

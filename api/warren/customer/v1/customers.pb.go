@@ -469,7 +469,9 @@ type AddCustomerRequest struct {
 	// else. Empty takes what it does.
 	Shown string `protobuf:"bytes,4,opt,name=shown,proto3" json:"shown,omitempty"`
 	// A customer with this code gets the profile, which is otherwise a conflict.
-	Replace       bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	// With replace: what is empty in the profile stays as it is.
+	Keep          bool `protobuf:"varint,6,opt,name=keep,proto3" json:"keep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -535,6 +537,13 @@ func (x *AddCustomerRequest) GetShown() string {
 func (x *AddCustomerRequest) GetReplace() bool {
 	if x != nil {
 		return x.Replace
+	}
+	return false
+}
+
+func (x *AddCustomerRequest) GetKeep() bool {
+	if x != nil {
+		return x.Keep
 	}
 	return false
 }
@@ -794,8 +803,10 @@ type SetCustomerRequest struct {
 	Contact             *string                `protobuf:"bytes,6,opt,name=contact,proto3,oneof" json:"contact,omitempty"`
 	AnswerHours         *uint32                `protobuf:"varint,7,opt,name=answer_hours,json=answerHours,proto3,oneof" json:"answer_hours,omitempty"`
 	CriticalAnswerHours *uint32                `protobuf:"varint,8,opt,name=critical_answer_hours,json=criticalAnswerHours,proto3,oneof" json:"critical_answer_hours,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The profile that the person saw. Refuse if a field that is to be set has changed since.
+	Seen          *Profile `protobuf:"bytes,9,opt,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetCustomerRequest) Reset() {
@@ -884,6 +895,13 @@ func (x *SetCustomerRequest) GetCriticalAnswerHours() uint32 {
 	return 0
 }
 
+func (x *SetCustomerRequest) GetSeen() *Profile {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
 var File_warren_customer_v1_customers_proto protoreflect.FileDescriptor
 
 const file_warren_customer_v1_customers_proto_rawDesc = "" +
@@ -925,13 +943,14 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\bcustomer\x18\x01 \x01(\v2\x1c.warren.customer.v1.CustomerR\bcustomer\x12\x14\n" +
 	"\x05sites\x18\x02 \x03(\tR\x05sites\x12 \n" +
 	"\vtechnicians\x18\x03 \x03(\tR\vtechnicians\x12\x14\n" +
-	"\x05notes\x18\x04 \x03(\tR\x05notes\"\xa8\x01\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\"\xbc\x01\n" +
 	"\x12AddCustomerRequest\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x125\n" +
 	"\aprofile\x18\x02 \x01(\v2\x1b.warren.customer.v1.ProfileR\aprofile\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05shown\x18\x04 \x01(\tR\x05shown\x12\x18\n" +
-	"\areplace\x18\x05 \x01(\bR\areplace\"\x8f\x02\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\x12\x12\n" +
+	"\x04keep\x18\x06 \x01(\bR\x04keep\"\x8f\x02\n" +
 	"\x13AddCustomerResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\bR\x05first\x128\n" +
@@ -951,7 +970,7 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"CutPackets\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\rR\x04line\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\tR\x05grant\x12\x1c\n" +
-	"\tcustomers\x18\x03 \x03(\tR\tcustomers\"\xb3\x03\n" +
+	"\tcustomers\x18\x03 \x03(\tR\tcustomers\"\xe4\x03\n" +
 	"\x12SetCustomerRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x1f\n" +
@@ -960,7 +979,8 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\x13availability_target\x18\x05 \x01(\x01H\x03R\x12availabilityTarget\x88\x01\x01\x12\x1d\n" +
 	"\acontact\x18\x06 \x01(\tH\x04R\acontact\x88\x01\x01\x12&\n" +
 	"\fanswer_hours\x18\a \x01(\rH\x05R\vanswerHours\x88\x01\x01\x127\n" +
-	"\x15critical_answer_hours\x18\b \x01(\rH\x06R\x13criticalAnswerHours\x88\x01\x01B\a\n" +
+	"\x15critical_answer_hours\x18\b \x01(\rH\x06R\x13criticalAnswerHours\x88\x01\x01\x12/\n" +
+	"\x04seen\x18\t \x01(\v2\x1b.warren.customer.v1.ProfileR\x04seenB\a\n" +
 	"\x05_nameB\v\n" +
 	"\t_languageB\v\n" +
 	"\t_timezoneB\x16\n" +
@@ -1008,19 +1028,20 @@ var file_warren_customer_v1_customers_proto_depIdxs = []int32{
 	0,  // 3: warren.customer.v1.AddCustomerRequest.profile:type_name -> warren.customer.v1.Profile
 	8,  // 4: warren.customer.v1.AddCustomerResponse.labels:type_name -> warren.customer.v1.CarriedLabel
 	9,  // 5: warren.customer.v1.AddCustomerResponse.cut:type_name -> warren.customer.v1.CutPackets
-	2,  // 6: warren.customer.v1.CustomerService.List:input_type -> warren.customer.v1.ListCustomersRequest
-	4,  // 7: warren.customer.v1.CustomerService.Get:input_type -> warren.customer.v1.GetCustomerRequest
-	6,  // 8: warren.customer.v1.CustomerService.Add:input_type -> warren.customer.v1.AddCustomerRequest
-	10, // 9: warren.customer.v1.CustomerService.Set:input_type -> warren.customer.v1.SetCustomerRequest
-	3,  // 10: warren.customer.v1.CustomerService.List:output_type -> warren.customer.v1.ListCustomersResponse
-	5,  // 11: warren.customer.v1.CustomerService.Get:output_type -> warren.customer.v1.GetCustomerResponse
-	7,  // 12: warren.customer.v1.CustomerService.Add:output_type -> warren.customer.v1.AddCustomerResponse
-	0,  // 13: warren.customer.v1.CustomerService.Set:output_type -> warren.customer.v1.Profile
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	0,  // 6: warren.customer.v1.SetCustomerRequest.seen:type_name -> warren.customer.v1.Profile
+	2,  // 7: warren.customer.v1.CustomerService.List:input_type -> warren.customer.v1.ListCustomersRequest
+	4,  // 8: warren.customer.v1.CustomerService.Get:input_type -> warren.customer.v1.GetCustomerRequest
+	6,  // 9: warren.customer.v1.CustomerService.Add:input_type -> warren.customer.v1.AddCustomerRequest
+	10, // 10: warren.customer.v1.CustomerService.Set:input_type -> warren.customer.v1.SetCustomerRequest
+	3,  // 11: warren.customer.v1.CustomerService.List:output_type -> warren.customer.v1.ListCustomersResponse
+	5,  // 12: warren.customer.v1.CustomerService.Get:output_type -> warren.customer.v1.GetCustomerResponse
+	7,  // 13: warren.customer.v1.CustomerService.Add:output_type -> warren.customer.v1.AddCustomerResponse
+	0,  // 14: warren.customer.v1.CustomerService.Set:output_type -> warren.customer.v1.Profile
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_warren_customer_v1_customers_proto_init() }

@@ -1714,7 +1714,9 @@ type SavedSearch struct {
 	Alert string `protobuf:"bytes,6,opt,name=alert,proto3" json:"alert,omitempty"`
 	// The query that the alert goes by, where that differs from query. It does after an older version
 	// of warren has changed the search.
-	AlertQuery    string `protobuf:"bytes,7,opt,name=alert_query,json=alertQuery,proto3" json:"alert_query,omitempty"`
+	AlertQuery string `protobuf:"bytes,7,opt,name=alert_query,json=alertQuery,proto3" json:"alert_query,omitempty"`
+	// It counts the changes of query and customer.
+	Revision      uint64 `protobuf:"varint,8,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1796,6 +1798,13 @@ func (x *SavedSearch) GetAlertQuery() string {
 		return x.AlertQuery
 	}
 	return ""
+}
+
+func (x *SavedSearch) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 // SearchAlert is the body of a document of the kind "search-alert", which has the name and the
@@ -1943,7 +1952,9 @@ type SaveSearchRequest struct {
 	// Unset keeps it, and gives a new search to its author's only customer.
 	Customer *string `protobuf:"bytes,3,opt,name=customer,proto3,oneof" json:"customer,omitempty"`
 	// As in SavedSearch, and for admins and managers. Unset keeps it.
-	Alert         *string `protobuf:"bytes,4,opt,name=alert,proto3,oneof" json:"alert,omitempty"`
+	Alert *string `protobuf:"bytes,4,opt,name=alert,proto3,oneof" json:"alert,omitempty"`
+	// Refuse unless this revision is in force; 0 stands for none.
+	IfRevision    *uint64 `protobuf:"varint,5,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2004,6 +2015,13 @@ func (x *SaveSearchRequest) GetAlert() string {
 		return *x.Alert
 	}
 	return ""
+}
+
+func (x *SaveSearchRequest) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
+	}
+	return 0
 }
 
 type RemoveSearchRequest struct {
@@ -2994,7 +3012,7 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12,\n" +
-	"\x05event\x18\x04 \x01(\v2\x16.warren.fleet.v1.EventR\x05event\"\xb6\x01\n" +
+	"\x05event\x18\x04 \x01(\v2\x16.warren.fleet.v1.EventR\x05event\"\xd2\x01\n" +
 	"\vSavedSearch\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x16\n" +
@@ -3003,20 +3021,24 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\bcustomer\x18\x05 \x01(\tR\bcustomer\x12\x14\n" +
 	"\x05alert\x18\x06 \x01(\tR\x05alert\x12\x1f\n" +
 	"\valert_query\x18\a \x01(\tR\n" +
-	"alertQuery\"?\n" +
+	"alertQuery\x12\x1a\n" +
+	"\brevision\x18\b \x01(\x04R\brevision\"?\n" +
 	"\vSearchAlert\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\"\x16\n" +
 	"\x14SavedSearchesRequest\"Q\n" +
 	"\x15SavedSearchesResponse\x128\n" +
-	"\bsearches\x18\x01 \x03(\v2\x1c.warren.fleet.v1.SavedSearchR\bsearches\"\x90\x01\n" +
+	"\bsearches\x18\x01 \x03(\v2\x1c.warren.fleet.v1.SavedSearchR\bsearches\"\xc6\x01\n" +
 	"\x11SaveSearchRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x1f\n" +
 	"\bcustomer\x18\x03 \x01(\tH\x00R\bcustomer\x88\x01\x01\x12\x19\n" +
-	"\x05alert\x18\x04 \x01(\tH\x01R\x05alert\x88\x01\x01B\v\n" +
+	"\x05alert\x18\x04 \x01(\tH\x01R\x05alert\x88\x01\x01\x12$\n" +
+	"\vif_revision\x18\x05 \x01(\x04H\x02R\n" +
+	"ifRevision\x88\x01\x01B\v\n" +
 	"\t_customerB\b\n" +
-	"\x06_alert\"B\n" +
+	"\x06_alertB\x0e\n" +
+	"\f_if_revision\"B\n" +
 	"\x13RemoveSearchRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"?\n" +

@@ -33,7 +33,9 @@ type EditReceiversRequest struct {
 	// file, and managers that of the customer that a route names, or of their only customer.
 	Customer string `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
 	// The edits add a receiver and its route, or replace those of that name.
-	Replace       bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	// With replace: fields that the edits lack or leave empty stay as they are.
+	Keep          bool `protobuf:"varint,6,opt,name=keep,proto3" json:"keep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,6 +101,13 @@ func (x *EditReceiversRequest) GetCustomer() string {
 func (x *EditReceiversRequest) GetReplace() bool {
 	if x != nil {
 		return x.Replace
+	}
+	return false
+}
+
+func (x *EditReceiversRequest) GetKeep() bool {
+	if x != nil {
+		return x.Keep
 	}
 	return false
 }
@@ -270,14 +279,15 @@ var File_warren_fleet_v1_receivers_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_receivers_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/receivers.proto\x12\x0fwarren.fleet.v1\"\xd1\x01\n" +
+	"\x1fwarren/fleet/v1/receivers.proto\x12\x0fwarren.fleet.v1\"\xe5\x01\n" +
 	"\x14EditReceiversRequest\x124\n" +
 	"\x05edits\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiversItemR\x05edits\x12$\n" +
 	"\vif_revision\x18\x02 \x01(\x04H\x00R\n" +
 	"ifRevision\x88\x01\x01\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\bcustomer\x18\x04 \x01(\tR\bcustomer\x12\x18\n" +
-	"\areplace\x18\x05 \x01(\bR\areplaceB\x0e\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\x12\x12\n" +
+	"\x04keep\x18\x06 \x01(\bR\x04keepB\x0e\n" +
 	"\f_if_revision\"\xd0\x01\n" +
 	"\rReceiversItem\x12\x18\n" +
 	"\asection\x18\x01 \x01(\tR\asection\x12\x0e\n" +

@@ -214,7 +214,9 @@ type Branding struct {
 	// A PNG, JPEG or SVG file of at most 200 KiB; empty is none.
 	Logo []byte `protobuf:"bytes,2,opt,name=logo,proto3" json:"logo,omitempty"`
 	// Its media type.
-	LogoType      string `protobuf:"bytes,3,opt,name=logo_type,json=logoType,proto3" json:"logo_type,omitempty"`
+	LogoType string `protobuf:"bytes,3,opt,name=logo_type,json=logoType,proto3" json:"logo_type,omitempty"`
+	// GetBranding fills it in, and it is not signed. A branding that has it replaces only that revision.
+	Revision      *uint64 `protobuf:"varint,4,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -268,6 +270,13 @@ func (x *Branding) GetLogoType() string {
 		return x.LogoType
 	}
 	return ""
+}
+
+func (x *Branding) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
 }
 
 type GetBrandingRequest struct {
@@ -422,7 +431,11 @@ type ReportSchedule struct {
 	// As in RenderReportRequest.
 	Language string `protobuf:"bytes,11,opt,name=language,proto3" json:"language,omitempty"`
 	// In lists only: why a receiver would not get the report now, as a sentence.
-	Problem       string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`
+	// In responses only.
+	Revision uint64 `protobuf:"varint,13,opt,name=revision,proto3" json:"revision,omitempty"`
+	// In requests only. Refuse unless this revision is in force; 0 stands for none.
+	IfRevision    *uint64 `protobuf:"varint,14,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -539,6 +552,20 @@ func (x *ReportSchedule) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *ReportSchedule) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ReportSchedule) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
+	}
+	return 0
 }
 
 type ListReportSchedulesRequest struct {
@@ -691,11 +718,13 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2$.warren.fleet.v1.RenderReportRequestR\arequest\x12\x1c\n" +
 	"\tcustomers\x18\x02 \x03(\tR\tcustomers\x12\x14\n" +
 	"\x05nodes\x18\x03 \x03(\tR\x05nodes\x12%\n" +
-	"\x0elocal_timezone\x18\x04 \x01(\tR\rlocalTimezone\"O\n" +
+	"\x0elocal_timezone\x18\x04 \x01(\tR\rlocalTimezone\"}\n" +
 	"\bBranding\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04logo\x18\x02 \x01(\fR\x04logo\x12\x1b\n" +
-	"\tlogo_type\x18\x03 \x01(\tR\blogoType\"\x14\n" +
+	"\tlogo_type\x18\x03 \x01(\tR\blogoType\x12\x1f\n" +
+	"\brevision\x18\x04 \x01(\x04H\x00R\brevision\x88\x01\x01B\v\n" +
+	"\t_revision\"\x14\n" +
 	"\x12GetBrandingRequest\"\xd1\x01\n" +
 	"\x0eRenderedReport\x12\x1a\n" +
 	"\bfilename\x18\x01 \x01(\tR\bfilename\x12!\n" +
@@ -704,7 +733,7 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\bmachines\x18\x04 \x01(\rR\bmachines\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\x12\x1a\n" +
-	"\blanguage\x18\a \x01(\tR\blanguage\"\xa4\x02\n" +
+	"\blanguage\x18\a \x01(\tR\blanguage\"\xf6\x02\n" +
 	"\x0eReportSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06report\x18\x02 \x01(\tR\x06report\x12\x1a\n" +
@@ -718,7 +747,11 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\x04next\x18\n" +
 	" \x01(\x03R\x04next\x12\x1a\n" +
 	"\blanguage\x18\v \x01(\tR\blanguage\x12\x18\n" +
-	"\aproblem\x18\f \x01(\tR\aproblem\"\x1c\n" +
+	"\aproblem\x18\f \x01(\tR\aproblem\x12\x1a\n" +
+	"\brevision\x18\r \x01(\x04R\brevision\x12$\n" +
+	"\vif_revision\x18\x0e \x01(\x04H\x00R\n" +
+	"ifRevision\x88\x01\x01B\x0e\n" +
+	"\f_if_revision\"\x1c\n" +
 	"\x1aListReportSchedulesRequest\"P\n" +
 	"\x0fReportSchedules\x12=\n" +
 	"\tschedules\x18\x01 \x03(\v2\x1f.warren.fleet.v1.ReportScheduleR\tschedules\"J\n" +
@@ -791,6 +824,8 @@ func file_warren_fleet_v1_report_proto_init() {
 	if File_warren_fleet_v1_report_proto != nil {
 		return
 	}
+	file_warren_fleet_v1_report_proto_msgTypes[2].OneofWrappers = []any{}
+	file_warren_fleet_v1_report_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

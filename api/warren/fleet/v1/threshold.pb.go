@@ -386,8 +386,10 @@ type SetThresholdRequest struct {
 	// Devices, "site:S" and "customer:C"; empty is everything.
 	Selector []string `protobuf:"bytes,2,rep,name=selector,proto3" json:"selector,omitempty"`
 	// A number with or without the rule's unit, "off" or "on". Empty removes the adjustment.
-	Value         string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	DryRun        bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Value  string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	DryRun bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// SetThresholdResponse.before of a dry run. Refuse if these adjustments have changed since.
+	Seen          *RuleThreshold `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -448,6 +450,13 @@ func (x *SetThresholdRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *SetThresholdRequest) GetSeen() *RuleThreshold {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
 }
 
 type SetThresholdResponse struct {
@@ -536,12 +545,13 @@ const file_warren_fleet_v1_threshold_proto_rawDesc = "" +
 	"\x05holds\x18\b \x01(\v2\x1b.warren.fleet.v1.AdjustmentR\x05holds\x12\x18\n" +
 	"\amissing\x18\t \x01(\bR\amissing\x12!\n" +
 	"\fsensor_limit\x18\n" +
-	" \x01(\bR\vsensorLimit\"t\n" +
+	" \x01(\bR\vsensorLimit\"\xa8\x01\n" +
 	"\x13SetThresholdRequest\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\tR\x05value\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\x81\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x122\n" +
+	"\x04seen\x18\x05 \x01(\v2\x1e.warren.fleet.v1.RuleThresholdR\x04seen\"\x81\x01\n" +
 	"\x14SetThresholdResponse\x126\n" +
 	"\x06before\x18\x01 \x01(\v2\x1e.warren.fleet.v1.RuleThresholdR\x06before\x121\n" +
 	"\x05after\x18\x02 \x03(\v2\x1b.warren.fleet.v1.AdjustmentR\x05after2\xbf\x01\n" +
@@ -576,17 +586,18 @@ var file_warren_fleet_v1_threshold_proto_depIdxs = []int32{
 	4, // 1: warren.fleet.v1.ListThresholdsResponse.rules:type_name -> warren.fleet.v1.RuleThreshold
 	1, // 2: warren.fleet.v1.RuleThreshold.adjustments:type_name -> warren.fleet.v1.Adjustment
 	1, // 3: warren.fleet.v1.RuleThreshold.holds:type_name -> warren.fleet.v1.Adjustment
-	4, // 4: warren.fleet.v1.SetThresholdResponse.before:type_name -> warren.fleet.v1.RuleThreshold
-	1, // 5: warren.fleet.v1.SetThresholdResponse.after:type_name -> warren.fleet.v1.Adjustment
-	2, // 6: warren.fleet.v1.ThresholdService.List:input_type -> warren.fleet.v1.ListThresholdsRequest
-	5, // 7: warren.fleet.v1.ThresholdService.Set:input_type -> warren.fleet.v1.SetThresholdRequest
-	3, // 8: warren.fleet.v1.ThresholdService.List:output_type -> warren.fleet.v1.ListThresholdsResponse
-	6, // 9: warren.fleet.v1.ThresholdService.Set:output_type -> warren.fleet.v1.SetThresholdResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	4, // 4: warren.fleet.v1.SetThresholdRequest.seen:type_name -> warren.fleet.v1.RuleThreshold
+	4, // 5: warren.fleet.v1.SetThresholdResponse.before:type_name -> warren.fleet.v1.RuleThreshold
+	1, // 6: warren.fleet.v1.SetThresholdResponse.after:type_name -> warren.fleet.v1.Adjustment
+	2, // 7: warren.fleet.v1.ThresholdService.List:input_type -> warren.fleet.v1.ListThresholdsRequest
+	5, // 8: warren.fleet.v1.ThresholdService.Set:input_type -> warren.fleet.v1.SetThresholdRequest
+	3, // 9: warren.fleet.v1.ThresholdService.List:output_type -> warren.fleet.v1.ListThresholdsResponse
+	6, // 10: warren.fleet.v1.ThresholdService.Set:output_type -> warren.fleet.v1.SetThresholdResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_threshold_proto_init() }

@@ -703,8 +703,10 @@ type EditSiteRequest struct {
 	// Further prefixes for add_route or remove_route, all or none.
 	MorePrefixes []string `protobuf:"bytes,4,rep,name=more_prefixes,json=morePrefixes,proto3" json:"more_prefixes,omitempty"`
 	// Removes the tags or probes that a route, host or exit has, where the edit gives none.
-	ClearTags     bool `protobuf:"varint,5,opt,name=clear_tags,json=clearTags,proto3" json:"clear_tags,omitempty"`
-	ClearProbes   bool `protobuf:"varint,6,opt,name=clear_probes,json=clearProbes,proto3" json:"clear_probes,omitempty"`
+	ClearTags   bool `protobuf:"varint,5,opt,name=clear_tags,json=clearTags,proto3" json:"clear_tags,omitempty"`
+	ClearProbes bool `protobuf:"varint,6,opt,name=clear_probes,json=clearProbes,proto3" json:"clear_probes,omitempty"`
+	// EditSiteResponse.shown of a dry run: a conflict where the site has changed since. Empty takes the site as it is.
+	Shown         string `protobuf:"bytes,17,opt,name=shown,proto3" json:"shown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -851,6 +853,13 @@ func (x *EditSiteRequest) GetClearProbes() bool {
 	return false
 }
 
+func (x *EditSiteRequest) GetShown() string {
+	if x != nil {
+		return x.Shown
+	}
+	return ""
+}
+
 type isEditSiteRequest_Edit interface {
 	isEditSiteRequest_Edit()
 }
@@ -911,6 +920,10 @@ type EditSiteResponse struct {
 	Behind []string `protobuf:"bytes,5,rep,name=behind,proto3" json:"behind,omitempty"`
 	// What access says, as fields.
 	AccessChanges []*v1.AccessChange `protobuf:"bytes,6,rep,name=access_changes,json=accessChanges,proto3" json:"access_changes,omitempty"`
+	// A digest of the site's record before the edit.
+	Shown string `protobuf:"bytes,7,opt,name=shown,proto3" json:"shown,omitempty"`
+	// The route, host or exit that the edit adds is there already.
+	Replaces      bool `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -987,6 +1000,20 @@ func (x *EditSiteResponse) GetAccessChanges() []*v1.AccessChange {
 	return nil
 }
 
+func (x *EditSiteResponse) GetShown() string {
+	if x != nil {
+		return x.Shown
+	}
+	return ""
+}
+
+func (x *EditSiteResponse) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
 var File_warren_gateway_v1_site_proto protoreflect.FileDescriptor
 
 const file_warren_gateway_v1_site_proto_rawDesc = "" +
@@ -1045,7 +1072,7 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	" \x03(\tR\x05verbs\".\n" +
 	"\x04Exit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04tags\x18\x02 \x03(\tR\x04tags\"\xf4\x03\n" +
+	"\x04tags\x18\x02 \x03(\tR\x04tags\"\x8a\x04\n" +
 	"\x0fEditSiteRequest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x17\n" +
@@ -1063,15 +1090,18 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"\rmore_prefixes\x18\x04 \x03(\tR\fmorePrefixes\x12\x1d\n" +
 	"\n" +
 	"clear_tags\x18\x05 \x01(\bR\tclearTags\x12!\n" +
-	"\fclear_probes\x18\x06 \x01(\bR\vclearProbesB\x06\n" +
-	"\x04edit\"\xf2\x01\n" +
+	"\fclear_probes\x18\x06 \x01(\bR\vclearProbes\x12\x14\n" +
+	"\x05shown\x18\x11 \x01(\tR\x05shownB\x06\n" +
+	"\x04edit\"\xa4\x02\n" +
 	"\x10EditSiteResponse\x12+\n" +
 	"\x04site\x18\x01 \x01(\v2\x17.warren.gateway.v1.SiteR\x04site\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12\x16\n" +
 	"\x06access\x18\x03 \x03(\tR\x06access\x12'\n" +
 	"\x0fsuggested_grant\x18\x04 \x01(\tR\x0esuggestedGrant\x12\x16\n" +
 	"\x06behind\x18\x05 \x03(\tR\x06behind\x12>\n" +
-	"\x0eaccess_changes\x18\x06 \x03(\v2\x17.warren.v1.AccessChangeR\raccessChanges2\xb1\x01\n" +
+	"\x0eaccess_changes\x18\x06 \x03(\v2\x17.warren.v1.AccessChangeR\raccessChanges\x12\x14\n" +
+	"\x05shown\x18\a \x01(\tR\x05shown\x12\x1a\n" +
+	"\breplaces\x18\b \x01(\bR\breplaces2\xb1\x01\n" +
 	"\vSiteService\x12Q\n" +
 	"\x04List\x12#.warren.gateway.v1.ListSitesRequest\x1a$.warren.gateway.v1.ListSitesResponse\x12O\n" +
 	"\x04Edit\x12\".warren.gateway.v1.EditSiteRequest\x1a#.warren.gateway.v1.EditSiteResponseB(Z&warren/api/warren/gateway/v1;gatewayv1b\x06proto3"

@@ -98,9 +98,12 @@ func (JobState) EnumDescriptor() ([]byte, []int) {
 }
 
 type PutJobRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spec          *Spec                  `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
-	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Spec   *Spec                  `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	DryRun bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The job that a new one replaces, whatever their names. It is cancelled, unless the new one needs approval.
+	// Refuse if it has ended or changed.
+	Replaces      *JobRequest `protobuf:"bytes,3,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,6 +150,13 @@ func (x *PutJobRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *PutJobRequest) GetReplaces() *JobRequest {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
 }
 
 type PutJobResponse struct {
@@ -1475,10 +1485,11 @@ var File_warren_job_v1_job_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"Q\n" +
+	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"\x88\x01\n" +
 	"\rPutJobRequest\x12'\n" +
 	"\x04spec\x18\x01 \x01(\v2\x13.warren.job.v1.SpecR\x04spec\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"p\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x125\n" +
+	"\breplaces\x18\x03 \x01(\v2\x19.warren.job.v1.JobRequestR\breplaces\"p\n" +
 	"\x0ePutJobResponse\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x1c\n" +
 	"\tunchanged\x18\x02 \x01(\bR\tunchanged\x12\x1a\n" +
@@ -1670,51 +1681,52 @@ var file_warren_job_v1_job_proto_goTypes = []any{
 }
 var file_warren_job_v1_job_proto_depIdxs = []int32{
 	7,  // 0: warren.job.v1.PutJobRequest.spec:type_name -> warren.job.v1.Spec
-	11, // 1: warren.job.v1.PutJobResponse.job:type_name -> warren.job.v1.Job
-	4,  // 2: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
-	6,  // 3: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob
-	11, // 4: warren.job.v1.StoppedJob.job:type_name -> warren.job.v1.Job
-	21, // 5: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
-	18, // 6: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
-	22, // 7: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
-	23, // 8: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
-	7,  // 9: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
-	11, // 10: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
-	24, // 11: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
-	22, // 12: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
-	0,  // 13: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
-	19, // 14: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
-	20, // 15: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
-	11, // 16: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
-	23, // 17: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
-	11, // 18: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
-	21, // 19: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
-	23, // 20: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
-	7,  // 21: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
-	9,  // 22: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
-	7,  // 23: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
-	14, // 24: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
-	16, // 25: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
-	12, // 26: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
-	12, // 27: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
-	13, // 28: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
-	3,  // 29: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
-	1,  // 30: warren.job.v1.JobService.Put:input_type -> warren.job.v1.PutJobRequest
-	8,  // 31: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
-	10, // 32: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
-	11, // 33: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
-	15, // 34: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
-	17, // 35: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
-	11, // 36: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
-	11, // 37: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
-	11, // 38: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
-	5,  // 39: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
-	2,  // 40: warren.job.v1.JobService.Put:output_type -> warren.job.v1.PutJobResponse
-	31, // [31:41] is the sub-list for method output_type
-	21, // [21:31] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	12, // 1: warren.job.v1.PutJobRequest.replaces:type_name -> warren.job.v1.JobRequest
+	11, // 2: warren.job.v1.PutJobResponse.job:type_name -> warren.job.v1.Job
+	4,  // 3: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
+	6,  // 4: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob
+	11, // 5: warren.job.v1.StoppedJob.job:type_name -> warren.job.v1.Job
+	21, // 6: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
+	18, // 7: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
+	22, // 8: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
+	23, // 9: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
+	7,  // 10: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
+	11, // 11: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
+	24, // 12: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
+	22, // 13: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
+	0,  // 14: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
+	19, // 15: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
+	20, // 16: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
+	11, // 17: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
+	23, // 18: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
+	11, // 19: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
+	21, // 20: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
+	23, // 21: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
+	7,  // 22: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
+	9,  // 23: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
+	7,  // 24: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
+	14, // 25: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
+	16, // 26: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
+	12, // 27: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
+	12, // 28: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
+	13, // 29: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
+	3,  // 30: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
+	1,  // 31: warren.job.v1.JobService.Put:input_type -> warren.job.v1.PutJobRequest
+	8,  // 32: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
+	10, // 33: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
+	11, // 34: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
+	15, // 35: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
+	17, // 36: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
+	11, // 37: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
+	11, // 38: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
+	11, // 39: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
+	5,  // 40: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
+	2,  // 41: warren.job.v1.JobService.Put:output_type -> warren.job.v1.PutJobResponse
+	32, // [32:42] is the sub-list for method output_type
+	22, // [22:32] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_job_proto_init() }

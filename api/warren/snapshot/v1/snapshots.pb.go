@@ -39,7 +39,9 @@ type Store struct {
 	// The most bytes in one machine's repository; 0 is as many as are left free.
 	Quota int64 `protobuf:"varint,7,opt,name=quota,proto3" json:"quota,omitempty"`
 	// Which machines have inherited the backups of those that they have replaced.
-	Inheritances  []*Inheritance `protobuf:"bytes,8,rep,name=inheritances,proto3" json:"inheritances,omitempty"`
+	Inheritances []*Inheritance `protobuf:"bytes,8,rep,name=inheritances,proto3" json:"inheritances,omitempty"`
+	// As in Plan.
+	Revision      *uint64 `protobuf:"varint,9,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,6 +132,13 @@ func (x *Store) GetInheritances() []*Inheritance {
 	return nil
 }
 
+func (x *Store) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
+}
+
 type Inheritance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NodeIDs, 16 bytes each.
@@ -208,6 +217,8 @@ type Plan struct {
 	MaxRestoreSeconds int64 `protobuf:"varint,14,opt,name=max_restore_seconds,json=maxRestoreSeconds,proto3" json:"max_restore_seconds,omitempty"`
 	// How often the store verifies by itself.
 	VerifySeconds int64 `protobuf:"varint,15,opt,name=verify_seconds,json=verifySeconds,proto3" json:"verify_seconds,omitempty"`
+	// Settings fills it in, and it is not signed. A plan that has it replaces only that revision.
+	Revision      *uint64 `protobuf:"varint,16,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,6 +354,13 @@ func (x *Plan) GetMaxRestoreSeconds() int64 {
 func (x *Plan) GetVerifySeconds() int64 {
 	if x != nil {
 		return x.VerifySeconds
+	}
+	return 0
+}
+
+func (x *Plan) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
 	}
 	return 0
 }
@@ -2390,7 +2408,7 @@ var File_warren_snapshot_v1_snapshots_proto protoreflect.FileDescriptor
 
 const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
-	"\"warren/snapshot/v1/snapshots.proto\x12\x12warren.snapshot.v1\x1a\x1cwarren/job/v1/manifest.proto\"\xee\x01\n" +
+	"\"warren/snapshot/v1/snapshots.proto\x12\x12warren.snapshot.v1\x1a\x1cwarren/job/v1/manifest.proto\"\x9c\x02\n" +
 	"\x05Store\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x10\n" +
@@ -2399,10 +2417,12 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x06region\x18\x05 \x01(\tR\x06region\x12 \n" +
 	"\vcredentials\x18\x06 \x01(\fR\vcredentials\x12\x14\n" +
 	"\x05quota\x18\a \x01(\x03R\x05quota\x12C\n" +
-	"\finheritances\x18\b \x03(\v2\x1f.warren.snapshot.v1.InheritanceR\finheritances\"3\n" +
+	"\finheritances\x18\b \x03(\v2\x1f.warren.snapshot.v1.InheritanceR\finheritances\x12\x1f\n" +
+	"\brevision\x18\t \x01(\x04H\x00R\brevision\x88\x01\x01B\v\n" +
+	"\t_revision\"3\n" +
 	"\vInheritance\x12\x10\n" +
 	"\x03old\x18\x01 \x01(\fR\x03old\x12\x12\n" +
-	"\x04heir\x18\x02 \x01(\fR\x04heir\"\xdf\x03\n" +
+	"\x04heir\x18\x02 \x01(\fR\x04heir\"\x8d\x04\n" +
 	"\x04Plan\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12*\n" +
@@ -2419,7 +2439,9 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x04keep\x18\f \x01(\v2\x18.warren.snapshot.v1.KeepR\x04keep\x12&\n" +
 	"\x0fmax_age_seconds\x18\r \x01(\x03R\rmaxAgeSeconds\x12.\n" +
 	"\x13max_restore_seconds\x18\x0e \x01(\x03R\x11maxRestoreSeconds\x12%\n" +
-	"\x0everify_seconds\x18\x0f \x01(\x03R\rverifySeconds\"4\n" +
+	"\x0everify_seconds\x18\x0f \x01(\x03R\rverifySeconds\x12\x1f\n" +
+	"\brevision\x18\x10 \x01(\x04H\x00R\brevision\x88\x01\x01B\v\n" +
+	"\t_revision\"4\n" +
 	"\x04Dump\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\"~\n" +
@@ -2723,6 +2745,8 @@ func file_warren_snapshot_v1_snapshots_proto_init() {
 	if File_warren_snapshot_v1_snapshots_proto != nil {
 		return
 	}
+	file_warren_snapshot_v1_snapshots_proto_msgTypes[0].OneofWrappers = []any{}
+	file_warren_snapshot_v1_snapshots_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import { useMemo } from "react";
-import { JobService, JobState, type ListJobsResponse, ListJobsResponseSchema, RunService, type Spec } from "../gen/job_pb";
+import { type Job, JobService, JobState, type ListJobsResponse, ListJobsResponseSchema, RunService, type Spec } from "../gen/job_pb";
 import { outageIn } from "../lib/outage";
 import { transport } from "./clients";
 import { problemOf } from "./fault";
@@ -28,6 +28,13 @@ export async function start(spec: Spec, held: boolean): Promise<string> {
 	}
 	void refresh("jobs");
 	return id;
+}
+
+/** Stores a job in place of the old one, which goes on until its successor may run. Returns the new ID. */
+export async function replace(old: Job, spec: Spec): Promise<string> {
+	const { job } = await jobs.put({ spec, replaces: { job: old.id, digest: old.digest } });
+	void refresh("jobs");
+	return job?.id ?? "";
 }
 
 export const useOutage = (): boolean => outageIn(useStatus().data?.problems) !== undefined;

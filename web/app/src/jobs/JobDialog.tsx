@@ -1,7 +1,6 @@
 import { type ReactElement, useEffect, useId, useState } from "react";
 import { useCustomerNames } from "../api/customers";
-import { jobs, runs, start, useOutage } from "../api/jobs";
-import { refresh } from "../api/polled";
+import { replace, runs, start, useOutage } from "../api/jobs";
 import { useDevices } from "../api/queries";
 import { prepare } from "../api/scripts";
 import { State } from "../gen/device_pb";
@@ -20,7 +19,6 @@ import { useText } from "../text";
 import { useJobText } from "../text/jobs";
 import { Dialog } from "../ui/Dialog";
 import { Button, Fault, Loading, Note } from "../ui/parts";
-import { complain } from "../ui/toast";
 import { Check, WhatFields, WhenFields } from "./fields";
 import { blank, type Form, isHeld, isWatching, specOf } from "./form";
 import { Machines, Terms } from "./parts";
@@ -92,11 +90,8 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 		setShown(shown && { ...shown, spec: specWith({ stop }) });
 	};
 	const sign = async ({ spec, preview }: NonNullable<typeof shown>): Promise<void> => {
-		const job = await start({ ...spec, previewed: preview.digest }, held || preview.store);
-		// The old job goes on until its successor may run.
-		if (replaces && !preview.needsApproval) {
-			await jobs.cancel({ job: replaces.job.id }).then(() => refresh("jobs"), complain);
-		}
+		const previewed = { ...spec, previewed: preview.digest };
+		const job = replaces ? await replace(replaces.job, previewed) : await start(previewed, held || preview.store);
 		close();
 		if (task.started && !held) {
 			task.started(job);

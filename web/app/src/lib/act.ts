@@ -1,4 +1,6 @@
 import { useCallback, useState } from "react";
+import { problemOf } from "../api/fault";
+import { cache } from "../api/queries";
 
 /** Something done at a click: whether it is under way, and how it failed. */
 export interface Act {
@@ -10,6 +12,9 @@ export interface Act {
 	forget: () => void;
 }
 
+/** The refusals of a change that somebody else's has overtaken. What the page shows is then out of date. */
+const overtaken = ["changed-meanwhile", "removed-meanwhile", "exists-already"];
+
 export function useAct(): Act {
 	const [busy, setBusy] = useState(false);
 	const [error, setError] = useState<unknown>(null);
@@ -20,6 +25,9 @@ export function useAct(): Act {
 			await what();
 		} catch (failed) {
 			setError(failed);
+			if (overtaken.includes(problemOf(failed).said?.code ?? "")) {
+				void cache.invalidateQueries();
+			}
 		} finally {
 			setBusy(false);
 		}

@@ -153,9 +153,15 @@ function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold
 	const request = { rule: needsValueName ? `${rule.rule}:${valueName.trim()}` : rule.rule, selector: target === "" ? [] : [target], value };
 	const key = JSON.stringify(request);
 	const settled = useSettled(key) === key && complete;
-	const { data: change, error } = usePolled(["threshold-change", key], (call) => service.set({ ...request, dryRun: true }, call), { every: 60_000, enabled: settled });
+	const { data: change, error } = usePolled(["threshold-change", useId(), key], (call) => service.set({ ...request, dryRun: true }, call), { every: 60_000, enabled: settled });
+	// The adjustments that the dialog has first shown for each rule and target, which are the only ones that it may replace.
+	const [seen] = useState(new Map<string, RuleThreshold | undefined>());
+	const subject = `${request.rule} ${target}`;
+	if (change && !seen.has(subject)) {
+		seen.set(subject, change.before);
+	}
 	const submit = async (): Promise<void> => {
-		await service.set(request);
+		await service.set({ ...request, seen: seen.get(subject) });
 		say(w.saved);
 		await refresh("alerts");
 	};

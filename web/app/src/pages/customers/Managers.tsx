@@ -4,6 +4,7 @@ import { api } from "../../api/clients";
 import { useSitesOf } from "../../api/ofCustomer";
 import { usePolled } from "../../api/polled";
 import { cache, useTechnicians } from "../../api/queries";
+import type { Mandate } from "../../gen/local_pb";
 import { shortSite } from "../../lib/customer";
 import { useSettled } from "../../lib/settled";
 import { Await, Fault, Name, Note, TextField } from "../../ui/parts";
@@ -14,6 +15,8 @@ export interface MandateChoice {
 	manages: boolean;
 	tags: string;
 	sites: string;
+	/** The mandate that was in force when the admin began to change it. */
+	seen?: Mandate | undefined;
 }
 
 /** The choices that differ from what is in force, by the technician's name. */
@@ -22,7 +25,7 @@ export type MandateChoices = ReadonlyMap<string, MandateChoice>;
 const listOf = (text: string): string[] => text.split(",").flatMap((word) => word.trim() || []);
 
 function requestOf(customer: string, technician: string, choice: MandateChoice): Parameters<typeof api.policy.setMandate>[0] {
-	return { technician, withdraw: !choice.manages, mandate: { customer, tags: listOf(choice.tags), sites: listOf(choice.sites) } };
+	return { technician, withdraw: !choice.manages, seen: choice.seen ?? {}, mandate: { customer, tags: listOf(choice.tags), sites: listOf(choice.sites) } };
 }
 
 export async function signMandates(customer: string, choices: MandateChoices): Promise<void> {
@@ -50,7 +53,7 @@ export function Managers({ customer, choices, set }: { customer: string; choices
 					}
 					return candidates.map(({ name, mandates }) => {
 						const mandate = mandates.find((m) => m.customer === customer);
-						const inForce = mandate ? { manages: true, tags: mandate.tags.join(", "), sites: sitesText(mandate.sites) } : usual;
+						const inForce = mandate ? { manages: true, tags: mandate.tags.join(", "), sites: sitesText(mandate.sites), seen: mandate } : usual;
 						const choice = choices.get(name) ?? inForce;
 						const choose = (changed: Partial<MandateChoice>): void => {
 							const next = new Map(choices).set(name, { ...choice, ...changed });

@@ -168,6 +168,7 @@ export function EditDialog({ customer: c, close }: { customer: Customer; close: 
 	const { contact = "", language, timezone = "", availabilityTarget, answerHours, criticalAnswerHours } = c.profile ?? {};
 	const hours = { answerHours: String(answerHours || ""), criticalAnswerHours: String(criticalAnswerHours || "") };
 	const [before] = useState<Form>({ name: customerName(c), contact, language: language || "en", timezone, target: String(availabilityTarget || 99.5), ...hours });
+	const [seen] = useState(c.profile);
 	const [form, setForm] = useState(before);
 	const [mandates, setMandates] = useState<MandateChoices>(new Map());
 	const labels: Form = { name: t.common.name, contact: w.contact, language: w.language, timezone: w.timezone, target: w.target, answerHours: w.answerHours, criticalAnswerHours: w.criticalAnswerHours };
@@ -177,7 +178,7 @@ export function EditDialog({ customer: c, close }: { customer: Customer; close: 
 		const typed = profileOf(form);
 		const fields = changed.map((key) => (key === "target" ? "availabilityTarget" : key)).map((key) => [key, typed[key]]);
 		if (changed.length > 0) {
-			await customerClient.set({ customer: c.code, ...Object.fromEntries(fields) });
+			await customerClient.set({ customer: c.code, seen, ...Object.fromEntries(fields) });
 		}
 		await signMandates(c.code, mandates);
 		await refreshCustomers();

@@ -23,16 +23,19 @@ export function Saved({ text, set, of }: { text: string; set: (v: string) => voi
 	const who = useWhoami().data;
 	const saved = useSavedSearches().data ?? [];
 	const [dialog, setDialog] = useState<"save" | "delete">();
+	// The searches as they were when the dialog opened.
+	const [opened, setOpened] = useState(saved);
 	const [name, setName] = useState("");
+	const replaced = opened.find((s) => s.name === name);
 	const [chosen, setChosen] = useState<string>();
 	const first = useFirstAudience();
-	const customer = chosen ?? saved.find((s) => s.name === name)?.customer ?? first;
+	const customer = chosen ?? replaced?.customer ?? first;
 	const forCustomer = useForCustomer();
 	const query = text.trim();
 	const current = saved.find((s) => s.query === query || s.name === query);
 	const close = (): void => setDialog(undefined);
 	const save = async (): Promise<void> => {
-		await api.search.saveSearch({ name, query, customer });
+		await api.search.saveSearch({ name, query, customer, ifRevision: replaced?.revision ?? 0n });
 		say(w.saved(name));
 		await refresh("searches");
 	};
@@ -53,7 +56,7 @@ export function Saved({ text, set, of }: { text: string; set: (v: string) => voi
 				</Button>
 			)}
 			{query !== "" && current === undefined && (
-				<Button slim look="plain" icon="plus" onClick={() => setDialog("save")}>
+				<Button slim look="plain" icon="plus" onClick={() => (setOpened(saved), setDialog("save"))}>
 					{w.save}
 				</Button>
 			)}
@@ -72,7 +75,7 @@ export function Saved({ text, set, of }: { text: string; set: (v: string) => voi
 				<FormDialog title={w.save} verb={t.edit.sign} close={close} submit={save}>
 					<code>{query}</code>
 					<p>{w.saveWhat}</p>
-					<TextField label={t.common.name} note={saved.some((s) => s.name === name) ? w.replaces : t.first.meshNote} value={name} set={setName} required autoFocus />
+					<TextField label={t.common.name} note={replaced ? w.replaces : t.first.meshNote} value={name} set={setName} required autoFocus />
 					<AudienceField of="search" value={customer} set={setChosen} />
 				</FormDialog>
 			)}

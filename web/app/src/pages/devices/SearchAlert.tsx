@@ -24,12 +24,12 @@ export function SearchAlert({ search }: { search: SavedSearch }): ReactElement |
 	const save = async (alert: string): Promise<void> => {
 		setSaving(alert);
 		try {
-			await api.search.saveSearch({ name: search.name, query: search.query, alert });
+			await api.search.saveSearch({ name: search.name, query: search.query, alert, ifRevision: search.revision });
 			say(alert === "" ? w.alertOff(search.name) : w.alertOn(search.name));
-			await refresh("searches");
 		} catch (e) {
 			complain(e);
 		}
+		await refresh("searches");
 		setSaving(undefined);
 	};
 	return (

@@ -22,7 +22,7 @@ export function Branding(): ReactElement {
 	return (
 		<Card title={w.title} actions={branding.data && <Button slim onClick={() => setEditing(true)}>{w.change}</Button>}>
 			<Answer of={branding}>{(look) => <Preview look={look} />}</Answer>
-			{editing && branding.data && <BrandingDialog before={branding.data} close={() => setEditing(false)} />}
+			{editing && branding.data && <BrandingDialog inForce={branding.data} close={() => setEditing(false)} />}
 		</Card>
 	);
 }
@@ -41,10 +41,11 @@ function Preview({ look, broken }: { look: Look; broken?: () => void }): ReactEl
 	);
 }
 
-function BrandingDialog({ before, close }: { before: Look; close: () => void }): ReactElement {
+function BrandingDialog({ inForce, close }: { inForce: Brand; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.reports.branding;
 	const input = useRef<HTMLInputElement>(null);
+	const [before] = useState(inForce);
 	const [look, setLook] = useState<Look>(before);
 	const [refusal, setRefusal] = useState("");
 	const refuse = (why: string): void => {
@@ -62,7 +63,7 @@ function BrandingDialog({ before, close }: { before: Look; close: () => void }):
 		setRefusal("");
 		setLook((now) => ({ name: now.name, logo: new Uint8Array(bytes), logoType: file.type }));
 	};
-	const submit = (): Promise<void> => reportService.putBranding({ name: look.name.trim(), logo: look.logo }).then(() => refresh("branding"));
+	const submit = (): Promise<void> => reportService.putBranding({ name: look.name.trim(), logo: look.logo, revision: before.revision }).then(() => refresh("branding"));
 	return (
 		<FormDialog title={w.title} verb={t.edit.sign} close={close} submit={submit}>
 			<TextField label={w.name} value={look.name} set={(name) => setLook({ ...look, name })} maxLength={100} autoFocus />

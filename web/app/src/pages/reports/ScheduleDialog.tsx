@@ -7,6 +7,7 @@ import { useReceivers } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import { reportService } from "../../api/reports";
 import type { ReportSchedule } from "../../gen/report_pb";
+import { useOpened } from "../../lib/opened";
 import { href } from "../../lib/router";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
@@ -34,7 +35,7 @@ export function ScheduleDialog(props: { choice: Pick<ReportSchedule, "report" | 
 	const [to = soleOf(fitting)?.name, setTo] = useState<string>();
 	const [every, setEvery] = useState(summary ? "month" : "week");
 	const [at, setAt] = useState("07:00");
-	const taken = useSchedules().data?.some((s) => s.name === name);
+	const taken = useOpened(useSchedules().data)?.find((s) => s.name === name);
 	if (mail.length === 0) {
 		return (
 			<Dialog open close={close} title={w.schedule}>
@@ -48,7 +49,7 @@ export function ScheduleDialog(props: { choice: Pick<ReportSchedule, "report" | 
 	const isForOthers = onlyFor.length > 0 && (customer === "" ? choice.selector.length === 0 : !onlyFor.includes(customer));
 	const addresses = valuesOf(itemsOf(file, "receivers").find((r) => r.id === to)?.fields.mail).join(", ");
 	const options = mail.map((r): [string, string] => [r.name, r.customers.length === 0 ? r.name : `${r.name} (${r.customers.map(nameOf).join(", ")})`]);
-	const submit = (): Promise<void> => reportService.putSchedule({ ...choice, name, to: [to ?? ""], every, at }).then(() => refresh("schedules"));
+	const submit = (): Promise<void> => reportService.putSchedule({ ...choice, name, to: [to ?? ""], every, at, ifRevision: taken?.revision ?? 0n }).then(() => refresh("schedules"));
 	return (
 		<FormDialog title={w.schedule} verb={t.edit.sign} close={close} submit={submit} waiting={isForOthers}>
 			<TextField label={t.common.name} note={taken ? w.replaces : t.first.meshNote} value={name} set={setName} required autoFocus />

@@ -33,6 +33,7 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 		await secretService.save({
 			name,
 			create: old === undefined,
+			ifRevision: old?.revision,
 			customer: ownerWord(customer),
 			component: id === (old?.component ?? "") ? undefined : id,
 			note,

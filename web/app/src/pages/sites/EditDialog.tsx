@@ -31,7 +31,10 @@ export function EditDialog(props: {
 	const effect = preview?.key === key ? preview.effect : undefined;
 	const review = async (): Promise<void> => setPreview({ key, effect: await api.sites.edit({ ...request, dryRun: true }) });
 	const sign = async (): Promise<void> => {
-		const { site = props.site } = await api.sites.edit(request);
+		const { site = props.site } = await api.sites.edit({ ...request, shown: effect?.shown }).catch((e: unknown) => {
+			setPreview(undefined); // the site may have changed, so the edit is reviewed again
+			throw e;
+		});
 		props.saved?.(site);
 		refreshSites();
 		say(t.sites.saved(site.name));
@@ -82,6 +85,7 @@ function Effect({ effect: e }: { effect: EditSiteResponse }): ReactElement {
 	}
 	return (
 		<>
+			{e.replaces && <Note tone="warn">{t.sites.replaces}</Note>}
 			{lines.length === 0 ? (
 				<Note tone="ok">{t.edit.sameAccess}</Note>
 			) : (

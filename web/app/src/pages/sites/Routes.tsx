@@ -86,7 +86,7 @@ function AddRoute({ site, close }: { site: Site; close: () => void }): ReactElem
 	const value = { prefix: prefix.trim(), name: name.trim(), tags: words(tags), probes: words(probes) };
 	return (
 		<EditDialog site={site} title={w.add} edit={{ case: "addRoute", value }} close={close}>
-			<TextField label={w.prefix} note={w.prefixNote} placeholder="192.168.1.0/24" value={prefix} set={setPrefix} required autoFocus />
+			<TextField label={w.prefix} note={site.routes.some((r) => r.prefix === value.prefix) ? w.exists : w.prefixNote} placeholder="192.168.1.0/24" value={prefix} set={setPrefix} required autoFocus />
 			<div className="two">
 				<TextField label={t.sites.policyName} placeholder={`${site.label}-lan`} value={name} set={setName} />
 				<TextField label={t.common.tags} value={tags} set={setTags} />

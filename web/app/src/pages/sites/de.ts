@@ -26,6 +26,7 @@ export const de: Words = {
 		modes: { kernel: "Kernel-Modus", userspace: "Userspace-Modus" },
 		policyName: "Name in der Richtlinie",
 		actions: "Aktionen",
+		replaces: "Das gibt es an diesem Standort schon. Ihre Angaben ersetzen die bisherigen Einstellungen.",
 		unchanged: "Dadurch würde sich nichts ändern.",
 		behind: (names) => `Diese Geräte erfahren erst nach einem Update von warren von der Änderung: ${names}.`,
 		saved: (name) => `${name} geändert`,
@@ -117,6 +118,7 @@ export const de: Words = {
 	routes: {
 		title: "Routen",
 		add: "Route hinzufügen",
+		exists: "Damit ändern Sie die vorhandene Route.",
 		empty: "Noch keine Routen. Eine Route macht ein Subnetz dieses Standorts aus dem Mesh erreichbar.",
 		filter: "Subnetz, Name oder Tag…",
 		prefix: "Subnetz",

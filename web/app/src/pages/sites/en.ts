@@ -26,6 +26,7 @@ export const en = {
 		modes: { kernel: "kernel mode", userspace: "userspace mode" },
 		policyName: "Name in the policy",
 		actions: "Actions",
+		replaces: "The site has this already. What you have filled in replaces its settings.",
 		unchanged: "This would change nothing.",
 		behind: (names: string) => `These machines learn of the change only after warren is updated on them: ${names}.`,
 		saved: (name: string) => `${name} updated`,
@@ -117,6 +118,7 @@ export const en = {
 	routes: {
 		title: "Routes",
 		add: "Add route",
+		exists: "This changes the existing route.",
 		empty: "No routes yet. A route makes a subnet of this site reachable from the mesh.",
 		filter: "Subnet, name or tag…",
 		prefix: "Subnet",

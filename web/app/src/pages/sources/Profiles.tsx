@@ -17,21 +17,26 @@ const nameOf = (p: ListedProfile): string => p.profile?.name ?? "";
 export function Profiles(): ReactElement {
 	const t = useText();
 	const w = t.profiles;
-	const [draft, setDraft] = useState<{ name: string; text: string }>();
+	const answer = useProfiles();
+	const listed = answer.data ?? [];
+	const [draft, setDraft] = useState<{ name: string; text: string; listed: ListedProfile[] }>();
 	const [removing, setRemoving] = useState<string>();
-	const open = (p: ListedProfile): void => setDraft({ name: p.author === "" ? "" : nameOf(p), text: new TextDecoder().decode(p.profile?.text) });
+	const open = (p: ListedProfile): void => setDraft({ name: p.author === "" ? "" : nameOf(p), text: new TextDecoder().decode(p.profile?.text), listed });
+	// Only what was listed when the dialog opened may be replaced.
+	const save = ({ name, text, listed: opened }: NonNullable<typeof draft>): Promise<unknown> =>
+		sourceService.saveProfile({ name: name.trim(), text: new TextEncoder().encode(text), ifRevision: opened.find((p) => nameOf(p) === name.trim())?.revision ?? 0n });
 	const changed = (): Promise<void> => refresh("profiles");
 	return (
 		<Card
 			title={w.title}
 			flush
 			actions={
-				<EditButton icon="plus" onClick={() => setDraft({ name: "", text: "" })}>
+				<EditButton icon="plus" onClick={() => setDraft({ name: "", text: "", listed })}>
 					{w.add}
 				</EditButton>
 			}
 		>
-			<Answer of={useProfiles()}>
+			<Answer of={answer}>
 				{(profiles) => (
 					<List
 						rows={profiles}
@@ -60,7 +65,7 @@ export function Profiles(): ReactElement {
 					title={w.one}
 					verb={t.edit.sign}
 					close={() => setDraft(undefined)}
-					submit={() => sourceService.saveProfile({ name: draft.name.trim(), text: new TextEncoder().encode(draft.text) }).then(changed)}
+					submit={() => save(draft).then(changed)}
 				>
 					<TextField label={t.common.name} note={w.nameNote} value={draft.name} set={(name) => setDraft({ ...draft, name })} required autoFocus />
 					<Field label="YAML">

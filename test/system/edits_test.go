@@ -1,0 +1,230 @@
+//go:build linux
+
+package system
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"warren/internal/porttest"
+	"warren/internal/restictest"
+	"warren/internal/waittest"
+	"warren/test/harness"
+)
+
+// A change is one admin's command, with the text that shows has once it counts.
+type change struct {
+	command string
+	leaves  string
+	// removes means that the text is gone instead.
+	removes bool
+}
+
+// A race has two admins change one document at once. In its texts, # is the number of the round, and
+// a word is split at spaces only.
+type race struct {
+	name    string
+	prepare []string
+	changes [2]change
+	shows   string
+}
+
+func documentRaces(m *mesh) []race {
+	for round := range raceRounds {
+		for _, name := range []string{"One", "Two"} {
+			m.file(fmt.Sprint(name, round, ".yaml"), fmt.Sprintf("groups:\n- name: %[1]s%[2]d\n  rules:\n  - alert: %[1]s%[2]d\n    expr: vector(0) > 1\n", name, round))
+		}
+	}
+	script := m.file("tidy.sh", "#!/bin/sh\necho first\n")
+	nextScript := m.file("next.sh", "#!/bin/sh\necho second\n")
+	logo := m.file("logo.svg", `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>`)
+	password := m.file("password", "correct horse")
+	silent := porttest.Address(m.t)
+	in := func(name string) string { return filepath.Join(m.dir, name) }
+	adds := func(command, leaves string) change { return change{command: command, leaves: leaves} }
+	removes := func(command, text string) change { return change{command, text, true} }
+
+	return []race{
+		{"rules", nil, [2]change{adds("alerts rules add "+in("One#.yaml"), "One#"), adds("alerts rules add "+in("Two#.yaml"), "Two#")}, "alerts rules show"},
+		{
+			"receivers", nil,
+			[2]change{adds("alerts notify add mail one# a@example.com", "one#"), adds("alerts notify add mail two# b@example.com", "two#")},
+			"alerts notify show",
+		},
+		{
+			"thresholds", nil,
+			[2]change{adds("alerts thresholds set DiskFull 8# --on hq", `"value":8#`), adds("alerts thresholds set DiskFull 7# --on anna", `"value":7#`)},
+			"alerts thresholds DiskFull --json",
+		},
+		{
+			"new customer", nil,
+			[2]change{adds("customers add c# --name First# --yes", "First#"), adds("customers add c# --name Second# --yes", "Second#")},
+			"customers show c# --json",
+		},
+		{
+			"customer", nil,
+			[2]change{adds("customers set c# --answer-hours 17", `hours":17`), adds("customers set c# --name New#", "New#")},
+			"customers show c# --json",
+		},
+		{
+			"provider",
+			[]string{"report branding --logo="},
+			[2]change{adds("report branding --name Firm#", "Firm#"), adds("report branding --logo "+logo, "svg")},
+			"report branding",
+		},
+		{
+			"search",
+			[]string{"searches save s# true"},
+			[2]change{adds("searches set s# --customer c#", `"c#"`), adds(`searches save s# device.name=="n#"`, "n#")},
+			"searches --json",
+		},
+		{
+			"search alert",
+			[]string{"searches save gone# false"},
+			[2]change{removes("searches remove gone# --yes", "gone#"), adds("searches set gone# --alert warning", "")},
+			"searches",
+		},
+		{
+			"script",
+			[]string{"script add " + script + " --name tidy#"},
+			[2]change{adds("script set tidy# --customer c#", `"c#"`), adds("script add "+nextScript+" --name tidy#", "second")},
+			"script show tidy# --json",
+		},
+		{
+			"source",
+			[]string{"sources add tcp web# " + silent + " --poller hq"},
+			[2]change{adds("sources set web# --tag +one#", "one#"), adds("sources set web# --tag +two#", "two#")},
+			"sources --json",
+		},
+		{
+			"secret",
+			[]string{"secrets add router# --reader owner,anna --secret-file " + password},
+			[2]change{adds("secrets set router# --note note#", "note#"), removes("secrets remove router# --yes", "router#")},
+			"secrets --json",
+		},
+		{
+			"crisis",
+			[]string{"crisis start --customer c# --reason flood --until 1h --yes"},
+			[2]change{removes("crisis end --customer c# --yes", `"c#"`), adds("crisis start --customer c# --until 2h --yes", "")},
+			"crisis --json",
+		},
+		{
+			"feeds",
+			[]string{"patches feeds set --fetch=true --mirror http://" + silent},
+			[2]change{adds("patches feeds set --fetch=false", `"fetch":false`), adds("patches feeds set --mirror http://"+silent+"/m#", "/m#")},
+			"patches feeds --json",
+		},
+		{
+			"store",
+			[]string{"snapshots stores add st# --on hq --dir " + in("store#")},
+			[2]change{adds("snapshots stores set st# --quota 1#GB", ":1#"), adds("snapshots stores set st# --dir "+in("moved#")+" --begin-anew", "moved#")},
+			"snapshots stores --json",
+		},
+		{
+			"plan",
+			[]string{"snapshots plans add docs# tag:none --store st# --path /srv/data"},
+			[2]change{adds("snapshots plans set docs# --path /srv/shop#", "/srv/shop#"), adds("snapshots plans set docs# --keep daily=3#", "daily=3#")},
+			"snapshots plans --json",
+		},
+		{
+			"removed plan", nil,
+			[2]change{removes("snapshots plans remove docs# --yes", "docs#"), adds("snapshots plans set docs# --every 6h", "")},
+			"snapshots plans",
+		},
+	}
+}
+
+const raceRounds = 3
+
+func TestTwoChangesAtOnceBothCountOrOneIsRefused(t *testing.T) {
+	waittest.Long(t)
+	restictest.Program(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	hq.must("alerts", "notify", "smtp", "--server", porttest.Address(t), "--from", "warren@example.com")
+	agree(t, hq, anna)
+
+	for _, r := range documentRaces(m) {
+		for round := range raceRounds {
+			numbered := strings.NewReplacer("#", fmt.Sprint(round)).Replace
+			for _, command := range r.prepare {
+				hq.must(strings.Fields(numbered(command))...)
+			}
+			agree(t, hq, anna)
+
+			results := atOnce(hq, anna, strings.Fields(numbered(r.changes[0].command)), strings.Fields(numbered(r.changes[1].command)))
+			shown := strings.Join(strings.Fields(hq.must(strings.Fields(numbered(r.shows))...)), "")
+			checkRace(t, r, results, func(text string) bool { return strings.Contains(shown, numbered(text)) })
+		}
+	}
+}
+
+// checkRace fails unless one change has succeeded, and each either counts or was refused.
+func checkRace(t *testing.T, r race, results [2]harness.Result, isShown func(text string) bool) {
+	t.Helper()
+	if results[0].Code != 0 && results[1].Code != 0 {
+		t.Errorf("%s: neither change counts: %v", r.name, results)
+	}
+
+	isRemoved := slices.ContainsFunc([]int{0, 1}, func(i int) bool { return r.changes[i].removes && results[i].Code == 0 })
+	for i, c := range r.changes {
+		switch code := results[i].Code; {
+		case code == 5, code != 0 && isRemoved:
+		case code != 0:
+			t.Errorf("%s: %v", r.name, results[i])
+		case c.removes && isShown(c.leaves):
+			t.Errorf("%s: what %q has removed is back", r.name, c.command)
+		case !isRemoved && !isShown(c.leaves):
+			t.Errorf("%s: %q has exited with 0, but its change is lost", r.name, c.command)
+		}
+	}
+}
+
+// atOnce runs a command on each of two machines at the same moment.
+func atOnce(first, second *daemon, firstArgs, secondArgs []string) (results [2]harness.Result) {
+	var both sync.WaitGroup
+	both.Go(func() { results[0] = first.run(firstArgs...) })
+	both.Go(func() { results[1] = second.run(secondArgs...) })
+	both.Wait()
+	return results
+}
+
+func TestTwoReplacementsAtOnceLeaveOneJob(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	m.join(hq, "web")
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	agree(t, hq, anna)
+
+	for round := range 2 * raceRounds {
+		name := fmt.Sprint("close-", round)
+		create := []string{"job", "create", "web", "--name", name, "--every", leapDays, "--replace", "--", "echo"}
+		results := atOnce(hq, anna, append(slices.Clip(create), "one"), append(slices.Clip(create), "two"))
+
+		inForce := 0
+		for _, j := range read[[]struct{ Name, State string }](hq, "job", "list") {
+			if j.Name == name && j.State != "cancelled" {
+				inForce++
+			}
+		}
+		succeeded := 0
+		for _, r := range results {
+			if r.Code == 0 {
+				succeeded++
+			} else if r.Code != 5 {
+				t.Error(r)
+			}
+		}
+		if inForce > 1 || inForce != succeeded {
+			t.Errorf("%d jobs named %s are in force after %v", inForce, name, results)
+		}
+	}
+}
