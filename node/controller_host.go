@@ -163,7 +163,7 @@ func (h *controllerHost) overloadProblems() []problem.Problem {
 }
 
 func (h *controllerHost) documentService() documents.Service {
-	return documents.Service{Keeper: h.documents, Roster: h.Roster, View: h.member.view}
+	return documents.Service{Keeper: h.documents, Roster: h.Roster, View: h.member.view, AwaitsMembers: h.AwaitsMembers}
 }
 
 // listRoutes returns the route of the document store, and the features' routes.

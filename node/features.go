@@ -65,6 +65,7 @@ func (m *member) openFeatures() {
 	if isController := m.cluster != nil; isController {
 		m.controller = m.openControllerHost()
 		m.host.Controller = m.controller
+		m.host.Restore = m.controller
 	}
 
 	for _, f := range features {

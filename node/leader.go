@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/node/limits"
 	"warren/node/view"
@@ -27,6 +28,7 @@ func (r *replica) runLeaderDuties(ctx context.Context) error {
 		stateChanged := r.State().Watch()
 		elected := r.store.Changed()
 		viewChanged := r.member.view.Watch()
+		released := r.catchUp.Released()
 
 		if r.cluster.Leads() {
 			bounded, cancel := context.WithTimeout(ctx, reconcileInterval)
@@ -45,6 +47,7 @@ func (r *replica) runLeaderDuties(ctx context.Context) error {
 		case <-stateChanged:
 		case <-elected:
 		case <-viewChanged:
+		case <-released:
 		case <-time.After(reconcileInterval):
 		}
 	}
@@ -65,8 +68,20 @@ func (r *replica) reconcile(ctx context.Context) error {
 		if err := r.commitRevocations(ctx); err != nil {
 			return err
 		}
+		r.repeatLostReplacement(ctx)
 	}
 	return errors.Join(r.cluster.Reconcile(ctx), r.compactAudit(ctx))
+}
+
+// repeatLostReplacement enters a replacement of the recovery key again that a restore has lost, so
+// that the new key can sign, and machines that never saw the replacement refuse the old key.
+func (r *replica) repeatLostReplacement(ctx context.Context) {
+	record := r.member.view.Now().Log.LostReplacement()
+	if record == nil || !r.AllRead(command.RepeatedReplacementSince) {
+		return
+	}
+	// This fails if the restore has lost the admin who signed. The status then asks another admin.
+	_ = r.Enter(ctx, record, func(log *trust.Log) bool { return log.WasRecoveryKey(record.GetKey()) })
 }
 
 // compactAudit keeps the audit log from filling the replicated state. Once the log is half full, it

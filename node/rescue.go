@@ -2,11 +2,14 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/consensus/state"
 	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -91,4 +94,32 @@ func (f *follower) watchAwaited(ctx context.Context, controller proposer.Control
 		}
 		retry.Pause(ctx, time.Second)
 	}
+}
+
+// AwaitsMembers implements host.Restore.
+func (h *controllerHost) AwaitsMembers() bool {
+	r := h.member.replica.Load()
+	return r != nil && r.catchUp.Awaited() != nil
+}
+
+// BackupHad implements host.Restore.
+func (h *controllerHost) BackupHad(v *document.Version) bool {
+	r := h.member.replica.Load()
+	return r != nil && r.catchUp.BackupHad(v)
+}
+
+// TakeBack implements host.Restore.
+func (h *controllerHost) TakeBack(ctx context.Context, secrets []*document.Version, batches []*warrenv1.StoredRows) error {
+	r := h.member.replica.Load()
+	if r == nil {
+		return fault.New(fault.Unavailable, "the controller has not opened its log yet").Try("again in a moment")
+	}
+
+	err := r.store.Replace(ctx, func(current state.View, revision uint64) ([]byte, error) {
+		return current.TakenBack(secrets, batches, revision, time.Now())
+	})
+	if errors.Is(err, state.ErrStale) {
+		return nil
+	}
+	return proposer.Fault(err)
 }

@@ -221,9 +221,11 @@ and the only one: the others are removed and must not be started again as they
 are.
 
 At its start the controller takes back from its members what was signed since
-the backup: machines, people, revocations, tags, sites and the policy. Other
-changes since then are lost. With --discard-newer the mesh goes back to the
-backup on purpose, and only revocations stay.
+the backup: machines, people, revocations, tags, sites, the policy, secrets and
+the register. Other changes since then are lost. It takes no change until most
+members have answered, or you run warren controllers give-up. With
+--discard-newer the mesh goes back to the backup on purpose, and only
+revocations and a replaced recovery key stay.
 
 Do not restore while more than half of the controllers are running. Add a new
 one instead: warren controllers add.
@@ -300,13 +302,13 @@ Next: start the node with warren up.`,
 func (a *app) sayLosses(r *recovery.Restoration) {
 	if !a.json {
 		if r.DiscardNewer {
-			a.say("Newer changes to machines, people, tags, sites and the policy will be lost, and newer machines have to join again. Revocations stay.")
-			a.say("If the recovery key was replaced since, the old one is valid again: replace it once more.")
+			a.say("Newer changes to machines, people, tags, sites and the policy will be lost, and newer machines have to join again. So will newer secrets and rows of the register, also in technicians' copies.")
+			a.say("Revoked people, machines and invites stay revoked, and a replaced recovery key stays replaced.")
 		} else {
-			a.say("Members will bring back newer machines, people, revocations, tags, sites and the policy.")
+			a.say("Members will bring back newer machines, people, revocations, tags, sites and the policy, and technicians' machines newer secrets and rows of the register.")
 		}
 		a.say("The controller takes no change, join or renewal until most members have answered. If they are lost, give up on them: %s controllers give-up", a.self())
-		a.say("Newer changes to invites, jobs, rules, sources, backup plans, secrets, tickets and the register are lost, as are newer audit records of sessions.")
+		a.say("Newer invites and changes to jobs, rules, sources, backup plans and tickets are lost, as are newer audit records of sessions.")
 	}
 	if r.LeavesNoAdmin() {
 		a.say("warning: no admin's key survives: the admins worked from controllers, and this backup has none of their keys. Once the node is up, appoint an admin: %s technicians recover NAME --recovery-key FILE", a.self())

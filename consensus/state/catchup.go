@@ -8,6 +8,8 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/consensus/rows"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
@@ -24,17 +26,63 @@ import (
 //
 // No command may be applied to v's State meanwhile, since the two share the audit log's memory.
 func (v View) CaughtUp(longer *trust.Log, policy []byte, revision uint64, now time.Time) ([]byte, error) {
+	return v.rewritten(revision, now, func(tx *transaction) error {
+		if err := tx.catchUp(longer); err != nil {
+			return err
+		}
+		tx.meta.policy = policy
+		return checkPolicyText(policy, tx.meta.log)
+	})
+}
+
+// InNextEpoch returns an encoded snapshot of v as it goes on after a restore; see document.Epoch.
+func (v View) InNextEpoch(discards bool, revision uint64, now time.Time) ([]byte, error) {
+	return v.rewritten(revision, now, func(tx *transaction) error {
+		tx.meta.documents = tx.meta.documents.NextEpoch(now, discards)
+		return nil
+	})
+}
+
+// TakenBack returns an encoded snapshot of v that also has secrets and rows which a restore has
+// lost. It skips those that v refuses, and fails with ErrStale if that is all of them. The caller
+// checks who may hand them back. As with CaughtUp, no command may be applied meanwhile.
+func (v View) TakenBack(secrets []*document.Version, batches []*warrenv1.StoredRows, revision uint64, now time.Time) ([]byte, error) {
+	return v.rewritten(revision, now, func(tx *transaction) error {
+		log := tx.meta.log
+		result := fmt.Errorf("%w: nothing of it was lost", ErrStale)
+		for _, secret := range secrets {
+			if set, err := tx.meta.documents.TakeBack(secret, now); err == nil {
+				tx.meta.documents = set
+				tx.queueAuditRecord(audit.Document(log, secret.DocumentHeader, secret.Public().GetDocument().GetHeader()))
+				result = nil
+			}
+		}
+
+		if epoch := tx.meta.documents.Epoch(); epoch != 0 && !epoch.Discards() {
+			for _, batch := range batches {
+				if set, err := tx.meta.register.TakeBack(batch, log, epoch.Began(), tx.roomForRows()); err == nil {
+					tx.meta.register = set
+					header, _ := rows.Claimed(batch.GetRows())
+					tx.queueAuditRecord(audit.Rows(log, header, batch.GetRows().GetBatch()))
+					result = nil
+				}
+			}
+		}
+
+		tx.meta.format = max(tx.meta.format, command.BadDaysSince) // the command that raised it may be lost too
+		return result
+	})
+}
+
+// rewritten returns an encoded snapshot of v with a change that no command can make.
+func (v View) rewritten(revision uint64, now time.Time, change func(*transaction) error) ([]byte, error) {
 	db := v.db.Snapshot()
-	tx := &transaction{txn: db.Txn(true), meta: v.meta, now: now}
+	tx := &transaction{txn: db.Txn(true), meta: v.meta, now: now, sizeLimit: MaxSnapshot}
 	defer tx.txn.Abort()
-	if err := tx.catchUp(longer); err != nil {
-		return nil, err
-	}
-	if err := checkPolicyText(policy, tx.meta.log); err != nil {
+	if err := change(tx); err != nil {
 		return nil, err
 	}
 
-	tx.meta.policy = policy
 	tx.meta.revision = revision
 	tx.appendAuditRecords()
 	tx.txn.Commit()
@@ -88,6 +136,9 @@ func (tx *transaction) catchUp(longer *trust.Log) error {
 	if next.HasServiceAccounts() {
 		tx.meta.format = max(tx.meta.format, command.AutomationSince)
 	}
+	if next.HasRepeatedReplacement() {
+		tx.meta.format = max(tx.meta.format, command.RepeatedReplacementSince)
+	}
 	tx.setLog(next)
 	return nil
 }
@@ -100,7 +151,7 @@ func (tx *transaction) checkControllerTimes(entries []*warrenv1.Statement) error
 		if err != nil {
 			return err
 		}
-		byController := e.GetRenewal() != nil || e.GetAdmission() != nil
+		byController := e.GetRenewal() != nil || e.GetAdmission() != nil || e.GetRecoveryKey().GetOriginal() != nil
 		if ahead := unixMilli(e.GetTime()).Sub(tx.now); byController && ahead > MaxSkew {
 			return fmt.Errorf("%w: entry %d is %s ahead of this controller's clock", ErrInvalid, e.GetSequence(), ahead.Round(time.Minute))
 		}

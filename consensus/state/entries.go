@@ -121,6 +121,9 @@ func (tx *transaction) appendAll(entries []*warrenv1.Statement) error {
 	if next.HasServiceAccounts() && tx.meta.commandFormat() < command.AutomationSince {
 		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.AutomationSince, tx.meta.commandFormat())
 	}
+	if next.HasRepeatedReplacement() && tx.meta.commandFormat() < command.RepeatedReplacementSince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RepeatedReplacementSince, tx.meta.commandFormat())
+	}
 
 	if err := checkMandatesCurrent(log, entries); err != nil {
 		return err

@@ -33,8 +33,9 @@ func Genesis(now time.Time, g *warrenv1.Genesis) *warrenv1.Entry {
 }
 
 // Draft returns an unsigned entry that follows the head and folds the pending revocations; an
-// admission or a renewal folds none. body is a *warrenv1.DeviceRecord, TechnicianRecord,
-// ControllerRecord, PolicyRecord, MandateRecord, RecoveryKeyRecord, Admission, Renewal or
+// admission, a renewal or a repeated replacement of the recovery key folds none.
+//
+// body is a *warrenv1.DeviceRecord, TechnicianRecord, ControllerRecord, PolicyRecord, MandateRecord, RecoveryKeyRecord, Admission, Renewal or
 // LateRenewal. Any other type yields an entry without a body, which no log accepts.
 func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	e := &warrenv1.Entry{Parent: bytes.Clone(l.head[:]), Sequence: l.Len(), Time: now.UnixMilli()}
@@ -62,6 +63,9 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 		e.Body = &warrenv1.Entry_Policy{Policy: b}
 	case *warrenv1.RecoveryKeyRecord:
 		e.Body = &warrenv1.Entry_RecoveryKey{RecoveryKey: b}
+		if b.GetOriginal() != nil {
+			return e
+		}
 	case *warrenv1.LateRenewal:
 		e.Body = &warrenv1.Entry_LateRenewal{LateRenewal: b}
 	}

@@ -1,14 +1,21 @@
 package trust
 
 import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
 	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 )
 
 // A machine may have to give up its trust log for another history of the same mesh, which lacks
 // some revocations. So that nobody regains access that way, the machine remembers their targets as
-// "kept" revocations, which are unsigned and local to it.
+// "kept" revocations, which are unsigned and local to it. It remembers a replaced recovery key and a
+// replaced policy in the same way.
 //
 // Kept revocations affect only look-ups. New statements are verified against the "shared" log,
 // which is the log without them, since all machines have to reach the same verdict.
@@ -25,10 +32,11 @@ func (l *Log) Keep(revocations []*warrenv1.KeptRevocation) *Log {
 	return l
 }
 
-// KeepFrom calls Keep for all technicians, machines and controllers that are revoked or removed in
-// the other log.
+// KeepFrom calls Keep for all technicians, machines, controllers and invites that are revoked or
+// removed in the other log, and for its replaced recovery keys. It also keeps out whomever those
+// invites and keys have admitted in this log.
 func (l *Log) KeepFrom(other *Log) *Log {
-	revoked := other.Kept()
+	revoked := slices.DeleteFunc(other.Kept(), func(r *warrenv1.KeptRevocation) bool { return r.GetKind() == kindPolicy })
 	add := func(kind warrenv1.RevocationKind, target []byte) {
 		revoked = append(revoked, &warrenv1.KeptRevocation{Kind: kind, Target: target})
 	}
@@ -52,7 +60,106 @@ func (l *Log) KeepFrom(other *Log) *Log {
 		}
 	}
 
-	return l.Keep(revoked)
+	for _, r := range other.replacedKeys {
+		revoked = append(revoked, &warrenv1.KeptRevocation{Kind: kindRecoveryKey, Target: r.key, Replacement: other.originalOf(r)})
+	}
+
+	invites := []byte{byte(kindInvite)}
+	for _, r := range slices.AppendSeq(slices.Collect(other.folded.targets.all(invites)), other.pending.targets.all(invites)) {
+		add(kindInvite, r.target)
+		l = l.Keep(l.admittedByInvite(r.target, other, r.time))
+	}
+	return l.Keep(revoked).keepAdmitted(other)
+}
+
+// keepAdmitted calls Keep for the machines and technicians that an earlier log lacks, and that an
+// invite or a recovery key has admitted which counts as revoked only here.
+func (l *Log) keepAdmitted(earlier *Log) *Log {
+	var admitted []*warrenv1.KeptRevocation
+	for _, r := range l.Kept() {
+		switch r.GetKind() {
+		case kindInvite:
+			if earlier.isKept(kindInvite, r.GetTarget()) {
+				admitted = append(admitted, l.admittedByInvite(r.GetTarget(), earlier, time.Time{})...)
+			}
+		case kindRecoveryKey:
+			for t := range l.technicians.all(nil) {
+				if !earlier.technicians.has(t.Key) && SignedBy(l.entryAt(t.Sequence), r.GetTarget()) {
+					admitted = append(admitted, &warrenv1.KeptRevocation{Kind: kindTechnician, Target: t.Key})
+				}
+			}
+		default:
+		}
+	}
+	return l.Keep(admitted)
+}
+
+// admittedByInvite returns revocations of the machines that an earlier log lacks, and that an invite
+// has admitted without approval since a time.
+func (l *Log) admittedByInvite(invite []byte, earlier *Log, since time.Time) (admitted []*warrenv1.KeptRevocation) {
+	for _, id := range l.InviteUses(invite) {
+		d, _ := l.devices.get(id[:])
+		if earlier.devices.has(id[:]) || SignedAt(l.entryAt(d.Sequence)).Before(since) {
+			continue
+		}
+		if _, _, err := l.Admission(d); err == nil {
+			admitted = append(admitted, &warrenv1.KeptRevocation{Kind: kindNode, Target: id[:]})
+		}
+	}
+	return admitted
+}
+
+// SignedBy reports whether a statement claims a signature by key. It verifies nothing.
+func SignedBy(s *warrenv1.Statement, key []byte) bool {
+	return slices.ContainsFunc(s.GetSignatures(), func(signature *warrenv1.Signature) bool { return bytes.Equal(signature.GetKey(), key) })
+}
+
+// KeepReplacement calls Keep for the recovery key, if an entry of another history shows that it and
+// this log's admins have replaced it.
+func (l *Log) KeepReplacement(entry *warrenv1.Statement) *Log {
+	decoded, err := decodeEntry(entry)
+	record := decoded.entry.GetRecoveryKey()
+	if err != nil || len(record.GetKey()) != ed25519.PublicKeySize || record.GetOriginal() != nil {
+		return l
+	}
+
+	current := *l
+	current.recovery = l.RecoveryKey()
+	w := writer{Log: &current, batch: &batch{log: l}, decodedEntry: decoded}
+	if w.checkReplacementSigners() != nil {
+		return l
+	}
+	return l.Keep([]*warrenv1.KeptRevocation{{Kind: kindRecoveryKey, Target: current.recovery, Replacement: entry}})
+}
+
+// KeepPolicy returns a log for which text, the policy that was in force with the other log, stays in
+// force until an admin signs another. It returns l if one has done so since the logs have parted.
+func (l *Log) KeepPolicy(other *Log, text []byte) *Log {
+	if len(text) == 0 || sha256.Sum256(text) == l.policy {
+		return l
+	}
+	if other.policy != l.policy && !bytes.Equal(l.lastSharedPolicy(other), l.policy[:]) {
+		return l
+	}
+	return l.Keep([]*warrenv1.KeptRevocation{{Kind: kindPolicy, Target: l.policy[:], Policy: text}})
+}
+
+// lastSharedPolicy returns the hash of the newest policy that both logs have.
+func (l *Log) lastSharedPolicy(other *Log) []byte {
+	for sequence := min(l.Len(), other.Len()) - 1; sequence > 0; sequence-- {
+		var e warrenv1.Entry
+		link, _ := l.entries.get(sequenceKey(sequence))
+		if other.Contains(link.hash, sequence) && proto.Unmarshal(link.statement.GetPayload(), &e) == nil && e.GetPolicy() != nil {
+			return e.GetPolicy().GetHash()
+		}
+	}
+	return nil
+}
+
+// KeptPolicy returns the text that KeepPolicy has put in place of the log's policy, or nil.
+func (l *Log) KeptPolicy() []byte {
+	r, _ := l.kept.get(targetKey(kindPolicy, l.policy[:]))
+	return r.GetPolicy()
 }
 
 // Kept lists the revocations that Keep has added and nobody has signed again. The log may be nil.
@@ -83,6 +190,12 @@ func (l *Log) StillAdmits(r *warrenv1.KeptRevocation) bool {
 	case kindController:
 		id, ok := l.controllers.get(target)
 		return ok && shared.IsController(id)
+	case kindInvite: // only controllers know which invites there are
+		return len(target) == inviteSize && !shared.Revoked(kindInvite, target)
+	case kindRecoveryKey:
+		return bytes.Equal(target, l.recovery)
+	case kindPolicy:
+		return bytes.Equal(target, l.policy[:])
 	default:
 		return false
 	}
@@ -115,5 +228,11 @@ func (l *Log) carryKept(shared, next *Log) *Log {
 
 	grown := *next
 	grown.kept = l.kept
-	return &grown
+	if grown.policy != l.policy && l.KeptPolicy() != nil {
+		grown.kept = l.kept.without(targetKey(kindPolicy, l.policy[:]))
+	}
+	if grown.Len() == l.Len() {
+		return &grown
+	}
+	return grown.keepAdmitted(l)
 }

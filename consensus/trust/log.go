@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"bytes"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -304,6 +303,3 @@ func (l *Log) Stream(from uint64) iter.Seq[*warrenv1.Statement] {
 // Policy returns the hash of the policy's text and its revision, which is 0 before the first
 // policy.
 func (l *Log) Policy() (hash [32]byte, revision uint64) { return l.policy, l.revision }
-
-// RecoveryKey returns the public half of the printed recovery key.
-func (l *Log) RecoveryKey() ed25519.PublicKey { return bytes.Clone(l.recovery) }

@@ -82,3 +82,50 @@ func TestOnlyAdminsRenewLateAndOnlyWhatHasExpired(t *testing.T) {
 		refused(t, "a record that has not expired", next, err, trust.ErrInvalid)
 	}
 }
+
+func TestALostReplacementOfTheRecoveryKeyIsKeptAndRepeated(t *testing.T) {
+	backup := running(t)
+	byKnownAdmin := add(t, backup, recoveryRecord(nextRecovery), ann, recovery)
+	byLostAdmin := add(t, add(t, backup, technician(ben, "ben", true), ann), recoveryRecord(nextRecovery), ben, recovery)
+
+	for lost, signer := range map[*trust.Log]byte{byKnownAdmin: hub, byLostAdmin: ann} {
+		l := backup.KeepFrom(lost)
+		if l.CheckRecoveryKey(private(recovery)) == nil || l.CheckRecoveryKey(private(nextRecovery)) != nil {
+			t.Error("the old key counts again")
+		}
+
+		record := l.LostReplacement()
+		next, err := try(t, l, record, recovery)
+		refused(t, "the old key alone", next, err, trust.ErrUnauthorised)
+		next, err = try(t, l, &warrenv1.RecoveryKeyRecord{Key: public(stranger), Original: record.GetOriginal()}, signer)
+		refused(t, "another key than the original's", next, err, trust.ErrInvalid)
+
+		l = add(t, add(t, l, record, signer), technician(cat, "cat", true), nextRecovery)
+		vouchers, err := l.Vouchers(public(cat))
+		if err == nil {
+			_, err = trust.OpenVouchers(l.Mesh(), vouchers)
+		}
+		if err != nil || !l.HasRepeatedReplacement() || len(l.Kept()) > 0 {
+			t.Errorf("after the repetition: %v, kept %v", err, l.Kept())
+		}
+	}
+
+	unverifiable := backup.KeepFrom(byLostAdmin).LostReplacement()
+	next, err := try(t, backup, unverifiable, hub)
+	refused(t, "a controller in place of an unknown admin", next, err, trust.ErrUnauthorised)
+	if backup.KeepReplacement(unverifiable.GetOriginal()) != backup {
+		t.Error("a report without a known admin's signature counts")
+	}
+}
+
+func TestAnAdminWhomAReplacedKeyAppointsIsKeptOut(t *testing.T) {
+	backup := running(t)
+	lost := add(t, backup, recoveryRecord(nextRecovery), ann, recovery)
+	l := add(t, backup, technician(ben, "ben", true), recovery).KeepFrom(lost)
+	l = add(t, l, technician(cat, "cat", true), recovery)
+	for admin, want := range map[byte]bool{ann: false, ben: true, cat: true} {
+		if got, _ := l.Technician(public(admin)); got.Revoked != want {
+			t.Errorf("%s is revoked: %t", got.Name, got.Revoked)
+		}
+	}
+}

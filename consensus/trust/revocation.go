@@ -25,6 +25,9 @@ const (
 	kindTechnician = warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN
 	kindInvite     = warrenv1.RevocationKind_REVOCATION_KIND_INVITE
 	kindController = warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER
+	// These two are never signed, and only kept; see Keep.
+	kindRecoveryKey = warrenv1.RevocationKind_REVOCATION_KIND_RECOVERY_KEY
+	kindPolicy      = warrenv1.RevocationKind_REVOCATION_KIND_POLICY
 
 	inviteSize = 8 // of an invite's ID, in bytes
 )
@@ -284,6 +287,9 @@ func (l *Log) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
 	if l.folded.has(kind, target) || l.isKept(kind, target) || l.Err() != nil {
 		return true
 	}
+	if kind == kindRecoveryKey {
+		return l.WasRecoveryKey(target) && !l.recovery.Equal(ed25519.PublicKey(target))
+	}
 	// The look-up is by prefix, so a target that is too short would match other targets.
 	return len(target) == targetSize(kind) && l.pending.has(kind, target)
 }
@@ -293,13 +299,13 @@ func (l *Log) InviteRevoked(invite []byte) bool { return l.Revoked(kindInvite, i
 
 // FoldsAll reports whether an entry folds every pending revocation, or as many as fit. Controllers
 // require this, because the revocations that a technician has signed are lost if the chain folds
-// the technician's own revocation first. Admissions and renewals, which no admin signs, fold none.
+// the technician's own revocation first. Entries that a controller may sign fold none.
 func (l *Log) FoldsAll(s *warrenv1.Statement) bool {
 	var e warrenv1.Entry
 	if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
 		return false
 	}
-	if e.GetAdmission() != nil || e.GetRenewal() != nil || len(e.GetRevocations()) == MaxFolds {
+	if e.GetAdmission() != nil || e.GetRenewal() != nil || e.GetRecoveryKey().GetOriginal() != nil || len(e.GetRevocations()) == MaxFolds {
 		return true
 	}
 

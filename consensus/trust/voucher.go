@@ -95,6 +95,9 @@ func (v *Vouched) addVoucher(s *warrenv1.Statement) error {
 		return err
 	}
 	// A new recovery key needs the old key's signature.
+	if original := d.entry.GetRecoveryKey().GetOriginal(); original != nil {
+		return v.addVoucher(original)
+	}
 	if next := d.entry.GetRecoveryKey(); next != nil && d.signers.Has(v.recovery) {
 		v.recovery = next.GetKey()
 		return nil

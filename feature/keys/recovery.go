@@ -14,6 +14,7 @@ import (
 	"warren/consensus/trust"
 	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/proposer"
 	"warren/node/records"
 	"warren/node/statedir"
 )
@@ -36,6 +37,9 @@ func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*wa
 	if req.GetDryRun() {
 		return out, nil
 	}
+	if err := k.awaitRepeatedReplacement(ctx); err != nil {
+		return nil, err
+	}
 	// The revocations come first, so that a thief never gets to revoke the new admin.
 	err = k.revokeAll(ctx, leaving, recoveryKey)
 	if err == nil {
@@ -45,6 +49,34 @@ func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*wa
 		return nil, fault.New(fault.Unavailable, "the controller's version of warren is too old to take this from here").Try("again after upgrading the controllers")
 	}
 	return out, err
+}
+
+// awaitRepeatedReplacement gives the controller a moment to enter a replacement of the recovery key
+// again that a restore has lost. The new key can sign only then.
+func (k *keys) awaitRepeatedReplacement(ctx context.Context) error {
+	for deadline := time.Now().Add(proposer.Patience); k.caller.View.Now().Log.LostReplacement() != nil; {
+		if k.records.CatchUp(ctx) != nil || time.Now().After(deadline) {
+			return fault.New(fault.Unavailable, "a restore has lost the replacement that made this the recovery key, so it cannot sign yet").Try("warren status, which says what is missing")
+		}
+	}
+	return nil
+}
+
+// repeatLostReplacements has an admin enter the replacements of the recovery key that a restore has
+// lost, which the controller cannot if it has lost their signer too.
+func (k *keys) repeatLostReplacements(ctx context.Context, adminKey ed25519.PrivateKey) error {
+	for {
+		record := k.caller.View.Now().Log.LostReplacement()
+		if record == nil {
+			return nil
+		}
+		if err := k.records.GateFormat(ctx, command.RepeatedReplacementSince, "a replacement of the recovery key that a restore has lost can be entered again"); err != nil {
+			return err
+		}
+		if err := k.records.Append(ctx, records.SigningEntry(record, adminKey)); err != nil {
+			return err
+		}
+	}
 }
 
 // findLeaving lists those whom the request names, and the technician of this machine if their key is lost.
@@ -196,6 +228,9 @@ func (s service) ReplaceRecoveryKey(ctx context.Context, req *warrenv1.ReplaceRe
 	out := &warrenv1.ReplaceRecoveryKeyResponse{Mesh: log.Name(), MeshId: log.Mesh().String()}
 	if req.GetDryRun() {
 		return out, nil
+	}
+	if err := k.repeatLostReplacements(ctx, adminKey); err != nil {
+		return nil, err
 	}
 	return out, k.records.Append(ctx, records.SigningEntry(&warrenv1.RecoveryKeyRecord{Key: req.GetNext()}, adminKey, oldKey))
 }

@@ -391,7 +391,7 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	}
 
 	out := &warrenv1.RevokeInviteResponse{Id: hex.EncodeToString(inviteID)}
-	if m.View.Now().Log.InviteRevoked(inviteID) {
+	if m.isRevokedInMesh(warrenv1.RevocationKind_REVOCATION_KIND_INVITE, inviteID) {
 		return out, nil
 	}
 	stmt, err := trust.SignRevocation(m.visibleLog().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_INVITE, inviteID, "revoked", time.Now(), key)
@@ -399,5 +399,8 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 		return nil, err
 	}
 	_, err = m.Records.Propose(ctx, &warrenv1.Revoked{Revocation: stmt})
+	if err == nil && !t.Admin {
+		err = m.View.KeepWithdrawal(inviteID)
+	}
 	return out, err
 }

@@ -142,6 +142,9 @@ func (c *Collector) Hear(member identity.NodeID, position *warrenv1.NewerRequest
 	}
 }
 
+// Released returns a channel that is closed when the next round ends.
+func (c *Collector) Released() <-chan struct{} { return c.released.Watch() }
+
 // Run asks the members once at the start, and again whenever one of them holds more than this
 // controller, until ctx ends.
 func (c *Collector) Run(ctx context.Context) error {
@@ -153,12 +156,14 @@ func (c *Collector) Run(ctx context.Context) error {
 	for {
 		tailAvailable := c.tailAvailable.Watch()
 		if c.mayAdopt() {
+			c.beginEpoch(ctx)
 			c.collectTails(ctx)
 			c.resolveTails(ctx)
 		}
 		if ctx.Err() != nil {
 			return nil
 		}
+		c.noteKept(c.cfg.Self, keptReports(c.cfg.View.Now().Log))
 		c.finishRound(ctx)
 
 		if c.currentRescue().Pending {

@@ -15,6 +15,7 @@
 // But an admin who was revoked after the backup can sign a tail that verifies. Therefore several
 // members are asked before any tail is adopted, and if they disagree an admin has to choose.
 //
-// It does not bring back what only controllers keep: documents, jobs, the register, invites and the
-// audit log's records of sessions.
+// Secrets and rows come back through feature/register, once this package has begun a new
+// document.Epoch. Nothing brings back what only controllers keep: other documents, jobs, invites and
+// the audit log's records of sessions.
 package catchup

@@ -1,6 +1,7 @@
 package catchup
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -26,7 +27,7 @@ func (c *Collector) Hold(ctx context.Context, cmd command.Command) error {
 	for began := time.Now(); ; {
 		released := c.released.Watch()
 		if wait, err := c.checkHold(cmd.Kind); !wait {
-			return err
+			return cmp.Or(err, c.checkKept(cmd))
 		}
 
 		// Members that are running need up to waitAfterRescue to notice that the controller is back.

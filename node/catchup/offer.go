@@ -55,7 +55,7 @@ func OfferFor(snapshot view.Now, update *warrenv1.View) (_ *warrenv1.OfferMessag
 	offer := &warrenv1.OfferMessage{
 		Held:        snapshot.Request(),
 		Revocations: slices.DeleteFunc(snapshot.Log.Revocations(), func(s *warrenv1.Statement) bool { return controllerHas[identity.HashOf(s)] }),
-		Kept:        slices.DeleteFunc(snapshot.Log.Kept(), func(r *warrenv1.KeptRevocation) bool { return !snapshot.Log.StillAdmits(r) }),
+		Kept:        keptReports(snapshot.Log),
 	}
 	holdsMore := Exceeds(offer.GetHeld(), PositionOf(update)) || len(offer.GetRevocations())+len(offer.GetKept()) > 0
 	return offer, holdsMore && takesOffers
@@ -166,10 +166,7 @@ func (c *Collector) takeRevocations(member identity.NodeID, offer *warrenv1.Offe
 		c.Hear(member, position)                                                     // records the member's position
 	}
 
-	for _, r := range offer.GetKept() {
-		r.Reporter = member[:]
-	}
-	c.cfg.View.NoteKeptElsewhere(offer.GetKept())
+	c.noteKept(member, offer.GetKept())
 }
 
 // fetchOffered fetches an offered tail, unless this controller has no use for it.

@@ -75,7 +75,8 @@ func (c *Collector) countAnswers(localLog *trust.Log) (isOver bool) {
 	}
 
 	_, needed := c.missingMembers()
-	return c.givenUp || needed == 0 && !expectsMore
+	hasBegunEpoch := c.rescue.Floor != nil
+	return hasBegunEpoch && (c.givenUp || needed == 0 && !expectsMore)
 }
 
 // advanceRescue ends the wait if it is over, and otherwise stores who has answered, since laptops

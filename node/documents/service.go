@@ -30,6 +30,9 @@ type Service struct {
 	// Roster returns the controller's list of the machines and of who may read them.
 	Roster func() *fleet.Roster
 	View   *view.Cache
+	// AwaitsMembers reports whether this controller was restored, and waits for its members. It may
+	// be nil.
+	AwaitsMembers func() bool
 }
 
 // Read returns the history of the named document, newest first, or without a name all current
@@ -64,11 +67,14 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	if req.Name == nil {
 		versions = slices.DeleteFunc(slices.Collect(set.Newest()), func(v *document.Version) bool {
 			isTooOld := req.GetMaxAgeMs() > 0 && now.Sub(v.Time).Milliseconds() > req.GetMaxAgeMs()
-			return v.Kind != req.GetKind() || !v.InForce(now) || isTooOld
+			isWanted := v.InForce(now) || v.Deleted && req.GetWithDeletions()
+			return v.Kind != req.GetKind() || !isWanted || isTooOld
 		})
 	}
 
 	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
+	out.Floor = new(set.Floor())
+	out.AwaitsMembers = s.AwaitsMembers != nil && s.AwaitsMembers()
 	requests := s.newRequestReader(reader, set)
 	for i, v := range versions {
 		isHidden := isHiddenFrom(v, reader)

@@ -42,6 +42,8 @@ type Host struct {
 	Controllers *controller.Links  // connections to the controllers
 	// Controller is nil unless this machine is a controller.
 	Controller Controller
+	// Restore is nil unless this machine is a controller.
+	Restore Restore
 
 	Tunnel   Tunnel       // sockets inside the WireGuard overlay
 	Router   Router       // the networks behind gateways
@@ -140,6 +142,17 @@ type Controller interface {
 	Documents() document.Set
 	// Backup returns this controller's part of a backup, for recovery.Complete.
 	Backup(context.Context) ([]byte, error)
+}
+
+// Restore lets a feature give a restored controller back what it has lost.
+type Restore interface {
+	// AwaitsMembers reports whether too few members have answered since the restore.
+	AwaitsMembers() bool
+	// BackupHad reports whether a version of a document is known to be older than the backup.
+	BackupHad(*document.Version) bool
+	// TakeBack adds lost secrets and rows to the state, as state.View.TakenBack does. It works only
+	// on the leader.
+	TakeBack(ctx context.Context, secrets []*document.Version, batches []*warrenv1.StoredRows) error
 }
 
 // Activity is how features report what people do on this machine.

@@ -110,12 +110,17 @@ const (
 // Problems with a controller that was restored or rolled back.
 const (
 	CatchingUp        Code = "catching-up"
-	AwaitingMembers   Code = "awaiting-members"    // their names, how many of them have to answer
-	CatchUpBlocked    Code = "catch-up-blocked"    // why, what to do; both in English
-	HistoryRefused    Code = "history-refused"     // member, why in English
-	RolledBack        Code = "rolled-back"         // the member that held more
-	ControllersFenced Code = "controllers-fenced"  // their names, the first one
-	RevocationsKept   Code = "revocations-kept"    // who was revoked, who remembers it, the first of the revoked
+	AwaitingMembers   Code = "awaiting-members"   // their names, how many of them have to answer
+	CatchUpBlocked    Code = "catch-up-blocked"   // why, what to do; both in English
+	HistoryRefused    Code = "history-refused"    // member, why in English
+	RolledBack        Code = "rolled-back"        // the member that held more
+	ControllersFenced Code = "controllers-fenced" // their names, the first one
+	RevocationsKept   Code = "revocations-kept"   // who was revoked, who remembers it, the first of the revoked
+	RowsKept          Code = "rows-kept"
+	SecretsKept       Code = "secrets-kept"
+	InviteKept        Code = "invite-kept"         // its ID, who remembers its revocation
+	RecoveryKeyKept   Code = "recovery-key-kept"   // who remembers its replacement
+	PolicyKept        Code = "policy-kept"         // who keeps it
 	StrangerAtAddress Code = "stranger-at-address" // address, why
 	NotRecorded       Code = "not-recorded"        // controller
 )

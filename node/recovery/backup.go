@@ -187,7 +187,7 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	}
 	if _, err := cache.Merge(&warrenv1.View{
 		Entries: trustLog.Entries(0), Revocations: append(trustLog.Revocations(), revocations...),
-		Changes: trustLog.Changes(0), Policy: r.state.Policy(), Facts: r.backup.GetFacts(),
+		Changes: trustLog.Changes(0), Policy: r.state.Policy(), Facts: r.backup.GetFacts(), Formats: r.backup.GetFormats(),
 	}); err != nil {
 		return fault.New(fault.Invalid, "%w", err)
 	}

@@ -96,6 +96,9 @@ type Rescue struct {
 	// Removed are the IDs of the controllers that the restore has removed. They have to stay off,
 	// so nobody waits for them.
 	Removed []string `json:"removed,omitempty"`
+	// Floor is that of the documents in the backup. It is nil until the node has begun their next
+	// epoch.
+	Floor *uint64 `json:"floor,omitempty"`
 	// DiscardNewer says that only revocations are accepted from the members.
 	DiscardNewer bool `json:"discard_newer,omitempty"`
 	// From is the ID of the one member whose history counts, if an admin has chosen one.

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -41,6 +42,9 @@ type Now struct {
 	Policy     *policy.Policy
 	PolicyText []byte
 	PolicyErr  error // why Policy is nil although the log names a policy
+	// replacedPolicy is the text that the log names, while a newer one from before a restore is in
+	// force instead.
+	replacedPolicy []byte
 	// Fork is set once a controller has sent a history that diverges from the local one.
 	Fork error
 	// Astray is why the last received changes of members' records were rejected: their signer has
@@ -72,8 +76,16 @@ func (n Now) sameCluster(other Now) bool {
 	return n.Leader == other.Leader && slices.Equal(n.Voters, other.Voters)
 }
 
-// PolicyHash returns the SHA-256 of the policy text, so that peers can compare it with theirs.
-func (n Now) PolicyHash() [32]byte { return sha256.Sum256(n.PolicyText) }
+// PolicyHash returns the SHA-256 of the log's policy text, so that peers can compare it with theirs.
+func (n Now) PolicyHash() [32]byte { return sha256.Sum256(n.loggedPolicy()) }
+
+// loggedPolicy returns the policy text that goes with the log, which is the one to pass on.
+func (n Now) loggedPolicy() []byte {
+	if n.replacedPolicy != nil {
+		return n.replacedPolicy
+	}
+	return n.PolicyText
+}
 
 // Cache is this machine's verified copy of the mesh's trust log and policy. Updates arrive as View
 // messages, and are stored on disk. It is safe for concurrent use.
@@ -487,16 +499,27 @@ func extendLog(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bo
 // returned as an error, because it must not block revocations.
 func applyPolicy(snapshot *Now, text []byte) {
 	want, revision := snapshot.Log.Policy()
-	isUpToDate := revision == 0 || (snapshot.PolicyText != nil && sha256.Sum256(snapshot.PolicyText) == want)
-	if isUpToDate {
+	if revision == 0 {
 		return
 	}
-	if sha256.Sum256(text) != want {
+	held := snapshot.loggedPolicy()
+	snapshot.replacedPolicy = nil
+	if held != nil && sha256.Sum256(held) == want {
+		text = held
+	} else if sha256.Sum256(text) != want {
 		// The old policy was replaced, and must not stay in force just because somebody withholds
 		// the new text.
 		snapshot.Policy = nil
 		snapshot.PolicyText = nil
 		snapshot.PolicyErr = fmt.Errorf("the text of policy revision %d has not come yet", revision)
+		return
+	}
+
+	if kept := snapshot.Log.KeptPolicy(); kept != nil {
+		snapshot.replacedPolicy = text
+		text = kept
+	}
+	if isUpToDate := snapshot.PolicyText != nil && bytes.Equal(text, snapshot.PolicyText); isUpToDate {
 		return
 	}
 

@@ -186,6 +186,9 @@ func (n Now) Needs() uint32 {
 	if n.Policy.HasNotice() {
 		return command.NoticeSince
 	}
+	if n.Log != nil && n.Log.HasRepeatedReplacement() {
+		return command.RepeatedReplacementSince
+	}
 	if n.Policy.HasMonitor() || n.Log != nil && n.Log.HasServiceAccounts() {
 		return command.AutomationSince
 	}

@@ -18,20 +18,37 @@ import (
 // KeepRevocationsOf adopts only the revocations of another history of the mesh, such as a history
 // that a restore has abandoned. This machine must have verified that history.
 func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
+	return c.keep(func(log *trust.Log) (*trust.Log, error) {
+		log, _, err := log.Extend(nil, Beyond(other, log))
+		if err != nil {
+			return nil, err
+		}
+		// Extend skips a revocation whose signer the local log does not authorise. Keep those too.
+		return log.KeepFrom(other), nil
+	})
+}
+
+// KeepReplacement keeps a replacement of the recovery key that a member reports, if it verifies.
+func (c *Cache) KeepReplacement(entry *warrenv1.Statement) error {
+	return c.keep(func(log *trust.Log) (*trust.Log, error) { return log.KeepReplacement(entry), nil })
+}
+
+// KeepWithdrawal remembers that this machine's technician has withdrawn an invite. Otherwise only the
+// controllers would know, and a restore would bring the invite back.
+func (c *Cache) KeepWithdrawal(invite []byte) error {
+	withdrawal := &warrenv1.KeptRevocation{Kind: warrenv1.RevocationKind_REVOCATION_KIND_INVITE, Target: invite}
+	return c.keep(func(log *trust.Log) (*trust.Log, error) { return log.Keep([]*warrenv1.KeptRevocation{withdrawal}), nil })
+}
+
+// keep replaces the log by one that revokes more, and stores it.
+func (c *Cache) keep(add func(*trust.Log) (*trust.Log, error)) error {
 	c.mergeMu.Lock()
 	defer c.mergeMu.Unlock()
 
 	next := c.Now()
-	missing := Beyond(other, next.Log)
-	log, _, err := next.Log.Extend(nil, missing)
-	if err != nil {
+	log, err := add(next.Log)
+	if err != nil || log == next.Log {
 		return err
-	}
-
-	// Extend skips a revocation whose signer the local log does not authorise. Keep those too.
-	log = log.KeepFrom(other)
-	if log == next.Log {
-		return nil
 	}
 
 	next.Log = log

@@ -127,8 +127,8 @@ func (c *Cache) viewWithoutLog(snapshot Now, receiver Held) *warrenv1.View {
 	for _, id := range snapshot.Voters {
 		v.Voters = append(v.Voters, bytes.Clone(id[:]))
 	}
-	if len(snapshot.PolicyText) > 0 && sha256.Sum256(snapshot.PolicyText) != receiver.Policy {
-		v.Policy = snapshot.PolicyText
+	if text := snapshot.loggedPolicy(); len(text) > 0 && sha256.Sum256(text) != receiver.Policy {
+		v.Policy = text
 	}
 	return v
 }

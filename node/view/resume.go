@@ -17,8 +17,8 @@ import (
 
 // Resume replaces the local history by the resumed history in v. Entries and changes that v lacks
 // are discarded if they were signed no later than until. A later one causes ErrFork, since no admin
-// has given it up. Revocations stay, even if the new history does not know their signers. If v has
-// More set, pass the remaining parts to Merge.
+// has given it up. Revocations stay, even if the new history does not know their signers. So does a
+// newer policy, unless v discards it. If v has More set, pass the remaining parts to Merge.
 func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
 	c.mergeMu.Lock()
 	defer c.mergeMu.Unlock()
@@ -56,7 +56,7 @@ func (c *Cache) continueResume(v *warrenv1.View) error {
 	partial := c.partial
 	c.partial = nil
 
-	policyOnly := Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}
+	policyOnly := Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr, replacedPolicy: before.replacedPolicy}
 	next, _, err := c.verifyParts(partial, policyOnly, v)
 	if err == nil && v.GetMore() && partial.log != nil {
 		c.partial = partial
@@ -78,6 +78,10 @@ func (c *Cache) continueResume(v *warrenv1.View) error {
 		return err
 	}
 	next.Log = next.Log.KeepFrom(before.Log)
+	if !v.GetDiscardsNewer() {
+		next.Log = next.Log.KeepPolicy(before.Log, before.PolicyText)
+		applyPolicy(&next, nil)
+	}
 
 	c.packed = partial.packed
 	const changed = true

@@ -77,7 +77,8 @@ func TestAPeerCannotTellAFork(t *testing.T) {
 }
 
 // A restored controller lacks the newest entries and makes others. Who held them takes
-// its history over, but for what was signed later, and keeps nobody in.
+// its history over, but for what was signed later, and keeps nobody in. Its newer policy
+// stays until an admin signs another.
 func TestResumedHistory(t *testing.T) {
 	t.Parallel()
 	m := founded(t, "one")
@@ -85,7 +86,8 @@ func TestResumedHistory(t *testing.T) {
 	restored := m.fork()
 	m.device("lost", "device")
 	m.revoke("kiosk")
-	m.replace([]byte(`{"grants": []}`))
+	const newerPolicy = `{"grants": []}`
+	m.replace([]byte(newerPolicy))
 	restored.device("late", "device")
 	var d disk
 	c := openOn(t, m, &d)
@@ -113,12 +115,22 @@ func TestResumedHistory(t *testing.T) {
 		kiosk, _ := now.Log.DeviceByName("kiosk")
 		_, late := now.Log.DeviceByName("late")
 		_, lost := now.Log.DeviceByName("lost")
-		if !late || lost || !kiosk.Revoked || now.Fork != nil || string(now.PolicyText) != string(defaultPolicy) || now.Policy == nil {
+		if !late || lost || !kiosk.Revoked || now.Fork != nil || string(now.PolicyText) != newerPolicy || now.Policy == nil {
 			t.Errorf("late %v, lost %v, kiosk revoked %v, fork %v, policy %q", late, lost, kiosk.Revoked, now.Fork, now.PolicyText)
+		}
+		if passedOn := c.Whole().GetPolicy(); string(passedOn) != string(defaultPolicy) {
+			t.Errorf("it passes on a policy that is not the log's: %s", passedOn)
 		}
 	}
 	restored.device("later", "device")
 	if !merge(t, c, restored.whole(restored.Len()-1)) {
 		t.Error("it does not go on from there")
+	}
+
+	const signedSince = `{"grants": [] }`
+	restored.replace([]byte(signedSince))
+	merge(t, c, restored.whole(restored.Len()-1))
+	if now := c.Now(); string(now.PolicyText) != signedSince || now.Log.KeptPolicy() != nil {
+		t.Errorf("after an admin has signed another, the policy is %s", now.PolicyText)
 	}
 }

@@ -60,8 +60,11 @@ func (c *Cache) loadStored() error {
 	if c.current, _, err = c.applyView(c.current, nil, v); err != nil {
 		return fmt.Errorf("stored view: %w", err)
 	}
-	c.current.Log = c.current.Log.Keep(v.GetKept()) // revocations remembered from before a restore
-	if c.packed == nil && len(data) > packFrom {    // an older version may have left it unpacked
+	if len(v.GetKept()) > 0 && c.current.Log != nil { // remembered from before a restore
+		c.current.Log = c.current.Log.Keep(v.GetKept())
+		applyPolicy(&c.current, nil)
+	}
+	if c.packed == nil && len(data) > packFrom { // an older version may have left it unpacked
 		c.storeLater()
 	}
 

@@ -4,7 +4,9 @@ package system
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +28,18 @@ type randomHistory struct {
 	knew map[*daemon][]*daemon
 	// rollBack is nil while there is no snapshot of the controller's disk.
 	rollBack func()
+	// rolledBack is set until a rollback of that disk is confirmed.
+	rolledBack bool
+
+	// anna is an admin whose laptop sees every change, but may be away during a restore.
+	anna *daemon
+	// passwords and vendors are the secrets and rows that must not be lost, and backedUp those
+	// that a restore with --discard-newer keeps.
+	passwords, backedUpPasswords map[string]string
+	vendors, backedUpVendors     []string
+	openLinks, revokedLinks      []link
+	// keys are the files of the recovery keys, the current one last.
+	keys []string
 }
 
 func TestRandomHistoriesKeepRevocationsAndAgree(t *testing.T) {
@@ -41,17 +55,26 @@ func TestRandomHistoriesKeepRevocationsAndAgree(t *testing.T) {
 		{"a device leaves or returns", h.toggleAbsence},
 		{"a device leaves or returns", h.toggleAbsence},
 		{"a device is tagged", h.tagDevice},
-		{"the controller is backed up", h.backUp},
+		{"the controller is backed up", h.backUpAll},
 		{"the controller is restored", h.restoreController},
 		{"the controller's disk is copied or rolled back", h.copyOrRollBack},
+		{"a secret and a row are written", h.writeSecretAndRow},
+		{"an invite is revoked", h.revokeInvite},
+		{"the recovery key is replaced", h.replaceRecoveryKey},
 	}
 
+	const rounds = 3
+	h.anna = h.join(h.hq, "anna", "--role", "technician", "--admin")
+	h.passwords = map[string]string{}
+	h.keys = []string{h.takeRecoveryKey()}
+	for range rounds {
+		h.openLinks = append(h.openLinks, h.newLink())
+	}
 	h.addDevice()
 	h.addDevice()
 	h.addPerson()
-	h.changePolicy()
-	h.backUp()
-	for range 3 {
+	h.backUpAll()
+	for range rounds {
 		for _, i := range h.random.Perm(len(events)) {
 			t.Log(events[i].name)
 			events[i].happen()
@@ -66,10 +89,11 @@ func TestRandomHistoriesKeepRevocationsAndAgree(t *testing.T) {
 	}
 	clear(h.absent)
 	h.recoverController() // status advises this after a rollback
-	h.hq.succeeds("controllers", "give-up", "--yes")
 	policy := h.changePolicy()
 	h.checkRevokedAreRefused()
 	h.checkAllAgree(policy)
+	h.checkNothingCameBack()
+	h.checkNothingWasLost()
 }
 
 func (h *randomHistory) newName(prefix string) string {
@@ -113,9 +137,103 @@ func (h *randomHistory) tagDevice() {
 }
 
 func (h *randomHistory) restoreController() {
-	h.restore(fmt.Sprintf("--discard-newer=%t", h.random.IntN(3) == 0))
-	h.goOnWithoutMembers()
-	h.changePolicy()
+	away := slices.DeleteFunc(append([]*daemon{h.anna}, h.devices...), func(o *daemon) bool { return h.absent[o] || h.random.IntN(2) == 0 })
+	for _, o := range away {
+		o.crash()
+	}
+	discards := h.random.IntN(3) == 0
+	if discards {
+		h.passwords = maps.Clone(h.backedUpPasswords)
+		h.vendors = slices.Clone(h.backedUpVendors)
+	}
+
+	h.restore(fmt.Sprintf("--discard-newer=%t", discards))
+	h.rolledBack = false
+	h.hq.up()
+	policy := h.changePolicy()
+	for _, o := range away {
+		o.up()
+	}
+	h.anna.prints(policy, "policy", "show")
+	h.checkNothingWasLost()
+}
+
+func (h *randomHistory) backUpAll() {
+	h.settle()
+	h.checkNothingWasLost()
+	h.backUp()
+	h.backedUpPasswords = maps.Clone(h.passwords)
+	h.backedUpVendors = slices.Clone(h.vendors)
+}
+
+// settle confirms a rollback, and waits until anna has all that the controller has.
+func (h *randomHistory) settle() {
+	if h.rolledBack {
+		h.recoverController()
+		h.rolledBack = false
+	}
+	h.anna.prints(h.changePolicy(), "policy", "show")
+}
+
+func (h *randomHistory) writeSecretAndRow() {
+	h.settle()
+	h.checkNothingWasLost()
+	name := fmt.Sprintf("secret-%d", h.random.IntN(2))
+	verb := "set"
+	if h.passwords[name] == "" {
+		verb = "add"
+	}
+	h.passwords[name] = h.newName("password")
+	h.saveSecret(h.anna, verb, name, h.passwords[name])
+
+	vendor := h.newName("vendor")
+	h.anna.succeeds("register", "set", "vendors", "name="+vendor)
+	h.vendors = append(h.vendors, vendor)
+}
+
+func (h *randomHistory) revokeInvite() {
+	h.settle()
+	h.hq.succeeds("invites", "revoke", h.openLinks[0].ID)
+	h.revokedLinks = append(h.revokedLinks, h.openLinks[0])
+	h.openLinks = h.openLinks[1:]
+	h.settle()
+}
+
+// replaceRecoveryKey does nothing while some machine has not told the controller its version.
+func (h *randomHistory) replaceRecoveryKey() {
+	h.settle()
+	next := filepath.Join(h.dir, h.newName("key"))
+	r := h.anna.run("technicians", "replace-recovery-key", next, "--recovery-key", h.keys[len(h.keys)-1], "--yes")
+	if r.Code == 0 {
+		h.keys = append(h.keys, next)
+		h.settle()
+	} else if r.Code != 6 {
+		h.t.Fatalf("replace-recovery-key: %v", r)
+	}
+}
+
+func (h *randomHistory) checkNothingWasLost() {
+	h.t.Helper()
+	h.anna.succeeds("secrets")
+	awaitNoProblem(h.anna, "secrets-kept")
+	for name, password := range h.passwords {
+		awaitPassword(h.hq, name, password)
+	}
+	for _, vendor := range h.vendors {
+		h.hq.succeeds("register", "show", "vendors", vendor)
+	}
+}
+
+func (h *randomHistory) checkNothingCameBack() {
+	for _, revoked := range h.revokedLinks {
+		if r := h.joinBy(revoked, h.newName("intruder")); r.Code != 3 {
+			h.t.Errorf("a revoked link works again: %v", r)
+		}
+	}
+	for _, key := range h.keys[:len(h.keys)-1] {
+		awaitKeyRefused(h.hq, key)
+		awaitKeyRefused(h.anna, key)
+	}
 }
 
 func (h *randomHistory) copyOrRollBack() {
@@ -124,18 +242,24 @@ func (h *randomHistory) copyOrRollBack() {
 	} else {
 		h.rollBack()
 		h.rollBack = nil
+		h.rolledBack = true
 		h.hq.up()
 	}
 	h.changePolicy()
 }
 
 // changePolicy returns the new policy's comment. Where members disagree, it chooses the first device's history.
+// It gives up on members that do not answer.
 func (h *randomHistory) changePolicy() string {
 	comment := h.newName("policy")
 	apply := []string{"policy", "apply", h.policyFile(comment), "--yes"}
 	r := h.hq.run(apply...)
 	if strings.Contains(r.Stderr, "controllers recover --from") {
 		h.recoverController("--from", h.devices[0].name)
+		r = h.hq.run(apply...)
+	}
+	if strings.Contains(r.Stderr, "controllers give-up") {
+		h.hq.must("controllers", "give-up", "--yes")
 		r = h.hq.run(apply...)
 	}
 	if r.Code != 0 {

@@ -153,6 +153,7 @@ func oversight() []use {
 		{line: "assist save 1a2b3c4d --holder Zofia", want: "no session", code: 4},
 		{line: "audit export", want: "anna"},
 		{line: "controllers find 127.0.0.1:42000", want: "A verified controller"},
+		{line: "controllers give-up --dry-run", want: "waits for nobody"},
 	}
 }
 

@@ -48,6 +48,11 @@ type secret struct {
 	// doubtful says that an honest controller might have refused this version, so its list of
 	// readers is not trusted.
 	doubtful bool
+	// raw is the StoredDocument.
+	raw []byte
+	// keptAs is the name under which a version is shown that only this machine has, and that no
+	// version on the controllers stands for.
+	keptAs string
 }
 
 // localCopy is this machine's copy of the secrets.
@@ -60,7 +65,9 @@ type localCopy struct {
 	// brought up to date, and guards the fields below.
 	updating chan struct{}
 	file     *continuityv1.SecretCopy
-	secrets  []secret
+	secrets  []secret // as the controllers list them
+	// kept has the versions that a restore has lost, and the removals that this machine has seen.
+	kept []secret
 	// sequence is the controller's sequence of documents when all secrets were last fetched.
 	sequence           uint64
 	fetchedAt, savedAt time.Time
@@ -71,6 +78,8 @@ type localCopy struct {
 type snapshot struct {
 	secrets   []secret
 	confirmed int64
+	// hasLost says that the controllers lack a version that this machine has.
+	hasLost bool
 }
 
 // load reads the file, and starts with an empty copy if the file does not verify.
@@ -78,10 +87,18 @@ func (c *localCopy) load() {
 	c.updating = make(chan struct{}, 1)
 	c.file = &continuityv1.SecretCopy{}
 	c.register.LoadKept(copyFile, c.file)
-	if err := c.accept(c.file.GetVersions(), c.file.GetRestored()); err != nil {
-		c.file = &continuityv1.SecretCopy{}
+	log := c.register.Host.Machine.Trust()
+	for _, raw := range c.file.GetKept() {
+		if s, err := verifyHeld(raw, log); err == nil {
+			c.kept = append(c.kept, s)
+		}
 	}
-	c.latest.Store(&snapshot{c.secrets, c.file.GetConfirmed()})
+
+	listed, _, err := verifyList(c.file.GetVersions(), log, verifyHeld)
+	if err != nil || c.accept(listed, c.file.GetRestored(), document.Epoch(c.file.GetEpoch())) != nil {
+		c.file = &continuityv1.SecretCopy{Kept: c.file.GetKept()}
+	}
+	c.publish()
 }
 
 // refresh brings the copy up to date as far as the controllers answer, and returns its secrets and
@@ -98,7 +115,7 @@ func (c *localCopy) refresh(ctx context.Context, idle bool) ([]secret, *register
 	select {
 	case c.updating <- struct{}{}:
 		stale = c.update(ctx, idle)
-		c.latest.Store(&snapshot{c.secrets, c.file.GetConfirmed()})
+		c.publish()
 		<-c.updating
 	case <-ctx.Done():
 	}
@@ -110,9 +127,20 @@ func (c *localCopy) refresh(ctx context.Context, idle bool) ([]secret, *register
 	return latest.secrets, freshness
 }
 
-// update fetches the secrets. It returns the reason why the copy may be stale, or nil. If idle is
-// set, it usually first asks only whether any document has changed. The caller holds c.updating.
+// update fetches the secrets, and hands back those that the controllers have lost. It returns the
+// reason why the copy may be stale, or nil. The caller holds c.updating.
 func (c *localCopy) update(ctx context.Context, idle bool) error {
+	stale := c.fetch(ctx, idle)
+	answered := stale == nil || errors.Is(stale, store.ErrAwaitsMembers)
+	if answered && c.handBack(ctx) {
+		return c.fetch(ctx, false)
+	}
+	return stale
+}
+
+// fetch brings the copy up to date. If idle is set, it usually first asks only whether any document
+// has changed.
+func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 	h := &c.register.Host
 	if len(h.Machine.View.ControllersBefore(command.BadDaysSince)) > 0 && len(c.secrets) == 0 {
 		c.file.Confirmed = time.Now().UnixMilli() // no secret can exist yet
@@ -123,8 +151,8 @@ func (c *localCopy) update(ctx context.Context, idle bool) error {
 	}
 	read := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read
 	restored := h.Machine.Restored()
-	request := &fleetv1.ReadDocumentsRequest{Kind: document.Secret}
-	onlySequence := idle && time.Since(c.fetchedAt) < fetchEvery
+	request := &fleetv1.ReadDocumentsRequest{Kind: document.Secret, WithDeletions: true}
+	onlySequence := idle && time.Since(c.fetchedAt) < fetchEvery && !c.hasLost()
 	if onlySequence {
 		request.Name = new("-") // no secret has this name, so the answer has only the sequence
 	}
@@ -132,55 +160,118 @@ func (c *localCopy) update(ctx context.Context, idle bool) error {
 	switch {
 	case err != nil:
 		return errNoController
-	case onlySequence && answer.GetSequence() != c.sequence:
-		return c.update(ctx, false)
+	case onlySequence && (answer.GetSequence() != c.sequence || restored != c.file.GetRestored()):
+		return c.fetch(ctx, false)
 	}
 	for _, newest := range c.file.GetNewest() {
 		if newest.GetSeen() >= answer.GetSequence() && restored == c.file.GetRestored() {
 			return errBehind
 		}
 	}
-	changed := !onlySequence && (restored != c.file.GetRestored() || !slices.EqualFunc(answer.GetVersions(), c.file.GetVersions(), bytes.Equal))
-	if changed {
-		if err := c.accept(answer.GetVersions(), restored); err != nil {
+
+	changed := false
+	if !onlySequence {
+		before := proto.CloneOf(c.file)
+		if err := c.adopt(answer, restored); err != nil {
 			return err
 		}
-	}
-	if !onlySequence {
 		c.sequence = answer.GetSequence()
 		c.fetchedAt = time.Now()
+		changed = !proto.Equal(before, c.file)
 	}
 	c.file.Confirmed = time.Now().UnixMilli()
 	if changed || time.Since(c.savedAt) > saveEvery {
-		c.register.Keep(copyFile, c.file)
-		c.savedAt = time.Now()
+		c.save()
+	}
+	if answer.GetAwaitsMembers() {
+		return store.ErrAwaitsMembers
 	}
 	return nil
 }
 
-// accept verifies stored documents, and makes them the copy. It refuses a version that is older
-// than one which this machine has held, since that could bring back a reader who was removed. A
-// restore of the controllers, which changes restored, lifts that rule.
-func (c *localCopy) accept(versions [][]byte, restored int64) error {
+func (c *localCopy) save() {
+	c.register.Keep(copyFile, c.file)
+	c.savedAt = time.Now()
+}
+
+// adopt makes a controller's list of all secrets the copy. After a restore, it keeps the versions
+// that the list lacks.
+func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restored int64) error {
+	known := map[string]secret{}
+	for _, s := range slices.Concat(c.secrets, c.kept) {
+		known[string(s.raw)] = s
+	}
+	listed, removals, err := verifyList(answer.GetVersions(), c.register.Host.Machine.Trust(), func(raw []byte, log *trust.Log) (secret, error) {
+		if s, isKnown := known[string(raw)]; isKnown {
+			return s, nil
+		}
+		return verifySecret(raw, log)
+	})
+	if err != nil {
+		return err
+	}
+
+	epoch := document.EpochOf(answer.GetSequence())
+	kept := slices.Concat(c.kept, removals)
+	wasRestored := restored != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()
+	for _, s := range c.secrets {
+		// Above the floor the list would show a removal, so a secret that is missing there was lost
+		// to a rollback that nobody has announced.
+		if wasRestored || answer.Floor != nil && s.doc.Seen >= answer.GetFloor() {
+			kept = append(kept, s)
+		}
+	}
+	if err := c.accept(listed, restored, epoch); err != nil {
+		return err
+	}
+	c.setKept(c.stillKept(kept))
+	return nil
+}
+
+// verifyList verifies stored documents, which have to be sorted by name.
+func verifyList(versions [][]byte, log *trust.Log, verify func([]byte, *trust.Log) (secret, error)) (listed, removals []secret, _ error) {
+	lastName := ""
+	for _, raw := range versions {
+		s, err := verify(raw, log)
+		if err == nil && s.name <= lastName {
+			err = errors.New("it is out of order")
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("a controller sent a secret that this machine cannot verify (%w)", err)
+		}
+
+		lastName = s.name
+		if s.doc.Deleted {
+			removals = append(removals, s)
+		} else {
+			listed = append(listed, s)
+		}
+	}
+	return listed, removals, nil
+}
+
+// accept makes verified secrets the copy. It refuses a version that is older than one which this
+// machine has held, since that could bring back a reader who was removed. A restore that an admin
+// has signed, which changes restored, lifts that rule. After any other, which changes only the
+// epoch, such a version is doubtful.
+func (c *localCopy) accept(listed []secret, restored int64, epoch document.Epoch) error {
 	log := c.register.Host.Machine.Trust()
 	newest := map[string]*continuityv1.SecretCopy_Newest{}
 	if restored == c.file.GetRestored() {
 		maps.Copy(newest, c.file.GetNewest())
 	}
-	var secrets []secret
-	for _, raw := range versions {
-		s, err := verifySecret(raw, log)
-		if err == nil && len(secrets) > 0 && secrets[len(secrets)-1].name >= s.name {
-			err = errors.New("it is out of order")
-		}
-		if err != nil {
-			return fmt.Errorf("a controller sent a secret that this machine cannot verify (%w)", err)
-		}
+	var versions [][]byte
+	for i := range listed {
+		s := &listed[i]
+		versions = append(versions, s.raw)
 		previous := newest[s.name]
 		signer := s.doc.Signer()
 		sameAuthor := bytes.Equal(previous.GetAuthor(), signer)
 		author, _ := log.Technician(signer)
 		switch {
+		case s.doc.Seen < previous.GetSeen() && document.EpochOf(previous.GetSeen()) < epoch:
+			s.doubtful = true
+			continue
 		case s.doc.Seen < previous.GetSeen():
 			return errBehind
 		case s.doc.Seen == previous.GetSeen() && sameAuthor:
@@ -191,12 +282,12 @@ func (c *localCopy) accept(versions [][]byte, restored int64) error {
 			s.doubtful = !isActive(author) || !entitled
 		}
 		newest[s.name] = &continuityv1.SecretCopy_Newest{Seen: s.doc.Seen, Author: signer, Doubtful: s.doubtful}
-		secrets = append(secrets, s)
 	}
-	c.secrets = secrets
+	c.secrets = listed
 	c.file.Versions = versions
 	c.file.Newest = newest
 	c.file.Restored = restored
+	c.file.Epoch = uint64(epoch)
 	return nil
 }
 
@@ -212,14 +303,18 @@ func verifySecret(raw []byte, log *trust.Log) (secret, error) {
 	if err != nil {
 		return secret{}, err
 	}
-	if version.Kind != document.Secret || version.Deleted {
+	if version.Kind != document.Secret {
 		return secret{}, document.ErrInvalid
 	}
-	s := secret{sealed: sealed{&continuityv1.SealedSecret{}, version.Name, version.Customer}, doc: version}
+	return decodeSecret(raw, version), nil
+}
+
+func decodeSecret(raw []byte, version *document.Version) secret {
+	s := secret{sealed: sealed{&continuityv1.SealedSecret{}, version.Name, version.Customer}, doc: version, raw: raw}
 	if err := proto.Unmarshal(version.Body, s.SealedSecret); err != nil || !s.wellFormed() {
 		s.SealedSecret = &continuityv1.SealedSecret{}
 	}
-	return s, nil
+	return s
 }
 
 func isActive(t trust.Technician) bool { return t.Name != "" && !t.Revoked && !t.Ended(time.Now()) }

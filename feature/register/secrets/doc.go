@@ -10,5 +10,6 @@
 //
 // Opening a secret first asks the controllers for changes, and goes on with the copy if they do not
 // answer. A technician whose access has an end date keeps no copy on disk. A reader who bypasses
-// warren leaves no note. The register's DESIGN.md has the reasons.
+// warren leaves no note. After a restore of the controllers, a copy hands its newer versions back.
+// The register's DESIGN.md has the reasons.
 package secrets

@@ -13,6 +13,7 @@ import (
 	continuityv1 "warren/api/warren/continuity/v1"
 	"warren/consensus/document"
 	"warren/feature/register/book"
+	"warren/feature/register/store"
 	"warren/mesh/identity"
 	"warren/node/documents"
 	"warren/node/fault"
@@ -55,7 +56,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 			return nil, err
 		}
 	}
-	if !seesSecretsOf(call.visibleTo(call.caller), next.customer) {
+	if !store.SeesSecretsOf(call.visibleTo(call.caller), next.customer) {
 		return nil, fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer CODE")
 	}
 	if err := call.reseal(ctx, next, old, req); err != nil {
@@ -183,7 +184,7 @@ func (r *request) readerKeys(old secret, customer string, req *continuityv1.Save
 			return nil, fault.New(fault.NotFound, "there is no technician %.70q with access", name).Try("warren technicians")
 		case t.ServiceAccount:
 			return nil, fault.New(fault.Invalid, "%s is a service account, which cannot read secrets", t.Name).Try("a person; warren technicians lists them")
-		case !seesSecretsOf(r.visibleTo(t), customer):
+		case !store.SeesSecretsOf(r.visibleTo(t), customer):
 			return nil, fault.New(fault.Invalid, "%s may not see the secrets of %s", t.Name, cmp.Or(customer, "your own firm")).Try("warren technicians grant %s", t.Name)
 		case !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, t.Key) }):
 			keys = append(keys, t.Key)

@@ -55,10 +55,12 @@ func Feature(r *store.Register) host.Feature {
 	k := &keeper{Register: r, copy: localCopy{register: r}}
 	return host.Feature{
 		Parts: func() ([]host.Part, error) {
-			return []host.Part{r.RefreshPart(copyFile, time.Minute, func(ctx context.Context) bool {
+			part := r.RefreshPart(copyFile, time.Minute, func(ctx context.Context) bool {
 				_, freshness := k.copy.refresh(ctx, true)
-				return freshness.GetStale() == ""
-			})}, nil
+				return freshness.GetStale() == "" && !k.copy.hasLost()
+			})
+			part.Problems = k.copy.problems
+			return []host.Part{part}, nil
 		},
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}
@@ -87,7 +89,7 @@ func (s service) begin(ctx context.Context) (*request, error) {
 		return nil, fault.New(fault.Unavailable, "this machine has no copy of the secrets yet, and %s", freshness.GetStale()).Try("warren status")
 	}
 	visible := k.visibleTo(caller)
-	secrets := slices.DeleteFunc(slices.Clone(all), func(s secret) bool { return !seesSecretsOf(visible, s.customer) })
+	secrets := slices.DeleteFunc(slices.Clone(all), func(s secret) bool { return !store.SeesSecretsOf(visible, s.customer) })
 	return &request{k, caller, secrets, freshness}, nil
 }
 
@@ -95,19 +97,13 @@ func (k *keeper) visibleTo(t trust.Technician) policy.Visibility {
 	return k.Host.Machine.View.Visible(t.Node, t.Name)
 }
 
-// seesSecretsOf reports whether controllers give a person with this visibility the secrets of a
-// customer. The provider's secrets are only for people who see everything.
-func seesSecretsOf(v policy.Visibility, customer string) bool {
-	return v.All || customer != "" && v.Customer(customer)
-}
-
 // hasAccess reports whether a technician is an active person, and may see the secrets of a customer.
 func (k *keeper) hasAccess(t trust.Technician, customer string) bool {
-	return isActive(t) && !t.ServiceAccount && seesSecretsOf(k.visibleTo(t), customer)
+	return isActive(t) && !t.ServiceAccount && store.SeesSecretsOf(k.visibleTo(t), customer)
 }
 
 func (r *request) find(name string) (secret, error) {
-	if i := slices.IndexFunc(r.secrets, func(candidate secret) bool { return candidate.name == name }); i >= 0 {
+	if i := slices.IndexFunc(r.secrets, func(candidate secret) bool { return candidate.title() == name }); i >= 0 {
 		return r.secrets[i], nil
 	}
 	if stale := r.freshness.GetStale(); stale != "" {
@@ -133,7 +129,7 @@ func (s sealed) knowers() [][]byte { return slices.Concat(s.GetReaders(), s.GetK
 // b, which may be nil, has that row.
 func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
 	message := &continuityv1.Secret{
-		Name: s.name, Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
+		Name: s.title(), Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
 		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.doc.GetRevision(),
 	}
 	for i, key := range s.knowers() {
@@ -189,6 +185,13 @@ func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	if old.keptAs != "" {
+		if _, _, err = call.Host.Caller.Person(ctx); err == nil && !req.GetDryRun() {
+			err = call.copy.forget(ctx, old)
+		}
+		return call.describe(old, nil), err
+	}
+
 	writer, err := call.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: old.name, Deleted: true})
 	if err != nil {
 		return nil, err

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
+	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/rows"
@@ -27,9 +29,10 @@ type localCopy struct {
 	host *host.Host
 
 	// updating is a lock that can be waited for with a context. It is held while the copy is
-	// brought up to date, and guards the next three fields.
+	// brought up to date, and guards the next four fields.
 	updating       chan struct{}
 	file           *copyFile
+	lostFile       *lostFile
 	fileLoaded     bool
 	leaderFailedAt time.Time
 
@@ -47,6 +50,11 @@ type snapshot struct {
 	position
 	// confirmed is when the controllers last confirmed that the rows are the newest, or zero.
 	confirmed time.Time
+	// awaitsMembers says that the controller was restored, and too few members have answered.
+	awaitsMembers bool
+	// lost has the batches that this machine held before a restore, as far as the controllers lack
+	// them.
+	lost []*warrenv1.StoredRows
 }
 
 // position says how far a copy goes.
@@ -55,8 +63,8 @@ type position struct {
 	sequence uint64
 	// scope names the customers whose rows the copy has, as scopeOf writes them.
 	scope string
-	// restored is the value of Machine.Restored for which the rows were fetched. It changes when
-	// the controllers are restored from a backup.
+	// restored is when the controllers were last restored before the rows were fetched, in Unix
+	// milliseconds.
 	restored int64
 }
 
@@ -93,7 +101,10 @@ func (c *localCopy) refresh(ctx context.Context) (rows.Set, *registerv1.Freshnes
 var (
 	errNoQuorum = errors.New("the controllers have no leader")
 	errBehind   = errors.New("the controller that answers has an older register than this machine")
-	errRefused  = errors.New("a controller sent rows that this machine cannot verify")
+	// ErrAwaitsMembers is why a copy may be stale after a restore.
+	ErrAwaitsMembers = errors.New("the controller was restored, and waits for members that may hold newer versions")
+
+	errRefused = errors.New("a controller sent rows that this machine cannot verify")
 )
 
 // update brings the copy and its file up to date. It returns the reason why the copy may be stale,
@@ -101,10 +112,16 @@ var (
 func (c *localCopy) update(ctx context.Context) (stale error) {
 	machine := &c.host.Machine
 	owners, onDisk := allowedOwners(c.host, machine.ID)
-	if c.file == nil {
-		c.file = openCopyFile(machine.Files.Dir().Path("register"))
-	}
 	snap := c.current()
+	if c.file == nil {
+		dir := machine.Files.Dir().Path("register")
+		c.file = openCopyFile(dir)
+		c.lostFile = openLostFile(dir)
+	}
+	if c.lostFile.wasDeleted() {
+		c.lostFile.saved = nil
+		snap.lost = nil
+	}
 	var saveErr error
 	if !onDisk || owners.None() {
 		saveErr = c.file.remove()
@@ -117,12 +134,19 @@ func (c *localCopy) update(ctx context.Context) (stale error) {
 	default:
 		if !c.fileLoaded {
 			snap = c.file.load(machine.Trust())
+			snap.lost = slices.Concat(c.lostFile.saved, snap.lost)
 			c.fileLoaded = true
 		}
 		snap, stale = c.fromControllers(ctx, snap)
+		if stale == nil && len(snap.lost) > 0 {
+			snap, stale = c.recoverLost(ctx, snap, owners)
+		}
+	}
+	if stale == nil && snap.awaitsMembers {
+		stale = ErrAwaitsMembers
 	}
 	if onDisk && !owners.None() {
-		saveErr = c.file.save(snap)
+		saveErr = c.save(snap)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,6 +158,16 @@ func (c *localCopy) update(ctx context.Context) (stale error) {
 	return stale
 }
 
+// save writes the lost batches first, since the copy's file may hold their only other copy.
+func (c *localCopy) save(snap snapshot) error {
+	if c.fileLoaded {
+		if err := c.lostFile.save(snap.lost); err != nil {
+			return err
+		}
+	}
+	return c.file.save(snap)
+}
+
 // fromReplica returns the rows of this controller's own replica. If the leader does not confirm
 // them, and the file or have has newer rows, it returns the newer rows instead.
 func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, error) {
@@ -141,9 +175,10 @@ func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, e
 	replicaPosition := position{signed.Sequence(), scopeOf(policy.Owners{All: true}), c.host.Machine.Restored()}
 	switch {
 	case current:
-		return snapshot{signed, replicaPosition, time.Now()}, nil
+		awaitsMembers := c.host.Restore != nil && c.host.Restore.AwaitsMembers()
+		return snapshot{rows: signed, position: replicaPosition, confirmed: time.Now(), awaitsMembers: awaitsMembers}, nil
 	case signed.Sequence() >= max(have.sequence, c.file.sequence):
-		return snapshot{signed, replicaPosition, c.file.confirmed}, errNoQuorum
+		return snapshot{rows: signed, position: replicaPosition, confirmed: c.file.confirmed}, errNoQuorum
 	case have.sequence < c.file.sequence:
 		have = c.file.load(c.host.Machine.Trust())
 	}
@@ -152,28 +187,30 @@ func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, e
 
 // fromControllers fetches the batches that have lacks. If the rights have changed, or the
 // controllers were restored, it fetches all rows again, and returns have unless all of them arrive.
+// After a restore, all batches of have count as lost until recoverLost has compared them.
 func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapshot, error) {
 	if !c.host.Controllers.Reachable() && !have.confirmed.IsZero() {
 		return have, errors.New("no controller answers")
 	}
 	machine := &c.host.Machine
 	next := have
-	if restored := machine.Restored(); restored != have.restored {
-		next = snapshot{position: position{restored: restored}}
-	}
 	for wait := directory.OptionalWait; ; wait = directory.RequiredWait {
 		answer, err := c.fetch(ctx, next.sequence, wait)
+		restored := max(machine.Restored(), answer.GetRestored())
 		switch {
 		case err != nil && len(machine.View.ControllersBefore(command.RowsSince)) > 0:
 			return have, fmt.Errorf("the register needs this version of warren on every controller, but %s", fault.RunOlder(machine.View.ControllersBefore(command.RowsSince)))
 		case err != nil:
 			return have, errors.New("no controller answers")
-		case answer.GetSequence() < next.sequence && !answer.GetCurrent():
+		case (restored != next.restored || answer.GetSequence() < next.sequence) && next.sequence > 0 && !answer.GetCurrent():
 			return have, errNoQuorum
+		case restored != next.restored && next.sequence > 0:
+			next = snapshot{position: position{restored: restored}, lost: slices.AppendSeq(slices.Clone(have.lost), have.rows.After(0, nil))}
+			continue
 		case answer.GetSequence() < next.sequence, answer.GetSequence() == next.sequence && answer.GetMore():
 			return have, errBehind
 		case answer.GetScope() != next.scope && next.sequence > 0:
-			next = snapshot{position: position{restored: next.restored}}
+			next = snapshot{position: position{restored: next.restored}, lost: next.lost}
 			continue
 		}
 		if next.rows, err = next.rows.Extend(answer.GetBatches(), machine.Trust()); err != nil {
@@ -182,6 +219,11 @@ func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapsho
 		}
 		next.sequence = max(answer.GetSequence(), next.rows.Sequence())
 		next.scope = answer.GetScope()
+		next.restored = restored
+		next.awaitsMembers = answer.GetAwaitsMembers()
+		if answer.GetDiscarded() && FollowsSignedRestore(time.UnixMilli(answer.GetRestored()), machine.Restored()) {
+			next.lost = nil
+		}
 		switch {
 		case answer.GetMore(): // fetch the next page
 		case answer.GetCurrent():
@@ -223,5 +265,5 @@ func (c *localCopy) problems() (problems []problem.Problem) {
 			})
 		}
 	}
-	return problems
+	return append(problems, lostProblems(c.latest.lost)...)
 }

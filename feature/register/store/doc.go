@@ -10,6 +10,9 @@
 // the state. Machines of neither a technician nor a controller hold no rows, and a technician
 // whose access has an end date holds none on disk.
 //
+// After a restore of the controllers, a copy hands back the rows that they have lost, and keeps
+// those that they do not take. Package secrets uses the same call.
+//
 // Write merges an edit with what others have written meanwhile. It repeats a command whose
 // outcome is unknown, which is harmless, so a change of the leader neither loses nor doubles
 // a row.

@@ -10,12 +10,14 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protodelim"
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/consensus/policy"
+	"warren/consensus/rows"
 	"warren/consensus/trust"
 	"warren/internal/disk"
 )
@@ -75,15 +77,25 @@ func (f *copyFile) readPages() iter.Seq[*registerv1.FetchResponse] {
 }
 
 // load reads and verifies the file's rows. Of a damaged file it returns the rows before the damage,
-// which count as never confirmed.
+// which count as never confirmed. If a restore has lost the author of some rows, all count as lost.
 func (f *copyFile) load(log *trust.Log) (snap snapshot) {
 	for p := range f.readPages() {
 		extended, err := snap.rows.Extend(p.GetBatches(), log)
+		if errors.Is(err, trust.ErrUnauthorised) || len(snap.lost) > 0 {
+			snap.lost = append(snap.lost, p.GetBatches()...)
+			continue
+		}
 		if err != nil {
 			break
 		}
 		snap.rows = extended
 		snap.position = positionOf(p)
+	}
+	if len(snap.lost) > 0 {
+		snap.lost = append(slices.Collect(snap.rows.After(0, nil)), snap.lost...)
+		snap.rows = rows.Set{}
+		snap.position = position{}
+		f.intact = false
 	}
 	f.position = snap.position
 	if f.intact {

@@ -17,10 +17,11 @@ import (
 
 // RefreshPart returns the part that keeps a file of the state folder current on a technician's
 // machine, for days on which the controllers cannot be reached. The part calls refresh as that
-// technician at the interval every, and sooner after refresh has returned false. While no
-// technician works from this machine, the part deletes the file and waits.
+// technician at the interval every, and sooner after refresh has returned false or the
+// controllers have come back. While no technician works from this machine, the part deletes the file
+// and waits.
 func (r *Register) RefreshPart(name string, every time.Duration, refresh func(context.Context) (done bool)) host.Part {
-	const firstRetry = 5 * time.Second
+	const firstRetry = time.Second
 	return host.Part{Name: name, Optional: true, Run: func(ctx context.Context) error {
 		machine := &r.Host.Machine
 		retryPause := firstRetry
@@ -40,17 +41,33 @@ func (r *Register) RefreshPart(name string, every time.Duration, refresh func(co
 				continue
 			}
 			deleted = false
-			done := refresh(caller.As(ctx, 0))
-			if done {
+			before := r.contact()
+			pause := every
+			if done := refresh(caller.As(ctx, 0)); done {
 				retryPause = firstRetry
-				retry.Pause(ctx, every)
 			} else {
-				retry.Pause(ctx, retryPause)
+				pause = retryPause
 				retryPause = min(2*retryPause, every)
+			}
+			for end := time.Now().Add(pause); time.Now().Before(end) && retry.Pause(ctx, time.Second); {
+				if r.contact() != before {
+					retryPause = firstRetry
+					break
+				}
 			}
 		}
 		return nil
 	}}
+}
+
+// contact changes when the controllers go or come back, and when they were restored.
+type contact struct {
+	reachable bool
+	restored  int64
+}
+
+func (r *Register) contact() contact {
+	return contact{r.Host.Controllers.Reachable(), r.Host.Machine.Restored()}
 }
 
 // Keep replaces a file of the state folder with a message, if a technician whose access has no end

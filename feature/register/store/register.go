@@ -59,7 +59,7 @@ func (r *Register) Feature() host.Feature {
 			return []host.Part{{Name: "register", Run: r.follow, Problems: r.copy.problems, Optional: true}}, nil
 		},
 		Controller: func() []controller.Route {
-			path, handler := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(copyService{&r.Host}, controller.Options()...)
+			path, handler := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(copyService{&r.Host}, controller.BulkOptions()...)
 			return []controller.Route{{Path: path, Access: controller.People, Handler: handler}}
 		},
 	}
@@ -79,6 +79,10 @@ func (r *Register) follow(ctx context.Context) error {
 		if ctrl == nil || ctrl.State().Snapshot().Rows() != r.copy.currentRows() {
 			r.copy.refresh(ctx)
 		}
+		pause := maxPause
+		if r.copy.isRecovering() {
+			pause = retryHandBack
+		}
 		r.mu.Lock()
 		if time.Since(r.cached.usedAt) > maxPause || r.cached.rows.Erased() != r.copy.currentRows().Erased() {
 			r.cached = cachedBook{}
@@ -92,7 +96,7 @@ func (r *Register) follow(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-applied:
-		case <-time.After(maxPause):
+		case <-time.After(pause):
 		}
 	}
 }

@@ -24,10 +24,14 @@ type copyService struct{ host *host.Host }
 
 func (s copyService) Fetch(ctx context.Context, req *registerv1.FetchRequest) (*registerv1.FetchResponse, error) {
 	signed, current := replicaRows(ctx, s.host)
+	epoch := s.host.Controller.State().Snapshot().Documents().Epoch()
 	member, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
 	owners, _ := allowedOwners(s.host, member)
 	answer := page(signed, owners, req.GetAfter())
 	answer.Current = current
+	answer.Restored = epoch.Began().UnixMilli()
+	answer.Discarded = epoch.Discards()
+	answer.AwaitsMembers = s.host.Restore != nil && s.host.Restore.AwaitsMembers()
 	return answer, nil
 }
 

@@ -609,7 +609,11 @@ type SecretCopy struct {
 	Confirmed int64 `protobuf:"varint,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	Restored  int64 `protobuf:"varint,3,opt,name=restored,proto3" json:"restored,omitempty"`
 	// By name, the newest version that this machine has ever held.
-	Newest        map[string]*SecretCopy_Newest `protobuf:"bytes,4,rep,name=newest,proto3" json:"newest,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Newest map[string]*SecretCopy_Newest `protobuf:"bytes,4,rep,name=newest,proto3" json:"newest,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The epoch of the controllers' documents, which changes with each restore.
+	Epoch uint64 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Versions that a restore has lost, and the newest removals; each a warren.v1.StoredDocument.
+	Kept          [][]byte `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +672,20 @@ func (x *SecretCopy) GetRestored() int64 {
 func (x *SecretCopy) GetNewest() map[string]*SecretCopy_Newest {
 	if x != nil {
 		return x.Newest
+	}
+	return nil
+}
+
+func (x *SecretCopy) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *SecretCopy) GetKept() [][]byte {
+	if x != nil {
+		return x.Kept
 	}
 	return nil
 }
@@ -793,13 +811,15 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\vcommitments\x18\x04 \x03(\fR\vcommitments\x12\x19\n" +
 	"\bknown_to\x18\x05 \x03(\fR\aknownTo\x12\x1c\n" +
 	"\tcomponent\x18\x06 \x01(\tR\tcomponent\x12\x12\n" +
-	"\x04note\x18\a \x01(\tR\x04note\"\xde\x02\n" +
+	"\x04note\x18\a \x01(\tR\x04note\"\x88\x03\n" +
 	"\n" +
 	"SecretCopy\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1c\n" +
 	"\tconfirmed\x18\x02 \x01(\x03R\tconfirmed\x12\x1a\n" +
 	"\brestored\x18\x03 \x01(\x03R\brestored\x12D\n" +
-	"\x06newest\x18\x04 \x03(\v2,.warren.continuity.v1.SecretCopy.NewestEntryR\x06newest\x1ab\n" +
+	"\x06newest\x18\x04 \x03(\v2,.warren.continuity.v1.SecretCopy.NewestEntryR\x06newest\x12\x14\n" +
+	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04kept\x18\x06 \x03(\fR\x04kept\x1ab\n" +
 	"\vNewestEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12=\n" +
 	"\x05value\x18\x02 \x01(\v2'.warren.continuity.v1.SecretCopy.NewestR\x05value:\x028\x01\x1aP\n" +

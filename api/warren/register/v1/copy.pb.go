@@ -80,8 +80,12 @@ type FetchResponse struct {
 	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
 	// The leader has confirmed that this controller lacks nothing.
 	Current bool `protobuf:"varint,5,opt,name=current,proto3" json:"current,omitempty"`
-	// In the file only: when the controllers were last restored, Unix milliseconds.
-	Restored      int64 `protobuf:"varint,6,opt,name=restored,proto3" json:"restored,omitempty"`
+	// When the controllers were last restored, Unix milliseconds.
+	Restored int64 `protobuf:"varint,6,opt,name=restored,proto3" json:"restored,omitempty"`
+	// That restore has given up what was newer than its backup.
+	Discarded bool `protobuf:"varint,7,opt,name=discarded,proto3" json:"discarded,omitempty"`
+	// The controller waits for its members after that restore, so it may lack rows.
+	AwaitsMembers bool `protobuf:"varint,8,opt,name=awaits_members,json=awaitsMembers,proto3" json:"awaits_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,22 +162,152 @@ func (x *FetchResponse) GetRestored() int64 {
 	return 0
 }
 
+func (x *FetchResponse) GetDiscarded() bool {
+	if x != nil {
+		return x.Discarded
+	}
+	return false
+}
+
+func (x *FetchResponse) GetAwaitsMembers() bool {
+	if x != nil {
+		return x.AwaitsMembers
+	}
+	return false
+}
+
+type HandBackRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Batches []*v1.StoredRows       `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
+	// Each a warren.v1.StoredDocument: a version of a secret, or its removal.
+	Secrets       [][]byte `protobuf:"bytes,2,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandBackRequest) Reset() {
+	*x = HandBackRequest{}
+	mi := &file_warren_register_v1_copy_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandBackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandBackRequest) ProtoMessage() {}
+
+func (x *HandBackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_register_v1_copy_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandBackRequest.ProtoReflect.Descriptor instead.
+func (*HandBackRequest) Descriptor() ([]byte, []int) {
+	return file_warren_register_v1_copy_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *HandBackRequest) GetBatches() []*v1.StoredRows {
+	if x != nil {
+		return x.Batches
+	}
+	return nil
+}
+
+func (x *HandBackRequest) GetSecrets() [][]byte {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+type HandBackResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of the secrets that were removed, although the caller has not seen that.
+	RemovedSecrets []string `protobuf:"bytes,1,rep,name=removed_secrets,json=removedSecrets,proto3" json:"removed_secrets,omitempty"`
+	// Of the customers in the request, those who were offboarded.
+	FormerCustomers []string `protobuf:"bytes,2,rep,name=former_customers,json=formerCustomers,proto3" json:"former_customers,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *HandBackResponse) Reset() {
+	*x = HandBackResponse{}
+	mi := &file_warren_register_v1_copy_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandBackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandBackResponse) ProtoMessage() {}
+
+func (x *HandBackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_register_v1_copy_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandBackResponse.ProtoReflect.Descriptor instead.
+func (*HandBackResponse) Descriptor() ([]byte, []int) {
+	return file_warren_register_v1_copy_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *HandBackResponse) GetRemovedSecrets() []string {
+	if x != nil {
+		return x.RemovedSecrets
+	}
+	return nil
+}
+
+func (x *HandBackResponse) GetFormerCustomers() []string {
+	if x != nil {
+		return x.FormerCustomers
+	}
+	return nil
+}
+
 var File_warren_register_v1_copy_proto protoreflect.FileDescriptor
 
 const file_warren_register_v1_copy_proto_rawDesc = "" +
 	"\n" +
 	"\x1dwarren/register/v1/copy.proto\x12\x12warren.register.v1\x1a\x14warren/v1/rows.proto\"$\n" +
 	"\fFetchRequest\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\x04R\x05after\"\xbc\x01\n" +
+	"\x05after\x18\x01 \x01(\x04R\x05after\"\x81\x02\n" +
 	"\rFetchResponse\x12/\n" +
 	"\abatches\x18\x01 \x03(\v2\x15.warren.v1.StoredRowsR\abatches\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
 	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x18\n" +
 	"\acurrent\x18\x05 \x01(\bR\acurrent\x12\x1a\n" +
-	"\brestored\x18\x06 \x01(\x03R\brestored2[\n" +
+	"\brestored\x18\x06 \x01(\x03R\brestored\x12\x1c\n" +
+	"\tdiscarded\x18\a \x01(\bR\tdiscarded\x12%\n" +
+	"\x0eawaits_members\x18\b \x01(\bR\rawaitsMembers\"\\\n" +
+	"\x0fHandBackRequest\x12/\n" +
+	"\abatches\x18\x01 \x03(\v2\x15.warren.v1.StoredRowsR\abatches\x12\x18\n" +
+	"\asecrets\x18\x02 \x03(\fR\asecrets\"f\n" +
+	"\x10HandBackResponse\x12'\n" +
+	"\x0fremoved_secrets\x18\x01 \x03(\tR\x0eremovedSecrets\x12)\n" +
+	"\x10former_customers\x18\x02 \x03(\tR\x0fformerCustomers2\xb2\x01\n" +
 	"\vCopyService\x12L\n" +
-	"\x05Fetch\x12 .warren.register.v1.FetchRequest\x1a!.warren.register.v1.FetchResponseB*Z(warren/api/warren/register/v1;registerv1b\x06proto3"
+	"\x05Fetch\x12 .warren.register.v1.FetchRequest\x1a!.warren.register.v1.FetchResponse\x12U\n" +
+	"\bHandBack\x12#.warren.register.v1.HandBackRequest\x1a$.warren.register.v1.HandBackResponseB*Z(warren/api/warren/register/v1;registerv1b\x06proto3"
 
 var (
 	file_warren_register_v1_copy_proto_rawDescOnce sync.Once
@@ -187,21 +321,26 @@ func file_warren_register_v1_copy_proto_rawDescGZIP() []byte {
 	return file_warren_register_v1_copy_proto_rawDescData
 }
 
-var file_warren_register_v1_copy_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_warren_register_v1_copy_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_warren_register_v1_copy_proto_goTypes = []any{
-	(*FetchRequest)(nil),  // 0: warren.register.v1.FetchRequest
-	(*FetchResponse)(nil), // 1: warren.register.v1.FetchResponse
-	(*v1.StoredRows)(nil), // 2: warren.v1.StoredRows
+	(*FetchRequest)(nil),     // 0: warren.register.v1.FetchRequest
+	(*FetchResponse)(nil),    // 1: warren.register.v1.FetchResponse
+	(*HandBackRequest)(nil),  // 2: warren.register.v1.HandBackRequest
+	(*HandBackResponse)(nil), // 3: warren.register.v1.HandBackResponse
+	(*v1.StoredRows)(nil),    // 4: warren.v1.StoredRows
 }
 var file_warren_register_v1_copy_proto_depIdxs = []int32{
-	2, // 0: warren.register.v1.FetchResponse.batches:type_name -> warren.v1.StoredRows
-	0, // 1: warren.register.v1.CopyService.Fetch:input_type -> warren.register.v1.FetchRequest
-	1, // 2: warren.register.v1.CopyService.Fetch:output_type -> warren.register.v1.FetchResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	4, // 0: warren.register.v1.FetchResponse.batches:type_name -> warren.v1.StoredRows
+	4, // 1: warren.register.v1.HandBackRequest.batches:type_name -> warren.v1.StoredRows
+	0, // 2: warren.register.v1.CopyService.Fetch:input_type -> warren.register.v1.FetchRequest
+	2, // 3: warren.register.v1.CopyService.HandBack:input_type -> warren.register.v1.HandBackRequest
+	1, // 4: warren.register.v1.CopyService.Fetch:output_type -> warren.register.v1.FetchResponse
+	3, // 5: warren.register.v1.CopyService.HandBack:output_type -> warren.register.v1.HandBackResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_warren_register_v1_copy_proto_init() }
@@ -215,7 +354,7 @@ func file_warren_register_v1_copy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_register_v1_copy_proto_rawDesc), len(file_warren_register_v1_copy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

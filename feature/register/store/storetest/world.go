@@ -93,6 +93,11 @@ func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registe
 	return answer, nil
 }
 
+// HandBack implements CopyService, and takes nothing.
+func (w *World) HandBack(context.Context, *registerv1.HandBackRequest) (*registerv1.HandBackResponse, error) {
+	return &registerv1.HandBackResponse{}, nil
+}
+
 // Book opens the register.
 func (w *World) Book() *book.Book {
 	w.t.Helper()

@@ -27,6 +27,8 @@ const (
 const (
 	// CopyServiceFetchProcedure is the procedure name of the CopyService's Fetch RPC.
 	CopyServiceFetchProcedure = "/warren.register.v1.CopyService/Fetch"
+	// CopyServiceHandBackProcedure is the procedure name of the CopyService's HandBack RPC.
+	CopyServiceHandBackProcedure = "/warren.register.v1.CopyService/HandBack"
 )
 
 var (
@@ -37,11 +39,21 @@ var (
 			Procedure:  CopyServiceFetchProcedure,
 		}
 	})
+	copyServiceHandBackSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_copy_proto.Services().ByName("CopyService").Methods().ByName("HandBack"),
+			Procedure:  CopyServiceHandBackProcedure,
+		}
+	})
 )
 
 // CopyServiceClient is a client for the warren.register.v1.CopyService service.
 type CopyServiceClient interface {
 	Fetch(context.Context, *v1.FetchRequest) (*v1.FetchResponse, error)
+	// HandBack gives restored controllers what they have lost. Only the leader takes it. The caller
+	// sees what was taken when it fetches again.
+	HandBack(context.Context, *v1.HandBackRequest) (*v1.HandBackResponse, error)
 }
 
 // NewCopyServiceClient constructs a client for the warren.register.v1.CopyService service. Multiple
@@ -53,6 +65,9 @@ func NewCopyServiceClient(client *connect.Client) CopyServiceClient {
 // CopyServiceHandler is an implementation of the warren.register.v1.CopyService service.
 type CopyServiceHandler interface {
 	Fetch(context.Context, *v1.FetchRequest) (*v1.FetchResponse, error)
+	// HandBack gives restored controllers what they have lost. Only the leader takes it. The caller
+	// sees what was taken when it fetches again.
+	HandBack(context.Context, *v1.HandBackRequest) (*v1.HandBackResponse, error)
 }
 
 // RegisterCopyServiceHandler registers svc as the warren.register.v1.CopyService implementation on
@@ -61,6 +76,7 @@ func RegisterCopyServiceHandler(server *connect.Server, svc CopyServiceHandler) 
 	adapter := copyServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: copyServiceFetchSpec(), Handler: adapter.fetch},
+		connect.Method{Spec: copyServiceHandBackSpec(), Handler: adapter.handBack},
 	)
 }
 
@@ -69,6 +85,10 @@ type UnimplementedCopyServiceHandler struct{}
 
 func (UnimplementedCopyServiceHandler) Fetch(context.Context, *v1.FetchRequest) (*v1.FetchResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.CopyService.Fetch is not implemented")
+}
+
+func (UnimplementedCopyServiceHandler) HandBack(context.Context, *v1.HandBackRequest) (*v1.HandBackResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.CopyService.HandBack is not implemented")
 }
 
 type copyServiceClient struct {
@@ -83,6 +103,14 @@ func (c *copyServiceClient) Fetch(ctx context.Context, req *v1.FetchRequest) (*v
 	return &res, nil
 }
 
+func (c *copyServiceClient) HandBack(ctx context.Context, req *v1.HandBackRequest) (*v1.HandBackResponse, error) {
+	var res v1.HandBackResponse
+	if err := c.client.CallUnary(ctx, copyServiceHandBackSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type copyServiceHandler struct{ svc CopyServiceHandler }
 
 func (h copyServiceHandler) fetch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -91,6 +119,18 @@ func (h copyServiceHandler) fetch(ctx context.Context, _ connect.Spec, stream co
 		return err
 	}
 	res, err := h.svc.Fetch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h copyServiceHandler) handBack(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HandBackRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.HandBack(ctx, &req)
 	if err != nil {
 		return err
 	}
