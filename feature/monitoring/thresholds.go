@@ -71,6 +71,9 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		return nil, err
 	}
 	targets, err := m.targets(ctx, rule, req.GetSelector())
+	if fault.KindOf(err) == fault.NotFound && len(req.GetSeen().GetAdjustments()) > 0 { // a dialog names its target by the adjustment
+		err = overtakenAdjustment(rule)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +122,7 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		return kept
 	})
 	if err == nil && isOvertaken {
-		return nil, documents.Overtaken("somebody else has changed this adjustment of %s meanwhile", rule.GetRule())
+		return nil, overtakenAdjustment(rule)
 	}
 	for _, a := range others {
 		if err == nil && who.Admin { // a manager's adjustment would override the admin's
@@ -133,6 +136,10 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 			Try("warren alerts thresholds %s", rule.GetRule())
 	}
 	return out, err
+}
+
+func overtakenAdjustment(rule *fleetv1.RuleThreshold) error {
+	return documents.Overtaken("somebody else has changed this adjustment of %s meanwhile", rule.GetRule())
 }
 
 func isSameAdjustment(a, b *fleetv1.Adjustment) bool { return proto.Equal(a, b) }

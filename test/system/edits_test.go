@@ -16,7 +16,7 @@ import (
 	"warren/test/harness"
 )
 
-// A change is one admin's command, with the text that shows has once it counts.
+// A change is one person's command, with the text that shows has once it counts.
 type change struct {
 	command string
 	leaves  string
@@ -24,7 +24,11 @@ type change struct {
 	removes bool
 }
 
-// A race has two admins change one document at once. In its texts, # is the number of the round, and
+func adds(command, leaves string) change { return change{command: command, leaves: leaves} }
+
+func removes(command, text string) change { return change{command, text, true} }
+
+// A race has two people change one document at once. In its texts, # is the number of the round, and
 // a word is split at spaces only.
 type race struct {
 	name    string
@@ -44,9 +48,9 @@ func documentRaces(m *mesh) []race {
 	logo := m.file("logo.svg", `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>`)
 	password := m.file("password", "correct horse")
 	silent := porttest.Address(m.t)
+	shortRetention := m.file("short.yaml", "retention: 41d\n")
+	longRetention := m.file("long.yaml", "retention: 97d\n")
 	in := func(name string) string { return filepath.Join(m.dir, name) }
-	adds := func(command, leaves string) change { return change{command: command, leaves: leaves} }
-	removes := func(command, text string) change { return change{command, text, true} }
 
 	return []race{
 		{"rules", nil, [2]change{adds("alerts rules add "+in("One#.yaml"), "One#"), adds("alerts rules add "+in("Two#.yaml"), "Two#")}, "alerts rules show"},
@@ -119,10 +123,37 @@ func documentRaces(m *mesh) []race {
 			"patches feeds --json",
 		},
 		{
+			"storage", nil,
+			[2]change{adds("storage apply --yes --if-revision # "+shortRetention, "41d"), adds("storage apply --yes --if-revision # "+longRetention, "97d")},
+			"storage show",
+		},
+		{
+			"silences", nil,
+			[2]change{adds("alerts maintenance hq --reason one#", "one#"), adds("alerts maintenance hq --reason two#", "two#")},
+			"alerts silences",
+		},
+		{
+			"report",
+			[]string{"alerts notify add mail reports# r@example.com", "report schedule old# health --to reports#"},
+			[2]change{removes("report unschedule old# --yes", "old#"), adds("report schedule new# inventory --to reports#", "new#")},
+			"report schedules",
+		},
+		{
+			"acceptance",
+			[]string{"patches accept CVE-2030-100# --on hq --on anna --on web --until 1d --reason known"},
+			[2]change{removes("patches accept CVE-2030-100# --on hq --remove", `"hq"`), removes("patches accept CVE-2030-100# --on anna --remove", `"anna"`)},
+			"patches accept CVE-2030-100# --on hq --on anna --on web --remove --dry-run --json",
+		},
+		{
 			"store",
 			[]string{"snapshots stores add st# --on hq --dir " + in("store#")},
 			[2]change{adds("snapshots stores set st# --quota 1#GB", ":1#"), adds("snapshots stores set st# --dir "+in("moved#")+" --begin-anew", "moved#")},
 			"snapshots stores --json",
+		},
+		{
+			"new plan, and restic's hashes", nil,
+			[2]change{adds("snapshots plans add new# tag:none --store st# --path /one#", "/one#"), adds("snapshots plans add new# tag:none --store st# --path /two#", "/two#")},
+			"snapshots plans",
 		},
 		{
 			"plan",
@@ -138,6 +169,22 @@ func documentRaces(m *mesh) []race {
 	}
 }
 
+// managerRaces are for the documents that two managers of the customer acme share.
+func managerRaces() []race {
+	return []race{
+		{
+			"a customer's thresholds", nil,
+			[2]change{adds("alerts thresholds set DiskFull 6# --on customer:acme", `"value":6#`), adds("alerts thresholds set DiskFull 5# --on web", `"value":5#`)},
+			"alerts thresholds DiskFull --json",
+		},
+		{
+			"a customer's receivers", nil,
+			[2]change{adds("alerts notify add mail three# a@example.com", "three#"), adds("alerts notify add mail four# b@example.com", "four#")},
+			"alerts notify show",
+		},
+	}
+}
+
 const raceRounds = 3
 
 func TestTwoChangesAtOnceBothCountOrOneIsRefused(t *testing.T) {
@@ -148,18 +195,31 @@ func TestTwoChangesAtOnceBothCountOrOneIsRefused(t *testing.T) {
 	hq := m.found()
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	hq.must("alerts", "notify", "smtp", "--server", porttest.Address(t), "--from", "warren@example.com")
-	agree(t, hq, anna)
+	hq.must("customers", "add", "acme", "--yes")
+	m.join(hq, "web", "--customer", "acme")
+	runRaces(t, hq, anna, documentRaces(m))
 
-	for _, r := range documentRaces(m) {
+	var managers []*daemon
+	for _, name := range []string{"mia", "max"} {
+		managers = append(managers, m.join(hq, name, "--role", "technician"))
+		hq.must("technicians", "grant", name, "--on", "customer:acme", "--manage", "--yes")
+	}
+	agree(t, hq, managers[0], managers[1])
+	runRaces(t, managers[0], managers[1], managerRaces())
+}
+
+func runRaces(t *testing.T, first, second *daemon, races []race) {
+	t.Helper()
+	for _, r := range races {
 		for round := range raceRounds {
 			numbered := strings.NewReplacer("#", fmt.Sprint(round)).Replace
 			for _, command := range r.prepare {
-				hq.must(strings.Fields(numbered(command))...)
+				first.must(strings.Fields(numbered(command))...)
 			}
-			agree(t, hq, anna)
+			agree(t, first, second)
 
-			results := atOnce(hq, anna, strings.Fields(numbered(r.changes[0].command)), strings.Fields(numbered(r.changes[1].command)))
-			shown := strings.Join(strings.Fields(hq.must(strings.Fields(numbered(r.shows))...)), "")
+			results := atOnce(first, second, strings.Fields(numbered(r.changes[0].command)), strings.Fields(numbered(r.changes[1].command)))
+			shown := strings.Join(strings.Fields(first.must(strings.Fields(numbered(r.shows))...)), "")
 			checkRace(t, r, results, func(text string) bool { return strings.Contains(shown, numbered(text)) })
 		}
 	}
