@@ -25,6 +25,7 @@ import { continuity } from "./stories/continuity.mjs";
 import { due } from "./stories/due.mjs";
 import { echo } from "./stories/echo.mjs";
 import { edges } from "./stories/edges.mjs";
+import { edits } from "./stories/edits.mjs";
 import { everyday } from "./stories/everyday.mjs";
 import { files } from "./stories/files.mjs";
 import { firefox } from "./stories/firefox.mjs";
@@ -72,7 +73,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...removal, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -97,7 +98,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "removal", "proposals", "assist", "assistOutages", "phones", "oncall"];
+const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "edits", "removal", "proposals", "assist", "assistOutages", "phones", "oncall"];
 
 /** These tests get a new demo mesh, because earlier ones leave customers and rows in the register. */
 const needNewMesh = ["readiness", "continuity"];

@@ -9,6 +9,7 @@ import { useStore } from "./lib/store";
 import { unlocking } from "./lib/unlock";
 import { pageNamed } from "./pages/table";
 import { Alone } from "./ui/Alone";
+import { Stranded } from "./ui/Dialog";
 import { Frame } from "./ui/Frame";
 import { Gate, GateDialog } from "./ui/Gate";
 import { Fault, Loading } from "./ui/parts";
@@ -30,6 +31,7 @@ export function App(): ReactElement {
 			{way.kind === "in" || way.kind === "expired" ? <Inside /> : <Gate way={way} />}
 			{way.kind === "expired" && <GateDialog />}
 			{unlocked && <UnlockDialog done={unlocked} />}
+			<Stranded />
 			<Toasts />
 		</>
 	);

@@ -172,7 +172,7 @@ async function reports(s, { admin, warren }) {
 	await field(admin, "Name").fill("office");
 	await field(admin, "Mail addresses").fill("it@example.com");
 	assert(!(await field(admin, "Alerts of").evaluate((select) => select.checkValidity())), "a receiver's customers are preselected");
-	await admin.keyboard.press("Escape");
+	await button(admin, "Cancel").click();
 	await button(admin, "Add a route").click();
 	await field(admin, "bakery").check();
 	assert(await field(admin, "Acme").isChecked(), "a new route gives Acme's receiver the alerts of all");

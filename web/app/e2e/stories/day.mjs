@@ -297,7 +297,7 @@ async function powerShellFields(s, page) {
 	await s.show(page, "day-powershell");
 	await button(page, "Review").click();
 	await visible(dialog(page), "-Log Application -Newest 5");
-	await page.keyboard.press("Escape");
+	await button(page, "Cancel").click();
 }
 
 async function changePlanAndDeadlines(s, page, warren) {

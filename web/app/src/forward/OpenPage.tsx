@@ -34,6 +34,7 @@ export function OpenPage({ device, port = 0, close }: { device: Pick<Device, "id
 	return (
 		<Dialog
 			open
+			disposable
 			close={close}
 			title={w.title(device.name)}
 			footer={

@@ -105,7 +105,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 			close={close}
 			title={<bdi>{task.title ?? task.form.name ?? w.titles[form.kind]}</bdi>}
 			className="job-dialog"
-			sticky={form.script !== (task.form.script ?? "")}
+			unsaved={form.script === (task.form.script ?? "") ? [] : [{ label: w.titles.script, text: form.script }]}
 			footer={
 				<>
 					{shown && !(task.agentless && task.complete) && (

@@ -1,4 +1,5 @@
 import { useSyncExternalStore } from "react";
+import { tokenIn } from "./token";
 
 /** Where the page is: "#/devices/ID/terminal?x=y" has page "devices" and args ["ID", "terminal"]. */
 export interface Route {
@@ -47,7 +48,39 @@ function current(): Route {
 	return last.route;
 }
 
+interface Guard {
+	holds: () => boolean;
+	ask: (leave: () => void) => void;
+}
+
+const guards = new Set<Guard>();
+
+/**
+ * While holds() is true, the browser asks before it unloads the page, and a change of address is undone
+ * and passed to ask, with a function that makes it after all. Returns the function that ends this.
+ */
+export function guardNavigation(guard: Guard): () => void {
+	const warn = (e: Event): unknown => guard.holds() && e.preventDefault();
+	guards.add(guard);
+	addEventListener("beforeunload", warn);
+	return () => {
+		guards.delete(guard);
+		removeEventListener("beforeunload", warn);
+	};
+}
+
+function undoIfGuarded(e: HashChangeEvent): void {
+	const guard = [...guards].findLast((one) => one.holds());
+	// The page's own events only change the query, and a token signs in again.
+	if (guard && e.isTrusted && tokenIn(e.newURL) === "") {
+		e.stopImmediatePropagation();
+		history.pushState(null, "", e.oldURL);
+		guard.ask(() => history.back());
+	}
+}
+
 function subscribe(heard: () => void): () => void {
+	addEventListener("hashchange", undoIfGuarded); // this takes effect once, ahead of all who hear of the change
 	addEventListener("hashchange", heard);
 	return () => removeEventListener("hashchange", heard);
 }

@@ -18,6 +18,7 @@ import { Removed } from "../ui/Removed";
 import { Toasts } from "../ui/toast";
 import { Alerts } from "./Alerts";
 import { signOut } from "./passkey";
+import { Stranded } from "../ui/Dialog";
 import { Ending, SignIn } from "./SignIn";
 import { useText } from "./text";
 
@@ -39,6 +40,7 @@ export function OnCall(): ReactElement {
 		<>
 			<Frame />
 			{unlocked && <UnlockDialog done={unlocked} />}
+			<Stranded />
 			<Toasts />
 		</>
 	);

@@ -107,6 +107,13 @@ export const de: Text = {
 		menu: "Menü",
 		skip: "Zum Inhalt",
 	},
+	typed: {
+		question: "Ihre Eingaben verwerfen?",
+		keep: "Weiter bearbeiten",
+		discard: "Verwerfen",
+		stranded: "Ihr Text wurde nicht gespeichert",
+		strandedWhat: (title) => `„${title}“ wurde geschlossen, weil der Eintrag inzwischen geändert oder entfernt wurde. Kopieren Sie, was Sie noch brauchen.`,
+	},
 	common: {
 		unmask: "Text anzeigen",
 		choose: "Bitte wählen …",

@@ -105,6 +105,13 @@ export const en = {
 		menu: "Menu",
 		skip: "Skip to content",
 	},
+	typed: {
+		question: "Discard what you have typed?",
+		keep: "Keep editing",
+		discard: "Discard",
+		stranded: "Your text has not been saved",
+		strandedWhat: (title: string) => `“${title}” has closed, because what it was about has been changed or removed meanwhile. Copy what you still need.`,
+	},
 	common: {
 		unmask: "Show the text",
 		choose: "Choose…",

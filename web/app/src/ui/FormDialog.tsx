@@ -12,6 +12,8 @@ export function FormDialog(props: {
 	submit: () => Promise<unknown>;
 	/** What has to be seen first is not there yet. */
 	waiting?: boolean;
+	/** As in Dialog. */
+	disposable?: boolean;
 	children: ReactNode;
 }): ReactElement {
 	const t = useText();
@@ -22,6 +24,7 @@ export function FormDialog(props: {
 			open
 			close={props.close}
 			title={props.title}
+			disposable={props.disposable}
 			footer={
 				<>
 					<Button onClick={props.close}>{t.common.cancel}</Button>

@@ -28,6 +28,7 @@ export function InviteDialog({ role, close }: { role: string; close: () => void 
 		<Dialog
 			open
 			close={close}
+			disposable={made !== undefined}
 			title={made === undefined ? t.invites.make : t.invites.made}
 			footer={made && <Button look="main" onClick={close}>{t.invites.done}</Button>}
 		>

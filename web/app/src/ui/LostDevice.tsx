@@ -40,6 +40,7 @@ export function LostDevice({ name, onClose }: { name: string; onClose: () => voi
 		<Dialog
 			open
 			sticky={busy || result !== undefined}
+			disposable={result !== undefined}
 			close={onClose}
 			title={w.title}
 			footer={

@@ -153,7 +153,6 @@ function Form(props: Props & { title: string; described: Table; writable: string
 			close={close}
 			title={props.title}
 			className="row-form"
-			sticky={typed.size > 0 || added.length > 0}
 			footer={
 				<>
 					<Button onClick={close}>{t.common.cancel}</Button>

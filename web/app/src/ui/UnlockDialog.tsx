@@ -16,7 +16,7 @@ export default function UnlockDialog({ done }: { done: (unlocked: boolean) => vo
 		void refresh("key");
 	};
 	return (
-		<FormDialog title={t.key.unlockTitle} verb={t.key.unlock} close={() => done(unlocked.current)} submit={submit} waiting={passphrase === ""}>
+		<FormDialog disposable title={t.key.unlockTitle} verb={t.key.unlock} close={() => done(unlocked.current)} submit={submit} waiting={passphrase === ""}>
 			<p>{t.key.unlockWhat}</p>
 			<TextField type="password" label={t.key.passphrase} note={t.key.forgotten} value={passphrase} set={setPassphrase} autoFocus />
 		</FormDialog>

@@ -38,7 +38,7 @@ export function Clipboard(props: { desk: Desk; shown: Shown; open: boolean; clos
 		}
 	};
 	return (
-		<Dialog open={props.open} close={props.close} title={t.desk.clipboard}>
+		<Dialog open={props.open} disposable close={props.close} title={t.desk.clipboard}>
 			<p>{t.desk.clipboardWhat}</p>
 			{shown.ready?.clipboardOut === true ? <There desk={desk} shown={shown} done={done} /> : <Note>{t.desk.noOut}</Note>}
 			{controls && (

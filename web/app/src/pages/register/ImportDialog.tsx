@@ -89,6 +89,7 @@ export function ImportDialog({ table, file, onClose }: { table: string; file: Fi
 			open
 			close={onClose}
 			sticky={act.busy}
+			disposable={finished}
 			className="import"
 			title={t.title(file.name, words.table(table))}
 			footer={

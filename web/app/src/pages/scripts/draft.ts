@@ -1,4 +1,4 @@
-import { createStore } from "../../lib/store";
+import { createDrafts } from "../../lib/drafts";
 
 /** A script that somebody is writing. */
 export interface Draft {
@@ -11,38 +11,13 @@ export interface Draft {
 	customer?: string;
 }
 
-const key = "warren.scripts";
-
 const isDraft = (d: Partial<Draft> | null): boolean => [d?.name, d?.extension, d?.text].every((v) => typeof v === "string") && typeof d?.base === "number";
-
-function kept(): Map<string, Draft> {
-	try {
-		return new Map((JSON.parse(sessionStorage.getItem(key) ?? "[]") as [string, Draft][]).filter(([, d]) => isDraft(d)));
-	} catch {
-		return new Map();
-	}
-}
 
 /** The page of a new script. No script can have this name. */
 export const fresh = "_new";
 
-/** By the name of their page. They outlive it, and a reload. */
-export const drafts = createStore<ReadonlyMap<string, Draft>>(kept());
-
-export function setDraft(page: string, draft: Draft | undefined): void {
-	const next = new Map(drafts.get());
-	if (draft === undefined) {
-		next.delete(page);
-	} else {
-		next.set(page, draft);
-	}
-	drafts.set(next);
-	try {
-		sessionStorage.setItem(key, JSON.stringify([...next]));
-	} catch {
-		// Without room it lasts until a reload.
-	}
-}
+/** By the name of their page. */
+export const [drafts, setDraft] = createDrafts<Draft>("warren.scripts", isDraft);
 
 export const blankDraft: Draft = {
 	name: "",

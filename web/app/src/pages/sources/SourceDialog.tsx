@@ -22,7 +22,7 @@ import { useText } from "./text";
 const reveal = (e: HTMLElement | null): void => e?.scrollIntoView({ block: "nearest" });
 
 /** Adds a source, or edits the stored one. Its fields follow from what the node says of each kind. */
-export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: SourceStatus; close: () => void }): ReactElement {
+export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: SourceStatus; removed: boolean; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.sources;
 	const id = useId();
@@ -63,7 +63,6 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 			open
 			close={props.close}
 			title={before ? t.edit.title(before.name) : t.agentless.add}
-			sticky={form.target !== (before?.target ?? "")}
 			footer={
 				<>
 					<Button className="aside" icon="refresh" disabled={form.target.trim() === ""} aria-disabled={busy} onClick={() => busy || void run(test)}>
@@ -76,6 +75,7 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 				</>
 			}
 		>
+			{props.removed && <Note tone="warn">{w.removedMeanwhile}</Note>}
 			<form
 				id={id}
 				className="stack"

@@ -12,6 +12,7 @@ import { useOfCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
 import { manages } from "../../lib/manages";
 import { useNarrow } from "../../lib/narrow";
+import { useOpened } from "../../lib/opened";
 import { outageIn } from "../../lib/outage";
 import { useTitle } from "../../lib/page";
 import { go, href, hrefWith, useRoute } from "../../lib/router";
@@ -88,18 +89,23 @@ function Page({ tab }: { tab: "list" | "profiles" }): ReactElement {
 			) : (
 				list
 			)}
-			{manages(who) && (query.has("add") || edited) && <Editing stored={edited} />}
+			{manages(who) && (query.has("add") || query.has("edit")) && <Editing key={query.get("edit")} adding={query.has("add")} listed={edited} />}
 		</div>
 	);
 }
 
-function Editing({ stored }: { stored: SourceStatus | undefined }): ReactElement | null {
+/** The form stays open if a colleague removes the source, so that what was typed is not lost. */
+function Editing({ adding, listed }: { adding: boolean; listed: SourceStatus | undefined }): ReactElement | null {
 	const t = useText();
 	const query = useKinds();
+	const stored = useOpened(listed);
+	if (!adding && stored === undefined) {
+		return null;
+	}
 	const kinds = query.data ?? [];
 	const first = stored ? kinds.find((k) => k.name === stored.source?.kind) : (kinds.find((k) => k.name === "snmp") ?? kinds[0]);
 	if (first !== undefined) {
-		return <SourceDialog kinds={kinds} first={first} stored={stored} close={closeForm} />;
+		return <SourceDialog kinds={kinds} first={first} stored={stored} removed={stored !== undefined && listed === undefined} close={closeForm} />;
 	}
 	return query.isPending ? null : (
 		<Dialog open close={closeForm} title={t.agentless.source}>

@@ -4,9 +4,10 @@ import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
 import type { Ticket, TicketEvent } from "../../gen/tickets_pb";
 import { useAct } from "../../lib/act";
+import { createDrafts } from "../../lib/drafts";
 import { outside } from "../../lib/outside";
 import { href, hrefWith } from "../../lib/router";
-import { createStore, useStore } from "../../lib/store";
+import { useStore } from "../../lib/store";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { CustomerLink } from "../../ui/CustomerLink";
@@ -101,13 +102,19 @@ function Entry({ event: e }: { event: TicketEvent }): ReactElement {
 	);
 }
 
-/** What is typed, by ticket. It outlasts a visit to the machine's terminal or desktop. */
-const drafts = createStore<ReadonlyMap<string, string>>(new Map());
+/** What is typed, by ticket. Closing the tab would lose it, so the browser asks first. */
+const [drafts, setDraft] = createDrafts<string>("warren.answers", (text) => typeof text === "string");
+addEventListener("beforeunload", (e) => drafts.get().size > 0 && e.preventDefault());
 
 function Write({ ticket }: { ticket: Ticket }): ReactElement {
 	const w = useText().tickets;
 	const text = useStore(drafts).get(ticket.id) ?? "";
-	const setText = (typed: string): void => drafts.set(new Map(drafts.get()).set(ticket.id, typed));
+	const setText = (typed: string): void => setDraft(ticket.id, typed || undefined);
+	// What was added while the text was on its way stays.
+	const clearSent = (): void => {
+		const now = drafts.get().get(ticket.id) ?? "";
+		setText(now.startsWith(text) ? now.slice(text.length).trimStart() : now);
+	};
 	const { busy, error, run } = useAct();
 	// The answer can be typed at once, except on a phone, whose keyboard would cover the ticket.
 	const field = useRef<HTMLTextAreaElement>(null);
@@ -121,7 +128,7 @@ function Write({ ticket }: { ticket: Ticket }): ReactElement {
 		<Button
 			look={kind === "answer" ? "main" : undefined}
 			disabled={busy || (needsText && text.trim() === "")}
-			onClick={() => void run(() => writeEvent({ kind, ticket: ticket.id, text, heard: ticket.calls }).then(() => setText("")))}
+			onClick={() => void run(() => writeEvent({ kind, ticket: ticket.id, text, heard: ticket.calls }).then(clearSent))}
 		>
 			{kind === "closed" && text.trim() !== "" ? w.sendAndClose : w.acts[kind]}
 		</Button>
