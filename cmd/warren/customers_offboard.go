@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io/fs"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	customerv1 "warren/api/warren/customer/v1"
-	"warren/api/warren/customer/v1/customerv1connect"
 	"warren/internal/disk"
 	"warren/node/client"
 	"warren/node/fault"
@@ -74,11 +73,13 @@ type offboardedJSON struct {
 	Export     string          `json:"export"`
 	Ended      []endedItemJSON `json:"ended"`
 	Left       []endedItemJSON `json:"left"`
+	Recordings string          `json:"recordings,omitempty"`
 }
 
 func newCustomersOffboard(a *app) *cobra.Command {
 	var dry bool
 	var out string
+	var recordings recordingsSaver
 	cmd := &cobra.Command{
 		Use:   "offboard CODE",
 		Short: "Export a customer's data, then end everything of theirs",
@@ -88,8 +89,9 @@ and stores, their tickets and recordings, and their rows of the register. No bac
 is deleted.
 
 The command shows all that and asks. It then writes the final report and an
-export, and ends nothing if it cannot. If it is interrupted, run it again: it
-finishes the rest, and keeps the first export.`,
+export, and ends nothing if it cannot. The recordings are saved for the admins,
+in a folder of their own beside the export's. If it is interrupted, run it
+again: it finishes the rest, and keeps the first export.`,
 		Example:           "  warren customers offboard acme --dry-run\n  warren customers offboard acme --out ~/former/acme",
 		Args:              exactArgs("CODE"),
 		ValidArgsFunction: a.completeCustomer,
@@ -115,9 +117,10 @@ finishes the rest, and keeps the first export.`,
 				if err := a.confirm("Offboard " + name + ", and end all this for good?"); err != nil {
 					return err
 				}
-				if result.Export, err = a.offboard(ctx, c.Offboarding, plan, out); err != nil {
+				if result.Export, err = a.offboard(ctx, c, plan, out, &recordings); err != nil {
 					return err
 				}
+				result.Recordings = recordings.folder
 				result.Offboarded = true
 				a.say("%s is offboarded. warren stays installed on their machines, but is in no mesh.", name)
 			}
@@ -129,18 +132,29 @@ finishes the rest, and keeps the first export.`,
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be ended, write and change nothing")
 	cmd.Flags().StringVar(&out, "out", "", "`folder` for the report and the export (default: a new one in the current folder)")
+	cmd.Flags().BoolVar(&recordings.req.DiscardUnsaved, "discard-unsaved", false, "also erase recordings that cannot be saved, such as locked ones")
 	_ = cmd.MarkFlagDirname("out") // the flag exists
 	return cmd
 }
 
-// offboard saves the export, unless an earlier attempt has, and then ends step after step.
-func (a *app) offboard(ctx context.Context, s customerv1connect.OffboardingServiceClient, plan *customerv1.Offboarding, out string) (folder string, _ error) {
+// offboard saves the export, unless an earlier attempt has, and then ends step after step. It saves the
+// recordings before each step, since sessions go on until their grants or machines have ended.
+func (a *app) offboard(ctx context.Context, c *client.Local, plan *customerv1.Offboarding, out string, recordings *recordingsSaver) (folder string, _ error) {
+	recordings.req.Customer = plan.GetCode()
+	recordings.makeFolder = func() (string, error) {
+		parent := out
+		if _, err := os.Stat(filepath.Join(out, "customer.json")); err == nil {
+			parent = filepath.Join(out, "..") // out is an export itself, and may go to the customer
+		}
+		return makeNewFolder(parent, plan.GetCode()+"-recordings-"+time.Now().Format("2006-01-02-150405"))
+	}
+
 	req := &customerv1.OffboardRequest{Customer: plan.GetCode(), Shown: plan.GetShown()}
 	if plan.GetOffboarding() != 0 && plan.GetOffboarded() == 0 {
 		a.say("This finishes the offboarding that began on %s. The report and the export were saved then.", time.UnixMilli(plan.GetOffboarding()).Format(time.DateOnly))
 	} else {
 		a.say("Making the final report and the export...")
-		export, err := s.Export(ctx, req)
+		export, err := c.Offboarding.Export(ctx, req)
 		if err != nil {
 			return "", err
 		}
@@ -150,7 +164,11 @@ func (a *app) offboard(ctx context.Context, s customerv1connect.OffboardingServi
 		a.say("Saved them in %s", printable(folder))
 	}
 	for ended := 0; ; {
-		step, err := s.End(ctx, req)
+		var step *customerv1.Offboarding
+		err := a.saveRecordings(ctx, c, recordings)
+		if err == nil {
+			step, err = c.Offboarding.End(ctx, req)
+		}
 		if err != nil && ended > 0 {
 			a.say("The offboarding is not complete. To finish it: %s customers offboard %s", a.self(), plan.GetCode())
 		}
@@ -180,20 +198,42 @@ func saveExport(export *customerv1.CustomerExport, out string) (string, error) {
 		return "", err
 	}
 	if others, err := os.ReadDir(folder); out == "" || len(others) > 0 || err != nil {
-		if folder, err = os.MkdirTemp(folder, filepath.Base(export.GetName())+"-"); err != nil {
+		if folder, err = makeNewFolder(folder, export.GetName()); err != nil {
 			return "", err
 		}
 	}
-	for _, f := range archive.File {
-		content, err := fs.ReadFile(archive, f.Name)
-		if err == nil {
-			err = disk.Replace(filepath.Join(folder, filepath.Base(f.Name)), content, 0o600, disk.SyncFileAndDir)
-		}
+	return folder, unpack(archive, folder)
+}
+
+// makeNewFolder makes a private folder whose name begins with name, and returns its absolute path.
+func makeNewFolder(parent, name string) (string, error) {
+	parent, err := filepath.Abs(parent)
+	if err == nil {
+		err = os.MkdirAll(parent, 0o700)
+	}
+	if err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(parent, filepath.Base(name)+"-")
+}
+
+// unpack writes private files, and returns once all are on the disk.
+func unpack(archive *zip.Reader, folder string) error {
+	for _, packed := range archive.File {
+		err := disk.ReplaceFunc(filepath.Join(folder, filepath.Base(packed.Name)), 0o600, disk.SyncFileAndDir, func(file *os.File) error {
+			content, err := packed.Open()
+			if err != nil {
+				return err
+			}
+			defer content.Close()
+			_, err = io.Copy(file, content)
+			return err
+		})
 		if err != nil {
-			return "", err
+			return err
 		}
 	}
-	return folder, nil
+	return nil
 }
 
 // byKind returns a row for each kind of item: the kind, how many, and their names.
@@ -206,8 +246,10 @@ func byKind(items []*endedItem) (rows [][]string) {
 			name += " (goes on for others)"
 		} else if it.GetKind() == "register" {
 			name = "its rows (" + name + "), erased with their history"
-		} else if it.GetKind() == "tickets" || it.GetKind() == "recordings" {
-			name = "its " + it.GetKind() + " (" + name + "), erased on every controller"
+		} else if it.GetKind() == "tickets" {
+			name = "its tickets (" + name + "), erased on every controller"
+		} else if it.GetKind() == "recordings" {
+			name = "its recordings (" + name + "), erased on every controller once they are saved for the admins"
 		}
 		names[it.GetKind()] = append(names[it.GetKind()], name)
 		if !slices.Contains(kinds, it.GetKind()) {

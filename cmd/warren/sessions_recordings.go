@@ -87,7 +87,7 @@ func explainState(state string) string {
 		"cut":        "the session went on without being recorded; warren audit says why, unless it is a command with over 1 MiB of output",
 		"missing":    "no controller has all of it; the device sends the rest when it reaches one, if it still has it",
 		"altered":    "no controller's copy is what the device has signed; check their disks, and who has had access to them",
-		"expired":    "it was deleted after 30 days",
+		"expired":    "it was deleted, since it was older than the mesh keeps recordings",
 		"no-room":    "it was deleted to make room for newer ones",
 		"locked":     "it is older than your admin right; the machine of an earlier admin passes the key on when it is online",
 	}[state]
@@ -138,6 +138,9 @@ Only admins can read recordings.`,
 				return err
 			}
 			defer a.sayUnread(all)
+			if !a.json && req.GetSearch() == "" && len(all.GetRecordings()) > 0 {
+				defer a.sayRecordingsKept(all)
+			}
 			return a.printRecordings(all.GetRecordings(), req)
 		}),
 	}
@@ -159,6 +162,7 @@ func (a *app) listRecordings(ctx context.Context, c *client.Local, req *recordin
 		all.Recordings = append(all.Recordings, page.GetRecordings()...)
 		all.Unsearched = append(all.Unsearched, page.GetUnsearched()...)
 		all.Silent = append(all.Silent, page.GetSilent()...)
+		all.KeptDays = page.GetKeptDays()
 		req.Page = page.GetNext()
 		if req.GetPage() == "" {
 			return all, nil
@@ -212,6 +216,13 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 		}
 	}
 	return err
+}
+
+// sayRecordingsKept says so if recordings end before their audit records.
+func (a *app) sayRecordingsKept(list *recordingv1.ListRecordingsResponse) {
+	if days := list.GetKeptDays(); days > 0 {
+		a.say("Recordings are deleted after %s. To change that: %s storage --help", count(uint64(days), "day"), a.self())
+	}
 }
 
 // sayUnread names the recordings that could not be searched, and the controllers that did not answer.

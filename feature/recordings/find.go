@@ -40,6 +40,8 @@ type page struct {
 	// total counts those of the following pages too.
 	total  int
 	silent []string
+	// keptDays is that of FindResponse.
+	keptDays uint32
 }
 
 // next is the Before of the request for the following page; empty on the last.
@@ -87,6 +89,7 @@ func (r *Recordings) find(ctx context.Context, req *recordingv1.FindRequest) (pa
 			defer grace.Stop()
 		}
 		p.total = max(p.total, int(a.found.GetTotal()))
+		p.keptDays = max(p.keptDays, a.found.GetKeptDays())
 		for _, stored := range a.found.GetRecordings() {
 			_, err := identity.ParseNodeID(stored.GetNode())
 			if err == nil && recording.ValidID(stored.GetId()) && (req.GetBefore() == "" || stored.GetId() < req.GetBefore()) {

@@ -79,7 +79,7 @@ func (k *keeper) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := s.Expire(k.host.Machine.Retention.Earliest()); err != nil {
+		if err := s.Expire(k.host.Machine.Retention.Earliest(), k.retention(), k.host.Controller.State().Snapshot().Audit()); err != nil {
 			return storeFault(err)
 		}
 		if _, err := k.openWithNotes(); err != nil {
@@ -115,7 +115,11 @@ func (k *keeper) Find(_ context.Context, req *recordingv1.FindRequest) (*recordi
 		return nil, err
 	}
 	out, err := s.Find(req)
-	return out, storeFault(err)
+	if err != nil {
+		return nil, storeFault(err)
+	}
+	out.KeptDays = uint32(k.retention() / day)
+	return out, nil
 }
 
 func (k *keeper) Index(_ context.Context, req *recordingv1.IndexRequest) (*recordingv1.IndexResponse, error) {

@@ -12,6 +12,7 @@ import (
 	"warren/feature/recordings/recordingstest"
 	"warren/internal/steady"
 	"warren/node/host"
+	"warren/node/host/hosttest"
 	"warren/node/platform"
 	"warren/node/statedir"
 )
@@ -23,11 +24,12 @@ func (emptyController) Documents() document.Set { return document.Set{} }
 func (emptyController) State() *state.State     { return state.New() }
 
 func TestAClockThatJumpsAheadDeletesNoRecordingAtFirst(t *testing.T) {
+	view := hosttest.New(t).View
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		start := func() *keeper {
 			clock := steady.New(steady.Config{File: filepath.Join(dir, "clock"), Now: time.Now})
-			machine := host.Machine{Files: statedir.At(platform.Dir(dir)), Retention: clock}
+			machine := host.Machine{Files: statedir.At(platform.Dir(dir)), Retention: clock, View: view}
 			return &keeper{host: &host.Host{Machine: machine, Controller: emptyController{}}}
 		}
 		device := recordingstest.NewDevice(t, &audit.Log{})

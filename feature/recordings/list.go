@@ -58,6 +58,7 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 	out.Next = p.next()
 	out.Left = uint32(p.total - len(p.recordings))
 	out.Silent = p.silent
+	out.KeptDays = p.keptDays
 	return out, ctx.Err()
 }
 

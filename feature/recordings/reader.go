@@ -76,7 +76,7 @@ func (v *verified) unplayable() error {
 	case state == altered:
 		return fault.New(fault.Conflict, "a controller has a header for this recording that the device has not signed").Try("warren audit verify")
 	case state == store.Expired:
-		return fault.New(fault.NotFound, "the recording was deleted after %.0f days", store.KeepChunks.Hours()/24).Try("warren audit, which still has its session")
+		return fault.New(fault.NotFound, "the recording was deleted, since it was older than the mesh keeps them").Try("warren audit for its session")
 	case state == store.NoRoom:
 		return fault.New(fault.NotFound, "the recording was deleted to make room for newer ones").Try("warren audit, which still has its session")
 	}

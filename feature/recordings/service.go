@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	recordingv1 "warren/api/warren/recording/v1"
@@ -142,8 +143,13 @@ func (s service) Export(ctx context.Context, req *recordingv1.GetRecordingReques
 	if err != nil {
 		return err
 	}
+	return s.export(ctx, r, sender(func(text []byte) error { return stream.Send(&recordingv1.ExportRecordingResponse{Text: text}) }))
+}
+
+// export writes a recording as a file that plays without warren.
+func (s service) export(ctx context.Context, r *reader, to io.Writer) error {
 	described := r.describe(s.host.Machine.Trust())
-	out := bufio.NewWriterSize(exportStream{stream}, exportBytes)
+	out := bufio.NewWriterSize(to, exportBytes)
 	if described.GetKind() == session.DesktopRecording {
 		r.correct(described)
 		return exportDesktop(ctx, out, r, described)
@@ -152,7 +158,7 @@ func (s service) Export(ctx context.Context, req *recordingv1.GetRecordingReques
 	title := fmt.Sprintf("%s as %s on %s", described.GetTechnician(), described.GetOsUser(), described.GetDevice())
 	cast := recording.NewCast(out, title, recording.Started(r.id))
 	var unsent error
-	_, err = r.read(ctx, 0, func(events []recording.Event) bool {
+	_, err := r.read(ctx, 0, func(events []recording.Event) bool {
 		for _, e := range events {
 			if unsent = cast.Add(e); unsent != nil {
 				return false
@@ -169,11 +175,7 @@ func (s service) Export(ctx context.Context, req *recordingv1.GetRecordingReques
 	return out.Flush()
 }
 
-// exportStream sends what is written to it.
-type exportStream struct {
-	stream recordingv1connect.RecordingServiceExportServerStream
-}
+// sender sends what is written to it as one message.
+type sender func([]byte) error
 
-func (e exportStream) Write(text []byte) (int, error) {
-	return len(text), e.stream.Send(&recordingv1.ExportRecordingResponse{Text: text})
-}
+func (send sender) Write(part []byte) (int, error) { return len(part), send(part) }

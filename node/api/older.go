@@ -93,7 +93,13 @@ func (m *Member) lockedOut() []string {
 // controller could not read that setting, and so would send no samples while it leads. settings is
 // the text as a controller formats it.
 func (m *Member) checkStorageSupported(settings string) error {
-	older := m.View.ControllersBefore(command.PoolsSince) // the setting came with the same format as pools
+	older := m.View.ControllersBefore(command.NoticeSince) // the setting came with the same format as notices
+	if len(older) > 0 && strings.Contains(settings, "\nrecordings: ") {
+		return fault.New(fault.Unavailable, "recordings can have a retention once every controller has this version of warren, but %s", fault.RunOlder(older)).
+			Because("early").Try("upgrade %s", older[0])
+	}
+
+	older = m.View.ControllersBefore(command.PoolsSince) // the setting came with the same format as pools
 	if len(older) == 0 || !strings.Contains(settings, "\n  primary: true\n") {
 		return nil
 	}

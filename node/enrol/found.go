@@ -158,11 +158,6 @@ func Unclaimed(files statedir.Files) error {
 
 // signFirstEntries returns a new mesh's trust log and the text of its policy. It writes no files.
 func signFirstEntries(params Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery ed25519.PublicKey) (*trust.Log, []byte, error) {
-	nonce := make([]byte, 16)
-	if _, err := rand.Read(nonce); err != nil {
-		return nil, nil, fmt.Errorf("make nonce: %w", err)
-	}
-
 	id := node.ID()
 	ownerKey, _ := owner.Public().(ed25519.PublicKey)
 	genesis, err := trust.SignEntry(trust.Genesis(params.Now, &warrenv1.Genesis{
@@ -173,7 +168,7 @@ func signFirstEntries(params Founding, node identity.NodeKey, owner ed25519.Priv
 		RecoveryKey: recovery,
 		Thresholds:  &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1}, // admins' signatures needed
 		Ipv4Range:   params.Range.String(),
-		Nonce:       nonce,
+		Nonce:       newNonce(),
 	}), owner)
 	if err != nil {
 		return nil, nil, err

@@ -4,6 +4,7 @@ package system
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -257,6 +258,54 @@ func TestARecordingBelongsToTheCustomerOfItsTime(t *testing.T) {
 	}
 	if files, _ := filepath.Glob(filepath.Join(hq.dir, "fleet", "recordings", "*", first.Recording+"*")); len(files) > 0 {
 		t.Errorf("the controller still has %q", files)
+	}
+}
+
+func TestOffboardingErasesNoRecordingThatItCannotSave(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	till := m.join(hq, "till", "--customer", "acme")
+	hq.appliesRecord("true")
+	hq.must("customers", "add", "acme", "--yes")
+	agree(t, hq, till)
+	hq.must("shell", "till", "--", "echo", "damaged later")
+	damaged := hq.findsRecording("damaged later", "complete")
+	hq.must("shell", "till", "--", "echo", "sound work")
+	hq.findsRecording("sound work", "complete")
+	files, _ := filepath.Glob(filepath.Join(hq.dir, "fleet", "recordings", "*", damaged.Recording+".chunks"))
+	content, err := os.ReadFile(files[0])
+	content[len(content)-1] ^= 1
+	if err := errors.Join(err, os.WriteFile(files[0], content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	out := filepath.Join(m.dir, "former", "acme")
+	if r := hq.run("customers", "offboard", "acme", "--out", out, "--yes"); r.Code != 5 || !strings.Contains(r.Stderr, "--discard-unsaved") {
+		t.Fatalf("the offboarding gives %v", r)
+	}
+	hq.findsRecording("sound work", "complete")
+	hq.must("customers", "offboard", "acme", "--out", out, "--yes", "--discard-unsaved")
+	if saved := (&daemon{dir: filepath.Dir(out)}).filesWith("sound work"); len(saved) != 1 || strings.HasPrefix(saved[0], out+"/") {
+		t.Errorf("the recording is in %q", saved)
+	}
+}
+
+func TestAnUpgradedMeshKeepsRecordingsFor30DaysUntilThatIsChanged(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	u := meshOf(t, format18)
+	u.hq = u.found()
+	u.to(u.hq)
+	saysThirtyDays := func() bool { return strings.Contains(u.hq.run("storage", "show").Stderr, "deleted after 30 days") }
+	until(t, timeout, "the earlier retention holds", saysThirtyDays)
+
+	u.hq.must("storage", "apply", u.file("longer", "recordings: audit"), "--yes")
+	until(t, timeout, "it has ended", func() bool { return !saysThirtyDays() })
+	u.hq.must("storage", "reset", "--yes")
+	if saysThirtyDays() {
+		t.Error("a reset has brought the 30 days back")
 	}
 }
 

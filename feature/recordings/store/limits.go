@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/consensus/audit"
 	"warren/internal/disk"
 	"warren/session/recording"
 )
@@ -18,10 +19,13 @@ const (
 	// than the disk still has free, so that they never fill it.
 	defaultMaxBytes = 10_000_000_000
 	leastBytes      = 100_000_000
-	// KeepChunks is how long a recording can be played after its end.
-	KeepChunks = 30 * 24 * time.Hour
-	// keepEntries is how long it is listed.
-	keepEntries = 90 * 24 * time.Hour
+	// AsAudit is the retention that keeps a recording for as long as the audit log has a record of it.
+	AsAudit time.Duration = 0
+	// lateNews is for how long a recording that the store does not know is entered from the audit log.
+	// An expired one is listed for at least that long, so it does not come back as missing.
+	lateNews = 90 * 24 * time.Hour
+	// listExpired is how long a recording is listed after it has expired, at least.
+	listExpired = 60 * 24 * time.Hour
 	// entryWeight is what an entry counts besides its bytes, so that the limit bounds their number.
 	entryWeight = 32 << 10
 )
@@ -59,20 +63,36 @@ func (s *Store) isErased(customer, id string, received int64) bool {
 	return erased && min(recording.Started(id).UnixMilli(), received) <= until
 }
 
-// Expire deletes what is too old, or too much.
-func (s *Store) Expire(now time.Time) error {
+// Expire deletes what is too old, or too much. retention counts from a recording's end, or is AsAudit.
+func (s *Store) Expire(now time.Time, retention time.Duration, log audit.Log) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.each(func(node string, e entry) error {
 		switch age := now.Sub(time.UnixMilli(e.received)); {
-		case age > keepEntries:
+		case retention == AsAudit:
+			if age > audit.RetainFor && !e.isInAudit(log) {
+				return s.remove(node, e.id)
+			}
+		case age > max(retention+listExpired, lateNews):
 			return s.remove(node, e.id)
-		case age > KeepChunks && e.playable:
+		case age > retention && e.playable:
 			return s.drop(node, e.id, Expired)
 		}
 		return nil
 	})
 	return cmp.Or(err, s.makeRoom())
+}
+
+// isInAudit reports whether the log still has the recording's last note. That is assumed while the log is
+// too short to tell, as when a controller reads it again.
+func (e entry) isInAudit(log audit.Log) bool {
+	if e.auditSize == 0 {
+		return false
+	}
+	for sequence := range log.From(e.auditSize - 1) {
+		return sequence == e.auditSize-1
+	}
+	return true
 }
 
 // each calls visit for all entries, which it may remove.

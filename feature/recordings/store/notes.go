@@ -22,7 +22,7 @@ func (s *Store) ReadAudit(log audit.Log, now time.Time) error {
 			continue
 		}
 		record, err := audit.Decode(raw)
-		if err != nil || now.Sub(time.UnixMilli(record.GetTime())) > keepEntries {
+		if err != nil || now.Sub(time.UnixMilli(record.GetTime())) > lateNews {
 			continue
 		}
 		if err := s.note(record); err != nil {

@@ -44,7 +44,7 @@ func (s *Store) Receive(b *fleetv1.Batch, now time.Time) (*fleetv1.Receipt, erro
 			continue
 		}
 		receipt.Sequence = e.GetSequence()
-		made := now.UnixMilli() - int64(min(e.GetAgeMs(), uint64(keepEntries.Milliseconds())))
+		made := now.UnixMilli() - int64(min(e.GetAgeMs(), uint64(lateNews.Milliseconds())))
 		if err := s.take(node, e.GetBody(), made, grown); err != nil {
 			return nil, err
 		}

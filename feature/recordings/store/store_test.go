@@ -20,7 +20,10 @@ import (
 	"warren/feature/recordings/store"
 )
 
-const ended = warrenv1.NoteKind_NOTE_KIND_ENDED
+const (
+	ended = warrenv1.NoteKind_NOTE_KIND_ENDED
+	day   = 24 * time.Hour
+)
 
 // controller is a Store with its audit log.
 type controller struct {
@@ -157,23 +160,46 @@ func TestTheDeviceThatHoldsMostMakesRoom(t *testing.T) {
 
 func TestRecordingsExpireAndAreThenForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const day = 24 * time.Hour
 		c := newController(t, 0)
 		d := recordingstest.NewDevice(t, &c.log)
 		c.record(d, "old", "one")
 		time.Sleep(2 * day)
 		c.record(d, "new", "one")
 		time.Sleep(29 * day)
-		c.check(c.Expire(time.Now()))
+		c.check(c.Expire(time.Now(), 30*day, c.log))
 		c.restart()
 		c.has("new:1", "old:1expired")
 		if files, _ := filepath.Glob(filepath.Join(c.cfg.Dir, "*", "*.chunks")); len(files) != 1 {
 			t.Errorf("the chunks are in %q", files)
 		}
 		time.Sleep(60 * day)
-		c.check(c.Expire(time.Now()))
+		c.check(c.Expire(time.Now(), 30*day, c.log))
 		c.restart()
 		c.has("new:1expired")
+	})
+}
+
+func TestRecordingsLastAsLongAsTheirAuditRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newController(t, 0)
+		expire := func(log audit.Log) { c.check(c.Expire(time.Now(), store.AsAudit, log)) }
+		d := recordingstest.NewDevice(t, &c.log)
+		c.record(d, "old", "one")
+		c.has("old:1")
+		time.Sleep(3 * audit.RetainFor)
+		expire(c.log)
+		expire(audit.Log{}) // as while a controller reads its log again
+		c.has("old:1")
+
+		c.record(d, "new", "one")
+		c.has("new:1", "old:1")
+		for range audit.KeepRecords {
+			c.log = c.log.Append([]byte("other"))
+		}
+		time.Sleep(audit.RetainFor - day)
+		expire(c.log)
+		c.restart()
+		c.has("new:1")
 	})
 }
 

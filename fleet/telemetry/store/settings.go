@@ -21,6 +21,7 @@ import (
 const (
 	maxSettingsBytes = 64 << 10
 	hiddenSecret     = "<secret>"
+	asAudit          = "audit"
 )
 
 // Settings is the storage document.
@@ -29,6 +30,9 @@ type Settings struct {
 	// MaxSize is the size past which the oldest samples are deleted early.
 	MaxSize units.Base2Bytes `yaml:"max_size,omitempty"`
 	Remote  Remote           `yaml:"remote,omitempty"`
+	// Recordings is "audit" or a number of days, such as "90d". The nodes of the controllers read it from
+	// the text that Describe writes.
+	Recordings string `yaml:"recordings,omitempty"`
 }
 
 func defaultSettings() Settings { return Settings{Retention: model.Duration(30 * 24 * time.Hour)} }
@@ -51,8 +55,9 @@ func ParseSettings(body []byte) (Settings, error) {
 	}
 	r := &s.Remote
 	err = fields{
-		"retention": scalar(s.setRetention),
-		"max_size":  scalar(s.setMaxSize),
+		"retention":  scalar(s.setRetention),
+		"max_size":   scalar(s.setMaxSize),
+		"recordings": scalar(s.setRecordings),
 		"remote": fields{
 			"write": address(&r.Write), "query": address(&r.Query), "tenant": text(&r.Tenant), "primary": scalar(r.setPrimary),
 			"username": text(&r.Username), "password": text(&r.Password), "bearer_token": text(&r.BearerToken),
@@ -137,6 +142,20 @@ func (s *Settings) setRetention(v string) (err error) {
 	return nil
 }
 
+func (s *Settings) setRecordings(v string) error {
+	if v == asAudit {
+		s.Recordings = v
+		return nil
+	}
+	duration, err := model.ParseDuration(v)
+	ms := time.Duration(duration).Milliseconds()
+	if err != nil || ms < day || ms > 10*365*day || ms%day != 0 {
+		return fmt.Errorf("recordings %.40q is neither audit nor whole days between 1d and 10y, such as 90d", v)
+	}
+	s.Recordings = fmt.Sprint(ms/day, "d")
+	return nil
+}
+
 func (s *Settings) setMaxSize(v string) (err error) {
 	if s.MaxSize, err = units.ParseBase2Bytes(strings.ReplaceAll(v, " ", "")); err != nil || s.MaxSize < 256*units.MiB {
 		return fmt.Errorf("max_size %.40q is not a size of at least 256MiB, such as 20GiB", v)
@@ -199,6 +218,11 @@ func (s Settings) Describe() (summary []string, redacted string, err error) {
 		if r.Query != "" {
 			summary = append(summary, fmt.Sprintf("Queries read older samples from %s.", r.Query))
 		}
+	}
+	if s.Recordings == asAudit {
+		summary = append(summary, "Recordings are kept as long as their audit records, while there is room.")
+	} else if s.Recordings != "" {
+		summary = append(summary, fmt.Sprintf("Recordings are deleted after %s.", s.Recordings))
 	}
 	var out strings.Builder
 	e := yaml.NewEncoder(&out)

@@ -14,6 +14,7 @@ remote:
   query: https://metrics.example/prometheus
   username: warren
   password: sesame
+recordings: 730d
 `
 
 func TestSettingsAreReadAsSavedAndShownWithoutSecrets(t *testing.T) {
@@ -41,6 +42,8 @@ func TestBadSettings(t *testing.T) {
 		"retention:\u00a01d":                       "non-breaking space",
 		"retention: 6m":                            "between 1d and 10y",
 		"retention: 1d\nretention: 2d":             "line 2: retention is set twice",
+		"recordings: 36h":                          "whole days",
+		"recordings: 0d":                           "neither audit",
 		"retension: 1d":                            `unknown key "retension"`,
 		"max_size: 1MB":                            "at least 256MiB",
 		"remote:\n\twrite: x":                      "line 2: this line is indented with a tab",

@@ -574,7 +574,9 @@ type FindResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Recordings []*Stored              `protobuf:"bytes,1,rep,name=recordings,proto3" json:"recordings,omitempty"`
 	// How many match, on this page and the following ones.
-	Total         uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// For how many days this controller keeps a recording. 0 is as long as its audit records.
+	KeptDays      uint32 `protobuf:"varint,3,opt,name=kept_days,json=keptDays,proto3" json:"kept_days,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -619,6 +621,13 @@ func (x *FindResponse) GetRecordings() []*Stored {
 func (x *FindResponse) GetTotal() uint32 {
 	if x != nil {
 		return x.Total
+	}
+	return 0
+}
+
+func (x *FindResponse) GetKeptDays() uint32 {
+	if x != nil {
+		return x.KeptDays
 	}
 	return 0
 }
@@ -937,6 +946,132 @@ func (*AddKeysResponse) Descriptor() ([]byte, []int) {
 	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{11}
 }
 
+type ArchiveRecordingsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A code.
+	Customer string `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	// Those of earlier answers. Such recordings are left out, unless they have changed.
+	Saved []uint64 `protobuf:"fixed64,2,rep,packed,name=saved,proto3" json:"saved,omitempty"`
+	// Go on after a recording that cannot be read, such as a locked one.
+	DiscardUnsaved bool `protobuf:"varint,3,opt,name=discard_unsaved,json=discardUnsaved,proto3" json:"discard_unsaved,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ArchiveRecordingsRequest) Reset() {
+	*x = ArchiveRecordingsRequest{}
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchiveRecordingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchiveRecordingsRequest) ProtoMessage() {}
+
+func (x *ArchiveRecordingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchiveRecordingsRequest.ProtoReflect.Descriptor instead.
+func (*ArchiveRecordingsRequest) Descriptor() ([]byte, []int) {
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ArchiveRecordingsRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *ArchiveRecordingsRequest) GetSaved() []uint64 {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+func (x *ArchiveRecordingsRequest) GetDiscardUnsaved() bool {
+	if x != nil {
+		return x.DiscardUnsaved
+	}
+	return false
+}
+
+type ArchiveRecordingsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next part of the file.
+	Zip []byte `protobuf:"bytes,1,opt,name=zip,proto3" json:"zip,omitempty"`
+	// In the last message: a hash of each recording that the file describes, and the sessions of those
+	// among them that could not be read in full.
+	Saved         []uint64 `protobuf:"fixed64,2,rep,packed,name=saved,proto3" json:"saved,omitempty"`
+	Unsaved       []string `protobuf:"bytes,3,rep,name=unsaved,proto3" json:"unsaved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchiveRecordingsResponse) Reset() {
+	*x = ArchiveRecordingsResponse{}
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchiveRecordingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchiveRecordingsResponse) ProtoMessage() {}
+
+func (x *ArchiveRecordingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchiveRecordingsResponse.ProtoReflect.Descriptor instead.
+func (*ArchiveRecordingsResponse) Descriptor() ([]byte, []int) {
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ArchiveRecordingsResponse) GetZip() []byte {
+	if x != nil {
+		return x.Zip
+	}
+	return nil
+}
+
+func (x *ArchiveRecordingsResponse) GetSaved() []uint64 {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+func (x *ArchiveRecordingsResponse) GetUnsaved() []string {
+	if x != nil {
+		return x.Unsaved
+	}
+	return nil
+}
+
 type ListRecordingsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "customer:CODE" stands for the recordings that were made for that customer.
@@ -951,7 +1086,7 @@ type ListRecordingsRequest struct {
 
 func (x *ListRecordingsRequest) Reset() {
 	*x = ListRecordingsRequest{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[12]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1098,7 @@ func (x *ListRecordingsRequest) String() string {
 func (*ListRecordingsRequest) ProtoMessage() {}
 
 func (x *ListRecordingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[12]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1111,7 @@ func (x *ListRecordingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordingsRequest.ProtoReflect.Descriptor instead.
 func (*ListRecordingsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{12}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListRecordingsRequest) GetSelector() []string {
@@ -1010,14 +1145,16 @@ type ListRecordingsResponse struct {
 	// Controllers that did not answer. They may have more.
 	Silent []string `protobuf:"bytes,4,rep,name=silent,proto3" json:"silent,omitempty"`
 	// Recordings of this page that could not be searched in full.
-	Unsearched    []*Recording `protobuf:"bytes,5,rep,name=unsearched,proto3" json:"unsearched,omitempty"`
+	Unsearched []*Recording `protobuf:"bytes,5,rep,name=unsearched,proto3" json:"unsearched,omitempty"`
+	// As in FindResponse.
+	KeptDays      uint32 `protobuf:"varint,6,opt,name=kept_days,json=keptDays,proto3" json:"kept_days,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRecordingsResponse) Reset() {
 	*x = ListRecordingsResponse{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[13]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1166,7 @@ func (x *ListRecordingsResponse) String() string {
 func (*ListRecordingsResponse) ProtoMessage() {}
 
 func (x *ListRecordingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[13]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1179,7 @@ func (x *ListRecordingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordingsResponse.ProtoReflect.Descriptor instead.
 func (*ListRecordingsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{13}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListRecordingsResponse) GetRecordings() []*Recording {
@@ -1080,6 +1217,13 @@ func (x *ListRecordingsResponse) GetUnsearched() []*Recording {
 	return nil
 }
 
+func (x *ListRecordingsResponse) GetKeptDays() uint32 {
+	if x != nil {
+		return x.KeptDays
+	}
+	return 0
+}
+
 type Recording struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1115,7 +1259,7 @@ type Recording struct {
 
 func (x *Recording) Reset() {
 	*x = Recording{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[14]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1271,7 @@ func (x *Recording) String() string {
 func (*Recording) ProtoMessage() {}
 
 func (x *Recording) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[14]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1284,7 @@ func (x *Recording) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recording.ProtoReflect.Descriptor instead.
 func (*Recording) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{14}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Recording) GetId() string {
@@ -1286,7 +1430,7 @@ type Match struct {
 
 func (x *Match) Reset() {
 	*x = Match{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[15]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1442,7 @@ func (x *Match) String() string {
 func (*Match) ProtoMessage() {}
 
 func (x *Match) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[15]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1455,7 @@ func (x *Match) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Match.ProtoReflect.Descriptor instead.
 func (*Match) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{15}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Match) GetMillis() int64 {
@@ -1338,7 +1482,7 @@ type GetRecordingRequest struct {
 
 func (x *GetRecordingRequest) Reset() {
 	*x = GetRecordingRequest{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[16]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1494,7 @@ func (x *GetRecordingRequest) String() string {
 func (*GetRecordingRequest) ProtoMessage() {}
 
 func (x *GetRecordingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[16]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1507,7 @@ func (x *GetRecordingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordingRequest.ProtoReflect.Descriptor instead.
 func (*GetRecordingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{16}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetRecordingRequest) GetId() string {
@@ -1388,7 +1532,7 @@ type ReadRecordingRequest struct {
 
 func (x *ReadRecordingRequest) Reset() {
 	*x = ReadRecordingRequest{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[17]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1544,7 @@ func (x *ReadRecordingRequest) String() string {
 func (*ReadRecordingRequest) ProtoMessage() {}
 
 func (x *ReadRecordingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[17]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1557,7 @@ func (x *ReadRecordingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRecordingRequest.ProtoReflect.Descriptor instead.
 func (*ReadRecordingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{17}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadRecordingRequest) GetId() string {
@@ -1477,7 +1621,7 @@ type ReadRecordingResponse struct {
 
 func (x *ReadRecordingResponse) Reset() {
 	*x = ReadRecordingResponse{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[18]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1633,7 @@ func (x *ReadRecordingResponse) String() string {
 func (*ReadRecordingResponse) ProtoMessage() {}
 
 func (x *ReadRecordingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[18]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1646,7 @@ func (x *ReadRecordingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRecordingResponse.ProtoReflect.Descriptor instead.
 func (*ReadRecordingResponse) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{18}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadRecordingResponse) GetEvents() []*RecordedEvent {
@@ -1532,7 +1676,7 @@ type RecordedEvent struct {
 
 func (x *RecordedEvent) Reset() {
 	*x = RecordedEvent{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[19]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1544,7 +1688,7 @@ func (x *RecordedEvent) String() string {
 func (*RecordedEvent) ProtoMessage() {}
 
 func (x *RecordedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[19]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1557,7 +1701,7 @@ func (x *RecordedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedEvent.ProtoReflect.Descriptor instead.
 func (*RecordedEvent) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{19}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RecordedEvent) GetMillis() int64 {
@@ -1590,7 +1734,7 @@ type ExportRecordingResponse struct {
 
 func (x *ExportRecordingResponse) Reset() {
 	*x = ExportRecordingResponse{}
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[20]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1746,7 @@ func (x *ExportRecordingResponse) String() string {
 func (*ExportRecordingResponse) ProtoMessage() {}
 
 func (x *ExportRecordingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_recording_v1_recordings_proto_msgTypes[20]
+	mi := &file_warren_recording_v1_recordings_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1759,7 @@ func (x *ExportRecordingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRecordingResponse.ProtoReflect.Descriptor instead.
 func (*ExportRecordingResponse) Descriptor() ([]byte, []int) {
-	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{20}
+	return file_warren_recording_v1_recordings_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExportRecordingResponse) GetText() []byte {
@@ -1682,12 +1826,13 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\tcustomers\x18\x02 \x03(\tR\tcustomers\x12\x14\n" +
 	"\x05hosts\x18\x03 \x03(\tR\x05hosts\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06before\x18\x05 \x01(\tR\x06before\"a\n" +
+	"\x06before\x18\x05 \x01(\tR\x06before\"~\n" +
 	"\fFindResponse\x12;\n" +
 	"\n" +
 	"recordings\x18\x01 \x03(\v2\x1b.warren.recording.v1.StoredR\n" +
 	"recordings\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\rR\x05total\"J\n" +
+	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1b\n" +
+	"\tkept_days\x18\x03 \x01(\rR\bkeptDays\"J\n" +
 	"\fIndexRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -1705,11 +1850,19 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x122\n" +
 	"\x04keys\x18\x03 \x03(\v2\x1e.warren.recording.v1.SealedKeyR\x04keys\"\x11\n" +
-	"\x0fAddKeysResponse\"_\n" +
+	"\x0fAddKeysResponse\"u\n" +
+	"\x18ArchiveRecordingsRequest\x12\x1a\n" +
+	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x14\n" +
+	"\x05saved\x18\x02 \x03(\x06R\x05saved\x12'\n" +
+	"\x0fdiscard_unsaved\x18\x03 \x01(\bR\x0ediscardUnsaved\"]\n" +
+	"\x19ArchiveRecordingsResponse\x12\x10\n" +
+	"\x03zip\x18\x01 \x01(\fR\x03zip\x12\x14\n" +
+	"\x05saved\x18\x02 \x03(\x06R\x05saved\x12\x18\n" +
+	"\aunsaved\x18\x03 \x03(\tR\aunsaved\"_\n" +
 	"\x15ListRecordingsRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x16\n" +
 	"\x06search\x18\x02 \x01(\tR\x06search\x12\x12\n" +
-	"\x04page\x18\x03 \x01(\tR\x04page\"\xd8\x01\n" +
+	"\x04page\x18\x03 \x01(\tR\x04page\"\xf5\x01\n" +
 	"\x16ListRecordingsResponse\x12>\n" +
 	"\n" +
 	"recordings\x18\x01 \x03(\v2\x1e.warren.recording.v1.RecordingR\n" +
@@ -1719,7 +1872,8 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\x06silent\x18\x04 \x03(\tR\x06silent\x12>\n" +
 	"\n" +
 	"unsearched\x18\x05 \x03(\v2\x1e.warren.recording.v1.RecordingR\n" +
-	"unsearched\"\x9d\x04\n" +
+	"unsearched\x12\x1b\n" +
+	"\tkept_days\x18\x06 \x01(\rR\bkeptDays\"\x9d\x04\n" +
 	"\tRecording\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
@@ -1767,12 +1921,13 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\x04Find\x12 .warren.recording.v1.FindRequest\x1a!.warren.recording.v1.FindResponse\x12N\n" +
 	"\x05Index\x12!.warren.recording.v1.IndexRequest\x1a\".warren.recording.v1.IndexResponse\x12N\n" +
 	"\x05Fetch\x12!.warren.recording.v1.FetchRequest\x1a\".warren.recording.v1.FetchResponse\x12T\n" +
-	"\aAddKeys\x12#.warren.recording.v1.AddKeysRequest\x1a$.warren.recording.v1.AddKeysResponse2\x87\x03\n" +
+	"\aAddKeys\x12#.warren.recording.v1.AddKeysRequest\x1a$.warren.recording.v1.AddKeysResponse2\xf3\x03\n" +
 	"\x10RecordingService\x12_\n" +
 	"\x04List\x12*.warren.recording.v1.ListRecordingsRequest\x1a+.warren.recording.v1.ListRecordingsResponse\x12O\n" +
 	"\x03Get\x12(.warren.recording.v1.GetRecordingRequest\x1a\x1e.warren.recording.v1.Recording\x12]\n" +
 	"\x04Read\x12).warren.recording.v1.ReadRecordingRequest\x1a*.warren.recording.v1.ReadRecordingResponse\x12b\n" +
-	"\x06Export\x12(.warren.recording.v1.GetRecordingRequest\x1a,.warren.recording.v1.ExportRecordingResponse0\x01B,Z*warren/api/warren/recording/v1;recordingv1b\x06proto3"
+	"\x06Export\x12(.warren.recording.v1.GetRecordingRequest\x1a,.warren.recording.v1.ExportRecordingResponse0\x01\x12j\n" +
+	"\aArchive\x12-.warren.recording.v1.ArchiveRecordingsRequest\x1a..warren.recording.v1.ArchiveRecordingsResponse0\x01B,Z*warren/api/warren/recording/v1;recordingv1b\x06proto3"
 
 var (
 	file_warren_recording_v1_recordings_proto_rawDescOnce sync.Once
@@ -1786,62 +1941,66 @@ func file_warren_recording_v1_recordings_proto_rawDescGZIP() []byte {
 	return file_warren_recording_v1_recordings_proto_rawDescData
 }
 
-var file_warren_recording_v1_recordings_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_warren_recording_v1_recordings_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_warren_recording_v1_recordings_proto_goTypes = []any{
-	(*Header)(nil),                  // 0: warren.recording.v1.Header
-	(*SealedKey)(nil),               // 1: warren.recording.v1.SealedKey
-	(*Piece)(nil),                   // 2: warren.recording.v1.Piece
-	(*Stored)(nil),                  // 3: warren.recording.v1.Stored
-	(*FindRequest)(nil),             // 4: warren.recording.v1.FindRequest
-	(*FindResponse)(nil),            // 5: warren.recording.v1.FindResponse
-	(*IndexRequest)(nil),            // 6: warren.recording.v1.IndexRequest
-	(*IndexResponse)(nil),           // 7: warren.recording.v1.IndexResponse
-	(*FetchRequest)(nil),            // 8: warren.recording.v1.FetchRequest
-	(*FetchResponse)(nil),           // 9: warren.recording.v1.FetchResponse
-	(*AddKeysRequest)(nil),          // 10: warren.recording.v1.AddKeysRequest
-	(*AddKeysResponse)(nil),         // 11: warren.recording.v1.AddKeysResponse
-	(*ListRecordingsRequest)(nil),   // 12: warren.recording.v1.ListRecordingsRequest
-	(*ListRecordingsResponse)(nil),  // 13: warren.recording.v1.ListRecordingsResponse
-	(*Recording)(nil),               // 14: warren.recording.v1.Recording
-	(*Match)(nil),                   // 15: warren.recording.v1.Match
-	(*GetRecordingRequest)(nil),     // 16: warren.recording.v1.GetRecordingRequest
-	(*ReadRecordingRequest)(nil),    // 17: warren.recording.v1.ReadRecordingRequest
-	(*ReadRecordingResponse)(nil),   // 18: warren.recording.v1.ReadRecordingResponse
-	(*RecordedEvent)(nil),           // 19: warren.recording.v1.RecordedEvent
-	(*ExportRecordingResponse)(nil), // 20: warren.recording.v1.ExportRecordingResponse
-	(*v1.Statement)(nil),            // 21: warren.v1.Statement
+	(*Header)(nil),                    // 0: warren.recording.v1.Header
+	(*SealedKey)(nil),                 // 1: warren.recording.v1.SealedKey
+	(*Piece)(nil),                     // 2: warren.recording.v1.Piece
+	(*Stored)(nil),                    // 3: warren.recording.v1.Stored
+	(*FindRequest)(nil),               // 4: warren.recording.v1.FindRequest
+	(*FindResponse)(nil),              // 5: warren.recording.v1.FindResponse
+	(*IndexRequest)(nil),              // 6: warren.recording.v1.IndexRequest
+	(*IndexResponse)(nil),             // 7: warren.recording.v1.IndexResponse
+	(*FetchRequest)(nil),              // 8: warren.recording.v1.FetchRequest
+	(*FetchResponse)(nil),             // 9: warren.recording.v1.FetchResponse
+	(*AddKeysRequest)(nil),            // 10: warren.recording.v1.AddKeysRequest
+	(*AddKeysResponse)(nil),           // 11: warren.recording.v1.AddKeysResponse
+	(*ArchiveRecordingsRequest)(nil),  // 12: warren.recording.v1.ArchiveRecordingsRequest
+	(*ArchiveRecordingsResponse)(nil), // 13: warren.recording.v1.ArchiveRecordingsResponse
+	(*ListRecordingsRequest)(nil),     // 14: warren.recording.v1.ListRecordingsRequest
+	(*ListRecordingsResponse)(nil),    // 15: warren.recording.v1.ListRecordingsResponse
+	(*Recording)(nil),                 // 16: warren.recording.v1.Recording
+	(*Match)(nil),                     // 17: warren.recording.v1.Match
+	(*GetRecordingRequest)(nil),       // 18: warren.recording.v1.GetRecordingRequest
+	(*ReadRecordingRequest)(nil),      // 19: warren.recording.v1.ReadRecordingRequest
+	(*ReadRecordingResponse)(nil),     // 20: warren.recording.v1.ReadRecordingResponse
+	(*RecordedEvent)(nil),             // 21: warren.recording.v1.RecordedEvent
+	(*ExportRecordingResponse)(nil),   // 22: warren.recording.v1.ExportRecordingResponse
+	(*v1.Statement)(nil),              // 23: warren.v1.Statement
 }
 var file_warren_recording_v1_recordings_proto_depIdxs = []int32{
 	1,  // 0: warren.recording.v1.Header.keys:type_name -> warren.recording.v1.SealedKey
-	21, // 1: warren.recording.v1.Piece.header:type_name -> warren.v1.Statement
-	21, // 2: warren.recording.v1.Stored.header:type_name -> warren.v1.Statement
-	21, // 3: warren.recording.v1.Stored.opened:type_name -> warren.v1.Statement
-	21, // 4: warren.recording.v1.Stored.confirmed:type_name -> warren.v1.Statement
+	23, // 1: warren.recording.v1.Piece.header:type_name -> warren.v1.Statement
+	23, // 2: warren.recording.v1.Stored.header:type_name -> warren.v1.Statement
+	23, // 3: warren.recording.v1.Stored.opened:type_name -> warren.v1.Statement
+	23, // 4: warren.recording.v1.Stored.confirmed:type_name -> warren.v1.Statement
 	1,  // 5: warren.recording.v1.Stored.keys:type_name -> warren.recording.v1.SealedKey
 	3,  // 6: warren.recording.v1.FindResponse.recordings:type_name -> warren.recording.v1.Stored
 	1,  // 7: warren.recording.v1.AddKeysRequest.keys:type_name -> warren.recording.v1.SealedKey
-	14, // 8: warren.recording.v1.ListRecordingsResponse.recordings:type_name -> warren.recording.v1.Recording
-	14, // 9: warren.recording.v1.ListRecordingsResponse.unsearched:type_name -> warren.recording.v1.Recording
-	15, // 10: warren.recording.v1.Recording.matches:type_name -> warren.recording.v1.Match
-	19, // 11: warren.recording.v1.ReadRecordingResponse.events:type_name -> warren.recording.v1.RecordedEvent
+	16, // 8: warren.recording.v1.ListRecordingsResponse.recordings:type_name -> warren.recording.v1.Recording
+	16, // 9: warren.recording.v1.ListRecordingsResponse.unsearched:type_name -> warren.recording.v1.Recording
+	17, // 10: warren.recording.v1.Recording.matches:type_name -> warren.recording.v1.Match
+	21, // 11: warren.recording.v1.ReadRecordingResponse.events:type_name -> warren.recording.v1.RecordedEvent
 	4,  // 12: warren.recording.v1.RecordingStoreService.Find:input_type -> warren.recording.v1.FindRequest
 	6,  // 13: warren.recording.v1.RecordingStoreService.Index:input_type -> warren.recording.v1.IndexRequest
 	8,  // 14: warren.recording.v1.RecordingStoreService.Fetch:input_type -> warren.recording.v1.FetchRequest
 	10, // 15: warren.recording.v1.RecordingStoreService.AddKeys:input_type -> warren.recording.v1.AddKeysRequest
-	12, // 16: warren.recording.v1.RecordingService.List:input_type -> warren.recording.v1.ListRecordingsRequest
-	16, // 17: warren.recording.v1.RecordingService.Get:input_type -> warren.recording.v1.GetRecordingRequest
-	17, // 18: warren.recording.v1.RecordingService.Read:input_type -> warren.recording.v1.ReadRecordingRequest
-	16, // 19: warren.recording.v1.RecordingService.Export:input_type -> warren.recording.v1.GetRecordingRequest
-	5,  // 20: warren.recording.v1.RecordingStoreService.Find:output_type -> warren.recording.v1.FindResponse
-	7,  // 21: warren.recording.v1.RecordingStoreService.Index:output_type -> warren.recording.v1.IndexResponse
-	9,  // 22: warren.recording.v1.RecordingStoreService.Fetch:output_type -> warren.recording.v1.FetchResponse
-	11, // 23: warren.recording.v1.RecordingStoreService.AddKeys:output_type -> warren.recording.v1.AddKeysResponse
-	13, // 24: warren.recording.v1.RecordingService.List:output_type -> warren.recording.v1.ListRecordingsResponse
-	14, // 25: warren.recording.v1.RecordingService.Get:output_type -> warren.recording.v1.Recording
-	18, // 26: warren.recording.v1.RecordingService.Read:output_type -> warren.recording.v1.ReadRecordingResponse
-	20, // 27: warren.recording.v1.RecordingService.Export:output_type -> warren.recording.v1.ExportRecordingResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
+	14, // 16: warren.recording.v1.RecordingService.List:input_type -> warren.recording.v1.ListRecordingsRequest
+	18, // 17: warren.recording.v1.RecordingService.Get:input_type -> warren.recording.v1.GetRecordingRequest
+	19, // 18: warren.recording.v1.RecordingService.Read:input_type -> warren.recording.v1.ReadRecordingRequest
+	18, // 19: warren.recording.v1.RecordingService.Export:input_type -> warren.recording.v1.GetRecordingRequest
+	12, // 20: warren.recording.v1.RecordingService.Archive:input_type -> warren.recording.v1.ArchiveRecordingsRequest
+	5,  // 21: warren.recording.v1.RecordingStoreService.Find:output_type -> warren.recording.v1.FindResponse
+	7,  // 22: warren.recording.v1.RecordingStoreService.Index:output_type -> warren.recording.v1.IndexResponse
+	9,  // 23: warren.recording.v1.RecordingStoreService.Fetch:output_type -> warren.recording.v1.FetchResponse
+	11, // 24: warren.recording.v1.RecordingStoreService.AddKeys:output_type -> warren.recording.v1.AddKeysResponse
+	15, // 25: warren.recording.v1.RecordingService.List:output_type -> warren.recording.v1.ListRecordingsResponse
+	16, // 26: warren.recording.v1.RecordingService.Get:output_type -> warren.recording.v1.Recording
+	20, // 27: warren.recording.v1.RecordingService.Read:output_type -> warren.recording.v1.ReadRecordingResponse
+	22, // 28: warren.recording.v1.RecordingService.Export:output_type -> warren.recording.v1.ExportRecordingResponse
+	13, // 29: warren.recording.v1.RecordingService.Archive:output_type -> warren.recording.v1.ArchiveRecordingsResponse
+	21, // [21:30] is the sub-list for method output_type
+	12, // [12:21] is the sub-list for method input_type
 	12, // [12:12] is the sub-list for extension type_name
 	12, // [12:12] is the sub-list for extension extendee
 	0,  // [0:12] is the sub-list for field type_name
@@ -1852,7 +2011,7 @@ func file_warren_recording_v1_recordings_proto_init() {
 	if File_warren_recording_v1_recordings_proto != nil {
 		return
 	}
-	file_warren_recording_v1_recordings_proto_msgTypes[17].OneofWrappers = []any{
+	file_warren_recording_v1_recordings_proto_msgTypes[19].OneofWrappers = []any{
 		(*ReadRecordingRequest_Millis)(nil),
 		(*ReadRecordingRequest_Chunk)(nil),
 	}
@@ -1862,7 +2021,7 @@ func file_warren_recording_v1_recordings_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_recording_v1_recordings_proto_rawDesc), len(file_warren_recording_v1_recordings_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

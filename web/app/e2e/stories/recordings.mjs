@@ -61,6 +61,29 @@ async function exportEndsWith(s, recording, picture) {
 }
 
 export const recordings = {
+	async "recordings-offboarding"(s) {
+		await recorded(s, { name: "" }, "till-32");
+		s.warren("customers", "add", "leaver", "--yes");
+		s.warren("device", "set", "till-32", "--customer", "leaver", "--yes");
+		await until("it records for the customer", () => s.warren("shell", "till-32", "--", "true") === "" && listed(s, "customer:leaver").length > 0);
+		const { recording } = await newest(s, "customer:leaver", "command");
+
+		const page = await s.enter();
+		const downloads = [];
+		page.on("download", (file) => downloads.push(file));
+		await navigate(page, "Customers");
+		await page.getByRole("link", { name: "leaver" }).first().click();
+		await page.getByRole("button", { name: "Offboard", exact: true }).click();
+		await page.getByRole("button", { name: "Save report and export" }).click();
+		await visible(page, "It has the recordings");
+		await page.getByLabel("Type leaver to confirm").fill("leaver");
+		await page.getByRole("dialog").getByRole("button", { name: "Offboard", exact: true }).click();
+		await visible(page, "leaver is offboarded.");
+
+		const hasIt = await Promise.all(downloads.map(async (file) => readFileSync(await file.path()).includes(`${recording}.cast`)));
+		assert(hasIt.join() === "false,true", `the export and the further files have the recording: ${hasIt}`);
+	},
+
 	async recordings(s) {
 		const name = "till-with-a-name-that-is-longer-than-most-of-them-30";
 		await recorded(s, { name: "" }, name);

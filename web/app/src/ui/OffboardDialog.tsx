@@ -1,7 +1,9 @@
-import { type ReactElement, useEffect, useState } from "react";
+import { type ReactElement, useEffect, useRef, useState } from "react";
 import { refreshCustomers } from "../api/customers";
 import { offboarding } from "../api/offboarding";
+import { recordingService } from "../api/recordings";
 import type { CustomerExport, Offboarding } from "../gen/offboarding_pb";
+import { Check } from "../jobs/fields";
 import { useAct } from "../lib/act";
 import { setCustomer } from "../lib/customer";
 import { download } from "../lib/download";
@@ -27,19 +29,49 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 	const [saved, setSaved] = useState<CustomerExport>();
 	const [typed, setTyped] = useState("");
 	const [ended, setEnded] = useState<number>();
+	const [recordingFiles, setRecordingFiles] = useState<string[]>([]);
+	const [unsaved, setUnsaved] = useState(false);
+	const [discardUnsaved, setDiscardUnsaved] = useState(false);
+	const savedRecordings = useRef<bigint[]>([]);
 	const preview = async (): Promise<void> => setPlan(await offboarding.preview({ customer }));
 	useEffect(() => void run(preview), []);
 
 	const begun = plan !== undefined && plan.offboarding > 0n && plan.offboarded === 0n;
-	const save = async (): Promise<void> => {
+	/** Has the recordings saved that are new or have grown since the last call. */
+	const saveRecordings = async (code: string): Promise<void> => {
+		const parts: Blob[] = [];
+		let described: bigint[] = [];
+		try {
+			for await (const part of recordingService.archive({ customer: code, saved: savedRecordings.current, discardUnsaved })) {
+				parts.push(new Blob([part.zip.slice()]));
+				described = part.saved;
+			}
+		} catch (failed) {
+			setUnsaved(true);
+			throw failed;
+		}
+		if (parts.length > 0) {
+			const name = `${code}-recordings-${new Date().toISOString().slice(0, 19).replace("T", "-").replaceAll(":", "")}.zip`;
+			download(name, new Blob(parts));
+			savedRecordings.current = savedRecordings.current.concat(described);
+			setRecordingFiles((names) => [...names, name]);
+		}
+	};
+	const save = async ({ code }: Offboarding): Promise<void> => {
 		const made = await offboarding.export({ customer });
 		download(`${made.name}.zip`, made.archive);
 		setSaved(made);
+		await saveRecordings(code);
 	};
 	const end = async ({ code, name, shown }: Offboarding): Promise<void> => {
 		try {
 			setEnded(0);
-			for (let step = await offboarding.end({ customer: code, shown }); step.next > 0; step = await offboarding.end({ customer: code, from: step.next })) {
+			// Sessions go on until their grants or machines have ended.
+			const endStep = async (which: { shown: string } | { from: number }): Promise<Offboarding> => {
+				await saveRecordings(code);
+				return offboarding.end({ customer: code, ...which });
+			};
+			for (let step = await endStep({ shown }); step.next > 0; step = await endStep({ from: step.next })) {
 				const { length } = step.items;
 				setEnded((n = 0) => n + length);
 			}
@@ -85,13 +117,15 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 						<>
 							<p>{saved ? w.saved(`${saved.name}.zip`) : w.first}</p>
 							<div className="bar">
-								<Button icon="save" disabled={busy} onClick={() => void run(save)}>
+								<Button icon="save" disabled={busy} onClick={() => void run(() => save(plan))}>
 									{w.save}
 								</Button>
 								{saved && saved.report.length > 0 && <Button onClick={() => download(`${saved.name}.html`, saved.report)}>{w.report}</Button>}
 							</div>
 						</>
 					)}
+					{recordingFiles.length > 0 && <p>{w.savedRecordings(recordingFiles.join(", "))}</p>}
+					{unsaved && <Check label={w.discardUnsaved} checked={discardUnsaved} set={setDiscardUnsaved} />}
 					<TextField label={w.confirm(plan.code)} disabled={busy} value={typed} set={setTyped} />
 					{ended !== undefined && (
 						<div className="bar" role="status">

@@ -47,6 +47,8 @@ const (
 	RecordingServiceReadProcedure = "/warren.recording.v1.RecordingService/Read"
 	// RecordingServiceExportProcedure is the procedure name of the RecordingService's Export RPC.
 	RecordingServiceExportProcedure = "/warren.recording.v1.RecordingService/Export"
+	// RecordingServiceArchiveProcedure is the procedure name of the RecordingService's Archive RPC.
+	RecordingServiceArchiveProcedure = "/warren.recording.v1.RecordingService/Archive"
 )
 
 var (
@@ -259,6 +261,13 @@ var (
 			Procedure:  RecordingServiceExportProcedure,
 		}
 	})
+	recordingServiceArchiveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_recording_v1_recordings_proto.Services().ByName("RecordingService").Methods().ByName("Archive"),
+			Procedure:  RecordingServiceArchiveProcedure,
+		}
+	})
 )
 
 // RecordingServiceClient is a client for the warren.recording.v1.RecordingService service.
@@ -272,6 +281,9 @@ type RecordingServiceClient interface {
 	Read(context.Context, *v1.ReadRecordingRequest) (*v1.ReadRecordingResponse, error)
 	// Export gives a terminal or a command as asciicast v2, and a desktop as an HTML page that plays it.
 	Export(context.Context, *v1.GetRecordingRequest) (RecordingServiceExportClientStream, error)
+	// Archive gives a customer's recordings as one zip file without folders: each as Export gives it, and its
+	// Recording as JSON. It sends nothing if there is none to save. Call it before each step of an offboarding.
+	Archive(context.Context, *v1.ArchiveRecordingsRequest) (RecordingServiceArchiveClientStream, error)
 }
 
 // NewRecordingServiceClient constructs a client for the warren.recording.v1.RecordingService
@@ -300,6 +312,26 @@ func (s RecordingServiceExportClientStream) Close() error {
 	return s.stream.Close()
 }
 
+// RecordingServiceArchiveClientStream is the client stream for the RecordingService's Archive RPC.
+type RecordingServiceArchiveClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s RecordingServiceArchiveClientStream) Receive() (*v1.ArchiveRecordingsResponse, error) {
+	var res v1.ArchiveRecordingsResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s RecordingServiceArchiveClientStream) Close() error {
+	return s.stream.Close()
+}
+
 // RecordingServiceHandler is an implementation of the warren.recording.v1.RecordingService service.
 type RecordingServiceHandler interface {
 	// List gives one page, the newest first. The page of a search may be empty
@@ -311,6 +343,9 @@ type RecordingServiceHandler interface {
 	Read(context.Context, *v1.ReadRecordingRequest) (*v1.ReadRecordingResponse, error)
 	// Export gives a terminal or a command as asciicast v2, and a desktop as an HTML page that plays it.
 	Export(context.Context, *v1.GetRecordingRequest, RecordingServiceExportServerStream) error
+	// Archive gives a customer's recordings as one zip file without folders: each as Export gives it, and its
+	// Recording as JSON. It sends nothing if there is none to save. Call it before each step of an offboarding.
+	Archive(context.Context, *v1.ArchiveRecordingsRequest, RecordingServiceArchiveServerStream) error
 }
 
 // RegisterRecordingServiceHandler registers svc as the warren.recording.v1.RecordingService
@@ -322,6 +357,7 @@ func RegisterRecordingServiceHandler(server *connect.Server, svc RecordingServic
 		connect.Method{Spec: recordingServiceGetSpec(), Handler: adapter.get},
 		connect.Method{Spec: recordingServiceReadSpec(), Handler: adapter.read},
 		connect.Method{Spec: recordingServiceExportSpec(), Handler: adapter.export},
+		connect.Method{Spec: recordingServiceArchiveSpec(), Handler: adapter.archive},
 	)
 }
 
@@ -337,6 +373,21 @@ func (s RecordingServiceExportServerStream) SendHeaders() error {
 
 // Send sends a response message to the client.
 func (s RecordingServiceExportServerStream) Send(res *v1.ExportRecordingResponse) error {
+	return s.stream.Send(res)
+}
+
+// RecordingServiceArchiveServerStream is the server stream for the RecordingService's Archive RPC.
+type RecordingServiceArchiveServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s RecordingServiceArchiveServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s RecordingServiceArchiveServerStream) Send(res *v1.ArchiveRecordingsResponse) error {
 	return s.stream.Send(res)
 }
 
@@ -357,6 +408,10 @@ func (UnimplementedRecordingServiceHandler) Read(context.Context, *v1.ReadRecord
 
 func (UnimplementedRecordingServiceHandler) Export(context.Context, *v1.GetRecordingRequest, RecordingServiceExportServerStream) error {
 	return connect.NewError(connect.CodeUnimplemented, "warren.recording.v1.RecordingService.Export is not implemented")
+}
+
+func (UnimplementedRecordingServiceHandler) Archive(context.Context, *v1.ArchiveRecordingsRequest, RecordingServiceArchiveServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.recording.v1.RecordingService.Archive is not implemented")
 }
 
 type recordingServiceClient struct {
@@ -393,6 +448,14 @@ func (c *recordingServiceClient) Export(ctx context.Context, req *v1.GetRecordin
 		return RecordingServiceExportClientStream{}, err
 	}
 	return RecordingServiceExportClientStream{stream: stream}, nil
+}
+
+func (c *recordingServiceClient) Archive(ctx context.Context, req *v1.ArchiveRecordingsRequest) (RecordingServiceArchiveClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, recordingServiceArchiveSpec(), req)
+	if err != nil {
+		return RecordingServiceArchiveClientStream{}, err
+	}
+	return RecordingServiceArchiveClientStream{stream: stream}, nil
 }
 
 type recordingServiceHandler struct{ svc RecordingServiceHandler }
@@ -439,4 +502,12 @@ func (h recordingServiceHandler) export(ctx context.Context, _ connect.Spec, str
 		return err
 	}
 	return h.svc.Export(ctx, &req, RecordingServiceExportServerStream{stream: stream})
+}
+
+func (h recordingServiceHandler) archive(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ArchiveRecordingsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Archive(ctx, &req, RecordingServiceArchiveServerStream{stream: stream})
 }

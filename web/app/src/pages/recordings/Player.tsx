@@ -1,5 +1,6 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { problemOf } from "../../api/fault";
+import { recordingService } from "../../api/recordings";
 import type { Recording } from "../../gen/recordings_pb";
 import { useAct } from "../../lib/act";
 import { download } from "../../lib/download";
@@ -12,7 +13,7 @@ import { joined, Playback } from "../../player/playback";
 import { word } from "../../text/word";
 import { Facts } from "../../ui/Facts";
 import { Button, Card, Fault, Loading, Name, Note, PageHead } from "../../ui/parts";
-import { recordingService, useRecording } from "./queries";
+import { useRecording } from "./queries";
 import { stateOf, toneOf, whoOf } from "./State";
 import { TerminalStage } from "./terminal";
 import { useText } from "./text";

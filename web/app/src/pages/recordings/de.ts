@@ -44,7 +44,7 @@ export const de: Words = {
 			cut: "Die Sitzung lief ohne Aufzeichnung weiter. Das Protokoll nennt den Grund, außer bei einem Befehl mit mehr als 1 MiB Ausgabe.",
 			missing: "Kein Controller hat alle Teile. Das Gerät sendet den Rest, sobald es einen erreicht, falls es ihn noch hat.",
 			altered: "Kein Controller hat das, was das Gerät signiert hat. Prüfen Sie deren Datenträger, und wer darauf Zugriff hatte.",
-			expired: "Die Aufzeichnung wurde nach 30 Tagen gelöscht.",
+			expired: "Die Aufzeichnung wurde gelöscht, weil ihre Aufbewahrungsfrist abgelaufen ist.",
 			"no-room": "Die Aufzeichnung wurde gelöscht, um Platz für neuere zu schaffen.",
 			locked: "Die Aufzeichnung ist älter als Ihr Admin-Recht. Das Gerät eines früheren Admins gibt den Schlüssel weiter, sobald es online ist.",
 		},

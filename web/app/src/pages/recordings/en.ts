@@ -44,7 +44,7 @@ export const en = {
 			cut: "The session went on without being recorded. The audit log says why, unless it is a command with over 1 MiB of output.",
 			missing: "No controller has all of it. The device sends the rest when it reaches one, if it still has it.",
 			altered: "No controller's copy is what the device has signed. Check their disks, and who has had access to them.",
-			expired: "The recording was deleted after 30 days.",
+			expired: "The recording was deleted, since it was older than the mesh keeps recordings.",
 			"no-room": "The recording was deleted to make room for newer ones.",
 			locked: "The recording is older than your admin right. The machine of an earlier admin passes the key on when it is online.",
 		},

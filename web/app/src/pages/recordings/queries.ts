@@ -1,9 +1,5 @@
-import { createClient } from "@connectrpc/connect";
 import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
-import { transport } from "../../api/clients";
-import { RecordingService } from "../../gen/recordings_pb";
-
-export const recordingService = createClient(RecordingService, transport);
+import { recordingService } from "../../api/recordings";
 
 const listEvery = 10_000;
 
