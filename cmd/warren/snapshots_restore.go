@@ -168,9 +168,12 @@ func newSnapshotsRestore(a *app) *cobra.Command {
 		Short: "Restore files, folders or everything",
 		Long: `Restore from a machine's last backup, or from an earlier one, to the same or
 another machine. Files get their whole paths below DIR, so DEVICE:/ puts them
-back where they were. Files that exist are left alone, unless you give
---overwrite. All is fetched before anything is put in place, so DIR's disk needs
-room for it.
+back where they were. Files that exist are left alone, and so are the owners and
+modes of folders, unless you give --overwrite. All is fetched before anything is
+put in place, so DIR's disk needs room for it.
+
+Owners go by name. If the target lacks a name and another account has its
+number, root gets those files.
 
 What cannot be restored is listed, the rest is restored, and the exit code is not
 0. If anything cannot be fetched, --overwrite also needs --keep-going.
@@ -184,7 +187,8 @@ the second. An admin needs neither the first machine nor a controller.`,
 	parseWanted := a.addBackupFlags(cmd)
 	to := cmd.Flags().String("to", "", "the machine and the folder to restore to")
 	a.completeFlag(cmd, "to", devices)
-	cmd.Flags().BoolVar(&req.Overwrite, "overwrite", false, "replace files that exist")
+	cmd.Flags().BoolVar(&req.Overwrite, "overwrite", false, "replace files that exist, and the owners and modes of folders")
+	cmd.Flags().BoolVar(&req.NumericOwners, "numeric-owners", false, "give files their saved user and group numbers, whoever has those now")
 	cmd.Flags().BoolVar(&req.KeepGoing, "keep-going", false, "overwrite although some files cannot be fetched")
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "find the backup and the paths, and write nothing")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {

@@ -56,7 +56,7 @@ func placeAccountFiles(ctx context.Context, from stagedTree) error {
 	const folder = "/etc"
 	info, err := os.Lstat(from.File(folder))
 	if err != nil || !info.IsDir() {
-		return nil //nolint:nilerr // the tree has no such files
+		return nil // the tree has no such files
 	}
 
 	files := staging.Tree{Dir: from.Dir + "-accounts", Top: "/", Wanted: []string{path.Join(folder, "passwd"), path.Join(folder, "group")}}

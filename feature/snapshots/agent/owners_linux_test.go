@@ -47,7 +47,11 @@ const (
 // setACL lets the owner do everything, and some users and groups read.
 func (w *workbench) setACL(name, attribute string, users, groups []uint32) {
 	w.Helper()
-	const owner, group, mask, others, read, all = 0x01, 0x04, 0x10, 0x20, 4, 7
+	const (
+		owner, group = 0x01, 0x04
+		mask, others = 0x10, 0x20
+		read, all    = 4, 7
+	)
 	acl := binary.LittleEndian.AppendUint32(nil, 2)
 	add := func(tag, rights uint32, ids ...uint32) {
 		for _, id := range ids {

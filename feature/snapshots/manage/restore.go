@@ -61,7 +61,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		progress.Store = chosen.GetStore()
 		progress.Time = backup.GetTime()
 		if progress.GetState() != "" {
-			progress.Reason = joinNotes(progress.GetReason(), l.explainChoice(chosen), noteOnPartial(backup))
+			progress.Reason = joinNotes(progress.GetReason(), l.explainChoice(chosen), noteOnPartial(backup), s.noteOnOwners(req, chosen.Row, target))
 		}
 		_ = stream.Send(progress) // if the caller is gone, ctx ends too
 	}
@@ -80,8 +80,23 @@ func (l *lookup) draftRestore(req *snapshotv1.RestoreRequest, row *snapshotv1.Ro
 	}
 	if !req.GetDryRun() {
 		draft.Target = target.ID.String()
+		draft.NumericOwners = req.GetNumericOwners() && !l.restoresOnlyNumbers(target)
 	}
 	return draft
+}
+
+// restoresOnlyNumbers reports whether a machine has said that it is too old to restore owners by name.
+func (s Service) restoresOnlyNumbers(target trust.Device) bool {
+	const ownersByNameSince = 19
+	older, _ := s.Host.Machine.View.Unready(ownersByNameSince, s.Host.Machine.ID)
+	return slices.Contains(older, target.Name)
+}
+
+func (s Service) noteOnOwners(req *snapshotv1.RestoreRequest, row *snapshotv1.Row, target trust.Device) string {
+	if req.GetNumericOwners() || row.GetNode() == target.ID.String() || !s.restoresOnlyNumbers(target) {
+		return ""
+	}
+	return target.Name + " runs an older version, which gives files to whoever has their saved numbers there; upgrade it, and restore with --overwrite"
 }
 
 func noteOnPartial(backup *snapshotv1.Backup) string {

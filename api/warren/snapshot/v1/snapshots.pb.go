@@ -1733,7 +1733,9 @@ type RestoreRequest struct {
 	// Only find the backup.
 	DryRun bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Overwrite although some files cannot be fetched.
-	KeepGoing     bool `protobuf:"varint,6,opt,name=keep_going,json=keepGoing,proto3" json:"keep_going,omitempty"`
+	KeepGoing bool `protobuf:"varint,6,opt,name=keep_going,json=keepGoing,proto3" json:"keep_going,omitempty"`
+	// Owners keep their saved numbers, and do not go by name.
+	NumericOwners bool `protobuf:"varint,7,opt,name=numeric_owners,json=numericOwners,proto3" json:"numeric_owners,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1806,6 +1808,13 @@ func (x *RestoreRequest) GetDryRun() bool {
 func (x *RestoreRequest) GetKeepGoing() bool {
 	if x != nil {
 		return x.KeepGoing
+	}
+	return false
+}
+
+func (x *RestoreRequest) GetNumericOwners() bool {
+	if x != nil {
+		return x.NumericOwners
 	}
 	return false
 }
@@ -2573,7 +2582,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x14\n" +
 	"\x05store\x18\x06 \x01(\tR\x05store\x12\x1c\n" +
 	"\tomissions\x18\a \x01(\tR\tomissions\x12(\n" +
-	"\x10has_wanted_files\x18\b \x01(\bR\x0ehasWantedFiles\"\xc4\x01\n" +
+	"\x10has_wanted_files\x18\b \x01(\bR\x0ehasWantedFiles\"\xeb\x01\n" +
 	"\x0eRestoreRequest\x122\n" +
 	"\x06wanted\x18\x01 \x01(\v2\x1a.warren.snapshot.v1.WantedR\x06wanted\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x10\n" +
@@ -2581,7 +2590,8 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"keep_going\x18\x06 \x01(\bR\tkeepGoing\"\x11\n" +
+	"keep_going\x18\x06 \x01(\bR\tkeepGoing\x12%\n" +
+	"\x0enumeric_owners\x18\a \x01(\bR\rnumericOwners\"\x11\n" +
 	"\x0fSettingsRequest\"\xfe\x01\n" +
 	"\x10SettingsResponse\x121\n" +
 	"\x06stores\x18\x01 \x03(\v2\x19.warren.snapshot.v1.StoreR\x06stores\x12.\n" +

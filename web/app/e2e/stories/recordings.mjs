@@ -81,7 +81,7 @@ export const recordings = {
 		await visible(page, "leaver is offboarded.");
 
 		const hasIt = await Promise.all(downloads.map(async (file) => readFileSync(await file.path()).includes(`${recording}.cast`)));
-		assert(hasIt.join() === "false,true", `the export and the further files have the recording: ${hasIt}`);
+		assert(hasIt.join() === "false,true", `the export and the further files have the recording: ${hasIt.join()}`);
 	},
 
 	async recordings(s) {
