@@ -7,6 +7,8 @@
 //	Replace, ReplaceFunc   warren's own files; one writer at a time for each path
 //	Save                   Replace for private state, in a folder that it creates
 //	Publish                files that people and other programs write too
+//	Rewrite                Publish that keeps the owner, mode and ACL of an existing file
+//	Replacement            the same in steps, for content that arrives from elsewhere
 //	Commit                 the caller creates the temporary file
 //	ReplaceProgram         a program that may be running, on Windows
 //

@@ -81,6 +81,27 @@ func Publish(path string, data []byte, mode fs.FileMode, move func(from, to stri
 	return move(temp.Name(), path)
 }
 
+// Rewrite gives the regular file at path new contents as a Replacement does. If there is no such
+// file, it publishes one with the given mode.
+func Rewrite(path string, data []byte, mode fs.FileMode) error {
+	if old, err := os.Lstat(path); err != nil || !old.Mode().IsRegular() {
+		return Publish(path, data, mode, Rename)
+	}
+
+	temp, err := os.CreateTemp(filepath.Dir(path), ".warren-*")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(temp.Name()) }()
+	defer temp.Close()
+
+	MakePrivate(temp)
+	if _, err := temp.Write(data); err != nil {
+		return err
+	}
+	return NewReplacement(temp, path).Do()
+}
+
 // Append adds data to an existing file and syncs it. After an error the file may end
 // in part of the data.
 func Append(path string, data []byte) error {

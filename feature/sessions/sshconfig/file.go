@@ -30,7 +30,7 @@ func hasText(path, text string) bool {
 	return err == nil && string(old) == text
 }
 
-// replaceFile gives path a new text and keeps its mode. A symbolic link stays,
+// replaceFile gives path a new text and keeps its owner, mode and ACL. A symbolic link stays,
 // and its target is replaced.
 func replaceFile(path, text string) error {
 	if hasText(path, text) {
@@ -41,19 +41,12 @@ func replaceFile(path, text string) error {
 	} else if target, err := os.Readlink(path); err == nil {
 		return fault.New(fault.NotFound, "%s is a link to %s, which does not exist", path, target).Try("create that file, or remove the link")
 	}
-	mode := fs.FileMode(0o600)
-	if info, err := os.Stat(path); err == nil {
-		mode = info.Mode().Perm()
-	}
-	return fileFault("write", path, publish(path, text, mode, disk.Rename))
-}
 
-// publish is disk.Publish, in a folder that it creates.
-func publish(path, text string, mode fs.FileMode, move func(from, to string) error) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
+	err := os.MkdirAll(filepath.Dir(path), 0o700)
+	if err == nil {
+		err = disk.Rewrite(path, []byte(text), 0o600)
 	}
-	return disk.Publish(path, []byte(text), mode, move)
+	return fileFault("write", path, err)
 }
 
 func fileFault(verb, path string, err error) error {

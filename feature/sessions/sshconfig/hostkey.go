@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -52,5 +53,8 @@ func createHostKey(path string) error {
 	if err != nil {
 		return err
 	}
-	return publish(path, string(pem.EncodeToMemory(block)), 0o600, os.Link)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return disk.Publish(path, pem.EncodeToMemory(block), 0o600, os.Link)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -94,28 +93,8 @@ func replace(f *os.File, text []byte) error {
 	}
 	return disk.Commit(next, path, disk.SyncFile, func(next *os.File) error {
 		_, err := next.Write(text)
-		return errors.Join(err, next.Chown(int(st.Uid), int(st.Gid)), next.Chmod(os.FileMode(st.Mode).Perm()), copyAttributes(temp, path))
+		return errors.Join(err, disk.CopyAccess(next, f))
 	})
-}
-
-func copyAttributes(to, from string) error {
-	buffer := make([]byte, 4<<10)
-	n, err := unix.Listxattr(from, buffer)
-	if errors.Is(err, unix.ENOTSUP) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for name := range strings.FieldsFuncSeq(string(buffer[:n]), func(r rune) bool { return r == 0 }) {
-		if n, err = unix.Getxattr(from, name, buffer); err == nil {
-			err = unix.Setxattr(to, name, buffer[:n], 0)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // overwrite changes a file in place: a bind mount, or one on a full disk. It first

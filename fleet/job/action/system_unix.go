@@ -23,17 +23,13 @@ func thisSystem() system { return system{} }
 
 func (m machine) hostPath(name string) string { return filepath.Join(m.Root, name) }
 
-// writeFile replaces a file atomically. An existing file keeps its mode.
+// writeFile creates a file with mode, or replaces one, which keeps its owner, mode and ACL.
 func (m machine) writeFile(name, text string, mode os.FileMode) error {
 	path := m.hostPath(name)
-	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
-		mode = info.Mode().Perm()
-	}
-
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return disk.Publish(path, []byte(text), mode, disk.Rename)
+	return disk.Rewrite(path, []byte(text), mode)
 }
 
 func (m machine) fileExists(name string) bool {

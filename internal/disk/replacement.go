@@ -1,0 +1,165 @@
+package disk
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// ErrPartlyWritten means that a file was left with a mix of its old and its new content.
+var ErrPartlyWritten = errors.New("the file is only partly overwritten")
+
+// errAccessDiffers means that a file system accepted an owner, a mode or an ACL, but did not apply it.
+var errAccessDiffers = errors.New("the new file cannot get the old one's owner, permissions and attributes")
+
+// Replacement gives an existing regular file new content, and keeps its owner, mode, ACL,
+// attributes and hard links. It renames the new file over the old one where that keeps them all,
+// and otherwise overwrites the old file in place.
+//
+// Call Prepare, sync Content, and call Finish; Do does all three. Whether the user may write the
+// old file is for the caller to check, since a rename does not.
+type Replacement struct {
+	// Content is the complete new file, open for reading and writing.
+	Content *os.File
+	// OpenOld opens the old file with the given flag of os.OpenFile.
+	OpenOld func(flag int) (*os.File, error)
+	// Rename gives Content the old file's name.
+	Rename func() error
+	// InPlace says that the old file is overwritten, and that the caller has to remove Content.
+	// Prepare and Finish set it where they have to.
+	InPlace bool
+}
+
+// Prepare gives Content the old file's owner, mode, ACL and attributes, or else sets InPlace.
+func (r *Replacement) Prepare() error {
+	if r.InPlace {
+		return nil
+	}
+
+	old, err := r.OpenOld(os.O_RDONLY)
+	if errors.Is(err, fs.ErrPermission) { // it may still be writable
+		r.InPlace = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+
+	if !canRenameOver(old) || CopyAccess(r.Content, old) != nil {
+		r.InPlace = true
+		MakePrivate(r.Content)
+	}
+	return nil
+}
+
+// Finish puts the content in the old file's place.
+func (r *Replacement) Finish() error {
+	if !r.InPlace {
+		err := r.Rename()
+		if isMountPoint := errors.Is(err, syscall.EBUSY); !isMountPoint {
+			return err
+		}
+		r.InPlace = true
+	}
+
+	content, err := r.Content.Stat()
+	if err != nil {
+		return err
+	}
+	old, err := r.OpenOld(os.O_WRONLY)
+	if err != nil {
+		return err
+	}
+
+	if err = reserveSpace(old, content.Size()); err == nil {
+		err = Overwrite(old, r.Content, content.Size())
+	}
+	return cmp.Or(err, old.Close())
+}
+
+// Do replaces a single file.
+func (r *Replacement) Do() error {
+	if err := r.Prepare(); err != nil {
+		return err
+	}
+	if err := r.Content.Sync(); err != nil {
+		return err
+	}
+	return r.Finish()
+}
+
+// NewReplacement returns the Replacement of the file at path. It does not follow a link there.
+func NewReplacement(content *os.File, path string) *Replacement {
+	return &Replacement{
+		Content: content,
+		OpenOld: func(flag int) (*os.File, error) { return openRegular(path, flag) },
+		Rename:  func() error { return renameOpen(content, path) },
+	}
+}
+
+func openRegular(path string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(path, flag|noFollow, 0)
+	if err != nil {
+		return nil, err
+	}
+
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		f.Close()
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	return f, nil
+}
+
+// Overwritable is the part of *os.File that Overwrite uses. A file of an SFTP client has it too.
+type Overwritable interface {
+	io.WriterAt
+	Stat() (fs.FileInfo, error)
+	Truncate(size int64) error
+	Sync() error
+}
+
+// Overwrite writes size bytes of content over f, and syncs it. It extends f first, so that a full
+// disk leaves the old content intact. An error after that wraps ErrPartlyWritten.
+func Overwrite(f Overwritable, content io.ReaderAt, size int64) error {
+	old, err := f.Stat()
+	if err != nil {
+		return err
+	}
+
+	buffer := make([]byte, 1<<20)
+	write := func(from, to int64) error {
+		n, err := io.CopyBuffer(io.NewOffsetWriter(f, from), io.NewSectionReader(content, from, to-from), buffer)
+		if err == nil && n < to-from {
+			return io.ErrUnexpectedEOF
+		}
+		return err
+	}
+
+	shared := min(max(old.Size(), 0), size)
+	if err := write(shared, size); err != nil {
+		_ = f.Truncate(old.Size()) // the write's error is the more useful one
+		return err
+	}
+
+	if err = write(0, shared); err == nil {
+		err = cmp.Or(f.Truncate(size), f.Sync())
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrPartlyWritten, err)
+	}
+	return nil
+}
+
+func syncEach(files []*os.File) error {
+	for _, f := range files {
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

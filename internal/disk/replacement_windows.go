@@ -1,0 +1,137 @@
+package disk
+
+import (
+	"encoding/binary"
+	"errors"
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+const (
+	// noFollow is not FILE_FLAG_OPEN_REPARSE_POINT, which would also bypass the driver of a cloud
+	// placeholder.
+	noFollow = 0
+
+	// copiedAttributes can be set on a complete file, and fixedAttributes cannot.
+	copiedAttributes = windows.FILE_ATTRIBUTE_HIDDEN | windows.FILE_ATTRIBUTE_SYSTEM | windows.FILE_ATTRIBUTE_NOT_CONTENT_INDEXED
+	fixedAttributes  = windows.FILE_ATTRIBUTE_ENCRYPTED | windows.FILE_ATTRIBUTE_COMPRESSED
+
+	ownership    = windows.OWNER_SECURITY_INFORMATION | windows.GROUP_SECURITY_INFORMATION
+	keptSecurity = ownership | windows.DACL_SECURITY_INFORMATION | windows.LABEL_SECURITY_INFORMATION
+)
+
+// renameOpen closes f first, because Windows does not rename a file that package os has opened.
+func renameOpen(f *os.File, to string) error {
+	if err := f.Close(); err != nil {
+		return err
+	}
+	return Rename(f.Name(), to)
+}
+
+func reserveSpace(*os.File, int64) error { return nil }
+
+// SyncAll writes many files to disk. Windows has no call for several that a user may make.
+func SyncAll(files []*os.File) error { return syncEach(files) }
+
+// withAccess calls use with another handle of f that has the given rights. It reopens by handle,
+// because somebody who may write to the folder could redirect a path.
+func withAccess(f *os.File, rights uint32, use func(windows.Handle) error) error {
+	const shareAll = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
+	reopened, _, err := windows.NewLazySystemDLL("kernel32.dll").NewProc("ReOpenFile").Call(f.Fd(), uintptr(rights), shareAll, windows.FILE_FLAG_OPEN_REPARSE_POINT)
+	h := windows.Handle(reopened)
+	if h == windows.InvalidHandle {
+		return err
+	}
+	return errors.Join(use(h), windows.CloseHandle(h))
+}
+
+func securityOf(f *os.File) (*windows.SECURITY_DESCRIPTOR, error) {
+	return windows.GetSecurityInfo(windows.Handle(f.Fd()), windows.SE_FILE_OBJECT, keptSecurity)
+}
+
+// setSecurity sets parts of f's descriptor as they are. SetSecurityInfo would exchange inherited
+// entries for the folder's present ones.
+func setSecurity(f *os.File, rights uint32, parts windows.SECURITY_INFORMATION, from *windows.SECURITY_DESCRIPTOR) error {
+	return withAccess(f, rights, func(h windows.Handle) error { return windows.SetKernelObjectSecurity(h, parts, from) })
+}
+
+// MakePrivate shuts all but its owner out of a new file, which has inherited its folder's ACL, if
+// the file system allows.
+func MakePrivate(f *os.File) {
+	current, err := securityOf(f)
+	if err != nil {
+		return
+	}
+	owner, _, _ := current.Owner()
+	if owner == nil {
+		return
+	}
+
+	if private, err := windows.SecurityDescriptorFromString("D:P(A;;FA;;;" + owner.String() + ")"); err == nil {
+		_ = setSecurity(f, windows.WRITE_DAC, windows.DACL_SECURITY_INFORMATION, private)
+	}
+}
+
+// canRenameOver reports whether the user may delete old, and CopyAccess covers all that it has.
+func canRenameOver(old *os.File) bool {
+	var info windows.ByHandleFileInformation
+	if windows.GetFileInformationByHandle(windows.Handle(old.Fd()), &info) != nil || info.NumberOfLinks > 1 || hasStreams(old) {
+		return false
+	}
+
+	err := withAccess(old, windows.DELETE, func(windows.Handle) error { return nil })
+	return !errors.Is(err, windows.ERROR_ACCESS_DENIED)
+}
+
+// hasStreams reports whether f has alternate data streams.
+func hasStreams(f *os.File) bool {
+	list := make([]byte, 1024) // of FILE_STREAM_INFO, which begins with the offset of the next one
+	err := windows.GetFileInformationByHandleEx(windows.Handle(f.Fd()), windows.FileStreamInfo, &list[0], uint32(len(list)))
+	return errors.Is(err, windows.ERROR_MORE_DATA) || binary.LittleEndian.Uint32(list) != 0
+}
+
+// CopyAccess gives a new file the ACL, owner and attributes of old, which it is about to replace.
+// It fails unless the file has all of them, and old's integrity level, afterwards.
+func CopyAccess(to, old *os.File) error {
+	want, err := securityOf(old)
+	if err != nil {
+		return err
+	}
+	wantText := want.String()
+	attributesErr := copyAttributes(to, old)
+
+	// Windows keeps the mark of automatic inheritance only on request.
+	if control, _, _ := want.Control(); control&windows.SE_DACL_AUTO_INHERITED != 0 {
+		_ = want.SetControl(windows.SE_DACL_AUTO_INHERIT_REQ, windows.SE_DACL_AUTO_INHERIT_REQ)
+	}
+
+	// Few users may give a file away, and FAT has no security at all, so only the result counts.
+	if setSecurity(to, windows.WRITE_DAC|windows.WRITE_OWNER, ownership|windows.DACL_SECURITY_INFORMATION, want) != nil {
+		_ = setSecurity(to, windows.WRITE_DAC, windows.DACL_SECURITY_INFORMATION, want)
+	}
+	if got, err := securityOf(to); err != nil || got.String() != wantText {
+		return errAccessDiffers
+	}
+	return attributesErr
+}
+
+func copyAttributes(to, old *os.File) error {
+	var want, got windows.ByHandleFileInformation
+	err := errors.Join(windows.GetFileInformationByHandle(windows.Handle(old.Fd()), &want), windows.GetFileInformationByHandle(windows.Handle(to.Fd()), &got))
+	switch different := want.FileAttributes ^ got.FileAttributes; {
+	case err != nil, different&fixedAttributes != 0:
+		return errAccessDiffers
+	case different&copiedAttributes == 0:
+		return nil
+	}
+
+	// This is FILE_BASIC_INFO, in which a time of zero changes nothing.
+	basic := struct {
+		_          [4]int64
+		attributes uint32
+		_          uint32
+	}{attributes: want.FileAttributes&copiedAttributes | windows.FILE_ATTRIBUTE_ARCHIVE}
+	return windows.SetFileInformationByHandle(windows.Handle(to.Fd()), windows.FileBasicInfo, (*byte)(unsafe.Pointer(&basic)), uint32(unsafe.Sizeof(basic)))
+}
