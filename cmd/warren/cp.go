@@ -24,17 +24,20 @@ const (
 
 func newCp(a *app) *cobra.Command {
 	var t transfer.Transfer
-	var quiet bool
+	var quiet, archive bool
 	cmd := &cobra.Command{
-		Use:   "cp [-r] [--user U] [--reason TEXT] SRC... DST",
+		Use:   "cp [-r] [-p] [--user U] [--reason TEXT] SRC... DST",
 		Short: "Copy files to, from or between devices",
 		Long: `Copy files to, from or between devices. Write a path on a device as
 [USER@]DEVICE:PATH; a relative one starts in that user's home folder. The target
 can be many devices: web-1,web-2:PATH, tag:T:PATH, site:S:PATH, customer:C:PATH.
 
-Permissions and modification times are kept, and links are copied as links. Each
-file is verified before it gets its name. After a lost connection the copy resumes
-by itself. If you stop it, run the same command again to resume.`,
+A new file gets the source's mode. A replaced file keeps its own mode, owner, ACL
+and attributes; --preserve gives it the source's mode. Modification times are
+kept, and links are copied as links.
+
+Each file is verified before it gets its name. After a lost connection the copy
+resumes by itself. If you stop it, run the same command again to resume.`,
 		Example: "  warren cp report.pdf web-1:\n  warren cp 'root@web-1:/var/log/*.log' logs/\n" +
 			"  warren cp -r web-1:/srv/site web-2:/srv/\n  warren cp motd root@tag:web:/etc/",
 		Args:              upTo(math.MaxInt, "SRC", "DST"),
@@ -42,6 +45,8 @@ by itself. If you stop it, run the same command again to resume.`,
 
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			t.Recursive = t.Recursive || archive
+			t.Preserve = t.Preserve || archive
 			if err := readOperands(&t, args); err != nil {
 				return err
 			}
@@ -50,12 +55,12 @@ by itself. If you stop it, run the same command again to resume.`,
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&t.Recursive, "recursive", "r", false, "copy folders and their contents")
-	f.BoolVarP(&t.Recursive, "archive", "a", false, "same as -r")
+	f.BoolVarP(&archive, "archive", "a", false, "same as -r -p")
 	f.BoolVarP(&t.Recursive, "recurse", "R", false, "same as -r")
 	_ = f.MarkHidden("archive") // the flag exists
 	_ = f.MarkHidden("recurse") // the flag exists
 	f.BoolVarP(&t.Follow, "follow", "H", false, "if a source is a link, copy what it points to")
-	f.BoolP("preserve", "p", false, "no effect: permissions and times are always kept")
+	f.BoolVarP(&t.Preserve, "preserve", "p", false, "give a replaced file the source's mode instead of its own")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only errors and warnings")
 	f.StringVarP(&t.User, "user", "u", "", "user on the device (default: your user name here)")
 	f.StringVar(&t.Reason, "reason", "", "reason, recorded on the device")

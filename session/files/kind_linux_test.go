@@ -123,7 +123,7 @@ func TestReadOnlyFoldersAreFilledAgain(t *testing.T) {
 	k, _ := unprivileged(t)
 	check(t, os.MkdirAll("src/a/b", 0o555))
 	for _, text := range []string{"first", "second"} {
-		check(t, os.WriteFile("src/a/b/file", []byte(text), 0o444))
+		check(t, os.WriteFile("src/a/b/file", []byte(text), 0o644))
 		causes := copyAs(t, k, "src/a", ".")
 		got, _ := os.ReadFile("a/b/file")
 		if info, err := os.Stat("a/b"); err != nil || causes != nil || string(got) != text || info.Mode() != fs.ModeDir|0o555 {

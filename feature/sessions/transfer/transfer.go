@@ -24,8 +24,8 @@ type Transfer struct {
 	Target Location
 	// User applies where a Location names none.
 	User, Reason string
-	// Recursive, Follow and Count mean the same as in filecopy.Job.
-	Recursive, Follow, Count bool
+	// Recursive, Follow, Preserve and Count mean the same as in filecopy.Job.
+	Recursive, Follow, Preserve, Count bool
 	// Parallel bounds how many targets are served at once.
 	Parallel int
 }
@@ -102,7 +102,7 @@ func (t Transfer) legs(target string) (legs []*leg) {
 		i := slices.IndexFunc(legs, func(l *leg) bool { return l.from == from })
 		if i < 0 {
 			i = len(legs)
-			job := filecopy.Job{Target: t.Target.Path, Recursive: t.Recursive, Follow: t.Follow, Count: t.Count, IntoFolder: len(t.Sources) > 1}
+			job := filecopy.Job{Target: t.Target.Path, Recursive: t.Recursive, Follow: t.Follow, Preserve: t.Preserve, Count: t.Count, IntoFolder: len(t.Sources) > 1}
 			legs = append(legs, &leg{from: from, to: endpoint{target, cmp.Or(t.Target.User, t.User)}, reason: t.Reason, copy: filecopy.Copy{Job: job}})
 		}
 		legs[i].copy.Sources = append(legs[i].copy.Sources, s.Path)

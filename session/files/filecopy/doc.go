@@ -22,13 +22,14 @@
 //
 // A file gets its name only when it is complete and its digest matches. The receiver does not trust
 // the sender. It accepts only single path elements, and at the top level only requested names. It
-// follows no link below the target, and creates only files, folders and links, without setuid or
-// setgid bits. An existing folder keeps its mode, and a folder never replaces a link. On Linux a
-// source that is, contains or links to its target is refused.
+// follows no link below the target, and creates only files, folders and links, and ignores the
+// sender's setuid and setgid bits. An existing folder keeps its mode, and a folder never replaces a
+// link. On Linux a source that is, contains or links to its target is refused.
 //
 // Memory does not grow with the size of a tree. On Windows an entry fails if its name is invalid
 // there or collides with another name, so memory grows with the size of a folder on that system.
 //
-// It does not sync to disk, and does not copy owners, hard links, ACLs or extended
-// attributes.
+// A replaced file keeps its owner, mode, ACL, attributes and hard links, as disk.Replacement
+// describes, and its new content is on disk before it gets the name. Such files are synced in
+// batches. A new file is not synced, and gets no owner, ACL or extended attribute from its source.
 package filecopy

@@ -9,18 +9,28 @@ import (
 	"warren/internal/needtest"
 )
 
-func TestFullTarget(t *testing.T) {
+// hasOwnMounts reports whether the test runs in a mount namespace of its own. If not, it runs the
+// test again in one.
+func hasOwnMounts(t *testing.T) bool {
 	needtest.Root(t)
 	const inside = "WARREN_TEST_OWN_MOUNTS"
-	if os.Getenv(inside) == "" {
-		again := exec.Command("/proc/self/exe", "-test.run=^TestFullTarget$")
-		again.Env = append(os.Environ(), inside+"=1")
-		again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
-		if out, err := again.CombinedOutput(); os.IsPermission(err) {
-			t.Skip("cannot make a mount namespace")
-		} else if err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	if os.Getenv(inside) != "" {
+		return true
+	}
+
+	again := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$")
+	again.Env = append(os.Environ(), inside+"=1")
+	again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if out, err := again.CombinedOutput(); os.IsPermission(err) {
+		t.Skip("cannot make a mount namespace")
+	} else if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return false
+}
+
+func TestFullTarget(t *testing.T) {
+	if !hasOwnMounts(t) {
 		return
 	}
 	onEachRoute(t, func(t *testing.T, r route) {

@@ -62,7 +62,7 @@ func TestWhatIsThereIsVerified(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			create(t, "out/")
-			check(t, os.WriteFile("f", data, 0o644), os.WriteFile("out/"+c.file, c.has, 0o600))
+			check(t, os.WriteFile("f", data, 0o644), os.WriteFile("out/"+c.file, c.has, 0o644))
 			check(t, os.Chtimes("out/"+c.file, time.Time{}, stat(t, "f").ModTime()))
 			if got := upload.copies(t, recursive("f", "out"), nil); got.Reused != c.reused || listing(t, "out") != "f" {
 				t.Errorf("reused %d, want %d; out has %q", got.Reused, c.reused, listing(t, "out"))

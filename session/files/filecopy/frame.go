@@ -260,6 +260,9 @@ func (r *frameReader) readOptionalText() string {
 	return r.readText()
 }
 
+// readOptionalFlag reads a trailing flag, which older versions do not send.
+func (r *frameReader) readOptionalFlag() bool { return len(r.rest) > 0 && r.readFlag() }
+
 func (r *frameReader) readAttributes() attributes {
 	return attributes{fs.FileMode(r.readCount()) & keptModes, time.Unix(r.readNumber(), r.readCount())}
 }

@@ -25,6 +25,8 @@ type Job struct {
 	Follow bool
 	// IntoFolder requires Target to be an existing folder.
 	IntoFolder bool
+	// Preserve gives a replaced file the source's mode. Otherwise it keeps its own.
+	Preserve bool
 	// Count measures the sources first, for the totals in Status.
 	Count bool
 }
@@ -78,7 +80,7 @@ func (job endpointJob) writeFrames(w *frameWriter) error {
 	w.begin(frameJob).putFlag(job.receive).putText(job.Target).
 		putNumber(int64(job.placement)).putBytes(job.key[:]).
 		putFlag(job.Recursive).putFlag(job.Follow).putFlag(job.IntoFolder).putFlag(job.Count).
-		putText(string(job.lineage)).putFlag(job.takenNames != nil).end()
+		putText(string(job.lineage)).putFlag(job.takenNames != nil).putFlag(job.Preserve).end()
 	return w.flush()
 }
 
@@ -110,9 +112,10 @@ func readEndpointJob(r *frameReader) (job endpointJob, _ error) {
 			job.IntoFolder = r.readFlag()
 			job.Count = r.readFlag()
 			job.lineage = fileIDs(r.readOptionalText())
-			if len(r.rest) > 0 && r.readFlag() { // older versions do not send this flag
+			if r.readOptionalFlag() {
 				job.takenNames = taken
 			}
+			job.Preserve = r.readOptionalFlag()
 			return job, r.err
 		default:
 			return job, protocolError("frame type %d before the job", t)

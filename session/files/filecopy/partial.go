@@ -17,7 +17,7 @@ import (
 
 const (
 	partialSuffix = ".warren-part"
-	createNew     = os.O_WRONLY | os.O_CREATE | os.O_EXCL | noBlock
+	createNew     = os.O_RDWR | os.O_CREATE | os.O_EXCL | noBlock
 	pageSize      = 4096
 	// lockTimeout is how long to wait for the receiver of a killed copy to release its lock.
 	lockTimeout = 3 * time.Second
@@ -68,6 +68,16 @@ func createPartial(dir folder, final string) (p *partialFile, err error) {
 		return nil, err
 	}
 	return p, nil
+}
+
+// createPartialElsewhere creates a partial file in the folder for temporary files. It serves a
+// file that the user may write, in a folder that the user may not.
+func createPartialElsewhere() (*partialFile, error) {
+	p, err := createPartial(namedFolder(os.TempDir()+"/"), rand.Text())
+	if err == nil {
+		p.random = true
+	}
+	return p, err
 }
 
 // lockNew locks a new file. It fails if another copy took the file for stale and removed it.
@@ -180,6 +190,9 @@ func (p *partialFile) closeForResume() {
 }
 
 func (p *partialFile) discard() {
-	_ = p.dir.Remove(p.name) // there is nothing else to try
+	err := p.dir.Remove(p.name)
 	p.file.Close()
+	if err != nil && p.random { // Windows may not remove an open file; no other copy has this name
+		_ = p.dir.Remove(p.name)
+	}
 }

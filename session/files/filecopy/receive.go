@@ -30,6 +30,7 @@ type receiver struct {
 	queue          []queueItem
 	queuedFiles    int
 	queuedFolders  int
+	batch          batch  // complete files that have yet to replace their targets
 	openPartials   int    // partial files that the queue holds open
 	smallFile      []byte // the current file, while it is shorter than a block
 	offered        int64  // the number of offers so far
@@ -96,9 +97,14 @@ func (r *receiver) run(ctx context.Context) error {
 
 		// A folder at the head of the queue has all its files.
 		for len(r.queue) > 0 && r.queue[0].folder != nil && !r.finished {
-			r.finishFolder(r.queue[0].folder)
+			r.batch.folders = append(r.batch.folders, r.queue[0].folder)
 			r.queue = r.queue[1:]
 			r.queuedFolders--
+		}
+
+		// With no file queued, the sender may be waiting to offer the same names again.
+		if r.batch.isDue() || r.queuedFiles == 0 {
+			r.publishBatch()
 		}
 
 		if time.Since(r.reportedAt) >= statusInterval {
@@ -248,8 +254,10 @@ func (r *receiver) reportFailure(path string, err error) {
 	r.finished = r.finished || f.Cause == Full
 }
 
-// closeAll closes the open files and folders, and keeps the partial files that can be resumed.
+// closeAll publishes the complete files, closes the other files and the folders, and keeps the
+// partial files that can be resumed.
 func (r *receiver) closeAll() {
+	r.publishBatch()
 	for _, q := range r.queue {
 		if q.folder != nil {
 			q.folder.close()

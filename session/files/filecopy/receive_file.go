@@ -7,12 +7,15 @@ import (
 	"io/fs"
 	"math"
 	"os"
+
+	"warren/internal/disk"
 )
 
 // This file receives one file of a copy. The sender first offers it, with its name and size. The
 // answer gives the length and checksum of the data that is here already. The sender then says to
 // keep the existing file, or sends start, data and commit frames. Data goes into a partial file
-// with a hidden name, which the commit renames, and which a later attempt can resume.
+// with a hidden name, which a later attempt can resume. The commit renames it, or, if it replaces
+// something, adds it to a batch.
 
 // maxResumable bounds the partial files that are held open for queued offers.
 const maxResumable = 32
@@ -22,17 +25,17 @@ type incomingFile struct {
 	parent  *incomingFolder
 	name    string
 	number  int64       // its position among the offers, from 1
-	old     fs.FileInfo // the regular file that it replaces
+	old     fs.FileInfo // the regular file or the link that it replaces
 	answer  answer
 	partial *partialFile
 	digest  digest
 
-	length       int64 // the bytes that it has added to Status.Bytes
-	reused       int64 // the bytes that it has added to Status.Reused
-	started      bool  // frameStart has arrived
-	sparse       bool  // the source has holes
-	replacesLink bool
-	failed       bool // further frames about it are ignored
+	length    int64 // the bytes that it has added to Status.Bytes
+	reused    int64 // the bytes that it has added to Status.Reused
+	started   bool  // frameStart has arrived
+	sparse    bool  // the source has holes
+	elsewhere bool  // the partial file is not in the target's folder
+	failed    bool  // further frames about it are ignored
 }
 
 // handleOffer queues an offered file, and answers with how much of it the target already has.
@@ -52,6 +55,13 @@ func (r *receiver) handleOffer(ctx context.Context, parent *incomingFolder, name
 	if err == nil && old != nil {
 		err = r.checkFileOver(entry{parent.dir, name, old}, origin)
 	}
+
+	// A file that the target already has needs no permission, so that a repeated copy passes over
+	// the read-only files of the first.
+	looksSame := old != nil && old.Mode().IsRegular() && old.Size() == size && old.ModTime().Unix() == attrs.modified.Unix()
+	if err == nil && old != nil && !looksSame {
+		err = checkWritable(entry{parent.dir, name, old})
+	}
 	if err != nil {
 		r.reportFailure(displayPath(f.parent.dir, name), err)
 		return
@@ -59,19 +69,14 @@ func (r *receiver) handleOffer(ctx context.Context, parent *incomingFolder, name
 
 	f.answer = answer{state: hasNothing}
 	f.failed = false
-	if old != nil && old.Mode().IsRegular() {
-		f.old = old
-	}
-	f.replacesLink = old != nil && isLink(old)
-
+	f.old = old
 	if !parent.created && size >= blockSize && r.openPartials < maxResumable {
 		r.findPartial(ctx, f, size)
 	}
 
 	// If the existing file has the same size and time, let the sender compare checksums. An empty
 	// file is always sent, because files in /proc only claim to be empty.
-	canCompare := f.partial == nil && f.old != nil && size > 0
-	if canCompare && old.Size() == size && old.ModTime().Unix() == attrs.modified.Unix() {
+	if looksSame && f.partial == nil && size > 0 {
 		if file, info, err := openRegular(f.parent.dir, name, os.O_RDONLY, old); err == nil {
 			defer file.Close()
 			r.answerWithPrefix(ctx, f, hasWhole, blockReader{file, isSparse(info), r.out.blockBuffer}, size)
@@ -121,7 +126,7 @@ func (r *receiver) handleContents(t frameType) error {
 	case t == frameDrop:
 		r.abandonFile(f)
 	case t == frameKeep && !f.started && f.answer.state == hasWhole:
-		err = r.keepExisting(f)
+		err = r.keepExisting(f, r.in.readAttributes())
 	case t == frameStart && !f.started:
 		err = r.startFile(f)
 	case t == frameData && f.started:
@@ -172,24 +177,32 @@ func (r *receiver) countReused(f *incomingFile) {
 	r.setProgress(f, f.reused)
 }
 
+func (f *incomingFile) replacesFile() bool { return f.old != nil && f.old.Mode().IsRegular() }
+
+func (f *incomingFile) oldEntry() entry { return entry{f.parent.dir, f.name, f.old} }
+
+func (f *incomingFile) openOld(flag int) (*os.File, error) {
+	file, _, err := openRegular(f.parent.dir, f.name, flag, f.old)
+	return file, err
+}
+
 // keepExisting keeps a target file whose contents equal the source's, and updates its attributes.
-func (r *receiver) keepExisting(f *incomingFile) error {
-	attrs := r.in.readAttributes()
+func (r *receiver) keepExisting(f *incomingFile, attrs attributes) error {
 	if r.in.err != nil {
 		return r.in.err
 	}
 
-	if f.old.Mode() != attrs.mode || !f.old.ModTime().Equal(attrs.modified) {
-		file, _, err := openRegular(f.parent.dir, f.name, os.O_RDONLY, f.old)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		if err := setAttributes(f.parent.dir, f.name, file, attrs); err != nil {
+	if err := r.narrowMode(f, attrs.mode); err != nil {
+		return err
+	}
+	modeChanges := r.Preserve && f.old.Mode() != attrs.mode
+	if modeChanges || !f.old.ModTime().Equal(attrs.modified) {
+		if err := r.updateInPlace(f, attrs); err != nil {
 			return err
 		}
 	}
 
+	r.warnOfMode(f, attrs.mode)
 	r.countReused(f)
 	r.status.Files++
 	return nil
@@ -224,8 +237,18 @@ func (r *receiver) ensurePartial(f *incomingFile) (err error) {
 	if f.partial != nil {
 		return nil
 	}
-	if f.partial, err = createPartial(f.parent.dir, f.name); err != nil {
+
+	f.partial, err = createPartial(f.parent.dir, f.name)
+	if f.replacesFile() && (errors.Is(err, fs.ErrPermission) || disk.ReadOnly(err)) {
+		f.partial, err = createPartialElsewhere()
+		f.elsewhere = true
+	}
+	if err != nil {
 		return err
+	}
+
+	if f.replacesFile() {
+		disk.MakePrivate(f.partial.file)
 	}
 	return f.partial.writeAt(0, r.smallFile)
 }
@@ -256,7 +279,8 @@ func (r *receiver) writeBlock(f *incomingFile) error {
 	return f.partial.writeAt(offset, block)
 }
 
-// commitFile verifies the checksum, and gives the file its final name.
+// commitFile verifies the checksum, and gives a new file its name. A file that replaces something
+// joins the batch.
 func (r *receiver) commitFile(f *incomingFile) error {
 	attrs := r.in.readAttributes()
 	size := r.in.readCount()
@@ -264,23 +288,26 @@ func (r *receiver) commitFile(f *incomingFile) error {
 	if size < f.length || f.digest.finalSum(size) != want {
 		return errCorrupt
 	}
+	r.setProgress(f, size)
 
 	small := f.partial == nil && f.old == nil && size == int64(len(r.smallFile))
-	if !small || !f.parent.createWhole(f.name, r.smallFile, attrs) {
-		if err := r.commitPartial(f, size, attrs); err != nil {
-			return err
-		}
+	if small && f.parent.createWhole(f.name, r.smallFile, attrs) {
+		r.status.Files++
+		return nil
 	}
 
-	if f.replacesLink { // only a warning
-		r.reportFailure(displayPath(f.parent.dir, f.name), errLinkReplaced)
+	// Look again, since the offer may have been hours ago.
+	var err error
+	if f.old, err = f.parent.checkReplaceable(f.name); err != nil {
+		return err
 	}
-	r.setProgress(f, size)
-	r.status.Files++
-	return nil
-}
+	if f.elsewhere && !f.replacesFile() {
+		return errChanged
+	}
+	if bothEmpty := size == 0 && f.replacesFile() && f.old.Size() == 0; bothEmpty && f.partial == nil {
+		return r.keepExisting(f, attrs)
+	}
 
-func (r *receiver) commitPartial(f *incomingFile, size int64, attrs attributes) error {
 	if err := r.ensurePartial(f); err != nil {
 		return err
 	}
@@ -288,17 +315,17 @@ func (r *receiver) commitPartial(f *incomingFile, size int64, attrs attributes) 
 	if err := p.setSize(size); err != nil {
 		return err
 	}
-
 	if f.old != nil {
-		p.inheritAccess(f.name, f.old)
+		return r.addToBatch(f, attrs)
 	}
+
 	if err := setAttributes(p.dir, p.name, p.file, attrs); err != nil {
 		return err
 	}
-
 	if err := p.publishAs(f.name); err != nil {
 		return err
 	}
 	f.partial = nil
+	r.status.Files++
 	return nil
 }

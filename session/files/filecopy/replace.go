@@ -32,16 +32,29 @@ func (f *incomingFolder) checkReplaceable(name string) (fs.FileInfo, error) {
 		return nil, errReparseThere
 	case isSpecial(old):
 		return nil, errSpecialThere
-	case old.Mode().IsRegular() && !isOwnedByUser(old):
-		// A rename needs permission on the folder only. Respect the file's own permissions too.
-		probe, _, err := openRegular(f.dir, name, os.O_WRONLY, old)
-		if errors.Is(err, fs.ErrPermission) {
-			return nil, err
-		} else if err == nil {
-			probe.Close()
-		}
 	}
 	return old, nil
+}
+
+// checkWritable refuses a regular file that the user may not write, since a rename needs
+// permission on the folder only.
+func checkWritable(old entry) error {
+	isOwn := isOwnedByUser(old.info)
+	isReadOnly := old.info.Mode()&0o200 == 0
+	if !old.info.Mode().IsRegular() || isOwn && !isReadOnly {
+		return nil
+	}
+
+	probe, _, err := openRegular(old.dir, old.name, os.O_WRONLY, old.info)
+	switch {
+	case err == nil:
+		return probe.Close()
+	case !errors.Is(err, fs.ErrPermission): // a running program can still be replaced
+		return nil
+	case isOwn:
+		return errReadOnly
+	}
+	return err
 }
 
 func isLink(info fs.FileInfo) bool { return info.Mode().Type() == fs.ModeSymlink }
@@ -72,7 +85,7 @@ func (r *receiver) checkLinkOver(old entry, target string, origin fileIDs) error
 	if oldTarget, _ := old.dir.Readlink(old.name); oldTarget != target && leadsTo(old, target) {
 		return errSelfLink
 	}
-	return nil
+	return checkWritable(old)
 }
 
 // isOrigin reports whether info is the source or its link target, whose IDs the sender has sent.

@@ -143,7 +143,11 @@ var (
 	errSkipped      = causeError{Warning, "skipped: not a regular file, a folder or a link"}
 	errGrew         = causeError{Warning, "grew during the copy; what was added was not copied"}
 	errLinkReplaced = causeError{Warning, "was a link, which the file replaces; what it pointed to is unchanged"}
+	errHardLinked   = causeError{Warning, "has other names (hard links), which have the new content too"}
 
+	errReadOnly    = hintedError{causeError{Denied, "permission denied: the file is read-only"}, "make it writable or remove it first"}
+	errModeNotOurs = hintedError{causeError{Denied, "permission denied: only its owner can change its mode"}, "without --preserve, or as its owner"}
+	errBusy        = hintedError{causeError{InTheWay, "is a running program, and a new file could not keep its owner or its links"}, "stop the program first"}
 	errSameFile    = hintedError{causeError{Invalid, "the source and the target are the same file"}, "another target"}
 	errSelfLink    = hintedError{causeError{Invalid, "would be replaced by a link to itself"}, "another target, or --follow to copy what the link points to"}
 	errLinkThere   = hintedError{causeError{InTheWay, "is a link, which a folder neither follows nor replaces"}, "to copy into the folder that it points to, write the source as FOLDER/. and name the link as the target; or remove the link"}

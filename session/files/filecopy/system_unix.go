@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// hasModes says that a mode decides who may read and run a file.
+	hasModes = true
 	noFollow = unix.O_NOFOLLOW
 	// noBlock guards against a pipe in a file's place, and saves package os four
 	// fcntl calls for each file.
@@ -45,13 +47,6 @@ func linkedTo(dir folder, name string, info fs.FileInfo) (linked fs.FileInfo) {
 		linked, _ = os.Stat(systemPath(dir, name))
 	}
 	return linked
-}
-
-// inheritAccess gives p the owner of the file it replaces, or else its group, if allowed.
-func (p *partialFile) inheritAccess(_ string, old fs.FileInfo) {
-	if st := statOf(old); p.file.Chown(int(st.Uid), int(st.Gid)) != nil {
-		_ = p.file.Chown(-1, int(st.Gid))
-	}
 }
 
 func (p *partialFile) renameTo(final string) error { return p.dir.Rename(p.name, final) }

@@ -15,6 +15,8 @@ import (
 )
 
 const (
+	// hasModes is false, because a mode only tells whether a file is read-only.
+	hasModes = false
 	// noFollow is not FILE_FLAG_OPEN_REPARSE_POINT, which would also bypass the driver that
 	// supplies the contents of a cloud placeholder or a deduplicated file. openRegular detects
 	// links instead.
@@ -143,14 +145,6 @@ func isPrivate(f *os.File, _ fs.FileInfo) bool {
 	return false
 }
 
-// inheritAccess gives p the access list of the file it replaces.
-func (p *partialFile) inheritAccess(name string, _ fs.FileInfo) {
-	if old, err := winfs.Open(displayPath(p.dir, name), windows.READ_CONTROL); err == nil {
-		winfs.KeepAccess(p.file, old)
-		old.Close()
-	}
-}
-
 func setTime(dir folder, name string, f *os.File, modified time.Time) error {
 	if winfs.SetTimes(f, time.Time{}, modified) == nil {
 		return nil
@@ -158,23 +152,9 @@ func setTime(dir folder, name string, f *os.File, modified time.Time) error {
 	return dir.Chtimes(name, time.Time{}, modified) // f is open for reading
 }
 
-// renameTo gives the file its final name. It replaces even a read-only file, as other systems do.
 func (p *partialFile) renameTo(final string) error {
-	root, isRoot := p.dir.(*os.Root)
-	if !isRoot {
+	if _, isRoot := p.dir.(*os.Root); !isRoot {
 		p.file.Close() // only an os.Root opens files so that they can be renamed
 	}
-
-	old, err := p.dir.Lstat(final)
-	isReadOnly := err == nil && old.Mode().IsRegular() && old.Mode()&0o200 == 0
-	madeWritable := false
-	if isRoot && isReadOnly {
-		madeWritable = root.Chmod(final, 0o600) == nil
-	}
-
-	err = winfs.Replace(func() error { return p.dir.Rename(p.name, final) }, func() error { return winfs.MayDelete(displayPath(p.dir, final)) })
-	if err != nil && madeWritable {
-		_ = root.Chmod(final, 0o400) // the rename's error matters more
-	}
-	return err
+	return winfs.Replace(func() error { return p.dir.Rename(p.name, final) }, func() error { return winfs.MayDelete(displayPath(p.dir, final)) })
 }

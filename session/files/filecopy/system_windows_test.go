@@ -1,6 +1,7 @@
 package filecopy
 
 import (
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -77,13 +78,61 @@ func TestFileThatAnotherProgramKeeps(t *testing.T) {
 	holds(t, "out/old", "new")
 }
 
-func TestReadOnlyFileIsReplaced(t *testing.T) {
+func TestReadOnlyFileIsRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	create(t, "first", "second")
-	for _, source := range []string{"first", "second"} {
-		check(t, os.Chmod(source, 0o444))
-		upload.copies(t, recursive(source, "copy"), nil)
-		holds(t, "copy", source)
+	check(t, os.Chmod("first", 0o444))
+	upload.copies(t, recursive("first", "copy"), nil)
+	upload.copies(t, recursive("first", "copy"), nil)
+	if f, err := os.OpenFile("copy", os.O_WRONLY, 0); err == nil {
+		f.Close()
+		t.Skip("Wine lets root write a read-only file")
+	}
+	upload.copies(t, recursive("second", "copy"), nil, Denied)
+	holds(t, "copy", "first")
+}
+
+func fileIndex(t *testing.T, name string) uint32 {
+	f, err := os.Open(name)
+	check(t, err)
+	defer f.Close()
+	var info windows.ByHandleFileInformation
+	check(t, windows.GetFileInformationByHandle(windows.Handle(f.Fd()), &info))
+	return info.FileIndexLow
+}
+
+func TestReplacedFileKeepsItsAccessList(t *testing.T) {
+	t.Chdir(t.TempDir())
+	create(t, "new", "private", "linked")
+	user, err := windows.GetCurrentProcessToken().GetTokenUser()
+	check(t, err)
+	private, err := windows.SecurityDescriptorFromString("D:P(A;;FA;;;" + user.User.Sid.String() + ")")
+	check(t, err)
+	list, _, err := private.DACL()
+	check(t, err, windows.SetNamedSecurityInfo("private", windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION|windows.PROTECTED_DACL_SECURITY_INFORMATION, nil, nil, list, nil))
+	check(t, windows.SetFileAttributes(windows.StringToUTF16Ptr("private"), windows.FILE_ATTRIBUTE_HIDDEN), os.Link("linked", "other"))
+
+	describe := func(name string) string {
+		security, err := windows.GetNamedSecurityInfo(name, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
+		check(t, err)
+		attributes, err := windows.GetFileAttributes(windows.StringToUTF16Ptr(name))
+		check(t, err)
+		return fmt.Sprint(security, attributes&windows.FILE_ATTRIBUTE_HIDDEN)
+	}
+	for _, name := range []string{"private", "linked"} {
+		before, id := describe(name), fileIndex(t, name)
+		upload.copies(t, recursive("new", name), nil)
+		if inPlace := fileIndex(t, name) == id; inPlace != (name == "linked") {
+			t.Errorf("%s: written in place: %v", name, inPlace)
+		}
+		holds(t, name, "new")
+		if after := describe(name); after != before {
+			t.Errorf("%s had %s, and has %s", name, before, after)
+		}
+	}
+	holds(t, "other", "new")
+	if got, want := describe("private"), describe("new"); got == want {
+		t.Errorf("the private file is like any other: %s", got)
 	}
 }
 

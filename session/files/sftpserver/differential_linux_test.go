@@ -19,6 +19,7 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/waittest"
+	"warren/session/files/sftpserver"
 )
 
 var seeds = flag.Int("seeds", 20, "how many sequences TestSameAsOpenSSH compares")
@@ -75,7 +76,8 @@ func TestSameAsOpenSSH(t *testing.T) {
 
 func TestSameExtensionsAsOpenSSH(t *testing.T) {
 	c := comparison{t: t, theirs: openSSH(t), ours: warren(t)}
-	if theirs, ours := c.theirs.version.rest, c.ours.version.rest; string(theirs) != string(ours) {
+	own := c.ours.appendFields(nil, call{sftpserver.ReplaceExtension, "1"})
+	if theirs, ours := c.theirs.version.rest, c.ours.version.rest; string(theirs)+string(own) != string(ours) {
 		t.Errorf("warren offers %q,\nOpenSSH %q", ours, theirs)
 	}
 	ids := string(c.ours.appendFields(nil, call{0, 1, 54321}))

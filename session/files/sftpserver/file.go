@@ -7,7 +7,10 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
+
+	"warren/internal/disk"
 )
 
 // The flags of an open request.
@@ -52,6 +55,10 @@ func (s *server) openFile(r request, path string) error {
 	if err != nil {
 		opened.Close()
 		return err
+	}
+
+	if flags&os.O_EXCL != 0 && strings.HasSuffix(path, PrivateSuffix) {
+		disk.MakePrivate(opened)
 	}
 
 	s.totals.Files++

@@ -6,6 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"syscall"
+
+	"warren/internal/disk"
 )
 
 // The packet types of replies.
@@ -71,6 +73,10 @@ func (e *encoder) putText(values ...string) *encoder {
 func statusOf(err error) (code uint32, message string) {
 	if err == nil {
 		return statusOK, "Success"
+	}
+
+	if errors.Is(err, disk.ErrPartlyWritten) {
+		return statusFailure, disk.ErrPartlyWritten.Error()
 	}
 
 	err = portableError(err)

@@ -46,6 +46,7 @@ const (
 	opCopyData
 	opHomeDirectory
 	opNamesByID
+	opReplace
 )
 
 type extension struct {
@@ -66,6 +67,7 @@ func supportedExtensions() []extension {
 		{opCopyData, "copy-data", "1"},
 		{opHomeDirectory, "home-directory", "1"},
 		{opNamesByID, "users-groups-by-id@openssh.com", "1"},
+		{opReplace, ReplaceExtension, "1"},
 	}
 }
 
@@ -105,7 +107,7 @@ func decodeRequest(packet []byte) (r request, _ error) {
 	switch r.op {
 	case opLstat, opOpendir, opRemove, opRmdir, opRealpath, opStat, opReadlink, opStatvfs, opExpandPath:
 		r.path = d.readText()
-	case opRename, opSymlink, opPosixRename, opHardlink:
+	case opRename, opSymlink, opPosixRename, opHardlink, opReplace:
 		r.path = d.readText()
 		r.newPath = d.readText()
 	case opSetstat, opMkdir, opLsetstat:

@@ -160,6 +160,8 @@ func (s *server) handleRequest(r request) error {
 		return s.withLocalPaths(r, renameToNew)
 	case opPosixRename:
 		return s.withLocalPaths(r, renameOver)
+	case opReplace:
+		return s.replaceFile(r)
 	case opHardlink:
 		return s.withLocalPaths(r, os.Link)
 	case opSymlink:

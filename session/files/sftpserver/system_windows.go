@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"warren/internal/disk"
 	"warren/session/files/winfs"
 )
 
@@ -64,10 +65,10 @@ func renameOver(from, to string) error {
 	}
 
 	if err == nil && existing.Mode().IsRegular() {
-		old, oldErr := winfs.Open(to, windows.READ_CONTROL)
-		f, err := winfs.Open(from, windows.READ_CONTROL)
+		old, oldErr := winfs.Open(to, windows.READ_CONTROL|windows.FILE_READ_ATTRIBUTES)
+		f, err := winfs.Open(from, windows.READ_CONTROL|windows.FILE_READ_ATTRIBUTES|windows.FILE_WRITE_ATTRIBUTES)
 		if errors.Join(oldErr, err) == nil {
-			winfs.KeepAccess(f, old)
+			_ = disk.CopyAccess(f, old) // as far as the user's rights allow
 		}
 		_ = old.Close() // closing a nil file does nothing
 		_ = f.Close()

@@ -98,31 +98,6 @@ func MayDelete(path string) error {
 	return f.Close()
 }
 
-// KeepAccess copies the access list of old to f, which is about to replace it, if the user's rights
-// and the file system allow. f would otherwise inherit its folder's list.
-func KeepAccess(f, old *os.File) {
-	descriptor, err := windows.GetSecurityInfo(windows.Handle(old.Fd()), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
-	if err != nil {
-		return
-	}
-	list, _, err := descriptor.DACL()
-	if err != nil || list == nil {
-		return
-	}
-
-	flags := windows.SECURITY_INFORMATION(windows.DACL_SECURITY_INFORMATION | windows.UNPROTECTED_DACL_SECURITY_INFORMATION)
-	if control, _, _ := descriptor.Control(); control&windows.SE_DACL_PROTECTED != 0 {
-		flags = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
-	}
-
-	// Reopen by handle, because somebody who may write to the folder could redirect a path.
-	reopened, _, _ := windows.NewLazySystemDLL("kernel32.dll").NewProc("ReOpenFile").Call(f.Fd(), windows.READ_CONTROL|windows.WRITE_DAC, shareAll, windows.FILE_FLAG_OPEN_REPARSE_POINT)
-	if h := windows.Handle(reopened); h != windows.InvalidHandle {
-		_ = windows.SetSecurityInfo(h, windows.SE_FILE_OBJECT, flags, nil, nil, list, nil)
-		_ = windows.CloseHandle(h)
-	}
-}
-
 // SetTimes sets the times of an open file; a zero time leaves that time unchanged. A time that is
 // set by name while the file is being written would be lost when the file is closed.
 func SetTimes(f *os.File, accessed, modified time.Time) error {
