@@ -95,7 +95,7 @@ const (
 const (
 	FileMissing     Code = "file-missing"   // name
 	FileDenied      Code = "file-denied"    // name
-	FileExists      Code = "file-exists"    // name
+	FileExists      Code = "file-exists"    // name, and for a link what it points to
 	FileChanged     Code = "file-changed"   // name
 	FileFailed      Code = "file-failed"    // name, cause
 	FileTooLarge    Code = "file-too-large" // name, MiB

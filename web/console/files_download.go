@@ -31,8 +31,8 @@ type pendingDownload struct {
 }
 
 // offerDownload sends the page a one-time URL for d, and waits until the browser has fetched it.
-// id identifies the page's request. skipped is the number of entries left out of an archive.
-func (p *panel) offerDownload(ctx context.Context, id uint64, d remotefs.Download) (skipped int, err error) {
+// id identifies the page's request.
+func (p *panel) offerDownload(ctx context.Context, id uint64, d remotefs.Download) (deviations remotefs.Deviations, err error) {
 	address := downloadPath + rand.Text()
 	done := make(chan struct{})
 	report := func(progress map[string]any) { p.sendJSON(map[string]any{"id": id, "progress": progress}) }
@@ -46,7 +46,7 @@ func (p *panel) offerDownload(ctx context.Context, id uint64, d remotefs.Downloa
 
 		setAttachmentHeaders(w.Header(), d)
 		_ = control.Flush() // if this fails, so does the next write
-		skipped, err = d.Send(ctx, &progressWriter{to: w, throttle: rate.Sometimes{Interval: progressInterval}, report: report})
+		deviations, err = d.Send(ctx, &progressWriter{to: w, throttle: rate.Sometimes{Interval: progressInterval}, report: report})
 		return err
 	}})
 
@@ -59,10 +59,10 @@ func (p *panel) offerDownload(ctx context.Context, id uint64, d remotefs.Downloa
 
 	// If the URL is gone, the browser has begun to fetch it, so wait for the end.
 	if _, unused := p.server.downloads.LoadAndDelete(address); unused {
-		return 0, downloadStoppedError()
+		return remotefs.Deviations{}, downloadStoppedError()
 	}
 	<-done
-	return skipped, err
+	return deviations, err
 }
 
 // setAttachmentHeaders makes the browser save d and never display it.

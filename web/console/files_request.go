@@ -24,6 +24,7 @@ type fileRequest struct {
 	Offset  int64
 	Size    int64
 	Version string
+	Access  remotefs.Access
 	Bearer  string
 
 	content []byte
@@ -63,17 +64,18 @@ func (p *panel) executeRequest(ctx context.Context, r fileRequest) (any, error) 
 		p.fs.Abort(r.Path)
 		return nil, nil
 	case "load":
-		content, version, err := p.fs.Load(r.Path)
-		return map[string]any{"content": content, "version": version}, err
+		return p.fs.Load(r.Path)
 	case "save":
 		return nil, p.fs.Save(r.Path, r.content, r.Version)
+	case "recreate":
+		return nil, p.fs.Recreate(r.Path, r.content, r.Access)
 	case "download":
-		var skipped int
+		var deviations remotefs.Deviations
 		err := p.fs.Download(ctx, r.Paths, func(d remotefs.Download) (err error) {
-			skipped, err = p.offerDownload(ctx, r.ID, d)
+			deviations, err = p.offerDownload(ctx, r.ID, d)
 			return err
 		})
-		return skipped, err
+		return deviations, err
 	}
 
 	return nil, fault.New(fault.Invalid, "unknown request %q", r.Op).Try("reload the page")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"regexp"
 	"strings"
 	"time"
@@ -14,7 +15,8 @@ import (
 )
 
 const (
-	// skippedName is the file in an archive that lists the entries that were left out.
+	// skippedName is the file in an archive that lists the entries that were left out or
+	// renamed.
 	skippedName = "warren-skipped.txt"
 	// entryOverhead is about what ZIP's headers add to an entry, in bytes.
 	entryOverhead = 160
@@ -31,10 +33,10 @@ func (f *FS) downloadArchive(ctx context.Context, name string, roots []Path, use
 		return all[0].err
 	}
 
-	d := Download{Name: safeName(name) + ".zip", Archive: true, Send: func(ctx context.Context, w io.Writer) (int, error) {
+	d := Download{Name: safeName(name) + ".zip", Archive: true, Send: func(ctx context.Context, w io.Writer) (Deviations, error) {
 		a := archive{from: f, zip: zip.NewWriter(w), buf: make([]byte, windowSize), usedNames: map[string]bool{skippedName: true}}
 		err := a.writeEntries(ctx, all)
-		return len(a.skipped), err
+		return a.deviations, err
 	}}
 
 	for _, entry := range all {
@@ -49,11 +51,12 @@ func (f *FS) downloadArchive(ctx context.Context, name string, roots []Path, use
 // archive writes a device's tree as ZIP. It compresses nothing, because the data has crossed the
 // network already.
 type archive struct {
-	from      *FS
-	zip       *zip.Writer
-	buf       []byte
-	usedNames map[string]bool // in lower case, because some file systems ignore case
-	skipped   []string        // the lines of the file skippedName
+	from       *FS
+	zip        *zip.Writer
+	buf        []byte
+	usedNames  map[string]bool // in lower case, because some file systems ignore case
+	notes      []string        // the lines of the file skippedName
+	deviations Deviations
 }
 
 func (a *archive) writeEntries(ctx context.Context, all []treeEntry) error {
@@ -63,11 +66,7 @@ func (a *archive) writeEntries(ctx context.Context, all []treeEntry) error {
 			return err
 		}
 
-		name := folders[entry.parent] + safeName(entry.path.base())
-		for a.usedNames[strings.ToLower(name)] {
-			name = fmt.Sprintf("%s~%d", name, i)
-		}
-		a.usedNames[strings.ToLower(name)] = true
+		name := a.chooseName(folders[entry.parent], entry, i)
 
 		var err error
 		switch entry.mode.Type() {
@@ -88,12 +87,33 @@ func (a *archive) writeEntries(ctx context.Context, all []treeEntry) error {
 		}
 	}
 
-	if len(a.skipped) > 0 {
-		if err := a.addText(skippedName, treeEntry{mode: 0o644, modified: time.Now()}, strings.Join(a.skipped, "")); err != nil {
+	if len(a.notes) > 0 {
+		if err := a.addText(skippedName, treeEntry{mode: 0o644, modified: time.Now()}, strings.Join(a.notes, "")); err != nil {
 			return err
 		}
 	}
 	return a.zip.Close()
+}
+
+// chooseName returns an entry's path in the archive, and notes it if the entry has another name
+// there. number tells it from an earlier entry of the same name.
+func (a *archive) chooseName(folder string, entry treeEntry, number int) string {
+	original := entry.path.base()
+	name := safeName(original)
+	for a.usedNames[strings.ToLower(folder+name)] {
+		extension := path.Ext(name)
+		if entry.mode.IsDir() || extension == name {
+			extension = ""
+		}
+		name = fmt.Sprintf("%s~%d%s", strings.TrimSuffix(name, extension), number, extension)
+	}
+	a.usedNames[strings.ToLower(folder+name)] = true
+
+	if name != original {
+		a.notes = append(a.notes, fmt.Sprintf("%s: renamed from %q, which some systems forbid or take for another name\n", folder+name, original))
+		a.deviations.Renamed++
+	}
+	return folder + name
 }
 
 // createEntry starts an entry. It drops setuid bits, and write permission for group and others.
@@ -153,7 +173,8 @@ func (a *archive) skipOrFail(name string, err error) error {
 }
 
 func (a *archive) recordSkipped(name, reason string) {
-	a.skipped = append(a.skipped, name+": "+reason+"\n")
+	a.notes = append(a.notes, name+": "+reason+"\n")
+	a.deviations.Skipped++
 }
 
 // reservedName matches the names of Windows' devices.

@@ -4,7 +4,8 @@
 //	page --WebSocket--> web/console --> FS --SFTP in a files session--> device
 //
 // Promises: an upload is written under a hidden name and renamed when it is
-// complete, so it replaces a link instead of following it. Deleting and
+// complete, so it replaces a link instead of following it. A replaced file keeps its
+// owner, mode, ACL and attributes, which the device sees to. Deleting and
 // archiving follow no links. The device may be hostile: memory is bounded
 // whatever it sends, and no name or link in an archive leads out of the folder
 // that it is unpacked in. Errors are faults with a code that pages translate.

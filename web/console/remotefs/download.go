@@ -23,9 +23,15 @@ type Download struct {
 	Size int64
 	// Archive is set for a ZIP archive. Size is then an estimate.
 	Archive bool
-	// Send writes the content and returns how many entries were left out of an archive. After an
-	// error, a file is shorter than Size and an archive has no central directory.
-	Send func(context.Context, io.Writer) (skipped int, err error)
+	// Send writes the content. After an error, a file is shorter than Size and an archive has no
+	// central directory.
+	Send func(context.Context, io.Writer) (Deviations, error)
+}
+
+// Deviations counts the entries that an archive lacks, and those that have another name in it.
+type Deviations struct {
+	Skipped int `json:"skipped"`
+	Renamed int `json:"renamed"`
 }
 
 // Download prepares paths for download and calls use with the result. A single file is sent as it
@@ -57,8 +63,8 @@ func (f *FS) Download(ctx context.Context, paths []Path, use func(Download) erro
 	}
 	defer src.file.Close()
 
-	return use(Download{Name: safeName(p.base()), Size: src.size, Send: func(ctx context.Context, w io.Writer) (int, error) {
-		return 0, src.copyTo(ctx, w)
+	return use(Download{Name: safeName(p.base()), Size: src.size, Send: func(ctx context.Context, w io.Writer) (Deviations, error) {
+		return Deviations{}, src.copyTo(ctx, w)
 	}})
 }
 

@@ -105,12 +105,35 @@ func TestArchive(t *testing.T) {
 			t.Errorf("%s is not listed in %q", name, got[skippedName])
 		}
 	}
+	for _, note := range []string{`d~1: renamed from "d"`, `d~1/C_: renamed from "C:"`} {
+		if !strings.Contains(got[skippedName], note) {
+			t.Errorf("%s is not noted in %q", note, got[skippedName])
+		}
+	}
 	delete(got, skippedName)
 	if diff := cmp.Diff(map[string]string{
 		"D": "file", "d~1/": "", "d~1/sub/": "", "d~1/sub/a": "x", "d~1/down": "sub/a",
 		"d~1/.._.._x": "x", "d~1/C_": "x", "d~1/_nul.txt": "x", "d~1/.. _": "x", "d~1/caf_": "x",
 	}, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestNamesThatDifferInCaseKeepTheirExtension(t *testing.T) {
+	f, home := device(t, nil)
+	paths := []Path{put(t, home+"/Makefile.txt", "1"), put(t, home+"/makefile.txt", "2"), put(t, home+"/.env", "3"), put(t, home+"/.ENV", "4")}
+	var content bytes.Buffer
+	must(t, f.Download(t.Context(), paths, func(d Download) error {
+		deviations, err := d.Send(t.Context(), &content)
+		if deviations != (Deviations{Renamed: 2}) {
+			t.Errorf("%+v", deviations)
+		}
+		return err
+	}))
+
+	got := unzip(t, content.Bytes())
+	if got["Makefile.txt"] != "1" || got["makefile~1.txt"] != "2" || got[".ENV~3"] != "4" || !strings.Contains(got[skippedName], `makefile~1.txt: renamed from "makefile.txt"`) {
+		t.Errorf("%q", got)
 	}
 }
 

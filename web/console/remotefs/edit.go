@@ -1,15 +1,13 @@
 package remotefs
 
 import (
-	"cmp"
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"strconv"
-
-	"github.com/pkg/sftp"
 
 	"warren/node/fault"
 )
@@ -23,32 +21,49 @@ func tooLargeError(p Path) error {
 		Says(fault.FileTooLarge, p.base(), strconv.Itoa(MaxEdit>>20))
 }
 
-// Load reads a small file. The version is a hash of the content, because SFTP's modification times
-// are in whole seconds and would miss a quick change.
-func (f *FS) Load(p Path) (content []byte, version string, err error) {
+// Text is a file as the editor has loaded it.
+type Text struct {
+	Content []byte `json:"content"`
+	// Version is a hash of the content, because SFTP's modification times are in whole seconds and
+	// would miss a quick change.
+	Version string `json:"version"`
+	Access  Access `json:"access"`
+}
+
+// Access is a file's owner, group and permissions.
+type Access struct {
+	UID  uint32      `json:"uid"`
+	GID  uint32      `json:"gid"`
+	Mode fs.FileMode `json:"mode"`
+}
+
+// Load reads a small file.
+func (f *FS) Load(p Path) (Text, error) {
 	_, info, err := f.resolveFile(p)
 	if err != nil {
-		return nil, "", toFault(p, err)
+		return Text{}, toFault(p, err)
 	}
 	if info.Size() > MaxEdit {
-		return nil, "", tooLargeError(p)
+		return Text{}, tooLargeError(p)
 	}
 
 	file, err := f.open(p, os.O_RDONLY)
 	if err != nil {
-		return nil, "", toFault(p, err)
+		return Text{}, toFault(p, err)
 	}
 	defer file.Close()
 
-	content = make([]byte, MaxEdit+1)
+	content := make([]byte, MaxEdit+1)
 	n, err := fillBuffer(file, content, 0, info.Size())
 	if err != nil {
-		return nil, "", toFault(p, err)
+		return Text{}, toFault(p, err)
 	}
 	if n > MaxEdit {
-		return nil, "", tooLargeError(p)
+		return Text{}, tooLargeError(p)
 	}
-	return content[:n], fmt.Sprintf("%x", sha256.Sum256(content[:n])), nil
+
+	owner := attributesOf(info)
+	return Text{content[:n], fmt.Sprintf("%x", sha256.Sum256(content[:n])), Access{owner.UID, owner.GID, info.Mode().Perm()}}, nil
 }
 
 // resolveFile follows links from p to a regular file.
@@ -70,19 +85,19 @@ func (f *FS) followLinks(p Path) (Path, fs.FileInfo, error) {
 	return Path(target), info, err
 }
 
-// Save replaces the content of the file that Load read, and keeps its owner and
-// mode. It fails if the file no longer has that version, unless version is empty.
+// Save replaces the content of the file that Load read, and keeps its owner, mode, ACL and
+// attributes. It fails if the file no longer has that version, unless version is empty.
 func (f *FS) Save(p Path, content []byte, version string) error {
 	if len(content) > MaxEdit {
 		return tooLargeError(p)
 	}
 
 	if version != "" {
-		_, current, err := f.Load(p)
+		current, err := f.Load(p)
 		if err != nil {
 			return err
 		}
-		if current != version {
+		if current.Version != version {
 			return changedError(p)
 		}
 	}
@@ -91,57 +106,56 @@ func (f *FS) Save(p Path, content []byte, version string) error {
 	if err != nil {
 		return toFault(p, err)
 	}
-	file, err := f.open(target, os.O_WRONLY) // a rename alone would replace a read-only file
+
+	// Without a temporary file, as in a folder that the user may not write, overwrite in place.
+	const isPrivate = true
+	u := &upload{target: target, replace: true, old: old}
+	if !f.conn.canReplace.Load() || f.createTemp(u, isPrivate) != nil {
+		return toFault(p, f.overwrite(target, bytes.NewReader(content), int64(len(content))))
+	}
+	if f.isTargetProtected(u) {
+		f.discardUpload(u)
+		return toFault(p, fs.ErrPermission)
+	}
+	return toFault(p, f.writeAndPublish(u, content))
+}
+
+// Recreate saves a file that is no longer there, with the access that it had. It fails if the name
+// is in use again.
+func (f *FS) Recreate(p Path, content []byte, access Access) error {
+	if len(content) > MaxEdit {
+		return tooLargeError(p)
+	}
+
+	const isPrivate = true
+	target, err := f.client.RealPath(string(p)) // p may be a link to the missing file
+	u := &upload{target: Path(target)}
+	if err == nil {
+		err = f.createTemp(u, isPrivate)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return toFault(p.sibling(""), err) // it is the folder that is missing
+	}
 	if err != nil {
 		return toFault(p, err)
 	}
 
-	if err = f.replaceAtomically(target, old, content); errors.Is(err, fs.ErrPermission) {
-		err = overwriteInPlace(file, old.Size(), content)
+	// If the group cannot be kept, the new group gets the rights of others.
+	mode := access.Mode.Perm()
+	if u.file.Chown(int(access.UID), int(access.GID)) != nil && u.file.Chown(-1, int(access.GID)) != nil {
+		mode = mode&^0o070 | mode&0o007<<3
 	}
-	return toFault(p, cmp.Or(err, file.Close()))
+	_ = u.file.Chmod(mode) // on failure the file stays private
+	return toFault(p, f.writeAndPublish(u, content))
 }
 
-// replaceAtomically writes content to a temporary file with old's owner and mode, and renames it to
-// target.
-func (f *FS) replaceAtomically(target Path, old fs.FileInfo, content []byte) (err error) {
-	const replace = true
-	u, err := f.createTemp(target, replace, old)
+func (f *FS) writeAndPublish(u *upload, content []byte) error {
+	_, err := u.file.WriteAt(content, 0)
+	if err == nil {
+		err = f.publish(u)
+	}
 	if err != nil {
-		return err
+		f.discardUpload(u)
 	}
-	defer func() {
-		if err != nil {
-			f.discardUpload(u)
-		}
-	}()
-
-	owner := attributesOf(old)
-	if err := u.file.Chown(int(owner.UID), int(owner.GID)); err != nil {
-		return err
-	}
-	if _, err := u.file.WriteAt(content, 0); err != nil {
-		return err
-	}
-	if err := u.file.Chmod(old.Mode()); err != nil {
-		return err
-	}
-	return f.renameToTarget(u)
-}
-
-// overwriteInPlace is the fallback for a user who may write the file but not its folder, or who
-// does not own the file. It extends the file first, so that a full disk leaves the old content
-// intact.
-func overwriteInPlace(file *sftp.File, oldSize int64, content []byte) error {
-	size := int64(len(content))
-	shared := min(max(oldSize, 0), size)
-	if _, err := file.WriteAt(content[shared:], shared); err != nil {
-		_ = file.Truncate(oldSize) // the write's error is the more useful one
-		return err
-	}
-
-	if _, err := file.WriteAt(content[:shared], 0); err != nil {
-		return err
-	}
-	return file.Truncate(size)
+	return err
 }

@@ -63,6 +63,13 @@ func notRegularError(p Path) error {
 	return fault.New(fault.Invalid, "%q is not a regular file", p.base()).Says(fault.NotAFile, p.base())
 }
 
+// linkExistsError adds what the link points to, by which the page tells it from a file.
+func linkExistsError(p, to Path) error {
+	text, _ := to[:min(len(to), 255)].MarshalText() // never fails
+	return fault.New(fault.Conflict, "%q already exists, as a link to %.255q", p.base(), to).Try("another name").
+		Says(fault.FileExists, p.base(), string(text))
+}
+
 func changedError(p Path) error {
 	return fault.New(fault.Conflict, "%q has changed on the device", p.base()).Try("load it again").Says(fault.FileChanged, p.base())
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/node/fault"
+	"warren/session/files/sftpserver"
 )
 
 const (
@@ -43,6 +44,9 @@ func New(conn io.ReadWriteCloser) (*FS, error) {
 	if err != nil {
 		return nil, toFault("SFTP", err)
 	}
+
+	_, canReplace := client.HasExtension(sftpserver.ReplaceExtension)
+	w.canReplace.Store(canReplace)
 
 	home, err := client.Getwd()
 	if err != nil || !path.IsAbs(home) || len(home) > maxPath {

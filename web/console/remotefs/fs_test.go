@@ -11,6 +11,7 @@ import (
 
 	"warren/internal/needtest"
 	"warren/node/fault"
+	"warren/session/files/sftpserver"
 )
 
 func send(f *FS, p Path, content string, replace bool) error {
@@ -74,7 +75,7 @@ func TestUploadAppearsOnlyWhenComplete(t *testing.T) {
 func TestReplacementIsNeverMoreReadable(t *testing.T) {
 	f, home := device(t, nil)
 	p := put(t, home+"/key", "old")
-	must(t, syscall.Chmod(string(p), 0o4750))
+	must(t, syscall.Chmod(string(p), 0o750))
 	wantCode(t, send(f, p, "new", false), fault.FileExists)
 	temp, err := f.Create(p, true)
 	must(t, err)
@@ -123,7 +124,7 @@ func TestRefusals(t *testing.T) {
 	wantCode(t, send(f, home.child(strings.Repeat("x", 256)), "", true), fault.FileFailed)
 	wantCode(t, f.Save(a, make([]byte, MaxEdit+1), ""), fault.FileTooLarge)
 	for p, code := range map[Path]fault.Code{b: fault.FileTooLarge, home + "/fifo": fault.NotAFile, home + "/none": fault.FileMissing} {
-		_, _, err := f.Load(p)
+		_, err := f.Load(p)
 		wantCode(t, err, code)
 	}
 }
@@ -132,7 +133,7 @@ func TestEdit(t *testing.T) {
 	for name, answer := range map[string]fake{
 		"by rename": nil,
 		"in place": func(kind byte, request []byte) []byte {
-			if kind == packetOpen && strings.Contains(string(request), privateSuffix) {
+			if kind == packetOpen && strings.Contains(string(request), sftpserver.PrivateSuffix) {
 				return status(3, "permission denied")
 			}
 			return nil
@@ -146,21 +147,96 @@ func TestEdit(t *testing.T) {
 			if os.Getuid() == 0 {
 				must(t, os.Chown(string(p), 4711, 4712))
 			}
-			_, version, err := f.Load(link)
+			loaded, err := f.Load(link)
 			must(t, err)
 			put(t, p, "two")
-			wantCode(t, f.Save(link, []byte("mine"), version), fault.FileChanged)
+			wantCode(t, f.Save(link, []byte("mine"), loaded.Version), fault.FileChanged)
 			for _, text := range []string{strings.Repeat("x", MaxEdit), "short", ""} {
 				old := stat(t, p)
-				_, version, err := f.Load(link)
+				loaded, err := f.Load(link)
 				must(t, err)
-				must(t, f.Save(link, []byte(text), version))
+				must(t, f.Save(link, []byte(text), loaded.Version))
 				wantFolder(t, home, map[string]string{"conf": text, "link": text})
 				if st := stat(t, p); st.Mode != old.Mode || st.Uid != old.Uid || st.Gid != old.Gid || (st.Ino == old.Ino) != (answer != nil) {
 					t.Errorf("was %+v, is %+v", old, st)
 				}
 			}
 		})
+	}
+}
+
+// clerkACL is user::rw-, user:4003:rw-, group::---, mask::rw-, other::---.
+const clerkACL = "\x02\x00\x00\x00\x01\x00\x06\x00\xff\xff\xff\xff\x02\x00\x06\x00\xa3\x0f\x00\x00\x04\x00\x00\x00\xff\xff\xff\xff" +
+	"\x10\x00\x06\x00\xff\xff\xff\xff\x20\x00\x00\x00\xff\xff\xff\xff"
+
+func TestReplacedFileKeepsItsAttributes(t *testing.T) {
+	attribute := func(p Path, name string) string {
+		value := make([]byte, 100)
+		n, _ := syscall.Getxattr(string(p), name, value)
+		return string(value[:max(n, 0)])
+	}
+	for _, canReplace := range []bool{true, false} {
+		f, home := device(t, nil)
+		f.conn.canReplace.Store(canReplace)
+		listed := put(t, home+"/listed", "old")
+		plain := put(t, home+"/plain", "old")
+		linked := put(t, home+"/linked", "old")
+		must(t, syscall.Setxattr(string(listed), "system.posix_acl_access", []byte(clerkACL), 0))
+		must(t, syscall.Setxattr(string(listed), "user.origin", []byte("here"), 0))
+		must(t, syscall.Setxattr(string(home), "system.posix_acl_default", []byte(clerkACL), 0))
+		must(t, os.Link(string(linked), string(home+"/other")))
+
+		for text, replace := range map[string]func(Path, string) error{
+			"uploaded": func(p Path, text string) error { return send(f, p, text, true) },
+			"ed":       func(p Path, text string) error { return f.Save(p, []byte(text), "") },
+		} {
+			for _, p := range []Path{listed, plain, linked} {
+				must(t, replace(p, text))
+			}
+			wantFolder(t, home, map[string]string{"listed": text, "plain": text, "linked": text, "other": text})
+			if attribute(listed, "system.posix_acl_access") != clerkACL || attribute(listed, "user.origin") != "here" {
+				t.Errorf("%s: the file has lost its ACL or its attribute", text)
+			}
+			if attribute(plain, "system.posix_acl_access") != "" || stat(t, plain).Mode&0o777 != 0o644 {
+				t.Errorf("%s: the file has inherited its folder's ACL", text)
+			}
+		}
+	}
+}
+
+func TestUploadOverALink(t *testing.T) {
+	f, home := device(t, nil)
+	must(t, os.Chmod(string(put(t, home+"/real.conf", "old")), 0o600))
+	must(t, os.Symlink("real.conf", string(home+"/link.conf")))
+	if said := fault.Of(send(f, home+"/link.conf", "new", false)).Said; said.Code != fault.FileExists || !slices.Contains(said.Args, "real.conf") {
+		t.Errorf("the refusal does not name the link's target: %+v", said)
+	}
+
+	must(t, send(f, home+"/link.conf", "new", true))
+	wantFolder(t, home, map[string]string{"link.conf": "new", "real.conf": "old"})
+	if mode := stat(t, home+"/link.conf").Mode & 0o777; mode != 0o600 {
+		t.Errorf("the file has the mode %o", mode)
+	}
+}
+
+func TestEditOfAFileThatWasMovedAway(t *testing.T) {
+	f, home := device(t, nil)
+	p := put(t, home+"/conf", "old")
+	must(t, os.Chmod(string(p), 0o640))
+	must(t, os.Symlink("conf", string(home+"/link")))
+	if os.Getuid() == 0 {
+		must(t, os.Chown(string(p), 4711, 4712))
+	}
+	loaded, err := f.Load(home + "/link")
+	must(t, err)
+	must(t, f.Rename(p, home+"/moved"))
+
+	wantCode(t, f.Save(home+"/link", []byte("mine"), loaded.Version), fault.FileMissing)
+	must(t, f.Recreate(home+"/link", []byte("mine"), loaded.Access))
+	wantCode(t, f.Recreate(p, []byte("again"), loaded.Access), fault.FileExists)
+	wantFolder(t, home, map[string]string{"conf": "mine", "link": "mine", "moved": "old"})
+	if got, want := stat(t, p), stat(t, home+"/moved"); got.Mode != want.Mode || got.Uid != want.Uid || got.Gid != want.Gid {
+		t.Errorf("was %+v, is %+v", want, got)
 	}
 }
 
@@ -205,6 +281,10 @@ func TestUploadOverAnUnwritableFile(t *testing.T) {
 	})
 	p := put(t, home.child("locked"), "old")
 	must(t, send(f, p, "own", true))
+	must(t, os.Chmod(string(p), 0o444))
+	wantCode(t, send(f, p, "new", true), fault.FileDenied)
+	wantCode(t, f.Save(p, []byte("new"), ""), fault.FileDenied)
+	must(t, os.Chmod(string(p), 0o644))
 	must(t, os.Chown(string(p), 54321, 54321))
 	wantCode(t, send(f, p, "new", true), fault.FileDenied)
 	wantFolder(t, home, map[string]string{"locked": "own"})

@@ -1,22 +1,25 @@
 package remotefs
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"sync/atomic"
 
 	"github.com/pkg/sftp"
 
+	"warren/internal/disk"
 	"warren/node/fault"
+	"warren/session/files/sftpserver"
 )
 
 const (
-	// The suffixes of unfinished uploads. A file that will replace another gets privateSuffix, and
-	// has mode 0600 until it takes over the old file's owner and mode.
-	partSuffix    = ".warren-upload"
-	privateSuffix = ".warren-replace"
+	// partSuffix ends the name of an unfinished upload, unless that is private until it is complete,
+	// and ends in sftpserver.PrivateSuffix.
+	partSuffix = ".warren-upload"
 	// maxUploads bounds the unfinished uploads of a connection.
 	maxUploads = 32
 )
@@ -34,23 +37,13 @@ type upload struct {
 // Create begins an upload to target and returns its temporary name, for Write
 // and then Commit or Abort. With replace, a file or a link to one may be there already.
 func (f *FS) Create(target Path, replace bool) (Path, error) {
-	old, err := f.lstat(target)
-	switch {
-	case errors.Is(err, fs.ErrNotExist): // nothing to replace
-	case err != nil:
+	u := &upload{target: target, replace: replace}
+	isPrivate, err := f.examineTarget(u)
+	if err != nil {
 		return "", toFault(target, err)
-	case !old.Mode().IsRegular() && !isLink(old):
-		return "", notRegularError(target)
-	case !replace:
-		return "", toFault(target, fs.ErrExist)
-	case isLink(old):
-		if linked, err := requireAttributes(f.client.Stat(string(target))); err == nil && !linked.Mode().IsRegular() {
-			return "", notRegularError(target)
-		}
-		old = nil // the link itself is replaced, so there is no owner or mode to keep
 	}
 
-	u, err := f.createTemp(target, replace, old)
+	err = f.createTemp(u, isPrivate)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", toFault(target.sibling(""), err) // it is the folder that is missing
 	}
@@ -76,23 +69,56 @@ func (f *FS) Create(target Path, replace bool) (Path, error) {
 	return u.temp, nil
 }
 
-func (f *FS) createTemp(target Path, replace bool, old fs.FileInfo) (*upload, error) {
-	suffix := partSuffix
-	if old != nil {
-		suffix = privateSuffix
+// examineTarget checks that u may take its target's name, and sets u.old. The upload has to be
+// private if it replaces a file, or a link to one that not everybody may read.
+func (f *FS) examineTarget(u *upload) (isPrivate bool, _ error) {
+	old, err := f.lstat(u.target)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return false, err
+	case isLink(old): // handled below
+	case !old.Mode().IsRegular():
+		return false, notRegularError(u.target)
+	case !u.replace:
+		return false, fs.ErrExist
+	default:
+		u.old = old
+		return true, nil
 	}
-	temp := target.sibling("." + rand.Text()[:12] + suffix)
-	file, err := f.open(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
-	return &upload{file: file, temp: temp, target: target, replace: replace, old: old}, err
+
+	linked, err := requireAttributes(f.client.Stat(string(u.target)))
+	if err == nil && !linked.Mode().IsRegular() {
+		return false, notRegularError(u.target)
+	}
+	if !u.replace {
+		to, _ := f.client.ReadLink(string(u.target))
+		return false, linkExistsError(u.target, Path(cmp.Or(to, "?")))
+	}
+	return err == nil && linked.Mode()&0o044 != 0o044, nil
 }
 
-// isTargetProtected reports whether u would replace another user's file that this user
-// may not write. A rename checks only the folder's permissions.
+// createTemp sets u.temp and u.file.
+func (f *FS) createTemp(u *upload, isPrivate bool) (err error) {
+	suffix := partSuffix
+	if isPrivate {
+		suffix = sftpserver.PrivateSuffix
+	}
+
+	u.temp = u.target.sibling("." + rand.Text()[:12] + suffix)
+	u.file, err = f.open(u.temp, os.O_RDWR|os.O_CREATE|os.O_EXCL)
+	return err
+}
+
+// isTargetProtected reports whether u would replace a file that this user may not write. A rename
+// checks only the folder's permissions.
 func (f *FS) isTargetProtected(u *upload) bool {
 	if u.old == nil {
 		return false
 	}
-	if created, err := requireAttributes(u.file.Stat()); err == nil && attributesOf(created).UID == attributesOf(u.old).UID {
+	created, err := requireAttributes(u.file.Stat())
+	if isOwn := err == nil && attributesOf(created).UID == attributesOf(u.old).UID; isOwn && u.old.Mode()&0o200 != 0 {
 		return false
 	}
 
@@ -133,9 +159,8 @@ func (f *FS) Write(temp Path, offset int64, part []byte) error {
 	return nil
 }
 
-// Commit checks that size bytes have arrived, and renames the upload to its target. On failure the
-// upload is discarded. A replaced file keeps its permissions, and its owner if the OS user may set
-// that.
+// Commit checks that size bytes have arrived, and puts the upload in its target's place. On failure
+// the upload is discarded.
 func (f *FS) Commit(temp Path, size int64) error {
 	const remove = true
 	u, err := f.findUpload(temp, remove)
@@ -145,12 +170,8 @@ func (f *FS) Commit(temp Path, size int64) error {
 
 	if got := u.written.Load(); got != size {
 		err = fault.New(fault.Invalid, "%d of %d bytes of %q arrived", got, size, u.target.base()).Try("upload it again")
-	} else if u.old != nil {
-		u.inheritPermissions()
-	}
-
-	if err == nil {
-		err = f.renameToTarget(u)
+	} else {
+		err = f.publish(u)
 	}
 	if err != nil {
 		f.discardUpload(u)
@@ -158,29 +179,35 @@ func (f *FS) Commit(temp Path, size int64) error {
 	return toFault(u.target, err)
 }
 
-// inheritPermissions copies the old file's owner and permissions to the new file, as far as the
-// user and the file system allow. If the group cannot be kept, the new group gets the rights of
-// others.
-func (u *upload) inheritPermissions() {
-	owner := attributesOf(u.old)
-	mode := u.old.Mode().Perm()
-	if u.file.Chown(int(owner.UID), int(owner.GID)) != nil && u.file.Chown(-1, int(owner.GID)) != nil {
-		mode = mode&^0o070 | mode&0o007<<3
-	}
-	_ = u.file.Chmod(mode) // on failure the file stays private
-}
-
-func (f *FS) renameToTarget(u *upload) error {
-	if err := u.file.Close(); err != nil {
-		return err
-	}
+// publish puts a complete upload in its target's place.
+func (f *FS) publish(u *upload) error {
 	if !u.replace {
 		if err := f.checkAbsent(u.target); err != nil {
 			return err
 		}
 	}
 
+	switch {
+	case f.conn.canReplace.Load(): // the device closes the file
+		return f.client.PosixRename(string(u.temp), string(u.target))
+	case u.old != nil: // a plain rename would lose the old file's ACL
+		defer f.discardUpload(u)
+		return f.overwrite(u.target, u.file, u.written.Load())
+	}
+
+	if err := u.file.Close(); err != nil {
+		return err
+	}
 	return f.client.PosixRename(string(u.temp), string(u.target))
+}
+
+// overwrite writes content over the file at p, in place.
+func (f *FS) overwrite(p Path, content io.ReaderAt, size int64) error {
+	file, err := f.open(p, os.O_WRONLY)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(disk.Overwrite(file, content, size), file.Close())
 }
 
 // Abort removes an unfinished upload.

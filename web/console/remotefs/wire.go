@@ -7,22 +7,28 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
+
+	"warren/session/files/sftpserver"
 )
 
 // From draft-ietf-secsh-filexfer-02, sections 3 and 5.
 const (
 	packetOpen      = 3
 	packetName      = 104
+	packetExtended  = 200
 	attrPermissions = 4
 )
 
-// sftpConn is the connection below the SFTP client. It inspects packets to add two things that the
-// client has no option for. It limits a folder's listing, which the client would collect in memory
-// for as long as the server sends. And it sets the mode of a new file.
+// sftpConn is the connection below the SFTP client. It inspects packets to add what the client
+// has no option for. It limits a folder's listing, which the client would collect in memory for as
+// long as the server sends. It sets the mode of a new file. And it sends warren's own request to
+// replace a file.
 type sftpConn struct {
 	io.WriteCloser
 	in      *bufio.Reader
 	listing atomic.Pointer[listing]
+	// canReplace says that the device has sftpserver.ReplaceExtension.
+	canReplace atomic.Bool
 
 	unread, unwritten int64 // bytes left of the current packets
 }
@@ -70,18 +76,12 @@ func (c *sftpConn) nextPacket() error {
 	return nil
 }
 
-// Write implements io.Writer. A file whose name ends in privateSuffix is created
-// with mode 0600: a later chmod would not shut out a process that has already opened the file.
+// Write implements io.Writer.
 func (c *sftpConn) Write(p []byte) (int, error) {
 	out := p
 	if c.unwritten == 0 { // the client begins each packet with its whole header
 		c.unwritten = 4 + int64(binary.BigEndian.Uint32(p))
-		// An open request ends with the path, its flags, and the flags of its attributes.
-		if p[4] == packetOpen && bytes.HasSuffix(p[:len(p)-8], []byte(privateSuffix)) {
-			out = binary.BigEndian.AppendUint32(slices.Clone(p[:len(p)-4]), attrPermissions)
-			out = binary.BigEndian.AppendUint32(out, 0o600)
-			binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-		}
+		out = c.rewriteRequest(p)
 	}
 
 	c.unwritten -= int64(len(p))
@@ -90,4 +90,30 @@ func (c *sftpConn) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// rewriteRequest changes two requests. A file whose name ends in sftpserver.PrivateSuffix is created
+// with mode 0600: a later chmod would not shut out a process that has already opened the file. And
+// posix-rename, which only uploads use, becomes sftpserver.ReplaceExtension.
+func (c *sftpConn) rewriteRequest(p []byte) (out []byte) {
+	const headerSize = 9 // length, type, request ID
+	withLength := func(s string) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(s))), s...) }
+
+	switch {
+	case p[4] == packetOpen && bytes.HasSuffix(p[:len(p)-8], []byte(sftpserver.PrivateSuffix)):
+		// An open request ends with the path, its flags, and the flags of its attributes.
+		out = binary.BigEndian.AppendUint32(slices.Clone(p[:len(p)-4]), attrPermissions)
+		out = binary.BigEndian.AppendUint32(out, 0o600)
+	case p[4] == packetExtended && c.canReplace.Load():
+		paths, isRename := bytes.CutPrefix(p[headerSize:], withLength("posix-rename@openssh.com"))
+		if !isRename {
+			return p
+		}
+		out = slices.Concat(p[:headerSize], withLength(sftpserver.ReplaceExtension), paths)
+	default:
+		return p
+	}
+
+	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+	return out
 }

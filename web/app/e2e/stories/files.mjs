@@ -1,6 +1,6 @@
 // The file panel. The demo's devices share this machine's disk, so the story sees what arrives.
 import { randomBytes } from "node:crypto";
-import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { display, opened, watched } from "../screen.mjs";
@@ -91,6 +91,44 @@ async function uploads({ s, page, here, there }) {
 	assert(archive.suggestedFilename() === "site.zip" && readFileSync(await archive.path()).includes("site/pages/104.html"), "the archive is wrong");
 }
 
+async function whatUploadsLeaveOut({ s, page, here, there }) {
+	for (let i = 0; i < 30; i++) {
+		put(here, `tree/${i}.txt`, "new");
+	}
+	for (const name of ["clash", "blocked/inner.txt", "link.conf"]) {
+		put(here, `tree/${name}`, "new");
+	}
+	mkdirSync(join(there, "tree/clash"), { recursive: true });
+	for (const name of ["blocked", "0.txt", "real.conf"]) {
+		put(there, `tree/${name}`, "old");
+	}
+	symlinkSync("real.conf", join(there, "tree/link.conf"));
+
+	// The answer for all files is none for the link. Either question may come first.
+	await pick(page, "Upload folder", join(here, "tree"));
+	const asked = [];
+	while (asked.length < 2) {
+		const question = page.getByRole("dialog").getByText("already exists").filter({ hasNotText: asked[0] ?? "nothing" });
+		asked.push(await question.textContent());
+		await page.getByLabel("Do the same for all other").check();
+		await answer(page, "Replace");
+	}
+	assert(asked.some((text) => text.includes("symbolic link to real.conf")), `no question names the link: ${asked}`);
+	const row = page.locator(".transfers li").first();
+	for (const text of ["Incomplete: 2 files left out", "tree/clash", "tree/blocked/", "empty folders"]) {
+		await row.getByText(text).waitFor();
+	}
+	await s.show(page, "files-left-out");
+	assert(readdirSync(join(there, "tree")).length === 34, "a clash has stopped the other files");
+	await holds(join(there, "tree/0.txt"), "new");
+	await holds(join(there, "tree/real.conf"), "old");
+
+	put(there, "tree/Real.conf", "other");
+	await download(page, "tree");
+	await visible(page, "1 renamed");
+	rmSync(join(there, "tree"), { recursive: true });
+}
+
 async function oddNames({ s, page, there }) {
 	writeFileSync(Buffer.from(join(there, "caf\xe9\n.txt"), "latin1"), "odd");
 	put(there, '<img src="x">\u202etxt.exe', "");
@@ -135,6 +173,20 @@ async function editing({ s, page, there }) {
 	await answer(page, "Overwrite");
 	await holds(path, utf16("[till]\r\nname=Süd\r\nport=9\r\n"));
 	assert((statSync(path).mode & 0o777) === 0o640, "the mode has changed");
+
+	await choose(page, "app.ini", "Edit");
+	await page.getByRole("textbox", { name: "app.ini" }).press("Control+End");
+	await page.keyboard.type("x");
+	renameSync(path, `${path}.old`);
+	await answer(page, "Save");
+	await visible(page, "does not exist");
+	await s.show(page, "files-edit-gone");
+	const edited = utf16("[till]\r\nname=Süd\r\nport=9\r\nx");
+	const [text] = await Promise.all([page.waitForEvent("download"), answer(page, "Download the text")]);
+	await holds(await text.path(), edited);
+	await answer(page, "Create it again");
+	await holds(path, edited);
+	assert((statSync(path).mode & 0o777) === 0o640, "the new file has another mode");
 }
 
 async function largeFolder({ s, page, there }) {
@@ -219,7 +271,7 @@ export const files = {
 		await answer(page, "Open");
 		await visible(page, "0 items");
 		const first = sessions();
-		for (const part of [uploads, oddNames, editing, largeFolder]) {
+		for (const part of [uploads, whatUploadsLeaveOut, oddNames, editing, largeFolder]) {
 			await part(scene);
 		}
 		assert(first.length === 1 && String(sessions()) === String(first), "the panel has not kept one session");

@@ -2,6 +2,7 @@ import { base64Decode } from "@bufbuild/protobuf/wire";
 import { type ReactElement, useEffect, useState } from "react";
 import { Editor } from "../editor/Editor";
 import { useAct } from "../lib/act";
+import { download as saveHere } from "../lib/download";
 import { useText } from "../text";
 import { Confirm, Dialog } from "../ui/Dialog";
 import { Button, Fault, Loading, Note } from "../ui/parts";
@@ -9,7 +10,7 @@ import { say } from "../ui/toast";
 import { decodeText, encodeText, type Format, unstorable } from "./encoding";
 import { display, join } from "./path";
 import type { Remote } from "./remote";
-import { codeOf, invalid } from "./socket";
+import { type Access, codeOf, invalid } from "./socket";
 import { download } from "./transfer";
 
 /** remotefs.MaxEdit, in MiB. */
@@ -20,6 +21,7 @@ interface Draft {
 	text: string;
 	format: Format;
 	version: string;
+	access: Access;
 }
 
 /** Unsaved changes outlive the dialog, which the browser's Back button closes without asking. */
@@ -36,7 +38,9 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 	const [leaving, setLeaving] = useState(false);
 	const { busy, error, run } = useAct();
 	const dirty = draft !== undefined && draft.text !== draft.original;
-	const conflict = error !== null && codeOf(error) === "file-changed";
+	const code = error === null ? undefined : codeOf(error);
+	const conflict = code === "file-changed" || code === "file-exists";
+	const gone = draft !== undefined && code === "file-missing";
 
 	const keep = (next: Draft | undefined): void => {
 		setDraft(next);
@@ -47,16 +51,16 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 		}
 	};
 	const load = async (): Promise<void> => {
-		const { content, version } = await remote.call("load", { path });
+		const { content, version, access } = await remote.call("load", { path });
 		const file = decodeText(base64Decode(content));
 		setBinary(file === undefined);
-		keep(file && { ...file, original: file.text, version });
+		keep(file && { ...file, original: file.text, version, access });
 	};
 	const finish = async (): Promise<void> => {
 		drafts.delete(key);
 		close();
 	};
-	const save = async ({ text, format, version }: Draft): Promise<void> => {
+	const save = async ({ text, format, version, access }: Draft, recreate = false): Promise<void> => {
 		const odd = unstorable(text, format);
 		if (odd !== undefined) {
 			throw invalid(t.files.unstorable(odd, format.encoding));
@@ -65,11 +69,13 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 		if (content.length > maxEdit * 2 ** 20) {
 			throw invalid(t.files.tooLong(maxEdit));
 		}
-		await remote.call("save", { path, version }, { content });
+		await (recreate ? remote.call("recreate", { path, access }, { content }) : remote.call("save", { path, version }, { content }));
 		say(t.files.saved(display(name)));
 		remote.reload();
 		await finish();
 	};
+	const downloadText = ({ text, format }: Draft): void =>
+		saveHere(display(name), unstorable(text, format) === undefined ? encodeText(text, format) : new TextEncoder().encode(text));
 	useEffect(() => {
 		if (draft === undefined) {
 			void run(load);
@@ -88,9 +94,19 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 				<>
 					<span className="aside small dim">{[encoding, bom && "BOM", lineEnd === "mixed" ? t.files.mixed : lineEnd].filter(Boolean).join(" · ")}</span>
 					<Button onClick={leave}>{t.common.cancel}</Button>
+					{draft !== undefined && error !== null && (
+						<Button icon="save" onClick={() => downloadText(draft)}>
+							{t.files.downloadText}
+						</Button>
+					)}
 					{draft === undefined ? (
 						<Button look="main" icon="save" onClick={() => (download(remote, folder, [path]), close())}>
 							{t.files.download}
+						</Button>
+					) : gone ? (
+						// It takes the place of Save, so a double click must not reach it.
+						<Button look="main" onClick={(e) => e.detail < 2 && void run(() => save(draft, true))}>
+							{t.files.createAgain}
 						</Button>
 					) : conflict ? (
 						<>
@@ -109,6 +125,7 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 			}
 		>
 			{error !== null && <Fault error={error} />}
+			{gone && <Note>{t.files.gone}</Note>}
 			{binary && <Note>{t.files.binary}</Note>}
 			{draft === undefined ? (
 				busy && <Loading />

@@ -7,6 +7,7 @@ import { go, useRoute } from "../lib/router";
 import { useStore } from "../lib/store";
 import { useText } from "../text";
 import { Button, Fault, Loading, Name, Search } from "../ui/parts";
+import { say } from "../ui/toast";
 import { asksForUser, Refusal } from "../ui/UserField";
 import { Waiting } from "../ui/Waiting";
 import { DeleteDialog, GoDialog, NameDialog } from "./dialogs";
@@ -164,6 +165,9 @@ function Picker({ folders = false, take }: { folders?: boolean; take: (source: S
 				multiple
 				{...(folders && { webkitdirectory: "" })}
 				onChange={(e) => {
+					if (folders && e.target.files?.length === 0) {
+						say(t.files.filesOnly);
+					}
 					take(picked(e.target.files ?? []));
 					e.target.value = ""; // or the same file could not be picked again
 				}}

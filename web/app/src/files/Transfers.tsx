@@ -1,15 +1,20 @@
 import { type ReactElement, useState } from "react";
+import { problemOf } from "../api/fault";
 import { useDevices } from "../api/queries";
 import { useStore } from "../lib/store";
 import { lasted } from "../lib/time";
 import { figure } from "../lib/units";
 import { type Text, useText } from "../text";
+import { inWords } from "../text/said";
 import { Dialog } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { Button, Fault, Name, Note } from "../ui/parts";
 import { baseName, display } from "./path";
 import { folderHref } from "./remote";
-import { type Transfer, transfers } from "./transfer";
+import { type LeftOut, type Transfer, transfers } from "./transfer";
+
+/** How many of the entries that an upload has left out are named. */
+const maxListed = 200;
 
 /** The uploads and downloads of this tab, below every page. */
 export function Transfers(): ReactElement | null {
@@ -32,7 +37,7 @@ export function Transfers(): ReactElement | null {
 					{t.files.clearFinished}
 				</Button>
 			)}
-			{asking?.question && <Replace key={asking.id} {...asking.question} cancel={() => asking.cancel()} />}
+			{asking?.question && <Replace key={`${asking.id}:${asking.question.link === undefined}`} {...asking.question} cancel={() => asking.cancel()} />}
 		</section>
 	);
 }
@@ -64,10 +69,8 @@ function Row({ transfer: x }: { transfer: Transfer }): ReactElement {
 						{x.rate > 0 && ` · ${figure(x.rate, "rate", t.common.decimal)} · ${t.files.left(lasted(((total - x.sent) / x.rate) * 1000 + 999))}`}
 					</>
 				)}
-				<span role="status">
-					{x.phase === "done" ? (x.skipped > 0 ? t.files.skipped[direction](x.skipped) : t.files.done[direction]) : x.phase !== "running" && t.files.phase[x.phase]}
-				</span>
-				{x.phase === "failed" && (
+				<span role="status">{statusOf(x, t)}</span>
+				{(x.phase === "failed" || x.phase === "incomplete") && (
 					<Button slim icon="refresh" onClick={() => x.retry()}>
 						{t.common.again}
 					</Button>
@@ -75,11 +78,50 @@ function Row({ transfer: x }: { transfer: Transfer }): ReactElement {
 			</div>
 			<Button slim look="plain" icon="close" aria-label={x.active ? t.files.cancel(name) : t.files.dismiss(name)} onClick={() => (x.active ? x.cancel() : x.dismiss())} />
 			{x.phase === "failed" && (x.error instanceof DOMException ? <Note tone="bad">{t.files.unreadable}</Note> : <Fault error={x.error} />)}
+			{!x.active && x.leftOut.length > 0 && <LeftOutList entries={x.leftOut} open={x.phase !== "done"} />}
+			{x.job.filesOnly && (x.phase === "done" || x.phase === "incomplete") && <p className="more small dim">{t.files.filesOnly}</p>}
 		</li>
 	);
 }
 
-function Replace({ path, several, answer, cancel }: NonNullable<Transfer["question"]> & { cancel: () => void }): ReactElement {
+function statusOf(x: Transfer, t: Text): string {
+	const { skipped, renamed } = x.deviations;
+	if (x.phase === "running") {
+		return "";
+	}
+	if (x.phase !== "done") {
+		return x.missing > 0 && !x.active ? `${t.files.phase[x.phase]}: ${t.files.missing(x.missing)}` : t.files.phase[x.phase];
+	}
+	if (skipped + renamed > 0) {
+		return t.files.archiveDiffers(skipped, renamed);
+	}
+	return x.leftOut.length > 0 ? t.files.skipped(x.leftOut.length) : t.files.done[x.job.direction];
+}
+
+/** Names what an upload has left out and why, with the failures first. */
+function LeftOutList({ entries, open }: { entries: LeftOut[]; open: boolean }): ReactElement {
+	const t = useText();
+	const listed = [...entries.filter((e) => e.error !== undefined), ...entries.filter((e) => e.error === undefined)].slice(0, maxListed);
+	const reasonOf = (error: unknown): string => {
+		if (error === undefined) {
+			return t.files.keptOnDevice;
+		}
+		return error instanceof DOMException ? t.files.unreadable : inWords(problemOf(error).said, problemOf(error).message, t);
+	};
+	return (
+		<details className="more small" open={open}>
+			<summary>{t.files.leftOut}</summary>
+			{listed.map(({ path, error }) => (
+				<p key={path} className="file-path">
+					<bdi>{display(path)}</bdi>: {reasonOf(error)}
+				</p>
+			))}
+			{entries.length > listed.length && <p>{t.files.andMore("…", entries.length - listed.length)}</p>}
+		</details>
+	);
+}
+
+function Replace({ path, link, several, answer, cancel }: NonNullable<Transfer["question"]> & { cancel: () => void }): ReactElement {
 	const t = useText();
 	const [all, setAll] = useState(false);
 	return (
@@ -97,11 +139,11 @@ function Replace({ path, several, answer, cancel }: NonNullable<Transfer["questi
 				</>
 			}
 		>
-			<p className="file-path">{t.files.replaceWhat(display(path))}</p>
+			<p className="file-path">{link === undefined ? t.files.replaceWhat(display(path)) : t.files.replaceLink(display(path), display(link))}</p>
 			{several && (
 				<label className="check">
 					<input type="checkbox" checked={all} onChange={(e) => setAll(e.target.checked)} />
-					{t.files.forAll}
+					{link === undefined ? t.files.forAll : t.files.forAllLinks}
 				</label>
 			)}
 		</Dialog>

@@ -17,6 +17,13 @@ export interface Opened {
 	home: string;
 }
 
+/** A file's owner, group and permissions. */
+export interface Access {
+	uid: number;
+	gid: number;
+	mode: number;
+}
+
 /** Each request with its arguments and its result; see web/console/files_request.go. */
 interface Requests {
 	list: [{ path: string }, Entry[]];
@@ -27,9 +34,10 @@ interface Requests {
 	write: [{ path: string; offset: number }, null];
 	commit: [{ path: string; size: number }, null];
 	abort: [{ path: string }, null];
-	load: [{ path: string }, { content: string; version: string }];
+	load: [{ path: string }, { content: string; version: string; access: Access }];
 	save: [{ path: string; version: string }, null];
-	download: [{ paths: string[] }, skipped: number];
+	recreate: [{ path: string; access: Access }, null];
+	download: [{ paths: string[] }, { skipped: number; renamed: number }];
 }
 
 type Progress = { url: string; size: number } | { sent: number };

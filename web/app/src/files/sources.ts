@@ -9,13 +9,16 @@ export interface Tree {
 /** What was dropped or picked. Folders are read when the upload begins. */
 export interface Source {
 	names: string[];
+	/** A folder from the browser's picker, which reports only regular files. */
+	filesOnly?: boolean;
 	read(signal: AbortSignal): Promise<Tree>;
 }
 
 export function picked(list: Iterable<File>): Source {
 	const files = [...list].map((file) => ({ path: encode(file.webkitRelativePath || file.name), file }));
 	const folders = new Set(files.flatMap(({ path }) => [...path.matchAll(/\//g)].map((m) => path.slice(0, m.index))));
-	return { names: [...new Set(files.map(({ path }) => path.split("/")[0] ?? ""))], read: async () => ({ folders: [...folders], files }) };
+	const names = [...new Set(files.map(({ path }) => path.split("/")[0] ?? ""))];
+	return { names, filesOnly: folders.size > 0, read: async () => ({ folders: [...folders], files }) };
 }
 
 /** Must be called during the drop event: the browser empties data afterwards. */

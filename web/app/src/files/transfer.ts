@@ -9,11 +9,27 @@ export interface Answer {
 	all: boolean;
 }
 
+/** Whether to replace what is at a path. */
+export interface Question {
+	path: string;
+	/** What it points to, if it is a link. */
+	link: string | undefined;
+	several: boolean;
+}
+
+/** A file or a folder that an upload has left out. Without an error, the person chose so. */
+export interface LeftOut {
+	path: string;
+	error?: unknown;
+}
+
 interface Job {
 	direction: "upload" | "download";
 	remote: Remote;
 	folder: string;
 	names: string[];
+	/** See Source. */
+	filesOnly?: boolean;
 	queue: Limit;
 	work(transfer: Transfer, connection: Connection, signal: AbortSignal): Promise<void>;
 }
@@ -30,16 +46,19 @@ let count = 0;
 
 export class Transfer {
 	readonly id = ++count;
-	phase: "waiting" | "running" | "done" | "failed" | "cancelled" = "waiting";
+	phase: "waiting" | "running" | "done" | "incomplete" | "failed" | "cancelled" = "waiting";
 	error: unknown;
 	/** Bytes. */
 	size = 0;
 	sent = 0;
 	/** Bytes a second. */
 	rate = 0;
-	/** Files that were left out. */
-	skipped = 0;
-	question: { path: string; several: boolean; answer: (a: Answer) => void } | undefined;
+	/** Entries that an archive lacks, and that have another name in it. */
+	deviations = { skipped: 0, renamed: 0 };
+	readonly leftOut: LeftOut[] = [];
+	/** The files of an upload of several that have not arrived, and were not skipped by choice. */
+	missing = 0;
+	question: (Question & { answer: (a: Answer) => void }) | undefined;
 	private readonly stop = new AbortController();
 	private samples: { at: number; sent: number }[] = [];
 
@@ -70,7 +89,7 @@ export class Transfer {
 				this.phase = "running";
 				await work(this, connection, signal);
 			});
-			this.phase = "done";
+			this.phase = this.leftOut.some(({ error }) => error !== undefined) ? "incomplete" : "done";
 		} catch (e) {
 			this.phase = signal.aborted ? "cancelled" : "failed";
 			this.error = e;
@@ -90,10 +109,10 @@ export class Transfer {
 	}
 
 	/** Asks whether to replace a file. */
-	async ask(path: string, several: boolean): Promise<Answer> {
+	async ask(question: Question): Promise<Answer> {
 		this.stop.signal.throwIfAborted();
 		const given = await new Promise<Answer>((answer) => {
-			this.question = { path, several, answer };
+			this.question = { ...question, answer };
 			notify();
 		});
 		this.question = undefined;
@@ -125,7 +144,7 @@ const downloading = limit(2);
 /** The browser fetches and saves the bytes by itself; the page only hears how far it is. */
 export function download(remote: Remote, folder: string, paths: string[]): void {
 	const work: Job["work"] = async (transfer, { socket }, signal) => {
-		transfer.skipped = await socket.call(
+		transfer.deviations = await socket.call(
 			"download",
 			{ paths },
 			{

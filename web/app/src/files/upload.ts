@@ -1,3 +1,4 @@
+import { problemOf } from "../api/fault";
 import { inParallel, limit } from "./limit";
 import { join, resolve } from "./path";
 import type { Connection, Remote } from "./remote";
@@ -18,16 +19,22 @@ export function upload(remote: Remote, folder: string, source: Source): void {
 			remote,
 			folder,
 			names: source.names,
+			filesOnly: source.filesOnly,
 			queue: remote.uploading,
 			work: (transfer, connection, signal) => new Attempt(transfer, connection, signal).run(source, arrived).finally(() => remote.reload()),
 		});
 	}
 }
 
+/** Whether an error concerns one file or folder, so that the others can still arrive. */
+const isAboutOneEntry = (e: unknown): boolean =>
+	e instanceof DOMException ? e.name !== "AbortError" : ["file-exists", "not-a-file", "file-denied", "file-missing", "file-failed"].includes(codeOf(e) ?? "");
+
 class Attempt {
 	private readonly sending = limit(ahead);
 	private readonly asking = limit(1);
-	private answer: Answer | undefined;
+	/** An answer for all files is none for links. */
+	private readonly answers: { file?: Answer; link?: Answer } = {};
 
 	constructor(
 		private readonly transfer: Transfer,
@@ -41,36 +48,66 @@ class Attempt {
 		const tree = await source.read(signal);
 		const files = tree.files.filter(({ path }) => !arrived.has(path));
 		transfer.size = files.reduce((sum, { file }) => sum + file.size, 0);
+		const several = tree.files.length + tree.folders.length > 1;
+		transfer.missing = several ? files.length : 0;
+
+		const failedFolders: string[] = [];
+		const isInFailedFolder = (path: string): boolean => failedFolders.some((folder) => path.startsWith(`${folder}/`));
+		const leaveOut = (path: string, error: unknown): void => {
+			if (!several || !isAboutOneEntry(error)) {
+				throw error;
+			}
+			transfer.leftOut.push({ path, error });
+		};
 		for (const path of tree.folders) {
-			await this.connection.socket.call("mkdir", { path: join(into, path), replace: true }, { signal });
+			if (!isInFailedFolder(path)) {
+				await this.connection.socket.call("mkdir", { path: join(into, path), replace: true }, { signal }).catch((e: unknown) => {
+					leaveOut(`${path}/`, e);
+					failedFolders.push(path);
+				});
+			}
 		}
+
 		await inParallel(files.length, ahead, async (i) => {
 			signal.throwIfAborted();
 			const { path, file } = files[i] as (typeof files)[number];
-			const temporary = await this.create(join(into, path), files.length > 1);
-			if (temporary === undefined) {
-				transfer.skipped++;
+			try {
+				if (!isInFailedFolder(path)) {
+					const temporary = await this.create(join(into, path), files.length > 1);
+					if (temporary === undefined) {
+						transfer.leftOut.push({ path });
+					} else {
+						await this.send(temporary, file);
+						arrived.add(path);
+					}
+					transfer.missing = Math.max(0, transfer.missing - 1);
+				}
+			} catch (e) {
+				leaveOut(path, e);
+			}
+			if (!arrived.has(path)) {
 				transfer.size -= file.size;
-			} else {
-				await this.send(temporary, file);
-				arrived.add(path);
 			}
 		});
 	}
 
-	/** Begins a file, unless one is there and shall stay. */
+	/** Begins a file, unless a file or a link is there and shall stay. */
 	private async create(path: string, several: boolean): Promise<string | undefined> {
 		const { socket } = this.connection;
+		let link: string | undefined;
 		try {
-			return await socket.call("create", { path, replace: this.answer?.all === true && this.answer.replace });
+			return await socket.call("create", { path, replace: false });
 		} catch (e) {
 			if (codeOf(e) !== "file-exists") {
 				throw e;
 			}
+			link = problemOf(e).said?.args?.[1];
 		}
+
+		const kind = link === undefined ? "file" : "link";
 		const { replace } = await this.asking(async () => {
-			this.answer = this.answer?.all ? this.answer : await this.transfer.ask(path, several);
-			return this.answer;
+			const earlier = this.answers[kind];
+			return (this.answers[kind] = earlier?.all ? earlier : await this.transfer.ask({ path, link, several }));
 		});
 		return replace ? socket.call("create", { path, replace }) : undefined;
 	}
