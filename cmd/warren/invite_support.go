@@ -9,7 +9,6 @@ import (
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -49,7 +48,7 @@ func (a *app) sayMatchingHosts(ctx context.Context, c *client.Local, services []
 	if err != nil {
 		return err
 	}
-	isOtherCustomer := func(code string) bool { return customer != "" && !identity.SameCustomer(code, customer) }
+	isOtherCustomer := func(code string) bool { return customer != "" && code != client.CustomerCode(customer) }
 	sites := slices.DeleteFunc(all.GetSites(), func(s *gatewayv1.Site) bool { return slices.ContainsFunc(s.GetCustomers(), isOtherCustomer) })
 
 	for _, service := range services {
