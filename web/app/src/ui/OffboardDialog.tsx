@@ -95,6 +95,7 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 		<Dialog
 			open
 			sticky={busy}
+			disposable
 			close={leave}
 			title={<bdi>{w.title(plan?.name ?? customer)}</bdi>}
 			footer={
