@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/store"
@@ -126,6 +127,7 @@ func (m *member) openReplica() error {
 	r.catchUp = catchup.New(catchup.Config{
 		Self: m.key.ID(), View: m.view, Store: s, Rescue: m.membership().Rescue, SaveRescue: m.saveRescue,
 		Ask: m.fetchFromMember, EnterRevocations: r.commitRevocations, Log: m.log,
+		Note: func(e auditqueue.Event) { m.host.Activity.Note(e) },
 	})
 
 	// Other goroutines read Local only after they have seen the replica, so it needs no lock.

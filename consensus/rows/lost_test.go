@@ -11,7 +11,13 @@ import (
 )
 
 func TestLostRowsComeBackAndReplaceNothingNewer(t *testing.T) {
-	const edited, editedTwice, removed, added, removedSince = 1, 2, 3, 4, 5
+	const (
+		edited = iota + 1
+		editedTwice
+		removed
+		added
+		removedSince
+	)
 	w := newWorld(t)
 	now := statetest.Epoch
 	write := func(list ...rows.DraftRow) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/store"
 	"warren/consensus/trust"
 	"warren/internal/retry"
@@ -61,7 +62,9 @@ type Config struct {
 	// EnterRevocations commits the revocations that only the View has. It is called before changes
 	// are released.
 	EnterRevocations func(context.Context) error
-	Log              *slog.Logger
+	// Note adds an event to the audit log.
+	Note func(auditqueue.Event)
+	Log  *slog.Logger
 }
 
 // Collector fetches and adopts tails for one controller. It is safe for concurrent use.
@@ -167,7 +170,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		c.finishRound(ctx)
 
 		if c.currentRescue().Pending {
-			retry.Pause(ctx, retryPause)
+			retry.Pause(ctx, offerTime/2)
 			continue
 		}
 		retry.Pause(ctx, roundPause)

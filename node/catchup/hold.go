@@ -9,6 +9,7 @@ import (
 	"warren/consensus/command"
 	"warren/internal/retry"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 // holdWhileAwaiting is how long a command waits for members that have not answered since the
@@ -30,8 +31,7 @@ func (c *Collector) Hold(ctx context.Context, cmd command.Command) error {
 			return cmp.Or(err, c.checkKept(cmd))
 		}
 
-		// Members that are running need up to waitAfterRescue to notice that the controller is back.
-		haveHadTime := time.Since(c.started) > waitAfterRescue
+		haveHadTime := c.membersHaveHadTime()
 		isOverdue := haveHadTime && time.Since(began) > holdWhileAwaiting
 		if isOverdue || ctx.Err() != nil {
 			if err := c.refusalWhileAwaiting(haveHadTime); err != nil {
@@ -39,11 +39,18 @@ func (c *Collector) Hold(ctx context.Context, cmd command.Command) error {
 			}
 		}
 		if ctx.Err() != nil {
-			return fault.New(fault.Unavailable, "the controller is still asking its members for changes that it may have lost").
-				Try("again in a minute").Because("no-leader")
+			return fault.New(fault.Unavailable, "%w", proposer.ErrCatchingUp).Try("again in a minute").Because("no-leader")
 		}
 		retry.PauseOrWake(ctx, time.Second, released)
 	}
+}
+
+// membersHaveHadTime reports whether running members have had time to notice that the controller is
+// back, and what they have sent is adopted. That may change whom it waits for.
+func (c *Collector) membersHaveHadTime() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.started) > waitAfterRescue && !c.holding
 }
 
 // refusalWhileAwaiting returns nil unless too few members have answered. It names none of them,
@@ -54,12 +61,12 @@ func (c *Collector) refusalWhileAwaiting(isFinal bool) error {
 		return nil
 	}
 
-	refusal := fault.New(fault.Unavailable, "the controller was restored, and waits for %d more of its members to answer, since they may hold newer changes", needed).
+	refusal := fault.New(fault.Unavailable, "%w; it was restored, and waits for %d more to answer", proposer.ErrCatchingUp, needed).
 		Try("start the members that warren status names; if they are lost, %s", giveUpCommand)
 	if !isFinal {
 		return refusal.Because("no-leader")
 	}
-	return refusal.Because("awaiting-members")
+	return refusal.Because(proposer.AwaitingMembers)
 }
 
 // checkHold reports whether a command of that kind must wait, or returns the error that refuses it.

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -143,14 +145,21 @@ func (c *Collector) GiveUp(ctx context.Context, statement *warrenv1.Statement) (
 	if mesh := log.Mesh(); err != nil || !bytes.Equal(m.GetMesh(), mesh[:]) || m.GetRestored() != awaited.GetRestored() {
 		return nil, fault.New(fault.Invalid, "the statement is not about this restore").Try("again")
 	}
-	name, isAdmin, err := log.Inviter(signers[0], time.Now())
-	if signers[0].Equal(log.RecoveryKey()) {
-		name = "the recovery key"
-	} else if err != nil || !isAdmin {
+	event := auditqueue.Event{
+		Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, From: c.cfg.Self, Verb: "restore", Time: time.Now(),
+		Cause: fmt.Sprintf("gave up on %d of the members after a restore", len(awaited.GetMissing())),
+	}
+	_, _ = rand.Read(event.Session[:]) // never fails
+	switch _, isAdmin, err := log.Inviter(signers[0], time.Now()); {
+	case signers[0].Equal(log.RecoveryKey()):
+		event.Cause += ", with the recovery key"
+	case err == nil && isAdmin:
+		event.Technician = signers[0]
+	default:
 		return nil, fault.New(fault.Denied, "the controller does not know the signer as an admin").Try("--recovery-key FILE, with the newest recovery key")
 	}
 
-	c.cfg.Log.Warn("controller waits no longer for its members", "by", name, "missing", len(awaited.GetMissing()))
+	c.cfg.Note(event)
 	c.mu.Lock()
 	c.givenUp = true
 	c.mu.Unlock()

@@ -3,7 +3,9 @@ package proposer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -20,6 +22,16 @@ import (
 
 // Patience is how long a write waits for a leader.
 const Patience = 10 * time.Second
+
+// ErrCatchingUp is why a controller holds a command back after its start.
+var ErrCatchingUp = errors.New("the controller is still asking its members for changes that it may have lost")
+
+const (
+	// AwaitingMembers is the reason of ErrCatchingUp once running members have had time to answer.
+	AwaitingMembers = "awaiting-members"
+	// attemptsWhileCatchingUp makes a member's command wait that long, since Patience is shorter.
+	attemptsWhileCatchingUp = 3
+)
 
 // Proposer commits commands to the controllers' Raft log, and reads the state that only they keep.
 type Proposer interface {
@@ -170,11 +182,17 @@ func (r Remote) Propose(ctx context.Context, body proto.Message) (uint64, error)
 	}
 
 	var revision uint64
-	err = r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
-		res, err := conn.Propose(ctx, &warrenv1.ProposeRequest{Command: raw})
-		revision = res.GetRevision()
-		return err
-	})
+	for range attemptsWhileCatchingUp {
+		err = r.callAny(ctx, func(ctx context.Context, conn *client.Controller) error {
+			res, err := conn.Propose(ctx, &warrenv1.ProposeRequest{Command: raw})
+			revision = res.GetRevision()
+			return err
+		})
+		isHeldBack := err != nil && strings.Contains(err.Error(), ErrCatchingUp.Error())
+		if !isHeldBack || fault.Of(err).Reason == AwaitingMembers || ctx.Err() != nil {
+			break
+		}
+	}
 	return revision, restoreSentinel(err)
 }
 

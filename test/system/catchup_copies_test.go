@@ -140,3 +140,34 @@ func TestACopyOutlastsARollbackThatNobodyHasAnnounced(t *testing.T) {
 	s.recoverController()
 	awaitPassword(s.hq, "disk-key", "only here")
 }
+
+func TestATechnicianOfOneCustomerHandsBackOnlyWhatIsStillTheirs(t *testing.T) {
+	s := newRestoreScenario(t)
+	for _, code := range []string{"acme", "bolt"} {
+		s.hq.succeeds("customers", "add", code, "--yes")
+	}
+	bob := s.join(s.hq, "bob", "--role", "technician")
+	const policy = `{"customers": {"acme": {}, "bolt": {}}, "grants": [{"src": ["owner"], "dst": ["*"], "verbs": ["*"]},
+		{"src": ["bob"], "dst": ["customer:acme"], "verbs": ["ping"], "register": "write"},
+		{"src": ["bob"], "dst": ["customer:bolt"], "verbs": ["ping"], "register": "write"}]}`
+	s.hq.must("policy", "apply", s.file("policy", policy), "--yes")
+	s.backUp()
+	for _, code := range []string{"acme", "bolt"} {
+		bob.succeeds("secrets", "add", code+"-router", "--customer", code, "--secret-file", s.file("password", "of "+code))
+		bob.must("register", "set", "vendors", "name=Vendor of "+code, "--customer", code)
+	}
+	bob.stop()
+
+	s.restore()
+	s.goOnWithoutMembers()
+	s.hq.must("customers", "offboard", "bolt", "--out", filepath.Join(s.dir, "export"), "--yes")
+	bob.up()
+	s.hq.prints("acme-router", "secrets")
+	s.hq.prints("Vendor of acme", "register", "list", "vendors")
+	awaitNoProblem(bob, "secrets-kept", "rows-kept")
+	for _, o := range []*daemon{s.hq, bob} {
+		if lists := o.must("secrets") + o.must("register", "list", "vendors"); strings.Contains(lists, "bolt") {
+			t.Errorf("%s has what was offboarded: %s", o.name, lists)
+		}
+	}
+}

@@ -132,12 +132,16 @@ func TestARestoredControllerCatchesUp(t *testing.T) {
 		t.Errorf("restore does not name exactly the old member: %s", said)
 	}
 	s.hq.up()
-	s.applyPolicy("after the restore", pc)
+	s.hq.prints("after the backup", "policy", "show")
 	if !hasRevokedBob(s.hq) || !hasRevokedBob(pc) {
 		t.Error("bob is a technician again")
 	}
 
+	// It has learnt of anna from pc, who alone is no majority.
+	s.hq.prints("it waits for anna", "status")
 	anna.up()
+	awaitNoProblem(s.hq, awaitingMembers)
+	s.applyPolicy("after the restore", pc)
 	anna.succeeds("device", "set", "pc", "--tag", "+new", "--yes")
 	awaitTags(pc, "later", "new")
 	anna.succeeds("audit", "verify")

@@ -19,7 +19,8 @@ func (s restoreScenario) goOnWithoutMembers() {
 func TestARestoredControllerWaitsForMostMembers(t *testing.T) {
 	s := newRestoreScenario(t)
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
-	left, right, stolen := s.join(s.hq, "left"), s.join(s.hq, "right"), s.join(s.hq, "stolen")
+	left, right := s.join(s.hq, "left"), s.join(s.hq, "right")
+	stolen := s.join(s.hq, "stolen")
 	link := read[struct{ Link string }](s.hq, "invite", "--no-approval").Link
 	s.backUp()
 	anna.stop()
@@ -73,6 +74,7 @@ func TestOnlyAnAdminOrTheRecoveryKeyGivesUpOnMembers(t *testing.T) {
 
 	bob.says("goes on without", "controllers", "give-up", "--recovery-key", key, "--yes")
 	s.applyPolicy("after the restore", bob)
+	s.hq.prints("with the recovery key", "audit")
 	awaitNoProblem(bob, awaitingMembers)
 	s.hq.says("waits for nobody", "controllers", "give-up", "--yes")
 }
