@@ -18,7 +18,7 @@ func newControllersGiveUp(a *app) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "give-up",
-		Short: "Let a restored controller go on without the members that it waits for",
+		Short: "Let a restored controller go on without its members",
 		Long: `Let a restored or recovered controller go on without the members that it waits
 for. Until more than half of them have answered it takes no change, join or
 renewal, because they may hold changes that are newer than its backup.
