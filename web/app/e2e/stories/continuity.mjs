@@ -106,10 +106,10 @@ export const continuity = {
 		await s.show(page, "secrets");
 
 		await button(page, "Change: wifi").click();
-		await dialog.getByLabel("Password", { exact: true }).fill("another horse");
+		await dialog.getByLabel("Password", { exact: true }).fill("another\n  horse\n");
 		await button(dialog, "Save").click();
 		await dialog.waitFor({ state: "detached" });
-		assert(s.warren("secrets", "open", "wifi") === "another horse", "the password was not changed");
+		assert(JSON.parse(s.warren("secrets", "open", "wifi", "--json")).password === "another\n  horse\n", "the new password has not kept its lines");
 		await button(page, "Remove: wifi").click();
 		await button(dialog, "Remove").click();
 		await button(page, "Open: wifi").waitFor({ state: "detached" });

@@ -10,6 +10,7 @@ import { CustomerField } from "../../ui/CustomerField";
 import { FormDialog } from "../../ui/FormDialog";
 import { Fault, Name, TextField } from "../../ui/parts";
 import { type Picked, RowPicker } from "../../ui/RowPicker";
+import { SecretText } from "../../ui/SecretText";
 import { say } from "../../ui/toast";
 import { useText } from "./text";
 
@@ -48,7 +49,7 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 		<FormDialog title={old ? w.editTitle(name) : w.add} verb={w.save} close={close} submit={save} waiting={readers.length === 0}>
 			{!old && <TextField label={w.name} note={w.nameNote} value={name} set={setName} required autoFocus />}
 			{!old && <CustomerField value={customer} set={(code) => (setCustomer(code), setComponent([]))} />}
-			<TextField label={w.password} note={old && w.keepPassword} type="password" autoComplete="new-password" value={password} set={setPassword} required={!old} />
+			<SecretText label={w.password} note={old && w.keepPassword} value={password} set={setPassword} required={!old} />
 			<TextField label={w.note} note={w.noteNote} value={note} set={setNote} />
 			{readsRegister && <RowPicker label={w.component} table="components" customer={customer} value={component} set={setComponent} />}
 			<fieldset className="secret-readers">
