@@ -50,7 +50,7 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	j, results := r.GetJob(), append(r.GetResults(), refused...)
 	a.warnIf(r.GetWarning())
 	if a.json {
-		err = a.printJSON(jobResultsJSON{jobOf(j), runResultsOf(results)})
+		err = a.printJSON(jobResultsJSON{jobJSON: jobOf(j), Results: runResultsOf(results)})
 	} else {
 		a.say("")
 		if printResults(a.err, results) == nil {

@@ -209,13 +209,16 @@ func (a *app) printChanged(j *jobv1.Job, format string, args ...any) error {
 func newJobAgain(a *app) *cobra.Command {
 	req := &jobv1.AgainRequest{}
 	cmd := &cobra.Command{
-		Use:   "again JOB [--failed]",
+		Use:   "again JOB [--failed] [--now]",
 		Short: "Run a job again",
 		Long: `Sign the next version of a job, which each of its machines runs once more, and
 print its id. Somebody else's job is shown to you and, if you agree, copied into a
 new one of your own. The values of its secrets come from your environment, or you
-are asked for them.`,
-		Example:           "  warren job again 5f0c21aa --failed",
+are asked for them. The results of earlier runs are kept.
+
+With --now or --failed, the work of a recurring job runs once as a new job, and
+the schedule goes on as it is.`,
+		Example:           "  warren job again 5f0c21aa --failed\n  warren job again nightly --now",
 		Args:              exactArgs("JOB"),
 		ValidArgsFunction: a.completing(jobIDs),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -239,7 +242,7 @@ are asked for them.`,
 			if j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
 				next = "It starts once another admin has run: warren job approve"
 			}
-			where := cmp.Or(printable(scopeOf(j, r.GetWork())), count(uint64(j.GetTargets()), client.TargetWord(r.GetWork())))
+			where := cmp.Or(printable(scopeOf(j, r.GetWork())), count(uint64(j.GetTargets()-j.GetKept()), client.TargetWord(r.GetWork())))
 			if err := a.printChanged(j, "Signed version %d for %s. %s %s", j.GetVersion(), where, next, id); err != nil || a.json {
 				return err
 			}
@@ -247,7 +250,8 @@ are asked for them.`,
 			return err
 		}),
 	}
-	cmd.Flags().BoolVar(&req.Failed, "failed", false, "only on the machines where it is not done; the others leave the job")
+	cmd.Flags().BoolVar(&req.Failed, "failed", false, "only on the machines where it is not done; the others keep their results")
+	cmd.Flags().BoolVar(&req.Now, "now", false, "run a recurring job once, now, outside its schedule")
 	return cmd
 }
 

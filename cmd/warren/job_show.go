@@ -91,7 +91,7 @@ func (a *app) warnIf(warning string) {
 }
 
 // countsOf is "38 done, 2 failed".
-func countsOf(j *jobv1.Job) string {
+func countsOf(j interface{ GetCounts() map[string]uint32 }) string {
 	var parts []string
 	for s := range jobv1.State(len(jobv1.State_name)) {
 		if n := j.GetCounts()[client.RunWord(s)]; n > 0 {
@@ -103,7 +103,22 @@ func countsOf(j *jobv1.Job) string {
 
 type jobResultsJSON struct {
 	jobJSON
-	Results []runResultJSON `json:"results"`
+	Results  []runResultJSON `json:"results"`
+	PastRuns []pastRunJSON   `json:"past_runs,omitempty"`
+}
+
+type pastRunJSON struct {
+	Version uint32            `json:"version"`
+	Run     uint64            `json:"run"`
+	Ended   string            `json:"ended"`
+	Counts  map[string]uint32 `json:"counts"`
+	NotDone []string          `json:"not_done"`
+}
+
+func jobResultsOf(r *jobv1.GetJobResponse) jobResultsJSON {
+	return jobResultsJSON{jobOf(r.GetJob()), runResultsOf(r.GetResults()), mapped(r.GetPastRuns(), func(run *jobv1.PastRun) pastRunJSON {
+		return pastRunJSON{run.GetVersion(), run.GetRun(), stamp(millis(run.GetEnded())), run.GetCounts(), nonNil(run.GetNotDone())}
+	})}
 }
 
 // jobAndDevice reads "JOB [DEVICE]".
@@ -120,8 +135,8 @@ func newJobShow(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show JOB [DEVICE] [--wait]",
 		Short: "Show a job and how it went on each machine",
-		Long: `Show a job and its latest run on each machine, with equal answers grouped. With
-a device, show that machine's earlier runs too.
+		Long: `Show a job and its latest run on each machine, with equal answers grouped, and
+list its earlier runs. With a device, show each run on that machine.
 
 With --wait it first waits for the job to end, and the exit code is 1 unless the
 job is done on every machine.`,
@@ -136,6 +151,7 @@ job is done on every machine.`,
 				}
 			}
 			req.Output = true
+			req.PastRuns = req.GetDevice() == ""
 			r, err := c.Jobs.Get(ctx, req)
 			if err == nil {
 				err = a.printJob(r, req.GetDevice() != "")
@@ -186,7 +202,7 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	j := r.GetJob()
 	a.warnIf(r.GetWarning())
 	if a.json {
-		return a.printJSON(jobResultsJSON{jobOf(j), runResultsOf(r.GetResults())})
+		return a.printJSON(jobResultsOf(r))
 	}
 	state := jobStateWord(j.GetState())
 	if j.GetReason() != "" {
@@ -217,11 +233,23 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	}
 	fmt.Fprintln(a.out)
 	if !history {
-		return printResults(a.out, r.GetResults())
+		return cmp.Or(printResults(a.out, r.GetResults()), a.printPastRuns(r))
 	}
 	return a.table([]string{"VERSION", "STARTED", "STATE", "EXIT", "DETAIL"}, dashed(mapped(r.GetResults(), func(one *jobv1.Result) []string {
 		return []string{fmt.Sprint(one.GetVersion()), clock(millis(one.GetStarted())), client.RunWord(one.GetState()), exitWord(one), sameAnswer{Result: one}.detail()}
 	})))
+}
+
+func (a *app) printPastRuns(r *jobv1.GetJobResponse) error {
+	if len(r.GetPastRuns()) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.out, "\nEarlier runs:")
+	err := a.table([]string{"VERSION", "ENDED", "RESULTS", "NOT DONE ON"}, dashed(mapped(r.GetPastRuns(), func(run *jobv1.PastRun) []string {
+		return []string{fmt.Sprint(run.GetVersion()), clock(millis(run.GetEnded())), countsOf(run), strings.Join(run.GetNotDone(), ", ")}
+	})))
+	a.say("For their output: %s job logs %s DEVICE", a.self(), short(r.GetJob().GetId()))
+	return err
 }
 
 // printFields leaves out rows without a value.
@@ -365,7 +393,7 @@ that machine as the job's user.`,
 			results := r.GetResults()
 			a.warnIf(r.GetWarning())
 			if a.json {
-				return a.printJSON(jobResultsJSON{jobOf(r.GetJob()), runResultsOf(results)})
+				return a.printJSON(jobResultsOf(r))
 			}
 			if !slices.ContainsFunc(results, func(one *jobv1.Result) bool { return one.GetStdoutSize()+one.GetStderrSize() > 0 }) {
 				a.say("There is no output; the job is %s.", strings.Replace(jobStateWord(r.GetJob().GetState()), "needs-", "waiting for ", 1))

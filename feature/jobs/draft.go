@@ -44,6 +44,9 @@ type jobDraft struct {
 	// matches are all machines that the selector gives, in the order of the roll-out.
 	matches []jobTarget
 	preview *jobv1.PreviewResponse
+	// before and keepOthers are as in direct.Request.
+	before     *direct.Job
+	keepOthers bool
 }
 
 type jobTarget struct {

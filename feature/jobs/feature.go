@@ -97,7 +97,7 @@ func (js *Jobs) open(h host.Host) {
 	js.actions = h.Features.Actions
 	js.runner = js.openRunner(h.Outbox)
 	js.ownRunner = peertls.NewPipe()
-	js.direct = direct.NewTable()
+	js.direct = direct.NewTable(h.Machine.Files.Dir().Fleet("direct-jobs"), h.Machine.Log)
 	if h.Controller != nil {
 		js.openDispatch(h.Controller)
 	}

@@ -10,6 +10,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/jobs/direct"
 	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -76,7 +77,10 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 		return nil, fault.New(fault.Conflict, "a crisis holds back roll-outs").Try("warren job create, and ask an admin to make the job essential")
 	}
 	job.SetAuthor(d.Manifest, d.author.Key) // a job that no machine may run has an ID too
-	req := direct.Request{Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, ConnectPoller: js.connectPoller, Events: events}
+	req := direct.Request{
+		Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, ConnectPoller: js.connectPoller, Events: events,
+		Before: d.before, KeepOthers: d.keepOthers,
+	}
 	if d.count() > 0 {
 		if req.Signed, err = d.sign(); err != nil {
 			return nil, err
@@ -131,14 +135,21 @@ func (js *Jobs) linkRunner(ctx context.Context, node identity.NodeID, idle *dire
 // runAgain starts the next version of a direct job, which goes on in the node.
 func (js *Jobs) runAgain(ctx context.Context, before *direct.Job, req *jobv1.AgainRequest) (*direct.Job, error) {
 	id := before.ID.Short()
-	if !before.Over() {
+	before, err := js.withReports(ctx, before)
+	if err != nil {
+		return nil, fault.New(fault.Unavailable, "only a controller knows how job %s has ended: %s", id, fault.Of(err).Message).Try("again when one answers, or warren run")
+	}
+	if !dispatch.Ended(before.Summary().GetState()) {
 		return nil, fault.New(fault.Conflict, "job %s is still running", id).Try("again when it has ended, or warren job cancel %s", id)
+	}
+	select {
+	case <-before.Done(): // it is saved after its last result
+	case <-time.After(time.Second): // the table then refuses the next version
 	}
 	if err := sameSecrets(before.ID, before.Work, req); err != nil {
 		return nil, err
 	}
 	d := &jobDraft{jobs: js}
-	var err error
 	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
 		return nil, err
 	}
@@ -147,6 +158,11 @@ func (js *Jobs) runAgain(ctx context.Context, before *direct.Job, req *jobv1.Aga
 	if d.Manifest, err = nextManifest(job.Header{Manifest: before.Manifest}, d.author, time.Now()); err != nil {
 		return nil, err
 	}
+	if d.Manifest.GetVersion() > 1 {
+		d.before = before
+		d.keepOthers = req.GetFailed()
+	}
+
 	var devices []trust.Device
 	var polled []*jobv1.Polled
 	for _, r := range before.Results(false) {

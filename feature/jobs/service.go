@@ -14,7 +14,6 @@ import (
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/command"
 	"warren/consensus/document"
-	"warren/feature/jobs/direct"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/mesh/identity"
@@ -71,7 +70,7 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	out := &jobv1.ListJobsResponse{}
 	own := map[string]bool{}
 	visible := js.caller.Visible(ctx)
-	for _, j := range js.direct.List() {
+	for _, j := range js.listOwnJobs(ctx) {
 		results := resultsOn(j, req.GetDevice(), false)
 		if req.GetAlert() != "" || req.GetRemediations() || !anyOf(req.GetCustomer(), results) {
 			continue
@@ -172,24 +171,6 @@ func (js *Jobs) hasCustomers() bool {
 	return false
 }
 
-// resultsOn are a direct job's results on one machine, or on all if node is empty.
-func resultsOn(j *direct.Job, node string, output bool) []*jobv1.Result {
-	return slices.DeleteFunc(j.Results(output), func(r *jobv1.Result) bool { return node != "" && r.GetNode() != node })
-}
-
-// ownJob is the direct job that word names, if this node has it.
-func (js *Jobs) ownJob(word string) (*direct.Job, error) {
-	const shortest = 4
-	switch found := js.direct.Find(word); {
-	case len(found) == 0 || len(word) < shortest:
-		return nil, nil
-	case len(found) > 1 && strings.HasPrefix(found[0].ID.String(), strings.ToLower(word)):
-		return nil, fault.New(fault.Invalid, "%.70q stands for more than one job", word).Try("the job's id; warren job list shows them")
-	default:
-		return found[0], nil
-	}
-}
-
 // Get implements JobService.
 func (s jobService) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error) {
 	js := s.jobs
@@ -200,15 +181,12 @@ func (s jobService) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.G
 	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
-	own, err := js.ownJob(req.GetJob())
+	own, err := js.ownJob(ctx, req.GetJob())
 	if err != nil {
 		return nil, err
 	}
 	if own != nil {
-		out := &jobv1.GetJobResponse{Job: own.Summary(), Work: own.Work, Results: resultsOn(own, req.GetDevice(), req.GetOutput())}
-		slices.SortStableFunc(out.Results, func(a, b *jobv1.Result) int { return job.Pressing(req, a.GetState(), b.GetState()) })
-		out.Results, out.More = job.Limited(req, out.GetResults())
-		return out, nil
+		return js.showOwnJob(ctx, own, req), nil
 	}
 	j, err := js.heldJob(ctx, req)
 	if err != nil {
@@ -235,7 +213,7 @@ func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob
 		return nil, unverifiedJob(errors.New("the answer has no job"))
 	}
 	one := stored.GetJobs()[0]
-	out := &heldJob{shown: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore()}}
+	out := &heldJob{shown: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore(), PastRuns: stored.GetPastRuns()}}
 	if out.shown.Job, out.Header, err = js.verifyJob(one); err != nil {
 		return nil, err
 	}
@@ -303,9 +281,12 @@ func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, erro
 	}
 	out := &jobv1.Job{
 		Id: h.ID.String(), Version: h.GetVersion(), Digest: digest[:], Author: author.Name, Created: h.GetCreated(), Expires: h.GetExpires(),
-		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: cmp.Or(h.GetTargetCount(), p.GetTargets()),
+		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: p.GetTargets(),
 		Summary: cmp.Or(p.GetSummary(), hiddenWork), State: p.GetState(), Reason: p.GetReason(), Counts: p.GetCounts(), Ring: p.GetRing(), Rings: p.GetRings(), Next: p.GetNext(),
-		Customers: p.GetCustomers(), AuthorKey: author.Key,
+		Customers: p.GetCustomers(), AuthorKey: author.Key, Kept: p.GetKept(),
+	}
+	if signed := h.GetTargetCount(); signed > 0 {
+		out.Targets = signed + p.GetKept()
 	}
 	for _, key := range h.Signers {
 		if t, ok := log.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {

@@ -77,10 +77,14 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 		return nil, err
 	}
 	draft := document.Draft{Kind: document.Job, Name: j.ID.String(), Customer: documents.OnlyCustomer(d.customerCodes()...)}
+	kind, _ := document.KindOf(draft.Kind)
+	if proto.Size(j.Signed) > kind.MaxBody { // it is more important that the job runs than that it counts the others
+		j.Signed.Earlier = nil
+	}
 	if draft.Body, err = proto.Marshal(j.Signed); err != nil {
 		return nil, err
 	}
-	if kind, _ := document.KindOf(draft.Kind); len(draft.Body) > kind.MaxBody {
+	if len(draft.Body) > kind.MaxBody {
 		with := "its secrets sealed to"
 		if len(d.Secrets) == 0 {
 			with = "the names of its"
@@ -152,9 +156,10 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 	if err != nil {
 		return nil, err
 	}
-	switch own, err := js.ownJob(req.GetJob()); {
+	switch own, err := js.ownJob(ctx, req.GetJob()); {
 	case err != nil:
 		return nil, err
+	case own != nil && own.Interrupted: // the controllers know where it still runs
 	case own != nil && own.Over():
 		return nil, hasEnded(own.Summary())
 	case own != nil:
@@ -255,9 +260,12 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
 		return nil, err
 	}
-	own, err := js.ownJob(req.GetJob())
+	own, err := js.ownJob(ctx, req.GetJob())
 	if err != nil {
 		return nil, err
+	}
+	if own != nil && req.GetNow() {
+		return nil, notRecurring(own.ID)
 	}
 	if own != nil {
 		if own, err = js.runAgain(ctx, own, req); err != nil {
@@ -269,12 +277,12 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if err != nil {
 		return nil, err
 	}
+	req.Now = req.GetNow() || req.GetFailed() && j.Schedule.Recurs()
 	if err := j.repeatable(d.author, req); err != nil {
 		return nil, err
 	}
 	d.Work = j.whole.Work
 	d.Secrets = req.GetSecrets()
-	d.Customers = j.whole.Customers
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
 	}
@@ -282,23 +290,64 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		d.Manifest.Nonce = nil
 		d.Manifest.Version = 1
 	}
+	if req.GetFailed() {
+		d.Continues = j.whole
+	}
+	listed := slices.Concat(j.whole.Listed(), j.whole.Kept())
+	if req.GetNow() {
+		listed = append(listed, js.machinesInScope(j)...)
+		if err := makeExtraRun(d.Manifest, j.ID); err != nil {
+			return nil, err
+		}
+	}
+
 	done := map[string]bool{}
 	for _, r := range j.shown.GetResults() {
 		done[r.GetNode()] = req.GetFailed() && r.GetState() == jobv1.State_STATE_DONE
 	}
 	var devices []trust.Device
 	var polled []*jobv1.Polled
-	for _, id := range j.whole.Targets {
-		if p := j.whole.Polled[id]; p != nil && !done[p.GetDevice()] {
-			polled = append(polled, p)
-		} else if device, ok := js.machine.Shown().Device(id); ok && !device.Revoked && !done[id.String()] && job.Belongs(device.Customer, d.Customers[id]) {
+	d.Customers = map[identity.NodeID]string{}
+	for _, target := range listed {
+		device, isMember := js.machine.Shown().Device(target.ID)
+		switch {
+		case done[target.Node()]:
+		case target.Polled != nil:
+			polled = append(polled, target.Polled)
+		case isMember && !device.Revoked && job.Belongs(device.Customer, target.Customer):
 			devices = append(devices, device)
+			d.Customers[target.ID] = target.Customer
 		}
 	}
 	if err := d.admitAgain(ctx, j.ID, devices, polled); err != nil {
 		return nil, err
 	}
 	return js.storeJob(ctx, d)
+}
+
+// machinesInScope returns the machines that a standing job has a result for, and that its signed scope
+// still covers.
+func (js *Jobs) machinesInScope(j *heldJob) (out []job.Listed) {
+	for _, r := range j.shown.GetResults() {
+		d, err := js.devices.Live(r.GetNode())
+		if err == nil && (job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}).In(j.GetScope()) {
+			out = append(out, job.Listed{ID: d.ID, Customer: identity.CustomerCode(d.Customer)})
+		}
+	}
+	return out
+}
+
+// makeExtraRun turns the manifest of a recurring job into that of a new job which runs once, now. The
+// name stays with the recurring job.
+func makeExtraRun(m *jobv1.Manifest, of job.ID) (err error) {
+	m.Nonce = nil
+	m.Version = 1
+	m.Scope = nil
+	m.Terms.Reason = cmp.Or(m.GetTerms().GetReason(), "an extra run of the job "+cmp.Or(m.GetTerms().GetName(), of.Short()))
+	m.Terms.Name = ""
+	m.Terms.Schedule = nil
+	m.Expires, err = jobExpiry(m, 0, time.Now())
+	return err
 }
 
 // admitAgain takes the machines that are left of an earlier job, and its devices without
@@ -339,12 +388,19 @@ func (j *heldJob) repeatable(by trust.Technician, req *jobv1.AgainRequest) error
 		return fault.New(fault.Conflict, "controllers keep only the results of job %s, not what it ran", id).Try("warren run")
 	case j.whole == nil:
 		return fault.New(fault.Denied, "you may not run jobs as %s on the machines of job %s", j.GetUser(), id).Try("ask %s or an admin", shown.GetAuthor())
+	case req.GetNow() && !j.Schedule.Recurs():
+		return notRecurring(j.ID)
+	case req.GetNow() && shown.GetState() != jobv1.JobState_JOB_STATE_RUNNING: // the job itself stays as it is
 	case shown.GetState() == jobv1.JobState_JOB_STATE_RUNNING, !dispatch.Ended(shown.GetState()) && !bytes.Equal(by.Key, j.GetAuthor()):
 		return fault.New(fault.Conflict, "job %s has not ended", id).Try("again when it has, or warren job cancel %s", id)
 	case req.GetFailed() && job.Lasting(j.Manifest):
-		return fault.New(fault.Invalid, "--failed is for jobs that run once on listed machines").Try("warren job again %s, or warren run on the machines that failed", id)
+		return fault.New(fault.Invalid, "--failed is not for checks, remediations and continuous jobs that run once").Try("warren job again %s, or warren run on the machines that failed", id)
 	}
 	return sameSecrets(j.ID, j.whole.Work, req)
+}
+
+func notRecurring(id job.ID) error {
+	return fault.New(fault.Invalid, "--now is for recurring jobs, and job %s has no such schedule", id.Short()).Try("again without --now")
 }
 
 // sameSecrets refuses a request that does not bring exactly the secrets of the work.

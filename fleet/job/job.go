@@ -77,6 +77,8 @@ type Draft struct {
 	Customers map[identity.NodeID]string
 	Secrets   map[string]string
 	Passwords Passwords
+	// Continues, if set, is the version before. Its other targets keep their results; see Job.Kept.
+	Continues *Job
 }
 
 // Sign completes the draft and signs it.
@@ -115,7 +117,12 @@ func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 		signed.Targets = signed.GetTargets()[n:]
 	}
 
-	return Open(signed)
+	j, err := Open(signed)
+	if err == nil && d.Continues != nil {
+		before := d.Continues.Signed
+		_, signed.Earlier = j.findKept(append([]*jobv1.SignedJob{before}, before.GetEarlier()...))
+	}
+	return j, err
 }
 
 // buildLeaves returns the leaves of the Merkle tree of targets: first the devices without an

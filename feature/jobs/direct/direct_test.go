@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -124,7 +125,7 @@ func down(believed bool) *fakeMachine {
 }
 
 func newTable(t *testing.T) *direct.Table {
-	table := direct.NewTable()
+	table := direct.NewTable(t.TempDir(), slog.New(slog.DiscardHandler))
 	var running sync.WaitGroup
 	running.Go(func() { _ = table.Run(t.Context()) })
 	t.Cleanup(running.Wait)

@@ -10,7 +10,7 @@
 // the streams down, so nothing piles up here; what a machine drops meanwhile shows as
 // a leap in the offsets.
 //
-// The table remembers recent jobs with an excerpt of their output, in memory only.
-// When the node stops, what runs on machines goes on and is reported to controllers,
-// but no further machine starts.
+// The table remembers recent jobs with an excerpt of their output, and saves each without
+// output and secrets when it starts and when it ends. When the node stops, what runs on
+// machines goes on and is reported to controllers, but no further machine starts.
 package direct

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,8 @@ const (
 	keptOutput, keptOfOne = 4 << 20, 64 << 10
 	// cancelWait is how long machines have to confirm a cancellation.
 	cancelWait = 20 * time.Second
+	// maxReplaced is how many runs of a machine are kept, besides its latest two.
+	maxReplaced = 18
 )
 
 // Request is a job to start.
@@ -49,6 +52,10 @@ type Request struct {
 	// Events, unless nil, is sent all that happens and is closed after the last
 	// event. Its reader keeps up until then, or calls Leave.
 	Events chan<- *jobv1.RunEvent
+	// Before is the job's previous version, if any. With KeepOthers, its machines that are not among
+	// the targets stay in the job with their results.
+	Before     *Job
+	KeepOthers bool
 }
 
 // Connect gives the runner of a machine, and what to call when it is no longer needed.
@@ -91,10 +98,17 @@ type Job struct {
 	ID       job.ID
 	Manifest *jobv1.Manifest
 	Work     *jobv1.Work
+	// Restored means that it was read from disk, and has no output. Interrupted means that the node
+	// had not followed it to its end, so that its machines may know more.
+	Restored, Interrupted bool
+
+	// settled are the latest results of the machines that this node does not follow: those that only
+	// an earlier version is for, and all of a restored job. replaced are the results before the latest,
+	// newest first. Neither changes.
+	settled, replaced []*jobv1.Result
 
 	author     string
-	customers  []string // the sorted codes of the targets' customers
-	req        Request  // zero once the job is over
+	req        Request // zero once the job is over
 	connecting chan struct{}
 	changed    chan struct{} // wakes the roll-out
 	cancelled  chan struct{}
@@ -131,13 +145,34 @@ func newJob(req Request) *Job {
 		m := &machine{Target: t, stdout: kept, stderr: kept}
 		m.result = j.own(m, &jobv1.Result{State: jobv1.State_STATE_QUEUED})
 		j.machines = append(j.machines, m)
-		if t.Customer != "" {
-			j.customers = append(j.customers, t.Customer)
+	}
+	if req.Before != nil {
+		j.inherit(req.Before, req.KeepOthers)
+	}
+	return j
+}
+
+// inherit takes over the results of the previous version.
+func (j *Job) inherit(before *Job, keepOthers bool) {
+	isTarget := map[string]bool{}
+	for _, m := range j.machines {
+		isTarget[m.result.GetNode()] = true
+	}
+	for _, r := range before.Results(true) {
+		if keepOthers && !isTarget[r.GetNode()] {
+			j.settled = append(j.settled, r)
+		} else {
+			j.replaced = append(j.replaced, r)
 		}
 	}
-	slices.Sort(j.customers)
-	j.customers = slices.Clone(slices.Compact(j.customers))
-	return j
+
+	runs := map[string]int{}
+	for _, r := range before.replaced {
+		runs[r.GetNode()]++
+		if runs[r.GetNode()] <= maxReplaced {
+			j.replaced = append(j.replaced, r)
+		}
+	}
 }
 
 // own fills in what a machine is not believed about.
@@ -184,14 +219,29 @@ func (j *Job) Summary() *jobv1.Job {
 	d := j.decision
 	out := &jobv1.Job{
 		Id: j.ID.String(), Version: m.GetVersion(), Author: j.author, Created: m.GetCreated(), Expires: m.GetExpires(), User: m.GetUser(),
-		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: d.Stopped, Customers: slices.Clone(j.customers),
-		Counts: map[string]uint32{}, Targets: uint32(len(j.machines)), Ring: uint32(d.Ring), Rings: uint32(d.Rings),
+		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: d.Stopped,
+		Counts: map[string]uint32{}, Ring: uint32(d.Ring), Rings: uint32(d.Rings),
 	}
 	over := true
-	for _, one := range j.machines {
-		out.Counts[job.Word(one.result.GetState())]++
-		over = over && job.Over(one.result.GetState())
+	customers := map[string]bool{}
+	count := func(r *jobv1.Result) {
+		out.Targets++
+		if r.GetVersion() != m.GetVersion() {
+			out.Kept++
+		}
+		out.Counts[job.Word(r.GetState())]++
+		over = over && job.Over(r.GetState())
+		customers[r.GetCustomer()] = true
 	}
+	for _, one := range j.machines {
+		count(one.result)
+	}
+	for _, r := range j.settled {
+		count(r)
+	}
+	delete(customers, "")
+	out.Customers = slices.Sorted(maps.Keys(customers))
+
 	switch {
 	case !over && !d.Wake.IsZero():
 		out.State = jobv1.JobState_JOB_STATE_WAITING
@@ -211,8 +261,24 @@ func (j *Job) Summary() *jobv1.Job {
 	return out
 }
 
-// Results are copies of each machine's, failures first and then by name.
-func (j *Job) Results(output bool) (out []*jobv1.Result) {
+// Replaced returns copies of the results that are no longer their machines' latest, newest first.
+func (j *Job) Replaced(output bool) []*jobv1.Result { return copyResults(j.replaced, output) }
+
+func copyResults(results []*jobv1.Result, output bool) (out []*jobv1.Result) {
+	for _, r := range results {
+		r = proto.CloneOf(r)
+		if !output {
+			r.Stdout = nil
+			r.Stderr = nil
+		}
+		out = append(out, r)
+	}
+	return out
+}
+
+// Results are copies of each machine's latest, failures first and then by name.
+func (j *Job) Results(output bool) []*jobv1.Result {
+	out := copyResults(j.settled, output)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, m := range j.machines {

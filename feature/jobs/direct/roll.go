@@ -2,6 +2,7 @@ package direct
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,9 +18,11 @@ import (
 // together.
 const offlineWait = 500 * time.Millisecond
 
-// run returns when the job is over, or the node stops.
-func (j *Job) run(ctx context.Context) {
+// run returns when the job is over, or the node stops. It calls save before it tells of the job's
+// start and of its end.
+func (j *Job) run(ctx context.Context, save func(j *Job, finished bool)) {
 	defer j.finish()
+	save(j, false)
 	j.emit(ctx, &jobv1.RunEvent{Job: j.Summary()})
 	var signed, doubtful []*machine
 	for _, m := range j.machines {
@@ -36,6 +39,7 @@ func (j *Job) run(ctx context.Context) {
 	workers.Go(func() { j.probe(ctx, doubtful) })
 	j.roll(ctx, signed, &workers)
 	workers.Wait()
+	save(j, ctx.Err() == nil)
 	j.emit(ctx, &jobv1.RunEvent{Job: j.Summary()})
 }
 
@@ -45,6 +49,9 @@ func (j *Job) finish() {
 		close(j.req.Events)
 	}
 	j.req, j.size = Request{}, proto.Size(j.Work)
+	for _, r := range slices.Concat(j.settled, j.replaced) {
+		j.size += overhead + proto.Size(r)
+	}
 	for _, m := range j.machines {
 		j.size += overhead + proto.Size(m.result) + int(min(m.stdout.Size()+m.stderr.Size(), uint64(3*m.stdout.Limit)))
 	}

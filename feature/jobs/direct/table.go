@@ -2,6 +2,8 @@ package direct
 
 import (
 	"context"
+	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -21,13 +23,19 @@ type Table struct {
 	// Links are closed when Run ends.
 	Links  Links
 	starts chan *Job
+	dir    string
+	log    *slog.Logger
+	loaded sync.Once
 
 	mu   sync.Mutex
 	jobs []*Job // oldest first
 }
 
-// NewTable makes an empty table, which starts no job before Run.
-func NewTable() *Table { return &Table{starts: make(chan *Job)} }
+// NewTable makes a table that saves its jobs in dir, and reads them when it is first used. It starts
+// no job before Run.
+func NewTable(dir string, log *slog.Logger) *Table {
+	return &Table{starts: make(chan *Job), dir: dir, log: log.With("part", "direct jobs")}
+}
 
 // Run rolls jobs out until ctx ends.
 func (t *Table) Run(ctx context.Context) error {
@@ -40,7 +48,7 @@ func (t *Table) Run(ctx context.Context) error {
 			return nil
 		case j := <-t.starts:
 			running.Go(func() {
-				j.run(ctx)
+				j.run(ctx, t.save)
 				t.forgetOld()
 			})
 		}
@@ -66,6 +74,7 @@ func (t *Table) Start(ctx context.Context, req Request) (*Job, error) {
 }
 
 func (t *Table) add(j *Job) error {
+	t.loaded.Do(t.load)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	running := 0
@@ -86,8 +95,8 @@ func (t *Table) add(j *Job) error {
 
 // forgetOld always keeps the newest job.
 func (t *Table) forgetOld() {
+	var forgotten []*Job
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	kept := 0
 	size := 0
 	for i := len(t.jobs) - 1; i >= 0; i-- {
@@ -95,14 +104,21 @@ func (t *Table) forgetOld() {
 			kept++
 			size += j.size
 			if kept > maxKept || kept > 1 && size > maxKeptBytes {
+				forgotten = append(forgotten, j)
 				t.jobs = slices.Delete(t.jobs, i, i+1)
 			}
 		}
+	}
+	t.mu.Unlock()
+
+	for _, j := range forgotten {
+		_ = os.Remove(t.pathOf(j)) // one that stays is forgotten again after the next start
 	}
 }
 
 // List returns the jobs, newest first.
 func (t *Table) List() []*Job {
+	t.loaded.Do(t.load)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := slices.Clone(t.jobs)
@@ -111,9 +127,10 @@ func (t *Table) List() []*Job {
 }
 
 // Find returns the jobs that have word as their name or as the beginning of their id,
-// newest first.
+// newest first. A restored job is not found by its name, which a stored job may have by now.
 func (t *Table) Find(word string) []*Job {
 	return slices.DeleteFunc(t.List(), func(j *Job) bool {
-		return word == "" || j.Manifest.GetTerms().GetName() != word && !strings.HasPrefix(j.ID.String(), strings.ToLower(word))
+		hasName := j.Manifest.GetTerms().GetName() == word && !j.Restored
+		return word == "" || !hasName && !strings.HasPrefix(j.ID.String(), strings.ToLower(word))
 	})
 }

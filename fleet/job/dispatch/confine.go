@@ -53,7 +53,7 @@ func (q *query) redactForReader(v *jobView, concerned []*machine) {
 	// A job that was signed for a machine's earlier customer may reveal them, even if it still
 	// applies.
 	isForeign := func(m *machine) bool {
-		return q.isHidden(v, m, nil) || (v.GetScope() == nil && q.reader.HidesPast(q.mesh.roster.Machine(m.textID), v.GetCreated()))
+		return q.isHidden(v, m, nil) || (v.GetScope() == nil && q.reader.HidesPast(q.mesh.roster.Machine(m.textID), v.signedFor(m)))
 	}
 
 	// Of a direct job, which they do not store, controllers know only the machines that have
@@ -70,10 +70,14 @@ func (q *query) redactForReader(v *jobView, concerned []*machine) {
 
 		status.Counts = map[string]uint32{}
 		status.Targets = uint32(len(targets))
+		status.Kept = 0
 		status.Ring = 0 // the stages of the roll-out count hidden machines too
 		status.Rings = 0
 		for _, one := range v.rows {
 			status.Counts[job.Word(one.state)]++
+			if _, isKept := v.kept[one.ID]; isKept {
+				status.Kept++
+			}
 		}
 
 		v.hasHiddenCustomer = !v.isOwner

@@ -28,7 +28,7 @@ func (q *query) customerOf(v *jobView, m *machine, e *results.Entry) string {
 		return code
 	}
 
-	at := v.GetCreated()
+	at := v.signedFor(m)
 	switch lasting := job.Lasting(v.Manifest); {
 	case e != nil && (lasting || e.Version != v.GetVersion()):
 		at = e.Time

@@ -128,7 +128,7 @@ func (q *query) largeJobStatus(ctx context.Context, j *storedJob) *jobv1.Job {
 
 	p := q.computeProgress(ctx, j, q.mesh, q.now, nil)
 	status, rows := p.buildStatus()
-	status.Customers = q.customersOf(&jobView{Header: j.Header, customers: j.customers, isOwner: true, rows: rows}, p.targetMachines())
+	status.Customers = q.customersOf(&jobView{Header: j.Header, customers: j.customers, kept: j.kept, isOwner: true, rows: rows}, p.targetMachines())
 
 	fresh.status = status
 	if Ended(fresh.status.GetState()) {

@@ -68,6 +68,7 @@ type storedJob struct {
 	polled    map[identity.NodeID]*jobv1.Polled // the targets that have no agent
 	customers map[identity.NodeID]string        // the customer to whom a target has to belong
 	pollers   map[identity.NodeID]bool          // the machines that act for the polled targets
+	kept      map[identity.NodeID]job.Listed    // see job.Job.Kept
 	summary   string
 	undoAfter time.Duration
 	// agentlessWork is set if the job has a scope of devices without an agent. Such work is small.
@@ -155,6 +156,13 @@ func (j *storedJob) decodeDocuments(defaultZone *time.Location) error {
 	}
 	for _, p := range opened.Polled {
 		setInMap(&j.pollers, job.PollerOf(p), true)
+	}
+
+	for _, target := range opened.Kept() {
+		setInMap(&j.kept, target.ID, target)
+		if target.Customer != "" {
+			j.customers[target.ID] = target.Customer
+		}
 	}
 
 	if j.zone, err = j.Schedule.Zone(defaultZone); err != nil {

@@ -293,11 +293,14 @@ func (p *progress) withKeyRefusal(r row) row {
 	return r
 }
 
-// targetMachines returns the machines and devices that are the job's targets.
+// targetMachines returns the machines and devices that are the job's targets, kept ones included.
 func (p *progress) targetMachines() []*machine {
 	machines := make([]*machine, len(p.targets))
 	for i, t := range p.targets {
 		machines[i] = t.machine
+	}
+	for id, target := range p.kept {
+		machines = append(machines, p.mesh.targetByID(id, target.Polled))
 	}
 	return machines
 }
@@ -343,6 +346,7 @@ func (p *progress) buildStatus() (*jobv1.Job, []row) {
 		out.Reason = fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
 	}
 	p.explainCrisis(out, counts[jobv1.State_STATE_RUNNING] > 0)
+	rows = append(rows, p.addKept(out)...)
 
 	next := p.nextDue()
 	if p.inForce() && !decision.Wake.IsZero() {

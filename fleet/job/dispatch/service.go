@@ -89,6 +89,11 @@ func (q *query) resolveDevice(ref jobRef) {
 				q.device = id
 			}
 		}
+		for id, target := range j.kept {
+			if target.Polled.GetDevice() == q.polled {
+				q.device = id
+			}
+		}
 		resultsJob.ID = j.ID
 		if !j.GetScope().GetAgentless() {
 			return
@@ -166,10 +171,14 @@ type jobView struct {
 	hasHiddenCustomer bool
 	// customers maps targets to customer codes; see job.Draft.Customers.
 	customers map[identity.NodeID]string
+	kept      map[identity.NodeID]job.Listed // see job.Job.Kept
 	rows      []row
 	// runs returns a machine's stored results.
 	runs func(*machine) []*results.Entry
 }
+
+// signedFor returns when the newest version that is for a machine was signed.
+func (v *jobView) signedFor(m *machine) int64 { return cmp.Or(v.kept[m.ID].Created, v.GetCreated()) }
 
 // viewJob returns the part of a job that the reader may see, or nil if the job does not concern the
 // reader or the requested device.
@@ -178,7 +187,7 @@ func (q *query) viewJob(ctx context.Context, ref jobRef) *jobView {
 	var concerned []*machine
 	if j := ref.stored; j != nil {
 		p := q.computeProgress(ctx, j, q.mesh, q.now, nil)
-		v = &jobView{Header: j.Header, customers: j.customers, StoredJob: &jobv1.StoredJob{Signed: &jobv1.SignedJob{Manifest: j.statement}}}
+		v = &jobView{Header: j.Header, customers: j.customers, kept: j.kept, StoredJob: &jobv1.StoredJob{Signed: &jobv1.SignedJob{Manifest: j.statement}}}
 		v.Progress, v.rows = p.buildStatus()
 		v.runs = func(m *machine) []*results.Entry {
 			earlier := slices.DeleteFunc(slices.Clone(p.resultsByNode[m.ID]), func(e *results.Entry) bool { return e.Version >= j.GetVersion() })
@@ -270,16 +279,18 @@ func (q *query) viewDirectJob(j results.Job) *jobView {
 	case len(v.rows) < int(status.GetTargets()):
 		status.Reason = "not all of its machines have reported"
 	}
+	q.addKeptOfDirect(v, resultsByNode)
 	return v
 }
 
 // mayReadOutput reports whether the reader may see a run's output. An earlier version of a stored
-// job may have run as another user, so its output requires the right to run jobs as root.
+// job may have run as another user, so all but its author need the right to run jobs as root.
 func (q *query) mayReadOutput(v *jobView, node identity.NodeID, version uint32) bool {
-	if version != v.GetVersion() {
-		return q.isPrivileged() || q.mesh.members.MayRun(q.reader.Name, node, "root")
+	user := v.GetUser()
+	if version != v.GetVersion() && version != v.kept[node].Version {
+		user = "root"
 	}
-	return v.isOwner || q.mesh.members.MayRun(q.reader.Name, node, v.GetUser())
+	return v.isOwner || q.mesh.members.MayRun(q.reader.Name, node, user)
 }
 
 // mayReadWork reports whether the reader may see the job's work, whose arguments may hold
@@ -459,12 +470,20 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 		if req.GetLimit() > 0 {
 			v.Signed.Targets = nil
 			v.Signed.Packed = nil
+			v.Signed.Earlier = nil
 		}
 	}
 	q.response.Jobs = []*jobv1.StoredJob{v.StoredJob}
 
+	if req.GetPastRuns() {
+		q.response.PastRuns = q.pastRuns(v)
+	}
+
 	// Add the requested device's history, or else one result for each machine, failures first.
 	rows := v.rows
+	if req.GetVersion() != 0 {
+		rows = q.rowsOfRun(v, req.GetVersion(), req.GetRun())
+	}
 	q.device = device
 	q.resolveDevice(ref)
 	if !q.device.IsZero() {

@@ -823,7 +823,9 @@ type Job struct {
 	// far as the reader may be shown them. No signature covers this.
 	Customers []string `protobuf:"bytes,20,rep,name=customers,proto3" json:"customers,omitempty"`
 	// It tells authors of one name apart.
-	AuthorKey     []byte `protobuf:"bytes,21,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
+	AuthorKey []byte `protobuf:"bytes,21,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
+	// How many of the targets this version is not for. They count with an earlier version's result.
+	Kept          uint32 `protobuf:"varint,22,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1005,6 +1007,13 @@ func (x *Job) GetAuthorKey() []byte {
 	return nil
 }
 
+func (x *Job) GetKept() uint32 {
+	if x != nil {
+		return x.Kept
+	}
+	return 0
+}
+
 type JobRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -1061,12 +1070,14 @@ func (x *JobRequest) GetDigest() []byte {
 type AgainRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	// Only where it is not done.
+	// Only where it is not done. The other machines keep their results.
 	Failed bool `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
 	// A job with secrets needs them again.
 	Secrets map[string]string `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// As in JobRequest.
-	Digest        []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Run a recurring job's work once, now, and leave its schedule alone.
+	Now           bool `protobuf:"varint,5,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1127,6 +1138,13 @@ func (x *AgainRequest) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *AgainRequest) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
 }
 
 type ListJobsRequest struct {
@@ -1321,7 +1339,12 @@ type GetJobRequest struct {
 	// At most that many results, and no targets; 0 is all.
 	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// As in ListJobsRequest.
-	ManyDevices   bool `protobuf:"varint,5,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
+	ManyDevices bool `protobuf:"varint,5,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
+	// Fill in the response's past_runs.
+	PastRuns bool `protobuf:"varint,6,opt,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
+	// Unless version is 0, the results are those of this PastRun.
+	Version       uint32 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
+	Run           uint64 `protobuf:"varint,8,opt,name=run,proto3" json:"run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1391,6 +1414,27 @@ func (x *GetJobRequest) GetManyDevices() bool {
 	return false
 }
 
+func (x *GetJobRequest) GetPastRuns() bool {
+	if x != nil {
+		return x.PastRuns
+	}
+	return false
+}
+
+func (x *GetJobRequest) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *GetJobRequest) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
 type GetJobResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   *Job                   `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -1404,7 +1448,9 @@ type GetJobResponse struct {
 	// order of the roll-out.
 	Targets []string `protobuf:"bytes,5,rep,name=targets,proto3" json:"targets,omitempty"`
 	// How many results the limit has left out.
-	More          uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	More uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	// Newest first.
+	PastRuns      []*PastRun `protobuf:"bytes,7,rep,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1481,6 +1527,93 @@ func (x *GetJobResponse) GetMore() uint32 {
 	return 0
 }
 
+func (x *GetJobResponse) GetPastRuns() []*PastRun {
+	if x != nil {
+		return x.PastRuns
+	}
+	return nil
+}
+
+// PastRun sums up a run of a job that a later one has followed on at least one machine.
+type PastRun struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Run     uint64                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	// When its last machine ended; 0 where that is not known.
+	Ended int64 `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	// As in Job.
+	Counts map[string]uint32 `protobuf:"bytes,4,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The first few names of the machines where it is not done.
+	NotDone       []string `protobuf:"bytes,5,rep,name=not_done,json=notDone,proto3" json:"not_done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PastRun) Reset() {
+	*x = PastRun{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PastRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PastRun) ProtoMessage() {}
+
+func (x *PastRun) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PastRun.ProtoReflect.Descriptor instead.
+func (*PastRun) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *PastRun) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *PastRun) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *PastRun) GetEnded() int64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *PastRun) GetCounts() map[string]uint32 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *PastRun) GetNotDone() []string {
+	if x != nil {
+		return x.NotDone
+	}
+	return nil
+}
+
 var File_warren_job_v1_job_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_job_proto_rawDesc = "" +
@@ -1544,7 +1677,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\bRunEvent\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x120\n" +
-	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\x8b\x05\n" +
+	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\x9f\x05\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
@@ -1569,19 +1702,21 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x06digest\x18\x13 \x01(\fR\x06digest\x12\x1c\n" +
 	"\tcustomers\x18\x14 \x03(\tR\tcustomers\x12\x1d\n" +
 	"\n" +
-	"author_key\x18\x15 \x01(\fR\tauthorKey\x1a9\n" +
+	"author_key\x18\x15 \x01(\fR\tauthorKey\x12\x12\n" +
+	"\x04kept\x18\x16 \x01(\rR\x04kept\x1a9\n" +
 	"\vCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"6\n" +
 	"\n" +
 	"JobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xd0\x01\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xe2\x01\n" +
 	"\fAgainRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12B\n" +
 	"\asecrets\x18\x03 \x03(\v2(.warren.job.v1.AgainRequest.SecretsEntryR\asecrets\x12\x16\n" +
-	"\x06digest\x18\x04 \x01(\fR\x06digest\x1a:\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x10\n" +
+	"\x03now\x18\x05 \x01(\bR\x03now\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x02\n" +
@@ -1598,20 +1733,33 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x04jobs\x18\x01 \x03(\v2\x12.warren.job.v1.JobR\x04jobs\x12/\n" +
 	"\aresults\x18\x02 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x12\x18\n" +
 	"\awarning\x18\x03 \x01(\tR\awarning\x12+\n" +
-	"\x11customers_unknown\x18\x04 \x01(\bR\x10customersUnknown\"\x8a\x01\n" +
+	"\x11customers_unknown\x18\x04 \x01(\bR\x10customersUnknown\"\xd3\x01\n" +
 	"\rGetJobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\bR\x06output\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12!\n" +
-	"\fmany_devices\x18\x05 \x01(\bR\vmanyDevices\"\xd8\x01\n" +
+	"\fmany_devices\x18\x05 \x01(\bR\vmanyDevices\x12\x1b\n" +
+	"\tpast_runs\x18\x06 \x01(\bR\bpastRuns\x12\x18\n" +
+	"\aversion\x18\a \x01(\rR\aversion\x12\x10\n" +
+	"\x03run\x18\b \x01(\x04R\x03run\"\x8d\x02\n" +
 	"\x0eGetJobResponse\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12'\n" +
 	"\x04work\x18\x02 \x01(\v2\x13.warren.job.v1.WorkR\x04work\x12/\n" +
 	"\aresults\x18\x03 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x12\x18\n" +
 	"\awarning\x18\x04 \x01(\tR\awarning\x12\x18\n" +
 	"\atargets\x18\x05 \x03(\tR\atargets\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\rR\x04more*\xf8\x01\n" +
+	"\x04more\x18\x06 \x01(\rR\x04more\x123\n" +
+	"\tpast_runs\x18\a \x03(\v2\x16.warren.job.v1.PastRunR\bpastRuns\"\xdd\x01\n" +
+	"\aPastRun\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\x04R\x03run\x12\x14\n" +
+	"\x05ended\x18\x03 \x01(\x03R\x05ended\x12:\n" +
+	"\x06counts\x18\x04 \x03(\v2\".warren.job.v1.PastRun.CountsEntryR\x06counts\x12\x19\n" +
+	"\bnot_done\x18\x05 \x03(\tR\anotDone\x1a9\n" +
+	"\vCountsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*\xf8\x01\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18JOB_STATE_NEEDS_APPROVAL\x10\x01\x12\x15\n" +
@@ -1651,7 +1799,7 @@ func file_warren_job_v1_job_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_job_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_warren_job_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_warren_job_v1_job_proto_goTypes = []any{
 	(JobState)(0),               // 0: warren.job.v1.JobState
 	(*PutJobRequest)(nil),       // 1: warren.job.v1.PutJobRequest
@@ -1671,13 +1819,15 @@ var file_warren_job_v1_job_proto_goTypes = []any{
 	(*ListJobsResponse)(nil),    // 15: warren.job.v1.ListJobsResponse
 	(*GetJobRequest)(nil),       // 16: warren.job.v1.GetJobRequest
 	(*GetJobResponse)(nil),      // 17: warren.job.v1.GetJobResponse
-	nil,                         // 18: warren.job.v1.Spec.SecretsEntry
-	nil,                         // 19: warren.job.v1.Job.CountsEntry
-	nil,                         // 20: warren.job.v1.AgainRequest.SecretsEntry
-	(*Work)(nil),                // 21: warren.job.v1.Work
-	(*Terms)(nil),               // 22: warren.job.v1.Terms
-	(*Result)(nil),              // 23: warren.job.v1.Result
-	(*RunUpdate)(nil),           // 24: warren.job.v1.RunUpdate
+	(*PastRun)(nil),             // 18: warren.job.v1.PastRun
+	nil,                         // 19: warren.job.v1.Spec.SecretsEntry
+	nil,                         // 20: warren.job.v1.Job.CountsEntry
+	nil,                         // 21: warren.job.v1.AgainRequest.SecretsEntry
+	nil,                         // 22: warren.job.v1.PastRun.CountsEntry
+	(*Work)(nil),                // 23: warren.job.v1.Work
+	(*Terms)(nil),               // 24: warren.job.v1.Terms
+	(*Result)(nil),              // 25: warren.job.v1.Result
+	(*RunUpdate)(nil),           // 26: warren.job.v1.RunUpdate
 }
 var file_warren_job_v1_job_proto_depIdxs = []int32{
 	7,  // 0: warren.job.v1.PutJobRequest.spec:type_name -> warren.job.v1.Spec
@@ -1686,47 +1836,49 @@ var file_warren_job_v1_job_proto_depIdxs = []int32{
 	4,  // 3: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
 	6,  // 4: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob
 	11, // 5: warren.job.v1.StoppedJob.job:type_name -> warren.job.v1.Job
-	21, // 6: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
-	18, // 7: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
-	22, // 8: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
-	23, // 9: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
+	23, // 6: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
+	19, // 7: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
+	24, // 8: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
+	25, // 9: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
 	7,  // 10: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
 	11, // 11: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
-	24, // 12: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
-	22, // 13: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
+	26, // 12: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
+	24, // 13: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
 	0,  // 14: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
-	19, // 15: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
-	20, // 16: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
+	20, // 15: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
+	21, // 16: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
 	11, // 17: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
-	23, // 18: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
+	25, // 18: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
 	11, // 19: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
-	21, // 20: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
-	23, // 21: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
-	7,  // 22: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
-	9,  // 23: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
-	7,  // 24: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
-	14, // 25: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
-	16, // 26: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
-	12, // 27: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
-	12, // 28: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
-	13, // 29: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
-	3,  // 30: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
-	1,  // 31: warren.job.v1.JobService.Put:input_type -> warren.job.v1.PutJobRequest
-	8,  // 32: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
-	10, // 33: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
-	11, // 34: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
-	15, // 35: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
-	17, // 36: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
-	11, // 37: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
-	11, // 38: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
-	11, // 39: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
-	5,  // 40: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
-	2,  // 41: warren.job.v1.JobService.Put:output_type -> warren.job.v1.PutJobResponse
-	32, // [32:42] is the sub-list for method output_type
-	22, // [22:32] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	23, // 20: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
+	25, // 21: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
+	18, // 22: warren.job.v1.GetJobResponse.past_runs:type_name -> warren.job.v1.PastRun
+	22, // 23: warren.job.v1.PastRun.counts:type_name -> warren.job.v1.PastRun.CountsEntry
+	7,  // 24: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
+	9,  // 25: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
+	7,  // 26: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
+	14, // 27: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
+	16, // 28: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
+	12, // 29: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
+	12, // 30: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
+	13, // 31: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
+	3,  // 32: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
+	1,  // 33: warren.job.v1.JobService.Put:input_type -> warren.job.v1.PutJobRequest
+	8,  // 34: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
+	10, // 35: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
+	11, // 36: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
+	15, // 37: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
+	17, // 38: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
+	11, // 39: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
+	11, // 40: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
+	11, // 41: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
+	5,  // 42: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
+	2,  // 43: warren.job.v1.JobService.Put:output_type -> warren.job.v1.PutJobResponse
+	34, // [34:44] is the sub-list for method output_type
+	24, // [24:34] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_job_proto_init() }
@@ -1743,7 +1895,7 @@ func file_warren_job_v1_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_job_proto_rawDesc), len(file_warren_job_v1_job_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -1287,7 +1287,10 @@ type SignedJob struct {
 	// In the order of the roll-out.
 	Targets []*Target `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`
 	// Devices without an agent, which come before the targets: an encoded PackedTargets.
-	Packed        []byte `protobuf:"bytes,4,opt,name=packed,proto3" json:"packed,omitempty"`
+	Packed []byte `protobuf:"bytes,4,opt,name=packed,proto3" json:"packed,omitempty"`
+	// Where this version repeats the work on only some targets: the earlier versions that have the
+	// others, newest first, without their work. Those targets keep their results.
+	Earlier       []*SignedJob `protobuf:"bytes,5,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1346,6 +1349,13 @@ func (x *SignedJob) GetTargets() []*Target {
 func (x *SignedJob) GetPacked() []byte {
 	if x != nil {
 		return x.Packed
+	}
+	return nil
+}
+
+func (x *SignedJob) GetEarlier() []*SignedJob {
+	if x != nil {
+		return x.Earlier
 	}
 	return nil
 }
@@ -1605,12 +1615,13 @@ const file_warren_job_v1_manifest_proto_rawDesc = "" +
 	"\x06Polled\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06poller\x18\x03 \x01(\fR\x06poller\"\x9a\x01\n" +
+	"\x06poller\x18\x03 \x01(\fR\x06poller\"\xce\x01\n" +
 	"\tSignedJob\x120\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x12\n" +
 	"\x04work\x18\x02 \x01(\fR\x04work\x12/\n" +
 	"\atargets\x18\x03 \x03(\v2\x15.warren.job.v1.TargetR\atargets\x12\x16\n" +
-	"\x06packed\x18\x04 \x01(\fR\x06packed\"\xb2\x01\n" +
+	"\x06packed\x18\x04 \x01(\fR\x06packed\x122\n" +
+	"\aearlier\x18\x05 \x03(\v2\x18.warren.job.v1.SignedJobR\aearlier\"\xb2\x01\n" +
 	"\n" +
 	"Assignment\x120\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x12\n" +
@@ -1682,12 +1693,13 @@ var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	21, // 16: warren.job.v1.Secrets.values:type_name -> warren.job.v1.Secrets.ValuesEntry
 	22, // 17: warren.job.v1.SignedJob.manifest:type_name -> warren.v1.Statement
 	14, // 18: warren.job.v1.SignedJob.targets:type_name -> warren.job.v1.Target
-	22, // 19: warren.job.v1.Assignment.manifest:type_name -> warren.v1.Statement
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	16, // 19: warren.job.v1.SignedJob.earlier:type_name -> warren.job.v1.SignedJob
+	22, // 20: warren.job.v1.Assignment.manifest:type_name -> warren.v1.Statement
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_manifest_proto_init() }

@@ -109,6 +109,8 @@ type StoredJobs struct {
 	More uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
 	// It fills in the customers of each job.
 	WithCustomers bool `protobuf:"varint,7,opt,name=with_customers,json=withCustomers,proto3" json:"with_customers,omitempty"`
+	// As in GetJobResponse.
+	PastRuns      []*PastRun `protobuf:"bytes,8,rep,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,6 +194,110 @@ func (x *StoredJobs) GetWithCustomers() bool {
 	return false
 }
 
+func (x *StoredJobs) GetPastRuns() []*PastRun {
+	if x != nil {
+		return x.PastRuns
+	}
+	return nil
+}
+
+// SavedJob is the file in which a technician's node keeps one of its direct jobs. It has neither
+// secrets nor output.
+type SavedJob struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Manifest *Manifest              `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Work     *Work                  `protobuf:"bytes,2,opt,name=work,proto3" json:"work,omitempty"`
+	Author   string                 `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
+	// The latest result of each machine, and those that they have replaced.
+	Results  []*Result `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
+	Replaced []*Result `protobuf:"bytes,5,rep,name=replaced,proto3" json:"replaced,omitempty"`
+	// Why its roll-out has stopped.
+	Stopped string `protobuf:"bytes,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// The node followed the job to its end.
+	Finished      bool `protobuf:"varint,7,opt,name=finished,proto3" json:"finished,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SavedJob) Reset() {
+	*x = SavedJob{}
+	mi := &file_warren_job_v1_store_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SavedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SavedJob) ProtoMessage() {}
+
+func (x *SavedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_store_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SavedJob.ProtoReflect.Descriptor instead.
+func (*SavedJob) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *SavedJob) GetManifest() *Manifest {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
+}
+
+func (x *SavedJob) GetWork() *Work {
+	if x != nil {
+		return x.Work
+	}
+	return nil
+}
+
+func (x *SavedJob) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *SavedJob) GetResults() []*Result {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *SavedJob) GetReplaced() []*Result {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+func (x *SavedJob) GetStopped() string {
+	if x != nil {
+		return x.Stopped
+	}
+	return ""
+}
+
+func (x *SavedJob) GetFinished() bool {
+	if x != nil {
+		return x.Finished
+	}
+	return false
+}
+
 type StoredJob struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What the manifest does not say: summary, state, counts and the like.
@@ -205,7 +311,7 @@ type StoredJob struct {
 
 func (x *StoredJob) Reset() {
 	*x = StoredJob{}
-	mi := &file_warren_job_v1_store_proto_msgTypes[1]
+	mi := &file_warren_job_v1_store_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -217,7 +323,7 @@ func (x *StoredJob) String() string {
 func (*StoredJob) ProtoMessage() {}
 
 func (x *StoredJob) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_store_proto_msgTypes[1]
+	mi := &file_warren_job_v1_store_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -230,7 +336,7 @@ func (x *StoredJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredJob.ProtoReflect.Descriptor instead.
 func (*StoredJob) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{1}
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StoredJob) GetProgress() *Job {
@@ -256,7 +362,7 @@ type ResultChangesRequest struct {
 
 func (x *ResultChangesRequest) Reset() {
 	*x = ResultChangesRequest{}
-	mi := &file_warren_job_v1_store_proto_msgTypes[2]
+	mi := &file_warren_job_v1_store_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +374,7 @@ func (x *ResultChangesRequest) String() string {
 func (*ResultChangesRequest) ProtoMessage() {}
 
 func (x *ResultChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_store_proto_msgTypes[2]
+	mi := &file_warren_job_v1_store_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +387,7 @@ func (x *ResultChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultChangesRequest.ProtoReflect.Descriptor instead.
 func (*ResultChangesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{2}
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ResultChangesRequest) GetAfter() uint64 {
@@ -302,7 +408,7 @@ type ResultChanges struct {
 
 func (x *ResultChanges) Reset() {
 	*x = ResultChanges{}
-	mi := &file_warren_job_v1_store_proto_msgTypes[3]
+	mi := &file_warren_job_v1_store_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +420,7 @@ func (x *ResultChanges) String() string {
 func (*ResultChanges) ProtoMessage() {}
 
 func (x *ResultChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_store_proto_msgTypes[3]
+	mi := &file_warren_job_v1_store_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +433,7 @@ func (x *ResultChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultChanges.ProtoReflect.Descriptor instead.
 func (*ResultChanges) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{3}
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ResultChanges) GetResults() []*StoredResult {
@@ -366,7 +472,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_warren_job_v1_store_proto_msgTypes[4]
+	mi := &file_warren_job_v1_store_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +484,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_store_proto_msgTypes[4]
+	mi := &file_warren_job_v1_store_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +497,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{4}
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StoredResult) GetResult() *Result {
@@ -450,7 +556,7 @@ type ResultRecord struct {
 
 func (x *ResultRecord) Reset() {
 	*x = ResultRecord{}
-	mi := &file_warren_job_v1_store_proto_msgTypes[5]
+	mi := &file_warren_job_v1_store_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +568,7 @@ func (x *ResultRecord) String() string {
 func (*ResultRecord) ProtoMessage() {}
 
 func (x *ResultRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_store_proto_msgTypes[5]
+	mi := &file_warren_job_v1_store_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +581,7 @@ func (x *ResultRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultRecord.ProtoReflect.Descriptor instead.
 func (*ResultRecord) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResultRecord) GetWhat() isResultRecord_What {
@@ -536,7 +642,7 @@ type ResultCursor struct {
 
 func (x *ResultCursor) Reset() {
 	*x = ResultCursor{}
-	mi := &file_warren_job_v1_store_proto_msgTypes[6]
+	mi := &file_warren_job_v1_store_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +654,7 @@ func (x *ResultCursor) String() string {
 func (*ResultCursor) ProtoMessage() {}
 
 func (x *ResultCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_store_proto_msgTypes[6]
+	mi := &file_warren_job_v1_store_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +667,7 @@ func (x *ResultCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultCursor.ProtoReflect.Descriptor instead.
 func (*ResultCursor) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_store_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ResultCursor) GetNode() []byte {
@@ -603,7 +709,7 @@ var File_warren_job_v1_store_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/job/v1/store.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\x92\x02\n" +
+	"\x19warren/job/v1/store.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xc7\x02\n" +
 	"\n" +
 	"StoredJobs\x12,\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x18.warren.job.v1.StoredJobR\x04jobs\x12/\n" +
@@ -612,7 +718,16 @@ const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\x12extended_schedules\x18\x04 \x01(\bR\x11extendedSchedules\x12!\n" +
 	"\fmany_devices\x18\x05 \x01(\bR\vmanyDevices\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\rR\x04more\x12%\n" +
-	"\x0ewith_customers\x18\a \x01(\bR\rwithCustomers\"m\n" +
+	"\x0ewith_customers\x18\a \x01(\bR\rwithCustomers\x123\n" +
+	"\tpast_runs\x18\b \x03(\v2\x16.warren.job.v1.PastRunR\bpastRuns\"\x9a\x02\n" +
+	"\bSavedJob\x123\n" +
+	"\bmanifest\x18\x01 \x01(\v2\x17.warren.job.v1.ManifestR\bmanifest\x12'\n" +
+	"\x04work\x18\x02 \x01(\v2\x13.warren.job.v1.WorkR\x04work\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\x12/\n" +
+	"\aresults\x18\x04 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x121\n" +
+	"\breplaced\x18\x05 \x03(\v2\x15.warren.job.v1.ResultR\breplaced\x12\x18\n" +
+	"\astopped\x18\x06 \x01(\tR\astopped\x12\x1a\n" +
+	"\bfinished\x18\a \x01(\bR\bfinished\"m\n" +
 	"\tStoredJob\x12.\n" +
 	"\bprogress\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\bprogress\x120\n" +
 	"\x06signed\x18\x02 \x01(\v2\x18.warren.job.v1.SignedJobR\x06signed\",\n" +
@@ -666,43 +781,52 @@ func file_warren_job_v1_store_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_job_v1_store_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_warren_job_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_warren_job_v1_store_proto_goTypes = []any{
 	(Finding)(0),                 // 0: warren.job.v1.Finding
 	(*StoredJobs)(nil),           // 1: warren.job.v1.StoredJobs
-	(*StoredJob)(nil),            // 2: warren.job.v1.StoredJob
-	(*ResultChangesRequest)(nil), // 3: warren.job.v1.ResultChangesRequest
-	(*ResultChanges)(nil),        // 4: warren.job.v1.ResultChanges
-	(*StoredResult)(nil),         // 5: warren.job.v1.StoredResult
-	(*ResultRecord)(nil),         // 6: warren.job.v1.ResultRecord
-	(*ResultCursor)(nil),         // 7: warren.job.v1.ResultCursor
-	(*Result)(nil),               // 8: warren.job.v1.Result
-	(*Job)(nil),                  // 9: warren.job.v1.Job
-	(*SignedJob)(nil),            // 10: warren.job.v1.SignedJob
-	(*ListJobsRequest)(nil),      // 11: warren.job.v1.ListJobsRequest
-	(*GetJobRequest)(nil),        // 12: warren.job.v1.GetJobRequest
+	(*SavedJob)(nil),             // 2: warren.job.v1.SavedJob
+	(*StoredJob)(nil),            // 3: warren.job.v1.StoredJob
+	(*ResultChangesRequest)(nil), // 4: warren.job.v1.ResultChangesRequest
+	(*ResultChanges)(nil),        // 5: warren.job.v1.ResultChanges
+	(*StoredResult)(nil),         // 6: warren.job.v1.StoredResult
+	(*ResultRecord)(nil),         // 7: warren.job.v1.ResultRecord
+	(*ResultCursor)(nil),         // 8: warren.job.v1.ResultCursor
+	(*Result)(nil),               // 9: warren.job.v1.Result
+	(*PastRun)(nil),              // 10: warren.job.v1.PastRun
+	(*Manifest)(nil),             // 11: warren.job.v1.Manifest
+	(*Work)(nil),                 // 12: warren.job.v1.Work
+	(*Job)(nil),                  // 13: warren.job.v1.Job
+	(*SignedJob)(nil),            // 14: warren.job.v1.SignedJob
+	(*ListJobsRequest)(nil),      // 15: warren.job.v1.ListJobsRequest
+	(*GetJobRequest)(nil),        // 16: warren.job.v1.GetJobRequest
 }
 var file_warren_job_v1_store_proto_depIdxs = []int32{
-	2,  // 0: warren.job.v1.StoredJobs.jobs:type_name -> warren.job.v1.StoredJob
-	8,  // 1: warren.job.v1.StoredJobs.results:type_name -> warren.job.v1.Result
-	9,  // 2: warren.job.v1.StoredJob.progress:type_name -> warren.job.v1.Job
-	10, // 3: warren.job.v1.StoredJob.signed:type_name -> warren.job.v1.SignedJob
-	5,  // 4: warren.job.v1.ResultChanges.results:type_name -> warren.job.v1.StoredResult
-	8,  // 5: warren.job.v1.StoredResult.result:type_name -> warren.job.v1.Result
-	0,  // 6: warren.job.v1.StoredResult.finding:type_name -> warren.job.v1.Finding
-	5,  // 7: warren.job.v1.ResultRecord.result:type_name -> warren.job.v1.StoredResult
-	7,  // 8: warren.job.v1.ResultRecord.cursor:type_name -> warren.job.v1.ResultCursor
-	11, // 9: warren.job.v1.JobStoreService.List:input_type -> warren.job.v1.ListJobsRequest
-	12, // 10: warren.job.v1.JobStoreService.Get:input_type -> warren.job.v1.GetJobRequest
-	3,  // 11: warren.job.v1.ResultPeerService.Changes:input_type -> warren.job.v1.ResultChangesRequest
-	1,  // 12: warren.job.v1.JobStoreService.List:output_type -> warren.job.v1.StoredJobs
-	1,  // 13: warren.job.v1.JobStoreService.Get:output_type -> warren.job.v1.StoredJobs
-	4,  // 14: warren.job.v1.ResultPeerService.Changes:output_type -> warren.job.v1.ResultChanges
-	12, // [12:15] is the sub-list for method output_type
-	9,  // [9:12] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	3,  // 0: warren.job.v1.StoredJobs.jobs:type_name -> warren.job.v1.StoredJob
+	9,  // 1: warren.job.v1.StoredJobs.results:type_name -> warren.job.v1.Result
+	10, // 2: warren.job.v1.StoredJobs.past_runs:type_name -> warren.job.v1.PastRun
+	11, // 3: warren.job.v1.SavedJob.manifest:type_name -> warren.job.v1.Manifest
+	12, // 4: warren.job.v1.SavedJob.work:type_name -> warren.job.v1.Work
+	9,  // 5: warren.job.v1.SavedJob.results:type_name -> warren.job.v1.Result
+	9,  // 6: warren.job.v1.SavedJob.replaced:type_name -> warren.job.v1.Result
+	13, // 7: warren.job.v1.StoredJob.progress:type_name -> warren.job.v1.Job
+	14, // 8: warren.job.v1.StoredJob.signed:type_name -> warren.job.v1.SignedJob
+	6,  // 9: warren.job.v1.ResultChanges.results:type_name -> warren.job.v1.StoredResult
+	9,  // 10: warren.job.v1.StoredResult.result:type_name -> warren.job.v1.Result
+	0,  // 11: warren.job.v1.StoredResult.finding:type_name -> warren.job.v1.Finding
+	6,  // 12: warren.job.v1.ResultRecord.result:type_name -> warren.job.v1.StoredResult
+	8,  // 13: warren.job.v1.ResultRecord.cursor:type_name -> warren.job.v1.ResultCursor
+	15, // 14: warren.job.v1.JobStoreService.List:input_type -> warren.job.v1.ListJobsRequest
+	16, // 15: warren.job.v1.JobStoreService.Get:input_type -> warren.job.v1.GetJobRequest
+	4,  // 16: warren.job.v1.ResultPeerService.Changes:input_type -> warren.job.v1.ResultChangesRequest
+	1,  // 17: warren.job.v1.JobStoreService.List:output_type -> warren.job.v1.StoredJobs
+	1,  // 18: warren.job.v1.JobStoreService.Get:output_type -> warren.job.v1.StoredJobs
+	5,  // 19: warren.job.v1.ResultPeerService.Changes:output_type -> warren.job.v1.ResultChanges
+	17, // [17:20] is the sub-list for method output_type
+	14, // [14:17] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_store_proto_init() }
@@ -713,7 +837,7 @@ func file_warren_job_v1_store_proto_init() {
 	file_warren_job_v1_device_proto_init()
 	file_warren_job_v1_job_proto_init()
 	file_warren_job_v1_manifest_proto_init()
-	file_warren_job_v1_store_proto_msgTypes[5].OneofWrappers = []any{
+	file_warren_job_v1_store_proto_msgTypes[6].OneofWrappers = []any{
 		(*ResultRecord_Result)(nil),
 		(*ResultRecord_Cursor)(nil),
 	}
@@ -723,7 +847,7 @@ func file_warren_job_v1_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_store_proto_rawDesc), len(file_warren_job_v1_store_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -92,6 +92,9 @@ async function script(s, page, german) {
 	await sign(page);
 	await jobIs(page, "done");
 	await answers.filter({ hasText: "kiosk-4" }).getByText("token has 7 characters").waitFor();
+	await visible(page, "of 4 devices done");
+	await page.locator(".past-run").getByText("<b>disk full</b>", { exact: true }).waitFor();
+	await s.axe(page, "earlier runs");
 }
 
 /** A canary holds the others back, and its failure stops them. */
@@ -132,6 +135,12 @@ async function recurring(s, page, german) {
 	await s.show(page, "jobs");
 	await german(page, "jobs");
 	await page.getByRole("link", { name: "df -h /" }).click();
+	const schedule = page.url();
+	await button(page, "Run now").click();
+	await visible(page, "Runs on 4 devices");
+	await sign(page);
+	await jobIs(page, "done");
+	await s.go(page, new URL(schedule).hash);
 	await button(page, "Cancel job").click();
 	await sign(page, "Cancel job");
 	await jobIs(page, "cancelled");

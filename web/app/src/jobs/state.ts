@@ -29,6 +29,8 @@ export const awaitsCrisis = (job: Job): boolean => job.reason.startsWith("a cris
 
 export const isOver = (job: Job): boolean => job.state >= JobState.DONE;
 
+export const recurs = (job: Job): boolean => Boolean(job.terms?.schedule?.every);
+
 /** It has no end of its own: it is standing or recurring, a check or a remediation. */
 export const isLasting = (job: Job): boolean => job.scope.length > 0 || Boolean(job.terms?.schedule?.every || job.terms?.check || job.terms?.trigger);
 
@@ -96,7 +98,7 @@ export function stageOf(job: Job, ring: number): keyof JobText["stages"] {
 	if (job.counts.running) {
 		return "running";
 	}
-	const later = ringSizes(job.terms?.rollout, job.targets).reduce((sum, size, i) => (i < ring ? sum : sum + size), 0);
+	const later = ringSizes(job.terms?.rollout, job.targets - job.kept).reduce((sum, size, i) => (i < ring ? sum : sum + size), 0);
 	const paused = job.next > 0 && later > 0 && (job.counts.queued ?? 0) + (job.counts.scheduled ?? 0) <= later;
 	return paused || isOver(job) || job.state === JobState.ACTIVE ? "over" : "current";
 }

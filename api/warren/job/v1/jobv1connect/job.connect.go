@@ -253,8 +253,8 @@ type JobServiceClient interface {
 	Cancel(context.Context, *v1.JobRequest) (*v1.Job, error)
 	// Approve adds the second signature that a large job needs.
 	Approve(context.Context, *v1.JobRequest) (*v1.Job, error)
-	// Again signs the next version of a job. Of a direct job, or somebody else's, it
-	// makes a new one.
+	// Again signs the next version of a job. Of somebody else's, and for an extra run of a
+	// recurring job, it makes a new one.
 	Again(context.Context, *v1.AgainRequest) (*v1.Job, error)
 	// PreviewMove lists the jobs that would stop on machines which get another customer.
 	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
@@ -278,8 +278,8 @@ type JobServiceHandler interface {
 	Cancel(context.Context, *v1.JobRequest) (*v1.Job, error)
 	// Approve adds the second signature that a large job needs.
 	Approve(context.Context, *v1.JobRequest) (*v1.Job, error)
-	// Again signs the next version of a job. Of a direct job, or somebody else's, it
-	// makes a new one.
+	// Again signs the next version of a job. Of somebody else's, and for an extra run of a
+	// recurring job, it makes a new one.
 	Again(context.Context, *v1.AgainRequest) (*v1.Job, error)
 	// PreviewMove lists the jobs that would stop on machines which get another customer.
 	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)

@@ -13,7 +13,7 @@ import { Targets } from "../../jobs/Targets";
 import { go, href } from "../../lib/router";
 import { Answer } from "../../ui/Answer";
 import { FormDialog } from "../../ui/FormDialog";
-import { TextField } from "../../ui/parts";
+import { SecretText } from "../../ui/SecretText";
 import { useJobText } from "./text";
 
 /** As many as a selector may have. */
@@ -29,15 +29,15 @@ async function previewOf(selector: string[], continuous: boolean, user: string, 
 	return preview;
 }
 
-/** Signs a job's next version, for all of its machines or those where it is not done. */
-export function Again(props: { got: GetJobResponse; job: Job; close: () => void }): ReactElement {
+/** Signs a job's next version, for all of its machines or those where it is not done. With now, it signs one extra run of a recurring job. */
+export function Again(props: { got: GetJobResponse; job: Job; now: boolean; close: () => void }): ReactElement {
 	const w = useJobText();
-	const [{ got, job }] = useState(props);
-	const standing = job.scope.length > 0;
+	const [{ got, job, now }] = useState(props);
+	const standing = job.scope.length > 0 && !now;
 	const undone = got.results.filter((r) => r.state !== State.DONE);
 	// The results of a job for many devices may be cut, and its counts never are.
 	const left = got.more > 0 ? job.targets - (job.counts.done ?? 0) : undone.length;
-	const choice = !isLasting(job) && left > 0 && left < got.results.length + got.more;
+	const choice = (now || !isLasting(job)) && left > 0 && left < got.results.length + got.more;
 	const [failed, setFailed] = useState(choice);
 	const [secrets, setSecrets] = useState<Record<string, string>>({});
 	const members = new Set(useDevices().data?.flatMap((d) => (d.revoked ? [] : d.id)));
@@ -52,13 +52,15 @@ export function Again(props: { got: GetJobResponse; job: Job; close: () => void 
 	const selector = standing ? (filter ?? job.scope) : listed;
 	const preview = usePolled(["again", job.id, failed, selector.length], (call) => previewOf(selector, standing, job.user, call), { every: 10_000, enabled: previewed });
 	const submit = async (): Promise<void> => {
-		const next = await jobs.again({ job: job.id, digest: job.digest, failed, secrets });
+		const next = await jobs.again({ job: job.id, digest: job.digest, failed, now, secrets });
 		await refresh("jobs");
 		go(href("jobs", next.id));
 	};
-	const schedule = job.terms?.schedule;
+	const terms = now && job.terms ? { ...job.terms, name: "", schedule: undefined } : job.terms;
+	const schedule = terms?.schedule;
 	return (
-		<FormDialog title={w.again} verb={job.direct ? w.signNow : w.signLater} close={props.close} submit={submit} waiting={previewed && preview.data === undefined}>
+		<FormDialog title={now ? w.runNow : w.again} verb={job.direct || now ? w.signNow : w.signLater} close={props.close} submit={submit} waiting={previewed && preview.data === undefined}>
+			{now && <p>{w.runNowWhat}</p>}
 			{choice && <Check label={w.onlyUndone(left)} checked={failed} set={setFailed} />}
 			{previewed && (
 				<Answer of={preview} rows={2}>
@@ -71,9 +73,9 @@ export function Again(props: { got: GetJobResponse; job: Job; close: () => void 
 					<Machines names={polled} />
 				</div>
 			)}
-			<Terms work={got.work} terms={job.terms} user={job.user} scope={job.scope} />
+			<Terms work={got.work} terms={terms} user={job.user} scope={now ? [] : job.scope} />
 			{got.work?.secrets.map((name) => (
-				<TextField key={name} label={name} note={w.secretAgain} type="password" required value={secrets[name] ?? ""} set={(value) => setSecrets({ ...secrets, [name]: value })} />
+				<SecretText key={name} label={name} note={w.secretAgain} required value={secrets[name] ?? ""} set={(value) => setSecrets({ ...secrets, [name]: value })} />
 			))}
 		</FormDialog>
 	);

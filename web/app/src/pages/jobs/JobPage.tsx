@@ -9,7 +9,7 @@ import { useTask } from "../../jobs/Act";
 import type { Answer as Said } from "../../jobs/answers";
 import { formOf, machinesOf } from "../../jobs/change";
 import { Caveats, JobBadge, Machines, Terms, Warning } from "../../jobs/parts";
-import { isLasting, isOver, type StateWord, stateWord, titleOf } from "../../jobs/state";
+import { isLasting, isOver, recurs, type StateWord, stateWord, titleOf } from "../../jobs/state";
 import { href } from "../../lib/router";
 import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
@@ -18,6 +18,7 @@ import { Button, Card, Empty, Name, Note, PageHead, Search, Time } from "../../u
 import { TabList } from "../../ui/TabList";
 import { Again } from "./Again";
 import { Firmware } from "./Firmware";
+import { PastRuns } from "./PastRuns";
 import { Progress } from "./Progress";
 import { type Followed, useJob } from "./queries";
 import { Answers, Runs } from "./Results";
@@ -41,7 +42,7 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 	const t = useText();
 	const w = useJobText();
 	const who = useWhoami().data;
-	const [asking, setAsking] = useState<"cancel" | "approve" | "again">();
+	const [asking, setAsking] = useState<"cancel" | "approve" | "again" | "now">();
 	const [only, setOnly] = useState<StateWord>();
 	const close = (): void => setAsking(undefined);
 	const own = job.author === who?.technician;
@@ -76,6 +77,11 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 						{isOver(job) && got.work && (
 							<Button icon="refresh" onClick={() => setAsking("again")}>
 								{w.again}
+							</Button>
+						)}
+						{recurs(job) && job.state === JobState.ACTIVE && got.work && got.results.length > 0 && (
+							<Button icon="refresh" onClick={() => setAsking("now")}>
+								{w.runNow}
 							</Button>
 						)}
 						{changeable && <Button onClick={() => open({ title: w.change.title, form: formOf(job, work), replaces: { job, work, machines: machinesOf(job, got.targets) } })}>{w.change.verb}</Button>}
@@ -128,6 +134,7 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 				</Note>
 			)}
 			<Outcome got={got} answers={answers} only={only && job.counts[only] ? only : undefined} />
+			{got.pastRuns.length > 0 && <PastRuns job={job} runs={got.pastRuns} />}
 			{asking === "cancel" && (
 				<Confirm open close={close} title={w.cancelTitle} verb={w.cancel} keep={w.keep} danger act={() => jobs.cancel({ job: job.id }).then(() => refresh("jobs"))}>
 					<p>{w.cancelWhat}</p>
@@ -135,7 +142,7 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 			)}
 			{asking === "approve" && got.whole && <Approve got={got} job={job} close={close} />}
 			{changing}
-			{asking === "again" && <Again got={got} job={job} close={close} />}
+			{(asking === "again" || asking === "now") && <Again got={got} job={job} now={asking === "now"} close={close} />}
 		</>
 	);
 }
@@ -148,7 +155,7 @@ function Approve(props: { got: GetJobResponse; job: Job; close: () => void }): R
 	return (
 		<Confirm open close={props.close} title={w.approveTitle(job.author)} verb={w.signApproval} act={approve}>
 			<div className="targets">
-				<h3>{w.runsOn(job.targets, job.targets)}</h3>
+				<h3>{w.runsOn(job.targets - job.kept, job.targets - job.kept)}</h3>
 				<Machines names={got.targets.length > 0 ? got.targets : got.results.map((r) => r.device)} />
 			</div>
 			<Terms work={got.work} terms={job.terms} user={job.user} scope={job.scope} />

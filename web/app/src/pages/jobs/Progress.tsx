@@ -8,9 +8,9 @@ import { type JobText, useJobText } from "./text";
 /** From what is finished to what has not begun. */
 const order: StateWord[] = ["done", "failed", "denied", "offline", "running", "scheduled", "queued", "skipped", "cancelled"];
 
-const countsOf = (job: Job): [StateWord, number][] => order.flatMap((state) => (job.counts[state] ? [[state, job.counts[state]]] : []));
+const countsOf = (job: Pick<Job, "counts">): [StateWord, number][] => order.flatMap((state) => (job.counts[state] ? [[state, job.counts[state]]] : []));
 
-const countsText = (job: Job, w: JobText): string =>
+export const countsText = (job: Pick<Job, "counts">, w: JobText): string =>
 	countsOf(job)
 		.map(([state, n]) => `${n} ${w.states[state]}`)
 		.join(", ");
@@ -54,7 +54,7 @@ function Rings({ job }: { job: Job }): ReactElement {
 	const t = useText();
 	const w = useJobText();
 	const rollout = job.terms?.rollout;
-	const sizes = ringSizes(rollout, job.targets);
+	const sizes = ringSizes(rollout, job.targets - job.kept);
 	return (
 		<ol className="rings" aria-label={w.rings}>
 			{Array.from({ length: Math.min(job.rings, 20) }, (_, i) => {

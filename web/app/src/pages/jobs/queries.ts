@@ -2,7 +2,7 @@ import { useRef } from "react";
 import { isAgentlessId } from "../../agentless/model";
 import { jobs } from "../../api/jobs";
 import { type Polled, usePolled } from "../../api/polled";
-import { type GetJobResponse, JobState } from "../../gen/job_pb";
+import { type GetJobResponse, JobState, type PastRun } from "../../gen/job_pb";
 import { type Answer, answersOf } from "../../jobs/answers";
 import { isOver } from "../../jobs/state";
 
@@ -18,16 +18,16 @@ export interface Followed extends GetJobResponse {
 const outputRate = 500;
 
 /** Of a job for sensors or virtual machines, so many results are fetched until all are asked for. */
-const fewResults = 500;
+export const fewResults = 500;
 
 /** Follows a job. States are polled; output, which may be megabytes, is fetched only after a change. */
 export function useJob(job: string, all: boolean): Polled<Followed> {
-	const last = useRef({ seen: "", notBefore: 0, answers: [] as Answer[] });
+	const last = useRef({ seen: "", notBefore: 0, answers: [] as Answer[], pastRuns: [] as PastRun[] });
 	const whole = useRef(false);
 	return usePolled(
 		["jobs", "one", job, all],
 		async (call) => {
-			const get = (output: boolean): Promise<GetJobResponse> => jobs.get({ job, output, limit: all || whole.current ? 0 : fewResults }, call);
+			const get = (output: boolean): Promise<GetJobResponse> => jobs.get({ job, output, pastRuns: output, limit: all || whole.current ? 0 : fewResults }, call);
 			let got = await get(false);
 			// Members' answers are compared with each other, so all are needed.
 			const needed = !got.results.some((r) => isAgentlessId(r.node));
@@ -38,9 +38,9 @@ export function useJob(job: string, all: boolean): Polled<Followed> {
 			if (progressOf(got) !== last.current.seen && Date.now() >= last.current.notBefore) {
 				got = await get(true);
 				const size = got.results.reduce((n, r) => n + r.stdout.length + r.stderr.length, 0);
-				last.current = { seen: progressOf(got), notBefore: Date.now() + size / outputRate, answers: answersOf(got.results) };
+				last.current = { seen: progressOf(got), notBefore: Date.now() + size / outputRate, answers: answersOf(got.results), pastRuns: got.pastRuns };
 			}
-			return { ...got, whole: all || whole.current, answers: last.current.answers, behind: progressOf(got) !== last.current.seen };
+			return { ...got, whole: all || whole.current, answers: last.current.answers, pastRuns: last.current.pastRuns, behind: progressOf(got) !== last.current.seen };
 		},
 		{ every: ({ job: j, behind, results }) => (behind || j?.state === JobState.RUNNING ? 700 + results.length / 2 : j && isOver(j) ? 15_000 : 3000), keep: true },
 	);
