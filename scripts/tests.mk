@@ -216,7 +216,7 @@ packaging: workflows build dist .bin/gotestsum
 	@WARREN_TEST_SMALL="$(CURDIR)/bin/dist/device/$(GOARCH_HERE)/warren" $(BUILT) $(LONG_TEST) ./test/cli -count 1 -run '^TestScripts$$/^small$$'
 
 # These two stages are all of make lab-systemd.
-INSTALLED := readme access confined noexec login intruder vulnerabilities
+INSTALLED := readme rebuild access confined noexec login intruder vulnerabilities
 .PHONY: installed services
 installed: ## the README's commands and real logins, in booted Debians with the deb and ufw; as root
 	@$(MAKE) lab-systemd LAB="$(INSTALLED)"

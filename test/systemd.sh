@@ -4,6 +4,7 @@
 # stays in bin/lab. Each scenario of test/systemd has a Debian of its own:
 #
 #   readme   each command of the README, on six Debians with the deb and ufw
+#   rebuild  the only controller of the README's mesh is deleted, and comes back from a member
 #   access   a technician with the default grant, on a device and on the admin's machine
 #   service  warren install, confinement, terminals through it, kill -9
 #   confined backups, restores and all else that takes a path, in /home and /tmp
@@ -199,7 +200,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-all="access service confined noexec return login intruder package upgrade begin rpm line small inventory names actions jobs later disk patches vulnerabilities update rollback readme"
+all="access service confined noexec return login intruder package upgrade begin rpm line small inventory names actions jobs later disk patches vulnerabilities update rollback rebuild readme"
 for name in ${LAB:-} ${EXCEPT:-}; do
 	[[ " $all " == *" $name "* ]] || fail "there is no test $name; try one of: $all"
 done

@@ -15,14 +15,21 @@ func newContinuityDrill(a *app) *cobra.Command {
 		Short: "Prove that a backup of the controllers opens",
 		Long: `Fetch the newest backup that a controller has put into a store, open it with your
 admin's key, verify it as warren restore would, and record that. Nothing is
-restored. The continuity plan shows the last drill.`,
-		Example: "  warren continuity drill\n  warren continuity drill --store nas",
+restored. The continuity plan shows the last drill.
+
+Without a store, members hold the backups, and the drill needs --recovery-key.`,
+		Example: "  warren continuity drill\n  warren continuity drill --store nas\n  warren continuity drill --recovery-key recovery.txt",
 		Args:    noArgs,
 	}
 	store := cmd.Flags().String("store", "", "the store to fetch it from")
+	keyFile := cmd.Flags().String("recovery-key", "", "file with the mesh's recovery key, to open the backup with that")
 	a.completeFlagWith(cmd, "store", storeNames)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := c.Snapshots.Drill(ctx, &snapshotv1.DrillRequest{Store: validText(*store)})
+		seed, err := recoverySeed(*keyFile)
+		if err != nil {
+			return err
+		}
+		r, err := c.Snapshots.Drill(ctx, &snapshotv1.DrillRequest{Store: validText(*store), Recovery: seed})
 		if err != nil {
 			return err
 		}
@@ -32,10 +39,14 @@ restored. The continuity plan shows the last drill.`,
 		if a.json {
 			return a.printJSON(map[string]any{
 				"time": stamp(millis(r.GetTime())), "store": r.GetStore(), "controller": r.GetController(), "made": stamp(millis(r.GetMade())),
-				"machines": r.GetMachines(), "technicians": r.GetTechnicians(), "needs_recovery_key": r.GetNeedsRecoveryKey(),
+				"machines": r.GetMachines(), "technicians": r.GetTechnicians(), "needs_recovery_key": r.GetNeedsRecoveryKey(), "holder": r.GetHolder(),
 			})
 		}
-		a.say("The backup of controller %s in store %s opens. It was made at %s, and has %s and %s. The drill is recorded.", printable(r.GetController()), r.GetStore(),
+		where := "in store " + r.GetStore()
+		if r.GetHolder() != "" {
+			where = "on " + r.GetHolder()
+		}
+		a.say("The backup of controller %s %s opens. It was made at %s, and has %s and %s. The drill is recorded.", printable(r.GetController()), printable(where),
 			clock(millis(r.GetMade())), count(uint64(r.GetMachines()), "machine"), count(uint64(r.GetTechnicians()), "technician"))
 		return nil
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -93,6 +94,9 @@ and leaves the original in the mesh. Without it, both are removed.`,
 				a.say("Deleted the keys in %s; %s stays in the mesh.", d, who)
 			default:
 				a.say("Left the mesh and deleted the keys in %s.", d)
+			}
+			if _, err := os.Stat(d.ControllerBackups()); err == nil {
+				a.say("The encrypted backups of the mesh's controller stay in %s. Delete them once nobody needs them.", d.ControllerBackups())
 			}
 			return nil
 		},

@@ -25,12 +25,13 @@ type sealedSecretJSON struct {
 	ExposedTo []string `json:"exposed_to"`
 	Author    string   `json:"author"`
 	Changed   string   `json:"changed"`
+	Recovery  string   `json:"recovery"`
 }
 
 func sealedSecretOf(s *continuityv1.Secret) sealedSecretJSON {
 	return sealedSecretJSON{
 		s.GetName(), s.GetCustomer(), s.GetComponent(), s.GetNote(), nonNil(s.GetReaders()), s.GetNeeds(), nonNil(s.GetExposedTo()),
-		s.GetAuthor(), stamp(millis(s.GetChanged())),
+		s.GetAuthor(), stamp(millis(s.GetChanged())), s.GetRecovery(),
 	}
 }
 
@@ -65,12 +66,16 @@ while somebody who has lost their access could read it.`,
 			a.say("No secret was found. To add one: %s secrets add NAME", a.self())
 			return nil
 		}
-		return a.table([]string{"NAME", "CUSTOMER", "COMPONENT", "OPENED BY", "NOTE", "STATE"}, mapped(r.GetSecrets(), func(s *continuityv1.Secret) []string {
+		a.sayPendingSecrets(r.GetSecrets())
+		return a.table([]string{"NAME", "CUSTOMER", "COMPONENT", "OPENED BY", "NOTE", "STATE", "RECOVERY KEY"}, mapped(r.GetSecrets(), func(s *continuityv1.Secret) []string {
 			state := onlyIf(len(s.GetExposedTo()) > 0, "to be changed: known to "+strings.Join(s.GetExposedTo(), ", "))
+			if s.GetRecovery() == "replaced" {
+				state = "to be sealed again" + onlyIf(state != "", "; "+state)
+			}
 			if len(s.GetReaders()) < max(1, int(s.GetNeeds())) {
 				state = "too few readers are left" + onlyIf(state != "", "; "+state)
 			}
-			return []string{s.GetName(), dash(s.GetCustomer()), dash(cmp.Or(s.GetComponentName(), s.GetComponent())), openersOf(s), dash(s.GetNote()), cmp.Or(state, "ok")}
+			return []string{s.GetName(), dash(s.GetCustomer()), dash(cmp.Or(s.GetComponentName(), s.GetComponent())), openersOf(s), dash(s.GetNote()), cmp.Or(state, "ok"), recoveryCell(s)}
 		}))
 	})
 	cmd.AddCommand(newSecretsAdd(a), newSecretsSet(a), newSecretsOpen(a), newSecretsShare(a), newSecretsRemove(a))
@@ -90,7 +95,11 @@ func newSecretsAdd(a *app) *cobra.Command {
 		Long: `Seal a password to the technicians that --reader names, or else to you. Admins
 can read it only if they are named. With --needs it is a break-glass secret,
 which takes that many of its readers together. The name and the note are not
-encrypted.`,
+encrypted.
+
+The mesh's recovery key opens the secret too, unless you give --no-recovery or
+that key still lies on a controller. It opens a break-glass secret only with
+--recovery.`,
 		Example: `  warren secrets add acme-router --customer acme --reader anna --reader ben
   warren secrets add root --needs 2 --reader anna,ben,cem --secret-file root.txt`,
 	}
@@ -105,7 +114,10 @@ func newSecretsSet(a *app) *cobra.Command {
 for the new password. Readers who have lost their access are left out.
 
 --reader replaces all readers. To keep the password meanwhile you have to be
-able to open it alone; otherwise give a new one.`,
+able to open it alone, or give --recovery-key; otherwise give a new one.
+
+After the recovery key was replaced, --recovery seals the secret to the new one.
+If you are no reader, give --recovery-key with the old key.`,
 		Example: "  warren secrets set acme-router\n  warren secrets set acme-router --reader anna,cem",
 	}, nil)
 }
@@ -118,6 +130,7 @@ func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command 
 	component := f.String("component", "", "the component of the register that it belongs to")
 	note := f.String("note", "", "a line in the clear, such as the user name")
 	file := f.String("secret-file", "", "a file with the password; - is standard input (default: ask)")
+	readRecoveryFlags := addRecoveryFlags(cmd, req)
 	a.completeFlag(cmd, "reader", technicians)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		req.Name = validText(args[0])
@@ -131,22 +144,23 @@ func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command 
 		if f.Changed("note") {
 			req.Note = new(validText(*note))
 		}
-		if req.GetCreate() || *file != "" || !slices.ContainsFunc([]string{"reader", "needs", "component", "note"}, f.Changed) {
+		if err := readRecoveryFlags(); err != nil {
+			return err
+		}
+		if req.GetCreate() || *file != "" || !slices.ContainsFunc([]string{"reader", "needs", "component", "note", "recovery", "no-recovery", "recovery-key"}, f.Changed) {
 			if req.Password, err = a.passwordToSeal(*file); err != nil {
 				return err
 			}
 		}
 		s, err := c.Secrets.Save(ctx, req)
-		if len(s.GetReaders()) == 1 {
-			a.say("warning: the secret is lost with the key of its only reader; name a second one: %s secrets set %s --reader %s,NAME", a.self(), s.GetName(), printable(s.GetReaders()[0]))
-		}
+		a.warnOfLosingSecret(s)
 		switch {
 		case err != nil:
 			return err
 		case a.json:
 			return a.printJSON(sealedSecretOf(s))
 		}
-		a.say("Saved %s. It can be opened by %s.", s.GetName(), printable(openersOf(s)))
+		a.say("Saved %s. It can be opened by %s%s.", s.GetName(), printable(openersOf(s)), onlyIf(s.GetRecovery() == "sealed", ", or with the recovery key"))
 		if len(s.GetExposedTo()) > 0 {
 			a.say("The password still has to be changed: it is known to %s.", printable(strings.Join(s.GetExposedTo(), ", ")))
 		}
@@ -181,11 +195,17 @@ func newSecretsOpen(a *app) *cobra.Command {
 		Short: "Print a password",
 		Long: `Print a password that is sealed to you. This needs no controller, and is in the
 audit log once one answers. A break-glass secret also needs the shares that
-other holders have made for you with warren secrets share.`,
+other holders have made for you with warren secrets share.
+
+With --recovery-key it opens any secret that is sealed to the recovery key.`,
 		Example: "  warren secrets open acme-router\n  warren secrets open root --share share:root:ben:... --reason 'server is down'",
 	}
 	shares := cmd.Flags().StringArray("share", nil, "the line that another holder has made for you; repeatable")
-	return a.revealing(cmd, "password", func(ctx context.Context, c *client.Local, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
+	keyFile := cmd.Flags().String("recovery-key", "", "file with the mesh's recovery key, to open it with that")
+	return a.revealing(cmd, "password", func(ctx context.Context, c *client.Local, req *continuityv1.SecretRequest) (_ *continuityv1.SecretText, err error) {
+		if req.RecoveryKey, err = recoverySeed(*keyFile); err != nil {
+			return nil, err
+		}
 		req.Shares = mapped(*shares, validText)
 		return c.Secrets.Open(ctx, req)
 	})
@@ -285,13 +305,16 @@ func (a *app) saySecretsKnownTo(ctx context.Context, c *client.Local, technician
 	return knownSecretsJSON{mapped(r.GetSecrets(), (*continuityv1.Secret).GetName), unreadable}
 }
 
-// sayUnreadable lists and returns the secrets that have too few readers without a technician and their group.
+// sayUnreadable lists the secrets that have too few readers without a technician and their group. It returns
+// those that the recovery key does not open either.
 func (a *app) sayUnreadable(secrets []*continuityv1.Secret, technician string, group []string) []string {
 	leaves := func(reader string) bool { return reader == technician || slices.Contains(group, reader) }
-	var atRisk, lost []string
+	var atRisk, lost, recoverable []string
 	for _, s := range secrets {
 		staying := slices.DeleteFunc(slices.Clone(s.GetReaders()), leaves)
 		switch needs := int(s.GetNeeds()); {
+		case len(staying) < needs && isRecoverable(s):
+			recoverable = append(recoverable, s.GetName())
 		case len(s.GetReaders()) < needs:
 			lost = append(lost, s.GetName())
 		case len(staying) < needs:
@@ -300,6 +323,10 @@ func (a *app) sayUnreadable(secrets []*continuityv1.Secret, technician string, g
 	}
 
 	set := a.self() + " secrets set NAME --reader NAMES"
+	if len(recoverable) > 0 {
+		a.say("Without %s, only the recovery key opens these secrets: %s", printable(technician), printable(strings.Join(recoverable, ", ")))
+		a.say("To give each new readers: %s --recovery-key FILE", set)
+	}
 	if len(atRisk) > 0 {
 		a.say("Without %s, nobody can open these secrets: %s", printable(technician), printable(strings.Join(atRisk, ", ")))
 		a.say("Have them hand each over first: %s", set)

@@ -50,6 +50,7 @@ type statusJSON struct {
 	PendingPhrase string           `json:"pending_phrase,omitempty"`
 	Support       string           `json:"support,omitempty"`
 	Services      []string         `json:"services,omitempty"`
+	Backup        string           `json:"backup,omitempty"`
 }
 
 func newStatus(a *app) *cobra.Command {
@@ -93,7 +94,7 @@ func statusOf(s *warrenv1.StatusResponse) statusJSON {
 		Controllers: []controllerJSON{}, Revision: s.GetRevision(),
 		PeersOnline: s.GetPeersOnline(), PeersTotal: s.GetPeersTotal(),
 		Warnings: nonNil(s.GetWarnings()), Problems: []problemJSON{}, PendingPhrase: s.GetPendingPhrase(),
-		Support: s.GetSupport(), Services: s.GetServices(),
+		Support: s.GetSupport(), Services: s.GetServices(), Backup: s.GetControllerBackup(),
 	}
 	for _, p := range s.GetProblems() {
 		out.Problems = append(out.Problems, problemJSON{
@@ -158,6 +159,9 @@ func (a *app) printStatus(s *warrenv1.StatusResponse, waiting []claimant) error 
 		names = []string{"none"}
 	}
 	fmt.Fprintf(&b, "  controllers  %s\n", strings.Join(names, ", "))
+	if s.GetControllerBackup() != "" {
+		fmt.Fprintf(&b, "  backup       %s\n", printable(s.GetControllerBackup()))
+	}
 	fmt.Fprintf(&b, "  revision     %d\n", s.GetRevision())
 	fmt.Fprintf(&b, "  peers        %d of %d online\n", s.GetPeersOnline(), s.GetPeersTotal())
 	toDo := func(what, command string) {

@@ -114,7 +114,7 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 		a.say("This machine has lost the key of %s. That key will be revoked, and %s takes over its standing work.", lost.GetName(), name)
 	}
 	for _, who := range r.GetRevoked() {
-		a.say("The key of %s will be revoked. The jobs, backup plans and stores that it has signed stop, and secrets that only it can open are lost. They are listed afterwards.", who.GetName())
+		a.say("The key of %s will be revoked. The jobs, backup plans and stores that it has signed stop, and secrets that only it can open are lost, unless they are sealed to the recovery key. They are listed afterwards.", who.GetName())
 		a.sayWhatOutlasts(who)
 	}
 	for _, who := range r.GetRevokedBefore() {
@@ -199,7 +199,8 @@ admin and the old key together, and this version of warren on every machine.
 FILE has to be new, and outside the state folder.
 
 Backups that were made before still open with the old key, and only with that or
-an admin's key.`,
+an admin's key. The secrets that are sealed to the old key are listed, and have
+to be sealed again.`,
 		Example: "  warren technicians replace-recovery-key new.txt --recovery-key recovery.txt",
 		Args:    exactArgs("FILE"),
 	}
@@ -211,49 +212,52 @@ an admin's key.`,
 		if err != nil {
 			return err
 		}
-		if err := a.replaceRecoveryKey(ctx, c, seed, args[0], *dry); err != nil || !a.json {
+		secrets, err := a.replaceRecoveryKey(ctx, c, seed, args[0], *dry)
+		if err != nil || !a.json {
 			return err
 		}
-		return a.printJSON(map[string]any{"file": args[0], "dry_run": *dry})
+		return a.printJSON(map[string]any{"file": args[0], "dry_run": *dry, "secrets": nonNil(secrets)})
 	})
 	return cmd
 }
 
-func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed []byte, file string, dry bool) error {
+// replaceRecoveryKey returns the names of the secrets that have to be sealed again.
+func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed []byte, file string, dry bool) (secrets []string, _ error) {
 	state, err := a.dir()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := checkRecoveryFile(file, state); err != nil {
-		return err
+		return nil, err
 	}
 	r, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, DryRun: true})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	a.say("Older backups still open with the old key, and not with the new one.")
 	a.say("Each admin who has a passphrase has to set it again. Until then only the old key resets a forgotten one.")
 	a.say("Afterwards no machine can go back to an earlier version of warren.")
+	secrets = a.saySecretsToSealAgain(ctx, c)
 	if dry {
 		a.say("Would write a new recovery key to %s.", file)
-		return nil
+		return secrets, nil
 	}
 	if err := a.confirm("Replace the recovery key?"); err != nil {
-		return err
+		return nil, err
 	}
 
 	public, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := platform.HandOverSecret(file, statedir.RecoveryText(r.GetMesh(), r.GetMeshId(), key)); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, Next: public}); err != nil {
 		a.say("Keep both keys for now. If the next attempt says that the old key was replaced, the one in %s is valid.", file)
-		return err
+		return nil, err
 	}
 	a.say("The new recovery key is in %s. Move it off this machine: whoever has it controls the mesh.", file)
-	a.say("Back up a controller now with %s backup, and keep the old key until then.", a.self())
-	return nil
+	a.say("Keep the old key until the secrets are sealed again, and %s status shows a backup that is newer than this change.", a.self())
+	return secrets, nil
 }

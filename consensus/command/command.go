@@ -97,6 +97,9 @@ const NamedKeyHoldersSince = 19
 // the customer that its document names.
 const FiledSourcesSince = 19
 
+// HoldersSince is the first format whose members hold backups of the controllers without a store.
+const HoldersSince = 19
+
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19
 

@@ -8,6 +8,7 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/feature/snapshots/agent"
+	"warren/feature/snapshots/holder"
 	"warren/feature/snapshots/manage"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/status"
@@ -23,6 +24,7 @@ type Snapshots struct {
 	member member.Member
 	agent  *agent.Agent
 	stores *store.Stores
+	held   *holder.Folder
 	// status is nil except on controllers.
 	status *status.Controller
 }
@@ -38,6 +40,8 @@ func (s *Snapshots) Feature() host.Feature {
 		Peer:         s.peerRoutes,
 		Controller:   func() []controller.Route { return s.status.Routes() }, // status is set only in open
 		Offboarding:  manage.Offboarding(&s.member),
+
+		ControllerBackup: s.controllerBackup,
 	}
 }
 
@@ -45,6 +49,7 @@ func (s *Snapshots) open(h host.Host) {
 	s.member.Open(h)
 	s.agent = agent.New(&s.member)
 	s.stores = store.New(&s.member)
+	s.held = &holder.Folder{Dir: h.Machine.Files.Dir().ControllerBackups(), Self: h.Machine.ID, Trust: s.member.Trust}
 	if h.Controller != nil {
 		s.status = status.New(&s.member)
 	}
@@ -84,7 +89,7 @@ func (s *Snapshots) peerRoutes() []host.Route {
 	resticBuilds := update.NewStore(s.member.StatePath(member.ProgramsFolder))
 	_, programs := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(resticBuilds, controller.BulkOptions()...)
 	copies := http.HandlerFunc(s.stores.ServeCopies)
-	return []host.Route{
+	routes := []host.Route{
 		host.Service(rpc.Service(snapshotv1connect.RegisterAgentServiceHandler).Handler(s.agent, options...)),
 		{Path: storesPath, Handler: stores, Limited: true},
 		{Path: member.RepositoryPath, Handler: http.HandlerFunc(s.stores.ServeRepository), Limited: true},
@@ -92,4 +97,8 @@ func (s *Snapshots) peerRoutes() []host.Route {
 		{Path: "PUT " + member.CopiesPath + "{store}/{$}", Handler: copies},
 		{Path: "GET " + member.CopiesPath + "{store}/{file}", Handler: copies},
 	}
+	for _, pattern := range holder.Routes() {
+		routes = append(routes, host.Route{Path: pattern, Handler: s.held})
+	}
+	return routes
 }

@@ -50,9 +50,20 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 	out.Findings = append(out.Findings, m.checkUDP(ctx, clocks), m.checkContact(clocks), checkClock(clocks), m.checkMembership(time.Now()), m.checkPolicy())
 	out.Findings = append(out.Findings, <-ofFeatures...)
 
+	whereabouts, backupProblems := s.local.Features.ControllerBackup(ctx)
+	if whereabouts != "" && len(backupProblems) == 0 {
+		out.Findings = append(out.Findings, findingOf("backup", true, "", "%s", whereabouts))
+	}
+
 	// Add the problems from `warren status` that no other check covers.
-	for _, p := range s.local.listProblems(ctx) {
+	for _, p := range s.local.listProblems(ctx, backupProblems...) {
 		switch p.Code {
+		case problem.NoControllerBackup, problem.OldControllerBackup:
+			if p.Severity == problem.Info {
+				out.Findings = append(out.Findings, findingOf("advice", true, p.Hint, "%s", p.Summary))
+			} else {
+				out.Findings = append(out.Findings, findingOf("backup", false, p.Hint, "%s", p.Summary))
+			}
 		case problem.DeviceOffline, problem.DevicesOffline, problem.DeviceNeverUp, problem.ControllerDown, problem.NoController:
 			// `warren status` reports on other machines, and checkContact on the controllers.
 		case problem.RecoveryKey:

@@ -19,10 +19,10 @@ import (
 )
 
 // listProblems returns all problems for `warren status`. It merges the problems that the node's
-// components have reported with the results of checks that it runs now.
-func (l *Local) listProblems(ctx context.Context) []problem.Problem {
+// components have reported, those that the caller has found, and the results of checks that it runs
+// now.
+func (l *Local) listProblems(ctx context.Context, found ...problem.Problem) []problem.Problem {
 	membership := l.Membership()
-	var found []problem.Problem
 	hasUnusedInvite := membership.KeepsLink() // then no controller has the request yet
 	if membership.Pending != nil && !hasUnusedInvite {
 		found = append(found, problem.Problem{

@@ -132,7 +132,9 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 		})
 	}
 
-	addProblems(out, s.local.listProblems(ctx))
+	whereabouts, backupProblems := s.local.Features.ControllerBackup(ctx)
+	out.ControllerBackup = whereabouts
+	addProblems(out, s.local.listProblems(ctx, backupProblems...))
 	return out, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"warren/node/directory"
 	"warren/node/plan"
 	"warren/node/presence"
+	"warren/node/problem"
 	"warren/session"
 )
 
@@ -70,6 +71,9 @@ type Feature struct {
 	// BackupStores returns the machines that are stores for backups, as far as this machine's own copy
 	// of the documents says. An admin's machine has all of them.
 	BackupStores func() []identity.NodeID
+	// ControllerBackup returns a sentence about where the backups of the controllers are, or "" if this
+	// machine knows of none, and their problems. It may ask a controller, for about a second.
+	ControllerBackup func(context.Context) (whereabouts string, _ []problem.Problem)
 	// Agentless returns the polled devices, such as switches, that a controller adds to its roster
 	// (its list of machines). It is called for every request, and returns the same pointer until
 	// the devices change.
@@ -118,6 +122,16 @@ func (all Features) BackupStores() (out []identity.NodeID) {
 		}
 	}
 	return out
+}
+
+// ControllerBackup calls the first such function that a feature provides.
+func (all Features) ControllerBackup(ctx context.Context) (whereabouts string, _ []problem.Problem) {
+	for _, f := range all {
+		if f.ControllerBackup != nil {
+			return f.ControllerBackup(ctx)
+		}
+	}
+	return "", nil
 }
 
 // Lanes returns the lanes of all features.

@@ -29,6 +29,10 @@ func (d Dir) TechnicianKey() string { return d.Path("technician.key") }
 // Recovery is the human-readable file in which "warren init" saves the recovery key.
 func (d Dir) Recovery() string { return d.Path("recovery.txt") }
 
+// ControllerBackups is the folder with the encrypted backups that controllers have left with this
+// member. It outlasts leaving the mesh, since a machine has to leave before it can restore one.
+func (d Dir) ControllerBackups() string { return d.Path("controller-backups") }
+
 // Socket is the socket on which the daemon listens. On Windows the path identifies a named pipe.
 func (d Dir) Socket() string { return d.Path("warren.sock") }
 

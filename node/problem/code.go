@@ -20,6 +20,12 @@ const (
 	FewOpenFiles     Code = "few-open-files"   // the limit, the number needed
 )
 
+// Problems with the backups of the controllers.
+const (
+	NoControllerBackup  Code = "no-controller-backup"  // why in English
+	OldControllerBackup Code = "old-controller-backup" // day, why in English
+)
+
 // Problems with other machines.
 const (
 	DeviceOffline  Code = "device-offline"  // name

@@ -114,13 +114,13 @@ func Identity(key ed25519.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(block), nil
 }
 
-// WriteForAdmins encrypts a backup to AdminKeys. It removes the technician's key from b, because
-// the other admins must not get that key.
-func WriteForAdmins(b *warrenv1.Backup, log *trust.Log) ([]byte, error) {
+// WriteFor encrypts a backup to keys of admins or to the recovery key. It removes the technician's
+// key from b, because nobody else must get that key.
+func WriteFor(b *warrenv1.Backup, keys ...ed25519.PublicKey) ([]byte, error) {
 	b.TechnicianKey = nil
 	b.LockedTechnicianKey = nil
 
-	to, err := sshRecipients(AdminKeys(log, time.Now()))
+	to, err := sshRecipients(keys)
 	if err != nil {
 		return nil, err
 	}

@@ -80,10 +80,12 @@ type StatusResponse struct {
 	NeedsFormat uint32 `protobuf:"varint,20,opt,name=needs_format,json=needsFormat,proto3" json:"needs_format,omitempty"`
 	// The level of support of a private machine, as in CreateInviteRequest, and what the policy
 	// lets it reach: "intranet tcp:443" each.
-	Support       string   `protobuf:"bytes,13,opt,name=support,proto3" json:"support,omitempty"`
-	Services      []string `protobuf:"bytes,14,rep,name=services,proto3" json:"services,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Support  string   `protobuf:"bytes,13,opt,name=support,proto3" json:"support,omitempty"`
+	Services []string `protobuf:"bytes,14,rep,name=services,proto3" json:"services,omitempty"`
+	// Where backups of the controllers are, as far as this machine may know, in English.
+	ControllerBackup string `protobuf:"bytes,15,opt,name=controller_backup,json=controllerBackup,proto3" json:"controller_backup,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -219,6 +221,13 @@ func (x *StatusResponse) GetServices() []string {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetControllerBackup() string {
+	if x != nil {
+		return x.ControllerBackup
+	}
+	return ""
 }
 
 // Problem is something that is wrong now, or could be better.
@@ -4811,7 +4820,7 @@ var File_warren_v1_local_proto protoreflect.FileDescriptor
 const file_warren_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"\x15warren/v1/local.proto\x12\twarren.v1\x1a\x14warren/v1/said.proto\x1a\x18warren/v1/terminal.proto\"\x0f\n" +
-	"\rStatusRequest\"\xf5\x03\n" +
+	"\rStatusRequest\"\xa2\x04\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x17\n" +
 	"\amesh_id\x18\x02 \x01(\tR\x06meshId\x12#\n" +
@@ -4829,7 +4838,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\bproblems\x18\f \x03(\v2\x12.warren.v1.ProblemR\bproblems\x12!\n" +
 	"\fneeds_format\x18\x14 \x01(\rR\vneedsFormat\x12\x18\n" +
 	"\asupport\x18\r \x01(\tR\asupport\x12\x1a\n" +
-	"\bservices\x18\x0e \x03(\tR\bservices\"\xa9\x01\n" +
+	"\bservices\x18\x0e \x03(\tR\bservices\x12+\n" +
+	"\x11controller_backup\x18\x0f \x01(\tR\x10controllerBackup\"\xa9\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x16\n" +

@@ -11,8 +11,12 @@ import (
 	"warren/mesh/identity"
 )
 
-// maxDrillAge is how long a drill counts as recent.
-const maxDrillAge = 366 * 24 * time.Hour
+const (
+	// maxDrillAge is how long a drill counts as recent.
+	maxDrillAge = 366 * 24 * time.Hour
+	// maxCopyAge is how long a daily backup of the controllers counts as recent.
+	maxCopyAge = 48 * time.Hour
+)
 
 // writeBackups lists where the customer's backups are, and those of the provider's machines that
 // the customer's recovery needs. It adds the gaps in the backups of critical machines.
@@ -118,19 +122,50 @@ func (c *chapter) addBackupGaps(r *book.Row, backups []*snapshotv1.Row) {
 	}
 }
 
+// describeCopy says where a backup of the controllers is.
+func (c *chapter) describeCopy(b *snapshotv1.ControllerCopy) string {
+	machine := b.GetStoreDevice()
+	if b.GetOffline() {
+		machine = withRemarks(machine, c.T("not online", "nicht online"))
+	}
+	if b.GetStore() != "" {
+		return c.describeStore(b.GetStore(), machine, b.GetLocation())
+	}
+	return c.T("%s, for the recovery key: %s", "%s, für den Wiederherstellungsschlüssel: %s", machine, b.GetLocation())
+}
+
+// addCopyGaps adds a gap unless a recent backup would survive the loss of a controller.
+func (c *chapter) addCopyGaps(copies []*snapshotv1.ControllerCopy) {
+	var survivingTimes []int64
+	for _, b := range copies {
+		if !b.GetOnOnlyController() {
+			survivingTimes = append(survivingTimes, b.GetTime())
+		}
+	}
+
+	remedy := withRemarks(c.T("Bring an up-to-date machine of your own online, or add a store for backups on one.",
+		"Bringen Sie ein eigenes Gerät mit aktueller Version online, oder legen Sie auf einem einen Speicher für Sicherungen an."), c.kept.GetBackups().GetCopyObstacles()...)
+	if len(survivingTimes) == 0 {
+		c.addGap("no_controller_backup", "", nil, c.T("No other machine has a backup of the controllers.", "Kein anderes Gerät hat eine Sicherung der Controller."), remedy)
+	} else if newest := slices.Max(survivingTimes); c.now.Sub(time.UnixMilli(newest)) > maxCopyAge {
+		c.addGap("old_controller_backup", "", nil, c.T("The newest backup of the controllers on another machine is of %s.",
+			"Die neueste Sicherung der Controller auf einem anderen Gerät ist vom %s.", c.formatTime(newest)), remedy)
+	}
+}
+
 // writeControllers lists where the controllers' own backups are, and the last drill that opened
 // one.
 func (c *chapter) writeControllers() {
 	add := c.addSection("controllers", c.T("Backups of the controllers", "Sicherungen der Controller"), column{"where", "Where", "Wo"}, column{"file", "File", "Datei"}, column{"time", "Made", "Erstellt"})
-	copies := c.kept.GetBackups().GetControllerCopies()
+	copies := slices.Concat(c.kept.GetBackups().GetControllerCopies(), c.kept.GetBackups().GetMemberCopies())
 	drill := c.kept.GetBackups().GetLastDrill()
 	for _, b := range copies {
-		add(c.describeStore(b.GetStore(), b.GetStoreDevice(), b.GetLocation()), b.GetFile(), c.formatTime(b.GetTime()))
+		add(c.describeCopy(b), b.GetFile(), c.formatTime(b.GetTime()))
 	}
 	add = c.addSection("drill", c.T("Last drill", "Letzte Übung"),
 		column{"time", "When", "Wann"}, column{"technician", "Who", "Wer"}, column{"store", "Store", "Speicher"}, column{"made", "Backup of", "Sicherung vom"})
 	if drill != nil {
-		add(c.formatTime(drill.GetTime()), drill.GetTechnician(), drill.GetStore(), c.formatTime(drill.GetMade()))
+		add(c.formatTime(drill.GetTime()), drill.GetTechnician(), cmp.Or(drill.GetStore(), drill.GetHolder()), c.formatTime(drill.GetMade()))
 	}
 	if c.needsRecoveryKey {
 		c.addGap("no_surviving_admin", "", nil, c.T("No admin's key would survive the loss of the controllers.", "Kein Admin-Schlüssel würde den Verlust der Controller überstehen."),
@@ -140,11 +175,14 @@ func (c *chapter) writeControllers() {
 	if !c.wasRead(backupsPart) {
 		return
 	}
-	if len(copies) == 0 && c.admin {
-		c.addGap("no_controller_backup", "", nil, c.T("No store has a backup of the controllers.", "Kein Speicher hat eine Sicherung der Controller."),
-			c.T("Add a store for backups.", "Legen Sie einen Speicher für Sicherungen an."))
+	if c.admin {
+		c.addCopyGaps(copies)
 	}
-	remedy := c.T("Have an admin run warren continuity drill.", "Lassen Sie einen Admin warren continuity drill ausführen.")
+	command := "warren continuity drill"
+	if len(c.kept.GetBackups().GetControllerCopies()) == 0 {
+		command += " --recovery-key FILE"
+	}
+	remedy := c.T("Have an admin run %s.", "Lassen Sie einen Admin %s ausführen.", command)
 	if drill == nil {
 		c.addGap("no_drill", "", nil, c.T("No drill has shown that a backup of the controllers opens.", "Keine Übung hat gezeigt, dass sich eine Sicherung der Controller öffnen lässt."), remedy)
 	} else if c.now.Sub(time.UnixMilli(drill.GetTime())) > maxDrillAge {

@@ -155,7 +155,15 @@ func (c *chapter) writeBreakGlass() {
 			found = true
 			add(s.GetName(), joinNonEmpty(", ", s.GetComponentName(), s.GetNote()), c.T("%d", "%d", s.GetNeeds()), strings.Join(s.GetReaders(), ", "))
 		}
+		if s.GetRecovery() == "replaced" {
+			c.addGap("secret_old_key", s.GetName(), nil, c.T("The secret %s is sealed to a recovery key that was replaced.", "Das Geheimnis %s ist für einen ersetzten Wiederherstellungsschlüssel verschlüsselt.", s.GetName()),
+				c.T("Seal it again with warren secrets set %s --recovery.", "Verschlüsseln Sie es neu mit warren secrets set %s --recovery.", s.GetName()))
+		}
 		if len(s.GetReaders()) < max(1, int(s.GetNeeds())) {
+			remedy := remedy
+			if s.GetRecovery() == "sealed" {
+				remedy = c.T("Give it new readers with the recovery key.", "Geben Sie es mit dem Wiederherstellungsschlüssel für andere Personen frei.")
+			}
 			c.addGap("secret_locked", s.GetName(), nil, c.T("Too few people are left to open the secret %s.", "Das Geheimnis %s können zu wenige Personen öffnen.", s.GetName()), remedy)
 		} else if exposedTo := strings.Join(s.GetExposedTo(), ", "); exposedTo != "" {
 			c.addGap("secret_exposed", s.GetName(), nil, c.T("The secret %s is known to %s, whose access has ended.", "Das Geheimnis %s ist %s bekannt, deren Zugang beendet ist.", s.GetName(), exposedTo), remedy)

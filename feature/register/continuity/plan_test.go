@@ -182,7 +182,7 @@ func TestEveryGapCanBeClosed(t *testing.T) {
 		{Name: "wifi", Customer: "acme", Needs: 1, Readers: []string{"anna"}, ExposedTo: []string{"eve"}},
 		{Name: "theirs", Customer: "globex", Needs: 2},
 	}
-	f.in.kept.Backups.ControllerCopies, f.in.kept.Backups.LastDrill = []*snapshotv1.ControllerCopy{{Store: "vault"}}, &snapshotv1.DrillRecord{Time: f.at(-9000)}
+	f.in.kept.Backups.ControllerCopies, f.in.kept.Backups.LastDrill = []*snapshotv1.ControllerCopy{{Store: "vault", Time: f.at(-1)}}, &snapshotv1.DrillRecord{Time: f.at(-9000)}
 	job := &crisisv1.EssentialJob{Title: "patch", Deadline: f.at(-1), State: "running", Done: 1, Targets: 2}
 	f.in.kept.Crises = &crisisv1.Crises{Crises: []*crisisv1.Crisis{{Customer: "acme", Reason: "flood", Essential: []*crisisv1.EssentialJob{job}}}}
 	f.wantGaps("", "old_drill", "no_phone Kim", "no_access Paris", "no_engagement Fibre", "no_backup db", "secret_locked root", "secret_exposed wifi", "update_late patch", "no_update_deadline")
@@ -194,6 +194,14 @@ func TestEveryGapCanBeClosed(t *testing.T) {
 	f.in.secrets[1].ExposedTo = nil
 	job.Deadline = f.at(1)
 	f.in.kept.Backups.LastDrill.Time = f.at(-24)
+	backups := f.in.kept.GetBackups()
+	backups.ControllerCopies[0].OnOnlyController = true
+	f.wantGaps("", "no_controller_backup")
+	backups.MemberCopies = []*snapshotv1.ControllerCopy{{StoreDevice: "db", Time: f.at(-49)}}
+	f.in.secrets[1].Recovery = "replaced"
+	f.wantGaps("", "old_controller_backup", "secret_old_key wifi")
+	backups.MemberCopies[0].Time = f.at(-1)
+	f.in.secrets[1].Recovery = "sealed"
 	f.wantGaps("")
 	f.wantLines("access", 3, "Paris|Kim (101)|Back door.")
 	f.wantLines("contacts", 3, "Kim||101")

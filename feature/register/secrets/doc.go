@@ -6,6 +6,7 @@
 //
 // A random key encrypts the password, and is split into one share for each reader, which is sealed
 // to that person's key. An ordinary secret takes one share, and a break-glass secret several.
+// The whole key may also be sealed to the mesh's recovery key, but not while that lies on a controller.
 // Controllers hold nothing that opens a secret, and cannot add a reader.
 //
 // Opening a secret first asks the controllers for changes, and goes on with the copy if they do not

@@ -74,6 +74,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	call.copy.refresh(ctx, false)
 	saved := call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
 	saved.Revision = written.GetRevision()
+	saved.UnsealedBecause = call.unsealedBecause
 	return saved, nil
 }
 
@@ -122,43 +123,76 @@ func (r *request) setComponent(ctx context.Context, next *sealed, req *continuit
 }
 
 // reseal seals next again, if the request changes the password, the readers or the number of shares
-// that are needed. To keep the password, the caller has to be able to open the old secret alone.
+// that are needed, or asks for a seal that the recovery key lacks.
 func (r *request) reseal(ctx context.Context, next sealed, old secret, req *continuityv1.SaveSecretRequest) error {
 	password := req.GetPassword()
 	needs := cmp.Or(int(req.GetNeeds()), old.sharesNeeded(), 1)
-	nothingChanges := password == "" && len(req.GetReaders()) == 0 && needs == old.sharesNeeded()
-	if nothingChanges && !old.doubtful {
+	forRecovery := wantsRecovery(old, req, needs)
+	if !forRecovery {
+		next.Recovery = nil
+	}
+	asksForSeal := req.GetRecovery() || len(req.GetRecoveryKey()) > 0
+	lacksSeal := forRecovery && asksForSeal && old.recoveryState(r.Host.Machine.Trust()) != recoverySealed
+	onlyReadersMayChange := password == "" && needs == old.sharesNeeded() && !lacksSeal
+	if onlyReadersMayChange && len(req.GetReaders()) == 0 && !old.doubtful {
 		return nil
 	}
+
 	readers, err := r.readerKeys(old, next.customer, req)
 	switch {
 	case err != nil:
 		return err
 	case needs > len(readers):
 		return fault.New(fault.Invalid, "the secret would need %d people to open it, and have %d", needs, len(readers)).Try("--reader NAME for each person")
-	case password == "" && needs == old.sharesNeeded() && slices.EqualFunc(readers, old.GetReaders(), bytes.Equal):
+	case onlyReadersMayChange && slices.EqualFunc(readers, old.GetReaders(), bytes.Equal):
 		return nil
 	}
-	oldPassword := ""
-	if o, err := r.newOpener(ctx, old); err == nil {
-		oldPassword, _, _ = o.password(nil) // this works only for a reader of an ordinary secret
+	if forRecovery {
+		if next.Recovery, err = r.newRecoverySeal(ctx, old, req.GetRecovery()); err != nil {
+			return err
+		}
 	}
+
+	oldPassword, how, openErr := r.openToReseal(ctx, old, req.GetRecoveryKey())
 	knownTo := [][]byte{r.caller.Key}
 	if password == "" || password == oldPassword {
-		if oldPassword == "" {
-			return fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("again with --secret-file FILE")
+		if openErr != nil {
+			return openErr
 		}
-		if err := r.noteInAuditLog(old.customer, "sealed secret "+old.name+" anew with its password unchanged", ""); err != nil {
+		if err := r.noteInAuditLog(old.customer, "sealed secret "+old.name+" anew with its password unchanged"+how, ""); err != nil {
 			return err
 		}
 		password = oldPassword
 		knownTo = old.knowers()
+		if !slices.ContainsFunc(knownTo, func(key []byte) bool { return bytes.Equal(key, r.caller.Key) }) {
+			knownTo = append(knownTo, r.caller.Key)
+		}
 	}
 	if err := next.seal(password, readers, needs); err != nil {
 		return err
 	}
 	next.KnownTo = slices.DeleteFunc(knownTo, func(key []byte) bool { return next.readerIndex(key) >= 0 })
 	return nil
+}
+
+// openToReseal returns the password of a secret that the caller opens alone, or else with the recovery key
+// of that seed. how says the latter for the audit log.
+func (r *request) openToReseal(ctx context.Context, old secret, recoverySeed []byte) (password, how string, err error) {
+	if o, err := r.newOpener(ctx, old); err == nil {
+		if password, _, err := o.password(nil); err == nil {
+			return password, "", nil
+		}
+	}
+	if len(recoverySeed) > 0 {
+		password, err = r.openWithRecoveryKey(old.sealed, recoverySeed)
+		return password, ", opened with the recovery key", err
+	}
+
+	hint := "again with --secret-file FILE"
+	if old.hasRecoverySeal() {
+		hint += ", or with --recovery-key FILE to keep the password"
+	}
+	return "", "", fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("%s", hint)
 }
 
 // readerKeys returns the keys of the readers that a request names. If it names none, the reader of

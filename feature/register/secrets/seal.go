@@ -48,7 +48,7 @@ func (s sealed) purpose() string {
 }
 
 // seal replaces the password and the readers. needs is the number of readers whose shares together
-// open the secret.
+// open the secret. If s has a RecoverySeal with a key, that key opens the secret too.
 func (s sealed) seal(password string, readers [][]byte, needs int) error {
 	key := group.Ristretto255.RandomScalar(rand.Reader)
 	aead, err := cipherOf(key)
@@ -80,7 +80,40 @@ func (s sealed) seal(password string, readers [][]byte, needs int) error {
 		}
 		s.Shares = append(s.Shares, raw)
 	}
-	return nil
+	return s.sealForRecovery(key)
+}
+
+func (s sealed) sealForRecovery(key group.Scalar) error {
+	recovery := s.GetRecovery()
+	if recovery.GetKey() == nil {
+		return nil
+	}
+	raw, err := key.MarshalBinary()
+	if err != nil {
+		return err
+	}
+
+	recovery.Version = s.version()
+	recovery.Box, err = identity.Seal(recovery.GetKey(), s.purpose()+" recovery", raw)
+	return err
+}
+
+// hasRecoverySeal reports whether the present password is sealed to a recovery key.
+func (s sealed) hasRecoverySeal() bool {
+	return s.GetRecovery().GetBox() != nil && s.GetRecovery().GetVersion() == s.version()
+}
+
+// openRecoverySeal opens the secret with the recovery key to which it is sealed.
+func (s sealed) openRecoverySeal(recoveryKey ed25519.PrivateKey) (string, error) {
+	raw, err := unseal(recoveryKey, s.purpose()+" recovery", s.GetRecovery().GetBox())
+	if err != nil {
+		return "", err
+	}
+	key := group.Ristretto255.NewScalar()
+	if err := key.UnmarshalBinary(raw); err != nil {
+		return "", err
+	}
+	return s.decrypt(key)
 }
 
 func cipherOf(key group.Scalar) (cipher.AEAD, error) {
@@ -136,6 +169,10 @@ func (s sealed) open(byReader map[int]secretsharing.Share) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return s.decrypt(key)
+}
+
+func (s sealed) decrypt(key group.Scalar) (string, error) {
 	aead, err := cipherOf(key)
 	if err != nil {
 		return "", err

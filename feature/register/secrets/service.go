@@ -19,6 +19,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/store"
 	"warren/internal/rpc"
+	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -41,6 +42,8 @@ const (
 type keeper struct {
 	*store.Register
 	copy localCopy
+	// hasRecoveryKey maps a controller's NodeID to its last answer to Locate, a bool.
+	hasRecoveryKey sync.Map
 
 	mu sync.Mutex
 	// noteTimes are the times of the last minute's notes for the audit log.
@@ -57,6 +60,7 @@ func Feature(r *store.Register) host.Feature {
 		Parts: func() ([]host.Part, error) {
 			part := r.RefreshPart(copyFile, time.Minute, func(ctx context.Context) bool {
 				_, freshness := k.copy.refresh(ctx, true)
+				k.watchRecoveryKey(ctx)
 				return freshness.GetStale() == "" && !k.copy.hasLost()
 			})
 			part.Problems = k.copy.problems
@@ -64,6 +68,10 @@ func Feature(r *store.Register) host.Feature {
 		},
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}
+		},
+		Controller: func() []controller.Route {
+			path, handler := rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(k, controller.Options()...)
+			return []controller.Route{{Path: path, Access: controller.People, Handler: handler}}
 		},
 		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.secretsOfCustomer},
 	}
@@ -75,6 +83,8 @@ type request struct {
 	caller    trust.Technician
 	secrets   []secret
 	freshness *registerv1.Freshness
+	// unsealedBecause is why Save has not sealed the secret to the recovery key, although it is meant to be.
+	unsealedBecause string
 }
 
 // begin identifies the caller of ctx, and refreshes the copy.
@@ -90,7 +100,7 @@ func (s service) begin(ctx context.Context) (*request, error) {
 	}
 	visible := k.visibleTo(caller)
 	secrets := slices.DeleteFunc(slices.Clone(all), func(s secret) bool { return !store.SeesSecretsOf(visible, s.customer) })
-	return &request{k, caller, secrets, freshness}, nil
+	return &request{keeper: k, caller: caller, secrets: secrets, freshness: freshness}, nil
 }
 
 func (k *keeper) visibleTo(t trust.Technician) policy.Visibility {
@@ -131,6 +141,7 @@ func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
 	message := &continuityv1.Secret{
 		Name: s.title(), Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
 		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.doc.GetRevision(),
+		Recovery: s.recoveryState(k.Host.Machine.Trust()),
 	}
 	for i, key := range s.knowers() {
 		switch t := k.technician(key); {
@@ -247,7 +258,11 @@ func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, wo
 }
 
 func (s service) Open(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
-	return s.reveal(ctx, req, func(_ *request, o opener) (string, string, error) {
+	return s.reveal(ctx, req, func(call *request, o opener) (string, string, error) {
+		if seed := req.GetRecoveryKey(); len(seed) > 0 {
+			password, err := call.openWithRecoveryKey(o.sealed, seed)
+			return password, "opened secret " + o.name + " with the recovery key", err
+		}
 		password, helpers, err := o.password(req.GetShares())
 		action := "opened secret " + o.name
 		if len(helpers) > 0 {

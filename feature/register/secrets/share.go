@@ -31,6 +31,10 @@ type opener struct {
 
 // lostError is for a secret that its remaining readers cannot open.
 func (o opener) lostError() error {
+	if o.hasRecoverySeal() {
+		return fault.New(fault.Denied, "secret %q opens only with the recovery key: too few of its readers are left", o.name).
+			Try("warren secrets open %s --recovery-key FILE", o.name)
+	}
 	return fault.New(fault.Denied, "secret %q cannot be opened: too few of its readers are left", o.name).
 		Try("reset the password on its system, then warren secrets set %s --reader NAMES --needs N --secret-file FILE", o.name)
 }

@@ -3,7 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
-	"io"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -11,8 +11,8 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/archive"
 	"warren/consensus/document"
+	"warren/feature/snapshots/holder"
 	"warren/feature/snapshots/member"
-	"warren/feature/snapshots/restic"
 	"warren/internal/retry"
 	"warren/node/fault"
 	"warren/node/recovery"
@@ -22,7 +22,8 @@ import (
 const firstCopyWait = 20 * time.Second
 
 // Drill implements SnapshotService. It fetches the newest backup of a controller, and opens it with the
-// caller's key as warren restore would, but restores nothing. It then records the drill in a document.
+// caller's key or the recovery key as warren restore would, but restores nothing. It then records the
+// drill in a document.
 func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snapshotv1.DrillRecord, error) {
 	err := s.prepareToSign(ctx)
 	if err != nil {
@@ -32,7 +33,12 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 	if err != nil {
 		return nil, err
 	}
-	newest, err := s.newestCopy(ctx, req.GetStore())
+	if seed := req.GetRecovery(); len(seed) > 0 {
+		if key, err = s.Host.Caller.Recovery(seed); err != nil {
+			return nil, err
+		}
+	}
+	newest, err := s.newestCopy(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -46,17 +52,24 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 		return nil, err
 	}
 	opened, err := recovery.Keys{Identities: ageIdentity}.Read(file)
+	where := fmt.Sprintf("%s in store %q", newest.GetFile(), newest.GetStore())
+	if newest.GetStore() == "" {
+		where = newest.GetFile() + " on " + newest.GetStoreDevice()
+	}
 	switch {
 	case fault.KindOf(err) == fault.Denied && fault.Of(err).Reason == "key":
-		return nil, fault.New(fault.Denied, "your key does not open %s in store %q: it is damaged, or older than your being an admin", newest.GetFile(), newest.GetStore()).Try("again later, when a controller has made a new one; warren snapshots stores shows whether the store has stopped")
+		return nil, fault.New(fault.Denied, "your key does not open %s: it is damaged, or older than your being an admin", where).Try("again later, when a controller has made a new one; warren snapshots stores shows whether the store has stopped")
 	case err != nil:
-		return nil, fault.New(fault.KindOf(err), "%s in store %q: %w", newest.GetFile(), newest.GetStore(), err)
+		return nil, fault.New(fault.KindOf(err), "%s: %w", where, err)
 	case opened.Log().Mesh() != s.Host.Machine.Mesh:
-		return nil, fault.New(fault.Conflict, "%s in store %q is a backup of another mesh", newest.GetFile(), newest.GetStore()).Try("find out who has put it there")
+		return nil, fault.New(fault.Conflict, "%s is a backup of another mesh", where).Try("find out who has put it there")
 	}
 	record := &snapshotv1.DrillRecord{
 		Time: time.Now().UnixMilli(), Technician: admin.Name, Store: newest.GetStore(), Controller: opened.Name, Made: opened.Made.UnixMilli(),
 		Milliseconds: time.Since(began).Milliseconds(), NeedsRecoveryKey: !recovery.AdminOutlivesControllers(s.Host.Machine.Trust()),
+	}
+	if newest.GetStore() == "" {
+		record.Holder = newest.GetStoreDevice()
 	}
 	for d := range opened.Log().Devices() {
 		if !d.Revoked {
@@ -74,47 +87,55 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 	return record, nil
 }
 
-// newestCopy finds the newest backup of a controller in the named store, or in any store if the name
-// is empty.
-func (s Service) newestCopy(ctx context.Context, store string) (*snapshotv1.ControllerCopy, error) {
+// newestCopy finds the newest backup of a controller in the store that the request names, or else in any
+// store. With the recovery key it also looks at the backups that members hold.
+func (s Service) newestCopy(ctx context.Context, req *snapshotv1.DrillRequest) (*snapshotv1.ControllerCopy, error) {
+	store := req.GetStore()
 	if _, ok := s.Documents().Store(store); !ok && store != "" {
 		return nil, fault.New(fault.NotFound, "there is no store %.70q", store).Try("warren snapshots stores")
 	}
-	began := time.Now()
-	for len(s.Documents().Stores) > 0 && time.Since(began) < firstCopyWait {
+
+	for began := time.Now(); ; {
 		all, err := s.allRows(ctx)
 		if err != nil {
 			return nil, err
 		}
-		copies := slices.DeleteFunc(all.GetControllerCopies(), func(c *snapshotv1.ControllerCopy) bool { return store != "" && c.GetStore() != store })
+		copies := all.GetControllerCopies()
+		if len(req.GetRecovery()) > 0 {
+			copies = slices.Concat(copies, slices.DeleteFunc(all.GetMemberCopies(), (*snapshotv1.ControllerCopy).GetOffline))
+		}
+		copies = slices.DeleteFunc(copies, func(c *snapshotv1.ControllerCopy) bool { return store != "" && c.GetStore() != store })
 		if len(copies) > 0 {
 			return slices.MaxFunc(copies, func(a, b *snapshotv1.ControllerCopy) int { return cmp.Compare(a.GetTime(), b.GetTime()) }), nil
 		}
-		retry.Pause(ctx, time.Second)
+
+		mayArrive := len(s.Documents().Stores) > 0 && time.Since(began) < firstCopyWait
+		if !mayArrive || !retry.Pause(ctx, time.Second) {
+			return nil, errNoCopy(all, req)
+		}
 	}
-	return nil, fault.New(fault.NotFound, "no store has a backup of a controller").Try("warren snapshots stores add; controllers then back themselves up")
 }
 
-// fetchCopy downloads the encrypted backup of a controller from its store.
+func errNoCopy(all *snapshotv1.ListResponse, req *snapshotv1.DrillRequest) error {
+	err := fault.New(fault.NotFound, "no store has a backup of a controller")
+	switch {
+	case len(req.GetRecovery()) > 0 && req.GetStore() == "":
+		return fault.New(fault.NotFound, "no store and no member that is online has a backup of a controller").Try("warren status")
+	case len(all.GetMemberCopies()) > 0 && req.GetStore() == "":
+		return err.Try("warren continuity drill --recovery-key FILE, for the backups that members hold")
+	}
+	return err.Try("warren snapshots stores add; controllers then back themselves up")
+}
+
+// fetchCopy downloads the encrypted backup of a controller from its store or holder.
 func (s Service) fetchCopy(ctx context.Context, backup *snapshotv1.ControllerCopy) ([]byte, error) {
 	httpClient, baseURL, err := s.routeToStore(ctx, backup.GetStoreNode())
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, baseURL+member.CopiesPath+backup.GetStore()+"/"+backup.GetFile(), nil)
-	if err != nil {
-		return nil, err
+	folder := holder.Path
+	if backup.GetStore() != "" {
+		folder = member.CopiesPath + backup.GetStore() + "/"
 	}
-	res, err := httpClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		if err := restic.Refusal(res.Header); err != nil {
-			return nil, err
-		}
-		return nil, fault.New(fault.Unavailable, "store %q has answered %s", backup.GetStore(), res.Status).Try("again")
-	}
-	return io.ReadAll(io.LimitReader(res.Body, archive.MaxSize+1))
+	return member.Exchange(ctx, httpClient, http.MethodGet, baseURL+folder+backup.GetFile(), nil, archive.MaxSize+1)
 }

@@ -30,8 +30,12 @@ import (
 	"warren/node/peertls"
 )
 
-// reportsFile is the state file with the last report of each member.
-const reportsFile = "reports"
+const (
+	// reportsFile is the state file with the last report of each member.
+	reportsFile = "reports"
+	// heldFile is the state file with the backups that this controller has left with members.
+	heldFile = "holders"
+)
 
 // Controller implements StatusService on a machine that is a controller.
 type Controller struct {
@@ -51,11 +55,16 @@ type Controller struct {
 	copyErr error
 	// copyOmissions say what the last backup of this controller lacks.
 	copyOmissions []string
+	// held is what heldFile says, and obstacles are why members have no current backup. Only RunCopies
+	// replaces them.
+	held      *snapshotv1.HeldCopies
+	obstacles []string
 }
 
 // New loads the saved reports. It starts nothing.
 func New(m *member.Member) *Controller {
-	c := &Controller{member: m, host: m.Host.Controller, started: time.Now(), reports: Reports{}, set: &signed.Set{}}
+	c := &Controller{member: m, host: m.Host.Controller, started: time.Now(), reports: Reports{}, set: &signed.Set{}, held: &snapshotv1.HeldCopies{}}
+	m.Load(heldFile, c.held)
 	var saved snapshotv1.Reports
 	m.Load(reportsFile, &saved)
 	for idText, report := range saved.GetByNode() {
@@ -72,6 +81,7 @@ func (c *Controller) Routes() []controller.Route {
 	return []controller.Route{
 		{Path: snapshotv1connect.StatusServiceSyncProcedure, Access: controller.Members, Handler: service},
 		{Path: snapshotv1connect.StatusServiceListProcedure, Access: controller.People, Handler: service},
+		{Path: snapshotv1connect.StatusServiceCopiesProcedure, Access: controller.Admins, Handler: service},
 		{Path: member.RelayPath + "{node}/{path...}", Access: controller.People, Handler: http.HandlerFunc(c.relay)},
 	}
 }
@@ -165,6 +175,7 @@ func (c *Controller) All(now time.Time) *snapshotv1.ListResponse {
 	c.mu.Unlock()
 	list := List(set, c.member.Trust(), reports, c.offlineStores(set), now)
 	list.Unplanned = c.unplannedServers(set, now)
+	c.fillCopies(list, now)
 	if drills := c.host.Documents().History(document.Drill, ""); len(drills) > 0 {
 		last := &snapshotv1.DrillRecord{}
 		if !drills[0].Deleted && proto.Unmarshal(drills[0].Body, last) == nil {
@@ -197,7 +208,10 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 		return !scope.Has(row.GetNode()) || !scope.HasCustomer(row.GetCustomer()) || row.GetMisplaced()
 	})
 	list.Unplanned = slices.DeleteFunc(list.GetUnplanned(), func(server *snapshotv1.Server) bool { return !scope.Has(server.GetNode()) })
-	list.ControllerCopies = slices.DeleteFunc(list.GetControllerCopies(), func(c *snapshotv1.ControllerCopy) bool { return !scope.Has(c.GetStoreNode()) })
+	isHidden := func(c *snapshotv1.ControllerCopy) bool { return !scope.Has(c.GetStoreNode()) }
+	list.ControllerCopies = slices.DeleteFunc(list.GetControllerCopies(), isHidden)
+	list.MemberCopies = slices.DeleteFunc(list.GetMemberCopies(), isHidden)
+	list.CopyObstacles = nil
 	if drill := list.GetLastDrill(); drill != nil && scope.Confined() {
 		list.LastDrill = &snapshotv1.DrillRecord{Time: drill.GetTime(), Made: drill.GetMade()}
 	}

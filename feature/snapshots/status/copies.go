@@ -1,21 +1,26 @@
 package status
 
 import (
-	"bytes"
-	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/trust"
-	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
-	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
 	"warren/internal/retry"
+	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/problem"
 	"warren/node/recovery"
@@ -54,7 +59,7 @@ func copyStores(set *signed.Set, log *trust.Log, now time.Time) []signed.Store {
 	return chosen[:min(len(chosen), maxCopyStores)]
 }
 
-// copySchedule decides when this controller next backs itself up to one store.
+// copySchedule decides when this controller next backs itself up to one store or holder.
 type copySchedule struct {
 	// lastCopy is when the last successful backup began, and lastRevision the stateRevision that it saved.
 	lastCopy     time.Time
@@ -64,16 +69,15 @@ type copySchedule struct {
 	// backoff and retryAt delay the next try after a failure.
 	backoff retry.Backoff
 	retryAt time.Time
-	// err and omissions are the outcome of the last try.
-	err       error
-	omissions []string
+	// err is the outcome of the last try.
+	err error
 }
 
 func (s *copySchedule) isDue(revision string, now time.Time) bool {
 	if now.Before(s.retryAt) {
 		return false
 	}
-	age := now.Sub(s.lastCopy)
+	age := now.Sub(s.lastCopy).Abs() // the clock may have been set back
 	changed := revision != s.lastRevision
 	return age >= copyInterval || (changed && age >= s.pause)
 }
@@ -95,47 +99,69 @@ func (c *Controller) stateRevision(log *trust.Log, documentsSequence uint64) str
 	return fmt.Sprint(log.Size(), documentsSequence, c.host.State().Snapshot().Rows().Size())
 }
 
-// RunCopies backs this controller up to the stores until ctx ends.
+// RunCopies backs this controller up until ctx ends: to the stores, and to holders while no store on
+// another machine has a current backup.
 func (c *Controller) RunCopies(ctx context.Context) error {
 	schedules := map[[32]byte]*copySchedule{} // by the hash of the store's document, so that a moved store starts over
+	holders := c.newPlacer()
 	for retry.Pause(ctx, pollInterval) {
 		set, sequence := c.documents()
 		log := c.member.Trust()
-		now := time.Now()
-		var failure error
-		var omissions []string
-		stores := copyStores(set, log, now)
-		if len(stores) == 0 && len(set.Stores) > 0 {
-			failure = errors.New("every store has stopped, since its machine or the admin who signed it is gone")
+		revision := c.stateRevision(log, sequence)
+		failure := c.copyToStores(ctx, set, revision, schedules)
+
+		var obstacles []string
+		if c.isInStoreElsewhere() {
+			holders.releaseAllBut(ctx, log, nil)
+		} else {
+			backup := sync.OnceValues(func() ([]byte, error) { return c.makeCopy(ctx, log.RecoveryKey()) })
+			obstacles = holders.place(ctx, round{log: log, revision: revision, backup: backup})
 		}
-		for _, store := range stores {
-			schedule := schedules[store.Version.Hash]
-			if schedule == nil { // the first backup is due at once
-				schedule = &copySchedule{backoff: retry.Backoff{First: pollInterval, Max: 30 * time.Minute}, lastCopy: now.Add(-copyInterval)}
-				schedules[store.Version.Hash] = schedule
-			}
-			revision := c.stateRevision(log, sequence)
-			if schedule.isDue(revision, now) {
-				schedule.omissions, schedule.err = c.copyTo(ctx, store)
-				schedule.scheduleNext(revision, now)
-			}
-			if len(schedule.omissions) > 0 {
-				omissions = schedule.omissions
-			}
-			if schedule.err != nil && now.Sub(schedule.lastCopy) > copyInterval+maxCopyPause {
-				failure = fmt.Errorf("store %s: %w", store.GetName(), schedule.err)
-			}
-		}
-		c.mu.Lock()
-		c.copyErr = failure
-		c.copyOmissions = omissions
-		c.mu.Unlock()
+		c.publishCopies(failure, holders.held, obstacles)
 	}
 	return nil
 }
 
-// copyTo backs this controller up to a store, encrypted to the admins, and returns what the backup lacks.
-func (c *Controller) copyTo(ctx context.Context, store signed.Store) (omissions []string, _ error) {
+// copyToStores makes the backups that are due. It returns why a store has had none for too long.
+func (c *Controller) copyToStores(ctx context.Context, set *signed.Set, revision string, schedules map[[32]byte]*copySchedule) (failure error) {
+	now := time.Now()
+	stores := copyStores(set, c.member.Trust(), now)
+	if len(stores) == 0 && len(set.Stores) > 0 {
+		return errors.New("every store has stopped, since its machine or the admin who signed it is gone")
+	}
+
+	for _, store := range stores {
+		schedule := schedules[store.Version.Hash]
+		if schedule == nil { // the first backup is due at once
+			schedule = &copySchedule{backoff: retry.Backoff{First: pollInterval, Max: 30 * time.Minute}, lastCopy: now.Add(-copyInterval)}
+			schedules[store.Version.Hash] = schedule
+		}
+		if schedule.isDue(revision, now) {
+			schedule.err = c.copyTo(ctx, store)
+			schedule.scheduleNext(revision, now)
+		}
+		if schedule.err != nil && now.Sub(schedule.lastCopy) > copyInterval+maxCopyPause {
+			failure = fmt.Errorf("store %s: %w", store.GetName(), schedule.err)
+		}
+	}
+	return failure
+}
+
+// copyTo backs this controller up to a store, encrypted to the admins.
+func (c *Controller) copyTo(ctx context.Context, store signed.Store) error {
+	file, err := c.makeCopy(ctx, recovery.AdminKeys(c.member.Trust(), time.Now())...)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	_, err = member.Exchange(ctx, c.member, http.MethodPut, member.URL(store.Member)+member.CopiesPath+store.GetName()+"/", file, 0)
+	return err
+}
+
+// makeCopy returns a backup of this controller that the keys open, and notes what it lacks.
+func (c *Controller) makeCopy(ctx context.Context, keys ...ed25519.PublicKey) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	controllerPart, err := c.host.Backup(ctx)
@@ -146,28 +172,57 @@ func (c *Controller) copyTo(ctx context.Context, store signed.Store) (omissions 
 	if err != nil {
 		return nil, err
 	}
-	file, err := recovery.WriteForAdmins(backup, c.member.Trust())
-	if err != nil {
-		return nil, err
-	}
-	return recovery.Omissions(backup), c.upload(ctx, store, file)
+
+	c.mu.Lock()
+	c.copyOmissions = recovery.Omissions(backup)
+	c.mu.Unlock()
+	return recovery.WriteFor(backup, keys...)
 }
 
-func (c *Controller) upload(ctx context.Context, store signed.Store, file []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPut, member.URL(store.Member)+member.CopiesPath+store.GetName()+"/", bytes.NewReader(file))
-	if err != nil {
-		return err
+// isInStoreElsewhere reports whether a store on another machine has a current backup of the controllers.
+func (c *Controller) isInStoreElsewhere() bool {
+	list := &snapshotv1.ListResponse{}
+	c.fillCopies(list, time.Now())
+	return slices.ContainsFunc(list.GetControllerCopies(), func(backup *snapshotv1.ControllerCopy) bool {
+		return backup.GetStoreNode() != c.member.Host.Machine.ID.String() && isCurrent(backup, time.Now())
+	})
+}
+
+// newPlacer returns a placer that knows the backups which this controller has left before its start.
+func (c *Controller) newPlacer() *placer {
+	p := &placer{
+		self: c.member.Host.Machine.ID, peers: c.member,
+		held: map[identity.NodeID]*snapshotv1.HeldCopy{}, contacts: map[identity.NodeID]*holderContact{},
 	}
-	req.Header.Set(member.SumHeader, backend.Sum(file))
-	res, err := c.member.Do(req)
-	if err != nil {
-		return err
+	p.describe = func(id identity.NodeID) (_ fleetv1.Presence, format uint32) {
+		if reports, _ := c.member.Host.Machine.View.FormatsOf([]identity.NodeID{id}, 0); len(reports) > 0 {
+			format = reports[0].GetFormat()
+		}
+		return c.host.Roster().Machine(id.String()).GetPresence(), format
 	}
-	_ = res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return cmp.Or(restic.Refusal(res.Header), errors.New(res.Status))
+
+	for _, held := range c.held.GetCopies() {
+		if id, err := identity.ParseNodeID(held.GetCopy().GetStoreNode()); err == nil {
+			p.held[id] = held
+		}
 	}
-	return nil
+	return p
+}
+
+// publishCopies makes the outcome of one round of RunCopies visible, and saves what the holders have.
+func (c *Controller) publishCopies(failure error, byHolder map[identity.NodeID]*snapshotv1.HeldCopy, obstacles []string) {
+	held := &snapshotv1.HeldCopies{Copies: slices.SortedFunc(maps.Values(byHolder), func(a, b *snapshotv1.HeldCopy) int {
+		return strings.Compare(a.GetCopy().GetStoreNode(), b.GetCopy().GetStoreNode())
+	})}
+	if !proto.Equal(held, c.held) {
+		c.member.Save(heldFile, held)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.copyErr = failure
+	c.held = held
+	c.obstacles = obstacles
 }
 
 // Problems reports a store that has had no backup of this controller for more than a day, or else a

@@ -98,6 +98,7 @@ func newestCopy(store signed.Store, report *snapshotv1.StoreReport, log *trust.L
 	return &snapshotv1.ControllerCopy{
 		Store: store.GetName(), File: reported.GetFile(), Time: min(reported.GetTime(), now.UnixMilli()), Bytes: reported.GetBytes(),
 		StoreNode: store.GetNode(), StoreDevice: storeMachine.Name, Location: store.Location(),
+		OnOnlyController: slices.Equal(log.Controllers(), []identity.NodeID{store.Member}),
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,25 +15,15 @@ import (
 	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
-	"warren/feature/snapshots/signed"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
 
-const (
-	// copiesFolder is the folder of a store that holds copies, which are the encrypted backups of
-	// controllers. A copy is named TIME-CONTROLLER.age, with its time in copyTimeLayout.
-	copiesFolder   = "controllers"
-	copyTimeLayout = "2006-01-02T150405Z"
-)
-
-func isCopyName(name string) bool {
-	return regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d{6}Z-[a-z0-9-]+\.age$`).MatchString(name)
-}
+// copiesFolder is the folder of a store that holds copies, which are the encrypted backups of
+// controllers.
+const copiesFolder = "controllers"
 
 // ServeCopies receives a controller's backup with PUT {store}/, and sends one with GET {store}/{file}.
-// Controllers may do both: the files are encrypted, so a controller may fetch one for an admin. An
-// admin's machine may only fetch.
 func (s *Stores) ServeCopies(w http.ResponseWriter, r *http.Request) {
 	if err := s.serveCopies(w, r); err != nil {
 		restic.Refuse(w, err)
@@ -43,11 +32,9 @@ func (s *Stores) ServeCopies(w http.ResponseWriter, r *http.Request) {
 
 func (s *Stores) serveCopies(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
-	log := s.member.Trust()
 	from, _ := peertls.PeerFrom(ctx)
-	adminFetches := r.Method == http.MethodGet && signed.IsAdminMachine(from.ID, log)
-	if !log.IsController(from.ID) && !adminFetches {
-		return fault.New(fault.Denied, "the backups of controllers are for controllers and admins")
+	if err := member.CheckCopyAccess(r, from.ID, s.member.Trust()); err != nil {
+		return err
 	}
 	st, err := s.workingStore(ctx, r.PathValue("store"))
 	if err != nil {
@@ -60,7 +47,7 @@ func (s *Stores) serveCopies(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (st *store) sendCopy(ctx context.Context, w http.ResponseWriter, file string) error {
-	if !isCopyName(file) {
+	if !member.IsCopyName(file) {
 		return fault.New(fault.Invalid, "%.100q is not the name of a controller's backup", file)
 	}
 	content, size, err := st.backend.Get(ctx, copiesFolder+"/"+file, 0, 0)
@@ -82,7 +69,7 @@ func (s *Stores) receiveCopy(ctx context.Context, st *store, controller string, 
 	if st.backend.Free() < r.ContentLength {
 		return st.errFull()
 	}
-	name := copiesFolder + "/" + s.member.Host.Machine.Retention.Latest().UTC().Format(copyTimeLayout) + "-" + controller + ".age"
+	name := copiesFolder + "/" + member.CopyName(s.member.Host.Machine.Retention.Latest(), controller)
 	err := st.backend.Put(ctx, name, r.Body, r.ContentLength, r.Header.Get(member.SumHeader))
 	if err == nil {
 		err = s.pruneCopies(ctx, st)
@@ -100,15 +87,15 @@ func (s *Stores) pruneCopies(ctx context.Context, st *store) error {
 	if err != nil {
 		return err
 	}
-	files = slices.DeleteFunc(files, func(f backend.File) bool { return !isCopyName(f.Name) })
+	files = slices.DeleteFunc(files, func(f backend.File) bool { return !member.IsCopyName(f.Name) })
 	slices.SortFunc(files, func(a, b backend.File) int { return strings.Compare(a.Name, b.Name) })
 	var newest *snapshotv1.ControllerCopy
 	earliest := s.member.Host.Machine.Retention.Earliest()
 	latest := s.member.Host.Machine.Retention.Latest().Add(policy.Tolerance)
 	timesBySuffix := map[string][]time.Time{} // the suffix is "-CONTROLLER.age"
 	for _, file := range files {
-		made, _ := time.Parse(copyTimeLayout, file.Name[:len(copyTimeLayout)]) // isCopyName has checked its form
-		suffix := file.Name[len(copyTimeLayout):]
+		made, _ := time.Parse(member.CopyTimeLayout, file.Name[:len(member.CopyTimeLayout)]) // IsCopyName has checked its form
+		suffix := file.Name[len(member.CopyTimeLayout):]
 		// A file from a clock that was ahead neither displaces nor hides the others.
 		if !made.After(earliest) {
 			timesBySuffix[suffix] = append(timesBySuffix[suffix], made)
@@ -119,7 +106,7 @@ func (s *Stores) pruneCopies(ctx context.Context, st *store) error {
 	}
 	for suffix, times := range timesBySuffix {
 		for _, made := range expiredCopies(times) {
-			if err := st.backend.Delete(ctx, copiesFolder+"/"+made.Format(copyTimeLayout)+suffix); err != nil {
+			if err := st.backend.Delete(ctx, copiesFolder+"/"+made.Format(member.CopyTimeLayout)+suffix); err != nil {
 				return err
 			}
 		}

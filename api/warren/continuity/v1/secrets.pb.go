@@ -22,6 +22,86 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type LocateRecoveryKeyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LocateRecoveryKeyRequest) Reset() {
+	*x = LocateRecoveryKeyRequest{}
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocateRecoveryKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocateRecoveryKeyRequest) ProtoMessage() {}
+
+func (x *LocateRecoveryKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocateRecoveryKeyRequest.ProtoReflect.Descriptor instead.
+func (*LocateRecoveryKeyRequest) Descriptor() ([]byte, []int) {
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{0}
+}
+
+type LocateRecoveryKeyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Here          bool                   `protobuf:"varint,1,opt,name=here,proto3" json:"here,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LocateRecoveryKeyResponse) Reset() {
+	*x = LocateRecoveryKeyResponse{}
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocateRecoveryKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocateRecoveryKeyResponse) ProtoMessage() {}
+
+func (x *LocateRecoveryKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocateRecoveryKeyResponse.ProtoReflect.Descriptor instead.
+func (*LocateRecoveryKeyResponse) Descriptor() ([]byte, []int) {
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *LocateRecoveryKeyResponse) GetHere() bool {
+	if x != nil {
+		return x.Here
+	}
+	return false
+}
+
 type ListSecretsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A code or a name, "-" for the provider, or empty for all.
@@ -34,7 +114,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[0]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +126,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[0]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +139,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{0}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListSecretsRequest) GetCustomer() string {
@@ -87,7 +167,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[1]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -99,7 +179,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[1]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -112,7 +192,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{1}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*Secret {
@@ -147,14 +227,19 @@ type Secret struct {
 	// Unix milliseconds.
 	Changed int64 `protobuf:"varint,10,opt,name=changed,proto3" json:"changed,omitempty"`
 	// It counts the changes.
-	Revision      uint64 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Revision uint64 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
+	// "sealed" if the recovery key opens it too, "replaced" if an earlier recovery key does, "pending" if
+	// it is meant for that key but not sealed to it, and otherwise empty.
+	Recovery string `protobuf:"bytes,12,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// Why Save has left it pending, in English.
+	UnsealedBecause string `protobuf:"bytes,13,opt,name=unsealed_because,json=unsealedBecause,proto3" json:"unsealed_because,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -166,7 +251,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -179,7 +264,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{2}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Secret) GetName() string {
@@ -259,6 +344,20 @@ func (x *Secret) GetRevision() uint64 {
 	return 0
 }
 
+func (x *Secret) GetRecovery() string {
+	if x != nil {
+		return x.Recovery
+	}
+	return ""
+}
+
+func (x *Secret) GetUnsealedBecause() string {
+	if x != nil {
+		return x.UnsealedBecause
+	}
+	return ""
+}
+
 // SaveSecretRequest leaves as it is what it does not have.
 type SaveSecretRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -272,14 +371,18 @@ type SaveSecretRequest struct {
 	Readers   []string `protobuf:"bytes,7,rep,name=readers,proto3" json:"readers,omitempty"`
 	Needs     uint32   `protobuf:"varint,8,opt,name=needs,proto3" json:"needs,omitempty"`
 	// Refuse unless this revision is in force.
-	IfRevision    *uint64 `protobuf:"varint,9,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	IfRevision *uint64 `protobuf:"varint,9,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	// Whether to seal it to the recovery key too. By default a new secret is, unless it needs several people.
+	Recovery *bool `protobuf:"varint,10,opt,name=recovery,proto3,oneof" json:"recovery,omitempty"`
+	// The seed of the recovery key, to keep a password that the caller cannot open.
+	RecoveryKey   []byte `protobuf:"bytes,11,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SaveSecretRequest) Reset() {
 	*x = SaveSecretRequest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -291,7 +394,7 @@ func (x *SaveSecretRequest) String() string {
 func (*SaveSecretRequest) ProtoMessage() {}
 
 func (x *SaveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -304,7 +407,7 @@ func (x *SaveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSecretRequest.ProtoReflect.Descriptor instead.
 func (*SaveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{3}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SaveSecretRequest) GetName() string {
@@ -370,6 +473,20 @@ func (x *SaveSecretRequest) GetIfRevision() uint64 {
 	return 0
 }
 
+func (x *SaveSecretRequest) GetRecovery() bool {
+	if x != nil && x.Recovery != nil {
+		return *x.Recovery
+	}
+	return false
+}
+
+func (x *SaveSecretRequest) GetRecoveryKey() []byte {
+	if x != nil {
+		return x.RecoveryKey
+	}
+	return nil
+}
+
 type SecretRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -380,14 +497,16 @@ type SecretRequest struct {
 	// For Share: the holder who is to open the secret.
 	To string `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
 	// For Remove.
-	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// For Open: the seed of the recovery key, which then opens it in place of the caller's key.
+	RecoveryKey   []byte `protobuf:"bytes,6,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +518,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +531,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{4}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SecretRequest) GetName() string {
@@ -450,6 +569,13 @@ func (x *SecretRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *SecretRequest) GetRecoveryKey() []byte {
+	if x != nil {
+		return x.RecoveryKey
+	}
+	return nil
+}
+
 type SecretText struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
@@ -460,7 +586,7 @@ type SecretText struct {
 
 func (x *SecretText) Reset() {
 	*x = SecretText{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +598,7 @@ func (x *SecretText) String() string {
 func (*SecretText) ProtoMessage() {}
 
 func (x *SecretText) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +611,7 @@ func (x *SecretText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretText.ProtoReflect.Descriptor instead.
 func (*SecretText) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{5}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SecretText) GetText() string {
@@ -514,16 +640,18 @@ type SealedSecret struct {
 	// Feldman's commitments. Their number is that of the shares that it takes.
 	Commitments [][]byte `protobuf:"bytes,4,rep,name=commitments,proto3" json:"commitments,omitempty"`
 	// The keys of others who have known this password: whoever entered it, and former readers.
-	KnownTo       [][]byte `protobuf:"bytes,5,rep,name=known_to,json=knownTo,proto3" json:"known_to,omitempty"`
-	Component     string   `protobuf:"bytes,6,opt,name=component,proto3" json:"component,omitempty"`
-	Note          string   `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
+	KnownTo   [][]byte `protobuf:"bytes,5,rep,name=known_to,json=knownTo,proto3" json:"known_to,omitempty"`
+	Component string   `protobuf:"bytes,6,opt,name=component,proto3" json:"component,omitempty"`
+	Note      string   `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
+	// Present if the secret is meant for the recovery key.
+	Recovery      *RecoverySeal `protobuf:"bytes,8,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SealedSecret) Reset() {
 	*x = SealedSecret{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +663,7 @@ func (x *SealedSecret) String() string {
 func (*SealedSecret) ProtoMessage() {}
 
 func (x *SealedSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +676,7 @@ func (x *SealedSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedSecret.ProtoReflect.Descriptor instead.
 func (*SealedSecret) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{6}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SealedSecret) GetCiphertext() []byte {
@@ -600,6 +728,77 @@ func (x *SealedSecret) GetNote() string {
 	return ""
 }
 
+func (x *SealedSecret) GetRecovery() *RecoverySeal {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+// RecoverySeal is empty while the recovery key lies on a controller.
+type RecoverySeal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The public recovery key, and the whole scalar sealed to it.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Box []byte `protobuf:"bytes,2,opt,name=box,proto3" json:"box,omitempty"`
+	// The version of the seal that the box belongs to. An older release keeps this message as it is
+	// when it seals a secret again.
+	Version       string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverySeal) Reset() {
+	*x = RecoverySeal{}
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverySeal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverySeal) ProtoMessage() {}
+
+func (x *RecoverySeal) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverySeal.ProtoReflect.Descriptor instead.
+func (*RecoverySeal) Descriptor() ([]byte, []int) {
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *RecoverySeal) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *RecoverySeal) GetBox() []byte {
+	if x != nil {
+		return x.Box
+	}
+	return nil
+}
+
+func (x *RecoverySeal) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
 // SecretCopy is the file in which a technician's machine keeps the secrets.
 type SecretCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -620,7 +819,7 @@ type SecretCopy struct {
 
 func (x *SecretCopy) Reset() {
 	*x = SecretCopy{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +831,7 @@ func (x *SecretCopy) String() string {
 func (*SecretCopy) ProtoMessage() {}
 
 func (x *SecretCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +844,7 @@ func (x *SecretCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretCopy.ProtoReflect.Descriptor instead.
 func (*SecretCopy) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{7}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SecretCopy) GetVersions() [][]byte {
@@ -703,7 +902,7 @@ type SecretCopy_Newest struct {
 
 func (x *SecretCopy_Newest) Reset() {
 	*x = SecretCopy_Newest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +914,7 @@ func (x *SecretCopy_Newest) String() string {
 func (*SecretCopy_Newest) ProtoMessage() {}
 
 func (x *SecretCopy_Newest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +927,7 @@ func (x *SecretCopy_Newest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretCopy_Newest.ProtoReflect.Descriptor instead.
 func (*SecretCopy_Newest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{7, 1}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{10, 1}
 }
 
 func (x *SecretCopy_Newest) GetSeen() uint64 {
@@ -756,13 +955,16 @@ var File_warren_continuity_v1_secrets_proto protoreflect.FileDescriptor
 
 const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\n" +
-	"\"warren/continuity/v1/secrets.proto\x12\x14warren.continuity.v1\x1a!warren/register/v1/register.proto\"K\n" +
+	"\"warren/continuity/v1/secrets.proto\x12\x14warren.continuity.v1\x1a!warren/register/v1/register.proto\"\x1a\n" +
+	"\x18LocateRecoveryKeyRequest\"/\n" +
+	"\x19LocateRecoveryKeyResponse\x12\x12\n" +
+	"\x04here\x18\x01 \x01(\bR\x04here\"K\n" +
 	"\x12ListSecretsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x19\n" +
 	"\bknown_to\x18\x02 \x01(\tR\aknownTo\"\x8a\x01\n" +
 	"\x13ListSecretsResponse\x126\n" +
 	"\asecrets\x18\x01 \x03(\v2\x1c.warren.continuity.v1.SecretR\asecrets\x12;\n" +
-	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xae\x02\n" +
+	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xf5\x02\n" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x1c\n" +
@@ -776,7 +978,9 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\x06author\x18\t \x01(\tR\x06author\x12\x18\n" +
 	"\achanged\x18\n" +
 	" \x01(\x03R\achanged\x12\x1a\n" +
-	"\brevision\x18\v \x01(\x04R\brevision\"\xb0\x02\n" +
+	"\brevision\x18\v \x01(\x04R\brevision\x12\x1a\n" +
+	"\brecovery\x18\f \x01(\tR\brecovery\x12)\n" +
+	"\x10unsealed_because\x18\r \x01(\tR\x0funsealedBecause\"\x81\x03\n" +
 	"\x11SaveSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12\x1a\n" +
@@ -787,21 +991,26 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\areaders\x18\a \x03(\tR\areaders\x12\x14\n" +
 	"\x05needs\x18\b \x01(\rR\x05needs\x12$\n" +
 	"\vif_revision\x18\t \x01(\x04H\x02R\n" +
-	"ifRevision\x88\x01\x01B\f\n" +
+	"ifRevision\x88\x01\x01\x12\x1f\n" +
+	"\brecovery\x18\n" +
+	" \x01(\bH\x03R\brecovery\x88\x01\x01\x12!\n" +
+	"\frecovery_key\x18\v \x01(\fR\vrecoveryKeyB\f\n" +
 	"\n" +
 	"_componentB\a\n" +
 	"\x05_noteB\x0e\n" +
-	"\f_if_revision\"|\n" +
+	"\f_if_revisionB\v\n" +
+	"\t_recovery\"\x9f\x01\n" +
 	"\rSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06shares\x18\x03 \x03(\tR\x06shares\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"]\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12!\n" +
+	"\frecovery_key\x18\x06 \x01(\fR\vrecoveryKey\"]\n" +
 	"\n" +
 	"SecretText\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12;\n" +
-	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xcf\x01\n" +
+	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\x8f\x02\n" +
 	"\fSealedSecret\x12\x1e\n" +
 	"\n" +
 	"ciphertext\x18\x01 \x01(\fR\n" +
@@ -811,7 +1020,12 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\vcommitments\x18\x04 \x03(\fR\vcommitments\x12\x19\n" +
 	"\bknown_to\x18\x05 \x03(\fR\aknownTo\x12\x1c\n" +
 	"\tcomponent\x18\x06 \x01(\tR\tcomponent\x12\x12\n" +
-	"\x04note\x18\a \x01(\tR\x04note\"\x88\x03\n" +
+	"\x04note\x18\a \x01(\tR\x04note\x12>\n" +
+	"\brecovery\x18\b \x01(\v2\".warren.continuity.v1.RecoverySealR\brecovery\"L\n" +
+	"\fRecoverySeal\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
+	"\x03box\x18\x02 \x01(\fR\x03box\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\"\x88\x03\n" +
 	"\n" +
 	"SecretCopy\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1c\n" +
@@ -832,7 +1046,9 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\x04Save\x12'.warren.continuity.v1.SaveSecretRequest\x1a\x1c.warren.continuity.v1.Secret\x12K\n" +
 	"\x06Remove\x12#.warren.continuity.v1.SecretRequest\x1a\x1c.warren.continuity.v1.Secret\x12M\n" +
 	"\x04Open\x12#.warren.continuity.v1.SecretRequest\x1a .warren.continuity.v1.SecretText\x12N\n" +
-	"\x05Share\x12#.warren.continuity.v1.SecretRequest\x1a .warren.continuity.v1.SecretTextB.Z,warren/api/warren/continuity/v1;continuityv1b\x06proto3"
+	"\x05Share\x12#.warren.continuity.v1.SecretRequest\x1a .warren.continuity.v1.SecretText2\x7f\n" +
+	"\x12RecoveryKeyService\x12i\n" +
+	"\x06Locate\x12..warren.continuity.v1.LocateRecoveryKeyRequest\x1a/.warren.continuity.v1.LocateRecoveryKeyResponseB.Z,warren/api/warren/continuity/v1;continuityv1b\x06proto3"
 
 var (
 	file_warren_continuity_v1_secrets_proto_rawDescOnce sync.Once
@@ -846,41 +1062,47 @@ func file_warren_continuity_v1_secrets_proto_rawDescGZIP() []byte {
 	return file_warren_continuity_v1_secrets_proto_rawDescData
 }
 
-var file_warren_continuity_v1_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_warren_continuity_v1_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_continuity_v1_secrets_proto_goTypes = []any{
-	(*ListSecretsRequest)(nil),  // 0: warren.continuity.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil), // 1: warren.continuity.v1.ListSecretsResponse
-	(*Secret)(nil),              // 2: warren.continuity.v1.Secret
-	(*SaveSecretRequest)(nil),   // 3: warren.continuity.v1.SaveSecretRequest
-	(*SecretRequest)(nil),       // 4: warren.continuity.v1.SecretRequest
-	(*SecretText)(nil),          // 5: warren.continuity.v1.SecretText
-	(*SealedSecret)(nil),        // 6: warren.continuity.v1.SealedSecret
-	(*SecretCopy)(nil),          // 7: warren.continuity.v1.SecretCopy
-	nil,                         // 8: warren.continuity.v1.SecretCopy.NewestEntry
-	(*SecretCopy_Newest)(nil),   // 9: warren.continuity.v1.SecretCopy.Newest
-	(*v1.Freshness)(nil),        // 10: warren.register.v1.Freshness
+	(*LocateRecoveryKeyRequest)(nil),  // 0: warren.continuity.v1.LocateRecoveryKeyRequest
+	(*LocateRecoveryKeyResponse)(nil), // 1: warren.continuity.v1.LocateRecoveryKeyResponse
+	(*ListSecretsRequest)(nil),        // 2: warren.continuity.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),       // 3: warren.continuity.v1.ListSecretsResponse
+	(*Secret)(nil),                    // 4: warren.continuity.v1.Secret
+	(*SaveSecretRequest)(nil),         // 5: warren.continuity.v1.SaveSecretRequest
+	(*SecretRequest)(nil),             // 6: warren.continuity.v1.SecretRequest
+	(*SecretText)(nil),                // 7: warren.continuity.v1.SecretText
+	(*SealedSecret)(nil),              // 8: warren.continuity.v1.SealedSecret
+	(*RecoverySeal)(nil),              // 9: warren.continuity.v1.RecoverySeal
+	(*SecretCopy)(nil),                // 10: warren.continuity.v1.SecretCopy
+	nil,                               // 11: warren.continuity.v1.SecretCopy.NewestEntry
+	(*SecretCopy_Newest)(nil),         // 12: warren.continuity.v1.SecretCopy.Newest
+	(*v1.Freshness)(nil),              // 13: warren.register.v1.Freshness
 }
 var file_warren_continuity_v1_secrets_proto_depIdxs = []int32{
-	2,  // 0: warren.continuity.v1.ListSecretsResponse.secrets:type_name -> warren.continuity.v1.Secret
-	10, // 1: warren.continuity.v1.ListSecretsResponse.freshness:type_name -> warren.register.v1.Freshness
-	10, // 2: warren.continuity.v1.SecretText.freshness:type_name -> warren.register.v1.Freshness
-	8,  // 3: warren.continuity.v1.SecretCopy.newest:type_name -> warren.continuity.v1.SecretCopy.NewestEntry
-	9,  // 4: warren.continuity.v1.SecretCopy.NewestEntry.value:type_name -> warren.continuity.v1.SecretCopy.Newest
-	0,  // 5: warren.continuity.v1.SecretService.List:input_type -> warren.continuity.v1.ListSecretsRequest
-	3,  // 6: warren.continuity.v1.SecretService.Save:input_type -> warren.continuity.v1.SaveSecretRequest
-	4,  // 7: warren.continuity.v1.SecretService.Remove:input_type -> warren.continuity.v1.SecretRequest
-	4,  // 8: warren.continuity.v1.SecretService.Open:input_type -> warren.continuity.v1.SecretRequest
-	4,  // 9: warren.continuity.v1.SecretService.Share:input_type -> warren.continuity.v1.SecretRequest
-	1,  // 10: warren.continuity.v1.SecretService.List:output_type -> warren.continuity.v1.ListSecretsResponse
-	2,  // 11: warren.continuity.v1.SecretService.Save:output_type -> warren.continuity.v1.Secret
-	2,  // 12: warren.continuity.v1.SecretService.Remove:output_type -> warren.continuity.v1.Secret
-	5,  // 13: warren.continuity.v1.SecretService.Open:output_type -> warren.continuity.v1.SecretText
-	5,  // 14: warren.continuity.v1.SecretService.Share:output_type -> warren.continuity.v1.SecretText
-	10, // [10:15] is the sub-list for method output_type
-	5,  // [5:10] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	4,  // 0: warren.continuity.v1.ListSecretsResponse.secrets:type_name -> warren.continuity.v1.Secret
+	13, // 1: warren.continuity.v1.ListSecretsResponse.freshness:type_name -> warren.register.v1.Freshness
+	13, // 2: warren.continuity.v1.SecretText.freshness:type_name -> warren.register.v1.Freshness
+	9,  // 3: warren.continuity.v1.SealedSecret.recovery:type_name -> warren.continuity.v1.RecoverySeal
+	11, // 4: warren.continuity.v1.SecretCopy.newest:type_name -> warren.continuity.v1.SecretCopy.NewestEntry
+	12, // 5: warren.continuity.v1.SecretCopy.NewestEntry.value:type_name -> warren.continuity.v1.SecretCopy.Newest
+	2,  // 6: warren.continuity.v1.SecretService.List:input_type -> warren.continuity.v1.ListSecretsRequest
+	5,  // 7: warren.continuity.v1.SecretService.Save:input_type -> warren.continuity.v1.SaveSecretRequest
+	6,  // 8: warren.continuity.v1.SecretService.Remove:input_type -> warren.continuity.v1.SecretRequest
+	6,  // 9: warren.continuity.v1.SecretService.Open:input_type -> warren.continuity.v1.SecretRequest
+	6,  // 10: warren.continuity.v1.SecretService.Share:input_type -> warren.continuity.v1.SecretRequest
+	0,  // 11: warren.continuity.v1.RecoveryKeyService.Locate:input_type -> warren.continuity.v1.LocateRecoveryKeyRequest
+	3,  // 12: warren.continuity.v1.SecretService.List:output_type -> warren.continuity.v1.ListSecretsResponse
+	4,  // 13: warren.continuity.v1.SecretService.Save:output_type -> warren.continuity.v1.Secret
+	4,  // 14: warren.continuity.v1.SecretService.Remove:output_type -> warren.continuity.v1.Secret
+	7,  // 15: warren.continuity.v1.SecretService.Open:output_type -> warren.continuity.v1.SecretText
+	7,  // 16: warren.continuity.v1.SecretService.Share:output_type -> warren.continuity.v1.SecretText
+	1,  // 17: warren.continuity.v1.RecoveryKeyService.Locate:output_type -> warren.continuity.v1.LocateRecoveryKeyResponse
+	12, // [12:18] is the sub-list for method output_type
+	6,  // [6:12] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_warren_continuity_v1_secrets_proto_init() }
@@ -888,16 +1110,16 @@ func file_warren_continuity_v1_secrets_proto_init() {
 	if File_warren_continuity_v1_secrets_proto != nil {
 		return
 	}
-	file_warren_continuity_v1_secrets_proto_msgTypes[3].OneofWrappers = []any{}
+	file_warren_continuity_v1_secrets_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_continuity_v1_secrets_proto_rawDesc), len(file_warren_continuity_v1_secrets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_warren_continuity_v1_secrets_proto_goTypes,
 		DependencyIndexes: file_warren_continuity_v1_secrets_proto_depIdxs,

@@ -426,6 +426,104 @@ func (x *Reports) GetByNode() map[string]*Report {
 	return nil
 }
 
+// HeldCopies is the file in which a controller notes the backups that it has left with members.
+type HeldCopies struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Copies        []*HeldCopy            `protobuf:"bytes,1,rep,name=copies,proto3" json:"copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldCopies) Reset() {
+	*x = HeldCopies{}
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldCopies) ProtoMessage() {}
+
+func (x *HeldCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldCopies.ProtoReflect.Descriptor instead.
+func (*HeldCopies) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *HeldCopies) GetCopies() []*HeldCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+type HeldCopy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Copy  *ControllerCopy        `protobuf:"bytes,1,opt,name=copy,proto3" json:"copy,omitempty"`
+	// The public key to which it is encrypted.
+	RecoveryKey   []byte `protobuf:"bytes,2,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldCopy) Reset() {
+	*x = HeldCopy{}
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldCopy) ProtoMessage() {}
+
+func (x *HeldCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldCopy.ProtoReflect.Descriptor instead.
+func (*HeldCopy) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *HeldCopy) GetCopy() *ControllerCopy {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
+func (x *HeldCopy) GetRecoveryKey() []byte {
+	if x != nil {
+		return x.RecoveryKey
+	}
+	return nil
+}
+
 // Attempt is a machine's last try at a plan.
 type Attempt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -444,7 +542,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[6]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +554,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[6]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +567,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{6}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Attempt) GetTime() int64 {
@@ -519,7 +617,7 @@ type StoreReport struct {
 
 func (x *StoreReport) Reset() {
 	*x = StoreReport{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +629,7 @@ func (x *StoreReport) String() string {
 func (*StoreReport) ProtoMessage() {}
 
 func (x *StoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +642,7 @@ func (x *StoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreReport.ProtoReflect.Descriptor instead.
 func (*StoreReport) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{7}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StoreReport) GetProblem() string {
@@ -591,7 +689,7 @@ type Holding struct {
 
 func (x *Holding) Reset() {
 	*x = Holding{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +701,7 @@ func (x *Holding) String() string {
 func (*Holding) ProtoMessage() {}
 
 func (x *Holding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +714,7 @@ func (x *Holding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holding.ProtoReflect.Descriptor instead.
 func (*Holding) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{8}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Holding) GetRepository() string {
@@ -697,7 +795,7 @@ type Ledger struct {
 
 func (x *Ledger) Reset() {
 	*x = Ledger{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +807,7 @@ func (x *Ledger) String() string {
 func (*Ledger) ProtoMessage() {}
 
 func (x *Ledger) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +820,7 @@ func (x *Ledger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ledger.ProtoReflect.Descriptor instead.
 func (*Ledger) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{9}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Ledger) GetRuns() []*Run {
@@ -767,7 +865,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +877,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +890,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{10}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Run) GetPlan() string {
@@ -862,7 +960,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +972,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +985,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{11}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Snapshot) GetId() string {
@@ -916,7 +1014,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1026,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1039,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{12}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Sample) GetPath() string {
@@ -982,7 +1080,7 @@ type Verification struct {
 
 func (x *Verification) Reset() {
 	*x = Verification{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1092,7 @@ func (x *Verification) String() string {
 func (*Verification) ProtoMessage() {}
 
 func (x *Verification) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1105,7 @@ func (x *Verification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verification.ProtoReflect.Descriptor instead.
 func (*Verification) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{13}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Verification) GetTried() int64 {
@@ -1062,7 +1160,7 @@ type ReadFailures struct {
 
 func (x *ReadFailures) Reset() {
 	*x = ReadFailures{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1172,7 @@ func (x *ReadFailures) String() string {
 func (*ReadFailures) ProtoMessage() {}
 
 func (x *ReadFailures) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1185,7 @@ func (x *ReadFailures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFailures.ProtoReflect.Descriptor instead.
 func (*ReadFailures) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{14}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReadFailures) GetByRepository() map[string]*Verification {
@@ -1106,7 +1204,7 @@ type BeginRequest struct {
 
 func (x *BeginRequest) Reset() {
 	*x = BeginRequest{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1216,7 @@ func (x *BeginRequest) String() string {
 func (*BeginRequest) ProtoMessage() {}
 
 func (x *BeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1229,7 @@ func (x *BeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRequest.ProtoReflect.Descriptor instead.
 func (*BeginRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{15}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BeginRequest) GetPlan() string {
@@ -1160,7 +1258,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1270,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1283,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{16}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Access) GetToken() string {
@@ -1243,7 +1341,7 @@ type FinishRequest struct {
 
 func (x *FinishRequest) Reset() {
 	*x = FinishRequest{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1353,7 @@ func (x *FinishRequest) String() string {
 func (*FinishRequest) ProtoMessage() {}
 
 func (x *FinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1366,7 @@ func (x *FinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRequest.ProtoReflect.Descriptor instead.
 func (*FinishRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{17}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FinishRequest) GetToken() string {
@@ -1327,7 +1425,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1437,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1450,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{18}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Permit) GetMesh() []byte {
@@ -1530,7 +1628,13 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\aby_node\x18\x01 \x03(\v2'.warren.snapshot.v1.Reports.ByNodeEntryR\x06byNode\x1aU\n" +
 	"\vByNodeEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
-	"\x05value\x18\x02 \x01(\v2\x1a.warren.snapshot.v1.ReportR\x05value:\x028\x01\"w\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.warren.snapshot.v1.ReportR\x05value:\x028\x01\"B\n" +
+	"\n" +
+	"HeldCopies\x124\n" +
+	"\x06copies\x18\x01 \x03(\v2\x1c.warren.snapshot.v1.HeldCopyR\x06copies\"e\n" +
+	"\bHeldCopy\x126\n" +
+	"\x04copy\x18\x01 \x01(\v2\".warren.snapshot.v1.ControllerCopyR\x04copy\x12!\n" +
+	"\frecovery_key\x18\x02 \x01(\fR\vrecoveryKey\"w\n" +
 	"\aAttempt\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x16\n" +
@@ -1635,10 +1739,11 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\vWORK_VERIFY\x10\x03\x12\x0f\n" +
 	"\vWORK_BROWSE\x10\x04\x12\x10\n" +
 	"\fWORK_RESTORE\x10\x05\x12\x0f\n" +
-	"\vWORK_DELETE\x10\x062\x9e\x01\n" +
+	"\vWORK_DELETE\x10\x062\xe7\x01\n" +
 	"\rStatusService\x12B\n" +
 	"\x04Sync\x12\x1a.warren.snapshot.v1.Report\x1a\x1e.warren.snapshot.v1.Assignment\x12I\n" +
-	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse2\x93\x02\n" +
+	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
+	"\x06Copies\x12\x1b.warren.snapshot.v1.Nothing\x1a .warren.snapshot.v1.ListResponse2\x93\x02\n" +
 	"\fAgentService\x12A\n" +
 	"\x05Nudge\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1b.warren.snapshot.v1.Nothing\x12A\n" +
 	"\x06Status\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1a.warren.snapshot.v1.Report\x12<\n" +
@@ -1667,7 +1772,7 @@ func file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_snapshot_v1_snapshot_members_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_snapshot_v1_snapshot_members_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_warren_snapshot_v1_snapshot_members_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_warren_snapshot_v1_snapshot_members_proto_goTypes = []any{
 	(Work)(0),              // 0: warren.snapshot.v1.Work
 	(*Nothing)(nil),        // 1: warren.snapshot.v1.Nothing
@@ -1676,92 +1781,98 @@ var file_warren_snapshot_v1_snapshot_members_proto_goTypes = []any{
 	(*Assignment)(nil),     // 4: warren.snapshot.v1.Assignment
 	(*Report)(nil),         // 5: warren.snapshot.v1.Report
 	(*Reports)(nil),        // 6: warren.snapshot.v1.Reports
-	(*Attempt)(nil),        // 7: warren.snapshot.v1.Attempt
-	(*StoreReport)(nil),    // 8: warren.snapshot.v1.StoreReport
-	(*Holding)(nil),        // 9: warren.snapshot.v1.Holding
-	(*Ledger)(nil),         // 10: warren.snapshot.v1.Ledger
-	(*Run)(nil),            // 11: warren.snapshot.v1.Run
-	(*Snapshot)(nil),       // 12: warren.snapshot.v1.Snapshot
-	(*Sample)(nil),         // 13: warren.snapshot.v1.Sample
-	(*Verification)(nil),   // 14: warren.snapshot.v1.Verification
-	(*ReadFailures)(nil),   // 15: warren.snapshot.v1.ReadFailures
-	(*BeginRequest)(nil),   // 16: warren.snapshot.v1.BeginRequest
-	(*Access)(nil),         // 17: warren.snapshot.v1.Access
-	(*FinishRequest)(nil),  // 18: warren.snapshot.v1.FinishRequest
-	(*Permit)(nil),         // 19: warren.snapshot.v1.Permit
-	nil,                    // 20: warren.snapshot.v1.Programs.BySystemEntry
-	nil,                    // 21: warren.snapshot.v1.Assignment.SeenEntry
-	nil,                    // 22: warren.snapshot.v1.Report.AttemptsEntry
-	nil,                    // 23: warren.snapshot.v1.Report.StoresEntry
-	nil,                    // 24: warren.snapshot.v1.Reports.ByNodeEntry
-	nil,                    // 25: warren.snapshot.v1.Ledger.VerificationsEntry
-	nil,                    // 26: warren.snapshot.v1.ReadFailures.ByRepositoryEntry
-	(*ControllerCopy)(nil), // 27: warren.snapshot.v1.ControllerCopy
-	(*Store)(nil),          // 28: warren.snapshot.v1.Store
-	(*ListRequest)(nil),    // 29: warren.snapshot.v1.ListRequest
-	(*v1.Statement)(nil),   // 30: warren.v1.Statement
-	(*ListResponse)(nil),   // 31: warren.snapshot.v1.ListResponse
-	(*Progress)(nil),       // 32: warren.snapshot.v1.Progress
-	(*Folder)(nil),         // 33: warren.snapshot.v1.Folder
-	(*Backup)(nil),         // 34: warren.snapshot.v1.Backup
+	(*HeldCopies)(nil),     // 7: warren.snapshot.v1.HeldCopies
+	(*HeldCopy)(nil),       // 8: warren.snapshot.v1.HeldCopy
+	(*Attempt)(nil),        // 9: warren.snapshot.v1.Attempt
+	(*StoreReport)(nil),    // 10: warren.snapshot.v1.StoreReport
+	(*Holding)(nil),        // 11: warren.snapshot.v1.Holding
+	(*Ledger)(nil),         // 12: warren.snapshot.v1.Ledger
+	(*Run)(nil),            // 13: warren.snapshot.v1.Run
+	(*Snapshot)(nil),       // 14: warren.snapshot.v1.Snapshot
+	(*Sample)(nil),         // 15: warren.snapshot.v1.Sample
+	(*Verification)(nil),   // 16: warren.snapshot.v1.Verification
+	(*ReadFailures)(nil),   // 17: warren.snapshot.v1.ReadFailures
+	(*BeginRequest)(nil),   // 18: warren.snapshot.v1.BeginRequest
+	(*Access)(nil),         // 19: warren.snapshot.v1.Access
+	(*FinishRequest)(nil),  // 20: warren.snapshot.v1.FinishRequest
+	(*Permit)(nil),         // 21: warren.snapshot.v1.Permit
+	nil,                    // 22: warren.snapshot.v1.Programs.BySystemEntry
+	nil,                    // 23: warren.snapshot.v1.Assignment.SeenEntry
+	nil,                    // 24: warren.snapshot.v1.Report.AttemptsEntry
+	nil,                    // 25: warren.snapshot.v1.Report.StoresEntry
+	nil,                    // 26: warren.snapshot.v1.Reports.ByNodeEntry
+	nil,                    // 27: warren.snapshot.v1.Ledger.VerificationsEntry
+	nil,                    // 28: warren.snapshot.v1.ReadFailures.ByRepositoryEntry
+	(*ControllerCopy)(nil), // 29: warren.snapshot.v1.ControllerCopy
+	(*Store)(nil),          // 30: warren.snapshot.v1.Store
+	(*ListRequest)(nil),    // 31: warren.snapshot.v1.ListRequest
+	(*v1.Statement)(nil),   // 32: warren.v1.Statement
+	(*ListResponse)(nil),   // 33: warren.snapshot.v1.ListResponse
+	(*Progress)(nil),       // 34: warren.snapshot.v1.Progress
+	(*Folder)(nil),         // 35: warren.snapshot.v1.Folder
+	(*Backup)(nil),         // 36: warren.snapshot.v1.Backup
 }
 var file_warren_snapshot_v1_snapshot_members_proto_depIdxs = []int32{
-	20, // 0: warren.snapshot.v1.Programs.by_system:type_name -> warren.snapshot.v1.Programs.BySystemEntry
-	21, // 1: warren.snapshot.v1.Assignment.seen:type_name -> warren.snapshot.v1.Assignment.SeenEntry
-	22, // 2: warren.snapshot.v1.Report.attempts:type_name -> warren.snapshot.v1.Report.AttemptsEntry
-	23, // 3: warren.snapshot.v1.Report.stores:type_name -> warren.snapshot.v1.Report.StoresEntry
-	24, // 4: warren.snapshot.v1.Reports.by_node:type_name -> warren.snapshot.v1.Reports.ByNodeEntry
-	9,  // 5: warren.snapshot.v1.StoreReport.holdings:type_name -> warren.snapshot.v1.Holding
-	27, // 6: warren.snapshot.v1.StoreReport.controller_copy:type_name -> warren.snapshot.v1.ControllerCopy
-	11, // 7: warren.snapshot.v1.Holding.last:type_name -> warren.snapshot.v1.Run
-	14, // 8: warren.snapshot.v1.Holding.verification:type_name -> warren.snapshot.v1.Verification
-	11, // 9: warren.snapshot.v1.Ledger.runs:type_name -> warren.snapshot.v1.Run
-	25, // 10: warren.snapshot.v1.Ledger.verifications:type_name -> warren.snapshot.v1.Ledger.VerificationsEntry
-	12, // 11: warren.snapshot.v1.Run.snapshots:type_name -> warren.snapshot.v1.Snapshot
-	13, // 12: warren.snapshot.v1.Snapshot.samples:type_name -> warren.snapshot.v1.Sample
-	26, // 13: warren.snapshot.v1.ReadFailures.by_repository:type_name -> warren.snapshot.v1.ReadFailures.ByRepositoryEntry
-	11, // 14: warren.snapshot.v1.FinishRequest.run:type_name -> warren.snapshot.v1.Run
-	0,  // 15: warren.snapshot.v1.Permit.work:type_name -> warren.snapshot.v1.Work
-	28, // 16: warren.snapshot.v1.Permit.draft:type_name -> warren.snapshot.v1.Store
-	3,  // 17: warren.snapshot.v1.Programs.BySystemEntry.value:type_name -> warren.snapshot.v1.Program
-	7,  // 18: warren.snapshot.v1.Report.AttemptsEntry.value:type_name -> warren.snapshot.v1.Attempt
-	8,  // 19: warren.snapshot.v1.Report.StoresEntry.value:type_name -> warren.snapshot.v1.StoreReport
-	5,  // 20: warren.snapshot.v1.Reports.ByNodeEntry.value:type_name -> warren.snapshot.v1.Report
-	14, // 21: warren.snapshot.v1.Ledger.VerificationsEntry.value:type_name -> warren.snapshot.v1.Verification
-	14, // 22: warren.snapshot.v1.ReadFailures.ByRepositoryEntry.value:type_name -> warren.snapshot.v1.Verification
-	5,  // 23: warren.snapshot.v1.StatusService.Sync:input_type -> warren.snapshot.v1.Report
-	29, // 24: warren.snapshot.v1.StatusService.List:input_type -> warren.snapshot.v1.ListRequest
-	1,  // 25: warren.snapshot.v1.AgentService.Nudge:input_type -> warren.snapshot.v1.Nothing
-	1,  // 26: warren.snapshot.v1.AgentService.Status:input_type -> warren.snapshot.v1.Nothing
-	30, // 27: warren.snapshot.v1.AgentService.Take:input_type -> warren.v1.Statement
-	30, // 28: warren.snapshot.v1.AgentService.Restore:input_type -> warren.v1.Statement
-	16, // 29: warren.snapshot.v1.StoreService.Begin:input_type -> warren.snapshot.v1.BeginRequest
-	18, // 30: warren.snapshot.v1.StoreService.Finish:input_type -> warren.snapshot.v1.FinishRequest
-	30, // 31: warren.snapshot.v1.StoreService.Read:input_type -> warren.v1.Statement
-	30, // 32: warren.snapshot.v1.StoreService.Prepare:input_type -> warren.v1.Statement
-	30, // 33: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
-	30, // 34: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
-	30, // 35: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
-	30, // 36: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
-	4,  // 37: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
-	31, // 38: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
-	1,  // 39: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
-	5,  // 40: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
-	32, // 41: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
-	32, // 42: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
-	17, // 43: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
-	1,  // 44: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
-	17, // 45: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
-	1,  // 46: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
-	32, // 47: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
-	33, // 48: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
-	34, // 49: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
-	1,  // 50: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
-	37, // [37:51] is the sub-list for method output_type
-	23, // [23:37] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	22, // 0: warren.snapshot.v1.Programs.by_system:type_name -> warren.snapshot.v1.Programs.BySystemEntry
+	23, // 1: warren.snapshot.v1.Assignment.seen:type_name -> warren.snapshot.v1.Assignment.SeenEntry
+	24, // 2: warren.snapshot.v1.Report.attempts:type_name -> warren.snapshot.v1.Report.AttemptsEntry
+	25, // 3: warren.snapshot.v1.Report.stores:type_name -> warren.snapshot.v1.Report.StoresEntry
+	26, // 4: warren.snapshot.v1.Reports.by_node:type_name -> warren.snapshot.v1.Reports.ByNodeEntry
+	8,  // 5: warren.snapshot.v1.HeldCopies.copies:type_name -> warren.snapshot.v1.HeldCopy
+	29, // 6: warren.snapshot.v1.HeldCopy.copy:type_name -> warren.snapshot.v1.ControllerCopy
+	11, // 7: warren.snapshot.v1.StoreReport.holdings:type_name -> warren.snapshot.v1.Holding
+	29, // 8: warren.snapshot.v1.StoreReport.controller_copy:type_name -> warren.snapshot.v1.ControllerCopy
+	13, // 9: warren.snapshot.v1.Holding.last:type_name -> warren.snapshot.v1.Run
+	16, // 10: warren.snapshot.v1.Holding.verification:type_name -> warren.snapshot.v1.Verification
+	13, // 11: warren.snapshot.v1.Ledger.runs:type_name -> warren.snapshot.v1.Run
+	27, // 12: warren.snapshot.v1.Ledger.verifications:type_name -> warren.snapshot.v1.Ledger.VerificationsEntry
+	14, // 13: warren.snapshot.v1.Run.snapshots:type_name -> warren.snapshot.v1.Snapshot
+	15, // 14: warren.snapshot.v1.Snapshot.samples:type_name -> warren.snapshot.v1.Sample
+	28, // 15: warren.snapshot.v1.ReadFailures.by_repository:type_name -> warren.snapshot.v1.ReadFailures.ByRepositoryEntry
+	13, // 16: warren.snapshot.v1.FinishRequest.run:type_name -> warren.snapshot.v1.Run
+	0,  // 17: warren.snapshot.v1.Permit.work:type_name -> warren.snapshot.v1.Work
+	30, // 18: warren.snapshot.v1.Permit.draft:type_name -> warren.snapshot.v1.Store
+	3,  // 19: warren.snapshot.v1.Programs.BySystemEntry.value:type_name -> warren.snapshot.v1.Program
+	9,  // 20: warren.snapshot.v1.Report.AttemptsEntry.value:type_name -> warren.snapshot.v1.Attempt
+	10, // 21: warren.snapshot.v1.Report.StoresEntry.value:type_name -> warren.snapshot.v1.StoreReport
+	5,  // 22: warren.snapshot.v1.Reports.ByNodeEntry.value:type_name -> warren.snapshot.v1.Report
+	16, // 23: warren.snapshot.v1.Ledger.VerificationsEntry.value:type_name -> warren.snapshot.v1.Verification
+	16, // 24: warren.snapshot.v1.ReadFailures.ByRepositoryEntry.value:type_name -> warren.snapshot.v1.Verification
+	5,  // 25: warren.snapshot.v1.StatusService.Sync:input_type -> warren.snapshot.v1.Report
+	31, // 26: warren.snapshot.v1.StatusService.List:input_type -> warren.snapshot.v1.ListRequest
+	1,  // 27: warren.snapshot.v1.StatusService.Copies:input_type -> warren.snapshot.v1.Nothing
+	1,  // 28: warren.snapshot.v1.AgentService.Nudge:input_type -> warren.snapshot.v1.Nothing
+	1,  // 29: warren.snapshot.v1.AgentService.Status:input_type -> warren.snapshot.v1.Nothing
+	32, // 30: warren.snapshot.v1.AgentService.Take:input_type -> warren.v1.Statement
+	32, // 31: warren.snapshot.v1.AgentService.Restore:input_type -> warren.v1.Statement
+	18, // 32: warren.snapshot.v1.StoreService.Begin:input_type -> warren.snapshot.v1.BeginRequest
+	20, // 33: warren.snapshot.v1.StoreService.Finish:input_type -> warren.snapshot.v1.FinishRequest
+	32, // 34: warren.snapshot.v1.StoreService.Read:input_type -> warren.v1.Statement
+	32, // 35: warren.snapshot.v1.StoreService.Prepare:input_type -> warren.v1.Statement
+	32, // 36: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
+	32, // 37: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
+	32, // 38: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
+	32, // 39: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
+	4,  // 40: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
+	33, // 41: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
+	33, // 42: warren.snapshot.v1.StatusService.Copies:output_type -> warren.snapshot.v1.ListResponse
+	1,  // 43: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
+	5,  // 44: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
+	34, // 45: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
+	34, // 46: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
+	19, // 47: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
+	1,  // 48: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
+	19, // 49: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
+	1,  // 50: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
+	34, // 51: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
+	35, // 52: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
+	36, // 53: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
+	1,  // 54: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
+	40, // [40:55] is the sub-list for method output_type
+	25, // [25:40] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshot_members_proto_init() }
@@ -1776,7 +1887,7 @@ func file_warren_snapshot_v1_snapshot_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshot_members_proto_rawDesc), len(file_warren_snapshot_v1_snapshot_members_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

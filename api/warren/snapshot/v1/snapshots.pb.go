@@ -580,7 +580,12 @@ type ListResponse struct {
 	// By the store's name; for admins.
 	Stores map[string]*StoreState `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The servers that no plan covers, by name. Only a controller knows them.
-	Unplanned     []*Server `protobuf:"bytes,6,rep,name=unplanned,proto3" json:"unplanned,omitempty"`
+	Unplanned []*Server `protobuf:"bytes,6,rep,name=unplanned,proto3" json:"unplanned,omitempty"`
+	// The newest backup of the controllers on each member that holds one outside a store. They have no
+	// store, and only the recovery key opens them.
+	MemberCopies []*ControllerCopy `protobuf:"bytes,7,rep,name=member_copies,json=memberCopies,proto3" json:"member_copies,omitempty"`
+	// Why members have no current one, in English; for admins.
+	CopyObstacles []string `protobuf:"bytes,8,rep,name=copy_obstacles,json=copyObstacles,proto3" json:"copy_obstacles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -653,6 +658,20 @@ func (x *ListResponse) GetStores() map[string]*StoreState {
 func (x *ListResponse) GetUnplanned() []*Server {
 	if x != nil {
 		return x.Unplanned
+	}
+	return nil
+}
+
+func (x *ListResponse) GetMemberCopies() []*ControllerCopy {
+	if x != nil {
+		return x.MemberCopies
+	}
+	return nil
+}
+
+func (x *ListResponse) GetCopyObstacles() []string {
+	if x != nil {
+		return x.CopyObstacles
 	}
 	return nil
 }
@@ -1093,11 +1112,15 @@ type ControllerCopy struct {
 	Time  int64  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
 	Bytes int64  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// The NodeID and name of the store's member, and the folder or URL of the store.
-	StoreNode     string `protobuf:"bytes,5,opt,name=store_node,json=storeNode,proto3" json:"store_node,omitempty"`
-	StoreDevice   string `protobuf:"bytes,6,opt,name=store_device,json=storeDevice,proto3" json:"store_device,omitempty"`
-	Location      string `protobuf:"bytes,7,opt,name=location,proto3" json:"location,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StoreNode   string `protobuf:"bytes,5,opt,name=store_node,json=storeNode,proto3" json:"store_node,omitempty"`
+	StoreDevice string `protobuf:"bytes,6,opt,name=store_device,json=storeDevice,proto3" json:"store_device,omitempty"`
+	Location    string `protobuf:"bytes,7,opt,name=location,proto3" json:"location,omitempty"`
+	// That member is not known to be online.
+	Offline bool `protobuf:"varint,8,opt,name=offline,proto3" json:"offline,omitempty"`
+	// That member is the only controller, so the backup would be lost with it.
+	OnOnlyController bool `protobuf:"varint,9,opt,name=on_only_controller,json=onOnlyController,proto3" json:"on_only_controller,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ControllerCopy) Reset() {
@@ -1177,6 +1200,20 @@ func (x *ControllerCopy) GetLocation() string {
 		return x.Location
 	}
 	return ""
+}
+
+func (x *ControllerCopy) GetOffline() bool {
+	if x != nil {
+		return x.Offline
+	}
+	return false
+}
+
+func (x *ControllerCopy) GetOnOnlyController() bool {
+	if x != nil {
+		return x.OnOnlyController
+	}
+	return false
 }
 
 // Progress is of one machine. The last one of each has a state.
@@ -2259,7 +2296,9 @@ func (x *DeleteResponse) GetHeir() string {
 type DrillRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty is the store with the newest backup.
-	Store         string `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
+	Store string `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
+	// The seed of the recovery key, which then opens the backup. Those that members hold need it.
+	Recovery      []byte `protobuf:"bytes,2,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2301,6 +2340,13 @@ func (x *DrillRequest) GetStore() string {
 	return ""
 }
 
+func (x *DrillRequest) GetRecovery() []byte {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
 // DrillRecord is the body of a document.
 type DrillRecord struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -2316,8 +2362,10 @@ type DrillRecord struct {
 	Milliseconds int64  `protobuf:"varint,8,opt,name=milliseconds,proto3" json:"milliseconds,omitempty"`
 	// Every admin works from a controller, so only the recovery key would be left after their loss.
 	NeedsRecoveryKey bool `protobuf:"varint,9,opt,name=needs_recovery_key,json=needsRecoveryKey,proto3" json:"needs_recovery_key,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The name of the member that held the backup, if it was in no store.
+	Holder        string `protobuf:"bytes,10,opt,name=holder,proto3" json:"holder,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DrillRecord) Reset() {
@@ -2413,6 +2461,13 @@ func (x *DrillRecord) GetNeedsRecoveryKey() bool {
 	return false
 }
 
+func (x *DrillRecord) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
 var File_warren_snapshot_v1_snapshots_proto protoreflect.FileDescriptor
 
 const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
@@ -2464,7 +2519,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x18\n" +
 	"\aretired\x18\x03 \x01(\bR\aretired\x12#\n" +
-	"\rforget_mounts\x18\x04 \x01(\bR\fforgetMounts\"\xd6\x03\n" +
+	"\rforget_mounts\x18\x04 \x01(\bR\fforgetMounts\"\xc6\x04\n" +
 	"\fListResponse\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RowR\x04rows\x12O\n" +
 	"\x11controller_copies\x18\x02 \x03(\v2\".warren.snapshot.v1.ControllerCopyR\x10controllerCopies\x12>\n" +
@@ -2472,7 +2527,9 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"last_drill\x18\x03 \x01(\v2\x1f.warren.snapshot.v1.DrillRecordR\tlastDrill\x12-\n" +
 	"\x12without_controller\x18\x04 \x01(\bR\x11withoutController\x12D\n" +
 	"\x06stores\x18\x05 \x03(\v2,.warren.snapshot.v1.ListResponse.StoresEntryR\x06stores\x128\n" +
-	"\tunplanned\x18\x06 \x03(\v2\x1a.warren.snapshot.v1.ServerR\tunplanned\x1aY\n" +
+	"\tunplanned\x18\x06 \x03(\v2\x1a.warren.snapshot.v1.ServerR\tunplanned\x12G\n" +
+	"\rmember_copies\x18\a \x03(\v2\".warren.snapshot.v1.ControllerCopyR\fmemberCopies\x12%\n" +
+	"\x0ecopy_obstacles\x18\b \x03(\tR\rcopyObstacles\x1aY\n" +
 	"\vStoresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
 	"\x05value\x18\x02 \x01(\v2\x1e.warren.snapshot.v1.StoreStateR\x05value:\x028\x01\"P\n" +
@@ -2527,7 +2584,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"unreadable\x18\x1e \x01(\bR\n" +
 	"unreadable\x12\x1c\n" +
 	"\tmisplaced\x18\x1f \x01(\bR\tmisplaced\x12\x1a\n" +
-	"\bnamesake\x18  \x01(\bR\bnamesake\"\xc2\x01\n" +
+	"\bnamesake\x18  \x01(\bR\bnamesake\"\x8a\x02\n" +
 	"\x0eControllerCopy\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
@@ -2536,7 +2593,9 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"store_node\x18\x05 \x01(\tR\tstoreNode\x12!\n" +
 	"\fstore_device\x18\x06 \x01(\tR\vstoreDevice\x12\x1a\n" +
-	"\blocation\x18\a \x01(\tR\blocation\"\xe0\x02\n" +
+	"\blocation\x18\a \x01(\tR\blocation\x12\x18\n" +
+	"\aoffline\x18\b \x01(\bR\aoffline\x12,\n" +
+	"\x12on_only_controller\x18\t \x01(\bR\x10onOnlyController\"\xe0\x02\n" +
 	"\bProgress\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x14\n" +
@@ -2624,9 +2683,10 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"a\n" +
 	"\x0eDeleteResponse\x12;\n" +
 	"\frepositories\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RowR\frepositories\x12\x12\n" +
-	"\x04heir\x18\x02 \x01(\tR\x04heir\"$\n" +
+	"\x04heir\x18\x02 \x01(\tR\x04heir\"@\n" +
 	"\fDrillRequest\x12\x14\n" +
-	"\x05store\x18\x01 \x01(\tR\x05store\"\x9b\x02\n" +
+	"\x05store\x18\x01 \x01(\tR\x05store\x12\x1a\n" +
+	"\brecovery\x18\x02 \x01(\fR\brecovery\"\xb3\x02\n" +
 	"\vDrillRecord\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x1e\n" +
 	"\n" +
@@ -2640,7 +2700,9 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\bmachines\x18\x06 \x01(\rR\bmachines\x12 \n" +
 	"\vtechnicians\x18\a \x01(\rR\vtechnicians\x12\"\n" +
 	"\fmilliseconds\x18\b \x01(\x03R\fmilliseconds\x12,\n" +
-	"\x12needs_recovery_key\x18\t \x01(\bR\x10needsRecoveryKey2\xe5\x06\n" +
+	"\x12needs_recovery_key\x18\t \x01(\bR\x10needsRecoveryKey\x12\x16\n" +
+	"\x06holder\x18\n" +
+	" \x01(\tR\x06holder2\xe5\x06\n" +
 	"\x0fSnapshotService\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
 	"\x04Take\x12\x1f.warren.snapshot.v1.ListRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12I\n" +
@@ -2710,44 +2772,45 @@ var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
 	27, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
 	28, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
 	7,  // 8: warren.snapshot.v1.ListResponse.unplanned:type_name -> warren.snapshot.v1.Server
-	12, // 9: warren.snapshot.v1.Progress.failures:type_name -> warren.snapshot.v1.Failure
-	15, // 10: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
-	16, // 11: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
-	13, // 12: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
-	0,  // 13: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
-	2,  // 14: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
-	29, // 15: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
-	0,  // 16: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
-	2,  // 17: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
-	9,  // 18: warren.snapshot.v1.DeleteResponse.repositories:type_name -> warren.snapshot.v1.Row
-	8,  // 19: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
-	5,  // 20: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
-	5,  // 21: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
-	5,  // 22: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
-	13, // 23: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
-	17, // 24: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
-	18, // 25: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
-	20, // 26: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
-	21, // 27: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
-	22, // 28: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
-	26, // 29: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
-	24, // 30: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
-	6,  // 31: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
-	11, // 32: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
-	11, // 33: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
-	14, // 34: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
-	11, // 35: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
-	19, // 36: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
-	0,  // 37: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
-	11, // 38: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
-	23, // 39: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
-	27, // 40: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
-	25, // 41: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
-	31, // [31:42] is the sub-list for method output_type
-	20, // [20:31] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	10, // 9: warren.snapshot.v1.ListResponse.member_copies:type_name -> warren.snapshot.v1.ControllerCopy
+	12, // 10: warren.snapshot.v1.Progress.failures:type_name -> warren.snapshot.v1.Failure
+	15, // 11: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
+	16, // 12: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
+	13, // 13: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
+	0,  // 14: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
+	2,  // 15: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
+	29, // 16: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
+	0,  // 17: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
+	2,  // 18: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
+	9,  // 19: warren.snapshot.v1.DeleteResponse.repositories:type_name -> warren.snapshot.v1.Row
+	8,  // 20: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
+	5,  // 21: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 22: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 23: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
+	13, // 24: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
+	17, // 25: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
+	18, // 26: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
+	20, // 27: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
+	21, // 28: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
+	22, // 29: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
+	26, // 30: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
+	24, // 31: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
+	6,  // 32: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
+	11, // 33: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
+	11, // 34: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
+	14, // 35: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
+	11, // 36: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
+	19, // 37: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
+	0,  // 38: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
+	11, // 39: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
+	23, // 40: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
+	27, // 41: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
+	25, // 42: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
+	32, // [32:43] is the sub-list for method output_type
+	21, // [21:32] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshots_proto_init() }

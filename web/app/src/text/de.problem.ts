@@ -33,6 +33,8 @@ export const problems: Problems = {
 	"no-leader": (up, n) => [`Nur ${up} von ${n} Controllern ${up === "1" ? "ist" : "sind"} online, zu wenige für eine Mehrheit`, `${goOn} Starten Sie die anderen.`],
 	"controller-down": (name) => [`Controller ${name} antwortet nicht`, "Die anderen Controller arbeiten weiter. Prüfen Sie, ob er läuft und mit dem Netzwerk verbunden ist."],
 	"one-controller": ["Fügen Sie einen zweiten und dritten Controller hinzu", "Bei dreien darf einer ausfallen. Solange der einzige ausgefallen ist, lässt sich nichts ändern."],
+	"no-controller-backup": (why) => ["Kein anderes Gerät hat eine Sicherung des Controllers", why ? `Mit ihm ginge das Mesh verloren. Bringen Sie ein eigenes Gerät mit aktueller Version online, oder legen Sie auf einem einen Speicher für Sicherungen an (${why}).` : "Er hinterlegt eine bei den ersten Geräten, die online sind."],
+	"old-controller-backup": (day, why) => [`Die neueste Sicherung des Controllers auf einem anderen Gerät ist vom ${day}`, `Bringen Sie ein eigenes Gerät mit aktueller Version online, oder legen Sie auf einem einen Speicher für Sicherungen an${why && ` (${why})`}.`],
 	"one-voter": ["Geben Sie einem weiteren Controller das Stimmrecht", "Nur einer ist stimmberechtigt. Solange er ausgefallen ist, lässt sich nichts ändern."],
 	"two-voters": ["Bei zwei stimmberechtigten Controllern darf keiner ausfallen", "Fügen Sie einen dritten hinzu."],
 	"controllers-full": (percent, outdated) => [`Der Speicher der Controller ist zu ${percent} % voll`, `Ab 75 % werden neue Geräte und Einträge zu Sitzungen abgelehnt. ${outdated ? `Aktualisieren oder sperren Sie ${outdated}, damit das Protokoll kleiner werden kann.` : "Löschen Sie Zeilen des Registers und Skripte, die Sie nicht mehr brauchen."}`],

@@ -37,6 +37,8 @@ export const problems = {
 	"no-leader": (up, n) => [`Only ${up} of ${n} controllers ${up === "1" ? "is" : "are"} online, too few for a majority`, `${goOn} Start the others.`],
 	"controller-down": (name) => [`Controller ${name} is not responding`, "The other controllers are still working. Check that it is running and connected to the network."],
 	"one-controller": ["Add a second and a third controller", "With three, one can fail without consequences. While the only one is down, nothing can be changed."],
+	"no-controller-backup": (why) => ["No other machine has a backup of the controller", why ? `The mesh would be lost with it. Bring an up-to-date machine of your own online, or add a store for backups on one (${why}).` : "It leaves one with the first members that are online."],
+	"old-controller-backup": (day, why) => [`The newest backup of the controller on another machine is of ${day}`, `Bring an up-to-date machine of your own online, or add a store for backups on one${why && ` (${why})`}.`],
 	"one-voter": ["Make another controller a voter", "Only one is a voter now, and while it is down, nothing can be changed."],
 	"two-voters": ["With two voters, no controller may fail", "Add a third controller."],
 	"controllers-full": (percent, outdated) => [`The controllers' storage is ${percent} % full`, `At 75 %, new machines and session records are refused. ${outdated ? `Upgrade or revoke ${outdated}, so that the audit log can shrink.` : "Erase rows of the register and scripts that you no longer need."}`],

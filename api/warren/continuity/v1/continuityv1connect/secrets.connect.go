@@ -14,6 +14,8 @@ import (
 const (
 	// SecretServiceName is the fully-qualified name of the SecretService service.
 	SecretServiceName = "warren.continuity.v1.SecretService"
+	// RecoveryKeyServiceName is the fully-qualified name of the RecoveryKeyService service.
+	RecoveryKeyServiceName = "warren.continuity.v1.RecoveryKeyService"
 )
 
 // These constants are the procedure names of the RPCs defined in this package. They're exposed at
@@ -34,6 +36,8 @@ const (
 	SecretServiceOpenProcedure = "/warren.continuity.v1.SecretService/Open"
 	// SecretServiceShareProcedure is the procedure name of the SecretService's Share RPC.
 	SecretServiceShareProcedure = "/warren.continuity.v1.SecretService/Share"
+	// RecoveryKeyServiceLocateProcedure is the procedure name of the RecoveryKeyService's Locate RPC.
+	RecoveryKeyServiceLocateProcedure = "/warren.continuity.v1.RecoveryKeyService/Locate"
 )
 
 var (
@@ -238,6 +242,77 @@ func (h secretServiceHandler) share(ctx context.Context, _ connect.Spec, stream 
 		return err
 	}
 	res, err := h.svc.Share(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	recoveryKeyServiceLocateSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_secrets_proto.Services().ByName("RecoveryKeyService").Methods().ByName("Locate"),
+			Procedure:  RecoveryKeyServiceLocateProcedure,
+		}
+	})
+)
+
+// RecoveryKeyServiceClient is a client for the warren.continuity.v1.RecoveryKeyService service.
+type RecoveryKeyServiceClient interface {
+	// Locate says whether the mesh's recovery key lies in the controller's state folder.
+	Locate(context.Context, *v1.LocateRecoveryKeyRequest) (*v1.LocateRecoveryKeyResponse, error)
+}
+
+// NewRecoveryKeyServiceClient constructs a client for the warren.continuity.v1.RecoveryKeyService
+// service. Multiple service clients may share a single connect.Client.
+func NewRecoveryKeyServiceClient(client *connect.Client) RecoveryKeyServiceClient {
+	return &recoveryKeyServiceClient{client: client}
+}
+
+// RecoveryKeyServiceHandler is an implementation of the warren.continuity.v1.RecoveryKeyService
+// service.
+type RecoveryKeyServiceHandler interface {
+	// Locate says whether the mesh's recovery key lies in the controller's state folder.
+	Locate(context.Context, *v1.LocateRecoveryKeyRequest) (*v1.LocateRecoveryKeyResponse, error)
+}
+
+// RegisterRecoveryKeyServiceHandler registers svc as the warren.continuity.v1.RecoveryKeyService
+// implementation on server.
+func RegisterRecoveryKeyServiceHandler(server *connect.Server, svc RecoveryKeyServiceHandler) {
+	adapter := recoveryKeyServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: recoveryKeyServiceLocateSpec(), Handler: adapter.locate},
+	)
+}
+
+// UnimplementedRecoveryKeyServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedRecoveryKeyServiceHandler struct{}
+
+func (UnimplementedRecoveryKeyServiceHandler) Locate(context.Context, *v1.LocateRecoveryKeyRequest) (*v1.LocateRecoveryKeyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.RecoveryKeyService.Locate is not implemented")
+}
+
+type recoveryKeyServiceClient struct {
+	client *connect.Client
+}
+
+func (c *recoveryKeyServiceClient) Locate(ctx context.Context, req *v1.LocateRecoveryKeyRequest) (*v1.LocateRecoveryKeyResponse, error) {
+	var res v1.LocateRecoveryKeyResponse
+	if err := c.client.CallUnary(ctx, recoveryKeyServiceLocateSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type recoveryKeyServiceHandler struct{ svc RecoveryKeyServiceHandler }
+
+func (h recoveryKeyServiceHandler) locate(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LocateRecoveryKeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Locate(ctx, &req)
 	if err != nil {
 		return err
 	}

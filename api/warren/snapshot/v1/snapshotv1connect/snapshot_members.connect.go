@@ -34,6 +34,8 @@ const (
 	StatusServiceSyncProcedure = "/warren.snapshot.v1.StatusService/Sync"
 	// StatusServiceListProcedure is the procedure name of the StatusService's List RPC.
 	StatusServiceListProcedure = "/warren.snapshot.v1.StatusService/List"
+	// StatusServiceCopiesProcedure is the procedure name of the StatusService's Copies RPC.
+	StatusServiceCopiesProcedure = "/warren.snapshot.v1.StatusService/Copies"
 	// AgentServiceNudgeProcedure is the procedure name of the AgentService's Nudge RPC.
 	AgentServiceNudgeProcedure = "/warren.snapshot.v1.AgentService/Nudge"
 	// AgentServiceStatusProcedure is the procedure name of the AgentService's Status RPC.
@@ -75,6 +77,13 @@ var (
 			Procedure:  StatusServiceListProcedure,
 		}
 	})
+	statusServiceCopiesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StatusService").Methods().ByName("Copies"),
+			Procedure:  StatusServiceCopiesProcedure,
+		}
+	})
 )
 
 // StatusServiceClient is a client for the warren.snapshot.v1.StatusService service.
@@ -83,6 +92,8 @@ type StatusServiceClient interface {
 	Sync(context.Context, *v1.Report) (*v1.Assignment, error)
 	// List gives the rows that the caller may read, retired ones included.
 	List(context.Context, *v1.ListRequest) (*v1.ListResponse, error)
+	// Copies gives admins only the part of that list that is about the controllers' own backups.
+	Copies(context.Context, *v1.Nothing) (*v1.ListResponse, error)
 }
 
 // NewStatusServiceClient constructs a client for the warren.snapshot.v1.StatusService service.
@@ -97,6 +108,8 @@ type StatusServiceHandler interface {
 	Sync(context.Context, *v1.Report) (*v1.Assignment, error)
 	// List gives the rows that the caller may read, retired ones included.
 	List(context.Context, *v1.ListRequest) (*v1.ListResponse, error)
+	// Copies gives admins only the part of that list that is about the controllers' own backups.
+	Copies(context.Context, *v1.Nothing) (*v1.ListResponse, error)
 }
 
 // RegisterStatusServiceHandler registers svc as the warren.snapshot.v1.StatusService implementation
@@ -106,6 +119,7 @@ func RegisterStatusServiceHandler(server *connect.Server, svc StatusServiceHandl
 	server.Register(
 		connect.Method{Spec: statusServiceSyncSpec(), Handler: adapter.sync},
 		connect.Method{Spec: statusServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: statusServiceCopiesSpec(), Handler: adapter.copies},
 	)
 }
 
@@ -118,6 +132,10 @@ func (UnimplementedStatusServiceHandler) Sync(context.Context, *v1.Report) (*v1.
 
 func (UnimplementedStatusServiceHandler) List(context.Context, *v1.ListRequest) (*v1.ListResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StatusService.List is not implemented")
+}
+
+func (UnimplementedStatusServiceHandler) Copies(context.Context, *v1.Nothing) (*v1.ListResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StatusService.Copies is not implemented")
 }
 
 type statusServiceClient struct {
@@ -135,6 +153,14 @@ func (c *statusServiceClient) Sync(ctx context.Context, req *v1.Report) (*v1.Ass
 func (c *statusServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
 	var res v1.ListResponse
 	if err := c.client.CallUnary(ctx, statusServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *statusServiceClient) Copies(ctx context.Context, req *v1.Nothing) (*v1.ListResponse, error) {
+	var res v1.ListResponse
+	if err := c.client.CallUnary(ctx, statusServiceCopiesSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -160,6 +186,18 @@ func (h statusServiceHandler) list(ctx context.Context, _ connect.Spec, stream c
 		return err
 	}
 	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h statusServiceHandler) copies(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Nothing
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Copies(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -87,7 +87,9 @@ export const de: typeof en = {
 		controllers: {
 			title: "Sicherungen der Controller",
 			what: "Controller sichern sich selbst in die Speicher, verschlüsselt für die Admins. Eine Übung belegt, dass sich die neueste Sicherung öffnen lässt.",
-			newest: "Neueste Sicherung",
+			withMembers: "Kein Speicher auf einem anderen Gerät hat die Sicherung des Controllers. Daher liegt sie bei Mitgliedern, verschlüsselt für den Wiederherstellungsschlüssel. Dass sie sich öffnen lässt, belegt warren continuity drill --recovery-key FILE.",
+			offline: "nicht online",
+			newest: "Neueste Sicherung anderswo",
 			lastDrill: "Letzte Übung",
 			drill: "Übung durchführen",
 			opened: (name, n) => `Die Sicherung von ${name} lässt sich öffnen und enthält ${n} ${n === 1 ? "Gerät" : "Geräte"}`,

@@ -86,7 +86,9 @@ export const en = {
 		controllers: {
 			title: "Backups of the controllers",
 			what: "Controllers back themselves up to the stores, encrypted to the admins. A drill proves that the newest backup opens.",
-			newest: "Newest backup",
+			withMembers: "No store on another machine has the controller's backup, so members hold it, encrypted to the recovery key. To prove that it opens, run warren continuity drill --recovery-key FILE.",
+			offline: "not online",
+			newest: "Newest backup elsewhere",
 			lastDrill: "Last drill",
 			drill: "Run a drill",
 			opened: (name: string, n: number) => `The backup of ${name} opens, and holds ${n} machine${s(n)}`,

@@ -17,6 +17,8 @@ import { SecretForm } from "./SecretForm";
 import { useText } from "./text";
 import "../../styles/continuity.css";
 
+type Action = "edit" | "remove" | "open" | "pass" | "sealAgain";
+
 export default function Secrets(): ReactElement {
 	const w = useText().secrets;
 	const customer = useCustomer();
@@ -25,10 +27,10 @@ export default function Secrets(): ReactElement {
 	const me = who?.technician ?? "";
 	const answer = useSecrets({ customer });
 	const [search, setSearch] = useState("");
-	const [doing, setDoing] = useState<{ what: "add" } | { what: "edit" | "remove" | "open" | "pass"; secret: Secret }>();
+	const [doing, setDoing] = useState<{ what: "add" } | { what: Action; secret: Secret }>();
 	const close = (): void => setDoing(undefined);
 	const about = (s: Secret): string => [s.customer && nameOf(s.customer), s.componentName, s.note].filter(Boolean).join(" · ");
-	const action = (what: "edit" | "remove" | "open" | "pass", secret: Secret): ReactElement => (
+	const action = (what: Action, secret: Secret): ReactElement => (
 		<Button slim aria-label={`${w[what]}: ${secret.name}`} onClick={() => setDoing({ what, secret })}>
 			{w[what]}
 		</Button>
@@ -43,11 +45,20 @@ export default function Secrets(): ReactElement {
 						<Name className="whole">{about(s)}</Name>
 					</div>
 					{s.readers.length < Math.max(1, s.needs) && <Badge tone="bad">{w.tooFew}</Badge>}
+					{s.recovery in w.recoveryStates && <Badge tone="warn">{w.recoveryStates[s.recovery]}</Badge>}
 					{s.exposedTo.length > 0 && <Badge tone="warn">{w.exposed(s.exposedTo.join(", "))}</Badge>}
 				</>
 			),
 		},
-		{ header: w.openedBy, cell: (s) => <Name className="whole">{s.needs > 1 ? w.some(s.needs, s.readers.join(", ")) : s.readers.join(", ")}</Name> },
+		{
+			header: w.openedBy,
+			cell: (s) => (
+				<>
+					<Name className="whole">{s.needs > 1 ? w.some(s.needs, s.readers.join(", ")) : s.readers.join(", ")}</Name>
+					{s.recovery === "sealed" && <div className="dim small">{w.orRecovery}</div>}
+				</>
+			),
+		},
 		{
 			header: w.actions,
 			acts: true,
@@ -56,6 +67,7 @@ export default function Secrets(): ReactElement {
 					{s.readers.includes(me) && action("open", s)}
 					{s.readers.includes(me) && s.needs > 1 && s.readers.length > 1 && action("pass", s)}
 					{(who?.admin || s.author === me) && action("edit", s)}
+					{(who?.admin || s.author === me) && s.recovery in w.recoveryStates && s.needs === 1 && s.readers.includes(me) && action("sealAgain", s)}
 					{(who?.admin || s.author === me) && action("remove", s)}
 				</div>
 			),
@@ -101,6 +113,11 @@ export default function Secrets(): ReactElement {
 			{doing?.what === "add" && <SecretForm me={me} close={close} />}
 			{doing?.what === "edit" && <SecretForm me={me} old={doing.secret} close={close} />}
 			{(doing?.what === "open" || doing?.what === "pass") && <Reveal me={me} secret={doing.secret} passing={doing.what === "pass"} close={close} />}
+			{doing?.what === "sealAgain" && (
+				<Confirm open close={close} title={w.sealAgainTitle(doing.secret.name)} verb={w.sealAgain} act={() => secretService.save({ name: doing.secret.name, ifRevision: doing.secret.revision, recovery: true }).then(() => refresh("secrets"))}>
+					<p>{w.sealAgainWhat}</p>
+				</Confirm>
+			)}
 			{doing?.what === "remove" && (
 				<Confirm open danger close={close} title={w.removeTitle(doing.secret.name)} verb={w.remove} act={() => secretService.remove({ name: doing.secret.name }).then(() => refresh("secrets"))}>
 					<p>{w.removeWhat}</p>

@@ -31,7 +31,9 @@ export function RemoveTechnician({ technician: { name, key, revoked }, close }: 
 	const machine = preview.data?.machine;
 	const [keepMachine, setKeepMachine] = useState(false);
 	const known = useSecrets({ knownTo: name });
-	const unreadable = known.data?.secrets.filter((s) => s.readers.filter((reader) => reader !== name).length < s.needs) ?? [];
+	const withoutReaders = known.data?.secrets.filter((s) => s.readers.filter((reader) => reader !== name).length < s.needs) ?? [];
+	const recoverable = withoutReaders.filter((s) => ["sealed", "replaced"].includes(s.recovery));
+	const unreadable = withoutReaders.filter((s) => !recoverable.includes(s));
 	const atRisk = unreadable.filter((s) => !gone && s.readers.length >= s.needs);
 	const work = data?.items.filter(isOptional) ?? [];
 	const stays = (m: Workplace): string => t.technicians.machineStays(m.name, t.technicians.staysBecause[m.stays] ?? "");
@@ -78,6 +80,7 @@ export function RemoveTechnician({ technician: { name, key, revoked }, close }: 
 					<Name className="whole">{stays(machine)}</Name>
 				</Note>
 			)}
+			<Secrets title={w.recoverable(name)} secrets={recoverable} advice={w.recover} />
 			<Secrets title={w.atRisk(name)} secrets={atRisk} advice={w.handOver} />
 			<Secrets title={w.unreadable} secrets={unreadable.filter((s) => !atRisk.includes(s))} advice={w.reset} />
 			{data === undefined && error === undefined && <Loading rows={1} />}

@@ -1,0 +1,149 @@
+package secrets
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"os"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	continuityv1 "warren/api/warren/continuity/v1"
+	"warren/api/warren/continuity/v1/continuityv1connect"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/internal/rpc"
+	"warren/node/fault"
+	"warren/node/statedir"
+)
+
+// recoveryKey reads the key from the controller's state folder.
+func (w *world) recoveryKey() ed25519.PrivateKey {
+	w.t.Helper()
+	text, _ := os.ReadFile(w.Home.Dir().Recovery())
+	key, err := statedir.ReadRecoveryKey(text)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return key
+}
+
+func (w *world) serveLocate() {
+	w.Mux.Handle(rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(w.service.keeper))
+}
+
+// moveRecoveryKey takes the key off the controller.
+func (w *world) moveRecoveryKey() ed25519.PrivateKey {
+	w.t.Helper()
+	key := w.recoveryKey()
+	if err := w.Home.DeleteRecoveryCopy(); err != nil {
+		w.t.Fatal(err)
+	}
+	return key
+}
+
+func (w *world) opens(key ed25519.PrivateKey, want string) bool {
+	got, _ := w.service.Open(w.Ctx, &continuityv1.SecretRequest{Name: "router", RecoveryKey: key.Seed()})
+	return got.GetText() == want
+}
+
+func TestWhichSecretsTheRecoveryKeyOpens(t *testing.T) {
+	type request = continuityv1.SaveSecretRequest
+	yes, no := new(true), new(false)
+	for name, c := range map[string]struct {
+		changes []*request
+		opens   bool
+	}{
+		"new":                           {[]*request{{}}, true},
+		"declined":                      {[]*request{{Recovery: no}}, false},
+		"break-glass":                   {[]*request{{Needs: 2}}, false},
+		"break-glass on request":        {[]*request{{Needs: 2, Recovery: yes}}, true},
+		"with a new password":           {[]*request{{}, {}}, true},
+		"declined, with a new password": {[]*request{{Recovery: no}, {}}, false},
+		"made break-glass":              {[]*request{{}, {Needs: 2}}, false},
+		"requested, and a new password": {[]*request{{Needs: 2, Recovery: yes}, {}}, true},
+		"declined later":                {[]*request{{}, {Recovery: no}}, false},
+		"requested later":               {[]*request{{Recovery: no}, {Recovery: yes}}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.serveLocate()
+			key := w.moveRecoveryKey()
+			var saved *continuityv1.Secret
+			for i, req := range c.changes {
+				req.Create = i == 0
+				req.Password = password
+				req.Readers = []string{"ben", "eve"}
+				saved = w.save(req)
+			}
+
+			if w.opens(key, password) != c.opens || (saved.GetRecovery() == recoverySealed) != c.opens {
+				t.Errorf("it is %q; should the key open it: %v", saved.GetRecovery(), c.opens)
+			}
+		})
+	}
+}
+
+func TestNothingIsSealedToAKeyThatAControllerMayHave(t *testing.T) {
+	w := newWorld(t)
+	key := w.recoveryKey()
+	wantPending := func(saved *continuityv1.Secret, password string) {
+		t.Helper()
+		if saved.GetRecovery() != recoveryPending || saved.GetUnsealedBecause() == "" || w.opens(key, password) {
+			t.Errorf("the secret is %v", saved)
+		}
+	}
+	wantPending(w.save(&continuityv1.SaveSecretRequest{Create: true, Password: "one"}), "one") // as with an older controller
+
+	w.serveLocate()
+	wantPending(w.save(&continuityv1.SaveSecretRequest{Password: "two"}), "two")
+	if _, err := w.service.Save(w.Ctx, &continuityv1.SaveSecretRequest{Name: "router", Recovery: new(true)}); fault.KindOf(err) != fault.Conflict {
+		t.Errorf("on request: %v", err)
+	}
+
+	w.moveRecoveryKey()
+	if w.save(&continuityv1.SaveSecretRequest{Recovery: new(true)}); !w.opens(key, "two") {
+		t.Error("it is not sealed once the key is gone")
+	}
+}
+
+func TestASecretIsSealedAgainToANewRecoveryKey(t *testing.T) {
+	w := newWorld(t)
+	w.serveLocate()
+	oldKey := w.moveRecoveryKey()
+	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: password, Readers: []string{"eve"}})
+
+	newKey := ed25519.NewKeyFromSeed(bytes.Repeat([]byte("n"), ed25519.SeedSize))
+	entry, err := trust.SignEntry(w.Log().Draft(time.Now(), &warrenv1.RecoveryKeyRecord{Key: newKey[ed25519.SeedSize:]}), w.Owner, oldKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), Entries: []*warrenv1.Statement{entry}})
+	if saved := w.save(&continuityv1.SaveSecretRequest{Note: new("admin")}); saved.GetRecovery() != recoveryReplaced || w.opens(newKey, password) {
+		t.Errorf("before: %v", saved)
+	}
+
+	saved := w.save(&continuityv1.SaveSecretRequest{RecoveryKey: oldKey.Seed()})
+	if saved.GetRecovery() != recoverySealed || !w.opens(newKey, password) || w.opens(oldKey, password) {
+		t.Errorf("afterwards: %v", saved)
+	}
+}
+
+func TestASealThatAnOlderReleaseHasLeftBehindDoesNotCount(t *testing.T) {
+	w := newWorld(t)
+	s := sealed{&continuityv1.SealedSecret{Recovery: &continuityv1.RecoverySeal{Key: w.Log().RecoveryKey()}}, "router", ""}
+	readers := [][]byte{w.keys["ben"][ed25519.SeedSize:]}
+	if err := s.seal("one", readers, 1); err != nil {
+		t.Fatal(err)
+	}
+	unknownField := proto.CloneOf(s.GetRecovery())
+	if err := s.seal("two", readers, 1); err != nil {
+		t.Fatal(err)
+	}
+
+	s.Recovery = unknownField
+	if got := s.recoveryState(w.Log()); got != recoveryPending {
+		t.Errorf("it is %q", got)
+	}
+}

@@ -1,0 +1,65 @@
+package member
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"net/http"
+	"regexp"
+	"time"
+
+	"warren/consensus/trust"
+	"warren/feature/snapshots/backend"
+	"warren/feature/snapshots/restic"
+	"warren/feature/snapshots/signed"
+	"warren/internal/rpc"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// CopyTimeLayout is the form of the time with which the name of a copy begins. A copy is an encrypted
+// backup of a controller.
+const CopyTimeLayout = "2006-01-02T150405Z"
+
+// CopyName returns the file name of a copy. Names sort by time.
+func CopyName(made time.Time, controller string) string {
+	return made.UTC().Format(CopyTimeLayout) + "-" + controller + ".age"
+}
+
+// IsCopyName reports whether a name has the form that CopyName gives.
+func IsCopyName(name string) bool {
+	return regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d{6}Z-[a-z0-9-]+\.age$`).MatchString(name)
+}
+
+// CheckCopyAccess refuses a request about copies unless it is from a controller, or is a download by an
+// admin's machine. The files are encrypted, so a controller may fetch one for an admin.
+func CheckCopyAccess(r *http.Request, from identity.NodeID, log *trust.Log) error {
+	adminFetches := r.Method == http.MethodGet && signed.IsAdminMachine(from, log)
+	if !log.IsController(from) && !adminFetches {
+		return fault.New(fault.Denied, "the backups of controllers are for controllers and admins")
+	}
+	return nil
+}
+
+// Exchange sends a request about copies, with an upload or nil, and returns at most limit bytes of the
+// answer.
+func Exchange(ctx context.Context, client rpc.HTTPClient, method, url string, upload []byte, limit int64) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(upload))
+	if err != nil {
+		return nil, err
+	}
+	if upload != nil {
+		req.Header.Set(SumHeader, backend.Sum(upload))
+	}
+
+	res, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return nil, cmp.Or[error](restic.Refusal(res.Header), fault.New(fault.Unavailable, "the machine has answered %s", res.Status).Try("again"))
+	}
+	return io.ReadAll(io.LimitReader(res.Body, limit))
+}

@@ -1,0 +1,245 @@
+package status
+
+import (
+	"crypto/ed25519"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
+	"warren/consensus/trust"
+	"warren/feature/snapshots/holder"
+	"warren/mesh/identity"
+	"warren/node/host/hosttest"
+	"warren/node/peertls"
+	"warren/node/problem"
+)
+
+// testMember is a member with a real Folder.
+type testMember struct {
+	trust.Device
+	folder             *holder.Folder
+	offline, old, full bool
+}
+
+// testMesh is a controller with its placer, and the network to its members.
+type testMesh struct {
+	*hosttest.World
+	t        *testing.T
+	placer   *placer
+	members  map[identity.NodeID]*testMember
+	revision string
+}
+
+func inMesh(t *testing.T, test func(*testMesh)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		m := &testMesh{World: hosttest.New(t), t: t, members: map[identity.NodeID]*testMember{}}
+		m.placer = &placer{
+			self: m.Self, peers: m, describe: m.describe,
+			held: map[identity.NodeID]*snapshotv1.HeldCopy{}, contacts: map[identity.NodeID]*holderContact{},
+		}
+		test(m)
+	})
+}
+
+func ofAcme(r *warrenv1.DeviceRecord) { r.Customer = "acme" }
+
+func (m *testMesh) join(name string, edit ...func(*warrenv1.DeviceRecord)) *testMember {
+	d := m.Device(name, name, edit...)
+	m.members[d.ID] = &testMember{Device: d, folder: &holder.Folder{Dir: filepath.Join(m.t.TempDir(), "held"), Self: d.ID, Trust: m.Log}}
+	return m.members[d.ID]
+}
+
+func (m *testMesh) describe(id identity.NodeID) (fleetv1.Presence, uint32) {
+	switch {
+	case m.members[id].offline:
+		return fleetv1.Presence_PRESENCE_OFFLINE, command.Newest
+	case m.members[id].old:
+		return fleetv1.Presence_PRESENCE_ONLINE, command.HoldersSince - 1
+	}
+	return fleetv1.Presence_PRESENCE_ONLINE, command.Newest
+}
+
+func (m *testMesh) Do(r *http.Request) (*http.Response, error) {
+	id, _ := identity.ParseNodeID(r.URL.Host)
+	answer := httptest.NewRecorder()
+	if m.members[id].full {
+		_ = json.NewEncoder(answer).Encode(holder.Listing{Room: 3})
+		return answer.Result(), nil
+	}
+
+	mux := http.NewServeMux()
+	for _, pattern := range holder.Routes() {
+		mux.Handle(pattern, m.members[id].folder)
+	}
+	mux.ServeHTTP(answer, r.WithContext(peertls.WithPeer(r.Context(), peertls.Peer{ID: m.Self})))
+	return answer.Result(), nil
+}
+
+// after lets time pass, runs one round, and checks which members have files. It returns the obstacles.
+func (m *testMesh) after(pause time.Duration, want ...string) string {
+	m.t.Helper()
+	time.Sleep(pause)
+	obstacles := m.placer.place(m.t.Context(), round{log: m.Log(), revision: m.revision, backup: func() ([]byte, error) { return []byte("backup"), nil }})
+
+	var got []string
+	for _, member := range m.members {
+		if member.folder.List().Newest != "" {
+			got = append(got, member.Name)
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		m.t.Fatalf("%v have a backup, want %v; obstacles: %v", got, want, obstacles)
+	}
+	return strings.Join(obstacles, "; ")
+}
+
+func TestTheBestThreeMembersGetTheBackup(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		if obstacles := m.after(0); obstacles != "" {
+			t.Errorf("a mesh of one machine: %s", obstacles)
+		}
+		m.join("guest", func(r *warrenv1.DeviceRecord) { r.Final = true })
+		if obstacles := m.after(time.Second); !strings.Contains(obstacles, "time-limited") {
+			t.Errorf("with a guest only: %q", obstacles)
+		}
+
+		m.join("till", ofAcme)
+		m.after(time.Second, "till")
+		m.join("a")
+		m.after(time.Second, "a")
+		m.join("b")
+		m.join("c")
+		m.join("d")
+		m.after(time.Second, "a", "b", "c")
+
+		laptop := m.join("laptop")
+		key, _, _ := ed25519.GenerateKey(nil)
+		m.Add(&warrenv1.TechnicianRecord{Name: "anna", Admin: true, Key: key, Node: laptop.ID[:], NotBefore: time.Now().Unix()})
+		m.after(time.Second, "a", "b", "laptop")
+	})
+}
+
+func TestAHolderKeepsTheNewestTwoDailyBackups(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		folder := m.join("a").folder
+		m.after(0, "a")
+		first := folder.List().Newest
+		if m.after(time.Hour, "a"); folder.List().Newest != first {
+			t.Error("an unchanged controller has sent another backup within a day")
+		}
+
+		m.after(copyInterval, "a")
+		second := folder.List().Newest
+		m.revision = "changed"
+		m.after(time.Minute, "a")
+		files, _ := filepath.Glob(filepath.Join(folder.Dir, "*.age"))
+		if second == first || len(files) != 2 || filepath.Base(files[0]) != second {
+			t.Errorf("after %s and %s: %v", first, second, files)
+		}
+
+		for _, held := range m.placer.held {
+			held.RecoveryKey = []byte("replaced")
+		}
+		m.after(time.Minute, "a")
+		m.after(time.Minute, "a")
+		if _, err := os.Stat(files[1]); err == nil {
+			t.Error("a backup that the old recovery key opens is still there")
+		}
+	})
+}
+
+func TestAMemberThatCannotHoldTheBackupIsPassedOver(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		old, full := m.join("old"), m.join("full")
+		off := m.join("off")
+		old.old = true
+		full.full = true
+		off.offline = true
+		m.join("till", ofAcme)
+
+		obstacles := m.after(0)
+		for _, want := range []string{"old runs a version", "full has not taken one: its disk has no room", "off is not online"} {
+			if !strings.Contains(obstacles, want) {
+				t.Errorf("%q lacks %q", obstacles, want)
+			}
+		}
+		m.after(holderPatience, "till")
+
+		old.old = false
+		m.after(time.Second, "old")
+		full.full = false
+		off.offline = false
+		m.after(checkInterval*2, "full", "off", "old")
+	})
+}
+
+func TestAHolderThatIsGoneIsReplaced(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		a, b := m.join("a"), m.join("b")
+		c := m.join("c")
+		m.join("d")
+		m.join("e")
+		m.after(0, "a", "b", "c")
+
+		if err := os.RemoveAll(c.folder.Dir); err != nil {
+			t.Fatal(err)
+		}
+		m.after(checkInterval, "a", "b", "c")
+
+		a.offline = true
+		m.after(time.Hour, "a", "b", "c")
+		m.after(copyInterval, "a", "b", "c", "d")
+		a.offline = false
+		m.after(time.Second, "a", "b", "c")
+
+		m.RevokeNode(b.Device)
+		m.after(time.Second, "a", "b", "c", "d")
+		if m.placer.held[b.ID] != nil {
+			t.Error("the backup of a revoked member still counts")
+		}
+	})
+}
+
+func TestOnlyARecentBackupOnAnotherMachineSuffices(t *testing.T) {
+	now := time.Now()
+	madeAgo := func(age time.Duration) []*snapshotv1.ControllerCopy {
+		return []*snapshotv1.ControllerCopy{{StoreDevice: "web", Time: now.Add(-age).UnixMilli(), Offline: true}}
+	}
+	onItself := []*snapshotv1.ControllerCopy{{Store: "own", Time: now.UnixMilli(), OnOnlyController: true}}
+	obstacles := []string{"web is not online"}
+
+	for name, c := range map[string]struct {
+		list     *snapshotv1.ListResponse
+		code     problem.Code
+		severity problem.Severity
+	}{
+		"recent":       {list: &snapshotv1.ListResponse{MemberCopies: madeAgo(time.Hour)}},
+		"a new mesh":   {&snapshotv1.ListResponse{}, problem.NoControllerBackup, problem.Info},
+		"none":         {&snapshotv1.ListResponse{CopyObstacles: obstacles}, problem.NoControllerBackup, problem.Warning},
+		"on itself":    {&snapshotv1.ListResponse{ControllerCopies: onItself, CopyObstacles: obstacles}, problem.NoControllerBackup, problem.Warning},
+		"old":          {&snapshotv1.ListResponse{ControllerCopies: onItself, MemberCopies: madeAgo(49 * time.Hour)}, problem.OldControllerBackup, problem.Warning},
+		"an old store": {&snapshotv1.ListResponse{ControllerCopies: madeAgo(49 * time.Hour)}, problem.OldControllerBackup, problem.Warning},
+	} {
+		whereabouts, problems := Assess(c.list, now)
+		var got problem.Problem
+		if len(problems) > 0 {
+			got = problems[0]
+		}
+		namesHolder := strings.Contains(whereabouts, "web") && strings.Contains(whereabouts, "not online")
+		if got.Code != c.code || got.Severity != c.severity || namesHolder == (c.code == problem.NoControllerBackup) {
+			t.Errorf("%s: %q, %+v", name, whereabouts, problems)
+		}
+	}
+}
