@@ -1,15 +1,20 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/staging"
+	"warren/node/fault"
 )
 
 // goesByName is false on Windows, whose accounts have IDs that are never used again.
@@ -50,6 +55,35 @@ func (r *restore) matchOwners(ctx context.Context, overwrite bool) error {
 		}
 	}
 	return nil
+}
+
+// errOwners explains a failure of matchOwners, which may have placed the lists of accounts by then.
+func (r *restore) errOwners(err error) error {
+	const hint = "again, or --numeric-owners"
+	if r.report.Files == 0 {
+		return fault.New(fault.Internal, "the files were not restored, since they cannot get their owners: %w", err).Try(hint)
+	}
+	outcome := append([]string{"only the lists of accounts in /etc were restored"}, r.report.Warnings()...)
+	return fault.New(fault.Internal, "%s; the other files cannot get their owners: %w", strings.Join(outcome, "; "), err).Try(hint)
+}
+
+// warnOfReassignedNumbers names the numbers that restored lists of accounts have taken from their accounts.
+func (r *restore) warnOfReassignedNumbers(before restic.Accounts) {
+	after := staging.LocalAccounts()
+	r.report.WarnOfAll(
+		"the restored lists of accounts have reassigned these numbers, so files that were not restored have changed owners "+
+			"(look for them with find -uid or -gid, and use chown)",
+		slices.Concat(reassigned("user", before.Users, after.Users), reassigned("group", before.Groups, after.Groups)),
+	)
+}
+
+func reassigned(noun string, before, after map[uint32]string) (changes []string) {
+	for _, number := range slices.Sorted(maps.Keys(before)) {
+		if before[number] != after[number] {
+			changes = append(changes, fmt.Sprintf("%s %d from %s to %s", noun, number, before[number], cmp.Or(after[number], "no account")))
+		}
+	}
+	return changes
 }
 
 func placeAccountFiles(ctx context.Context, from stagedTree) error {

@@ -1,8 +1,10 @@
 package agent
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -153,6 +155,49 @@ func TestRestoredListsOfAccountsDecideTheNumbers(t *testing.T) {
 		w.sh(`test $(stat -c %U:%G data/diary) = ann:ann`)
 	}
 	w.sh(`test $(id -u ann) = 4001`)
+}
+
+// endsWithPasswd is a context that is cancelled once /etc/passwd has a text.
+type endsWithPasswd struct {
+	context.Context
+	text string
+}
+
+func (c endsWithPasswd) Err() error {
+	if content, _ := os.ReadFile("/etc/passwd"); strings.Contains(string(content), c.text) {
+		return context.Canceled
+	}
+	return c.Context.Err()
+}
+
+func TestARestoreNamesEachNumberThatChangesHands(t *testing.T) {
+	waittest.Long(t)
+	if !netnstest.Enter(t) {
+		return
+	}
+	w := newWorkbench(t)
+	w.withOwnAccounts()
+	w.setAccounts("ann:4001 bob:4002 same:4003")
+	w.sh(`touch diary`)
+	w.backUp(&snapshotv1.Plan{Paths: append(w.paths("diary"), "/etc/passwd", "/etc/group")})
+	const reinstalled = "bob:4001 ann:4002 same:4003 c:4004 d:4005 e:4006 f:4007"
+
+	var r *restore
+	for _, numeric := range []bool{true, false} {
+		w.setAccounts(reinstalled)
+		r = w.restore(&snapshotv1.Permit{Overwrite: true, NumericOwners: numeric})
+		w.wantText(r.report.Warnings(), ": user 4001 from bob to ann, user 4002 from ann to bob, user 4004 from c to no account")
+		w.wantText(r.report.Warnings(), "group 4007 from f to no account")
+	}
+	if warnings := w.restore(r.permit).report.Warnings(); strings.Contains(fmt.Sprint(warnings), "reassigned") {
+		t.Errorf("with the same accounts, the restore warns: %q", warnings)
+	}
+
+	w.setAccounts(reinstalled)
+	interrupted := &restore{repo: r.repo, snapshots: r.snapshots, permit: r.permit, journal: r.journal, log: r.log, send: r.send}
+	err := interrupted.run(endsWithPasswd{Context: t.Context(), text: "ann:x:4001"})
+	w.wantText(err, "only the lists of accounts in /etc were restored")
+	w.wantText(err, "user 4002 from ann to bob")
 }
 
 func TestOverwritingRestoresThePermissionsOfFolders(t *testing.T) {

@@ -42,7 +42,7 @@ type restore struct {
 }
 
 // run fetches all wanted files, and only then moves them into place. After an error, nothing was
-// restored. Files that fail by themselves are no error, and are in the report.
+// restored but what the error names. Files that fail by themselves are no error, and are in the report.
 func (r *restore) run(ctx context.Context) error {
 	defer func() {
 		for _, stage := range r.stages {
@@ -65,14 +65,17 @@ func (r *restore) run(ctx context.Context) error {
 	}
 
 	overwrite := r.permit.GetOverwrite() && !r.keepsExisting()
+	accountsBefore := staging.LocalAccounts()
 	if r.goesByName() {
 		if err := r.matchOwners(ctx, overwrite); err != nil {
-			return fault.New(fault.Internal, "the files were not restored, since they cannot get their owners: %w", err).Try("again, or --numeric-owners")
+			r.warnOfReassignedNumbers(accountsBefore)
+			return r.errOwners(err)
 		}
 	}
 	for _, tree := range r.trees {
 		tree.stage.Place(ctx, tree.Tree, overwrite)
 	}
+	r.warnOfReassignedNumbers(accountsBefore)
 	return nil
 }
 

@@ -42,6 +42,13 @@ func (r *Report) Warn(text, example string) {
 	r.warnings[i].examples = append(r.warnings[i].examples, fmt.Sprintf("%.300s", example))
 }
 
+// WarnOfAll records a warning that names every one of its cases, if there are any.
+func (r *Report) WarnOfAll(text string, cases []string) {
+	if len(cases) > 0 {
+		r.warnings = append(r.warnings, warning{text: text, examples: []string{strings.Join(cases, ", ")}})
+	}
+}
+
 // Warnings returns each warning with its first cases.
 func (r *Report) Warnings() (sentences []string) {
 	const maxExamples = 10
